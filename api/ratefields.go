@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -28,42 +29,19 @@ import (
 
 // appendPolicyField appends the value of RateLimit-Policy.
 func appendPolicyField(b []byte, d *Decision) []byte {
-	b = appendSFString(b, policyName(d))
+	b = wire.AppendHeaderString(b, policyName(d))
 	b = append(b, ";q="...)
-	b = strconv.AppendInt(b, d.Capacity/grain(d.Unit), 10)
+	b = strconv.AppendInt(b, d.Capacity/wire.HeaderGrain(d.Unit), 10)
 	b = append(b, ";w="...)
 	b = strconv.AppendInt(b, seconds(d.Window), 10)
-	switch d.Unit {
-	case ratelimit.Tokens:
-		b = append(b, `;clawd-unit="llm-tokens"`...)
-	case ratelimit.InputTokens:
-		b = append(b, `;clawd-unit="llm-input-tokens"`...)
-	case ratelimit.CachedTokens:
-		b = append(b, `;clawd-unit="llm-cached-tokens"`...)
-	case ratelimit.OutputTokens:
-		b = append(b, `;clawd-unit="llm-output-tokens"`...)
-	case ratelimit.Money:
-		b = append(b, `;clawd-unit="money-millionths"`...)
-	case ratelimit.Concurrency:
-		b = append(b, `;clawd-unit="holds"`...)
-	}
-	return b
-}
-
-// grain is the amount that counts as 1 in the fields: a token, a request, and a millionth of a unit of money, since the fields
-// have whole numbers only.
-func grain(u ratelimit.Unit) int64 {
-	if u == ratelimit.Money {
-		return u.Scale() / 1_000_000
-	}
-	return ratelimit.Token
+	return append(b, wire.HeaderUnit(d.Unit)...)
 }
 
 // appendRateField appends the value of RateLimit.
 func appendRateField(b []byte, d *Decision) []byte {
-	b = appendSFString(b, policyName(d))
+	b = wire.AppendHeaderString(b, policyName(d))
 	b = append(b, ";r="...)
-	b = strconv.AppendInt(b, d.Remaining/grain(d.Unit), 10)
+	b = strconv.AppendInt(b, d.Remaining/wire.HeaderGrain(d.Unit), 10)
 	b = append(b, ";t="...)
 	return strconv.AppendInt(b, seconds(effectiveWindow(d)), 10)
 }
@@ -74,7 +52,7 @@ func effectiveWindow(d *Decision) time.Duration {
 	if d.Fixed {
 		return d.Reset
 	}
-	one := grain(d.Unit)
+	one := wire.HeaderGrain(d.Unit)
 	if r := d.Remaining - d.Remaining%one; r > 0 {
 		return share(d.Window, r, d.Capacity)
 	}
@@ -111,24 +89,6 @@ func one(u ratelimit.Unit) int64 {
 		return ratelimit.Token
 	}
 	return u.Scale()
-}
-
-// appendSFString appends an RFC 9651 String. Those hold printable ASCII only; other bytes of a policy's name are
-// percent-encoded, as in its URL.
-func appendSFString(b []byte, s string) []byte {
-	const hex = "0123456789ABCDEF"
-	b = append(b, '"')
-	for i := 0; i < len(s); i++ {
-		switch c := s[i]; {
-		case c < 0x20 || c >= 0x7f:
-			b = append(b, '%', hex[c>>4], hex[c&15])
-		case c == '"' || c == '\\':
-			b = append(b, '\\', c)
-		default:
-			b = append(b, c)
-		}
-	}
-	return append(b, '"')
 }
 
 // seconds rounds up to whole seconds, at least 1.

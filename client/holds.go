@@ -49,6 +49,7 @@ type HoldDecision struct {
 
 // Create opens a hold. A denial is not an error: read HoldDecision.Allowed.
 func (h *Holds) Create(ctx context.Context, agent string, in HoldRequest) (HoldDecision, error) {
+	joinRequest(ctx, agent, &in)
 	c, ans, err := h.t.decide(ctx, agentPath(agent, "/reservations"), in)
 	if err != nil {
 		return HoldDecision{}, err

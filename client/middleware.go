@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -44,8 +45,13 @@ type MiddlewareOptions struct {
 	// ForgetIdle puts "forget-idle:" before each key, so that the nodes forget an idle agent whose
 	// bucket is full. The pattern of a stored policy must begin with that prefix, too.
 	ForgetIdle bool
-	// Headers adds RateLimit and RateLimit-Policy to the responses.
+	// Headers adds RateLimit and RateLimit-Policy to the responses. They name each limit of a policy
+	// that has several.
 	Headers bool
+	// Reserve makes a request take a slot of concurrency until its handler returns. If the handler
+	// creates a hold for the same agent with the request's context, that hold replaces the request's
+	// slot and tokens, and counts as no further request.
+	Reserve bool
 	// Timeout bounds the wait for a node. Default: 2 s.
 	Timeout       time.Duration
 	OnUnavailable Unavailable
@@ -70,9 +76,7 @@ func Middleware(c *Client, o MiddlewareOptions) func(http.Handler) http.Handler 
 	m := &middleware{o, c, newFallback(o.OnUnavailable, o.Limit)}
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if m.admit(w, r) {
-				next.ServeHTTP(w, r)
-			}
+			m.serve(w, r, next)
 		})
 	}
 }
@@ -102,48 +106,79 @@ type middleware struct {
 	fallback *fallback
 }
 
-// admit answers a request unless it may pass.
-func (m *middleware) admit(w http.ResponseWriter, r *http.Request) bool {
+func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
 	key, tokens := m.Key(r), m.Tokens(r)
 	if key == "" || tokens <= 0 {
-		return true
+		next.ServeHTTP(w, r)
+		return
 	}
 	if m.ForgetIdle {
 		key = ratelimit.ForgetIdlePrefix + key
 	}
-	d, err := m.decide(r.Context(), wire.FitAgent(key), tokens)
+	agent := wire.FitAgent(key)
+	d, err := m.decide(r.Context(), agent, tokens)
 	if err != nil {
 		m.OnError(w, r, err)
-		return false
+		return
 	}
-	if m.Headers && d.Limit > 0 {
-		w.Header().Set("RateLimit", fmt.Sprintf(`"default";r=%d;t=%d`, d.Remaining, secondsAbove(cmp.Or(d.RetryAfterMS, d.ResetMS))))
-		w.Header().Set("RateLimit-Policy", fmt.Sprintf(`"default";q=%d`, d.Limit))
+	if m.Headers {
+		setRateHeaders(w.Header(), &d.Decision)
 	}
 	if !d.Allowed {
-		writeDenial(w, &d)
+		writeDenial(w, &d.Decision)
+		return
 	}
-	return d.Allowed
+	if m.Reserve {
+		slot := m.slot(d.ID, tokens)
+		defer slot.finish()
+		r = r.WithContext(context.WithValue(r.Context(), slotOf(agent), slot))
+	}
+	next.ServeHTTP(w, r)
 }
 
-func (m *middleware) decide(ctx context.Context, agent string, tokens int64) (Decision, error) {
+// slot returns the slot of an admitted request. id is "" if no node has decided.
+func (m *middleware) slot(id string, tokens int64) *requestSlot {
+	return &requestSlot{timeout: m.Timeout, end: func(ctx context.Context, used bool) (err error) {
+		switch {
+		case id == "":
+		case used:
+			_, err = m.client.Holds.Settle(ctx, id, tokens)
+		default:
+			_, err = m.client.Holds.Cancel(ctx, id)
+		}
+		return err
+	}}
+}
+
+func (m *middleware) decide(ctx context.Context, agent string, tokens int64) (HoldDecision, error) {
 	if !m.fallback.mayAsk(time.Now()) {
-		return m.fallback.decide(agent, tokens, time.Now()), nil
+		return HoldDecision{Decision: m.fallback.decide(agent, tokens, time.Now())}, nil
 	}
-	asking, cancel := context.WithTimeout(ctx, m.Timeout)
-	defer cancel()
-	d, err := m.client.Agents.ConsumeAmounts(asking, agent, ConsumeRequest{Tokens: &tokens, Policy: m.Limit})
+	d, err := m.ask(ctx, agent, tokens)
 	switch refusal, answered := errors.AsType[*Error](err); {
 	case err == nil:
-		m.fallback.learn(agent, &d, time.Now())
+		m.fallback.learn(agent, &d.Decision, time.Now())
 	case answered && refusal.Problem.Field == "tokens": // The limit can never grant so much.
-		return Decision{}, nil
+		return HoldDecision{}, nil
 	case answered && refusal.Status < http.StatusInternalServerError, ctx.Err() != nil, m.OnUnavailable == Fail:
 	default:
 		m.fallback.noteOutage(time.Now())
-		return m.fallback.decide(agent, tokens, time.Now()), nil
+		return HoldDecision{Decision: m.fallback.decide(agent, tokens, time.Now())}, nil
 	}
 	return d, err
+}
+
+func (m *middleware) ask(ctx context.Context, agent string, tokens int64) (HoldDecision, error) {
+	if m.Reserve { // The slot of a caller that disconnects now must still be freed.
+		ctx = WithIdempotencyKey(context.WithoutCancel(ctx), rand.Text())
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.Timeout)
+	defer cancel()
+	if m.Reserve {
+		return m.client.Holds.Create(ctx, agent, HoldRequest{Tokens: &tokens, Policy: m.Limit})
+	}
+	d, err := m.client.Agents.ConsumeAmounts(ctx, agent, ConsumeRequest{Tokens: &tokens, Policy: m.Limit})
+	return HoldDecision{Decision: d}, err
 }
 
 func secondsAbove(ms int64) int64 { return (ms + 999) / 1000 }

@@ -1,6 +1,8 @@
 package client_test
 
 import (
+	"context"
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -103,5 +105,55 @@ func TestMiddlewareWithoutANode(t *testing.T) {
 	}
 	if got := fiveADay(c, client.Fail)("a").Code; got != http.StatusServiceUnavailable {
 		t.Errorf("Fail answers %d, want 503", got)
+	}
+}
+
+func TestARequestTakesOneSlotAndCountsOnce(t *testing.T) {
+	t.Parallel()
+	c, _ := realNode(t, t.TempDir(), "127.0.0.1:0")
+	var plan client.Policy
+	err := json.Unmarshal([]byte(`{"name":"c","limits":[
+		{"name":"calls","unit":"requests","capacity":100,"refill_rate":1,"interval_seconds":86400},
+		{"name":"words","capacity":1000,"refill_rate":1,"interval_seconds":86400},
+		{"name":"parallel","unit":"concurrency","capacity":1}]}`), &plan)
+	if err == nil {
+		_, err = c.Policies.Put(t.Context(), plan)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	limited := client.Middleware(c, client.MiddlewareOptions{Key: func(*http.Request) string { return "c" }, Reserve: true, Timeout: time.Minute})
+	expect := func(status int, work func(context.Context)) {
+		t.Helper()
+		w := httptest.NewRecorder()
+		handler := limited(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { work(r.Context()) }))
+		handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+		if w.Code != status {
+			t.Fatalf("got %d, want %d: %s", w.Code, status, w.Body)
+		}
+	}
+	var last context.Context
+	metered := func(ctx context.Context) {
+		last = ctx
+		d, err := c.Holds.Create(ctx, "c", client.HoldRequest{Tokens: new(int64(90))})
+		if err != nil || !d.Allowed {
+			t.Fatal(d, err)
+		}
+		if _, err := c.Holds.Settle(ctx, d.ID, 50); err != nil {
+			t.Fatal(err)
+		}
+	}
+	parallel := func(context.Context) { expect(http.StatusTooManyRequests, func(context.Context) {}) }
+	expect(http.StatusOK, parallel)
+	expect(http.StatusOK, metered)
+	metered(last) // Its request has ended, so it counts.
+	agent, err := c.Agents.Get(t.Context(), "c")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []string{"97", "899", "1"} {
+		if l := agent.Limits[i]; l.Remaining.String() != want {
+			t.Errorf("%s has %v left, want %s", l.Name, l.Remaining, want)
+		}
 	}
 }

@@ -124,8 +124,8 @@ func (u *Usage) Statement(ctx context.Context, agent string, o StatementOptions)
 	return out, u.t.json(ctx, call{method: http.MethodGet, path: "/v1/agents/" + segment(agent) + "/usage", query: o.query()}, nil, &out)
 }
 
-// OfTenant returns the usage of all agents of the tenant: one page of agents, or totals by
-// model or day.
+// OfTenant returns the usage of the tenant. A page ends after Limit agents, or else after 20,000,
+// and then has Next. For an export, use WholeTenant.
 func (u *Usage) OfTenant(ctx context.Context, o StatementOptions) (TenantStatement, error) {
 	var out TenantStatement
 	return out, u.t.json(ctx, call{method: http.MethodGet, path: "/v1/usage", query: o.query()}, nil, &out)

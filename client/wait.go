@@ -27,6 +27,7 @@ func (a *Agents) ConsumeWithin(ctx context.Context, agent string, wait time.Dura
 
 // CreateWithin is Create for a hold that may wait for its tokens, as in Agents.ConsumeWithin.
 func (h *Holds) CreateWithin(ctx context.Context, agent string, wait time.Duration, in HoldRequest) (HoldDecision, error) {
+	joinRequest(ctx, agent, &in)
 	c, ans, err := h.t.decideWithin(ctx, agentPath(agent, "/reservations"), wait, in)
 	if err != nil {
 		return HoldDecision{}, err

@@ -17,8 +17,8 @@ MODULES = ["", "metrics", "otel", "locks", "integrations", "testing"]
 RESOURCES = ["Agents", "Policies", "KV", "Usage", "Prices", "ClusterView"]
 INTRO = """# API reference
 
-Made from the docstrings by `scripts/reference.py`. The awaiting forms `AsyncOpenClawClient`, `AsyncTokenBucket` and
-`AsyncReservation` have the same methods with the same arguments.
+`scripts/reference.py` generates this page from the docstrings. The classes `AsyncOpenClawClient`, `AsyncTokenBucket`
+and `AsyncReservation` have the same methods with the same arguments.
 """
 
 

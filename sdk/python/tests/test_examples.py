@@ -10,6 +10,7 @@ from types import ModuleType
 
 import httpx2
 import pytest
+from fastapi.testclient import TestClient
 
 from openclaw_rating import OpenClawClient
 from openclaw_rating.testing import ClawdProcess, FakeUpstream, Reply
@@ -43,8 +44,15 @@ def test_agent_loop(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixtu
     assert summary in [f"28 tokens used, {19_972 + more} left" for more in range(int(refilled) + 1)]
 
 
+def test_fastapi_service_in_two_tests(monkeypatch: pytest.MonkeyPatch) -> None:
+    service = load("fastapi_service", monkeypatch)
+    for _ in range(2):
+        with TestClient(service.create_app()) as http:
+            assert http.post("/agents/twice/ask", params={"prompt": "Hi"}).status_code == 200
+
+
 async def test_fastapi_service(client: OpenClawClient, upstream: FakeUpstream, monkeypatch: pytest.MonkeyPatch) -> None:
-    app = load("fastapi_service", monkeypatch).app
+    app = load("fastapi_service", monkeypatch).create_app()
     transport = httpx2.ASGITransport(app=app)
     async with app.router.lifespan_context(app), httpx2.AsyncClient(transport=transport, base_url="http://app") as http:
         said = await http.post("/agents/fa/ask", params={"prompt": "Hi"})

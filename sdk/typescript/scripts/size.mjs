@@ -3,10 +3,21 @@ import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
 const LIMIT = 10_000;
+// The whole client, with the methods for assignments and for complete statements.
+const CLIENT = 11_000;
 // The limit is for code that programs bundle. Only the gateway loads the plugin, from disk. It consists of the entry
 // points `index` and `fetch`, and of 5000 bytes of its own.
 const PLUGIN = 2 * LIMIT + 5000;
-const entries = { index: LIMIT, fetch: LIMIT, ai: LIMIT, store: LIMIT, kv: LIMIT, edge: LIMIT, openclaw: PLUGIN };
+const entries = {
+  index: CLIENT,
+  fetch: LIMIT,
+  ai: LIMIT,
+  store: LIMIT,
+  middleware: LIMIT,
+  kv: LIMIT,
+  edge: LIMIT,
+  openclaw: PLUGIN,
+};
 
 for (const [entry, limit] of Object.entries(entries)) {
   const options = { bundle: true, minify: true, write: false, format: "esm", target: "es2022" };

@@ -3,9 +3,11 @@ import { type Answer, type Call, Http, newKey, positive, sleep } from "./http.js
 import { type Bucket, keyOf, Ledger } from "./ledger.js";
 import { insert, LocalBuckets } from "./local.js";
 import type { ClientOptions } from "./settings.js";
+import { wholeStatement } from "./statement.js";
 import type {
   Agent,
   Amounts,
+  Assignment,
   Decision,
   LimitState,
   LimitWarning,
@@ -29,6 +31,8 @@ export class OpenClawClient {
   readonly #http: Http;
   readonly #local: LocalBuckets;
   readonly #ledger: Ledger;
+  /** The settlements that are on their way, with their agents. */
+  readonly #ending = new Map<Promise<unknown>, string>();
   readonly #mode: OnUnavailable;
   readonly #exactlyOnce: boolean | undefined;
   /** Why agents are stopped, as the nodes last said. */
@@ -89,6 +93,17 @@ export class OpenClawClient {
   /** Agents and the state of their limits. */
   readonly agents = {
     get: (agent: string): Promise<Agent> => this.request("GET", `/v1/agents/${segment(agent)}`),
+    /** Give an agent a policy, such as a customer's plan, in place of its earlier assignment. It keeps its usage. */
+    assign: (agent: string, policy: string, own?: Pick<Assignment, "limits" | "monthStart">): Promise<Assignment> =>
+      this.request("PUT", `/v1/agents/${segment(agent)}/policy`, { body: { ...own, policy } }),
+    /** Store up to 1000 assignments, all or none. An empty policy ends an assignment. */
+    assignMany: (assignments: readonly Assignment[]): Promise<{ results: Assignment[] }> =>
+      this.request("POST", "/v1/assignments", { body: { assignments } }),
+    /** Return an agent to the policy that matches its name. */
+    unassign: (agent: string): Promise<Assignment> => this.request("DELETE", `/v1/agents/${segment(agent)}/policy`),
+    /** Fails with status 404 if the agent has no assignment. */
+    assignment: (agent: string): Promise<Assignment> => this.request("GET", `/v1/agents/${segment(agent)}/policy`),
+    assignments: (policy?: string): AsyncGenerator<Assignment> => this.#list("assignments", "assignments", { policy }),
     /** The limits that have reached a fraction of their `warnAt`. */
     warnings: (): AsyncGenerator<LimitWarning> => this.#warnings(),
   };
@@ -119,11 +134,13 @@ export class OpenClawClient {
       const call = { method: "POST", path: "/v1/usage", body: renamed(body, snake), repeatable: true };
       return renamed((await this.#http.execute(call)).body.results, camel) as Record<string, unknown>[];
     },
-    /** The statement of an agent, or without one of the whole tenant. */
+    /** The statement of an agent, or without one of the whole tenant. Only `limit` and `after` ask for a page. */
     get: (agent?: string, query: StatementQuery = {}): Promise<Statement> =>
-      this.request("GET", agent === undefined ? "/v1/usage" : `/v1/agents/${segment(agent)}/usage`, {
-        query: renamed(query, snake) as Record<string, string>,
-      }),
+      wholeStatement(query, (page) =>
+        this.request("GET", agent === undefined ? "/v1/usage" : `/v1/agents/${segment(agent)}/usage`, {
+          query: renamed(page, snake) as Record<string, string>,
+        }),
+      ),
   };
 
   async *#warnings(): AsyncGenerator<LimitWarning> {
@@ -239,6 +256,18 @@ export class OpenClawClient {
     return this.#ledger;
   }
 
+  /** @internal Let `ended` wait for the end of a reservation. */
+  ending<T>(agent: string, work: Promise<T>): Promise<T> {
+    const tracked = work.finally(() => this.#ending.delete(tracked));
+    this.#ending.set(tracked, agent);
+    return tracked;
+  }
+
+  /** @internal Wait for the agent's settlements that are on their way. */
+  ended(agent: string): Promise<unknown> {
+    return Promise.allSettled([...this.#ending].map(([work, owner]) => owner === agent && work));
+  }
+
   /** @internal Remember for an outage what a bucket has left. */
   noteLevel(bucket: Bucket, { body, headers }: Answer): void {
     const quota = /;q=(\d+);w=(\d+)/.exec(headers.get("ratelimit-policy") ?? "");
@@ -260,7 +289,7 @@ export class OpenClawClient {
     const entry = session ? name + IN_SESSION : name;
     if (decision.strict) insert(this.#strict, entry, true, this.#ledger.maxKeys);
     else if (decision.allowed) this.#strict.delete(entry); // a denial need not list the limits
-    return decision;
+    return decision.allowed ? decision : withReached(decision);
   }
 
   /** @internal Let work go on after the caller has its answer. */
@@ -413,5 +442,16 @@ export const snake = (name: string): string => name.replace(/[A-Z]|1h/g, (letter
 export function renamed(value: unknown, rename: (name: string) => string): unknown {
   if (Array.isArray(value)) return value.map((one) => renamed(one, rename));
   if (!value || typeof value !== "object") return value;
-  return Object.fromEntries(Object.entries(value).map(([name, one]) => [rename(name), renamed(one, rename)]));
+  const members = Object.entries(value).map(([name, one]) => {
+    const hasUsersNames = name === "limits" && !Array.isArray(one); // the amounts of an assignment
+    return [rename(name), hasUsersNames ? one : renamed(one, rename)];
+  });
+  return Object.fromEntries(members);
+}
+
+/** Name the limit of a denial, if fewer tokens would not have helped. */
+function withReached(decision: Decision): Decision {
+  const { unit } = decision.limits?.find((one) => `${one.policy}/${one.name}` === decision.binding) ?? {};
+  const countsCalls = unit === "concurrency" || unit === "requests";
+  return countsCalls ? { ...decision, reached: `has reached its ${unit} limit ${decision.binding}` } : decision;
 }

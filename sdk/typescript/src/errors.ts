@@ -56,7 +56,8 @@ export class RateLimitError extends APIStatusError {
     const { rightsElsewhere, strict, source } = decision;
     let cause = strict && source !== "node" ? ": its limit is strict, and no node can be reached" : "";
     if (rightsElsewhere) cause = `: the rest of its strict limit is on other nodes (${rightsElsewhere.join(", ")})`;
-    const denial = `${decision.agent} may not take ${decision.tokens} tokens now${cause}${remedy}`;
+    const what = decision.reached ?? `may not take ${decision.tokens} tokens now`;
+    const denial = `${decision.agent} ${what}${cause}${remedy}`;
     super(decision.reason === undefined ? denial : `${decision.agent} is stopped: ${decision.reason}`, 429, {}, wait);
   }
 }

@@ -13,6 +13,7 @@ export type { ClientOptions } from "./settings.js";
 export type {
   Agent,
   Amounts,
+  Assignment,
   Decision,
   Limit,
   LimitState,

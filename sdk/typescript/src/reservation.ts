@@ -36,6 +36,9 @@ export interface SettleOptions {
   readonly consume?: true | undefined;
 }
 
+/** Set by the middleware. Inside a request of the agent, `replace` ends that request's reservation. */
+export const enclosing: { replace?: (agent: string) => Promise<void> | undefined } = {};
+
 /** One attempt to reserve tokens, which may wait `waitMs` on a node. It throws its denial. */
 export async function reserve(
   client: OpenClawClient,
@@ -45,7 +48,10 @@ export async function reserve(
   waitMs?: number,
 ): Promise<Reservation> {
   const { agent, limit } = bucket;
-  const { ttlSeconds, onExpiry, estimate, request, ...amounts } = options;
+  const { ttlSeconds, onExpiry, estimate, request, ...stated } = options;
+  const replacing = enclosing.replace?.(agent);
+  if (replacing) await replacing;
+  const amounts = replacing ? { ...stated, requests: stated.requests ?? 0 } : stated;
   const most = estimate ? estimate.inputTokens + estimate.maxTokens : Math.max(tokens, totalOf(amounts.classes));
   whole("tokens", most, options.money === undefined ? 1 : 0);
   const auto = estimate && { estimate: "auto", ...estimate };
@@ -54,6 +60,7 @@ export async function reserve(
     snake,
   );
   const call = { method: "POST", path: `/v1/agents/${segment(agent)}/reservations`, body, key: newKey(), waitMs };
+  if (replacing && request) Object.assign(request.body as object, { amounts: { requests: 0 } });
   let decision: Decision;
   let granted: Answer["body"];
   try {
@@ -128,7 +135,7 @@ export class Reservation {
   async settle(tokens?: number | TokenUsage, options?: SettleOptions): Promise<Settlement> {
     if (this.settlement) return this.settlement;
     if (tokens !== undefined) this.use(tokens, options);
-    this.#settling ??= this.#settle(this.used ?? this.tokens).finally(() => {
+    this.#settling ??= this.client.ending(this.bucket.agent, this.#settle(this.used ?? this.tokens)).finally(() => {
       this.#settling = undefined;
     });
     this.settlement = await this.#settling;

@@ -50,6 +50,8 @@ export interface Decision {
   readonly limits?: readonly LimitState[];
   /** The limit with the longest wait, as `policy/name`. */
   readonly binding?: string;
+  /** @internal The words for a denial by a limit that counts no tokens. */
+  readonly reached?: string;
   /** Why an operator stopped the agent. */
   readonly reason?: string;
   /** The agent has a strict limit, whose tokens only a node can grant. */
@@ -80,6 +82,18 @@ export interface LimitState {
   /** When the node expects the limit to be used up at the present pace (RFC 3339). In agents and warnings. */
   readonly exhaustedAt?: string;
   readonly [field: string]: unknown;
+}
+
+/** The policy that is assigned to an agent, such as a customer's plan. */
+export interface Assignment {
+  readonly agent: string;
+  readonly policy: string;
+  /** The agent's own amounts, by the names of the limits. */
+  readonly limits?: Readonly<Record<string, number | string>>;
+  /** The day on which the agent's monthly budgets begin. */
+  readonly monthStart?: number;
+  /** Why the assignment or a part of it has no effect. */
+  readonly problem?: string;
 }
 
 /** An agent as one node sees it. */
@@ -179,6 +193,8 @@ export interface StatementQuery {
   readonly groupBy?: "model" | "day" | "session" | "tag" | "agent" | "parent";
   /** Time zone of the days, such as `Asia/Tokyo`. Default: UTC. */
   readonly zone?: string;
+  /** Ask for one page with so many agents. */
+  readonly limit?: number;
   /** The `next` of the previous page. */
   readonly after?: string;
 }

@@ -7,8 +7,8 @@
     if bucket.consume("agent:42:tokens"):
         ...
 
-`OpenClawClient` and `TokenBucket` block, `AsyncOpenClawClient` and `AsyncTokenBucket` await; otherwise they are the
-same.
+`OpenClawClient` and `TokenBucket` are synchronous. `AsyncOpenClawClient` and `AsyncTokenBucket`
+have the same methods for asyncio.
 """
 
 from ._async.bucket import AsyncReservation, AsyncTokenBucket
@@ -34,6 +34,7 @@ from ._errors import (
 from ._models import (
     Agent,
     AgentSummary,
+    Assignment,
     BatchDecision,
     Change,
     Charge,
@@ -72,6 +73,7 @@ __all__ = [
     "APITimeoutError",
     "Agent",
     "AgentSummary",
+    "Assignment",
     "AsyncOpenClawClient",
     "AsyncReservation",
     "AsyncTokenBucket",

@@ -217,6 +217,20 @@ def delete_agent(agent: str) -> Call[None]:
     return _without_effects(_write("DELETE", f"/v1/agents/{segment(agent)}", _nothing))
 
 
+def assignment(method: str, agent: str, body: m.JSON | None = None) -> Call[m.Assignment]:
+    return _write(method, f"/v1/agents/{segment(agent)}/policy", lambda r: m.Assignment.parse(decode(r)), body)
+
+
+def assign_many(assignments: Iterable[m.Assignment]) -> Call[m.Page]:
+    body = {"assignments": [one.body() for one in assignments]}
+    return _post("/v1/assignments", _page("results", m.Assignment.parse), body, repeatable=True)
+
+
+def list_assignments(policy: str | None, prefix: str, after: str | None) -> Call[m.Page]:
+    params = {**_paging(prefix, after, 1000), "policy": policy}
+    return Call("GET", "/v1/assignments", _page("assignments", m.Assignment.parse), params)
+
+
 def stop_agent(agent: str, reason: str | None) -> Call[m.Stop]:
     body = {} if reason is None else {"reason": reason}
     return _post(f"/v1/agents/{segment(agent)}/stop", lambda r: m.Stop.parse(decode(r)), body, repeatable=True)

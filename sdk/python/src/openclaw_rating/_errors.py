@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class OpenClawError(Exception):
-    """Everything this package raises, but for mistakes in arguments (`ValueError`, `TypeError`)."""
+    """The base class of this package's errors. Invalid arguments raise `ValueError` or `TypeError` instead."""
 
     def __reduce__(self) -> tuple[Any, ...]:
         """What is pickled: everything but the response, whose request has the API key."""
@@ -28,14 +28,14 @@ def _restored(kind: type[OpenClawError], args: tuple[Any, ...], state: dict[str,
 
 
 class ConfigurationError(OpenClawError):
-    """Something that the call needs was not configured."""
+    """A required setting is missing or invalid."""
 
 
 class APIConnectionError(OpenClawError):
-    """No node gave an answer.
+    """No node responded.
 
     Attributes:
-        maybe_done: the request may have reached a node, which may have done what it asked for.
+        maybe_done: the request may have reached a node and taken effect.
     """
 
     def __init__(self, message: str, *, maybe_done: bool = False) -> None:
@@ -44,18 +44,18 @@ class APIConnectionError(OpenClawError):
 
 
 class APITimeoutError(APIConnectionError):
-    """No node gave an answer in time."""
+    """No node responded in time."""
 
 
 class APIStatusError(OpenClawError):
-    """A node answered with something other than a success.
+    """A node responded with an error status.
 
     Attributes:
         status_code: the HTTP status.
-        problem: the RFC 9457 problem document, or `{}` when the body was none.
-        request_id: what the node's log calls the request.
-        retry_after: seconds after which the same question may fare better, if the node said so.
-        field: what in the request was wrong, if the node named it.
+        problem: the RFC 9457 problem document, or `{}` if the response has none.
+        request_id: the request's ID in the node's log.
+        retry_after: the seconds to wait before a retry, if the node stated them.
+        field: the invalid field of the request, if the node named it.
     """
 
     def __init__(
@@ -88,7 +88,7 @@ class APIStatusError(OpenClawError):
 
 
 class BadRequestError(APIStatusError):
-    """400: something in the request is wrong, and `field` names it."""
+    """400: the request is invalid. `field` names the invalid part."""
 
 
 class AuthenticationError(APIStatusError):
@@ -100,33 +100,33 @@ class PermissionDeniedError(APIStatusError):
 
 
 class NotFoundError(APIStatusError):
-    """404: there is no such thing."""
+    """404: the resource does not exist."""
 
 
 class FeatureUnavailableError(NotFoundError):
-    """404: the node does not have this part of the interface (yet)."""
+    """404: this version of the node lacks the route."""
 
 
 class ConflictError(APIStatusError):
-    """409: the state of the thing forbids it."""
+    """409: the request conflicts with the current state of the resource."""
 
 
 class PreconditionFailedError(APIStatusError):
-    """412: `if_match` or `if_none_match` does not hold."""
+    """412: the condition `if_match` or `if_none_match` failed."""
 
 
 class UnprocessableEntityError(APIStatusError):
-    """422: understood, and refused for what it says."""
+    """422: the request is well-formed, but the node cannot accept its content."""
 
 
 class RateLimitError(APIStatusError, RuntimeError):
-    """429: a limit said no.
+    """429: a limit denied the call.
 
-    It is a `RuntimeError` too, so that code which answers a `RuntimeError` with 429 does the same for a denial that
-    the package raises by itself.
+    It is also a `RuntimeError`, so an existing handler that turns a `RuntimeError` into 429
+    catches it.
 
     Attributes:
-        decision: the denial, when it is one of an agent's bucket.
+        decision: the decision, if a limit of an agent denied the call.
         violated_policies: the policies that denied.
     """
 
@@ -166,7 +166,7 @@ class RateLimitError(APIStatusError, RuntimeError):
 
     @classmethod
     def of(cls, decision: Decision) -> RateLimitError:
-        """The error that says what a denial says."""
+        """Create the error for a denied decision."""
         wait = "" if decision.retry_after is None else f"; try again in {decision.retry_after:.3g} s"
         cause = ""
         if decision.rights_elsewhere:
@@ -176,6 +176,9 @@ class RateLimitError(APIStatusError, RuntimeError):
         elif decision.cause not in ("", "rate"):
             cause, wait = f": {decision.detail}", ""
         denial = f"{decision.agent} may not take {decision.tokens} tokens now{cause}{wait}"
+        units = {f"{one.get('policy')}/{one.get('name')}": one.get("unit") for one in decision.limits}
+        if (unit := units.get(decision.binding)) in ("concurrency", "requests"):
+            denial = f"{decision.agent} has reached its {unit} limit {decision.binding}{cause}{wait}"
         return cls(
             f"{decision.agent} is stopped: {decision.reason}" if decision.reason else denial,
             decision=decision,
@@ -184,15 +187,15 @@ class RateLimitError(APIStatusError, RuntimeError):
 
 
 class InternalServerError(APIStatusError):
-    """5xx: a fault of the node, or 503: it cannot do it now."""
+    """5xx: the node has failed, or is temporarily unavailable (503)."""
 
 
 class UpstreamError(OpenClawError):
-    """The model's own API did not give an answer that can be used.
+    """The model's API returned no usable response.
 
     Attributes:
         status_code: its HTTP status, or None when there was no answer.
-        body: the beginning of what it said.
+        body: the beginning of its response body.
     """
 
     def __init__(self, message: str, *, status_code: int | None = None, body: str = "") -> None:

@@ -22,8 +22,9 @@ from ._errors import (
 )
 from ._flow import Pause
 from ._local import SECOND
-from ._models import NEW_CLASSES, Decision, PricedCall, Settlement
+from ._models import NEW_CLASSES, Beside, Decision, PricedCall, Settlement
 from ._observe import log
+from ._slots import Slot, slot_of
 from ._turns import Turn, kind_of
 
 if TYPE_CHECKING:
@@ -32,7 +33,7 @@ if TYPE_CHECKING:
     from ._core import Core
     from ._flow import Flow
     from ._local import BucketKey
-    from ._models import JSON, Beside, Estimate, InlinePolicy, TokenUsage, UsageEvent
+    from ._models import JSON, Estimate, InlinePolicy, TokenUsage, UsageEvent
     from ._usage import Progress
 
 HOLDS = "holds"
@@ -104,6 +105,8 @@ def reserve(
 ) -> Flow[Held]:
     """Keep tokens, or raise the denial."""
     key = calls.agent_of(agent), policy
+    if slot := slot_of(key[0]):
+        beside = yield from _join_request(core, slot, beside or Beside())
     if estimate is not None:
         tokens = estimate.most
     if not core.ledger.owed(key) and core.endpoints.usable() and not _lacks_holds(core, policy):
@@ -117,6 +120,17 @@ def reserve(
     if not decision.allowed:
         raise RateLimitError.of(decision)
     return Held(key, tokens, decision, "node" if decision.source == "node" else "local")
+
+
+def _join_request(core: Core, slot: Slot, beside: Beside) -> Flow[Beside]:
+    """Replace the reservation of a middleware, which has already counted the request."""
+    if held := slot.take():
+        # The middleware may have another client, whose connections this flow cannot use.
+        if held.kind == "hold":
+            yield from cancel(core, held)
+        else:
+            abandon(slot.core, held, 0)
+    return replace(beside, requests=beside.requests or 0)
 
 
 def reserve_call(

@@ -9,8 +9,9 @@ from __future__ import annotations
 import base64
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import date, datetime, timezone
+from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 from zoneinfo import ZoneInfo
 
@@ -100,25 +101,26 @@ class LimitWarning:
 
 @dataclass(frozen=True, slots=True)
 class Decision:
-    """The answer to one question for tokens. It is true when they were granted.
+    """The result of a request for tokens. It is truthy if the call is allowed.
 
     Attributes:
         allowed: whether the tokens were taken.
-        agent: whose tokens.
-        tokens: how many were asked for.
-        limit: capacity of the bucket that answered; 0 when none did.
+        agent: the name of the agent.
+        tokens: the number of requested tokens.
+        limit: the capacity of the deciding bucket, or 0 if no bucket decided.
         remaining: whole tokens left in it.
-        retry_after: seconds until the same question can pass; 0 when allowed, None when that is unknown.
+        retry_after: seconds until the same call can pass: 0 if it is allowed, and None if unknown.
         reset_after: seconds until the bucket is full; None when that is unknown.
-        source: who decided.
+        source: whether a node or the client's fallback decided.
         violated_policies: names of the policies that denied.
-        limits: what each of several limits says, as the node wrote it; empty for a policy of one bucket.
-        binding: the limit that denied for longest, as `policy/name`; empty when none did.
+        limits: the state of each limit, as JSON; empty for a policy with one bucket.
+        binding: the denying limit with the longest wait, as `policy/name`; empty if the call is
+            allowed.
         reason: why an operator stopped the agent; empty when a limit decided.
         strict: the agent has a strict limit, whose tokens only a node can grant.
         rights_elsewhere: the nodes that may have the rest of a strict limit that denied although it is not used up.
         cause: why a call of a model was denied, such as `budget`, `holds` or `unpriced`; empty for other decisions.
-        detail: with `cause`, the node's sentence about it.
+        detail: the node's explanation of `cause`.
     """
 
     allowed: bool
@@ -143,7 +145,7 @@ class Decision:
 
     @classmethod
     def parse(cls, body: JSON) -> Decision:
-        """Read a decision as a node writes it."""
+        """Create an instance from a node's JSON."""
         limits = tuple(body.get("limits", ()))
         return cls(
             body["allowed"],
@@ -167,10 +169,10 @@ class Decision:
 
 @dataclass(frozen=True, slots=True)
 class BatchDecision:
-    """The answer to a batch: true when every check was granted.
+    """The result of a batch. It is truthy if every check is allowed.
 
     Attributes:
-        binding: index of the denied check that will be grantable last.
+        binding: the index of the denied check with the longest wait.
     """
 
     allowed: bool
@@ -182,7 +184,7 @@ class BatchDecision:
 
     @classmethod
     def parse(cls, body: JSON) -> BatchDecision:
-        """Read the answer to a batch, granted or not."""
+        """Create an instance from a node's JSON."""
         return cls(body["allowed"], tuple(Decision.parse(one) for one in body["results"]), body.get("binding"))
 
 
@@ -289,12 +291,12 @@ class PricedCall:
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """One question of a batch.
+    """One request for tokens in a batch.
 
     Attributes:
         money: what the call costs, as a decimal string, for limits of money.
-        requests: how many calls it stands for, for limits of requests; one when None.
-        session: which session of the agent it belongs to, for limits that count sessions.
+        requests: the amount to take from limits of requests. Default: 1.
+        session: the agent's session, for limits that apply to each session.
         classes: the input, cached and output tokens among them, for limits that distinguish those.
     """
 
@@ -309,7 +311,7 @@ class Check:
 
 @dataclass(frozen=True, slots=True)
 class InlinePolicy:
-    """A limit that the caller brings along: equal numbers share a bucket."""
+    """A limit that the caller sends with its request. Calls with equal numbers share a bucket."""
 
     capacity: int
     refill_rate: float
@@ -325,7 +327,7 @@ class InlinePolicy:
                 raise ValueError(f"{name} must be between 0.000001 and 9007199254, not {value!r}")
 
     def body(self) -> JSON:
-        """As a request has it."""
+        """Return the JSON for a request."""
         return {
             "capacity": self.capacity,
             "refill_rate": decimal(self.refill_rate),
@@ -341,11 +343,11 @@ def decimal(value: float) -> int | float:
 
 @dataclass(frozen=True, slots=True)
 class Policy:
-    """A limit of all agents whose names its match fits, or several.
+    """One or more limits for the agents that match its pattern or are assigned to it.
 
     Attributes:
-        capacity: tokens that may be had at once; 0 where only `limits` limit.
-        limits: those beside the capacity, as the node wrote them.
+        capacity: the largest burst in tokens, or 0 if the policy has only `limits`.
+        limits: the further limits, as JSON.
         parent: the policy above, whose limits all agents below it share.
         mode: `strict` when its limits are never exceeded, else `eventual`.
     """
@@ -367,7 +369,7 @@ class Policy:
 
     @classmethod
     def parse(cls, body: JSON, etag: str | None = None) -> Policy:
-        """Read a policy as a node writes it."""
+        """Create an instance from a node's JSON."""
         return cls(
             body.get("name", ""),
             body.get("capacity", 0),
@@ -388,7 +390,7 @@ class Policy:
 
 @dataclass(frozen=True, slots=True)
 class Origin:
-    """What one run of one node consumed of an agent."""
+    """An agent's consumption on one node, between a start of that node and its stop."""
 
     node: str
     run: str
@@ -398,20 +400,22 @@ class Origin:
 
     @classmethod
     def parse(cls, body: JSON) -> Origin:
-        """Read one row."""
+        """Create an instance from a node's JSON."""
         return cls(body["node"], body["run"], body["consumed"], body["refunded"], body["age_ms"] / 1000)
 
 
 @dataclass(frozen=True, slots=True)
 class Agent:
-    """Everything that decides an agent's answers on the node that was asked.
+    """An agent's policy and the state of its limits, as the responding node sees them.
 
     Attributes:
         level: whole tokens in the bucket; negative in debt.
         consumed: lifetime total over all nodes.
-        overshoot_bound: tokens that other nodes may have admitted unseen by this one.
-        staleness: age in seconds of the oldest view of another node that matters.
-        would_allow: the answer to `tokens=`, or None when that was not asked.
+        overshoot_bound: the most tokens that other nodes may have granted without this node's
+            knowledge.
+        staleness: the age in seconds of the oldest relevant update from another node.
+        would_allow: whether the `tokens` of the request are available; None if the request had
+            none.
         limits: the state of each of several limits; empty for a policy of one bucket.
     """
 
@@ -434,7 +438,7 @@ class Agent:
 
     @classmethod
     def parse(cls, body: JSON) -> Agent:
-        """Read an agent as a node explains it."""
+        """Create an instance from a node's JSON."""
         return cls(
             body["agent"],
             body["tenant"],
@@ -470,7 +474,7 @@ class AgentSummary:
 
     @classmethod
     def parse(cls, body: JSON) -> AgentSummary:
-        """Read one line."""
+        """Create an instance from a node's JSON."""
         return cls(
             body["agent"],
             body["tenant"],
@@ -485,7 +489,7 @@ class AgentSummary:
 
 @dataclass(frozen=True, slots=True)
 class Refund:
-    """What was given back: at most what was consumed."""
+    """The result of a refund, which never exceeds the consumed tokens."""
 
     agent: str
     tokens: int
@@ -495,21 +499,22 @@ class Refund:
 
     @classmethod
     def parse(cls, body: JSON) -> Refund:
-        """Read the answer to a refund."""
+        """Create an instance from a node's JSON."""
         return cls(body["agent"], body["tokens"], body["refunded"], body["limit"], body["remaining"])
 
 
 @dataclass(frozen=True, slots=True)
 class Settlement:
-    """What a settled reservation cost in the end.
+    """The final cost of a reservation.
 
     Attributes:
         charged: tokens that count as consumed.
-        returned: tokens of the reservation that went back.
+        returned: reserved tokens that returned to the limit.
         overrun: tokens beyond the reservation.
         money: what counts as spent, as a decimal string; None where no limit counts money.
-        pending: not yet known to a node; it is reported when one can be reached.
-        charge: what the usage costs that was settled with; None without usage, and while it is not known to a node.
+        pending: no node has the settlement yet; the client sends it when a node is reachable.
+        charge: the price of the settled usage; None without usage, and while the settlement is
+            pending.
     """
 
     charged: int
@@ -522,7 +527,7 @@ class Settlement:
 
     @classmethod
     def parse(cls, body: JSON) -> Settlement:
-        """Read the answer to a settle."""
+        """Create an instance from a node's JSON."""
         return cls(
             body.get("charged", 0),
             body.get("returned", 0),
@@ -535,7 +540,7 @@ class Settlement:
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """What a key of the store holds.
+    """A key of the store with its value.
 
     Attributes:
         value: the bytes of a register; None for a counter and in listings without values. A set reads like a
@@ -589,7 +594,7 @@ class Entry:
 
 @dataclass(frozen=True, slots=True)
 class KVResult:
-    """The outcome of one operation of a batch: the status the same request alone would have had."""
+    """The result of one operation in a batch, with the status that a separate request would get."""
 
     key: str
     status: int
@@ -603,7 +608,7 @@ class KVResult:
 
     @classmethod
     def parse(cls, body: JSON) -> KVResult:
-        """Read one result."""
+        """Create an instance from a node's JSON."""
         problem = body.get("problem")
         return cls(body["key"], body["status"], None if problem else Entry.parse(body), problem)
 
@@ -640,7 +645,7 @@ class Member:
 
     @classmethod
     def parse(cls, body: JSON) -> Member:
-        """Read one member."""
+        """Create an instance from a node's JSON."""
         return cls(
             body["name"],
             body["node"],
@@ -665,13 +670,13 @@ class Cluster:
 
     @classmethod
     def parse(cls, body: JSON) -> Cluster:
-        """Read the cluster."""
+        """Create an instance from a node's JSON."""
         return cls(body["name"], body["self"], tuple(Member.parse(one) for one in body["members"]))
 
 
 @dataclass(frozen=True, slots=True)
 class Health:
-    """Whether a node should get traffic, and why not. It is true when it should."""
+    """A node's readiness, with the reasons if it is not ready. It is truthy if the node is ready."""
 
     status: str
     checks: Mapping[str, str] = field(default_factory=dict)
@@ -681,19 +686,19 @@ class Health:
 
     @classmethod
     def parse(cls, body: JSON) -> Health:
-        """Read the answer of a probe."""
+        """Create an instance from a node's JSON."""
         return cls(body["status"], {one["name"]: one.get("detail") or one["status"] for one in body.get("checks", ())})
 
 
 @dataclass(frozen=True, slots=True)
 class Charge:
-    """What a usage event costs: money as decimal strings, exactly as the node said.
+    """The cost of a usage event. Amounts of money are exact decimal strings.
 
     Attributes:
         total: empty when no price is known; the event is priced once there is one.
         price_version: the `model` glob and the `effective_from` of the price.
-        standing: where the agent stands against its limits after the event, as the node wrote it.
-        error: of several events, why this one was refused; empty when it was not.
+        standing: the state of the agent's limits after the event, as JSON.
+        error: why the node refused this event of a batch; empty if the node accepted it.
     """
 
     event_id: str
@@ -708,7 +713,7 @@ class Charge:
 
     @classmethod
     def parse(cls, body: JSON) -> Charge:
-        """Read a rated event."""
+        """Create an instance from a node's JSON."""
         return cls(
             body.get("event_id", ""),
             body.get("total", ""),
@@ -724,7 +729,7 @@ class Charge:
 
 @dataclass(frozen=True, slots=True)
 class UsageReport:
-    """What an agent or a tenant used from one day to another (both included), rated.
+    """The usage and cost of an agent or a tenant between two days, inclusive.
 
     Attributes:
         unpriced: some items have no `amount`, since their model has no price.
@@ -746,7 +751,7 @@ class UsageReport:
 
     @classmethod
     def parse(cls, body: JSON) -> UsageReport:
-        """Read the totals of an agent."""
+        """Create an instance from a node's JSON."""
         return cls(
             body.get("agent", ""),
             day(body.get("from")),
@@ -760,15 +765,29 @@ class UsageReport:
             body.get("next"),
         )
 
+    def _followed_by(self, page: UsageReport) -> UsageReport:
+        """Append the next page. Other pages than those of agents have the total of all pages."""
+        is_partial = any(item.get("agent") for item in page.items)
+        total = Decimal(self.total) + Decimal(page.total if is_partial else 0)
+        return replace(
+            self,
+            currency=self.currency or page.currency,
+            total=f"{total.normalize():f}",
+            items=self.items + page.items,
+            unpriced=self.unpriced or page.unpriced,
+            approximate=self.approximate or page.approximate,
+            next=page.next,
+        )
+
 
 @dataclass(frozen=True, slots=True)
 class UsageEvent:
-    """Something that was used, to be rated once however often it is sent.
+    """Usage that the nodes bill once, however often you send it.
 
     Attributes:
-        event_id: the same for every try to record the same event; made up when empty.
+        event_id: identifies the event across retries. The client generates one if it is empty.
         consume: also take the tokens from the agent's bucket.
-        session: which session of the agent it belongs to, for limits that count sessions.
+        session: the agent's session, for limits that apply to each session.
         tag: a name by which statements can group events, such as a feature or a customer.
         service_tier: how the provider processed the call, such as `batch`.
     """
@@ -797,7 +816,7 @@ class UsageEvent:
     image_output_tokens: int = 0
 
     def body(self, event_id: str) -> JSON:
-        """As a request has it: zeros and what is not set stay out."""
+        """Return the JSON for a request, without zeros and unset fields."""
         body: JSON = {"event_id": self.event_id or event_id, "agent": self.agent, "model": self.model}
         for name in ("input_tokens", "output_tokens", "cached_input_tokens", "reasoning_tokens", "tag", *PRICED_APART):
             if value := getattr(self, name):
@@ -811,7 +830,7 @@ class UsageEvent:
         return body
 
     def of_hold(self) -> JSON:
-        """As a settlement has it: the hold says whose it is, and has an id."""
+        """Return the JSON for a settlement, which takes the agent and the ID from its reservation."""
         body = self.body("")
         del body["agent"], body["event_id"]
         return body
@@ -833,7 +852,7 @@ class Price:
 
     @classmethod
     def parse(cls, body: JSON, model: str = "") -> Price:
-        """Read a price as a node writes it."""
+        """Create an instance from a node's JSON."""
         return cls(
             body.get("model") or body.get("name") or model,
             body.get("currency", ""),
@@ -845,6 +864,36 @@ class Price:
             instant(body.get("effective_from")),
             raw=body,
         )
+
+
+@dataclass(frozen=True, slots=True)
+class Assignment:
+    """The policy that is assigned to an agent, such as a customer's plan.
+
+    Attributes:
+        policy: the name of the policy; empty if the agent has no assignment.
+        limits: the agent's own amounts, by the names of the limits. A fraction is a decimal string.
+        month_start: the day on which the agent's monthly budgets begin; None for the policy's day.
+        problem: why the assignment or a part of it has no effect; otherwise empty.
+    """
+
+    agent: str
+    policy: str
+    limits: Mapping[str, int | str] = field(default_factory=dict)
+    month_start: int | None = None
+    problem: str = ""
+
+    @classmethod
+    def parse(cls, body: JSON) -> Assignment:
+        """Create an instance from a node's JSON."""
+        amounts = body.get("limits", {}).items()
+        limits = {name: one if isinstance(one, int) else f"{Decimal(str(one)):f}" for name, one in amounts}
+        return cls(body["agent"], body["policy"], limits, body.get("month_start"), body.get("problem", ""))
+
+    def body(self) -> JSON:
+        """Return the JSON for a request."""
+        day = {} if self.month_start is None else {"month_start": self.month_start}
+        return {"agent": self.agent, "policy": self.policy, "limits": dict(self.limits), **day}
 
 
 @dataclass(frozen=True, slots=True)
@@ -862,7 +911,7 @@ class Stop:
 
     @classmethod
     def parse(cls, body: JSON) -> Stop:
-        """Read a stop as a node writes it."""
+        """Create an instance from a node's JSON."""
         return cls(body["agent"], body["reason"], instant(body.get("stopped_at")), body.get("stopped_by", ""))
 
 
@@ -885,14 +934,14 @@ class Correction:
 
     @classmethod
     def parse(cls, body: JSON) -> Correction:
-        """Read a correction as a node writes it."""
+        """Create an instance from a node's JSON."""
         original, amount = body.get("original"), body.get("amount")
         return cls(body["kind"], body.get("event_id", ""), body["reason"], original, amount, raw=body)
 
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """Some lines of a listing, in order; pass `next` as `after` to get the following ones."""
+    """One page of a listing. Pass `next` as `after` to get the next page."""
 
     items: tuple[Any, ...]
     next: str | None = None
@@ -906,7 +955,7 @@ class Page:
 
 @dataclass(frozen=True, slots=True)
 class TokenUsage:
-    """What a model says it used. Cached, audio and reasoning tokens are parts of input and output, not additions."""
+    """A model's reported usage. The input and output tokens include the cached, audio and reasoning tokens."""
 
     input_tokens: int = 0
     output_tokens: int = 0
@@ -922,7 +971,7 @@ class TokenUsage:
     image_output_tokens: int = 0
 
     def amounts(self) -> JSON:
-        """The token classes, as a request has them."""
+        """Return the token classes as JSON for a request."""
         names = "input_tokens", "cached_input_tokens", "output_tokens"
         return {name: value for name in names if (value := getattr(self, name))}
 

@@ -17,11 +17,11 @@ log = logging.getLogger("openclaw_rating")
 
 @dataclass(frozen=True, slots=True)
 class ModelCall:
-    """A call of a model that ended.
+    """A completed model call.
 
     Attributes:
         seconds: how long it took; for a stream, until its end.
-        error: the class of what went wrong, or None.
+        error: the kind of error, or None.
     """
 
     model: str
@@ -50,25 +50,25 @@ class NetUsage:
 
 
 class Observer:
-    """Gets told what a client does. Override what you need; an exception is logged and otherwise ignored."""
+    """Receives a client's events. Override the methods that you need. The client logs and ignores their exceptions."""
 
     def on_decision(self, decision: Decision, seconds: float) -> None:
-        """A bucket was asked, and answered."""
+        """Called after each decision of a bucket."""
 
     def on_usage(self, agent: str, tokens: int, source: Source) -> None:
-        """Tokens were used; fewer than none when some were given back.
+        """Called when tokens are used. The number is negative for a refund.
 
-        Tokens that a reservation keeps count here when it is settled, with what was used in the end.
+        A reservation counts here when it is settled, with its actual usage.
         """
 
     def on_unavailable(self, url: str, reason: str) -> None:
-        """A node that was in use is out of use now."""
+        """Called when a node becomes unreachable."""
 
     def on_recovered(self, url: str) -> None:
-        """A node is in use again."""
+        """Called when a node is reachable again."""
 
     def on_model_call(self, call: ModelCall) -> None:
-        """A call of a model ended."""
+        """Called when a model call ends."""
 
 
 class Observers:

@@ -24,11 +24,10 @@ _MODEL = re.compile(r"[ -~]{1,128}")
 
 
 def usage_of(answer: Any) -> TokenUsage | None:
-    """The usage that an answer, or an event of a stream, carries; None when it carries none.
+    """Return the usage in a model's response or stream event, or None if it has none.
 
-    Understands the `usage` of OpenAI's chat completions, responses and embeddings, of Anthropic's messages and of their
-    streams (`message_start`, `message_delta`, `response.completed`), of what imitates them, and `usage_metadata` as
-    LangChain has it.
+    It reads the `usage` of OpenAI's chat completions, responses and embeddings, of Anthropic's
+    messages, of their streams, and of compatible APIs. It also reads LangChain's `usage_metadata`.
     """
     for holder in _holders(answer):
         for name in ("usage", "usage_metadata"):

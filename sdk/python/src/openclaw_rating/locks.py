@@ -93,7 +93,7 @@ def lock(client: OpenClawClient, name: str, *, ttl_seconds: int = 30, wait: floa
 
     Args:
         client: reaches the nodes, which need the policy for locks from the guide to the store.
-        name: of the lock.
+        name: the name of the lock.
         ttl_seconds: after this time, the lock of a dead holder ends.
         wait: seconds after which a lock that stays taken raises `RateLimitError`.
     """

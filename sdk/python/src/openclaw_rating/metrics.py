@@ -4,8 +4,8 @@
 
     exported = metrics.register(client)
 
-Nothing is registered until then, so code of yours may have a counter `openclaw_tokens_used_total` of its own; register
-the client in another registry in that case, or leave the counting to the client.
+Importing this module registers nothing. If your code has its own counter
+`openclaw_tokens_used_total`, remove it, or register the client in another registry.
 """
 
 from __future__ import annotations
@@ -31,18 +31,18 @@ OTHER = "other"
 
 
 def agent_of(key: str) -> str:
-    """The agent a key is about: `42` of `agent:42:tokens`, otherwise the key itself."""
+    """Return the agent's label for a key: `42` for `agent:42:tokens`, and otherwise the key itself."""
     return key.removeprefix("agent:").removesuffix(":tokens") if key.startswith("agent:") else key
 
 
 class Metrics(Observer):
-    """What is exported of one client; see `register`.
+    """The Prometheus metrics of one client; see `register`.
 
     - `openclaw_tokens_used_total{agent_id}`: tokens used. Reservations count with what they are settled with. What is
       refunded is taken off what is used next, since a counter cannot fall.
     - `openclaw_decisions_total{outcome,source}`: answers of buckets: allowed or denied, and by whom.
     - `openclaw_decision_seconds`: how long they took.
-    - `openclaw_degraded`: 1 while no node is believed to be well.
+    - `openclaw_degraded`: 1 while no node is reachable.
     - `openclaw_unreported_tokens`: consumed without a node, and not yet reported.
     - `openclaw_endpoint_up{url}`: 1 while a node is in use.
     - `openclaw_model_calls_total{model,outcome}`, `openclaw_model_call_seconds{model}`,
@@ -96,7 +96,7 @@ class Metrics(Observer):
             self.endpoint_up.labels(endpoint.name).set(not endpoint.open)
 
     def on_decision(self, decision: Decision, seconds: float) -> None:
-        """Count an answer."""
+        """Count a decision."""
         self.decisions.labels("allowed" if decision.allowed else "denied", decision.source).inc()
         self.decision_seconds.observe(seconds)
         if decision.allowed:
@@ -109,11 +109,11 @@ class Metrics(Observer):
             self.tokens_used.labels(label).inc(used)
 
     def on_unavailable(self, url: str, reason: str) -> None:
-        """A node is out of use."""
+        """Mark a node as unreachable."""
         self.endpoint_up.labels(url).set(0)
 
     def on_recovered(self, url: str) -> None:
-        """A node is in use again."""
+        """Mark a node as reachable."""
         self.endpoint_up.labels(url).set(1)
 
     def on_model_call(self, call: ModelCall) -> None:
@@ -135,7 +135,7 @@ class Metrics(Observer):
             return agent
 
     def unregister(self) -> None:
-        """Export nothing any more."""
+        """Remove the metrics from the registry."""
         self._client.remove_observer(self)
         for one in (
             self.tokens_used,
@@ -158,13 +158,14 @@ def register(
     agent_id: Callable[[str], str] = agent_of,
     max_agents: int = 50,
 ) -> Metrics:
-    """Export what a client does.
+    """Export a client's metrics to Prometheus.
 
     Args:
-        client: which client.
-        registry: where to.
-        agent_id: the label of a key.
-        max_agents: how many agents get a series of their own, the first ones that come; all others share `other`.
+        client: the client to observe.
+        registry: the Prometheus registry.
+        agent_id: returns the label for a key.
+        max_agents: the number of agents that get their own series. Later agents share the label
+            `other`.
     """
     exported = Metrics(client, registry, agent_id, max_agents)
     client.add_observer(exported)

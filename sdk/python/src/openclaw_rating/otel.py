@@ -4,7 +4,7 @@
 
     otel.instrument(client)
 
-Input tokens include those from a cache, and output tokens those of reasoning: the finer numbers are parts of them.
+Input tokens include cached tokens, and output tokens include reasoning tokens.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def _parts(usage: TokenUsage) -> dict[str, int]:
 
 
 class Instrumentation(Observer):
-    """What is recorded of one client; see `instrument`."""
+    """The OpenTelemetry instruments of one client; see `instrument`."""
 
     def __init__(self, meters: MeterProvider, tracers: TracerProvider, provider: str) -> None:
         meter = meters.get_meter(SCOPE, __version__)
@@ -59,7 +59,7 @@ class Instrumentation(Observer):
         self._net = NetUsage()
 
     def on_decision(self, decision: Decision, seconds: float) -> None:
-        """Count an answer of a bucket. Agents are no attribute here: there may be any number of them."""
+        """Count a decision. The agent is not an attribute, because the number of agents is unbounded."""
         attributes = {
             "openclaw.outcome": "allowed" if decision.allowed else "denied",
             "openclaw.source": decision.source,
@@ -67,7 +67,7 @@ class Instrumentation(Observer):
         self._decisions.add(1, attributes)
 
     def on_usage(self, agent: str, tokens: int, source: Source) -> None:
-        """Count tokens. What was given back is taken off what is used next, since a counter cannot fall."""
+        """Count tokens. A counter cannot decrease, so a refund is subtracted from later usage."""
         if (used := self._net.add(source, tokens)) > 0:
             self._used.add(used, {"openclaw.source": source})
 
@@ -116,13 +116,13 @@ def instrument(
     tracer_provider: TracerProvider | None = None,
     provider: str = "openai",
 ) -> Instrumentation:
-    """Record what a client does.
+    """Record a client's decisions and model calls with OpenTelemetry.
 
     Args:
-        client: which client.
+        client: the client to observe.
         meter_provider: where metrics go; the global one when None.
         tracer_provider: where spans go; the global one when None.
-        provider: value of `gen_ai.provider.name`, since an OpenAI-compatible interface may be anybody's.
+        provider: the value of `gen_ai.provider.name`, which the client cannot detect.
     """
     recorded = Instrumentation(
         meter_provider or otel_metrics.get_meter_provider(),

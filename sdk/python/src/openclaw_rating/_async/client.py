@@ -1,4 +1,4 @@
-"""The client of a cluster: one set of connections, one memory of which nodes are well."""
+"""The client of a cluster, which owns the connections and tracks which nodes are reachable."""
 
 from __future__ import annotations
 
@@ -27,46 +27,51 @@ T = TypeVar("T")
 
 
 class AsyncOpenClawClient:
-    """Talks to a clawd cluster. Safe for concurrent use; close it, or use it as a context manager.
+    """The client of a clawd cluster. Safe for concurrent use; close it, or use it as a context manager.
 
     Args:
-        api_key: sent as a bearer token; `OPENCLAW_API_KEY` when None. A node without keys needs none.
-        base_url: one base URL, or several in order of preference (a list, or separated by commas); `OPENCLAW_URL`,
-            else `http://127.0.0.1:8080`, when None. The first that is well is asked.
-        timeout: seconds for one try, or an `httpx2.Timeout`. 2 s, of which 1 s to connect, when None.
-        max_retries: how often a call is made again when its answer says so, or no node could be reached. Every try
-            of a hold, a refund or a report carries the same idempotency key.
-        on_unavailable: what a `TokenBucket` does when no node can be reached: `local` decides by a stricter bucket in
-            this process, `deny` and `allow` say the same to everything, `raise` raises.
-        local_share: how much of a limit a local bucket may hand out, above 0 and at most 1; or `auto` for one part of
-            as many as there are nodes, at most 0.5.
-        max_local_keys: how many buckets are kept in this process, and how many agents' debts.
-        exactly_once: send an idempotency key with every `consume`, too, so that one whose answer got lost is never
-            counted twice. Each costs every node about 500 bytes for a day; without, at most one call per broken
-            connection may be counted once more. Increments and batches of the store get a key, too.
+        api_key: the bearer token. Default: `OPENCLAW_API_KEY`. A node without keys needs none.
+        base_url: one URL, or several in order of preference, as a list or separated by commas. The
+            client uses the first reachable one. Default: `OPENCLAW_URL`, or else
+            `http://127.0.0.1:8080`.
+        timeout: seconds for one attempt, or an `httpx2.Timeout`. Default: 2 s, including 1 s to
+            connect.
+        max_retries: the number of retries after a temporary error or a failed connection. All
+            attempts of a reservation, refund or report have the same idempotency key.
+        on_unavailable: what a `TokenBucket` does if no node is reachable. `local` applies a
+            stricter limit in this process, `deny` denies, `allow` allows, and `raise` raises an
+            error.
+        local_share: the fraction of a limit that this process may grant in an outage: above 0, and
+            at most 1. `auto` is 1 divided by the number of nodes, but at most 0.5.
+        max_local_keys: the maximum number of local buckets, and of agents with unreported
+            consumption.
+        exactly_once: also send an idempotency key with each `consume`, and with increments and
+            batches of the store, so that a retry never counts twice. Each key takes about 500
+            bytes on every node for a day. Without it, a call whose response is lost can count
+            twice.
         kv_session: calls of `kv` see the effects of this client's earlier calls on other nodes. If a node cannot get
             those within 1 s, `fallback` repeats the call without the guarantee, and `strict` raises. `off` never waits.
-        agent: whose tokens `invoke_ai` uses when it is not told; `OPENCLAW_AGENT` when None.
-        ai_base_url: base URL of an OpenAI-compatible interface for `invoke_ai`; `OPENCLAW_AI_URL`, else
-            `OPENAI_BASE_URL`, when None.
-        ai_api_key: sent to that interface; `OPENCLAW_AI_API_KEY` or `OPENAI_API_KEY`, whichever belongs to the
-            variable that the URL came from, when None.
-        ai_timeout: seconds for one call of a model; 120 when None.
-        ca_file: PEM authorities that `https://` nodes are believed by, besides the system's; `OPENCLAW_CA_FILE`
-            when None.
-        client_cert_file: PEM certificate that is shown to nodes that ask for one (`--tls-client-ca-file`), with its
-            chain; `OPENCLAW_CLIENT_CERT_FILE` when None.
-        client_key_file: PEM private key of it, without a password; `OPENCLAW_CLIENT_KEY_FILE`, else the file of the
-            certificate, when None.
-        http_client: an `httpx2.AsyncClient` to use; it stays the caller's to close. Its own headers and base URL do not
-            apply, its transport, proxies, TLS and hooks do.
-        clock: nanoseconds that only go forward; for tests.
+        agent: the default agent of `invoke_ai`. Default: `OPENCLAW_AGENT`.
+        ai_base_url: the URL of an OpenAI-compatible API for `invoke_ai`. Default:
+            `OPENCLAW_AI_URL`, or else `OPENAI_BASE_URL`.
+        ai_api_key: the key for that API. Default: `OPENCLAW_AI_API_KEY` or `OPENAI_API_KEY`,
+            matching the variable that supplied the URL.
+        ai_timeout: seconds for one model call. Default: 120.
+        ca_file: a PEM file with certificate authorities to trust besides the system's. Default:
+            `OPENCLAW_CA_FILE`.
+        client_cert_file: a PEM certificate with its chain, for nodes that require client
+            certificates. Default: `OPENCLAW_CLIENT_CERT_FILE`.
+        client_key_file: the certificate's unencrypted PEM key. Default:
+            `OPENCLAW_CLIENT_KEY_FILE`, or else the certificate's file.
+        http_client: your own `httpx2.AsyncClient`, which you must close yourself. Its transport,
+            proxies, TLS and hooks apply, but its headers and base URL do not.
+        clock: a monotonic clock in nanoseconds, for tests.
 
     Attributes:
-        agents: consume, refund, explain, list.
-        policies: who is limited how.
+        agents: the agents, their buckets and their assignments.
+        policies: the stored policies.
         kv: the key-value store.
-        usage: rated usage events.
+        usage: usage events and statements.
         prices: what models cost.
         cluster: the members.
     """
@@ -133,9 +138,9 @@ class AsyncOpenClawClient:
     def with_options(
         self, *, timeout: float | httpx2.Timeout | None = None, max_retries: int | None = None
     ) -> AsyncOpenClawClient:
-        """The same client, with its connections and its memory, whose resources have other limits of patience.
+        """Return a client that shares these connections, but has another timeout or number of retries.
 
-        Decisions of buckets keep those of the client.
+        The decisions of buckets still use the original settings.
         """
         view = object.__new__(AsyncOpenClawClient)
         view._core, view._driver = self._core, self._driver
@@ -160,28 +165,29 @@ class AsyncOpenClawClient:
         timeout: float | None = None,
         **extra: Any,
     ) -> Completion:
-        """Ask a model through the configured OpenAI-compatible interface, and return its answer.
+        """Call a model through the configured OpenAI-compatible API, and return its response.
 
-        With an agent (here, or of the client) the call is metered: an estimate of its tokens is reserved, settled with
-        what the model says it used, and given back when the call fails. Without one, nothing is reserved: what the
-        caller took from a bucket before stands for the call. How it went is fed back to the nodes either way.
+        If the call or the client names an agent, the client reserves an estimate, and settles it
+        with the model's reported usage. A failed call returns the reservation. Without an agent,
+        the client reserves nothing. In both cases, it reports the outcome to the nodes.
 
         Args:
-            prompt: what to say to the model; or give `messages`.
-            model: which model.
-            messages: a conversation, as the interface has it.
-            agent: whose tokens the call costs.
-            bucket: the bucket whose limit counts for the agent; the node's policy when None.
-            estimate: tokens to reserve; when None, a token for every four bytes, and `max_tokens` or 512.
-            max_tokens: the most the model may answer with.
+            prompt: the user's message. Pass either this or `messages`.
+            model: the name of the model.
+            messages: a conversation in the format of the API.
+            agent: the name of the agent.
+            bucket: the bucket whose limit applies. Default: the agent's stored policy.
+            estimate: the tokens to reserve. Default: one for every four bytes of the prompt, plus
+                `max_tokens` or 512.
+            max_tokens: the maximum number of output tokens.
             record_usage: has no effect: the usage of an agent is always billed.
             timeout: seconds for this call.
             **extra: further members of the request's body, such as `temperature`.
 
         Raises:
-            RateLimitError: the agent's tokens do not suffice now.
-            UpstreamError: the model's interface did not answer, or not with a success.
-            ConfigurationError: no interface is configured.
+            RateLimitError: the agent has too few tokens left.
+            UpstreamError: the model's API did not respond, or returned an error.
+            ConfigurationError: no model API is configured.
         """
         call = self._ask(prompt, model, messages, agent, bucket, estimate, max_tokens, timeout, extra)
         return await self._driver.run(ai.invoke(self._core, call))
@@ -200,9 +206,10 @@ class AsyncOpenClawClient:
         timeout: float | None = None,
         **extra: Any,
     ) -> AsyncIterator[str]:
-        """Ask a model as `invoke_ai` does, and yield the text of its answer as it comes.
+        """Call a model as `invoke_ai` does, and yield the text as it arrives.
 
-        Settled when the stream ends. One that is left early, or breaks off, is settled with what had come until then.
+        The client settles when the stream ends. A stream that ends early costs what was received
+        so far.
         """
         call = self._ask(prompt, model, messages, agent, bucket, estimate, max_tokens, timeout, extra)
         response, meter = await self._driver.run(ai.open_stream(self._core, call))
@@ -253,31 +260,31 @@ class AsyncOpenClawClient:
     # --- watching -----------------------------------------------------------------------------------------------------
 
     def add_observer(self, observer: Observer) -> None:
-        """Tell an observer of decisions, outages and calls of models from now on."""
+        """Notify an observer of future decisions, outages and model calls."""
         self._core.observers.add(observer)
 
     def remove_observer(self, observer: Observer) -> None:
-        """Tell it no longer."""
+        """Stop notifying an observer."""
         self._core.observers.remove(observer)
 
     @property
     def unreported(self) -> int:
-        """Tokens consumed without a node that no node was told of yet."""
+        """The tokens that were consumed during an outage, and are not reported yet."""
         return self._core.ledger.total
 
     @property
     def degraded(self) -> bool:
-        """Whether no node is believed to be well, so that buckets decide as `on_unavailable` says."""
+        """Whether all nodes are unreachable, so that `on_unavailable` applies."""
         return not self._core.endpoints.usable()
 
     # --- end ----------------------------------------------------------------------------------------------------------
 
     async def flush(self) -> bool:
-        """Report now what is still to be reported. False when not all of it could be."""
+        """Send all pending reports now. Return False if some remain."""
         return await self._driver.run(self._core.flush())
 
     async def close(self) -> None:
-        """Report what can be reported, and let go of the connections."""
+        """Send the pending reports, and close the connections."""
         if not self._driver.closed:
             await self.flush()
         await self._driver.close()

@@ -1,4 +1,4 @@
-"""The parts of the interface, as attributes of a client."""
+"""The groups of API routes, which are attributes of a client."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from .._errors import ConflictError, NotFoundError
 from .._models import (
     Agent,
     AgentSummary,
+    Assignment,
     BatchDecision,
     Beside,
     Change,
@@ -53,7 +54,7 @@ class _AsyncResource:
 
 
 class AsyncAgents(_AsyncResource):
-    """Agents and their buckets, without any fallback: what no node answers is an error here."""
+    """Agents and their buckets. These methods have no fallback: they raise an error if no node responds."""
 
     async def consume(
         self,
@@ -66,7 +67,7 @@ class AsyncAgents(_AsyncResource):
         session: str | None = None,
         classes: TokenUsage | None = None,
     ) -> Decision:
-        """Take tokens, if they can be had now. A denial is an answer, not an error.
+        """Take tokens if they are available now. A denial is returned as a decision, and raises no error.
 
         `money` (a decimal string), `requests`, `session` and `classes` are for limits that count those.
         """
@@ -75,7 +76,7 @@ class AsyncAgents(_AsyncResource):
         return await self._call(calls.consume(agent, tokens, policy, keyed=keyed, beside=beside))
 
     async def consume_batch(self, checks: Iterable[Check], *, atomic: bool = False) -> BatchDecision:
-        """Answer many checks, each on its own or all or nothing."""
+        """Decide many checks in one request, either separately or atomically."""
         keyed = self._client._core.settings.exactly_once
         return await self._call(calls.consume_batch(checks, atomic=atomic, keyed=keyed))
 
@@ -86,7 +87,7 @@ class AsyncAgents(_AsyncResource):
         return await self._call(calls.refund(agent, tokens, policy, classes))
 
     async def get(self, agent: str) -> Agent:
-        """Everything that decides the agent's answers. Consumes nothing."""
+        """Return the agent's policy and the state of its limits. Consumes nothing."""
         return await self._call(calls.get_agent(agent))
 
     async def peek(self, agent: str, tokens: int = 1, *, money: str | None = None, session: str | None = None) -> bool:
@@ -119,12 +120,44 @@ class AsyncAgents(_AsyncResource):
         """Forget the agent and its totals."""
         await self._call(calls.delete_agent(agent))
 
+    async def assign(
+        self, agent: str, policy: str, *, limits: Mapping[str, int | str] | None = None, month_start: int | None = None
+    ) -> Assignment:
+        """Give an agent a policy, such as a customer's plan. The agent keeps its usage.
+
+        This replaces the agent's earlier assignment. `Assignment` describes the arguments.
+        """
+        body = Assignment(calls.name_of(agent), policy, limits or {}, month_start).body()
+        return await self._call(calls.assignment("PUT", agent, body))
+
+    async def assign_many(self, assignments: Iterable[Assignment]) -> None:
+        """Store up to 1000 assignments, all or none. An empty policy ends an assignment."""
+        await self._call(calls.assign_many(assignments))
+
+    async def unassign(self, agent: str) -> None:
+        """Return an agent to the policy that matches its name."""
+        await self._call(calls.assignment("DELETE", agent))
+
+    async def assignment(self, agent: str) -> Assignment:
+        """Return an agent's assignment. Raises `NotFoundError` if it has none."""
+        return await self._call(calls.assignment("GET", agent))
+
+    async def assignments(self, *, policy: str | None = None, prefix: str = "") -> AsyncIterator[Assignment]:
+        """Yield all assignments, or those of one policy, ordered by agent."""
+        after: str | None = None
+        while True:
+            page = await self._call(calls.list_assignments(policy, prefix, after))
+            for one in page:
+                yield one
+            if not (after := page.next):
+                return
+
     async def stop(self, agent: str, reason: str | None = None) -> Stop:
         """Deny every call of an agent, or of all agents that match a pattern, on all nodes until `resume`."""
         return await self._call(calls.stop_agent(agent, reason))
 
     async def resume(self, agent: str) -> None:
-        """End a stop. `NotFoundError` when there is none of this name."""
+        """Resume a stopped agent or pattern. Raises `NotFoundError` if it is not stopped."""
         await self._call(calls.resume_agent(agent))
 
     async def stops(self, *, prefix: str = "", after: str | None = None, limit: int | None = None) -> Page:
@@ -137,7 +170,7 @@ class AsyncAgents(_AsyncResource):
 
 
 class AsyncPolicies(_AsyncResource):
-    """Who is limited how."""
+    """Stored policies, which set the limits of agents."""
 
     async def get(self, name: str) -> Policy:
         """One policy."""
@@ -170,10 +203,10 @@ class AsyncPolicies(_AsyncResource):
     ) -> Policy:
         """Create or replace a policy.
 
-        It has a capacity that refills, or one for each period of a `window` (`{"unit": "day"}`), or only `limits`:
-        mappings with the members that the interface has, such as
-        `{"name": "spend", "unit": "money", "capacity": "25", "window": {"unit": "month"}, "warn_at": [0.8]}`. `more`
-        is for whatever else a policy may say.
+        A policy has a capacity that refills, a capacity for each period of a `window` (`{"unit":
+        "day"}`), or only `limits`. Each limit is a mapping with the fields of the API, such as
+        `{"name": "spend", "unit": "money", "capacity": "25", "window": {"unit": "month"},
+        "warn_at": [0.8]}`. Pass other fields of the policy in `more`.
         """
         refills: dict[str, Any] = {"capacity": capacity}
         if capacity is not None and refill_rate is not None and interval_seconds is not None:
@@ -202,7 +235,7 @@ class AsyncPolicies(_AsyncResource):
         return await self._call(calls.put_policy(name, body, if_match, if_none_match))
 
     async def delete(self, name: str, *, if_match: str | None = None) -> None:
-        """Delete a policy. Its agents fall to the next one that fits."""
+        """Delete a policy. Its agents get the next matching policy."""
         await self._call(calls.delete_policy(name, if_match))
 
     async def list(self, *, prefix: str = "", after: str | None = None, limit: int | None = None) -> Page:
@@ -246,7 +279,7 @@ class AsyncKV(_AsyncResource):
         return token_hex(16) if given is None and self._client._core.settings.exactly_once else given
 
     async def get(self, key: str, *, replicas: str | None = None) -> Entry:
-        """What a key holds; `NotFoundError` when it holds nothing."""
+        """Return the entry of a key. Raises `NotFoundError` if the key does not exist."""
         return await self._store(calls.get_key(key), replicas)
 
     async def put(
@@ -362,12 +395,12 @@ class AsyncKV(_AsyncResource):
     async def watch(
         self, *, prefix: str = "", last_id: str | None = None, initial: bool = False
     ) -> AsyncIterator[Change]:
-        """Changes as they happen, without end.
+        """Yield changes as they happen, indefinitely.
 
-        When the connection is lost it is made again, with the next node if need be, and goes on after the last change
-        that was seen: nothing is missed, though a change may be seen twice. `reset` says that the content of every
-        watched key follows. With `initial`, the watch begins that way, and `synced` marks the end of the content.
-        A watch that cannot continue raises an `OpenClawError`.
+        After a lost connection, the client reconnects, to another node if necessary. It misses no
+        change, but may repeat one. After a `reset` event, the current value of every watched key
+        follows, and then `synced`. With `initial`, the watch begins that way. A watch that cannot
+        continue raises an `OpenClawError`.
         """
         core = self._client._core
         watch = Watch(prefix, last_id, initial=initial)
@@ -388,14 +421,14 @@ class AsyncKV(_AsyncResource):
 
 
 class AsyncUsage(_AsyncResource):
-    """What was used, rated. Nodes that cannot do that yet make for a `FeatureUnavailableError`."""
+    """Usage events and statements. A node without billing causes a `FeatureUnavailableError`."""
 
     async def record(self, event: UsageEvent) -> Charge:
-        """Have one event rated. It counts once, however often it is sent with the same `event_id`."""
+        """Bill one event. It counts once, however often you send the same `event_id`."""
         return (await self._call(calls.record_usage([event])))[0]
 
     async def record_many(self, events: Sequence[UsageEvent]) -> tuple[Charge, ...]:
-        """Have several events rated in one call."""
+        """Bill several events in one request."""
         return await self._call(calls.record_usage(events)) if events else ()
 
     async def get(
@@ -408,12 +441,18 @@ class AsyncUsage(_AsyncResource):
         zone: str | None = None,
         after: str | None = None,
     ) -> UsageReport:
-        """What an agent, or the whole tenant, used from one day to another (both included), by default this month.
+        """Return the statement of an agent or the whole tenant between two days, inclusive. Default: this month.
 
-        An instant stands for its day. `group_by` is `model`, `day`, `session` or `tag`, and for the tenant also `agent`
-        or `parent`. Days are those of UTC, or of a `zone` such as `Asia/Tokyo`.
+        A time selects its whole day. `group_by` is `model`, `day`, `session` or `tag`, and for the
+        tenant also `agent` or `parent`. Days are in UTC, or in a `zone` such as `Asia/Tokyo`.
+
+        The statement is complete, unless you ask for one page with `after`.
         """
-        return await self._call(calls.get_usage(agent, start, end, group_by, zone, after))
+        report = await self._call(calls.get_usage(agent, start, end, group_by, zone, after))
+        while report.next and after is None:
+            page = await self._call(calls.get_usage(agent, report.start, report.end, group_by, zone, report.next))
+            report = report._followed_by(page)
+        return report
 
     async def closing(
         self, *, days: int | None = None, details: bool | None = None, backfill: bool = False
@@ -432,7 +471,7 @@ class AsyncUsage(_AsyncResource):
         return await self._call(calls.closing(change))
 
     async def void(self, event_id: str, reason: str) -> Correction:
-        """Have an event count nothing. Possible once, within 48 hours after it was first reported."""
+        """Cancel the charge of an event. You can do so once, within 48 hours of its first report."""
         return await self._call(calls.correct_usage(event_id, reason, {"void": True}))
 
     async def amend(
@@ -458,7 +497,7 @@ class AsyncUsage(_AsyncResource):
 
 
 class AsyncPrices(_AsyncResource):
-    """What models cost. Nodes that cannot do that yet make for a `FeatureUnavailableError`."""
+    """Prices of models. A node without billing causes a `FeatureUnavailableError`."""
 
     async def get(self, model: str) -> Price:
         """The price of a model."""
@@ -501,10 +540,10 @@ class AsyncPrices(_AsyncResource):
         effective_from: datetime | None = None,
         **more: Any,
     ) -> Price:
-        """Replace the amounts of a price from its beginning, and have its usage rated again.
+        """Correct a price retroactively, which also changes the cost of past usage.
 
-        `effective_from` selects the version; without it, the one that holds is corrected. `more` is for the other
-        members that a price may have, as in `put`.
+        `effective_from` selects the version; the default is the current one. Pass other fields of
+        the price in `more`, as for `put`.
         """
         body: dict[str, Any] = {
             "reason": reason,
@@ -526,7 +565,7 @@ class AsyncPrices(_AsyncResource):
 
 
 class AsyncClusterView(_AsyncResource):
-    """The members, and what operators do."""
+    """The members of the cluster, and operations on them."""
 
     async def get(self) -> Cluster:
         """The members as the node sees them, itself included."""
@@ -541,7 +580,7 @@ class AsyncClusterView(_AsyncResource):
         await self._call(calls.leave_cluster())
 
     async def forget(self, member: str) -> str:
-        """Declare a member lost for good; returns its node id."""
+        """Remove a permanently lost member, and return its node ID."""
         return await self._call(calls.forget_member(member))
 
     async def ready(self) -> Health:
@@ -549,5 +588,5 @@ class AsyncClusterView(_AsyncResource):
         return await self._call(calls.health("/readyz"))
 
     async def alive(self) -> Health:
-        """Whether the node's process is well."""
+        """Whether the node's process is running."""
         return await self._call(calls.health("/livez"))

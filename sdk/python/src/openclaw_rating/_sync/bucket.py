@@ -1,5 +1,5 @@
 # Made by scripts/unasync.py from _async/bucket.py: change that one.
-"""Token buckets, and the tokens they keep for calls whose cost is not known yet."""
+"""Token buckets, and reservations for calls whose cost is not known yet."""
 
 from __future__ import annotations
 
@@ -29,15 +29,16 @@ C = TypeVar("C")
 
 
 class TokenBucket:
-    """A limit for each key: `capacity` tokens at most, of which `refill_rate` come back in `interval_seconds`.
+    """A token bucket for each key: it has up to `capacity` tokens, and gains `refill_rate` every `interval_seconds`.
 
-    The nodes keep one bucket for each key and these three numbers, whoever asks for it. Without numbers, the policies
-    of the nodes say what the limit is. When no node can be reached, the client's `on_unavailable` decides.
+    All processes that use the same key and numbers share one bucket. If you omit the numbers, the
+    stored policies set the limit. If no node is reachable, the client's `on_unavailable` setting
+    applies.
 
     Args:
-        client: the client to ask with.
+        client: the client that sends the requests.
         capacity: the largest burst, in tokens.
-        refill_rate: tokens that come back in every interval.
+        refill_rate: the number of tokens added in each interval.
         interval_seconds: the length of the interval, also as text such as `"1h"`.
     """
 
@@ -59,7 +60,7 @@ class TokenBucket:
         self._run = client._driver.run
 
     def consume(self, key: str, tokens: int = 1) -> bool:
-        """Take tokens if they can be had now. True when they were taken."""
+        """Take tokens if they are available now, and return whether they were."""
         return (self._run(self._core.decide(key, whole(tokens), self.policy))).allowed
 
     def try_consume(
@@ -72,17 +73,18 @@ class TokenBucket:
         session: str | None = None,
         classes: TokenUsage | None = None,
     ) -> Decision:
-        """Take tokens if they can be had now, and tell all about the answer. It is true when they were taken.
+        """Take tokens if they are available now, and return the decision, which is truthy if the call is allowed.
 
-        Where an agent has several limits, a call passes all of them or takes nothing; `decision.limits` says what each
-        has left, and `decision.binding` which one denied.
+        If the agent has several limits, the call passes all of them or takes nothing.
+        `decision.limits` has the state of each limit, and `decision.binding` names the one that
+        denied.
 
         Args:
-            key: whose tokens.
-            tokens: how many.
+            key: the name of the agent.
+            tokens: the number of tokens to take.
             money: what the call costs, as a decimal string such as `"0.0125"`, for limits of money.
-            requests: how many calls it stands for, for limits of requests; one when None.
-            session: which session of the agent it belongs to, for limits that count sessions.
+            requests: the amount to take from limits of requests. Default: 1.
+            session: the agent's session, for limits that apply to each session.
             classes: input, cached and output tokens, for limits that distinguish them; `tokens` is at least their sum.
         """
         tokens, beside = covering(tokens, classes), Beside.of(money, requests, session, classes)
@@ -99,25 +101,25 @@ class TokenBucket:
         session: str | None = None,
         classes: TokenUsage | None = None,
     ) -> Decision:
-        """Take tokens, waiting for them if need be: in the queue of a node, in the order of arrival.
+        """Take tokens, and wait for them if necessary. A node serves waiting calls in their order of arrival.
 
         Args:
-            key: whose tokens.
-            tokens: how many.
-            wait: how many seconds to wait at most; True for as long as it takes, False for not at all.
-            money: as for `try_consume`, and so are the following.
-            requests: how many calls it stands for.
-            session: which session of the agent it belongs to.
+            key: the name of the agent.
+            tokens: the number of tokens to take.
+            wait: the longest wait in seconds. True waits indefinitely, and False does not wait.
+            money: the cost of the call as a decimal string, for limits of money.
+            requests: the amount to take from limits of requests. Default: 1.
+            session: the agent's session, for limits that apply to each session.
             classes: input, cached and output tokens, for limits that distinguish them; `tokens` is at least their sum.
 
         Raises:
-            RateLimitError: they could not be had in that time.
+            RateLimitError: the tokens did not become available in time.
         """
         tokens, beside = covering(tokens, classes), Beside.of(money, requests, session, classes)
         return self._run(acquire(self._core, key, whole(tokens), self.policy, wait, beside))
 
     def refund(self, key: str, tokens: int, *, classes: TokenUsage | None = None) -> int:
-        """Give tokens back that were taken but not needed; returns how many it were in fact."""
+        """Return unused tokens to the bucket. The result is the number that the node accepted."""
         refunded = (self.client.agents.refund(key, tokens, policy=self.policy, classes=classes)).refunded
         self._core.note_usage(key, -refunded)
         return refunded
@@ -138,27 +140,29 @@ class TokenBucket:
         session: str | None = None,
         classes: TokenUsage | None = None,
     ) -> Reservation:
-        """Keep tokens, money or both for a call whose cost is not known yet.
+        """Reserve tokens, money or both for a call whose cost is not known yet.
 
-        Use what is returned as a context manager: it is settled with the amount said last, with the whole estimate
-        when none was said, and cancelled when the block raises.
+        Use the result as a context manager. When the block ends, it settles the amount that you
+        last reported, or else the whole estimate. If the block raises, it cancels the reservation.
 
         Args:
-            key: whose tokens.
-            tokens: how many the call may use; at least one, unless money is kept or they are estimated.
-            estimate: `"auto"` has the node say how many, by what calls of the model used before.
+            key: the name of the agent.
+            tokens: the number of tokens to reserve: at least 1, unless you pass `money` or
+                `estimate`.
+            estimate: with `"auto"`, the node estimates the tokens from earlier calls of the model.
             model: for an estimate, the model that is called.
-            input_tokens: for an estimate, the tokens of the prompt; they are kept whole.
-            max_tokens: for an estimate, the most that the answer can have: kept while too few calls are known.
-            ttl_seconds: after how long nobody settles it any more; 300 when None.
+            input_tokens: for an estimate, the tokens of the prompt, which are reserved in full.
+            max_tokens: for an estimate, the maximum output. The node reserves it until it has seen
+                enough calls.
+            ttl_seconds: the lifetime of the reservation; 300 when None.
             wait: as for `acquire`.
             money: what the call may cost, as a decimal string, for limits of money.
-            requests: how many calls it stands for, for limits of requests; one when None.
-            session: which session of the agent it belongs to, for limits that count sessions.
+            requests: the amount to take from limits of requests. Default: 1.
+            session: the agent's session, for limits that apply to each session.
             classes: input, cached and output tokens, for limits that distinguish them; `tokens` is at least their sum.
 
         Raises:
-            RateLimitError: so much cannot be had in time.
+            RateLimitError: the tokens did not become available in time.
         """
         tokens, beside = covering(tokens, classes), Beside.of(money, requests, session, classes)
         auto = Estimate.of(estimate, tokens, model, input_tokens, max_tokens)
@@ -182,12 +186,13 @@ class TokenBucket:
         """A decorator: each call of the function takes tokens first.
 
         Args:
-            key: whose tokens; or a function of the call's arguments, or a format of their names: `"agent:{agent_id}"`.
-            tokens: how many; or a function of the call's arguments.
+            key: the agent's name, a function of the call's arguments, or a template such as
+                `"agent:{agent_id}"`.
+            tokens: the number of tokens, or a function of the call's arguments.
             wait: as for `acquire`.
 
         Raises:
-            RateLimitError: instead of a call for which the tokens could not be had.
+            RateLimitError: the tokens did not become available in time.
         """
 
         def decorate(function: Callable[P, R]) -> Callable[P, R]:
@@ -213,23 +218,26 @@ class TokenBucket:
         usage: Callable[[C], TokenUsage | None] | None = None,
         settle_every: int | None = None,
     ) -> Iterator[C]:
-        """Pass on what a model streams, metered: reserve, count, settle at the end.
+        """Meter a model's stream: reserve tokens, yield and count the chunks, and settle at the end.
 
-        A stream that is left early or breaks off is settled with the prompt and with what had come until then. Where
-        the model has not yet said how long the prompt is, `input_tokens` stand for it; without them, the estimate is
-        charged.
+        A stream that ends early costs its prompt and the chunks received so far. If the model has
+        not reported the size of the prompt, `input_tokens` counts instead. Without `input_tokens`,
+        the stream costs the estimate.
 
         Args:
-            key: whose tokens.
+            key: the name of the agent.
             chunks: the stream.
-            estimate: tokens to reserve before the first chunk is asked for.
-            input_tokens: tokens of the prompt, for a stream that ends before the model says what it used.
-            count: tokens of one chunk; they add up. 1 for each chunk when neither this nor `usage` is given.
-            usage: what a chunk says of the usage so far, such as `usage_of`; wins over the count when it says anything.
+            estimate: the tokens to reserve before reading the first chunk.
+            input_tokens: the tokens of the prompt, for a stream that ends before the model reports
+                its usage.
+            count: returns the tokens of one chunk. Without `count` and `usage`, each chunk counts
+                as 1.
+            usage: returns the usage so far from a chunk, as `usage_of` does. Its result replaces
+                the count.
             settle_every: report to the nodes after each further batch of this many tokens.
 
         Raises:
-            RateLimitError: the estimate cannot be had now.
+            RateLimitError: the estimated tokens are not available now.
         """
         cost = StreamCost(estimate, input_tokens, count, usage)
         reservation = self.reserve(key, estimate)
@@ -248,13 +256,13 @@ class TokenBucket:
 
 
 class Reservation:
-    """Tokens that are kept until they are settled or cancelled. A context manager.
+    """Tokens that are reserved until you settle or cancel them. Use it as a context manager.
 
     Attributes:
-        agent: whose tokens.
-        tokens: how many are kept.
-        decision: the answer that granted them.
-        id: what the nodes call it, or None where they do not know holds.
+        agent: the name of the agent.
+        tokens: the number of reserved tokens.
+        decision: the decision that granted the reservation.
+        id: the reservation's ID, or None if no node has stored the reservation.
     """
 
     def __init__(self, client: OpenClawClient, held: holds.Held, model: str | None = None) -> None:
@@ -285,7 +293,7 @@ class Reservation:
 
     @property
     def settlement(self) -> Settlement | None:
-        """The outcome, once there is one."""
+        """The result of the settlement, or None while the reservation is open."""
         return self._held.settlement
 
     def use(
@@ -297,7 +305,7 @@ class Reservation:
         model: str | None = None,
         tag: str = "",
     ) -> None:
-        """Say what the call cost, to be settled when the block ends; as for `settle`."""
+        """Record the cost of the call, which is settled when the block ends. The arguments are as for `settle`."""
         self._amount = usage.total if tokens is None and usage is not None else tokens
         self._money = money
         self._usage = usage
@@ -307,9 +315,9 @@ class Reservation:
             self.classify(usage)
 
     def classify(self, classes: TokenUsage | Callable[[], TokenUsage | None] | None) -> None:
-        """Say which of the used tokens are input, cached and output tokens, without billing them.
+        """Divide the used tokens into input, cached and output tokens, without billing them.
 
-        A function is called whenever the reservation is settled.
+        If you pass a function, each settlement calls it.
         """
         self._held.classes = classes if callable(classes) else lambda: classes
 
@@ -318,7 +326,7 @@ class Reservation:
         self._amount = (self._amount or 0) + tokens
 
     def update(self, tokens: int, *, money: str | None = None) -> Settlement:
-        """Settle in parts: report the totals of the tokens and the money that were used until now."""
+        """Report the total tokens and money used so far, and keep the reservation open."""
         self._amount = tokens
         self._money = money
         return self._run(holds.settle(self._core, self._held, tokens, final=False, money=money))
@@ -332,14 +340,16 @@ class Reservation:
         model: str | None = None,
         tag: str = "",
     ) -> Settlement:
-        """Settle with what the call cost in the end, in all; the amount said last, else the estimate, when None.
+        """End the reservation with the call's total cost: by default the last reported amount, or else the estimate.
 
-        Less than was kept goes back, more is charged. The same amount again is the same answer.
+        Unused tokens return to the limit, and extra tokens are charged. Repeating the same amount
+        changes nothing.
 
         Args:
-            tokens: how many were used; those of `usage` when None.
-            money: what was spent, as a decimal string; the price of `usage` when None, and without one what was kept.
-            usage: what the model says it used, such as `usage_of` tells: it is billed with the settlement, once.
+            tokens: the number of tokens used. Default: the total of `usage`.
+            money: the cost as a decimal string. Default: the price of `usage`, or else the
+                reserved money.
+            usage: the usage that the model reported, as from `usage_of`. The node bills it once.
             model: the model that was called; needed with `usage`, unless the reservation was estimated for one.
             tag: with `usage`, a name by which statements can group it.
         """
@@ -359,11 +369,11 @@ class Reservation:
         return replace(event(self.agent, self._model, self._usage), session=session, tag=self._tag)
 
     def cancel(self) -> None:
-        """Give everything back. Does nothing once settled."""
+        """Return all reserved tokens. This has no effect after a settlement."""
         self._run(holds.cancel(self._core, self._held))
 
     def abandon(self, tokens: int = 0) -> None:
-        """Settle in the background, with what was used until now; for where nothing can be waited for."""
+        """Settle the usage so far in the background. Use it in code that cannot wait."""
         holds.abandon(self._core, self._held, tokens)
 
     def __enter__(self) -> Reservation:

@@ -1,5 +1,5 @@
 # Made by scripts/unasync.py from _async/resources.py: change that one.
-"""The parts of the interface, as attributes of a client."""
+"""The groups of API routes, which are attributes of a client."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from .._errors import ConflictError, NotFoundError
 from .._models import (
     Agent,
     AgentSummary,
+    Assignment,
     BatchDecision,
     Beside,
     Change,
@@ -54,7 +55,7 @@ class _Resource:
 
 
 class Agents(_Resource):
-    """Agents and their buckets, without any fallback: what no node answers is an error here."""
+    """Agents and their buckets. These methods have no fallback: they raise an error if no node responds."""
 
     def consume(
         self,
@@ -67,7 +68,7 @@ class Agents(_Resource):
         session: str | None = None,
         classes: TokenUsage | None = None,
     ) -> Decision:
-        """Take tokens, if they can be had now. A denial is an answer, not an error.
+        """Take tokens if they are available now. A denial is returned as a decision, and raises no error.
 
         `money` (a decimal string), `requests`, `session` and `classes` are for limits that count those.
         """
@@ -76,7 +77,7 @@ class Agents(_Resource):
         return self._call(calls.consume(agent, tokens, policy, keyed=keyed, beside=beside))
 
     def consume_batch(self, checks: Iterable[Check], *, atomic: bool = False) -> BatchDecision:
-        """Answer many checks, each on its own or all or nothing."""
+        """Decide many checks in one request, either separately or atomically."""
         keyed = self._client._core.settings.exactly_once
         return self._call(calls.consume_batch(checks, atomic=atomic, keyed=keyed))
 
@@ -87,7 +88,7 @@ class Agents(_Resource):
         return self._call(calls.refund(agent, tokens, policy, classes))
 
     def get(self, agent: str) -> Agent:
-        """Everything that decides the agent's answers. Consumes nothing."""
+        """Return the agent's policy and the state of its limits. Consumes nothing."""
         return self._call(calls.get_agent(agent))
 
     def peek(self, agent: str, tokens: int = 1, *, money: str | None = None, session: str | None = None) -> bool:
@@ -120,12 +121,44 @@ class Agents(_Resource):
         """Forget the agent and its totals."""
         self._call(calls.delete_agent(agent))
 
+    def assign(
+        self, agent: str, policy: str, *, limits: Mapping[str, int | str] | None = None, month_start: int | None = None
+    ) -> Assignment:
+        """Give an agent a policy, such as a customer's plan. The agent keeps its usage.
+
+        This replaces the agent's earlier assignment. `Assignment` describes the arguments.
+        """
+        body = Assignment(calls.name_of(agent), policy, limits or {}, month_start).body()
+        return self._call(calls.assignment("PUT", agent, body))
+
+    def assign_many(self, assignments: Iterable[Assignment]) -> None:
+        """Store up to 1000 assignments, all or none. An empty policy ends an assignment."""
+        self._call(calls.assign_many(assignments))
+
+    def unassign(self, agent: str) -> None:
+        """Return an agent to the policy that matches its name."""
+        self._call(calls.assignment("DELETE", agent))
+
+    def assignment(self, agent: str) -> Assignment:
+        """Return an agent's assignment. Raises `NotFoundError` if it has none."""
+        return self._call(calls.assignment("GET", agent))
+
+    def assignments(self, *, policy: str | None = None, prefix: str = "") -> Iterator[Assignment]:
+        """Yield all assignments, or those of one policy, ordered by agent."""
+        after: str | None = None
+        while True:
+            page = self._call(calls.list_assignments(policy, prefix, after))
+            for one in page:
+                yield one
+            if not (after := page.next):
+                return
+
     def stop(self, agent: str, reason: str | None = None) -> Stop:
         """Deny every call of an agent, or of all agents that match a pattern, on all nodes until `resume`."""
         return self._call(calls.stop_agent(agent, reason))
 
     def resume(self, agent: str) -> None:
-        """End a stop. `NotFoundError` when there is none of this name."""
+        """Resume a stopped agent or pattern. Raises `NotFoundError` if it is not stopped."""
         self._call(calls.resume_agent(agent))
 
     def stops(self, *, prefix: str = "", after: str | None = None, limit: int | None = None) -> Page:
@@ -138,7 +171,7 @@ class Agents(_Resource):
 
 
 class Policies(_Resource):
-    """Who is limited how."""
+    """Stored policies, which set the limits of agents."""
 
     def get(self, name: str) -> Policy:
         """One policy."""
@@ -171,10 +204,10 @@ class Policies(_Resource):
     ) -> Policy:
         """Create or replace a policy.
 
-        It has a capacity that refills, or one for each period of a `window` (`{"unit": "day"}`), or only `limits`:
-        mappings with the members that the interface has, such as
-        `{"name": "spend", "unit": "money", "capacity": "25", "window": {"unit": "month"}, "warn_at": [0.8]}`. `more`
-        is for whatever else a policy may say.
+        A policy has a capacity that refills, a capacity for each period of a `window` (`{"unit":
+        "day"}`), or only `limits`. Each limit is a mapping with the fields of the API, such as
+        `{"name": "spend", "unit": "money", "capacity": "25", "window": {"unit": "month"},
+        "warn_at": [0.8]}`. Pass other fields of the policy in `more`.
         """
         refills: dict[str, Any] = {"capacity": capacity}
         if capacity is not None and refill_rate is not None and interval_seconds is not None:
@@ -203,7 +236,7 @@ class Policies(_Resource):
         return self._call(calls.put_policy(name, body, if_match, if_none_match))
 
     def delete(self, name: str, *, if_match: str | None = None) -> None:
-        """Delete a policy. Its agents fall to the next one that fits."""
+        """Delete a policy. Its agents get the next matching policy."""
         self._call(calls.delete_policy(name, if_match))
 
     def list(self, *, prefix: str = "", after: str | None = None, limit: int | None = None) -> Page:
@@ -247,7 +280,7 @@ class KV(_Resource):
         return token_hex(16) if given is None and self._client._core.settings.exactly_once else given
 
     def get(self, key: str, *, replicas: str | None = None) -> Entry:
-        """What a key holds; `NotFoundError` when it holds nothing."""
+        """Return the entry of a key. Raises `NotFoundError` if the key does not exist."""
         return self._store(calls.get_key(key), replicas)
 
     def put(
@@ -363,12 +396,12 @@ class KV(_Resource):
     def watch(
         self, *, prefix: str = "", last_id: str | None = None, initial: bool = False
     ) -> Iterator[Change]:
-        """Changes as they happen, without end.
+        """Yield changes as they happen, indefinitely.
 
-        When the connection is lost it is made again, with the next node if need be, and goes on after the last change
-        that was seen: nothing is missed, though a change may be seen twice. `reset` says that the content of every
-        watched key follows. With `initial`, the watch begins that way, and `synced` marks the end of the content.
-        A watch that cannot continue raises an `OpenClawError`.
+        After a lost connection, the client reconnects, to another node if necessary. It misses no
+        change, but may repeat one. After a `reset` event, the current value of every watched key
+        follows, and then `synced`. With `initial`, the watch begins that way. A watch that cannot
+        continue raises an `OpenClawError`.
         """
         core = self._client._core
         watch = Watch(prefix, last_id, initial=initial)
@@ -389,14 +422,14 @@ class KV(_Resource):
 
 
 class Usage(_Resource):
-    """What was used, rated. Nodes that cannot do that yet make for a `FeatureUnavailableError`."""
+    """Usage events and statements. A node without billing causes a `FeatureUnavailableError`."""
 
     def record(self, event: UsageEvent) -> Charge:
-        """Have one event rated. It counts once, however often it is sent with the same `event_id`."""
+        """Bill one event. It counts once, however often you send the same `event_id`."""
         return (self._call(calls.record_usage([event])))[0]
 
     def record_many(self, events: Sequence[UsageEvent]) -> tuple[Charge, ...]:
-        """Have several events rated in one call."""
+        """Bill several events in one request."""
         return self._call(calls.record_usage(events)) if events else ()
 
     def get(
@@ -409,12 +442,18 @@ class Usage(_Resource):
         zone: str | None = None,
         after: str | None = None,
     ) -> UsageReport:
-        """What an agent, or the whole tenant, used from one day to another (both included), by default this month.
+        """Return the statement of an agent or the whole tenant between two days, inclusive. Default: this month.
 
-        An instant stands for its day. `group_by` is `model`, `day`, `session` or `tag`, and for the tenant also `agent`
-        or `parent`. Days are those of UTC, or of a `zone` such as `Asia/Tokyo`.
+        A time selects its whole day. `group_by` is `model`, `day`, `session` or `tag`, and for the
+        tenant also `agent` or `parent`. Days are in UTC, or in a `zone` such as `Asia/Tokyo`.
+
+        The statement is complete, unless you ask for one page with `after`.
         """
-        return self._call(calls.get_usage(agent, start, end, group_by, zone, after))
+        report = self._call(calls.get_usage(agent, start, end, group_by, zone, after))
+        while report.next and after is None:
+            page = self._call(calls.get_usage(agent, report.start, report.end, group_by, zone, report.next))
+            report = report._followed_by(page)
+        return report
 
     def closing(
         self, *, days: int | None = None, details: bool | None = None, backfill: bool = False
@@ -433,7 +472,7 @@ class Usage(_Resource):
         return self._call(calls.closing(change))
 
     def void(self, event_id: str, reason: str) -> Correction:
-        """Have an event count nothing. Possible once, within 48 hours after it was first reported."""
+        """Cancel the charge of an event. You can do so once, within 48 hours of its first report."""
         return self._call(calls.correct_usage(event_id, reason, {"void": True}))
 
     def amend(
@@ -459,7 +498,7 @@ class Usage(_Resource):
 
 
 class Prices(_Resource):
-    """What models cost. Nodes that cannot do that yet make for a `FeatureUnavailableError`."""
+    """Prices of models. A node without billing causes a `FeatureUnavailableError`."""
 
     def get(self, model: str) -> Price:
         """The price of a model."""
@@ -502,10 +541,10 @@ class Prices(_Resource):
         effective_from: datetime | None = None,
         **more: Any,
     ) -> Price:
-        """Replace the amounts of a price from its beginning, and have its usage rated again.
+        """Correct a price retroactively, which also changes the cost of past usage.
 
-        `effective_from` selects the version; without it, the one that holds is corrected. `more` is for the other
-        members that a price may have, as in `put`.
+        `effective_from` selects the version; the default is the current one. Pass other fields of
+        the price in `more`, as for `put`.
         """
         body: dict[str, Any] = {
             "reason": reason,
@@ -527,7 +566,7 @@ class Prices(_Resource):
 
 
 class ClusterView(_Resource):
-    """The members, and what operators do."""
+    """The members of the cluster, and operations on them."""
 
     def get(self) -> Cluster:
         """The members as the node sees them, itself included."""
@@ -542,7 +581,7 @@ class ClusterView(_Resource):
         self._call(calls.leave_cluster())
 
     def forget(self, member: str) -> str:
-        """Declare a member lost for good; returns its node id."""
+        """Remove a permanently lost member, and return its node ID."""
         return self._call(calls.forget_member(member))
 
     def ready(self) -> Health:
@@ -550,5 +589,5 @@ class ClusterView(_Resource):
         return self._call(calls.health("/readyz"))
 
     def alive(self) -> Health:
-        """Whether the node's process is well."""
+        """Whether the node's process is running."""
         return self._call(calls.health("/livez"))

@@ -1,4 +1,4 @@
-"""Other people's clients and frameworks, metered. None of them is imported here: what has the shape is taken."""
+"""Limits and metering for third-party clients and frameworks. This module imports none of those packages."""
 
 from .asgi import RateLimitMiddleware
 from .langchain import LangChainRateLimiter

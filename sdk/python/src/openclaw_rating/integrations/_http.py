@@ -4,10 +4,25 @@ from __future__ import annotations
 
 import json
 import math
+import re
+from collections.abc import Mapping
+from decimal import Decimal
+from typing import Any
+from urllib.parse import quote
 
 from .._models import Decision
 
 QUOTA_EXCEEDED = "https://iana.org/assignments/http-problem-types#quota-exceeded"
+
+UNITS = {
+    "tokens": "llm-tokens",
+    "input_tokens": "llm-input-tokens",
+    "cached_tokens": "llm-cached-tokens",
+    "output_tokens": "llm-output-tokens",
+    "money": "money-millionths",
+    "concurrency": "holds",
+}
+"""The names that nodes use in headers. A limit without one counts requests."""
 
 
 def retry_after_seconds(seconds: float) -> int:
@@ -15,8 +30,27 @@ def retry_after_seconds(seconds: float) -> int:
     return max(1, math.ceil(seconds))
 
 
+def _items(limit: Mapping[str, Any]) -> tuple[str, str]:
+    """The items of one limit in `RateLimit` and in `RateLimit-Policy`."""
+    name = json.dumps(re.sub("[^ -~]+", lambda found: quote(found[0]), f"{limit['policy']}/{limit['name']}"))
+    unit = limit["unit"]
+    scale = 1_000_000 if unit == "money" else 1
+    state = f"{name};r={max(0, int(Decimal(limit['remaining']) * scale))}"
+    quota = f"{name};q={int(Decimal(limit['limit']) * scale)}"
+    wait = limit.get("retry_after_ms") or limit.get("reset_ms")
+    if wait and unit != "concurrency":
+        state += f";t={math.ceil(wait / 1000)}"
+    if unit in UNITS:
+        quota += f';clawd-unit="{UNITS[unit]}"'
+    return state, quota
+
+
 def rate_limit_headers(decision: Decision) -> list[tuple[str, str]]:
-    """The fields `RateLimit` and `RateLimit-Policy`; none if no limit has decided. They name no key and no policy."""
+    """The fields `RateLimit` and `RateLimit-Policy`, with one item for each enforced limit."""
+    limits = [one for one in decision.limits if not one.get("shadow")]
+    if len(limits) > 1:
+        states, quotas = zip(*map(_items, limits), strict=True)
+        return [("RateLimit", ", ".join(states)), ("RateLimit-Policy", ", ".join(quotas))]
     if not decision.limit:
         return []
     seconds = decision.reset_after if decision.allowed else decision.retry_after
@@ -44,3 +78,23 @@ def denial(decision: Decision) -> tuple[list[tuple[str, str]], bytes]:
     body = json.dumps(problem).encode()
     headers.append(("Content-Length", str(len(body))))
     return headers, body
+
+
+class BodyLength:
+    """Tells with which chunk a client sees a response as complete, if its length is known."""
+
+    def __init__(self) -> None:
+        self._left = math.inf
+
+    def begin(self, method: str, status: int, headers: list[tuple[str, str]]) -> None:
+        """Read the head of the response."""
+        for name, value in headers:
+            if name.lower() == "content-length" and value.isdecimal():
+                self._left = int(value)
+        if method == "HEAD" or status in (204, 304):
+            self._left = 0
+
+    def ends_with(self, chunk: bytes) -> bool:
+        """Count a chunk."""
+        self._left -= len(chunk)
+        return self._left <= 0

@@ -8,17 +8,22 @@ from __future__ import annotations
 import asyncio
 import inspect
 from collections.abc import Awaitable, Callable, MutableMapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from .._sync.bucket import TokenBucket
-from ._http import denial, rate_limit_headers
+from ._admission import abandon, admit, finish
+from ._http import BodyLength, denial, rate_limit_headers
 from ._names import fit_name
 
 if TYPE_CHECKING:
     from .._async.bucket import AsyncTokenBucket
+    from .._flow import Flow
+    from .._models import Decision
+    from .._slots import Slot
 
 __all__ = ["RateLimitMiddleware"]
 
+T = TypeVar("T")
 Scope = MutableMapping[str, Any]
 Receive = Callable[[], Awaitable[MutableMapping[str, Any]]]
 Send = Callable[[MutableMapping[str, Any]], Awaitable[None]]
@@ -26,17 +31,20 @@ App = Callable[[Scope, Receive, Send], Awaitable[None]]
 
 
 class RateLimitMiddleware:
-    """Takes tokens before each HTTP request, and answers 429 when they cannot be had.
+    """Takes tokens before each HTTP request, and responds with 429 if a limit denies them.
 
-    The decision is left in `scope["state"]["openclaw_decision"]` for the application.
+    The application finds the decision in `scope["state"]["openclaw_decision"]`.
 
     Args:
         app: the application.
-        bucket: what limits it. A `TokenBucket` is called in a thread.
-        key: whose tokens, as a function of the scope, which may await; None lets the request pass.
-        tokens: how many for a request; or a function of the scope.
+        bucket: the bucket to take tokens from. A synchronous `TokenBucket` runs in a thread.
+        key: returns the agent's name for a scope, or None to skip the limit. It can be a coroutine
+            function.
+        tokens: the cost of a request, or a function of the scope that returns it.
         headers: add the fields `RateLimit` and `RateLimit-Policy` to responses, so that clients can slow down in time.
         forget_idle: put `forget-idle:` before each key, so that the nodes forget an idle key whose bucket is full.
+        reserve: take a slot of concurrency until the response ends. A reservation or metered call
+            for the same agent replaces the request's slot and tokens, and counts as no further request.
     """
 
     def __init__(
@@ -48,10 +56,12 @@ class RateLimitMiddleware:
         *,
         headers: bool = False,
         forget_idle: bool = False,
+        reserve: bool = False,
     ) -> None:
         self._app, self._bucket, self._key, self._tokens = app, bucket, key, tokens
         self._headers = headers
         self._forget_idle = forget_idle
+        self._reserve = reserve
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer one request."""
@@ -64,19 +74,66 @@ class RateLimitMiddleware:
             await self._app(scope, receive, send)
             return
         tokens = self._tokens(scope) if callable(self._tokens) else self._tokens
-        if isinstance(self._bucket, TokenBucket):
-            decision = await asyncio.to_thread(self._bucket.try_consume, fit_name(key, self._forget_idle), tokens)
-        else:
-            decision = await self._bucket.try_consume(fit_name(key, self._forget_idle), tokens)
+        decision, slot = await self._decide(fit_name(key, self._forget_idle), tokens)
         scope.setdefault("state", {})["openclaw_decision"] = decision
         if self._headers:
             send = _with_headers(send, rate_limit_headers(decision))
+        if slot is not None:
+            await self._serve(slot, scope, receive, send)
+            return
         if decision.allowed:
             await self._app(scope, receive, send)
             return
         headers, body = denial(decision)
         await send({"type": "http.response.start", "status": 429, "headers": _encoded(headers)})
         await send({"type": "http.response.body", "body": body})
+
+    async def _decide(self, agent: str, tokens: int) -> tuple[Decision, Slot | None]:
+        if self._reserve:
+            return await self._admit(agent, tokens)
+        if isinstance(self._bucket, TokenBucket):
+            return await asyncio.to_thread(self._bucket.try_consume, agent, tokens), None
+        return await self._bucket.try_consume(agent, tokens), None
+
+    async def _admit(self, agent: str, tokens: int) -> tuple[Decision, Slot | None]:
+        """The node may grant a slot after the request was cancelled, and nobody else would free it."""
+        task = asyncio.ensure_future(self._run(admit(self._bucket, agent, tokens)))
+        try:
+            return await asyncio.shield(task)
+        except asyncio.CancelledError:
+            task.add_done_callback(_abandon_result)
+            raise
+
+    async def _run(self, flow: Flow[T]) -> T:
+        if isinstance(self._bucket, TokenBucket):
+            return await asyncio.to_thread(self._bucket._run, flow)
+        return await self._bucket._run(flow)
+
+    async def _serve(self, slot: Slot, scope: Scope, receive: Receive, send: Send) -> None:
+        """The slot is free before the response ends, because the caller may send its next request at once."""
+        body = BodyLength()
+
+        async def finishing(message: MutableMapping[str, Any]) -> None:
+            if message["type"] == "http.response.start":
+                message = {**message, "headers": list(message.get("headers", ()))}
+                headers = [(name.decode("latin-1"), value.decode("latin-1")) for name, value in message["headers"]]
+                body.begin(scope["method"], message["status"], headers)
+            is_last = message["type"] != "http.response.start" and not message.get("more_body")
+            if body.ends_with(message.get("body", b"")) or is_last:
+                await self._run(finish(slot))
+            await send(message)
+
+        try:
+            with slot.active():
+                await self._app(scope, receive, finishing)
+        finally:
+            abandon(slot)
+
+
+def _abandon_result(task: asyncio.Future[tuple[Decision, Slot | None]]) -> None:
+    has_result = not task.cancelled() and task.exception() is None
+    if has_result and (slot := task.result()[1]):
+        abandon(slot)
 
 
 def _encoded(headers: list[tuple[str, str]]) -> list[tuple[bytes, bytes]]:

@@ -23,12 +23,12 @@ class LangChainRateLimiter:
     """Takes tokens before each call of a model.
 
     Args:
-        key: whose tokens.
-        bucket: for blocking calls.
-        async_bucket: for awaiting calls; when None, those use `bucket` in a thread.
-        tokens: how many for a call.
-        max_wait: seconds to wait at most for tokens, None for any time. After that the call raises a `RateLimitError`
-            and does not reach the model.
+        key: the name of the agent.
+        bucket: the bucket for synchronous calls.
+        async_bucket: the bucket for asynchronous calls. Default: `bucket`, in a thread.
+        tokens: the cost of one call.
+        max_wait: the longest wait in seconds, or None for no limit. After it, the call raises a
+            `RateLimitError`, and does not reach the model.
     """
 
     def __init__(
@@ -50,10 +50,11 @@ class LangChainRateLimiter:
         """Take the tokens of one call.
 
         Returns:
-            False when they could not be had at once, and `blocking` is false.
+            False if `blocking` is false and the tokens are not available now.
 
         Raises:
-            RateLimitError: they could not be had within `max_wait`. LangChain calls the model whatever is returned.
+            RateLimitError: `max_wait` has passed. It is an error because LangChain ignores the
+                return value.
         """
         if self._bucket is None:
             raise TypeError("a blocking call needs a bucket, not only an async_bucket")

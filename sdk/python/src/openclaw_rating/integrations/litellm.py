@@ -242,10 +242,10 @@ def litellm_callback(
     """A callback for `litellm.callbacks`.
 
     Args:
-        bucket: what limits the calls.
-        agent: whose tokens; or a function of the call's data. Where that says nothing, the proxy's name for its caller
-            counts.
-        default_output: tokens of an answer to reserve when the call does not bound it.
+        bucket: the bucket to take tokens from.
+        agent: the agent's name, or a function of the call's data. Default: the proxy's name for
+            its caller.
+        default_output: the output tokens to reserve for a call that sets no maximum.
     """
     # LiteLLM checks the class of its callbacks. Where it is in use, ours becomes one; it is not imported.
     base = getattr(sys.modules.get("litellm.integrations.custom_logger"), "CustomLogger", None)

@@ -33,17 +33,17 @@ def wrap_openai(
     default_output: int = 512,
     provider: str = "",
 ) -> ClientT:
-    """A client like `openai.OpenAI` or `openai.AsyncOpenAI`, metered.
+    """Return a metered copy of an `openai.OpenAI` or `openai.AsyncOpenAI` client.
 
-    Every call is metered, whichever method makes it, but for those that have no model generate anything. Calls whose
-    tokens nobody can know (batches of files, fine-tuning, realtime connections) raise a `ConfigurationError`: make them
-    with the client that was given, which stays as it is.
+    The copy meters every call that runs a model. Calls with unknown usage (file batches,
+    fine-tuning and realtime connections) raise a `ConfigurationError`. Make those with the
+    original client, which is unchanged.
 
     Args:
         client: the client to meter.
-        bucket: what limits it.
-        agent: whose tokens; or a function of the arguments of the call.
-        default_output: tokens of an answer to reserve when the call does not bound it.
+        bucket: the bucket to take tokens from.
+        agent: the agent's name, or a function of the call's arguments.
+        default_output: the output tokens to reserve for a call that sets no maximum.
         provider: whose prices apply, such as `azure`, or `free` for a local model; by default, the host of the client.
     """
     return _wrap(client, Meter(bucket, agent, default_output, provider))
@@ -57,7 +57,7 @@ def wrap_anthropic(
     default_output: int = 512,
     provider: str = "",
 ) -> ClientT:
-    """A client like `anthropic.Anthropic` or `anthropic.AsyncAnthropic`, metered as `wrap_openai` does.
+    """Return a metered copy of an `anthropic.Anthropic` or `anthropic.AsyncAnthropic` client.
 
     The arguments are those of `wrap_openai`.
     """

@@ -5,13 +5,15 @@ app.wsgi_app = WSGIRateLimitMiddleware(app.wsgi_app, bucket, key=lambda environ:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
-from ._http import denial, rate_limit_headers
+from ._admission import abandon, admit, finish
+from ._http import BodyLength, denial, rate_limit_headers
 from ._names import fit_name
 
 if TYPE_CHECKING:
+    from .._slots import Slot
     from .._sync.bucket import TokenBucket
 
 __all__ = ["WSGIRateLimitMiddleware"]
@@ -21,17 +23,19 @@ App = Callable[[Environ, Callable[..., Any]], Iterable[bytes]]
 
 
 class WSGIRateLimitMiddleware:
-    """Takes tokens before each request, and answers 429 when they cannot be had.
+    """Takes tokens before each HTTP request, and responds with 429 if a limit denies them.
 
-    The decision is left in `environ["openclaw.decision"]` for the application.
+    The application finds the decision in `environ["openclaw.decision"]`.
 
     Args:
         app: the application.
-        bucket: what limits it.
-        key: whose tokens, as a function of the environment; None lets the request pass.
-        tokens: how many for a request; or a function of the environment.
+        bucket: the bucket to take tokens from.
+        key: returns the agent's name for a WSGI environment, or None to skip the limit.
+        tokens: the cost of a request, or a function of the environment that returns it.
         headers: add the fields `RateLimit` and `RateLimit-Policy` to responses, so that clients can slow down in time.
         forget_idle: put `forget-idle:` before each key, so that the nodes forget an idle key whose bucket is full.
+        reserve: take a slot of concurrency until the response ends. A reservation or metered call
+            for the same agent replaces the request's slot and tokens, and counts as no further request.
     """
 
     def __init__(
@@ -43,10 +47,12 @@ class WSGIRateLimitMiddleware:
         *,
         headers: bool = False,
         forget_idle: bool = False,
+        reserve: bool = False,
     ) -> None:
         self._app, self._bucket, self._key, self._tokens = app, bucket, key, tokens
         self._headers = headers
         self._forget_idle = forget_idle
+        self._reserve = reserve
 
     def __call__(self, environ: Environ, start_response: Callable[..., Any]) -> Iterable[bytes]:
         """Answer one request."""
@@ -54,15 +60,62 @@ class WSGIRateLimitMiddleware:
         if key is None:
             return self._app(environ, start_response)
         tokens = self._tokens(environ) if callable(self._tokens) else self._tokens
-        decision = self._bucket.try_consume(fit_name(key, self._forget_idle), tokens)
+        agent = fit_name(key, self._forget_idle)
+        slot = None
+        if self._reserve:
+            decision, slot = self._bucket._run(admit(self._bucket, agent, tokens))
+        else:
+            decision = self._bucket.try_consume(agent, tokens)
         environ["openclaw.decision"] = decision
         if self._headers:
             start_response = _with_headers(start_response, rate_limit_headers(decision))
+        if slot is not None:
+            return _ReservedResponse(self._bucket, slot, self._app, environ, start_response)
         if decision.allowed:
             return self._app(environ, start_response)
         headers, body = denial(decision)
         start_response("429 Too Many Requests", headers)
         return [body]
+
+
+class _ReservedResponse:
+    """Frees the slot before the response ends, because the caller may send its next request at once."""
+
+    def __init__(
+        self, bucket: TokenBucket, slot: Slot, app: App, environ: Environ, start_response: Callable[..., Any]
+    ) -> None:
+        self._bucket = bucket
+        self._slot = slot
+        self._length = BodyLength()
+
+        def starting(status: str, headers: list[tuple[str, str]], *exc_info: Any, **options: Any) -> Any:
+            self._length.begin(environ["REQUEST_METHOD"], int(status[:3]), headers)
+            return start_response(status, headers, *exc_info, **options)
+
+        try:
+            with slot.active():
+                self._body = app(environ, starting)
+                self._chunks = iter(self._body)
+        except BaseException:
+            abandon(slot)
+            raise
+
+    def __iter__(self) -> Iterator[bytes]:
+        return self
+
+    def __next__(self) -> bytes:
+        with self._slot.active():
+            chunk = next(self._chunks, None)
+        if chunk is None or self._length.ends_with(chunk):
+            self._bucket._run(finish(self._slot))
+        if chunk is None:
+            raise StopIteration
+        return chunk
+
+    def close(self) -> None:
+        abandon(self._slot)
+        if close := getattr(self._body, "close", None):
+            close()
 
 
 def _with_headers(start_response: Callable[..., Any], added: list[tuple[str, str]]) -> Callable[..., Any]:

@@ -1,4 +1,4 @@
-"""For tests of your own: a real clawd process, and a model interface that is not one.
+"""Helpers for your tests: a real clawd process, and a fake model API.
 
 # conftest.py
 pytest_plugins = ["openclaw_rating.testing.plugin"]

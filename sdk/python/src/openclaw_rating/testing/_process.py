@@ -25,15 +25,15 @@ POLL = 0.02
 
 
 class ClawdError(Exception):
-    """The node did not do what it was told; the end of its log is in the message."""
+    """The node failed to start or stop. The message has the end of its log."""
 
 
 class ClawdProcess:
     """A node on loopback, with its data in a directory of its own. A context manager that starts and stops it.
 
     Args:
-        binary: the program; the environment's `OPENCLAW_CLAWD_BIN`, else `clawd` on the path, when None.
-        data_dir: where the data stays when the node is stopped; a temporary directory, removed by `close`, when None.
+        binary: the path of clawd. Default: `OPENCLAW_CLAWD_BIN`, or else `clawd` on the PATH.
+        data_dir: the data directory. Default: a temporary directory, which `close` removes.
         join: gossip addresses of nodes to join.
         flags: further flags of `clawd serve`.
 
@@ -105,7 +105,7 @@ class ClawdProcess:
         return False
 
     def log(self, lines: int = 20) -> str:
-        """The end of what the node logged."""
+        """Return the end of the node's log."""
         try:
             return "\n".join(self._log.read_text(errors="replace").splitlines()[-lines:])
         except OSError as exc:
@@ -117,23 +117,23 @@ class ClawdProcess:
         self._ended(STOPPING)
 
     def stop(self) -> None:
-        """Have the node finish what it does, and end."""
+        """Shut the node down gracefully."""
         self._signal(signal.SIGTERM)
         if not self._ended(STOPPING):
             self.kill()
             raise ClawdError(f"clawd did not stop within {STOPPING:.0f} s:\n{self.log()}")
 
     def pause(self) -> None:
-        """Stop the process where it is: it keeps its connections and answers nothing."""
+        """Suspend the process. It keeps its connections, but does not respond."""
         self._signal(signal.SIGSTOP)
         os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def resume(self) -> None:
-        """Let a paused process go on."""
+        """Resume a paused process."""
         self._signal(signal.SIGCONT)
 
     def close(self) -> None:
-        """End the process, however it is, and remove its data if that was temporary."""
+        """End the process in any state, and remove a temporary data directory."""
         if self._process is not None and self._process.poll() is None:
             self.resume()
             self.kill()

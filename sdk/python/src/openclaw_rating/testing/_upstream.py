@@ -16,13 +16,14 @@ from typing import Any, Literal
 
 @dataclass
 class Reply:
-    """What the double answers.
+    """A response of the fake model API.
 
     Attributes:
-        text: what the model says, one word a chunk when streamed.
-        says: what the text is when it is streamed: the answer, a thought, or the arguments of a tool.
-        input_tokens: usage to state; None to state none.
-        status: an error instead, when not 200.
+        text: the model's output. A stream sends one word in each chunk.
+        says: whether a stream sends the text as an answer, as reasoning, or as the arguments of a
+            tool.
+        input_tokens: the usage to report, or None to report no usage.
+        status: the HTTP status. Any status but 200 returns an error.
         break_after: break the connection after this many chunks of a stream; 0 before any answer.
     """
 
@@ -36,7 +37,7 @@ class Reply:
 
 @dataclass(frozen=True)
 class Request:
-    """What the double was asked."""
+    """A request that the fake model API received."""
 
     path: str
     headers: dict[str, str]
@@ -44,13 +45,13 @@ class Request:
 
 
 class FakeUpstream:
-    """A model interface on loopback. A context manager.
+    """A fake model API on loopback. Use it as a context manager.
 
     Attributes:
         url: base URL as OpenAI's clients take it, with `/v1`.
-        reply: what is answered from now on.
-        requests: what was asked so far.
-        gate: requests wait here while it is cleared.
+        reply: the response to future requests.
+        requests: the requests received so far.
+        gate: an event that blocks requests while it is cleared.
     """
 
     def __init__(self, reply: Reply | None = None) -> None:
@@ -74,7 +75,7 @@ class FakeUpstream:
         self.close()
 
     def close(self) -> None:
-        """Answer nothing any more."""
+        """Stop the server."""
         self.gate.set()
         self._server.shutdown()
         self._server.server_close()

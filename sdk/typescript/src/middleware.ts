@@ -1,0 +1,139 @@
+/** A middleware that applies stored policies, for Express, Connect and `node:http`. */
+import type { TokenBucket } from "./bucket.js";
+import { ConfigurationError, RateLimitError } from "./errors.js";
+import { rateLimitHeaders, secondsAbove } from "./headers.js";
+import { fitName } from "./names.js";
+import { enclosing, type Reservation } from "./reservation.js";
+import type { Decision } from "./types.js";
+
+export { rateLimitHeaders };
+
+/** The part of Node's `ServerResponse` that the middleware uses. */
+export interface NodeResponse {
+  statusCode: number;
+  readonly headersSent: boolean;
+  readonly destroyed: boolean;
+  setHeader(name: string, value: string): unknown;
+  writeHead(status: number): unknown;
+  end(body?: string): unknown;
+  destroy(error?: Error): unknown;
+  once(event: "close", listener: () => void): unknown;
+}
+
+export interface MiddlewareOptions<Request, Response> {
+  /** Returns the agent of a request, or undefined to skip the limit. */
+  readonly key: (request: Request, response: Response) => string | undefined | Promise<string | undefined>;
+  /** The cost of a request. Default: 1. */
+  readonly tokens?: number | ((request: Request) => number);
+  /** Add `RateLimit` and `RateLimit-Policy` to the responses. */
+  readonly headers?: boolean;
+  /**
+   * Take a slot of concurrency until the response ends. A reservation or metered call for the same
+   * agent replaces the request's slot and tokens, and counts as no further request.
+   */
+  readonly reserve?: boolean;
+}
+
+interface Slot {
+  readonly reservation: Reservation;
+  ending?: Promise<void>;
+  finished?: true;
+}
+
+interface Storage {
+  getStore(): readonly Slot[] | undefined;
+  run(slots: readonly Slot[], work: () => void): void;
+}
+
+let running: Storage | undefined;
+
+/** The package imports no module of Node.js, so that it can be bundled for other platforms. */
+function trackRequests(): Storage {
+  type Process = { getBuiltinModule?(name: string): { AsyncLocalStorage: new () => Storage } };
+  const hooks = (globalThis as { process?: Process }).process?.getBuiltinModule?.("node:async_hooks");
+  if (!hooks) throw new ConfigurationError("the option reserve needs Node.js 20.16 or later");
+  const storage = new hooks.AsyncLocalStorage();
+  enclosing.replace = (agent) => {
+    const slot = storage.getStore()?.find((one) => one.reservation.bucket.agent === agent && !one.finished);
+    return slot && release(slot, 0);
+  };
+  return storage;
+}
+
+function release(slot: Slot, used: number): Promise<void> {
+  slot.ending ??= slot.reservation.settleLater(used);
+  return slot.ending;
+}
+
+/** The slot is free before the response ends, because the caller may send its next request at once. */
+function serve(reservation: Reservation, response: NodeResponse, next: () => void): void {
+  const slot: Slot = { reservation };
+  const finish = (): Promise<void> => {
+    slot.finished = true;
+    return release(slot, reservation.tokens);
+  };
+  if (response.destroyed) return void finish();
+  const end = response.end.bind(response);
+  response.end = (...rest) => {
+    if (!response.headersSent) response.writeHead(response.statusCode);
+    finish()
+      .then(() => reservation.client.ended(reservation.bucket.agent))
+      .then(() => end(...rest))
+      .catch((error) => response.destroy(error));
+    return response;
+  };
+  response.once("close", finish);
+  running?.run([slot, ...(running.getStore() ?? [])], next);
+}
+
+/** The body does not name the agent, which only the server may know. */
+function deny(response: NodeResponse, { retryAfterMs, binding }: Decision): void {
+  response.statusCode = 429;
+  response.setHeader("Content-Type", "application/problem+json");
+  response.setHeader("Cache-Control", "no-store");
+  if (retryAfterMs) response.setHeader("Retry-After", String(secondsAbove(retryAfterMs)));
+  const problem = {
+    type: "https://iana.org/assignments/http-problem-types#quota-exceeded",
+    title: "Quota exceeded",
+    status: 429,
+    detail: "Too many requests.",
+    retry_after_ms: retryAfterMs && Math.ceil(retryAfterMs),
+    "violated-policies": binding && [binding],
+  };
+  response.end(JSON.stringify(problem));
+}
+
+/** Limits requests. A denied request gets status 429 and `Retry-After`, and an error goes to `next`. */
+export function limitRequests<Request, Response extends NodeResponse = NodeResponse>(
+  bucket: TokenBucket,
+  { key, tokens = 1, headers, reserve }: MiddlewareOptions<Request, Response>,
+): (request: Request, response: Response, next: (error?: unknown) => void) => void {
+  if (reserve) running ??= trackRequests();
+
+  async function decide(request: Request, response: Response): Promise<[Decision?, Reservation?]> {
+    const name = await key(request, response);
+    if (name === undefined) return [];
+    const agent = await fitName(name);
+    const cost = typeof tokens === "number" ? tokens : tokens(request);
+    if (!reserve) return [await bucket.tryConsume(agent, cost)];
+    try {
+      const reservation = await bucket.reserve(agent, cost);
+      return [reservation.decision, reservation];
+    } catch (error) {
+      if (error instanceof RateLimitError) return [error.decision];
+      throw error;
+    }
+  }
+
+  return (request, response, next) => {
+    decide(request, response).then(([decision, reservation]) => {
+      // Another middleware, such as a timeout, may have answered meanwhile.
+      if (response.headersSent) return void reservation?.settleLater(0);
+      if (!decision) return next();
+      const fields = headers ? rateLimitHeaders(decision) : {};
+      for (const [name, value] of Object.entries(fields)) response.setHeader(name, value);
+      if (!decision.allowed) return deny(response, decision);
+      return reservation ? serve(reservation, response, next) : next();
+    }, next);
+  };
+}

@@ -1,0 +1,88 @@
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import express from "express";
+import { meteredFetch } from "../src/fetch.js";
+import { OpenClawClient, TokenBucket } from "../src/index.js";
+import { limitRequests } from "../src/middleware.js";
+import { wholeStatement } from "../src/statement.js";
+import { ClawdNode, eventually, serve } from "./support.js";
+
+let node: ClawdNode;
+let client: OpenClawClient;
+
+before(async () => {
+  node = await ClawdNode.start();
+  client = new OpenClawClient({ baseUrl: node.url, timeoutMs: 60_000, onUnavailable: "raise" });
+  const slow = { refillRate: 1, intervalSeconds: 86_400 };
+  const limits = [
+    { name: "api_Calls", unit: "requests", capacity: 100, ...slow },
+    { name: "words", capacity: 10_000, ...slow },
+    { name: "parallel", unit: "concurrency", capacity: 1 },
+  ];
+  await client.policies.put("pro", { limits });
+});
+after(async () => {
+  await client.close();
+  await node.remove();
+});
+
+const left = async (agent: string): Promise<unknown[] | undefined> =>
+  (await client.agents.get(agent)).limits?.map(({ remaining }) => remaining);
+
+test("an assignment keeps the names of its limits", async () => {
+  await client.agents.assign("a", "pro", { limits: { api_Calls: 7 } });
+  assert.deepEqual(await left("a"), [7, 10_000, 1]);
+  assert.deepEqual((await client.agents.assignment("a")).limits, { api_Calls: 7 });
+  await client.agents.assignMany([{ agent: "b", policy: "pro" }]);
+  await client.agents.unassign("a");
+  await assert.rejects(client.agents.assignment("a"), { status: 404 });
+  assert.deepEqual((await client.agents.assignments("pro").next()).value, { agent: "b", policy: "pro" });
+});
+
+test("a request takes one slot and counts once", async (t) => {
+  await client.agents.assign("web", "pro");
+  const bucket = new TokenBucket(client);
+  const provider = async (): Promise<Response> => Response.json({ usage: { prompt_tokens: 10, completion_tokens: 4 } });
+  const model = meteredFetch(bucket, { agent: "web", fetch: provider });
+  const app = express();
+  app.use(limitRequests(bucket, { key: () => "web", headers: true, reserve: true }));
+  app.use(express.json());
+  app.get("/", (_, response) => void response.send("hello"));
+  app.get("/stream", (_, response) => void response.write("first"));
+  app.post("/model", async (request, response) => {
+    const answer = await model("http://127.0.0.1/v1/chat/completions", {
+      method: "POST",
+      body: JSON.stringify(request.body),
+    });
+    response.status(answer.status).json(await answer.json());
+  });
+  const server = await serve(app);
+  t.after(server.close);
+
+  const post = { method: "POST", headers: { "content-type": "application/json" }, body: '{"model":"m","messages":[]}' };
+  for (let round = 0; round < 10; round++) {
+    assert.equal(await (await fetch(server.url)).text(), "hello");
+    assert.equal((await fetch(`${server.url}/model`, post)).status, 200);
+  }
+  assert.deepEqual(await left("web"), [80, 10_000 - 10 - 140, 1]);
+
+  const stream = await fetch(`${server.url}/stream`);
+  const denied = await fetch(server.url);
+  assert.equal(denied.status, 429);
+  assert.match(denied.headers.get("ratelimit") ?? "", /"pro\/parallel";r=0$/);
+  await stream.body?.cancel();
+  await eventually(async () => (await left("web"))?.[2] === 1, "the slot of a caller that has left");
+});
+
+test("the pages of a statement add up exactly", async () => {
+  await client.prices.put("paged", { currency: "USD", inputPerMillion: "0.1", outputPerMillion: "0" });
+  await client.usage.record(
+    ...["p", "q", "r"].map((agent) => ({ agent, model: "paged", inputTokens: 1e6, tag: agent })),
+  );
+  for (const groupBy of ["agent", "tag"] as const) {
+    const joined = await wholeStatement({ groupBy }, (query) => client.usage.get(undefined, { ...query, limit: 1 }));
+    assert.equal(joined.total, "0.3");
+    assert.deepEqual(joined.items, (await client.usage.get(undefined, { groupBy })).items);
+    assert.equal(joined.next, undefined);
+  }
+});
