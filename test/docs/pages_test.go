@@ -101,8 +101,8 @@ func typePage(t *testing.T, name string, all []step) {
 }
 
 // afterReadme are the guides that run in the README's directory, one after the other. All but the
-// last one leave the data of two nodes behind.
-var afterReadme = []string{"docs/guide/start.md", "docs/guide/store.md", "docs/guide/merge.md", "docs/guide/budgets.md"}
+// last one leave data behind.
+var afterReadme = []string{"docs/guide/start.md", "docs/guide/plans.md", "docs/guide/store.md", "docs/guide/merge.md", "docs/guide/budgets.md"}
 
 // cleanup matches the command with which a page tells its reader to delete its data.
 var cleanup = regexp.MustCompile("`(rm -rf [a-z -]+)`")

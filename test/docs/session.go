@@ -87,7 +87,7 @@ func (s *session) step(ctx context.Context, st step) error {
 	}
 }
 
-var server = regexp.MustCompile(`^(\w+=\S+ )*(clawd serve|make run)`)
+var server = regexp.MustCompile(`^(\w+=\S+ )*(clawd serve|make run|bin/plans)`)
 
 // startsNode reports whether a command is a server that does not return.
 func startsNode(command string) bool {
