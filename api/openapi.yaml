@@ -2433,6 +2433,7 @@ paths:
       operationId: leaveCluster
       tags: [cluster]
       summary: Make this node drain, leave the cluster and stop.
+      description: The node first waits up to a minute until a member that stays has its data. Otherwise it answers 409, and keeps serving.
       responses:
         "202":
           description: It leaves after this answer.
@@ -5810,6 +5811,8 @@ components:
         staleness_ms: { type: integer, format: int64, minimum: 0, description: "Since this node last heard all of it." }
         clock_skew_ms: { type: integer, format: int64, description: "Its clock minus ours." }
         lag_rows: { type: integer, format: int64, minimum: 0, description: "Rows of ours it has not acknowledged." }
+        round_trip_ms: { type: integer, format: int64, minimum: 0, description: "Round-trip time from this node. Only live peers have it." }
+        delay_ms: { type: integer, format: int64, minimum: 0, description: "Time from a flush of this node until the member has its changes. Only live peers have it." }
     PulseHistory:
       type: object
       required: [node, pulses]

@@ -219,6 +219,7 @@ func (n *Node) homeLoop(ctx context.Context) error {
 // Cluster implements api.Cluster.
 func (p *public) Cluster(ctx context.Context) (wire.Cluster, error) {
 	c, err := p.Process.Cluster(ctx)
+	p.n.describeLinks(c.Members)
 	for _, e := range p.n.home.Contacts(p.n.now()) {
 		c.Edges = append(c.Edges, wire.Edge{
 			Name: e.Name, HTTPAddr: e.HTTP, Version: e.Version, Home: e.Home, StalenessMS: e.Silence.Milliseconds(),

@@ -37,7 +37,7 @@ const (
 	reportTimeout = 2 * time.Second
 	// syncTimeout bounds the time for which a forwarded request waits for a report.
 	syncTimeout = 2 * time.Second
-	// lookupsAtOnce limits the addresses of one search: each unreachable address costs a timeout.
+	// lookupsAtOnce limits the addresses that one search asks in parallel.
 	lookupsAtOnce = 8
 )
 
@@ -338,15 +338,26 @@ func (e *edgeRole) lookUp(ctx context.Context, sources []discovery.Source) (foun
 	}
 	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
 	o := &e.n.options
-	for _, addr := range addrs[:min(len(addrs), lookupsAtOnce)] {
-		members, failed := membership.Lookup(ctx, o.Network, o.Cluster, o.GossipKey, addr)
+	addrs = addrs[:min(len(addrs), lookupsAtOnce)]
+	lists, failures := make([][]membership.Member, len(addrs)), make([]error, len(addrs))
+	var lookups sync.WaitGroup
+	for i, addr := range addrs {
+		lookups.Go(func() {
+			lists[i], failures[i] = membership.Lookup(ctx, o.Network, o.Cluster, o.GossipKey, addr)
+			if len(lists[i]) > 0 {
+				cancel()
+			}
+		})
+	}
+	lookups.Wait()
+	for i, members := range lists {
 		for _, m := range members {
 			found = append(found, edge.Address{Node: m.Node, Name: m.Name, Peer: m.Peer})
 		}
 		if len(found) > 0 {
 			return found, nil
 		}
-		err = cmp.Or(err, failed)
+		err = cmp.Or(err, failures[i])
 	}
 	return nil, cmp.Or(err, errors.New("--join names no address"))
 }

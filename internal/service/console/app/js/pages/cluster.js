@@ -73,6 +73,7 @@ const checked = {
   alone: 'Contact with other nodes',
   clock: 'Clock of this node',
   outcast: 'Accepted by other nodes',
+  delay: 'Changes reach other nodes in time',
   identity: 'Unique name and identity',
   members: 'All members reachable',
   clock_skew: 'Clocks synchronised',
