@@ -58,6 +58,8 @@ func TestEveryChangeIsAudited(t *testing.T) {
 	g := newGated(t)
 	g.furnish()
 	admin := g.key("default", access.Admin)
+	g.make("second", access.ReadOnly)
+	tenants := []string{own, "second"} // The log takes only a burst of refusals from each tenant.
 	audited := []string{managers, issuers, operators, admins}
 	seen := len(g.entries(admin))
 	look := func(what string, want int) *wire.AuditEntry {
@@ -69,7 +71,8 @@ func TestEveryChangeIsAudited(t *testing.T) {
 		seen = len(e)
 		return &e[0]
 	}
-	for _, route := range routesOfContract(t) {
+	for i, route := range routesOfContract(t) {
+		tenant := tenants[i%len(tenants)]
 		a := matrix[route]
 		method, _, _ := strings.Cut(route, " ")
 		path := strings.NewReplacer("SHAREDKEY", "00000000000000aa", "SHAREDHOLD", strings.Repeat("0", 29)).Replace(a.path)
@@ -81,8 +84,8 @@ func TestEveryChangeIsAudited(t *testing.T) {
 		g.call(method, path, a.body, "")
 		g.call(method, path, a.body, admin+"x")
 		look(route+" by nobody", 0)
-		status, _ := g.call(method, path, a.body, g.key(own, access.ReadOnly))
-		if e := look(route+" without the right", want); want == 1 && (e.Status != status || e.Result != wire.AuditRefused || e.Tenant != own) {
+		status, _ := g.call(method, path, a.body, g.key(tenant, access.ReadOnly))
+		if e := look(route+" without the right", want); want == 1 && (e.Status != status || e.Result != wire.AuditRefused || e.Tenant != tenant) {
 			t.Errorf("%s refused with %d: %+v", route, status, e)
 		}
 		status, _ = g.call(method, path, a.body, g.key("default", access.Admin))
