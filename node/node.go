@@ -173,6 +173,8 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	open := n.open
 	if o.Edge.Enabled {
 		open = n.openEdge
+	} else if err := n.newDisk().MakeRoomToOpen(); err != nil {
+		return nil, n.end(ctx, err)
 	}
 	err := open(ctx)
 	if n.damaged(err) && o.rebuildsDamage() && n.markedCause() != repair.Damaged && n.markDamage() {

@@ -87,7 +87,13 @@ func TestFreeingSpaceNeedsLittleSpace(t *testing.T) {
 	t.Run("full", func(t *testing.T) {
 		n := withDocuments(t, 150)
 		must(t, n.Kill())
-		fillUpTo(t, n, 50)
+		must(t, os.RemoveAll(filepath.Join(n.DataDir(), "store", "BALLAST")))
+		fillUpTo(t, n, 0)
+		if err := n.Start(within(t, patience)); err == nil || !strings.Contains(n.Log(), "no space left to open") {
+			t.Fatalf("a start without any space: %v", err)
+		}
+		must(t, os.Remove(filepath.Join(n.DataDir(), "other")))
+		fillUpTo(t, n, 64)
 		must(t, n.Start(within(t, patience)))
 		must(t, cluster.Until(within(t, patience), func(ctx context.Context) error {
 			if writeLittle(ctx, n) == nil {

@@ -33,6 +33,24 @@ const diskStride = 8 << 20
 // Watch checks the disk whenever the store has written much.
 func (d *Disk) Watch(store *storage.Store) { store.OnWritten(diskStride, func() { d.check(store) }) }
 
+// MakeRoomToOpen frees the ballast of a full disk, because Pebble writes its log to a table when it
+// opens. Without any space, Pebble would crash instead of returning an error.
+func (d *Disk) MakeRoomToOpen() error {
+	const least = 1 << 20
+	isBelow := func(bytes uint64) bool {
+		free, err := storage.FreeBytes(d.Dir)
+		return err == nil && free < bytes
+	}
+	if !isBelow(compactionRoom) {
+		return nil
+	}
+	state, _ := d.Monitor.Check() // a new directory has no store yet
+	if state.Level == storage.DiskCritical && isBelow(least) {
+		return fmt.Errorf("the disk of %s has no space left to open the store: free 64 MiB, or extend the disk", d.Dir)
+	}
+	return nil
+}
+
 // OnFull frees reserved space if a write fails on a full disk nevertheless. It runs on a goroutine of Pebble and must
 // return at once.
 func (d *Disk) OnFull() {
