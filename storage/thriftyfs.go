@@ -1,0 +1,47 @@
+package storage
+
+import "github.com/cockroachdb/pebble/v2/vfs"
+
+// thriftyFS preallocates no space on a disk that has little. Each manual compaction begins a new
+// log, and Pebble keeps several logs of the size of a memtable. So the compactions that should free
+// a full disk would use up its reserve.
+type thriftyFS struct {
+	vfs.FS
+	dir string
+}
+
+// preallocationShare is how many times a preallocation must fit into the free space.
+const preallocationShare = 16
+
+// Create implements vfs.FS.
+func (fs thriftyFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	return fs.wrap(fs.FS.Create(name, category))
+}
+
+// ReuseForWrite implements vfs.FS.
+func (fs thriftyFS) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	return fs.wrap(fs.FS.ReuseForWrite(old, name, category))
+}
+
+// Unwrap implements vfs.FS.
+func (fs thriftyFS) Unwrap() vfs.FS { return fs.FS }
+
+func (fs thriftyFS) wrap(f vfs.File, err error) (vfs.File, error) {
+	if err != nil {
+		return nil, err
+	}
+	return thriftyFile{f, fs}, nil
+}
+
+type thriftyFile struct {
+	vfs.File
+	fs thriftyFS
+}
+
+// Preallocate implements vfs.File.
+func (f thriftyFile) Preallocate(offset, length int64) error {
+	if free, _, err := diskUsage(f.fs.FS, f.fs.dir); err == nil && free/preallocationShare < uint64(length) {
+		return nil
+	}
+	return f.File.Preallocate(offset, length)
+}
