@@ -13,7 +13,7 @@ import (
 var (
 	sampleKey    = crdt.BucketKey{Tenant: "t", Agent: "a"}.Encode()
 	sampleReport = Report{
-		Session: 1, Self: Self{"e", "h", "v", "n"}, Number: 3, Confirmed: 2, Follows: true, Cursor: Cursor{4, 5, 6, "p"},
+		Session: 1, Self: Self{Name: "e", HTTP: "h", Version: "v", Home: "n"}, Number: 3, Confirmed: 2, Follows: true, Cursor: Cursor{4, 5, 6, "p"},
 		Changes: []bucket.Admitted{{Key: sampleKey, Amount: 300, Used: 7}}, Counts: Counts{8, 9, 10, 11},
 		Denials: []ratelimit.Request{{Tenant: "t", Agent: "a", Tokens: 1, Calls: 2, Money: 3, Classes: ratelimit.Classes{Input: 4}}},
 	}
