@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/test/faults"
 )
 
 func TestEdgeNodesChooseTheNearestRegion(t *testing.T) {
@@ -106,5 +107,23 @@ func TestRegionsMeetAgainAfterBothHaveRestarted(t *testing.T) {
 		}
 		w.Heal()
 		w.meet(eu, ap)
+	})
+}
+
+func TestMembersShowTheirRoundTripAndDelay(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		w := newWorld(t, 0)
+		w.Connect("eu", "ap", faults.Link{RoundTrip: 250 * time.Millisecond})
+		eu := w.cluster("eu1", "ap1")[0]
+		time.Sleep(10 * time.Second)
+		ap := eu.member("ap1")
+		if ap.RoundTripMS == nil || ap.DelayMS == nil || *ap.RoundTripMS != 250 || *ap.DelayMS != 125 {
+			t.Error(eu.must("GET /v1/cluster", ""))
+		}
+		w.Isolate("ap")
+		time.Sleep(time.Minute)
+		if ap = eu.member("ap1"); ap.RoundTripMS != nil || ap.DelayMS != nil {
+			t.Error("a failed member has a round trip or a delay")
+		}
 	})
 }
