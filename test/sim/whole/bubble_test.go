@@ -23,8 +23,8 @@ func inVirtualTime(t *testing.T, test func(*testing.T)) {
 	t.Helper()
 	if *isChild {
 		synctest.Test(t, func(t *testing.T) {
-			time.Sleep(time.Until(time.Date(2027, 1, 13, 12, 0, 0, 0, time.UTC)))
-			t.Cleanup(func() { time.Sleep(time.Hour) }) // probes and repeated packets outlive the nodes
+			pass(time.Until(time.Date(2027, 1, 13, 12, 0, 0, 0, time.UTC)))
+			t.Cleanup(func() { pass(time.Hour) }) // probes and repeated packets outlive the nodes
 			test(t)
 		})
 		return
@@ -45,17 +45,19 @@ func inVirtualTime(t *testing.T, test func(*testing.T)) {
 	}
 }
 
-// within polls until a condition holds, and returns how long that took.
-func within(t *testing.T, patience time.Duration, what string, holds func() bool) time.Duration {
+// pass lets virtual time pass.
+func pass(d time.Duration) { <-time.After(d) }
+
+// within polls until a condition holds.
+func within(t *testing.T, patience time.Duration, what string, holds func() bool) {
 	t.Helper()
 	began := time.Now()
 	for !holds() {
 		if time.Since(began) > patience {
 			t.Fatalf("not within %v: %s", patience, what)
 		}
-		time.Sleep(50 * time.Millisecond)
+		pass(50 * time.Millisecond)
 	}
-	return time.Since(began)
 }
 
 // paced makes calls at a steady rate, whether or not the earlier ones have ended.
@@ -63,7 +65,7 @@ func paced(perSecond int, duration time.Duration, call func(i int)) {
 	var calls sync.WaitGroup
 	for i := range int(duration.Seconds() * float64(perSecond)) {
 		calls.Go(func() { call(i) })
-		time.Sleep(time.Second / time.Duration(perSecond))
+		pass(time.Second / time.Duration(perSecond))
 	}
 	calls.Wait()
 }

@@ -35,7 +35,7 @@ func delays(from, to *site, duration time.Duration) []time.Duration {
 		agent := fmt.Sprint("probe-", began.UnixNano())
 		from.consume(agent, 1)
 		for to.consumed(agent) == 0 && time.Since(began) < 30*time.Second {
-			time.Sleep(max(50*time.Millisecond, time.Since(began)/10))
+			pass(max(50*time.Millisecond, time.Since(began)/10))
 		}
 		took[i] = time.Since(began).Round(10 * time.Millisecond)
 	})
@@ -58,7 +58,7 @@ func TestReplicationRecoversAfterACut(t *testing.T) {
 				usual := median(delays(eu, ap, 20*time.Second))
 				full := 100 * (w.Carried("eu", "ap") - carried) / (20 * weakRate)
 				w.Isolate("ap")
-				time.Sleep(8 * time.Second)
+				pass(8 * time.Second)
 				w.Heal()
 				after := delays(eu, ap, time.Minute)
 				first := slices.IndexFunc(after, func(d time.Duration) bool { return d < 2*usual })

@@ -62,9 +62,9 @@ func TestGeneratedRegionsAdmitWhatOneLimiterAdmits(t *testing.T) {
 		}
 		pick(chance, sites...).load(pick(chance, 20, 200), pick(chance, 100, 20_000))
 		w.Isolate(pick(chance, regions...))
-		time.Sleep(time.Duration(chance.IntN(20)) * time.Second)
+		pass(time.Duration(chance.IntN(20)) * time.Second)
 		w.Heal()
-		time.Sleep(30 * time.Second)
+		pass(30 * time.Second)
 
 		callers := make([]*site, 7) // the load is uneven
 		for i := range callers {
@@ -80,7 +80,7 @@ func TestGeneratedRegionsAdmitWhatOneLimiterAdmits(t *testing.T) {
 						admitted.Add(1)
 					}
 				})
-				time.Sleep(5 * time.Second)
+				pass(5 * time.Second)
 				w.compare(agent, int(admitted.Load()), central.consumed(agent), sites)
 			})
 		}

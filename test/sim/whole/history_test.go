@@ -35,7 +35,7 @@ func newHistory(w *world, chance *rand.Rand) *history {
 	h := &history{world: w, chance: chance, values: make(map[string]string), spent: make(map[string]int)}
 	h.sites = w.cluster(h.name("us"), h.name("eu"), h.name("ap"))
 	h.sites[0].must("PUT /v1/policies/bots", strictPolicy)
-	time.Sleep(5 * time.Second)
+	pass(5 * time.Second)
 	return h
 }
 
@@ -50,7 +50,7 @@ func (h *history) cut(s *site) {
 	h.cutOff = s.Name[:2]
 	h.t.Log("cut off", h.cutOff)
 	h.Isolate(h.cutOff)
-	time.Sleep(pick(h.chance, 0, 15*time.Second))
+	pass(pick(h.chance, 0, 15*time.Second))
 }
 
 func (h *history) heal() {
@@ -59,7 +59,7 @@ func (h *history) heal() {
 		h.Heal()
 		h.cutOff = ""
 		h.meet(h.sites...)
-		time.Sleep(10 * time.Second)
+		pass(10 * time.Second)
 	}
 }
 
@@ -112,7 +112,7 @@ func (h *history) merge(s *site) {
 	})
 	h.sites = append(h.sites, other)
 	h.meet(h.sites...)
-	time.Sleep(30 * time.Second)
+	pass(30 * time.Second)
 }
 
 // serve has a client of each node write a value, compete for a lock, and exhaust a strict budget.
@@ -150,11 +150,11 @@ func (h *history) serve() (winners []string, spent int) {
 // check heals the network. The cluster must then work, and each node must have the whole ledger.
 func (h *history) check() {
 	h.heal()
-	time.Sleep(20 * time.Second)
+	pass(20 * time.Second)
 	if winners, spent := h.serve(); len(winners) != 1 || spent < strictBudget/2 {
 		h.t.Errorf("in the healed cluster, %v have one lock, and an agent got %d of a strict %d", winners, spent, strictBudget)
 	}
-	time.Sleep(5 * time.Second)
+	pass(5 * time.Second)
 	for _, s := range h.sites {
 		for key, want := range h.values {
 			if _, got := s.call("GET /v1/kv/"+key, ""); got != want {
@@ -189,7 +189,7 @@ func TestNewNodesGiveACutOffRegionNoMajority(t *testing.T) {
 		h := newHistory(newWorld(t, 0), rand.New(rand.NewPCG(1, 1)))
 		h.cut(h.sites[2])
 		h.grow(h.sites[2])
-		time.Sleep(30 * time.Second)
+		pass(30 * time.Second)
 		h.serve()
 		newcomer := h.sites[4]
 		if status, _ := newcomer.call("GET /v1/kv/lock-1?replicas=majority", ""); status != http.StatusServiceUnavailable {

@@ -15,7 +15,7 @@ func TestASteadyCallerOfAStrictRateRarelyWaits(t *testing.T) {
 				ap := newWorld(t, 0).cluster("us1", "eu1", "ap1")[2]
 				ap.must("PUT /v1/policies/bot", fmt.Sprintf(
 					`{"match":"bot","mode":"strict","capacity":%d,"refill_rate":%d,"interval_seconds":1}`, limit.capacity, limit.rate))
-				time.Sleep(time.Duration(5+limit.capacity/limit.rate) * time.Second)
+				pass(time.Duration(5+limit.capacity/limit.rate) * time.Second)
 				var calls, waited, denied atomic.Int64
 				paced(limit.rate*8/10, time.Minute, func(int) {
 					began := time.Now()
@@ -84,7 +84,7 @@ func TestAnOverloadedPoolAdmitsItsCapacityAcrossRegions(t *testing.T) {
 func (s *site) createPool() {
 	s.must("PUT /v1/pools/search", `{"capacity_per_second":200,"max_queue_delay_ms":200}`)
 	s.must("PUT /v1/policies/bot", `{"match":"bot","capacity":1000,"refill_rate":20,"interval_seconds":1,"pool":"search"}`)
-	time.Sleep(6 * time.Second)
+	pass(6 * time.Second)
 }
 
 func TestAFloodGetsMostOfAStrictRate(t *testing.T) {
@@ -93,7 +93,7 @@ func TestAFloodGetsMostOfAStrictRate(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
 				sites := newWorld(t, 0).cluster("ap1", "eu1", "us1")
 				sites[0].must("PUT /v1/policies/bot", `{"match":"bot","mode":"strict","capacity":30,"refill_rate":15,"interval_seconds":1}`)
-				time.Sleep(5 * time.Second)
+				pass(5 * time.Second)
 				var admitted atomic.Int64
 				began := time.Now()
 				paced(45, 30*time.Second, func(i int) {

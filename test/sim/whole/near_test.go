@@ -29,13 +29,13 @@ func TestEdgeNodesChooseTheNearestRegion(t *testing.T) {
 				t.Errorf("%s, not all homes are in %s: %v", when, region, list)
 			}
 		}
-		time.Sleep(5 * time.Second)
+		pass(5 * time.Second)
 		wantHomes("at the start", "ap")
-		time.Sleep(35 * time.Second)
+		pass(35 * time.Second)
 		wantHomes("later", "ap")
 		sites[2].stop()
 		sites[3].stop()
-		time.Sleep(10 * time.Second)
+		pass(10 * time.Second)
 		wantHomes("without a neighbour", "us")
 	})
 }
@@ -83,7 +83,7 @@ func TestANodeFindsItsNeighbourBehindSilentAddresses(t *testing.T) {
 		returning.stop()
 		neighbour := w.site("ap2", sites[0]).start()
 		returning.Join = append(returning.Join, neighbour.GossipAddr)
-		time.Sleep(10 * time.Second)
+		pass(10 * time.Second)
 		w.Isolate("ap")
 		neighbour.consume("bot", 600)
 		if got := returning.start().consumed("bot"); got != 600 {
@@ -98,9 +98,9 @@ func TestRegionsMeetAgainAfterBothHaveRestarted(t *testing.T) {
 		eu, ap := w.site("eu1").start(), w.site("ap1").start()
 		eu.must("POST /v1/cluster/join", fmt.Sprintf(`{"addresses":[%q]}`, ap.GossipAddr))
 		w.meet(eu, ap)
-		time.Sleep(5 * time.Second)
+		pass(5 * time.Second)
 		w.Isolate("ap")
-		time.Sleep(time.Minute)
+		pass(time.Minute)
 		for _, s := range []*site{eu, ap, eu, ap} {
 			s.stop()
 			s.start()
@@ -115,13 +115,13 @@ func TestMembersShowTheirRoundTripAndDelay(t *testing.T) {
 		w := newWorld(t, 0)
 		w.Connect("eu", "ap", faults.Link{RoundTrip: 250 * time.Millisecond})
 		eu := w.cluster("eu1", "ap1")[0]
-		time.Sleep(10 * time.Second)
+		pass(10 * time.Second)
 		ap := eu.member("ap1")
 		if ap.RoundTripMS == nil || ap.DelayMS == nil || *ap.RoundTripMS != 250 || *ap.DelayMS != 125 {
 			t.Error(eu.must("GET /v1/cluster", ""))
 		}
 		w.Isolate("ap")
-		time.Sleep(time.Minute)
+		pass(time.Minute)
 		if ap = eu.member("ap1"); ap.RoundTripMS != nil || ap.DelayMS != nil {
 			t.Error("a failed member has a round trip or a delay")
 		}
