@@ -46,7 +46,7 @@ func inVirtualTime(t *testing.T, test func(*testing.T)) {
 }
 
 // pass lets virtual time pass.
-func pass(d time.Duration) { <-time.After(d) }
+func pass(d time.Duration) { time.Sleep(d) } // of the bubble's time
 
 // within polls until a condition holds.
 func within(t *testing.T, patience time.Duration, what string, holds func() bool) {
