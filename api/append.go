@@ -81,6 +81,12 @@ func appendLimit(b []byte, s *ratelimit.LimitState) []byte {
 	b = strconv.AppendInt(b, millis(s.Reset), 10)
 	b = append(b, `,"would_allow":`...)
 	b = strconv.AppendBool(b, s.WouldAllow)
+	if s.Window > 0 {
+		b = strconv.AppendInt(append(b, `,"window_ms":`...), millis(s.Window), 10)
+	}
+	if s.Fixed {
+		b = append(b, `,"fixed":true`...)
+	}
 	if s.Currency != "" {
 		b = appendString(append(b, `,"currency":`...), s.Currency)
 	}
@@ -214,6 +220,7 @@ func LimitStates(states []ratelimit.LimitState) []wire.LimitState {
 			Policy: r.Policy, Name: r.Name, Scope: r.Scope, Unit: r.Unit, Currency: s.Currency,
 			Limit: shown(r.Unit, s.Capacity), Remaining: shown(r.Unit, s.Remaining),
 			RetryAfterMS: millis(s.RetryAfter), ResetMS: millis(s.Reset), WouldAllow: s.WouldAllow, Shadow: r.Shadow,
+			WindowMS: millis(s.Window), Fixed: s.Fixed,
 			Flagged: s.Flagged, Throttled: s.Throttled, ShadowDenied: s.ShadowDenied, Warned: s.Warned,
 			Elsewhere: holders(r, s.Elsewhere), Rights: holders(r, s.Rights),
 		})

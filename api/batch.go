@@ -68,9 +68,15 @@ func (c *consumer) answerBatch(ctx context.Context, call *batchCall) error {
 	if params.tokens > 0 {
 		return Invalid("tokens", "is not a known parameter")
 	}
-	var atomic bool
-	if call.checks, atomic, err = scanBatch(call.body, call.checks[:0]); err != nil {
+	var mode batchMode
+	if call.checks, mode, err = scanBatch(call.body, call.checks[:0]); err != nil {
 		return err
+	}
+	if mode.shared && (mode.atomic || call.once != nil) {
+		return Invalid("shared", "goes neither with atomic nor with an Idempotency-Key")
+	}
+	if mode.shared && len(call.checks) > 0 {
+		return c.answerShared(ctx, call)
 	}
 	if err := nameChecks(call.caller, call.checks); err != nil {
 		return err
@@ -86,12 +92,12 @@ func (c *consumer) answerBatch(ctx context.Context, call *batchCall) error {
 		return err
 	}
 	call.decisions = slices.Grow(call.decisions[:0], len(call.checks))[:len(call.checks)]
-	binding, err := c.limiter.ConsumeBatch(ctx, call.checks, atomic, call.once, call.decisions)
+	binding, err := c.limiter.ConsumeBatch(ctx, call.checks, mode.atomic, call.once, call.decisions)
 	if err != nil {
 		return err
 	}
 	call.status, call.contentType = http.StatusOK, typeJSON
-	if atomic && binding >= 0 {
+	if mode.atomic && binding >= 0 {
 		call.status = params.denyStatus
 	}
 	if call.status != http.StatusOK {

@@ -32,6 +32,10 @@ var (
 
 	// ErrOutcomeUnknown marks a write that may have taken effect. Another kind may accompany it.
 	ErrOutcomeUnknown error = errkind.Unknown
+	// ErrPostponed is an ErrUnavailable that says nothing about the health of this node.
+	ErrPostponed = errkind.Postponed
+	// ErrAboveLimit is an ErrInvalid for a call that needs more than a limit ever allows.
+	ErrAboveLimit = errkind.New(ErrInvalid, "above the whole limit")
 )
 
 // statuses maps each kind to a status. The first match counts.
@@ -69,6 +73,8 @@ var codes = map[string]error{
 	wire.CodeEventTooOld:    rating.ErrTooOld,
 	wire.CodeEventInFuture:  rating.ErrFuture,
 	wire.CodeOutcomeUnknown: ErrOutcomeUnknown,
+	wire.CodePostponed:      ErrPostponed,
+	wire.CodeAboveLimit:     ErrAboveLimit,
 }
 
 func codeOf(err error) string {

@@ -141,5 +141,13 @@ func (h holds) permitSettlement(ctx context.Context, call *holdCall) error {
 			return err
 		}
 	}
+	if PermitChange(call.caller) != nil {
+		call.settlement.Agent = "" // A suspended key could invent IDs, so it needs a real hold.
+	}
+	if agent := call.settlement.Agent; agent != "" {
+		// The backend rejects an invalid ID, and the hold of another agent.
+		id, _ := hold.ParseID(call.name)
+		return PermitHold(call.caller, agent, openerOf(id))
+	}
 	return h.permitEnd(ctx, call.caller, call.tenant, call.name)
 }

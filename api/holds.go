@@ -27,7 +27,8 @@ type Holds interface {
 	// SettleHold reports what was used of a hold, whose ID it also stores in s. If the hold may still be on its way from
 	// another node, the call waits for it for a moment, unless prompt is true. Errors: ErrNotFound, ErrConflict (the hold
 	// was ended in another way), ErrGone (it expired long ago), ErrInvalid (less than was reported before), ErrUnavailable
-	// (the hold may not have reached this node yet), and with usage those of RecordUsage.
+	// (the hold may not have reached this node yet), and with usage those of RecordUsage. A settlement that names
+	// its agent needs no open hold, unless prompt is true.
 	SettleHold(ctx context.Context, id string, s *hold.Settlement, prompt bool) (wire.SettleResponse, error)
 	// EndHold is a final SettleHold, or CancelHold if nothing was used. It neither waits for the disk nor requests a flush:
 	// the change is durable when AwaitFlush has returned nil.
@@ -53,6 +54,7 @@ type HoldDecision struct {
 	ID        string
 	ExpiresAt wire.Time
 	OnExpiry  string
+	Lease     time.Duration // the lifetime of a hold that the caller must renew, or 0
 	Estimate  *wire.HoldEstimate
 	Call      *wire.HeldCall
 
@@ -121,6 +123,7 @@ func (h holds) answerOpening(ctx context.Context, call *holdCall) error {
 	q.Agent = call.name
 	q.Calls = ratelimit.Token
 	q.OnExpiry = body.OnExpiry
+	q.Lease = body.Lease
 	if err := readHoldRequest(q, body); err != nil {
 		return err
 	}
@@ -366,6 +369,12 @@ func (call *holdCall) readSettlement() (err error) {
 		return err
 	}
 	s.Names = rating.ModelNames{Provider: hold.ProviderOf(body.Provider, body.Free), Host: body.Host, Answered: body.AnswerModel}
+	if s.Final && body.Agent != "" {
+		if err := checkNewName("agent", body.Agent, MaxNameBytes); err != nil {
+			return err
+		}
+		s.Agent = body.Agent
+	}
 	s.Estimated = body.Estimated
 	s.Tools = body.Tools
 	s.ProviderUsage = nil

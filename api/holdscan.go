@@ -112,7 +112,7 @@ func (s *scanner) modelCall(into **wire.ModelCall) bool {
 	return err == nil
 }
 
-// scanHold reads {"tokens":n,"amounts":{"money":"d"},"call":{…},"sidecar":b,"session":"s","ttl_seconds":n}; each member is optional.
+// scanHold reads {"tokens":n,"amounts":{"money":"d"},"call":{…},"sidecar":b,"lease":b,"session":"s","ttl_seconds":n}; each member is optional.
 func scanHold(body []byte, out *wire.HoldRequest) bool {
 	s := scanner{b: body}
 	return s.members(func(name string) bool {
@@ -127,6 +127,8 @@ func scanHold(body []byte, out *wire.HoldRequest) bool {
 			return out.Call == nil && s.modelCall(&out.Call)
 		case "sidecar":
 			return s.flag(&out.Sidecar)
+		case "lease":
+			return s.flag(&out.Lease)
 		case "session":
 			return s.name(&out.Session)
 		}
@@ -171,6 +173,8 @@ func scanSettlement(body []byte, out *wire.SettleRequest) bool {
 			return out.Usage == nil && s.holdUsage(&out.Usage)
 		case "provider":
 			return s.name(&out.Provider)
+		case "agent":
+			return s.name(&out.Agent)
 		case "answer_model":
 			return s.name(&out.AnswerModel)
 		case "free":
@@ -195,6 +199,9 @@ func appendSettled(b []byte, a *wire.SettleResponse) []byte {
 	}
 	if a.Usage != nil {
 		b = appendUsageResult(append(b, `,"usage":`...), a.Usage)
+	}
+	if a.Detached {
+		b = append(b, `,"detached":true`...)
 	}
 	return append(b, '}', '\n')
 }
@@ -252,6 +259,9 @@ func appendGranted(b []byte, agent string, a *HoldDecision) []byte {
 	}
 	if a.Call != nil {
 		b = appendHeldCall(append(b, `,"call":`...), a.Call)
+	}
+	if a.Lease > 0 {
+		b = strconv.AppendInt(append(b, `,"lease_seconds":`...), seconds(a.Lease), 10)
 	}
 	return append(b, '}', '\n')
 }

@@ -1348,6 +1348,9 @@ paths:
         before is a 400. A hold can be settled until five minutes after its expiry (`late`); then it is 410.
         Of two settlements at nodes that did not know of each other the greater amount counts. With `usage` the
         settlement is billed as an event whose id is the hold's, or neither happens.
+
+        A final settlement that names its `agent` counts once even if the node does not know the hold, or if the hold was
+        cancelled or expired long ago. The response then shows the used tokens as the held ones.
       parameters:
         - $ref: "#/components/parameters/idempotency_key"
       requestBody:
@@ -3428,6 +3431,7 @@ components:
           type: string
           description: |
             The cause, for programs: `event_too_old`, `event_in_future`, or `outcome_unknown` for a write that may take effect despite the error.
+            `postponed` marks a 503 about one request, from a healthy node. `above_limit` marks a 400 for more than a limit ever allows.
             Most problems have none, and later versions add values.
             The text of `detail` can change with any version.
         field:
@@ -3540,6 +3544,12 @@ components:
           type: boolean
           default: false
           description: All are taken, or none is.
+        shared:
+          type: boolean
+          description: |
+            The checks are unrelated calls. A check that has an error, or that could wait for a disk or a peer, takes nothing and gets
+            `deferred: true`: send that call alone. Each other result has `window_seconds`, the `w` of RateLimit-Policy, and a denial
+            has `violated-policies`.
         checks:
           type: array
           minItems: 1
@@ -4145,6 +4155,8 @@ components:
         remaining: { $ref: "#/components/schemas/LimitAmount" }
         retry_after_ms: { type: integer, format: int64, minimum: 0, description: "Until the limit alone lets the call pass." }
         reset_ms: { type: integer, format: int64, minimum: 0, description: "Until all of it is there again." }
+        window_ms: { type: integer, format: int64, minimum: 1, description: "The time in which the whole limit refills. Absent if it never does." }
+        fixed: { type: boolean, description: "The limit refills at once: after `reset_ms`, and then after each window." }
         currency: { type: string, description: "Of a limit of money." }
         period: { type: string, description: "Of a budget: `hour`, `day`, `week`, `month`, or `none` if it is prepaid. Only views of agents and warnings have it." }
         topped_up: { $ref: "#/components/schemas/BudgetAmount" }
@@ -4796,6 +4808,7 @@ components:
         input_tokens: { type: integer, format: int64, minimum: 0, maximum: 9007199254, description: "Known before the call; held whole." }
         max_tokens: { type: integer, format: int64, minimum: 1, maximum: 9007199254, description: "What the answer can have at most." }
         ttl_seconds: { type: integer, format: int64, minimum: 1, maximum: 86400, default: 300 }
+        lease: { type: boolean, description: "The caller renews the hold if the response has `lease_seconds`." }
         on_expiry:
           type: string
           enum: ["", estimate, cancel]
@@ -4824,6 +4837,7 @@ components:
         on_expiry: { type: string, enum: [estimate, cancel] }
         estimate: { $ref: "#/components/schemas/HoldEstimate" }
         call: { $ref: "#/components/schemas/HeldCall" }
+        lease_seconds: { type: integer, format: int64, description: "The hold takes a slot of concurrency, so the node has shortened it to this time. Renew it after each fifth of that time." }
     ModelCall:
       type: object
       additionalProperties: false
@@ -4946,6 +4960,7 @@ components:
           maximum: 9007199254
           description: Used in all. When absent the input and output of `usage`, and with `amounts` alone what was held.
         amounts: { $ref: "#/components/schemas/SettleAmounts" }
+        agent: { type: string, description: "The agent of the hold. With it, a final settlement needs no open hold. Another agent gets 403." }
         final: { type: boolean, default: true, description: "Closes the hold." }
         ttl_seconds: { type: integer, format: int64, minimum: 1, maximum: 86400, description: "The hold stays open for at least this time from now." }
         usage: { $ref: "#/components/schemas/HoldUsage" }
@@ -5021,6 +5036,7 @@ components:
       properties:
         <<: *hold
         repeated: { type: boolean, description: "The same was settled before; nothing changed." }
+        detached: { type: boolean, description: "The settlement has counted without an open hold." }
         usage: { $ref: "#/components/schemas/UsageResult" }
     UsageEvent:
       type: object

@@ -104,6 +104,7 @@ func (u usage) permitEvents(c *access.Caller, events []rating.Event) error {
 // the first event with an ID counts. The hold need not exist yet, since IDs can be predicted.
 func permitEventID(c *access.Caller, text string) error {
 	const year2020, year2100 = 1_577_836_800_000, 4_102_444_800_000 // unix ms; other texts only resemble an ID
+	text, _, _ = strings.Cut(text, "#")                             // A node derives such IDs from the ID of a hold.
 	id, err := hold.ParseID(text)
 	if err != nil || id.Opened() < year2020 || id.Opened() > year2100 {
 		return nil

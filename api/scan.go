@@ -53,10 +53,13 @@ func complete(q *ratelimit.Request, seen members) error {
 	return checkClasses(q.Classes, q.Tokens/ratelimit.Token)
 }
 
+// batchMode says how the checks of a batch depend on each other.
+type batchMode struct{ atomic, shared bool }
+
 // scanBatch reads the body of a batch, appending to checks.
-func scanBatch(body []byte, checks []ratelimit.Request) (out []ratelimit.Request, atomic bool, err error) {
+func scanBatch(body []byte, checks []ratelimit.Request) (out []ratelimit.Request, mode batchMode, err error) {
 	s := scanner{b: body}
-	var seenAtomic, seenChecks bool
+	var seenAtomic, seenShared, seenChecks bool
 	err = s.object("body", func(name []byte) (err error) {
 		switch string(name) {
 		case "atomic":
@@ -64,7 +67,13 @@ func scanBatch(body []byte, checks []ratelimit.Request) (out []ratelimit.Request
 				return twice("atomic")
 			}
 			seenAtomic = true
-			atomic, err = s.boolean("atomic")
+			mode.atomic, err = s.boolean("atomic")
+		case "shared":
+			if seenShared {
+				return twice("shared")
+			}
+			seenShared = true
+			mode.shared, err = s.boolean("shared")
 		case "checks":
 			if seenChecks {
 				return twice("checks")
@@ -79,7 +88,7 @@ func scanBatch(body []byte, checks []ratelimit.Request) (out []ratelimit.Request
 	if err == nil {
 		err = s.end()
 	}
-	return checks, atomic, err
+	return checks, mode, err
 }
 
 // checks reads the array of a batch.

@@ -67,7 +67,8 @@ func FuzzScanBatch(f *testing.F) {
 		f.Add([]byte(`{"checks":[{` + check + `},{"agent":"é","tokens":2}]}`))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		checks, atomic, err := scanBatch(body, nil)
+		checks, mode, err := scanBatch(body, nil)
+		atomic := mode.atomic
 		var want wire.BatchRequest
 		wantErr := decodeJSON(body, &want)
 		if err == nil {

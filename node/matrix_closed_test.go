@@ -60,6 +60,12 @@ func TestASuspendedKeyChangesNothingButItsEarlierCalls(t *testing.T) {
 	g.expect(http.StatusForbidden, "POST", "/v1/usage", event(time.Now().Add(time.Second)), own, nil)
 	g.expect(http.StatusOK, "POST", "/v1/usage", event(earlier), own, nil)
 	g.expect(http.StatusOK, "POST", "/v1/reservations/"+held.ID+"/settle", `{"usage":{"model":"m","input_tokens":1}}`, own, nil)
+	other := newGated(t)
+	other.furnish()
+	invented := `{"agent":"shared","usage":{"model":"m","input_tokens":1}}`
+	if status, text := g.call("POST", "/v1/reservations/"+other.hold+"/settle", invented, own); status == http.StatusOK {
+		t.Errorf("a hold that never existed was settled: %s", text)
+	}
 	var bill wire.Statement
 	g.expect(http.StatusOK, "GET", "/v1/agents/shared/usage?from="+earlier.UTC().Format(time.DateOnly), "", admin, &bill)
 	if bill.Total != 2*rating.Unit {

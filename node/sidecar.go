@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"net/http"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/internal/lease"
 	"github.com/openclaw/clawd/internal/listener"
 	"github.com/openclaw/clawd/internal/report"
 	"github.com/openclaw/clawd/ratelimit"
@@ -88,8 +90,9 @@ func (s *SidecarGateway) validate(c *complaints) {
 func (s *SidecarGateway) serve(n *Node, l net.Listener) (stop func(context.Context) error, err error) {
 	o := n.gatewayOptions()
 	o.MaxHeldBytes = n.options.MaxHeldBytes
+	limiter := &sidecarLimiter{n: n, lost: sidecar.LostSettlements(n.registry)}
 	server, err := sidecar.Serve(l, sidecar.Options{
-		Settings: s.Settings, API: o, Limiter: &sidecarLimiter{n: n, lost: sidecar.LostSettlements(n.registry)},
+		Settings: s.Settings, API: o, Limiter: limiter,
 		Objects: n.public(), Batches: n.public(), Turns: n.public(), MaxCalls: n.gatewayBounds().Total,
 		Front:  func(proxy http.Handler) http.Handler { return s.withSelfService(proxy, n.handler, n.options.NoConsole) },
 		Advice: n.denialAdvice,
@@ -101,18 +104,22 @@ func (s *SidecarGateway) serve(n *Node, l net.Listener) (stop func(context.Conte
 		return nil, err
 	}
 	n.sidecar = server
-	return server.Stop, nil
+	return func(ctx context.Context) error {
+		defer limiter.leases.Close()
+		return server.Stop(ctx)
+	}, nil
 }
 
 // sidecarLimiter implements sidecar.Limiter with calls in this process.
 type sidecarLimiter struct {
-	n     *Node
-	lost  prometheus.Counter
-	lines report.SharedLogLimiter
+	n      *Node
+	lost   prometheus.Counter
+	lines  report.SharedLogLimiter
+	leases lease.Set
 }
 
 func (l *sidecarLimiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
-	q := hold.Request{TTL: h.TTL(), Call: h.Call, Marks: hold.ByNode}
+	q := hold.Request{TTL: h.TTL(), Call: h.Call, Marks: hold.ByNode, Lease: !h.Background}
 	q.Tenant = h.Tenant
 	q.Agent = h.Agent
 	q.Session = h.Session
@@ -126,7 +133,18 @@ func (l *sidecarLimiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.De
 		return sidecar.DenialOf(d.Cause, d.Detail, d.RetryAfter, strict), nil
 	}
 	h.Grant(d.ID, d.Tokens, d.Call)
+	if d.Lease > 0 {
+		l.keepSlot(h.Tenant, d.ID, d.Lease)
+	}
 	return nil, nil
+}
+
+// keepSlot renews a lease until its settlement. If this node dies, its peers soon free the slot.
+func (l *sidecarLimiter) keepSlot(tenant, id string, lifetime time.Duration) {
+	l.leases.Keep(id, lifetime, sidecar.HoldTTL, func(ctx context.Context) (bool, error) {
+		_, err := l.n.service.SettleHold(ctx, id, &hold.Settlement{Tenant: tenant, AsHeld: true, TTL: lifetime}, true)
+		return !errors.Is(err, hold.ErrClosed), err
+	})
 }
 
 func (l *sidecarLimiter) MayContinue(h *sidecar.Hold) error {
@@ -139,6 +157,7 @@ func (l *sidecarLimiter) PermittedModels(tenant, agent, provider string) func(mo
 }
 
 func (l *sidecarLimiter) Settle(h sidecar.Hold, used sidecar.Used) {
+	l.leases.End(h.ID)
 	if err := l.settle(h, used); err != nil {
 		l.lost.Inc()
 		l.lines.Log(l.n.log, slog.LevelError, l.n.options.Now(), "the sidecar cannot record the usage of a call", "agent", h.Agent, "error", err)

@@ -37,6 +37,8 @@ type LimitState struct {
 	Remaining  int64         // Left, never negative
 	RetryAfter time.Duration // until Amount is available; 0 if it is, Never if it exceeds the capacity
 	Reset      time.Duration // until all of it is available again
+	Window     time.Duration // in which all of it refills; 0 = never
+	Fixed      bool          // it refills at once, at the end of each window
 	WouldAllow bool          // the limit alone allows the call
 	// The call passed as debt (Flagged), within the rate that an exhausted limit still allows (Throttled), or only because the limit is a
 	// shadow (ShadowDenied).

@@ -38,6 +38,8 @@ type Hold struct {
 	Tokens int64
 	// Background reports that the provider goes on after it has answered the request.
 	Background bool
+	// Lease is the lifetime of a hold that the Limiter renews until its settlement, or 0.
+	Lease time.Duration
 
 	// Grant sets the remaining fields.
 	ID    string

@@ -122,6 +122,10 @@ type LimitState struct {
 	RetryAfterMS int64              `json:"retry_after_ms"` // until this limit permits the call
 	ResetMS      int64              `json:"reset_ms"`       // until it is full
 	WouldAllow   bool               `json:"would_allow"`
+	// WindowMS is the time in which the whole limit refills, or 0 if the limit never does. A Fixed
+	// limit refills at once, after ResetMS and then after each window.
+	WindowMS int64 `json:"window_ms,omitempty"`
+	Fixed    bool  `json:"fixed,omitempty"`
 	// Currency is that of a limit of money.
 	Currency string `json:"currency,omitempty"`
 	// Mode is ratelimit.ModeStrict for a limit that is never exceeded, else absent. A client must not grant its tokens without a node.
@@ -213,6 +217,20 @@ type BatchRequest struct {
 	// Atomic is set if consume all checks or none.
 	Atomic bool         `json:"atomic,omitempty"`
 	Checks []BatchCheck `json:"checks"`
+	// Shared is set for unrelated calls, which must not fail or delay each other. Each result is
+	// then a SharedDecision.
+	Shared bool `json:"shared,omitempty"`
+}
+
+// SharedDecision is a result of a shared batch.
+type SharedDecision struct {
+	Decision
+	// Deferred reports that the node has not decided the check: send the call alone.
+	Deferred bool `json:"deferred,omitempty"`
+	// WindowSeconds is the time in which Limit refills, as in the field RateLimit-Policy.
+	WindowSeconds int64 `json:"window_seconds,omitempty"`
+	// Violated names the policies that denied.
+	Violated []string `json:"violated-policies,omitempty"`
 }
 
 // MaxBatchChecks bounds BatchRequest.Checks.

@@ -34,6 +34,9 @@ type HoldRequest struct {
 	Sidecar bool `json:"sidecar,omitempty"`
 	// TTLSeconds is the time until the hold expires; DefaultHoldSeconds if absent.
 	TTLSeconds *int64 `json:"ttl_seconds,omitempty"`
+	// Lease states that the caller can renew the hold. The node then shortens a hold that takes a
+	// slot of concurrency, unless an early end would do harm.
+	Lease bool `json:"lease,omitempty"`
 	// OnExpiry is "estimate" (the tokens count as used) or "cancel" (they are returned); by default as the policy says.
 	OnExpiry string `json:"on_expiry,omitempty"`
 	// Policy and Session are as in ConsumeRequest.
@@ -49,6 +52,8 @@ type HoldGranted struct {
 	OnExpiry  string        `json:"on_expiry"`
 	Estimate  *HoldEstimate `json:"estimate,omitempty"`
 	Call      *HeldCall     `json:"call,omitempty"`
+	// LeaseSeconds is the lifetime of a hold that the caller must renew, or 0.
+	LeaseSeconds int64 `json:"lease_seconds,omitempty"`
 }
 
 // ModelCall describes a call of a model before it is sent.
@@ -180,6 +185,9 @@ type SettleRequest struct {
 	// PartialUsage reports that the model has generated more than ProviderUsage states, as in a stream that was cut off. The larger
 	// output of ProviderUsage and Usage then counts, as an estimate.
 	PartialUsage bool `json:"partial_usage,omitempty"`
+	// Agent is the agent of the hold. With it, a final settlement counts even if the node does not
+	// know the hold, or if the hold was cancelled or expired long ago.
+	Agent string `json:"agent,omitempty"`
 }
 
 // SettleAmounts are used amounts of limits that count money or token classes.
@@ -206,6 +214,8 @@ type SettleResponse struct {
 	Hold
 	Repeated bool         `json:"repeated,omitempty"` // an identical settlement was made before; nothing changed
 	Usage    *UsageResult `json:"usage,omitempty"`
+	// Detached reports that the settlement has counted without an open hold.
+	Detached bool `json:"detached,omitempty"`
 }
 
 // Expiry returns the value of on_expiry.

@@ -23,6 +23,11 @@ const (
 	CodeEventInFuture = "event_in_future"
 	// CodeOutcomeUnknown marks a write to the store that may have taken effect, or may still do so.
 	CodeOutcomeUnknown = "outcome_unknown"
+	// CodePostponed marks a 503 about one request, which depends on another node. The node that
+	// answers is healthy.
+	CodePostponed = "postponed"
+	// CodeAboveLimit marks a 400 for a call that needs more than a limit ever allows.
+	CodeAboveLimit = "above_limit"
 )
 
 // Problem is an RFC 9457 problem document, the body of every error response.

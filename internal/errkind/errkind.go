@@ -27,6 +27,9 @@ const (
 	Unknown       Kind = "outcome unknown"   // a write may have taken effect, or may still do so
 )
 
+// Postponed is Unavailable for one request, which depends on another node. This node is healthy.
+var Postponed = New(Unavailable, string(Unavailable))
+
 func (k Kind) Error() string { return string(k) }
 
 // New returns an error with exactly the given text. kind is a Kind, or a more general error that has one.

@@ -32,6 +32,9 @@ var _ api.Limiter = Edge{}
 // Decides reports whether the edge node may decide a request.
 func (e Edge) Decides(q *ratelimit.Request) bool { return e.decides(e.Local.Now(), q) }
 
+// DecidesFromMemory implements api.Sharing. Consume refuses what only a full node can decide.
+func (Edge) DecidesFromMemory(*ratelimit.Request) bool { return true }
+
 func (e Edge) decides(now crdt.Instant, q *ratelimit.Request) bool {
 	if guard := e.Local.Guard; guard.AnyBounded() {
 		if t := guard.Bounded(q.Tenant); t != nil && (t.Quota().Agents > 0 || t.Quota().MergeShare > 0) {

@@ -19,7 +19,9 @@ func (s *Service) EndHold(id string, settlement *hold.Settlement) (flush uint64,
 	var out replica.SettleOutcome
 	var wait commit.Wait
 	draw := s.poolDrawOf(settlement.Tenant, settlement.ID)
-	if settlement.Used == 0 && settlement.Usage == nil && !settlement.MoneyGiven {
+	// Only Settle compares the agent, on which the caller's permission rests.
+	isUnused := settlement.Used == 0 && settlement.Usage == nil && !settlement.MoneyGiven
+	if isUnused && settlement.Agent == "" {
 		out.Hold, wait, err = s.replica.Holds.Cancel(s.Now(), settlement.Tenant, settlement.ID)
 	} else if err = s.priceSettlement(settlement); err == nil {
 		if out, wait, err = s.replica.Holds.Settle(s.Now(), settlement); err == nil {

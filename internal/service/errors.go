@@ -26,7 +26,7 @@ func apiError(err error) error {
 		return &api.QuotaError{Tenant: bound.Tenant, Quota: bound.Quota.String(), Wait: bound.Wait}
 	}
 	if limit, ok := errors.AsType[*bucket.LimitError](err); ok {
-		return api.Invalid(amountFields[limit.Rule.Unit], "is %s", err)
+		return &api.FieldError{Field: amountFields[limit.Rule.Unit], Reason: "is " + err.Error(), Kind: api.ErrAboveLimit}
 	}
 	switch {
 	case errors.Is(err, bucket.ErrSession):

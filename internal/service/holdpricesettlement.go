@@ -16,6 +16,7 @@ import (
 // priced the hold, which would otherwise cost all of its bound.
 func (s *Service) priceSettlement(st *hold.Settlement) error {
 	if st.Usage != nil {
+		st.Usage.Agent = cmp.Or(st.Agent, st.Usage.Agent)
 		if err := s.recognizeRepetition(st); err != nil || st.Restated {
 			return err
 		}
@@ -48,13 +49,15 @@ func (s *Service) priceSettlement(st *hold.Settlement) error {
 // recognizeRepetition sets st.Restated before the present prices can make the usage look different.
 func (s *Service) recognizeRepetition(st *hold.Settlement) error {
 	h, err := s.replica.Holds.Get(s.Now(), st.Tenant, st.ID)
-	if err != nil || h.State != hold.Settled {
+	mayBeDetached := st.Agent != "" && (err != nil || h.State != hold.Open)
+	if h.State != hold.Settled && !mayBeDetached {
 		return nil // the settlement reports a missing hold
 	}
 	if _, err := s.applyFacts(st); err != nil {
 		return err
 	}
 	e := *st.Usage
+	e.Agent = cmp.Or(h.Agent, st.Agent)
 	e.EventID = cmp.Or(e.EventID, st.ID.String())
 	st.Restated, err = s.replica.Billing.Restates(st.Tenant, &e, st.Names)
 	return err
@@ -159,7 +162,7 @@ func (s *Service) tariffOfUsage(st *hold.Settlement) (*rating.Tariff, error) {
 		return t, err
 	}
 	h, err := s.replica.Holds.Get(s.Now(), st.Tenant, st.ID)
-	if err != nil && st.Usage.Agent != "" { // A batch has outlived its hold, whose settlement has published what it needs.
+	if err != nil && st.Usage.Agent != "" { // The usage of a batch or of a detached settlement has no hold.
 		return t, nil
 	}
 	if err != nil || !h.Money.Limited {
@@ -171,7 +174,7 @@ func (s *Service) tariffOfUsage(st *hold.Settlement) (*rating.Tariff, error) {
 // assumesPrice reports whether a limit that counts the call of a settlement has unknown_cost=assume. The call has taken place, so
 // other limits no longer have a say.
 func (s *Service) assumesPrice(st *hold.Settlement) (bool, error) {
-	agent := st.Usage.Agent // Only a batch names it, because it may outlive its hold.
+	agent := st.Usage.Agent // Usage that can outlive its hold names the agent.
 	if agent == "" {
 		h, err := s.replica.Holds.Get(s.Now(), st.Tenant, st.ID)
 		if err != nil {

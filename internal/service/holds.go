@@ -66,6 +66,7 @@ func (s *Service) decideHold(ctx context.Context, q *hold.Request, once *api.Onc
 
 func grant(d *api.HoldDecision, got *replica.HoldOutcome) {
 	d.Decision = got.Decision
+	d.Lease = got.Lease
 	d.ID, d.ExpiresAt, d.OnExpiry = got.Hold.ID.String(), wire.Time(got.Hold.Expires), wire.Expiry(got.Hold.Cancels)
 }
 
@@ -120,7 +121,7 @@ func (s *Service) SettleHold(ctx context.Context, id string, settlement *hold.Se
 		return wire.SettleResponse{}, err
 	}
 	var out replica.SettleOutcome
-	err := s.withHold(ctx, settlement.Tenant, id, !prompt, func(id hold.ID) (wait commit.Wait, err error) {
+	err := s.withHold(ctx, settlement.Tenant, id, patienceFor(settlement, prompt), func(id hold.ID) (wait commit.Wait, err error) {
 		settlement.ID = id
 		if err := s.priceSettlement(settlement); err != nil {
 			return commit.Wait{}, err
@@ -131,6 +132,11 @@ func (s *Service) SettleHold(ctx context.Context, id string, settlement *hold.Se
 		s.RequestFlush(wait.Flush)
 		return wait, err
 	})
+	mayDetach := settlement.Agent != "" && !prompt && settlement.ID != hold.ID{}
+	detached := mayDetach && (replica.LacksHold(err) || errors.Is(err, errHoldOnItsWay))
+	if detached {
+		out, err = s.settleDetached(ctx, settlement)
+	}
 	if err != nil {
 		return wire.SettleResponse{}, err
 	}
@@ -144,21 +150,37 @@ func (s *Service) SettleHold(ctx context.Context, id string, settlement *hold.Se
 	s.lines.Wake(waiting.Line{Tenant: settlement.Tenant, Agent: out.Hold.Agent})
 	s.learnSize(settlement, &out)
 	s.warnAfter(settlement, out.Hold.Agent)
-	answer := wire.SettleResponse{Hold: holdOf(&out.Hold), Repeated: out.Again}
+	answer := wire.SettleResponse{Hold: holdOf(&out.Hold), Repeated: out.Again, Detached: detached}
 	if settlement.Usage != nil {
-		eventID := settlement.Usage.EventID
-		if eventID == "" {
-			eventID = answer.ID
-		}
-		res := usageResult(eventID, &out.Usage)
+		res := usageResult(out.EventID, &out.Usage)
 		answer.Usage = &res
 	}
 	return answer, nil
 }
 
+// patienceFor returns how long a settlement waits for its hold.
+func patienceFor(settlement *hold.Settlement, prompt bool) time.Duration {
+	switch {
+	case prompt:
+		return 0
+	case settlement.Agent != "":
+		return holdPatience / 2 // It can do without the hold.
+	}
+	return holdPatience
+}
+
+// settleDetached counts a settlement that has no open hold. priceSettlement has priced its usage.
+func (s *Service) settleDetached(ctx context.Context, settlement *hold.Settlement) (replica.SettleOutcome, error) {
+	out, wait, err := s.replica.Calls.SettleDetached(s.Now(), settlement)
+	if err != nil {
+		return out, apiError(err)
+	}
+	return out, s.Wait(ctx, wait)
+}
+
 // CancelHold implements api.Holds.
 func (s *Service) CancelHold(ctx context.Context, tenant, id string) (out wire.Hold, err error) {
-	err = s.withHold(ctx, tenant, id, true, func(id hold.ID) (commit.Wait, error) {
+	err = s.withHold(ctx, tenant, id, holdPatience, func(id hold.ID) (commit.Wait, error) {
 		draw := s.poolDrawOf(tenant, id)
 		v, wait, err := s.replica.Holds.Cancel(s.Now(), tenant, id)
 		s.settleDraw(draw, &v, &hold.Settlement{})
@@ -174,7 +196,7 @@ func (s *Service) CancelHold(ctx context.Context, tenant, id string) (out wire.H
 
 // GetHold implements api.Holds.
 func (s *Service) GetHold(ctx context.Context, tenant, id string) (out wire.Hold, err error) {
-	err = s.withHold(ctx, tenant, id, true, func(id hold.ID) (commit.Wait, error) {
+	err = s.withHold(ctx, tenant, id, holdPatience, func(id hold.ID) (commit.Wait, error) {
 		v, err := s.replica.Holds.Get(s.Now(), tenant, id)
 		out = holdOf(&v)
 		return commit.Wait{}, err
@@ -199,9 +221,9 @@ func (s *Service) ListHolds(_ context.Context, page api.Page, agent string) ([]w
 	return list, more, nil
 }
 
-// withHold calls do, which works on a hold, and waits for the disk if the answer needs it. A patient call also waits for a
+// withHold calls do, which works on a hold, and waits for the disk if the answer needs it. With patience, it also waits for a
 // hold that another node has just opened and that has not arrived here yet.
-func (s *Service) withHold(ctx context.Context, tenant, text string, patient bool, do func(id hold.ID) (commit.Wait, error)) error {
+func (s *Service) withHold(ctx context.Context, tenant, text string, patience time.Duration, do func(id hold.ID) (commit.Wait, error)) error {
 	id, err := s.holdID(text)
 	if err != nil {
 		return err
@@ -210,10 +232,10 @@ func (s *Service) withHold(ctx context.Context, tenant, text string, patient boo
 	if err == nil {
 		return s.Wait(ctx, wait)
 	}
-	if !patient || !errors.Is(err, errkind.NotFound) || !s.replica.Holds.MayCome(s.Now(), id) {
+	if patience == 0 || !errors.Is(err, errkind.NotFound) || !s.replica.Holds.MayCome(s.Now(), id) {
 		return apiError(err)
 	}
-	return s.awaitHold(ctx, tenant, id, do)
+	return s.awaitHold(ctx, tenant, id, patience, do)
 }
 
 // holdID parses the ID in a call about a hold, if the node can answer such calls.
@@ -225,13 +247,13 @@ func (s *Service) holdID(text string) (id hold.ID, err error) {
 }
 
 // awaitHold repeats do whenever parts of holds arrive from peers.
-func (s *Service) awaitHold(ctx context.Context, tenant string, id hold.ID, do func(id hold.ID) (wait commit.Wait, err error)) error {
+func (s *Service) awaitHold(ctx context.Context, tenant string, id hold.ID, patience time.Duration, do func(id hold.ID) (wait commit.Wait, err error)) error {
 	if !s.holdsAwaited.Take(tenant, 1) {
 		return errHoldOnItsWay
 	}
 	defer s.holdsAwaited.Give(tenant, 1)
-	patience := time.NewTimer(holdPatience)
-	defer patience.Stop()
+	timer := time.NewTimer(patience)
+	defer timer.Stop()
 	for {
 		news := s.replica.Holds.News()
 		wait, err := do(id)
@@ -243,7 +265,7 @@ func (s *Service) awaitHold(ctx context.Context, tenant string, id hold.ID, do f
 		}
 		select {
 		case <-news:
-		case <-patience.C:
+		case <-timer.C:
 			return errHoldOnItsWay
 		case <-ctx.Done():
 			return ctx.Err()
@@ -255,7 +277,7 @@ func (s *Service) awaitHold(ctx context.Context, tenant string, id hold.ID, do f
 const holdPatience = time.Second
 
 var errHoldOnItsWay = fmt.Errorf("%w: this node does not know the hold yet; repeat the call, or send it to the node that opened the hold",
-	api.ErrUnavailable)
+	api.ErrPostponed)
 
 // maxHoldsAwaited bounds the calls that wait for a hold, since callers may send invented IDs. A tenant gets at most half.
 const maxHoldsAwaited = 2048

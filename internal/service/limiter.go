@@ -108,6 +108,14 @@ func (s *Service) ConsumeBatch(
 	return binding, nil
 }
 
+// DecidesFromMemory implements api.Sharing.
+func (p Public) DecidesFromMemory(q *ratelimit.Request) bool {
+	c, _ := p.replica.Buckets.Policies().Table(q.Tenant).Lookup(p.Spelling(q.Tenant, q.Agent))
+	needsDisk := c.Policy.Durability == ratelimit.Reserve || c.Policy.Durability == ratelimit.Sync
+	isStrict := slices.ContainsFunc(c.Plan.Rules, func(r *ratelimit.Rule) bool { return r.Strict })
+	return !needsDisk && !isStrict && c.Policy.Pool == ""
+}
+
 // lastGrantable is the index of the denied decision with the longest wait, -1 if all were allowed.
 func lastGrantable(out []ratelimit.Decision) int {
 	last := -1

@@ -77,6 +77,12 @@ func (p Public) OpenHold(ctx context.Context, q *hold.Request, once *api.Once) (
 	return p.Service.OpenHold(ctx, q, once)
 }
 
+// SettleHold implements api.Holds.
+func (p Public) SettleHold(ctx context.Context, id string, s *hold.Settlement, prompt bool) (wire.SettleResponse, error) {
+	s.Agent = p.Spelling(s.Tenant, s.Agent)
+	return p.Service.SettleHold(ctx, id, s, prompt)
+}
+
 // ListHolds implements api.Holds.
 func (p Public) ListHolds(ctx context.Context, page api.Page, agent string) ([]wire.Hold, bool, error) {
 	return p.Service.ListHolds(ctx, page, p.Spelling(page.Tenant, agent))

@@ -147,7 +147,7 @@ func (s *Service) keepPlace(ctx context.Context, text string, settlement *hold.S
 	}
 	var place replica.Place
 	var limited bool
-	err := s.withHold(ctx, settlement.Tenant, text, true, func(id hold.ID) (commit.Wait, error) {
+	err := s.withHold(ctx, settlement.Tenant, text, holdPatience, func(id hold.ID) (commit.Wait, error) {
 		_, err := s.replica.Holds.Get(s.Now(), settlement.Tenant, id)
 		place, limited = s.replica.Holds.PlaceOf(s.Now(), settlement.Tenant, id)
 		return commit.Wait{}, err

@@ -70,7 +70,7 @@ func (x *Exchange) AskAboutHold(ctx context.Context, self crdt.NodeID, q *peerqu
 }
 
 var errOpenerSilent = fmt.Errorf("%w: the node that opened the hold keeps its place, and does not answer; repeat the call",
-	api.ErrUnavailable)
+	api.ErrPostponed)
 
 func (x *Exchange) extendAtOpener(ctx context.Context, members []membership.Member, opener crdt.NodeID, question *rightsQuestion) error {
 	at := slices.IndexFunc(members, func(m membership.Member) bool { return m.Node == opener })

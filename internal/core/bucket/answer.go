@@ -43,8 +43,7 @@ func (t *Table) answer(debits []debit, now crdt.Instant, q *ratelimit.Request, d
 	out.Tokens = shown.amount
 	out.Currency = t.currencyOf(q.Tenant, shown.rule)
 	out.Capacity, out.Remaining = shown.size, max(shown.left, 0)
-	out.Reset, out.Window, out.Fixed = t.resetOf(shown, now), windowOf(shown), shown.period != nil
-	out.Fixed = out.Fixed || shown.c != nil && shown.c.limit().Period > 0
+	out.Reset, out.Window, out.Fixed = t.resetOf(shown, now), windowOf(shown), shown.isFixed()
 	if denier == nil {
 		return
 	}
@@ -69,6 +68,9 @@ func (d *debit) cause() ratelimit.Cause {
 	}
 	return ratelimit.CauseBudget
 }
+
+// isFixed reports whether the limit refills at once, at the end of each window.
+func (d *debit) isFixed() bool { return d.period != nil || (d.c != nil && d.c.limit().Period > 0) }
 
 // single reports whether the agent has no other limit.
 func (d *debit) single() bool { return d.c != nil && d.c.policy.Single }
@@ -98,6 +100,10 @@ func (t *Table) stateOf(d *debit, now crdt.Instant, tenant string, isDenied bool
 		Rule: d.rule, Amount: d.amount, Capacity: d.size, Left: d.left, Remaining: max(d.left, 0), Reset: t.resetOf(d, now),
 		RetryAfter: d.wait, WouldAllow: d.verdict == fits || d.verdict == throttled || d.verdict == flagged,
 		Currency: t.currencyOf(tenant, d.rule),
+	}
+	if d.rule.Unit != ratelimit.Concurrency && !d.rule.Prepaid() {
+		s.Window = windowOf(d)
+		s.Fixed = d.isFixed()
 	}
 	if !isDenied {
 		s.Flagged = d.verdict == flagged

@@ -77,6 +77,7 @@ func (t *Table) allowStrictLocked(
 	l := &d.Limits[0]
 	l.Rule = rules[0]
 	l.Amount = n
+	l.Window = d.Window
 	l.Capacity = limit.Capacity
 	l.Left = left
 	l.Remaining = left

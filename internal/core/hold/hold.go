@@ -16,6 +16,9 @@ const (
 	MinTTL     = time.Second
 	MaxTTL     = 24 * time.Hour
 	DefaultTTL = 5 * time.Minute
+	// LeaseTTL is the lifetime of a lease. Callers renew a lease after a fifth of that time, so it
+	// outlasts an outage of a minute, and the slot of a dead caller is free within two minutes.
+	LeaseTTL = 100 * time.Second
 	// SettleAfterExpiry is how long after its expiry a hold can still be settled.
 	SettleAfterExpiry = 5 * time.Minute
 )
@@ -46,6 +49,10 @@ func (t *Times) SetDefaults() {
 var (
 	// ErrClosed reports a hold that was settled with another amount, or cancelled.
 	ErrClosed = errkind.New(errkind.Conflict, "the hold is closed")
+	// ErrCancelled is the ErrClosed of a cancelled hold.
+	ErrCancelled = fmt.Errorf("%w: it was cancelled", ErrClosed)
+	// ErrAgent reports a settlement that names the wrong agent.
+	ErrAgent = errkind.New(errkind.Forbidden, "the hold belongs to another agent than the settlement names")
 	// ErrExpired reports a hold that expired more than Times.Late ago.
 	ErrExpired = errkind.New(errkind.Gone, "the hold expired too long ago to be settled")
 	// ErrUsed reports a total that is lower than one reported before.
@@ -272,7 +279,7 @@ func (h *Hold) checkSettle(mono int64, late time.Duration, used Amount, final bo
 	case s == Settled:
 		return false, fmt.Errorf("%w: it was settled", ErrClosed)
 	case s == Cancelled:
-		return false, fmt.Errorf("%w: it was cancelled", ErrClosed)
+		return false, ErrCancelled
 	case h.tooLate(mono, late):
 		return false, ErrExpired
 	case used.below(before):

@@ -19,12 +19,15 @@ type Request struct {
 	// Call asks the node to set the amounts from the description of a model call, in place of Model.
 	Call  *ratelimit.ModelCall
 	Marks Marks
+	// Lease states that the caller renews the hold if the node shortens it to LeaseTTL.
+	Lease bool
 }
 
 // Settlement reports how much of a hold was used.
 type Settlement struct {
 	Tenant string
 	ID     ID
+	Agent  string        // optional, and only if Final; it must be the agent of the hold
 	Used   int64         // µtok in total, not since the last report
 	AsHeld bool          // instead of Used: the total reported before and, if Final, at least the held amount
 	Final  bool          // ends the hold

@@ -44,7 +44,8 @@ type Table struct {
 	ended      endedHeap
 	endedCount int
 	evicted    map[evictedKey]*evictedPage
-	moved      map[ID]bool // see Moved
+	moved      map[ID]bool  // see Moved
+	lapsed     map[ID]*Hold // see keepLapsed
 
 	dirty       []*Hold
 	corrections []*Hold // the holds whose booked amounts differ from the target charge
@@ -84,7 +85,7 @@ type agentHolds struct {
 func NewTable(c Config) Table {
 	c.MaxEnded = cmp.Or(c.MaxEnded, c.Max)
 	return Table{
-		evicted: make(map[evictedKey]*evictedPage), moved: make(map[ID]bool),
+		evicted: make(map[evictedKey]*evictedPage), moved: make(map[ID]bool), lapsed: make(map[ID]*Hold),
 		Config: c, byID: make(map[ID]*Hold), agents: make(map[string]*agentHolds), groups: make(map[string]group),
 		tenants: make(map[string]int), held: make(map[string]int64), changed: make(chan struct{}),
 	}
@@ -278,6 +279,7 @@ func (t *Table) updateState(mono int64, h *Hold) {
 		t.noteArchivable(h)
 	}
 	t.trackCharges(mono, h)
+	t.keepLapsed(mono, h)
 }
 
 // markDirty notes that the own part changed.

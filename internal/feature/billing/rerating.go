@@ -222,13 +222,18 @@ func (b *Ledger) KeepCharge(tx commit.Tx, s *hold.Settlement, h *hold.Hold, even
 	for _, bucket := range h.MoneyBuckets {
 		c.Effects = append(c.Effects, ratelimit.Effect{Bucket: bucket, Tokens: int64(v.Money.Charged), Unit: ratelimit.Money})
 	}
+	return b.KeepEffects(tx, s.Tenant, eventID, out, c)
+}
+
+// KeepEffects remembers what an event took from budgets outside of its claim, for its corrections.
+func (b *Ledger) KeepEffects(tx commit.Tx, tenant, eventID string, out *Outcome, c claim.Charge) error {
 	expires := out.DedupeUntil
 	for _, part := range out.parts { // each has its own price, which may be corrected alone
 		if err := b.writeCharge(tx, part.id, c.Cut(part.takes), expires); err != nil {
 			return err
 		}
 	}
-	return b.writeCharge(tx, claim.ForEvent(s.Tenant, eventID), &c, expires)
+	return b.writeCharge(tx, claim.ForEvent(tenant, eventID), &c, expires)
 }
 
 func (b *Ledger) writeCharge(tx commit.Tx, id claim.ID, c *claim.Charge, expires int64) error {

@@ -25,7 +25,7 @@ func (b *Ledger) Restates(tenant string, e *rating.Event, names rating.ModelName
 	billed, _ := rating.Unsplit(first.Event.Model, first.Price.Pattern)
 	sameModel := slices.Contains([]string{plainName(e.Model), plainName(names.Answered)}, plainName(billed))
 	sameTime := e.OccurredAt == 0 || e.OccurredAt == first.Event.OccurredAt
-	return sameModel && sameTime && sameAmounts(e, first, parts), nil
+	return e.Agent == first.Event.Agent && sameModel && sameTime && sameAmounts(e, first, parts), nil
 }
 
 // plainName returns a model without its provider and without the mark of an estimate.

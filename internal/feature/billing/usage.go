@@ -103,6 +103,33 @@ func (b *Ledger) Prepare(now crdt.Instant, tenant string, e *rating.Event) (p Pr
 	return p, err
 }
 
+// PrepareOfHold is Prepare for the usage of a hold. An event without an ID gets the ID of the hold.
+// An agent can bill its own usage under the ID of a hold that a node does not know yet. That bill
+// must not displace the bill of the real hold, so duplicates are found within each agent.
+func (b *Ledger) PrepareOfHold(now crdt.Instant, tenant string, id hold.ID, e *rating.Event) (Prepared, error) {
+	if e.EventID != "" {
+		return b.Prepare(now, tenant, e)
+	}
+	e.EventID = id.String()
+	p, err := b.Prepare(now, tenant, e)
+	if err != nil || !b.belongsToAnother(&p.lookup, e.Agent) {
+		return p, err
+	}
+	e.EventID += "#" + claim.ForEvent(tenant, e.Agent).Hash
+	return b.Prepare(now, tenant, e)
+}
+
+// belongsToAnother reports whether another agent was billed under an ID. Record reports a failed read.
+func (b *Ledger) belongsToAnother(lookup *claim.Lookup, agent string) bool {
+	tx := b.node.Read()
+	defer tx.End()
+	if b.claims.Unclaimed(tx, lookup) {
+		return false
+	}
+	first, _, _ := b.countedClaim(tx, lookup.ID)
+	return first != nil && first.Event.Agent != agent
+}
+
 // usedBefore returns what the agent used in the month under the price of an event, if that price has tiers.
 func (b *Ledger) usedBefore(tenant string, e *rating.Event) (sum rating.Usage, err error) {
 	p, ok := b.Book(tenant).Of(e.Model, int64(e.OccurredAt))

@@ -12,6 +12,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/feature/claim"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
@@ -25,11 +26,13 @@ type Calls struct {
 	holds   *Holds
 	claims  *claim.Book
 	stats   struct{ kept, replayed, corrected atomic.Uint64 }
+	awaited []*detached // the state lock guards it
 }
 
 func newCalls(r *Replica) *Calls {
 	ic := &Calls{node: r.Node, buckets: r.Buckets, holds: r.Holds, claims: r.Claims}
 	r.Registers.Add(r.Claims.Space(crdt.SpaceOnce, func() time.Duration { return claim.CallLife }, ic.resolveCall))
+	r.Peers.Add(replication.Hooks{Tick: ic.attachArrived})
 	return ic
 }
 

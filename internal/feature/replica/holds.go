@@ -65,7 +65,8 @@ func (h holdRows) Fail(err error)          { h.holds.node.Store.Fail(err) }
 // HoldOutcome is the answer, and what has to happen before it may be given.
 type HoldOutcome struct {
 	bucket.Outcome
-	Hold hold.View // if it was allowed
+	Hold  hold.View     // if it was allowed
+	Lease time.Duration // the lifetime of a hold that the caller must renew, or 0
 }
 
 // Open takes tokens and money before it is known how much will be used. As with Consume, the caller may have to repeat the call
@@ -111,11 +112,21 @@ func (b *Holds) Open(now crdt.Instant, q *hold.Request) (out HoldOutcome, err er
 	}
 
 	terms := termsOf(q, &held, owner)
-	out.Hold = b.table.Open(now, terms, held.Bucket, q.TTL, held.Policy.Single).View(now.Mono)
+	if q.Lease && q.TTL > hold.LeaseTTL && !terms.Cancels && leasesSlots(held.Policy.Plan) {
+		out.Lease = hold.LeaseTTL
+	}
+	out.Hold = b.table.Open(now, terms, held.Bucket, cmp.Or(out.Lease, q.TTL), held.Policy.Single).View(now.Mono)
 	if terms.Durable {
 		out.Wait = b.node.RequestFlush() // the hold and the rows of its tokens are in one flush
 	}
 	return out, nil
+}
+
+// leasesSlots reports whether a plan limits concurrency, and may free a slot early: a strict limit
+// would then be exceeded.
+func leasesSlots(plan *ratelimit.Plan) bool {
+	limitsSlots := func(r *ratelimit.Rule) bool { return r.Unit == ratelimit.Concurrency }
+	return slices.ContainsFunc(plan.Rules, limitsSlots) && !slices.ContainsFunc(plan.Rules, bucket.LimitsPlaces)
 }
 
 // termsOf describes a hold that was allowed. It names the buckets that a settlement corrects: those of tokens and of money. What
@@ -162,9 +173,10 @@ func (b *Holds) mayHold(_ commit.Tx, tenant string) error {
 
 // SettleOutcome is the result of a settlement.
 type SettleOutcome struct {
-	Hold  hold.View
-	Again bool // the same settlement was made before; nothing changed
-	Usage billing.Outcome
+	Hold    hold.View
+	Again   bool // the same settlement was made before; nothing changed
+	Usage   billing.Outcome
+	EventID string // under which the usage is billed
 }
 
 // Settle corrects what a hold took to what was used, and bills the usage in the same flush. Any node can do that, and
@@ -179,6 +191,9 @@ func (b *Holds) Settle(now crdt.Instant, s *hold.Settlement) (out SettleOutcome,
 	h, err := b.find(tx, s.Tenant, s.ID)
 	if err != nil {
 		return out, commit.Wait{}, err
+	}
+	if s.Agent != "" && s.Agent != h.Agent {
+		return out, commit.Wait{}, hold.ErrAgent
 	}
 	if out.Again, err = b.table.CheckSettle(now, h, s); err != nil {
 		return out, commit.Wait{}, err
@@ -206,6 +221,7 @@ func (b *Holds) Settle(now crdt.Instant, s *hold.Settlement) (out SettleOutcome,
 		}
 	}
 	out.Hold = h.View(now.Mono)
+	out.EventID = event.EventID
 	if h.Durable {
 		wait = b.node.WaitForNext()
 	}
@@ -215,26 +231,41 @@ func (b *Holds) Settle(now crdt.Instant, s *hold.Settlement) (out SettleOutcome,
 // chargeModel counts the usage of a settlement in the limits for its model that the hold has not met, because it named no model or an
 // alias.
 func (b *Holds) chargeModel(tx commit.Tx, s *hold.Settlement, h *hold.Hold, billed *billing.Outcome) ([]ratelimit.Effect, error) {
-	e := s.Usage
-	if e == nil || billed.Duplicate {
+	if s.Usage == nil || billed.Duplicate {
 		return nil, nil
 	}
-	if c, _ := b.buckets.Policies().Table(s.Tenant).Lookup(h.Agent); !c.Plan.Models {
-		return nil, nil
+	q := consumptionOf(s, h.Agent, billed)
+	return b.chargeBeside(tx, h, &q)
+}
+
+// consumptionOf returns what a settlement takes from limits that its hold has not met.
+func consumptionOf(s *hold.Settlement, agent string, billed *billing.Outcome) ratelimit.Request {
+	q := ratelimit.Request{Tenant: s.Tenant, Agent: agent, Tokens: s.Used, Classes: s.Classes}
+	if e := s.Usage; e != nil {
+		q.Session = e.Session
+		q.ModelName = e.Model
+		q.PricedAs = s.Names.Answered
+		q.Provider = s.Names.Server()
+		q.Money = min(int64(billed.Charge.Total), hold.MaxAmount)
+		q.Classes = hold.ClassesOf(&e.Usage)
+		q.Tokens = q.Classes.Input + q.Classes.Output
 	}
-	q := ratelimit.Request{
-		Tenant: s.Tenant, Agent: h.Agent, Session: e.Session, ModelName: e.Model, PricedAs: s.Names.Answered, Provider: s.Names.Server(),
-		Money: min(int64(billed.Charge.Total), hold.MaxAmount), Classes: hold.ClassesOf(&e.Usage),
-	}
-	q.Tokens = q.Classes.Input + q.Classes.Output
 	if s.MoneyGiven && s.Final {
 		q.Money = s.Money
+	}
+	return q
+}
+
+// chargeBeside takes q from the limits for its model that are not among the buckets of a hold.
+func (b *Holds) chargeBeside(tx commit.Tx, h *hold.Hold, q *ratelimit.Request) ([]ratelimit.Effect, error) {
+	if c, _ := b.buckets.Policies().Table(h.Tenant).Lookup(h.Agent); !c.Plan.Models {
+		return nil, nil
 	}
 	held := slices.Concat(h.Buckets, h.MoneyBuckets)
 	for i := range h.Weighted {
 		held = append(held, h.Weighted[i].Bucket)
 	}
-	return b.buckets.ChargeModel(tx, &q, held)
+	return b.buckets.ChargeModel(tx, q, held)
 }
 
 // usageOfHold returns the usage event of a settlement, and what must be read for it before the state lock is taken.
@@ -242,16 +273,16 @@ func (b *Holds) usageOfHold(now crdt.Instant, s *hold.Settlement) (e rating.Even
 	if s.Usage == nil {
 		return e, p, nil
 	}
-	h, err := b.Get(now, s.Tenant, s.ID)
-	if err != nil {
-		return e, p, err
-	}
 	e = *s.Usage
-	e.Agent = h.Agent
-	if e.EventID == "" {
-		e.EventID = s.ID.String()
+	e.Agent = s.Agent
+	if e.Agent == "" {
+		h, err := b.Get(now, s.Tenant, s.ID)
+		if err != nil {
+			return e, p, err
+		}
+		e.Agent = h.Agent
 	}
-	p, err = b.ledger.Prepare(now, s.Tenant, &e)
+	p, err = b.ledger.PrepareOfHold(now, s.Tenant, s.ID, &e)
 	p.Restated = s.Restated
 	return e, p, err
 }

@@ -1,0 +1,55 @@
+package hold
+
+import (
+	"math"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// A call can outlast its hold, for example in a long outage. The estimate of the expired hold then
+// counts as used, and the real usage must replace that estimate even after the hold is forgotten.
+
+// maxLapsed bounds the expired holds that a table remembers for that purpose.
+const maxLapsed = 10_000
+
+// keepLapsed remembers a hold while its state is Expired.
+func (t *Table) keepLapsed(mono int64, h *Hold) {
+	if h.State(mono) != Expired || h.part(h.Opener) == nil {
+		delete(t.lapsed, h.ID)
+		return
+	}
+	if t.lapsed[h.ID] == nil && len(t.lapsed) >= maxLapsed {
+		for other := range t.lapsed { // any of them
+			delete(t.lapsed, other)
+			break
+		}
+	}
+	t.lapsed[h.ID] = h
+}
+
+// ReturnCharge returns what a cancelled or expired hold still takes from its buckets, and lists the
+// changes. It leaves the hold as it is, so the caller must not repeat it.
+func (t *Table) ReturnCharge(now crdt.Instant, rows Rows, s *Settlement) (effects []ratelimit.Effect, err error) {
+	h := t.Get(now, s.Tenant, s.ID)
+	if h == nil {
+		h = t.lapsed[s.ID]
+	}
+	if h == nil || h.Tenant != s.Tenant || h.Agent != s.Agent {
+		return nil, nil
+	}
+	delete(t.lapsed, s.ID)
+	diff := Amount{}.minus(h.targetCharge(math.MaxInt64))
+	if !s.MoneyGiven {
+		diff.Money = 0 // Without a cost, the held money counts.
+	}
+	if s.AsHeld {
+		diff = Amount{Money: diff.Money}
+	}
+	h.eachBucket(diff, func(key string, n int64) {
+		if n != 0 {
+			effects = append(effects, ratelimit.Effect{Bucket: key, Tokens: n})
+		}
+	})
+	return effects, h.book(now, rows, diff)
+}

@@ -1,0 +1,160 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/feature/claim"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// A detached settlement has no hold that it could settle: the hold has not arrived, was lost in a
+// crash, was cancelled, or expired long ago.
+//
+//   - Its usage is billed under the same ID as with the hold, so the bill counts once.
+//   - Its consumption is charged under the claim of a call, so that counts once, too.
+//   - If the hold arrives later, the node withdraws that charge and settles the hold instead.
+
+// maxAwaited bounds the detached settlements that wait for their holds. A further hold expires, so
+// its estimate counts in limits beside its usage.
+const maxAwaited = 10_000
+
+// detached is a settlement whose hold may still arrive.
+type detached struct {
+	settlement  hold.Settlement // without usage
+	consumption ratelimit.Request
+	claim       claim.ID
+}
+
+// LacksHold reports whether Holds.Settle has failed for a cause that SettleDetached does not have.
+func LacksHold(err error) bool {
+	causes := []error{errkind.NotFound, hold.ErrCancelled, hold.ErrExpired}
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+}
+
+// SettleDetached counts a final settlement that names its agent, after LacksHold. The answer may
+// leave after the wait.
+func (ic *Calls) SettleDetached(now crdt.Instant, s *hold.Settlement) (out SettleOutcome, wait commit.Wait, err error) {
+	event, prepared, err := ic.holds.usageOfHold(now, s)
+	if err != nil {
+		return out, wait, err
+	}
+	if err := ic.holds.regs.Admit(now, s.Tenant); err != nil {
+		return out, wait, err
+	}
+	tx := ic.node.Begin(now)
+	defer tx.End()
+	// No key of a caller has a control character.
+	id := claim.ForCall(s.Tenant, "\x00settled "+s.ID.String()+s.Agent)
+	earlier, _, err := claim.Find(tx, ic.claims, id, claim.DecodeCall)
+	if err != nil {
+		return out, wait, err
+	}
+	// A quota of the tenant can refuse a new agent. That must happen before the bill.
+	if _, err := ic.buckets.Charge(tx, &ratelimit.Request{Tenant: s.Tenant, Agent: s.Agent}); err != nil {
+		return out, wait, err
+	}
+	if s.Usage != nil {
+		if out.Usage, _, err = ic.holds.ledger.Record(tx, s.Tenant, &event, &prepared); err != nil {
+			return out, wait, err
+		}
+	}
+	out.EventID = event.EventID
+	out.Again = out.Usage.Duplicate || len(claim.Unexpired(now.Wall, earlier)) > 0
+	out.Hold = hold.View{ID: s.ID, Agent: s.Agent, State: hold.Settled, Tokens: s.Used, Used: s.Used, Charged: s.Used, Expires: now.Wall}
+	if !out.Again {
+		err = ic.chargeDetached(tx, detach(s, id, &out), s, &out)
+	}
+	return out, ic.node.RequestFlush(), err
+}
+
+// detach copies what the arrival of the hold needs. The caller may reuse the memory of its strings.
+func detach(s *hold.Settlement, id claim.ID, out *SettleOutcome) *detached {
+	q := consumptionOf(s, s.Agent, &out.Usage)
+	q.Tokens = max(q.Tokens, s.Used)
+	for _, text := range []*string{&q.Agent, &q.Session, &q.ModelName, &q.PricedAs, &q.Provider} {
+		*text = strings.Clone(*text)
+	}
+	return &detached{consumption: q, claim: id, settlement: hold.Settlement{
+		Tenant: s.Tenant, Agent: q.Agent, ID: s.ID, Final: true, Used: s.Used, AsHeld: s.AsHeld, Classes: s.Classes,
+		Money: q.Money, MoneyGiven: s.MoneyGiven || out.Usage.Priced,
+	}}
+}
+
+func (ic *Calls) chargeDetached(tx commit.Tx, d *detached, s *hold.Settlement, out *SettleOutcome) error {
+	q := d.consumption
+	taken, err := ic.buckets.Charge(tx, &q)
+	if err != nil {
+		return err
+	}
+	call := claim.Call{Header: claim.Header{Node: ic.node.ID, At: ic.node.Clock.Now(tx.Now.Wall), Applied: true}}
+	if !ic.canSettle(tx, d) {
+		call.Effects, err = ic.holds.table.ReturnCharge(tx.Now, holdRows{ic.holds}, &d.settlement)
+	}
+	if len(call.Effects) == 0 && len(ic.awaited) < maxAwaited {
+		ic.awaited = append(ic.awaited, d)
+	}
+	call.Effects = append(call.Effects, taken...)
+	err = errors.Join(err, ic.writeCall(tx, d.claim, &call))
+	if s.Usage != nil {
+		charge := claim.Charge{Stated: s.MoneyGiven, Effects: taken}
+		err = errors.Join(err, ic.holds.ledger.KeepEffects(tx, s.Tenant, out.EventID, &out.Usage, charge))
+	}
+	ic.holds.failIf(err) // The rows have changed without their claim.
+	return err
+}
+
+// canSettle reports whether the hold has arrived since Holds.Settle looked for it.
+func (ic *Calls) canSettle(tx commit.Tx, d *detached) bool {
+	h := ic.holds.table.Get(tx.Now, d.settlement.Tenant, d.settlement.ID)
+	if h == nil {
+		return false
+	}
+	_, err := ic.holds.table.CheckSettle(tx.Now, h, &d.settlement)
+	return !LacksHold(err)
+}
+
+// attachArrived settles the holds that have arrived after their settlements.
+func (ic *Calls) attachArrived(tx commit.Tx) {
+	ic.awaited = slices.DeleteFunc(ic.awaited, func(d *detached) bool {
+		s := &d.settlement
+		h := ic.holds.table.Get(tx.Now, s.Tenant, s.ID)
+		if h == nil {
+			age := time.Duration(tx.Now.Wall-s.ID.Opened()) * time.Millisecond
+			return age.Abs() > hold.MaxTTL
+		}
+		if h.Agent == s.Agent && h.State(tx.Now.Mono) != hold.Cancelled {
+			ic.holds.failIf(ic.attach(tx, d, h))
+		}
+		return true
+	})
+}
+
+// attach replaces the charge of a detached settlement by the settlement of its hold.
+func (ic *Calls) attach(tx commit.Tx, d *detached, h *hold.Hold) error {
+	claims, _, err := claim.Find(tx, ic.claims, d.claim, claim.DecodeCall)
+	own, _ := claim.Own(ic.node.ID, tx.Now.Wall, claims, ic.claims.Gone(tx))
+	if err != nil || own == nil || !own.Applied {
+		return err // Another node has charged the settlement, too, and settles the hold.
+	}
+	if err := ic.buckets.Revert(tx.Now, own.Effects); err != nil {
+		return err
+	}
+	own.Effects = nil
+	if err := ic.writeCall(tx, d.claim, own); err != nil || h.State(tx.Now.Mono) == hold.Settled {
+		return err
+	}
+	if err := ic.holds.table.Settle(tx.Now, holdRows{ic.holds}, h, &d.settlement, 0, false); err != nil {
+		return err
+	}
+	if d.consumption.ModelName != "" {
+		_, err = ic.holds.chargeBeside(tx, h, &d.consumption)
+	}
+	return err
+}
