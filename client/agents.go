@@ -87,6 +87,13 @@ func (a *Agents) ConsumeInline(ctx context.Context, agent string, tokens int64, 
 }
 
 func (a *Agents) consume(ctx context.Context, agent string, in wire.ConsumeRequest) (Decision, error) {
+	hasCompany := a.t.sharing.active.Add(1) > 1
+	defer a.t.sharing.active.Add(-1)
+	if hasCompany && in.Amounts == nil && a.t.mayShare(ctx, agent) {
+		if d, decided, err := a.t.consumeShared(ctx, agent, &in); decided {
+			return d, err
+		}
+	}
 	c, ans, err := a.t.decide(ctx, agentPath(agent, "/consume"), in)
 	if err != nil {
 		return Decision{}, err

@@ -21,7 +21,7 @@ type Options struct {
 	// deadline of the context takes precedence.
 	Timeout time.Duration
 	// MaxRetries is the maximum number of repetitions of a repeatable call. Default: 3;
-	// negative = none.
+	// negative = none, and no settlement is repeated in the background.
 	MaxRetries int
 	// Backoff returns the maximum pause before the nth repetition (n starts at 0). The actual
 	// pause is a random value from its upper half, so that many clients do not retry
@@ -71,7 +71,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Client calls one clawd node, or a load balancer in front of several. Its fields group the
+// Client calls clawd nodes, or a load balancer in front of them. Its fields group the
 // calls like the REST API.
 type Client struct {
 	Agents   *Agents
@@ -93,13 +93,16 @@ type Client struct {
 }
 
 // New returns a client for the node at baseURL, such as "http://127.0.0.1:8080"; the default
-// scheme is http. It does not connect yet.
+// scheme is http. baseURL can also be a list with commas, in the order of preference. New does not
+// connect yet.
 func New(baseURL string, o Options) (*Client, error) {
-	base, err := parseBase(baseURL)
+	urls, err := parseAddresses(baseURL)
 	if err != nil {
 		return nil, err
 	}
-	t := &transport{base: base, opts: o.withDefaults()}
+	t := &transport{opts: o.withDefaults(), ownsHTTPClient: o.HTTPClient == nil}
+	t.addresses = addresses{urls: urls, failed: make(map[string]failure)}
+	t.background.ctx, t.background.stop = context.WithCancel(context.Background())
 	return &Client{
 		Agents:   &Agents{t},
 		Budgets:  &Budgets{t},
@@ -139,9 +142,6 @@ func parseBase(raw string) (string, error) {
 	}
 	return strings.TrimRight(u.String(), "/"), nil
 }
-
-// BaseURL returns the base URL without a trailing slash.
-func (c *Client) BaseURL() string { return c.t.base }
 
 // Options returns the options of the client, with their defaults.
 func (c *Client) Options() Options { return c.t.opts }

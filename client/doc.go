@@ -1,8 +1,8 @@
 // Package client calls a clawd node through its public REST API.
 //
-// A Client has one base URL: a node, or a load balancer in front of several. It is safe for
-// concurrent use, keeps connections alive between calls and starts no goroutine of its own.
-// Nothing has to be closed, except for streams and bodies that it returns.
+// A Client has the addresses of nodes, or that of a load balancer. It calls the first healthy one.
+// It is safe for concurrent use, and keeps connections alive between calls. A program that opens
+// holds calls Client.Close before it ends, so that no settlement is lost.
 //
 // # A denial is not an error
 //
@@ -17,11 +17,11 @@
 // because it never reached the node. If the response to a consume call is lost, the client does
 // not repeat the call: nobody knows whether the node counted it, and the error says so. With an
 // idempotency key (WithIdempotencyKey), the client repeats it, because the node then counts it
-// once.
+// once. Holds and their settlements are always repeated.
 //
 // # What the client does not do
 //
 // It caches nothing. If the node is unreachable, it returns an error instead of a decision: the
 // caller decides whether to fail open or closed. It follows no redirects, so that the API key
-// goes only to the address passed to New.
+// goes only to the addresses passed to New.
 package client

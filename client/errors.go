@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -11,7 +12,8 @@ import (
 
 // Kinds of errors, for errors.Is. An *Error also contains the status and the problem document.
 var (
-	// ErrDenied reports that a limit denied the call. Nothing was consumed.
+	// ErrDenied reports that a limit denied the call. Nothing was consumed. The error for a call above
+	// the whole limit is also an ErrInvalid.
 	ErrDenied = errors.New("denied by the rate limit")
 	// ErrInvalid reports that the node rejected the request (400, 405, 413, 415, 422). Repeating it has the
 	// same result.
@@ -33,6 +35,9 @@ var (
 	ErrOutcomeUnknown = errors.New("outcome unknown")
 	// ErrUnreachable reports that no connection was established, so the node did not receive the call.
 	ErrUnreachable = errors.New("node unreachable")
+	// ErrPending accompanies the error of a settlement or a cancellation that the client goes on
+	// repeating. Client.Close waits for it.
+	ErrPending = errors.New("the client repeats the call in the background")
 )
 
 // Error is an unsuccessful response.
@@ -71,7 +76,13 @@ func (e *Error) Is(target error) bool {
 	if target == ErrOutcomeUnknown {
 		return e.Status == http.StatusBadGateway || e.Status == http.StatusGatewayTimeout || e.Problem.Code == wire.CodeOutcomeUnknown
 	}
-	return kindOf(e.Status) == target
+	return kindOf(e.Status) == target || (target == ErrDenied && e.isAboveLimit())
+}
+
+// isAboveLimit reports a call that needs more than a limit ever allows. Nodes up to 0.7.0 have no code for it.
+func (e *Error) isAboveLimit() bool {
+	p := &e.Problem
+	return p.Code == wire.CodeAboveLimit || strings.HasPrefix(p.Detail, p.Field+" is more than the capacity")
 }
 
 func kindOf(status int) error {

@@ -1,107 +1,140 @@
 package client
 
 import (
+	"context"
+	"crypto/rand"
+	"errors"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/fallback"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
-const (
-	localShare     = 0.5
-	maxLocalAgents = 10_000
-	// probePause separates the requests that ask a node during an outage.
-	probePause = time.Second
-)
-
-// localBucket is the share of this process in the limit of an agent.
-type localBucket struct {
-	level, capacity, perSecond float64
-	at                         time.Time
-	// needsNode reports a strict limit or a stop.
-	needsNode bool
-}
-
-// fallback decides for a middleware while no node answers. It is safe for concurrent use.
-type fallback struct {
-	mode Unavailable
+// outage decides for a middleware while no node answers. It is safe for concurrent use.
+type outage struct {
+	client *Client
+	mode   Unavailable
+	limit  *InlinePolicy
 
 	mu        sync.Mutex
-	usual     localBucket // for an agent that no node has decided about
-	buckets   map[string]localBucket
-	nextProbe time.Time // zero unless there is an outage
+	limits    fallback.Limits
+	usual     wire.Decision // describes the limits of an agent that no node has decided about
+	usualAt   time.Time
+	debts     map[string]int64 // tokens that no node knows of
+	nextProbe time.Time        // zero unless there is an outage
 }
 
-func newFallback(mode Unavailable, limit *InlinePolicy) *fallback {
-	f := &fallback{mode: mode, buckets: map[string]localBucket{}}
-	if limit != nil && limit.IntervalSeconds > 0 {
-		f.usual.capacity = max(localShare*float64(limit.Capacity), 1)
-		f.usual.perSecond = localShare * float64(limit.RefillRate) / float64(limit.IntervalSeconds)
+func newOutage(c *Client, mode Unavailable, limit *InlinePolicy) *outage {
+	o := &outage{client: c, mode: mode, limit: limit, usualAt: time.Now(), debts: make(map[string]int64)}
+	if limit != nil && limit.RefillRate > 0 {
+		seconds := float64(limit.Capacity) * float64(limit.IntervalSeconds) / float64(limit.RefillRate)
+		o.usual = wire.Decision{Limit: limit.Capacity, ResetMS: int64(seconds * 1000)}
 	}
-	return f
+	return o
 }
 
-func (f *fallback) mayAsk(now time.Time) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if now.Before(f.nextProbe) {
+func (o *outage) mayAsk(now time.Time) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if now.Before(o.nextProbe) {
 		return false
 	}
-	if !f.nextProbe.IsZero() {
-		f.nextProbe = now.Add(probePause)
+	if !o.nextProbe.IsZero() {
+		o.nextProbe = now.Add(probePause)
 	}
 	return true
 }
 
-func (f *fallback) noteOutage(now time.Time) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.nextProbe = now.Add(probePause)
+func (o *outage) begin(now time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.nextProbe = now.Add(probePause)
 }
 
-func (f *fallback) learn(agent string, d *Decision, now time.Time) {
-	b := localBucket{level: localShare * float64(d.Remaining), capacity: max(localShare*float64(d.Limit), 1), at: now}
-	if d.ResetMS > 0 {
-		b.perSecond = localShare * float64(d.Limit-d.Remaining) * 1000 / float64(d.ResetMS)
-	}
-	b.needsNode = d.Reason != "" || slices.ContainsFunc(d.Limits, func(l LimitState) bool { return l.Mode == "strict" })
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.nextProbe = time.Time{}
+// learn remembers the decision of a node. That ends an outage, so the debts are reported.
+func (o *outage) learn(agent string, d *Decision, now time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.nextProbe = time.Time{}
 	if d.Allowed {
-		f.usual = b
-	} else { // A denial need not list the limits.
-		b.needsNode = b.needsNode || f.buckets[agent].needsNode
+		o.usual = d.Decision
+		o.usualAt = now
 	}
-	f.storeLocked(agent, b)
+	o.limits.Observe(agent, &d.Decision, now)
+	for debtor, tokens := range o.debts {
+		o.client.t.background.add(o.payment(debtor, tokens))
+		delete(o.debts, debtor)
+	}
 }
 
-// storeLocked makes room by forgetting any agent. The caller has f.mu.
-func (f *fallback) storeLocked(agent string, b localBucket) {
-	if _, known := f.buckets[agent]; !known && len(f.buckets) >= maxLocalAgents {
-		for other := range f.buckets {
-			delete(f.buckets, other)
-			break
+// payment consumes as much of a debt as the limits have left.
+func (o *outage) payment(agent string, debt int64) report {
+	part := debt
+	key := rand.Text()
+	return func(ctx context.Context) error {
+		for part > 0 {
+			in := ConsumeRequest{Tokens: &part, Policy: o.limit, Amounts: &Amounts{Requests: new(int64(0))}}
+			d, err := o.client.Agents.ConsumeAmounts(WithIdempotencyKey(ctx, key), agent, in)
+			switch {
+			case d.Allowed:
+				debt -= part
+				part = min(part, debt)
+			case err == nil || errors.Is(err, ErrInvalid):
+				part /= 2
+			default:
+				return err
+			}
+			key = rand.Text()
+		}
+		return nil
+	}
+}
+
+// unused returns the limits of a decision as a new agent would have them.
+func unused(d *wire.Decision) *wire.Decision {
+	limits := slices.Clone(fallback.StatesOf(d))
+	for i := range limits {
+		l := &limits[i]
+		if l.WindowMS == 0 && l.Limit > l.Remaining {
+			l.WindowMS = int64(float64(l.ResetMS) * float64(l.Limit) / float64(l.Limit-l.Remaining))
+		}
+		if l.Scope != ratelimit.ScopeGroup {
+			l.Remaining = l.Limit
 		}
 	}
-	f.buckets[agent] = b
+	return &wire.Decision{Limits: limits}
 }
 
-func (f *fallback) decide(agent string, tokens int64, now time.Time) (d Decision) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	b, known := f.buckets[agent]
-	if !known {
-		b = f.usual
-		b.level = b.capacity
+func (o *outage) decide(agent string, need fallback.Amounts, now time.Time) (d Decision) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !o.limits.Knows(agent) {
+		o.limits.Observe(agent, unused(&o.usual), o.usualAt)
 	}
-	b.level = min(b.level+b.perSecond*max(now.Sub(b.at).Seconds(), 0), b.capacity)
-	b.at = now
-	d.Allowed = !b.needsNode && (f.mode == Allow || f.mode == DecideLocally && b.level >= float64(tokens))
-	if d.Allowed {
-		b.level -= float64(tokens)
-	} else {
+	switch {
+	case o.limits.NeedsNode(agent):
+	case o.mode == Allow:
+		d.Allowed = true
+	case o.mode == DecideLocally:
+		d.Allowed, _ = o.limits.Take(agent, need, now)
+	}
+	if !d.Allowed {
 		d.RetryAfterMS = probePause.Milliseconds()
+	} else if o.debts[agent] > 0 || len(o.debts) < fallback.MaxAgents {
+		o.debts[agent] += need.Tokens
 	}
-	f.storeLocked(agent, b)
 	return d
+}
+
+// freeSlot ends a request that decide has admitted with a slot.
+func (o *outage) freeSlot(agent string, now time.Time) {
+	if o.mode != DecideLocally {
+		return
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.limits.Settle(agent, fallback.Amounts{Slots: 1}, fallback.Amounts{}, now)
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -42,19 +43,20 @@ type HoldDecision struct {
 	OnExpiry  string        `json:"on_expiry,omitempty"`
 	Estimate  *HoldEstimate `json:"estimate,omitempty"`
 	Call      *HeldCall     `json:"call,omitempty"`
+	// LeaseSeconds is the lifetime of a hold that the client renews, or 0.
+	LeaseSeconds int64 `json:"lease_seconds,omitempty"`
 	// Cause and Detail explain the denial of a model call.
 	Cause  wire.Cause `json:"cause,omitempty"`
 	Detail string     `json:"detail,omitempty"`
 }
 
 // Create opens a hold. A denial is not an error: read HoldDecision.Allowed.
+//
+// Without TTLSeconds, a hold that takes a slot of concurrency is a lease, so the slot of a dead
+// program is soon free. The client renews the lease until the hold is settled or cancelled: for five
+// minutes in any case, and up to an hour while ctx has not ended.
 func (h *Holds) Create(ctx context.Context, agent string, in HoldRequest) (HoldDecision, error) {
-	joinRequest(ctx, agent, &in)
-	c, ans, err := h.t.decide(ctx, agentPath(agent, "/reservations"), in)
-	if err != nil {
-		return HoldDecision{}, err
-	}
-	return ans.holdDecision(c)
+	return h.open(ctx, agent, in, h.t.decide)
 }
 
 func (a response) holdDecision(c call) (HoldDecision, error) {
@@ -73,6 +75,7 @@ func (a response) holdDecision(c call) (HoldDecision, error) {
 	return HoldDecision{
 		Decision: Decision{Decision: granted.Decision}, ID: granted.ID,
 		ExpiresAt: granted.ExpiresAt, OnExpiry: granted.OnExpiry, Estimate: granted.Estimate, Call: granted.Call,
+		LeaseSeconds: granted.LeaseSeconds,
 	}, nil
 }
 
@@ -84,15 +87,37 @@ func (h *Holds) Settle(ctx context.Context, id string, tokens int64) (Settled, e
 
 // SettleWith is Settle with all options: report the usage so far and keep the hold open, extend
 // its lifetime, and bill usage.
+//
+// The final settlement of a hold that this client has opened counts once, even if the hold is lost.
+// If no node answers, the error wraps ErrPending.
 func (h *Holds) SettleWith(ctx context.Context, id string, s Settlement) (Settled, error) {
-	var out Settled
-	return out, h.t.json(ctx, call{method: http.MethodPost, path: holdPath(id) + "/settle", idempotent: true}, s, &out)
+	if s.Final != nil && !*s.Final {
+		out, err := h.sendSettlement(ctx, id, s)
+		h.t.open.noteUsed(id, out.Used)
+		return out, err
+	}
+	own, isOwn := h.t.open.get(id)
+	if !isOwn {
+		return h.sendSettlement(ctx, id, s)
+	}
+	s.Agent = cmp.Or(s.Agent, own.agent)
+	out, err := h.settleOwn(ctx, id, s)
+	return out, h.finish(id, s, err)
 }
 
 // Cancel closes a hold and returns its tokens, except for usage that was already reported.
 func (h *Holds) Cancel(ctx context.Context, id string) (Hold, error) {
 	var out Hold
-	return out, h.t.json(ctx, call{method: http.MethodDelete, path: holdPath(id)}, nil, &out)
+	err := h.t.json(ctx, call{method: http.MethodDelete, path: holdPath(id), repeatable: true}, nil, &out)
+	if own, isOwn := h.t.open.get(id); isOwn {
+		// Unlike a cancellation, a settlement needs no node that knows the hold.
+		nothingMore := Settlement{Agent: own.agent, Tokens: &own.used}
+		if own.used == 0 {
+			nothingMore.Amounts = &SettleAmounts{Money: new(Money(0))}
+		}
+		err = h.finish(id, nothingMore, err)
+	}
+	return out, err
 }
 
 // Get returns a hold, or ErrNotFound. Nodes delete closed holds after a while.

@@ -30,6 +30,7 @@ func Lock(ctx context.Context, c *Client, name string, o LockOptions, work func(
 	if err != nil {
 		return err
 	}
+	c.t.open.remove(d.ID) // A lock has no bill, so its release is not repeated in the background.
 	// The lock lasts until work has returned, even after the end of ctx.
 	lasting := context.WithoutCancel(ctx)
 	defer func() {
@@ -40,7 +41,7 @@ func Lock(ctx context.Context, c *Client, name string, o LockOptions, work func(
 	if !slices.ContainsFunc(d.Limits, isExclusive) {
 		return fmt.Errorf("%w: no policy makes %s a lock: run clawd policy set locks --match 'lock:*' --limit concurrency=1,mode=strict", ErrInvalid, d.Agent)
 	}
-	l := lease{client: c, id: d.ID, ttl: ttl}
+	l := lockHold{client: c, id: d.ID, ttl: ttl}
 	if err := l.renew(ctx); err != nil { // The wait may have been longer than the lifetime.
 		return err
 	}
@@ -87,15 +88,15 @@ func awaitHold(ctx context.Context, c *Client, agent string, ttl time.Duration, 
 // step before the end, so that it stops before the next holder starts.
 const renewals = 5
 
-// lease is the hold of a lock.
-type lease struct {
+// lockHold is the hold of a lock.
+type lockHold struct {
 	client    *Client
 	id        string
 	ttl       time.Duration
 	safeUntil time.Time // on the wall clock, which also counts the sleep of a machine
 }
 
-func (l *lease) renew(ctx context.Context) error {
+func (l *lockHold) renew(ctx context.Context) error {
 	sent := time.Now().Round(0)
 	h, err := l.client.Holds.SettleWith(ctx, l.id, Settlement{Tokens: new(int64(0)), Final: new(false), TTLSeconds: HoldTTL(l.ttl)})
 	refusal, answered := errors.AsType[*Error](err)
@@ -109,7 +110,7 @@ func (l *lease) renew(ctx context.Context) error {
 }
 
 // keep renews the lease until ctx ends, or returns ErrLockLost.
-func (l *lease) keep(ctx context.Context) error {
+func (l *lockHold) keep(ctx context.Context) error {
 	for time.Now().Before(l.safeUntil) {
 		if ctx.Err() != nil {
 			return nil

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/fallback"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -21,8 +22,8 @@ import (
 type Unavailable int
 
 const (
-	// DecideLocally grants half of the limit in this process. It denies under a strict limit, for a
-	// stopped agent, and if no limit is known. The nodes do not learn of these requests.
+	// DecideLocally grants half of each limit in this process. It denies under a strict limit, for a
+	// stopped agent, and if no limit is known. After the outage, the nodes count these tokens.
 	DecideLocally Unavailable = iota
 	// Deny answers with 429.
 	Deny
@@ -52,7 +53,8 @@ type MiddlewareOptions struct {
 	// creates a hold for the same agent with the request's context, that hold replaces the request's
 	// slot and tokens, and counts as no further request.
 	Reserve bool
-	// Timeout bounds the wait for a node. Default: 2 s.
+	// Timeout bounds the wait for a node. After half of it, the request goes to the next node.
+	// Default: 2 s.
 	Timeout       time.Duration
 	OnUnavailable Unavailable
 	// OnError answers a request about which nobody has decided, as with a wrong API key. Default:
@@ -73,7 +75,7 @@ func Middleware(c *Client, o MiddlewareOptions) func(http.Handler) http.Handler 
 		o.OnError = answerUndecided
 	}
 	o.Timeout = cmp.Or(o.Timeout, 2*time.Second)
-	m := &middleware{o, c, newFallback(o.OnUnavailable, o.Limit)}
+	m := &middleware{o, c, newOutage(c, o.OnUnavailable, o.Limit)}
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			m.serve(w, r, next)
@@ -102,8 +104,8 @@ func answerUndecided(w http.ResponseWriter, r *http.Request, err error) {
 
 type middleware struct {
 	MiddlewareOptions
-	client   *Client
-	fallback *fallback
+	client *Client
+	outage *outage
 }
 
 func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -116,7 +118,11 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		key = ratelimit.ForgetIdlePrefix + key
 	}
 	agent := wire.FitAgent(key)
-	d, err := m.decide(r.Context(), agent, tokens)
+	need := fallback.Amounts{Tokens: tokens, Requests: 1}
+	if m.Reserve {
+		need.Slots = 1
+	}
+	d, err := m.decide(r.Context(), agent, need)
 	if err != nil {
 		m.OnError(w, r, err)
 		return
@@ -129,7 +135,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		return
 	}
 	if m.Reserve {
-		slot := m.slot(d.ID, tokens)
+		slot := m.slot(agent, d.ID, tokens)
 		defer slot.finish()
 		r = r.WithContext(context.WithValue(r.Context(), slotOf(agent), slot))
 	}
@@ -137,10 +143,11 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 }
 
 // slot returns the slot of an admitted request. id is "" if no node has decided.
-func (m *middleware) slot(id string, tokens int64) *requestSlot {
+func (m *middleware) slot(agent, id string, tokens int64) *requestSlot {
 	return &requestSlot{timeout: m.Timeout, end: func(ctx context.Context, used bool) (err error) {
 		switch {
 		case id == "":
+			m.outage.freeSlot(agent, time.Now())
 		case used:
 			_, err = m.client.Holds.Settle(ctx, id, tokens)
 		default:
@@ -150,35 +157,55 @@ func (m *middleware) slot(id string, tokens int64) *requestSlot {
 	}}
 }
 
-func (m *middleware) decide(ctx context.Context, agent string, tokens int64) (HoldDecision, error) {
-	if !m.fallback.mayAsk(time.Now()) {
-		return HoldDecision{Decision: m.fallback.decide(agent, tokens, time.Now())}, nil
+func (m *middleware) decide(ctx context.Context, agent string, need fallback.Amounts) (HoldDecision, error) {
+	if !m.outage.mayAsk(time.Now()) {
+		return HoldDecision{Decision: m.outage.decide(agent, need, time.Now())}, nil
 	}
-	d, err := m.ask(ctx, agent, tokens)
+	d, err := m.ask(ctx, agent, need.Tokens)
 	switch refusal, answered := errors.AsType[*Error](err); {
 	case err == nil:
-		m.fallback.learn(agent, &d.Decision, time.Now())
-	case answered && refusal.Problem.Field == "tokens": // The limit can never grant so much.
+		m.outage.learn(agent, &d.Decision, time.Now())
+	case answered && (refusal.Problem.Field == "tokens" || refusal.isAboveLimit()): // The limit can never grant so much.
 		return HoldDecision{}, nil
-	case answered && refusal.Status < http.StatusInternalServerError, ctx.Err() != nil, m.OnUnavailable == Fail:
+	case !isUnanswered(err), ctx.Err() != nil, m.OnUnavailable == Fail:
 	default:
-		m.fallback.noteOutage(time.Now())
-		return HoldDecision{Decision: m.fallback.decide(agent, tokens, time.Now())}, nil
+		m.outage.begin(time.Now())
+		return HoldDecision{Decision: m.outage.decide(agent, need, time.Now())}, nil
 	}
 	return d, err
 }
 
+// ask asks a node, and once more after a failure. Without Reserve, a request whose answer is lost
+// can count twice, which is on the safe side of a limit.
 func (m *middleware) ask(ctx context.Context, agent string, tokens int64) (HoldDecision, error) {
 	if m.Reserve { // The slot of a caller that disconnects now must still be freed.
 		ctx = WithIdempotencyKey(context.WithoutCancel(ctx), rand.Text())
 	}
-	ctx, cancel := context.WithTimeout(ctx, m.Timeout)
-	defer cancel()
-	if m.Reserve {
-		return m.client.Holds.Create(ctx, agent, HoldRequest{Tokens: &tokens, Policy: m.Limit})
+	attempt := func(deadline time.Time) (HoldDecision, error) {
+		if m.Reserve {
+			return m.reserve(ctx, deadline, agent, tokens)
+		}
+		bounded, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
+		d, err := m.client.Agents.ConsumeAmounts(bounded, agent, ConsumeRequest{Tokens: &tokens, Policy: m.Limit})
+		return HoldDecision{Decision: d}, err
 	}
-	d, err := m.client.Agents.ConsumeAmounts(ctx, agent, ConsumeRequest{Tokens: &tokens, Policy: m.Limit})
-	return HoldDecision{Decision: d}, err
+	start := time.Now()
+	d, err := attempt(start.Add(m.Timeout / 2))
+	if isUnanswered(err) && !errors.Is(err, ErrUnreachable) {
+		return attempt(start.Add(m.Timeout))
+	}
+	return d, err
+}
+
+// reserve bounds only the request to the node, because the renewals of a hold end with its context.
+func (m *middleware) reserve(ctx context.Context, deadline time.Time, agent string, tokens int64) (HoldDecision, error) {
+	send := func(ctx context.Context, path string, in any) (call, response, error) {
+		ctx, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
+		return m.client.t.decide(ctx, path, in)
+	}
+	return m.client.Holds.open(ctx, agent, HoldRequest{Tokens: &tokens, Policy: m.Limit}, send)
 }
 
 func secondsAbove(ms int64) int64 { return (ms + 999) / 1000 }

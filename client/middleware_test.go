@@ -110,7 +110,7 @@ func TestMiddlewareWithoutANode(t *testing.T) {
 
 func TestARequestTakesOneSlotAndCountsOnce(t *testing.T) {
 	t.Parallel()
-	c, _ := realNode(t, t.TempDir(), "127.0.0.1:0")
+	c, stop := realNode(t, t.TempDir(), "127.0.0.1:0")
 	var plan client.Policy
 	err := json.Unmarshal([]byte(`{"name":"c","limits":[
 		{"name":"calls","unit":"requests","capacity":100,"refill_rate":1,"interval_seconds":86400},
@@ -156,4 +156,7 @@ func TestARequestTakesOneSlotAndCountsOnce(t *testing.T) {
 			t.Errorf("%s has %v left, want %s", l.Name, l.Remaining, want)
 		}
 	}
+	stop()
+	expect(http.StatusOK, parallel)
+	expect(http.StatusOK, parallel)
 }

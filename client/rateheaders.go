@@ -30,6 +30,9 @@ func setRateHeaders(h http.Header, d *Decision) {
 		if wait := cmp.Or(l.RetryAfterMS, l.ResetMS); wait > 0 && l.Unit != ratelimit.Concurrency {
 			state += fmt.Sprintf(";t=%d", secondsAbove(wait))
 		}
+		if l.WindowMS > 0 {
+			quota += fmt.Sprintf(";w=%d", secondsAbove(l.WindowMS))
+		}
 		states = append(states, state)
 		quotas = append(quotas, quota+wire.HeaderUnit(l.Unit))
 	}

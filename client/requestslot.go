@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -24,7 +25,7 @@ func (s *requestSlot) release(used bool) {
 	s.once.Do(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), s.timeout)
 		defer cancel()
-		if err := s.end(ctx, used); err != nil {
+		if err := s.end(ctx, used); err != nil && !errors.Is(err, ErrPending) {
 			slog.WarnContext(ctx, "clawd cannot end the reservation of a request, so it expires", "error", err)
 		}
 	})

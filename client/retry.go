@@ -16,10 +16,11 @@ const maxRetryAfter = 5 * time.Second
 
 // retry repeats attempt until it succeeds, fails permanently or has used all repetitions, or
 // until ctx ends. It returns the error of the last attempt.
-func retry[T any](ctx context.Context, t *transport, c call, attempt func(context.Context) (T, error)) (T, error) {
+func retry[T any](ctx context.Context, t *transport, c call, attempt func(context.Context, call) (T, error)) (T, error) {
+	once := c.repeatable || c.idempotencyKey(ctx) != ""
 	for n := 0; ; n++ {
-		v, err := attempt(ctx)
-		if err == nil || n >= t.opts.MaxRetries || ctx.Err() != nil || !retryable(c.method, c.idempotencyKey(ctx) != "", err) {
+		v, err := tryEachNode(ctx, t, c, once, attempt)
+		if err == nil || n >= t.opts.MaxRetries || ctx.Err() != nil || !retryable(c.method, once, err) {
 			return v, err
 		}
 		pause := jitter(t.opts.Backoff(n))
@@ -34,6 +35,33 @@ func retry[T any](ctx context.Context, t *transport, c call, attempt func(contex
 			return v, err
 		}
 	}
+}
+
+// tryEachNode moves a call from node to node, while it cannot take effect twice.
+func tryEachNode[T any](ctx context.Context, t *transport, c call, once bool, attempt func(context.Context, call) (T, error)) (T, error) {
+	if c.path == leavePath { // No other node may leave instead.
+		c.base = t.addresses.urls[0]
+		return attempt(ctx, c)
+	}
+	var tried []string
+	for {
+		c.base = t.pick(tried)
+		v, err := attempt(ctx, c)
+		t.noteOutcome(c.base, err)
+		isLast := len(tried)+1 == len(t.addresses.urls) || ctx.Err() != nil
+		if isLast || !isUnanswered(err) || (!hadNoEffect(err) && !retryable(c.method, once, err)) {
+			return v, err
+		}
+		tried = append(tried, c.base)
+	}
+}
+
+const leavePath = "/v1/cluster/leave"
+
+// hadNoEffect reports whether a node itself has refused a call. A gateway cannot know the effect.
+func hadNoEffect(err error) bool {
+	refusal, answered := errors.AsType[*Error](err)
+	return answered && refusal.Problem.Status == refusal.Status && !errors.Is(err, ErrOutcomeUnknown)
 }
 
 // retryable reports whether a call can be repeated after err without taking effect twice.

@@ -77,7 +77,7 @@ func TestSurface(t *testing.T) {
 			name:   "hold denied",
 			call:   func(c *Client) (any, error) { return c.Holds.Create(ctx, "a", HoldRequest{Tokens: &wait}) },
 			line:   "POST /v1/agents/a/reservations",
-			body:   `{"tokens":4000}`,
+			body:   `{"tokens":4000,"lease":true}`,
 			status: 429,
 			answer: "decision_denied",
 			want: HoldDecision{Decision: Decision{

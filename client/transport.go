@@ -22,14 +22,19 @@ import (
 // 10,000 decisions, about 3 MiB.
 const maxAnswerBytes = 64 << 20
 
-// transport sends calls to one base URL. All groups of calls share it.
+// transport sends calls to the nodes. All groups of calls share it.
 type transport struct {
-	base    string
-	opts    Options
-	session session
+	opts           Options
+	ownsHTTPClient bool
+	addresses      addresses
+	session        session
+	open           openHolds
+	background     background
+	sharing        sharing
 }
 
 type call struct {
+	base   string // the address of this attempt
 	method string
 	path   string // escaped, from "/"
 	query  url.Values
@@ -39,6 +44,8 @@ type call struct {
 	accept []int
 	// idempotent is set if the call accepts an idempotency key.
 	idempotent bool
+	// repeatable is set if the call takes effect once even without a key.
+	repeatable bool
 	// hasEffects is set if the node would compute wire.HeaderEffects, which the client does not read.
 	hasEffects bool
 	// slow is set if only the caller's context limits the duration.
@@ -59,34 +66,35 @@ type response struct {
 // do performs the call, repeats it if that is safe, and returns the complete response. A status
 // >= 300 that the call does not accept is an *Error.
 func (t *transport) do(ctx context.Context, c call) (response, error) {
-	return retry(ctx, t, c, func(ctx context.Context) (response, error) {
-		if !c.slow {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, t.opts.Timeout+c.patience)
-			defer cancel()
-		}
-		resp, err := t.attempt(ctx, c)
-		if err != nil {
-			return response{}, err
-		}
-		defer resp.Body.Close()
-		body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes+1))
-		if err != nil {
-			return response{}, c.wrap(err)
-		}
-		if len(body) > maxAnswerBytes {
-			return response{}, fmt.Errorf("%s %s: the response exceeds %d bytes", c.method, c.path, maxAnswerBytes)
-		}
-		return response{status: resp.StatusCode, header: resp.Header, body: body}, nil
-	})
+	return retry(ctx, t, c, t.exchange)
+}
+
+// exchange makes the call once, and reads the complete response.
+func (t *transport) exchange(ctx context.Context, c call) (response, error) {
+	if !c.slow {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, t.opts.Timeout+c.patience)
+		defer cancel()
+	}
+	resp, err := t.attempt(ctx, c)
+	if err != nil {
+		return response{}, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes+1))
+	if err != nil {
+		return response{}, c.wrap(err)
+	}
+	if len(body) > maxAnswerBytes {
+		return response{}, fmt.Errorf("%s %s: the response exceeds %d bytes", c.method, c.path, maxAnswerBytes)
+	}
+	return response{status: resp.StatusCode, header: resp.Header, body: body}, nil
 }
 
 // stream performs the call and returns the open body, which the caller closes. Only ctx limits
 // its duration.
 func (t *transport) stream(ctx context.Context, c call) (*http.Response, error) {
-	return retry(ctx, t, c, func(ctx context.Context) (*http.Response, error) {
-		return t.attempt(ctx, c)
-	})
+	return retry(ctx, t, c, t.attempt)
 }
 
 // json performs a call with the body in and decodes the response to out; both can be nil.
@@ -146,7 +154,7 @@ func (t *transport) attempt(ctx context.Context, c call) (*http.Response, error)
 
 // send sends one request.
 func (t *transport) send(ctx context.Context, c call, after position) (*http.Response, error) {
-	target := t.base + c.path
+	target := c.base + c.path
 	if len(c.query) > 0 {
 		target += "?" + c.query.Encode()
 	}

@@ -27,12 +27,9 @@ func (a *Agents) ConsumeWithin(ctx context.Context, agent string, wait time.Dura
 
 // CreateWithin is Create for a hold that may wait for its tokens, as in Agents.ConsumeWithin.
 func (h *Holds) CreateWithin(ctx context.Context, agent string, wait time.Duration, in HoldRequest) (HoldDecision, error) {
-	joinRequest(ctx, agent, &in)
-	c, ans, err := h.t.decideWithin(ctx, agentPath(agent, "/reservations"), wait, in)
-	if err != nil {
-		return HoldDecision{}, err
-	}
-	return ans.holdDecision(c)
+	return h.open(ctx, agent, in, func(ctx context.Context, path string, in any) (call, response, error) {
+		return h.t.decideWithin(ctx, path, wait, in)
+	})
 }
 
 // decideWithin is decide for a call that may wait. The time limit of a call begins after that.

@@ -191,7 +191,7 @@ func (h activityReader) Read(p []byte) (int, error) {
 // the retries.
 func (w *watch) open(ctx context.Context, c call) (*http.Response, error) {
 	if w.connected {
-		return w.t.attempt(ctx, c)
+		return tryEachNode(ctx, w.t, c, false, w.t.attempt)
 	}
 	return w.t.stream(ctx, c)
 }

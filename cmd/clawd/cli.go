@@ -279,6 +279,9 @@ func (c *cli) withClient(verb func(ctx context.Context, cl *client.Client, args 
 		if err != nil {
 			return err
 		}
+		if len(cl.Addresses()) > 1 && cmd.Name() != "sidecar" {
+			return usagef("only the sidecar takes a list of nodes: name one node with --addr")
+		}
 		return verb(cmd.Context(), cl, args)
 	}
 }

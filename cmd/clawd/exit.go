@@ -60,7 +60,7 @@ func (c *cli) report(err error) int {
 			fmt.Fprintf(c.stderr, "Run '%s --help' for usage.\n", c.commandPath)
 		}
 		return exitUsage
-	case errors.Is(err, client.ErrDenied):
+	case errors.Is(err, client.ErrDenied) && !errors.Is(err, client.ErrInvalid):
 		return exitDenied
 	}
 	return exitError

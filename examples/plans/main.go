@@ -41,5 +41,5 @@ func run(addr, nodes string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	return errors.Join(err, server.Shutdown(ctx))
+	return errors.Join(err, server.Shutdown(ctx), clawd.Close(ctx))
 }

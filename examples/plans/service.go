@@ -53,7 +53,7 @@ func (s service) primes(w http.ResponseWriter, r *http.Request) {
 	// The work is done, so it is billed even if the customer has disconnected.
 	usage := &client.HoldUsage{Model: "primes", Usage: rating.Usage{OutputTokens: uint64(len(found))}}
 	_, err = s.clawd.Holds.SettleWith(context.WithoutCancel(r.Context()), reservation.ID, client.Settlement{Usage: usage})
-	if err != nil {
+	if err != nil && !errors.Is(err, client.ErrPending) {
 		fail(w, r, err)
 		return
 	}

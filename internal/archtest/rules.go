@@ -44,7 +44,7 @@ var packages = []packageRule{
 		"internal/cluster/edge", "internal/cluster/edge/tunnel", "internal/pki", "internal/cluster/deciding", "internal/cluster/poolqueue",
 		"internal/gcpacer", "internal/processors", "internal/cluster/health", "internal/core/hold", "internal/listener", "internal/cluster/membership", "internal/network", "internal/service/owner", "internal/cluster/peering",
 		"internal/core/refill", "internal/feature/replica", "internal/core/replication", "internal/report", "internal/service", "internal/task", "internal/cluster/telemetry", "internal/service/webhook",
-		"ratelimit", "rating", "sidecar", "storage",
+		"ratelimit", "rating", "sidecar", "storage", "internal/lease",
 	}},
 	{path: "node/backup", job: "the released import path of types in `node.Options`", imports: []string{"internal/service/backup"}},
 	{path: "node/network", job: "the released import path of types in `node.Options`", imports: []string{"internal/network"}},
@@ -238,7 +238,11 @@ var packages = []packageRule{
 		}, pure: true, stdlib: true,
 	},
 	{path: "api/wire", job: "the JSON types that server and Go client share", imports: []string{"ratelimit", "rating"}, stdlib: true},
-	{path: "client", job: "the Go client, for the command line and for programs", imports: []string{"api/wire", "ratelimit"}, stdlib: true},
+	{path: "client", job: "the Go client, for the command line and for programs", imports: []string{
+		"api/wire", "ratelimit", "internal/fallback", "internal/lease",
+	}, stdlib: true},
+	{path: "internal/fallback", job: "decides calls while no node answers", imports: []string{"api/wire", "ratelimit"}, stdlib: true},
+	{path: "internal/lease", job: "renews the holds that take a slot of concurrency", stdlib: true},
 	{
 		path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd",
 		imports: []string{
@@ -248,7 +252,7 @@ var packages = []packageRule{
 	},
 	{path: "internal/cli/standalone", job: "runs the sidecar as a process of its own, which reaches the nodes through the API", imports: []string{
 		"internal/access", "api", "internal/holdstream", "api/wire", "client", "ratelimit", "rating", "sidecar", "internal/connlimit", "internal/listener",
-		"internal/network", "internal/report", "internal/task",
+		"internal/network", "internal/report", "internal/task", "internal/fallback", "internal/lease",
 	}},
 	{path: "internal/cli/launch", job: "runs a program under a budget of money, for `clawd run`", imports: []string{
 		"api/wire", "client", "internal/cli/launch/adapter", "internal/cli/launch/environ", "internal/cli/launch/plaintext",

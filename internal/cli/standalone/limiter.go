@@ -19,6 +19,8 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/fallback"
+	"github.com/openclaw/clawd/internal/lease"
 	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/sidecar"
@@ -39,10 +41,11 @@ type limiter struct {
 	reporter *reporter
 	orphans  *orphans
 	stops    stops
+	leases   lease.Set
 	offline  prometheus.Counter
 
 	mu    sync.Mutex
-	local *localBuckets
+	local fallback.Limits
 	down  time.Time // do not ask the nodes before
 	pause time.Duration
 	old   time.Time // until then, the nodes count as those of an earlier release
@@ -56,7 +59,7 @@ func newLimiter(o *Options, registry prometheus.Registerer, group *task.Group) *
 	stream, orphans := startStream(o, registry, group), startOrphans(o.Client, group)
 	return &limiter{
 		client: o.Client, stream: stream, mode: o.OnUnavailable, timeout: o.HoldTimeout, log: o.Logger, orphans: orphans,
-		reporter: startReporter(o, stream, orphans, registry, group), offline: offline, local: newLocalBuckets(time.Now()),
+		reporter: startReporter(o, stream, orphans, registry, group), offline: offline,
 	}
 }
 
@@ -65,6 +68,7 @@ func (l *limiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, e
 	if l.available() {
 		d, err := l.holdAfterSettlements(ctx, h)
 		if err == nil {
+			l.keepSlot(h.ID, h.Lease)
 			return d, nil
 		}
 		if refusal := refusalOf(err); refusal != nil {
@@ -76,19 +80,36 @@ func (l *limiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, e
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.mode == Deny || l.local.isStrict(h.Agent):
+	case l.mode == Deny || l.local.NeedsNode(h.Agent):
 		return &sidecar.Denial{Message: "clawd cannot be reached", Wait: time.Second}, nil
-	case l.mode == Local && h.Call != nil && !h.Call.Free && l.local.limitsMoney(h.Agent):
+	case l.mode == Local && h.Call != nil && !h.Call.Free && l.local.LimitsMoney(h.Agent):
 		message := "clawd cannot be reached, and only a node can apply the limit of money of " + h.Agent
 		return &sidecar.Denial{Message: message, Wait: time.Second}, nil
 	case l.mode == Local:
-		if ok, wait := l.local.take(h.Agent, h.Tokens, time.Now()); !ok {
+		if ok, wait := l.local.Take(h.Agent, amountsOf(h), time.Now()); !ok {
 			return &sidecar.Denial{
 				Message: "clawd cannot be reached, and " + h.Agent + " has no budget left for the time without it", Wait: wait,
 			}, nil
 		}
 	}
 	return nil, nil
+}
+
+// amountsOf returns what a call takes from the limits while no node answers.
+func amountsOf(h *sidecar.Hold) fallback.Amounts {
+	need := fallback.Amounts{Tokens: h.Tokens, Requests: 1, Slots: 1}
+	if h.Call != nil {
+		need.Input = min(h.Call.InputTokens, h.Tokens)
+		need.Output = h.Tokens - need.Input
+	}
+	return need
+}
+
+// keepSlot renews a hold that is a lease, until its settlement.
+func (l *limiter) keepSlot(id string, lifetime time.Duration) {
+	l.leases.Keep(id, lifetime, sidecar.HoldTTL, func(ctx context.Context) (bool, error) {
+		return l.client.Holds.Renew(ctx, id, 0, lifetime)
+	})
 }
 
 // holdAfterSettlements asks a node for a hold. Earlier calls of the agent hold their estimates until they are settled. The
@@ -115,12 +136,12 @@ func (l *limiter) holdAfterSettlements(ctx context.Context, h *sidecar.Hold) (*s
 // holdAtNode asks for a hold on the stream and, if that brings no decision, in a request with the same idempotency key.
 func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
 	deadline, key := time.Now().Add(l.timeout), rand.Text()
-	answer, granted, lost := l.stream.hold(h, key, l.timeout)
+	answer, granted, lost := l.stream.hold(h, key, l.timeout/2) // The rest is for another node.
 	if granted {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.pause = 0
-		l.local.observeLater(h.Agent, answer, time.Now())
+		l.local.ObserveGrant(h.Agent, answer, time.Now())
 		return nil, nil
 	}
 	var d client.HoldDecision
@@ -132,10 +153,11 @@ func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Den
 	}
 	l.mu.Lock()
 	l.pause = 0
-	l.local.observe(h.Agent, &d.Decision.Decision, time.Now())
+	l.local.Observe(h.Agent, &d.Decision.Decision, time.Now())
 	l.mu.Unlock()
 	if d.Allowed {
 		h.Grant(d.ID, d.Tokens, d.Call)
+		h.Lease = time.Duration(d.LeaseSeconds) * time.Second
 		return nil, nil
 	}
 	switch {
@@ -145,7 +167,7 @@ func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Den
 	default: // earlier releases name no cause
 		d.Cause, d.Detail = wire.CauseRate, h.Agent+" has used up its budget"
 	}
-	denial := sidecar.DenialOf(d.Cause, d.Detail, d.RetryAfter(), hasStrict(d.Limits))
+	denial := sidecar.DenialOf(d.Cause, d.Detail, d.RetryAfter(), fallback.HasStrict(d.Limits))
 	denial.Limit = d.Binding
 	denial.ByMaxMoney = h.Call != nil && h.Call.MaxMoney > 0 && d.Cause == wire.CauseBudget && d.Binding == ""
 	return denial, nil
@@ -252,7 +274,7 @@ func (l *limiter) noteOldNode() {
 }
 
 func holdRequest(h *sidecar.Hold) client.HoldRequest {
-	request := client.HoldRequest{Sidecar: true, TTLSeconds: client.HoldTTL(h.TTL()), Session: h.Session}
+	request := client.HoldRequest{Sidecar: true, Lease: !h.Background, TTLSeconds: client.HoldTTL(h.TTL()), Session: h.Session}
 	if h.Call != nil {
 		request.Call = new(*h.Call)
 	} else {
@@ -293,6 +315,7 @@ func explain(refusal *client.Error) (*sidecar.Denial, error) {
 }
 
 func (l *limiter) Settle(h sidecar.Hold, used sidecar.Used) {
+	l.leases.End(h.ID)
 	s := settlement{hold: h, used: used}
 	s.used.Model, s.used.AnswerModel = h.Models(&used)
 	s.hold.Call = nil
@@ -305,7 +328,8 @@ func (l *limiter) Settle(h sidecar.Hold, used sidecar.Used) {
 	}
 	if h.ID == "" {
 		l.mu.Lock()
-		l.local.give(h.Agent, h.Tokens-used.Tokens(), time.Now())
+		spent := fallback.Amounts{Tokens: used.Tokens(), Input: int64(used.InputTokens), Output: int64(used.OutputTokens), Requests: 1}
+		l.local.Settle(h.Agent, amountsOf(&h), spent, time.Now())
 		l.mu.Unlock()
 		if !used.TookPlace() {
 			return

@@ -17,8 +17,9 @@ import (
 // Mode is what the sidecar does while no node can be reached.
 type Mode string
 
-// The modes. Local grants each agent half of what the nodes last reported as left, and half of its
-// refill. It grants no call of a model under a limit of money. No mode grants a call under a strict limit.
+// The modes. Local grants an agent half of each limit: of what the nodes last reported as left, and of
+// its refill. It grants no call of a model under a limit of money. No mode grants a call under a
+// strict limit, or of a stopped agent.
 const (
 	Local Mode = "local"
 	Deny  Mode = "deny"

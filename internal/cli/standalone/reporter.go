@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -37,6 +38,7 @@ type settlement struct {
 	provider, host string
 	free           bool
 	first          *attempt // if a request has got the hold
+	detached       bool     // a node has counted the usage without an open hold
 
 	finished chan struct{} // the reporter closes it when it has delivered or dropped the settlement
 }
@@ -163,11 +165,14 @@ func (r *reporter) deliver(ctx context.Context, s *settlement) error {
 		err = r.repeat(ctx, s)
 	}
 	closed := errors.Is(err, client.ErrConflict)
-	if s.first != nil && (s.first.lost || closed) {
+	if s.first != nil && (s.first.lost || closed || s.detached) {
 		defer r.orphans.add(s.first.opening, s.hold.ID)
 	}
-	// A node has crashed before it stored the hold, or has cancelled it. The usage still counts, once: its event has the same ID.
-	if s.hold.ID != "" && (errors.Is(err, client.ErrNotFound) || closed) {
+	// A node up to 0.7.0 refuses a settlement without an open hold. The usage still counts, once: its
+	// event has the same ID.
+	refusal := refusalOf(err)
+	isMissing := refusal != nil && (refusal.Status == http.StatusNotFound || refusal.Status == http.StatusGone)
+	if s.hold.ID != "" && (isMissing || closed) {
 		if !s.used.TookPlace() {
 			return nil
 		}
@@ -233,9 +238,19 @@ func (r *reporter) send(ctx context.Context, s *settlement) (err error) {
 		})
 	case !s.used.TookPlace():
 		_, err = r.client.Holds.Cancel(ctx, s.hold.ID)
+		if errors.Is(err, client.ErrUnavailable) { // A settlement needs no node that knows the hold.
+			err = r.settle(ctx, s, &client.Settlement{Tokens: new(int64(0)), Amounts: &client.SettleAmounts{Money: new(client.Money(0))}})
+		}
 	default:
-		_, err = r.client.Holds.SettleWith(ctx, s.hold.ID, *s.request())
+		err = r.settle(ctx, s, s.request())
 	}
+	return err
+}
+
+func (r *reporter) settle(ctx context.Context, s *settlement, request *client.Settlement) error {
+	request.Agent = s.hold.Agent
+	settled, err := r.client.Holds.SettleWith(ctx, s.hold.ID, *request)
+	s.detached = settled.Detached
 	return err
 }
 

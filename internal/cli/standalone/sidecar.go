@@ -164,6 +164,7 @@ func (s *Sidecar) Close(ctx context.Context) error {
 			errs = append(errs, s.proxy.Stop(ctx))
 		}
 		errs = append(errs, s.limiter.reporter.drain(ctx))
+		s.limiter.leases.Close()
 		if s.admin != nil {
 			errs = append(errs, s.admin.Stop(ctx))
 		}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/openclaw/clawd/internal/fallback"
 )
 
 // stopLife is how long the answer of a node about a stop applies to the open calls of an agent.
@@ -33,7 +35,7 @@ func (s *stops) of(agent string, ask func() error) error {
 		s.mu.Unlock()
 		return last.err
 	}
-	if s.agents == nil || len(s.agents) >= maxAgents {
+	if s.agents == nil || len(s.agents) >= fallback.MaxAgents {
 		s.agents = make(map[string]stop)
 	}
 	s.agents[agent] = stop{time.Now(), last.err}

@@ -21,10 +21,12 @@ import (
 // stream keeps a hold stream to a node open. It only saves time: whatever it does not achieve, the sidecar repeats as a request
 // of the REST API, which also reports the cause. Nodes of version 0.1.0, and proxies without WebSockets, have no stream.
 type stream struct {
-	client *client.Client
-	log    *slog.Logger
-	open   atomic.Pointer[holdstream.Client] // nil while there is none
-	old    atomic.Pointer[holdstream.Client] // leads to a node that takes no idempotency keys, and so only ends holds
+	client   *client.Client
+	log      *slog.Logger
+	open     atomic.Pointer[holdstream.Client] // nil while there is none
+	old      atomic.Pointer[holdstream.Client] // leads to a node that takes no idempotency keys, and so only ends holds
+	noLeases atomic.Pointer[holdstream.Client] // leads to a node up to 0.7.0
+	address  atomic.Pointer[string]            // of the last stream that was opened
 }
 
 func startStream(o *Options, registry prometheus.Registerer, group *task.Group) *stream {
@@ -62,10 +64,12 @@ func (s *stream) connect(ctx context.Context) error {
 	if o.APIKey != "" {
 		header.Set("Authorization", "Bearer "+o.APIKey)
 	}
-	c, err := holdstream.Dial(ctx, s.client.BaseURL(), o.HTTPClient, header, o.Timeout)
+	address := s.client.BaseURL()
+	c, err := holdstream.Dial(ctx, address, o.HTTPClient, header, o.Timeout)
 	if err != nil {
 		return err
 	}
+	s.address.Store(&address)
 	s.open.Store(c)
 	select {
 	case <-c.Done():
@@ -84,7 +88,10 @@ func (s *stream) hold(h *sidecar.Hold, key string, timeout time.Duration) (decis
 		return nil, false, false
 	}
 	// The client encodes a request in the same way. A node compares the bytes when a request repeats a call of the stream.
-	body, err := json.Marshal(holdRequest(h))
+	address := *s.address.Load()
+	request := holdRequest(h)
+	request.Lease = request.Lease && c != s.noLeases.Load()
+	body, err := json.Marshal(request)
 	if err != nil {
 		return nil, false, false
 	}
@@ -96,6 +103,10 @@ func (s *stream) hold(h *sidecar.Hold, key string, timeout time.Duration) (decis
 		return a.Body, false, false
 	case a.Status == http.StatusBadRequest && bytes.Contains(a.Body, []byte(`"field":"operation"`)):
 		s.old.Store(c)
+	case request.Lease && bytes.Contains(a.Body, []byte(`"field":"lease"`)):
+		s.noLeases.Store(c)
+	case err != nil:
+		s.client.Avoid(address)
 	}
 	return nil, false, err != nil
 }
@@ -104,14 +115,16 @@ func (s *stream) hold(h *sidecar.Hold, key string, timeout time.Duration) (decis
 // most of the answer.
 func readGrant(answer []byte, h *sidecar.Hold) bool {
 	var grant struct {
-		ID     string         `json:"id"`
-		Tokens int64          `json:"tokens"`
-		Call   *wire.HeldCall `json:"call"`
+		ID           string         `json:"id"`
+		Tokens       int64          `json:"tokens"`
+		Call         *wire.HeldCall `json:"call"`
+		LeaseSeconds int64          `json:"lease_seconds"`
 	}
 	if json.Unmarshal(answer, &grant) != nil || grant.ID == "" || (grant.Call == nil) != (h.Call == nil) {
 		return false
 	}
 	h.Grant(grant.ID, grant.Tokens, grant.Call)
+	h.Lease = time.Duration(grant.LeaseSeconds) * time.Second
 	return true
 }
 
