@@ -18,14 +18,15 @@ from openclaw_rating.testing import ClawdProcess
 ROOT = Path(__file__).resolve().parents[1]
 
 TRY = """
-import sys
+import re, sys
 from importlib.metadata import requires, version
 from openclaw_rating import OpenClawClient, TokenBucket
 import openclaw_rating.integrations, openclaw_rating.testing
 assert "site-packages" in openclaw_rating.__file__, openclaw_rating.__file__
 assert version("openclaw-rating-sdk") == openclaw_rating.__version__ == sys.argv[2]
 needed = [one for one in requires("openclaw-rating-sdk") if "extra ==" not in one]
-assert len(needed) == 1 and needed[0].startswith("httpx2"), needed
+assert sorted(re.split(r"\\W", one)[0] for one in needed) == ["httptools", "httpx2"], needed
+assert not openclaw_rating._light.HAS_PARSER  # The SDK must work where httptools has no wheel.
 with OpenClawClient(base_url=sys.argv[1]) as client:
     assert TokenBucket(client=client, capacity=1, refill_rate=1, interval_seconds=3600).consume(sys.argv[3])
 """

@@ -14,6 +14,7 @@ have the same methods for asyncio.
 from ._async.bucket import AsyncReservation, AsyncTokenBucket
 from ._async.client import AsyncOpenClawClient
 from ._errors import (
+    AboveLimitError,
     APIConnectionError,
     APIStatusError,
     APITimeoutError,
@@ -71,6 +72,7 @@ __all__ = [
     "APIConnectionError",
     "APIStatusError",
     "APITimeoutError",
+    "AboveLimitError",
     "Agent",
     "AgentSummary",
     "Assignment",

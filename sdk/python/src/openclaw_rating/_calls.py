@@ -11,6 +11,7 @@ import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date, datetime
+from functools import lru_cache
 from secrets import token_hex
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 from unicodedata import normalize
@@ -19,13 +20,13 @@ from urllib.parse import quote
 from . import _models as m
 
 if TYPE_CHECKING:
-    import httpx2
+    from ._flow import Answer
 
 T = TypeVar("T")
 Params = Mapping[str, "str | int | bool | None"]
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Call(Generic[T]):
     """One logical call. However often it is sent, it keeps its idempotency key.
 
@@ -38,11 +39,15 @@ class Call(Generic[T]):
         older: the content for a node that does not know a member which this package added by itself.
         previous: the same for nodes of versions 0.4 and 0.3, which are tried first.
         store: the call belongs to the session with the key-value store.
+        frequent: the call may take the light connections.
+        newest: a member of the content that nodes up to 0.7.0 do not know.
+        instead: counts a settlement in another way if such a node lacks the hold. It gets the status.
+        is_bill: closing the client waits for the answer.
     """
 
     method: str
     path: str
-    parse: Callable[[httpx2.Response], T]
+    parse: Callable[[Answer], T]
     params: Params = field(default_factory=dict)
     content: bytes | None = None
     headers: tuple[tuple[str, str], ...] = ()
@@ -54,6 +59,14 @@ class Call(Generic[T]):
     older: bytes | None = None
     previous: tuple[bytes, ...] = ()
     store: bool = False
+    frequent: bool = False
+    newest: str = ""
+    instead: Callable[[int], None] | None = None
+    is_bill: bool = False
+
+    def without_newest(self) -> Call[T]:
+        """The call for a node up to 0.7.0."""
+        return replace(self, content=encode(_without(json.loads(self.content or b""), self.newest)), newest="")
 
 
 def name_of(key: str | int) -> str:
@@ -81,28 +94,29 @@ def segment(name: str | int) -> str:
     return quote(name, safe=":@!$&'()*+,;=~")
 
 
+_ENCODER = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, allow_nan=False)
+
+
 def encode(body: Any) -> bytes:
     """JSON as it is sent: compact, UTF-8."""
-    return json.dumps(body, separators=(",", ":"), ensure_ascii=False, allow_nan=False).encode()
+    return _ENCODER.encode(body).encode()
 
 
-def decode(response: httpx2.Response) -> Any:
+def decode(response: Answer) -> Any:
     """The JSON of an answer."""
-    return json.loads(response.content)
+    return json.loads(response.content.decode())
 
 
 _JSON = (("Content-Type", "application/json"),)
 
 
-def _write(method: str, path: str, parse: Callable[[httpx2.Response], T], body: Any = None, **more: Any) -> Call[T]:
+def _write(method: str, path: str, parse: Callable[[Answer], T], body: Any = None, **more: Any) -> Call[T]:
     content = None if body is None else encode(body)
     headers = () if body is None else _JSON
     return Call(method, path, parse, content=content, headers=headers, **more)
 
 
-def _post(
-    path: str, parse: Callable[[httpx2.Response], T], body: Any = None, *, keyed: bool = False, **more: Any
-) -> Call[T]:
+def _post(path: str, parse: Callable[[Answer], T], body: Any = None, *, keyed: bool = False, **more: Any) -> Call[T]:
     """A POST has an effect that adds up. With an idempotency key it does so once, on the routes that take one."""
     more.setdefault("repeatable", False)
     return _write("POST", path, parse, body, key=token_hex(16) if keyed else None, **more)
@@ -113,7 +127,7 @@ def _without_effects(call: Call[T]) -> Call[T]:
     return replace(call, headers=(*call.headers, ("Prefer", "effects=none")))
 
 
-def _nothing(_: httpx2.Response) -> None:
+def _nothing(_: Answer) -> None:
     return None
 
 
@@ -139,7 +153,7 @@ def held(tokens: int, money: str | None) -> int:
 # --- limiter ----------------------------------------------------------------------------------------------------------
 
 
-def _decision(response: httpx2.Response) -> m.Decision:
+def _decision(response: Answer) -> m.Decision:
     return m.Decision.parse(decode(response))
 
 
@@ -157,13 +171,21 @@ def consume(
     agent: str,
     tokens: int = 1,
     policy: m.InlinePolicy | None = None,
-    parse: Callable[[httpx2.Response], m.Decision] = _decision,
+    parse: Callable[[Answer], m.Decision] = _decision,
     *,
     keyed: bool = True,
     beside: m.Beside | None = None,
 ) -> Call[m.Decision]:
     path = f"/v1/agents/{segment(agent)}/consume"
-    return _post(path, parse, consume_body(whole(tokens), policy, beside), answers=(429,), keyed=keyed)
+    tokens = whole(tokens)
+    content = _plain_body(tokens, policy) if beside is None else encode(consume_body(tokens, policy, beside))
+    key = token_hex(16) if keyed else None
+    return Call("POST", path, parse, {}, content, _JSON, (429,), repeatable=False, key=key, frequent=True)
+
+
+@lru_cache(maxsize=1024)
+def _plain_body(tokens: int, policy: m.InlinePolicy | None) -> bytes:
+    return encode(consume_body(tokens, policy))
 
 
 MAX_KEYED_CHECKS = 256  # nodes remember no longer batch
@@ -253,8 +275,8 @@ def _paging(prefix: str, after: str | None, limit: int | None) -> Params:
     return {"prefix": prefix or None, "after": after, "limit": limit}
 
 
-def _page(member: str, parse: Callable[[m.JSON], Any]) -> Callable[[httpx2.Response], m.Page]:
-    def read(response: httpx2.Response) -> m.Page:
+def _page(member: str, parse: Callable[[m.JSON], Any]) -> Callable[[Answer], m.Page]:
+    def read(response: Answer) -> m.Page:
         body = decode(response)
         return m.Page(tuple(parse(one) for one in body.get(member) or ()), body.get("next"))
 
@@ -272,6 +294,7 @@ class Reserved:
     id: str | None
     quota: str
     priced: m.JSON | None = None
+    lease_seconds: int = 0
 
 
 def reserve(
@@ -281,11 +304,14 @@ def reserve(
     ttl_seconds: int | None = None,
     beside: m.Beside | None = None,
     estimate: m.Estimate | m.PricedCall | None = None,
+    *,
+    lease: bool = False,
 ) -> Call[Reserved]:
-    def read(response: httpx2.Response) -> Reserved:
+    def read(response: Answer) -> Reserved:
         body = {"allowed": True, "agent": agent, "tokens": tokens, "limit": 0, "remaining": 0, **decode(response)}
         quota = response.headers.get("ratelimit-policy", "")
-        return Reserved(m.Decision.parse(body), body["id"] if body["allowed"] else None, quota, body.get("call"))
+        hold_id = body["id"] if body["allowed"] else None
+        return Reserved(m.Decision.parse(body), hold_id, quota, body.get("call"), body.get("lease_seconds", 0))
 
     body = consume_body(tokens, policy, beside)
     if ttl_seconds is not None:
@@ -298,7 +324,19 @@ def reserve(
     elif not tokens:
         del body["tokens"]  # of money alone
     path = f"/v1/agents/{segment(agent)}/reservations"
-    call = _post(path, read, body, answers=(429,), missing_means="holds", keyed=True, older=older)
+    # Every node that has holds also knows idempotency keys.
+    call = _post(
+        path,
+        read,
+        {**body, "lease": True} if lease else body,
+        answers=(429,),
+        missing_means="holds",
+        keyed=True,
+        repeatable=True,
+        older=older,
+        frequent=True,
+        newest="lease" if lease else "",
+    )
     described = body.get("call", {})
     for added in (("reaches", "route"), ("tool_fees",)):  # by release, the latest first
         if described.keys() & added:
@@ -316,6 +354,7 @@ def settle(
     usage: m.UsageEvent | None = None,
     classes: m.TokenUsage | None = None,
     names: m.JSON | None = None,
+    agent: str = "",
 ) -> Call[m.Settlement]:
     """`names` are the provider and the model of the answer, for a hold that the node has priced."""
     if tokens < 0:
@@ -334,13 +373,22 @@ def settle(
     call = _post(
         path,
         lambda r: m.Settlement.parse(decode(r)),
-        body,
+        {**body, "agent": agent} if agent else body,
         repeatable=True,
+        frequent=True,
+        newest="agent" if agent else "",
+        is_bill=final,
         older=None if older == body else encode(older),
     )
     # During an upgrade, the settlement may reach an older node than the hold did.
     previous = _without(body, "provider_usage", "partial_usage", "estimated", "tools")
     return call if previous == body else replace(call, previous=(encode(previous),))
+
+
+def renew(hold_id: str, used: int, ttl_seconds: int) -> Call[m.Settlement]:
+    """Keep a hold open. `used` is the total that was reported so far."""
+    body = {"tokens": used, "final": False, "ttl_seconds": ttl_seconds}
+    return replace(settle(hold_id, used, final=False), content=encode(body))
 
 
 def _without(body: m.JSON, *names: str) -> m.JSON:
@@ -354,7 +402,7 @@ def cancel(hold_id: str) -> Call[None]:
 # --- policies ---------------------------------------------------------------------------------------------------------
 
 
-def _policy(response: httpx2.Response) -> m.Policy:
+def _policy(response: Answer) -> m.Policy:
     return m.Policy.parse(decode(response), response.headers.get("etag"))
 
 
@@ -395,7 +443,7 @@ def in_store(call: Call[T], replicas: int | str | None = None, key: str | None =
 
 
 def get_key(key: str) -> Call[m.Entry]:
-    def read(response: httpx2.Response) -> m.Entry:
+    def read(response: Answer) -> m.Entry:
         etag = response.headers.get("etag")
         kind = response.headers.get("content-type", "")
         expires = _http_date(response.headers.get("expires"))
@@ -507,7 +555,7 @@ def _http_date(text: str | None) -> datetime | None:
 
 
 def record_usage(events: Sequence[m.UsageEvent]) -> Call[tuple[m.Charge, ...]]:
-    def read(response: httpx2.Response) -> tuple[m.Charge, ...]:
+    def read(response: Answer) -> tuple[m.Charge, ...]:
         body = decode(response)
         rows = body.get("results", body.get("events")) if isinstance(body, dict) else body
         return tuple(m.Charge.parse(one) for one in (rows if isinstance(rows, list) else [body]))
@@ -521,7 +569,7 @@ def record_usage(events: Sequence[m.UsageEvent]) -> Call[tuple[m.Charge, ...]]:
 def bill(event: m.UsageEvent) -> Call[tuple[m.Charge, ...]]:
     """Record what a provider stated, with as much detail as the node knows."""
     event = replace(event, event_id=event.event_id or token_hex(16))
-    return replace(record_usage([event]), older=encode(_without(event.body(""), *m.PRICED_APART)))
+    return replace(record_usage([event]), older=encode(_without(event.body(""), *m.PRICED_APART)), is_bill=True)
 
 
 def get_usage(
@@ -607,4 +655,4 @@ def health(which: str = "/readyz") -> Call[m.Health]:
 
 
 def contract() -> Call[str]:
-    return Call("GET", "/openapi.yaml", lambda r: r.text)
+    return Call("GET", "/openapi.yaml", lambda r: r.content.decode())

@@ -17,6 +17,7 @@ from dataclasses import replace
 from email.utils import parsedate_to_datetime
 from fractions import Fraction
 from functools import lru_cache
+from secrets import token_hex
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 import httpx2
@@ -24,6 +25,7 @@ import httpx2
 from . import _calls as calls
 from ._endpoints import Endpoint, Endpoints
 from ._errors import (
+    AboveLimitError,
     APIConnectionError,
     APIStatusError,
     APITimeoutError,
@@ -31,13 +33,15 @@ from ._errors import (
     FeatureUnavailableError,
     InternalServerError,
     OpenClawError,
-    RateLimitError,
     class_of,
+    is_postponed,
 )
 from ._feedback import Feedback
-from ._flow import Close, Flow, Pause, Send
+from ._flow import Answer, Close, Flow, Pause, Post, Send
+from ._leases import Leases
 from ._ledger import Ledger, Report
-from ._local import SECOND, BucketKey, LocalBuckets, Seen, per_second
+from ._light import target_of
+from ._local import ONE_REQUEST, SECOND, BucketKey, Listed, LocalBuckets, Need, Seen, nanos, per_second
 from ._models import BatchDecision, Beside, Decision, InlinePolicy, Source
 from ._observe import ModelCall, Observers, log
 from ._session import AFTER, POSITION_WAIT, REPLICAS_WAIT, Position, Session, text_of
@@ -58,6 +62,8 @@ REFRESH_SHARE = 300 * SECOND
 LONGEST_DEBT_PAUSE = 5 * SECOND
 PAY_ROUNDS = 20
 FLUSH_STEP, FLUSH_STEPS = 0.005, 1000
+NEWEST = "leases, and settlements that name their agent"
+DRAIN_STEP = 0.05
 MAX_WAITING = 64
 """Calls of one client that wait on nodes. Each occupies a connection, and other calls need connections, too."""
 SILENCE = 60.0
@@ -83,6 +89,10 @@ class Core:
         self.endpoints = Endpoints(settings.urls)
         self.local = LocalBuckets(settings.local_share or DEFAULT_SHARE, settings.max_local_keys)
         self.ledger = Ledger(settings.max_local_keys)
+        self.leases = Leases(self)
+        # What a token of each model has last cost in a hold, as the money and the tokens of that hold.
+        self.prices: dict[str, tuple[str, int]] = {}
+        self.is_light: Callable[[str], bool] = lambda _: False
         self.feedback = Feedback()
         self.observers = Observers()
         self.session = Session()
@@ -100,6 +110,7 @@ class Core:
         self._headers = [("User-Agent", _USER_AGENT), ("Accept", "application/json, application/problem+json, */*")]
         if settings.api_key:
             self._headers.append(("Authorization", f"Bearer {settings.api_key}"))
+        self._head = "".join(f"{name}: {value}\r\n" for name, value in self._headers)
         _cores.add(self)
 
     # --- one call -----------------------------------------------------------------------------------------------------
@@ -129,13 +140,43 @@ class Core:
             extensions={"timeout": timeouts},
         )
 
-    def _send(self, call: calls.Call[Any], endpoint: Endpoint, timeout: httpx2.Timeout | None) -> Flow[httpx2.Response]:
+    def _effect(self, call: calls.Call[Any], endpoint: Endpoint, timeout: httpx2.Timeout | None) -> Send | Post:
+        """The request of a call, for a light connection if possible. A frequent call is a POST with a JSON body."""
+        if not call.frequent or not self.is_light(endpoint.url):
+            return Send(self.request(call, endpoint, timeout))
+        target = target_of(endpoint.url)
+        content = call.content or b""
+        query = f"?wait_ms={call.wait_ms}" if call.wait_ms else ""
+        key = "" if call.key is None else f'Idempotency-Key: "{call.key}"\r\n'
+        head = (
+            f"POST {target.prefix}{call.path}{query} HTTP/1.1\r\nHost: {target.authority}\r\n{self._head}"
+            f"Content-Type: application/json\r\n{key}Content-Length: {len(content)}\r\n\r\n"
+        )
+        return Post(endpoint.url, head.encode() + content, timeout or self.settings.timeout, call.wait_ms / 1000)
+
+    def _whole(self, call: calls.Call[Any], endpoint: Endpoint, answer: Answer) -> httpx2.Response:
+        """An answer as the errors of this package carry it."""
+        if isinstance(answer, httpx2.Response):
+            return answer
+        headers = httpx2.Headers(answer.headers, encoding="latin-1")
+        request = self.request(call, endpoint)
+        return httpx2.Response(answer.status_code, headers=headers, content=answer.content, request=request)
+
+    def _send(self, call: calls.Call[Any], endpoint: Endpoint, timeout: httpx2.Timeout | None) -> Flow[Answer]:
         if call.store:
             return (yield from self._send_in_session(call, endpoint, timeout))
-        response: httpx2.Response = yield Send(self.request(call, endpoint, timeout))
+        sent = call.without_newest() if call.newest and self.lacks(NEWEST) else call
+        response: Answer = yield self._effect(sent, endpoint, timeout)
+        if response.status_code < 400:
+            return response
+        is_unknown = sent.newest and f'"{sent.newest} is not a known field'.encode() in response.content
+        if is_unknown:
+            self.note_lack(NEWEST)
+        if is_unknown or (call.newest and response.status_code == 422):  # The key may belong to the other form.
+            response = yield self._effect(call.without_newest() if sent is call else call, endpoint, timeout)
         for content in (*call.previous, call.older):
             if content is not None and response.status_code == 400:
-                response = yield Send(self.request(replace(call, content=content), endpoint, timeout))
+                response = yield self._effect(replace(call, content=content), endpoint, timeout)
         return response
 
     def _send_in_session(
@@ -167,17 +208,21 @@ class Core:
         timeout: httpx2.Timeout | None = None,
         max_retries: int | None = None,
         at_once: bool = False,
+        again: Callable[[], calls.Call[T]] | None = None,
     ) -> Flow[T]:
         """Make a call: another node at once when one is out of reach, the same again when its answer says so.
 
         With `at_once`, nodes that are known to be out of reach are left alone, and there is no second round over
-        them: the caller has something better to do than to wait.
+        them: the caller has something better to do than to wait. `again` returns the call to make after a lost answer.
         """
         retries_left = self.settings.max_retries if max_retries is None else max_retries
         retry = 0
         tried: list[Endpoint] = []
         even_open = not at_once
+        # A lone address may be a balancer, so its first failure proves nothing.
+        spare = at_once and retries_left > 0 and len(self.endpoints.all) == 1
         error: OpenClawError | None = None
+        doubt: APIConnectionError | None = None  # of an attempt that may have taken effect
         while True:
             endpoint = self.endpoints.pick(self.now(), tried, even_open=even_open)
             if endpoint is None:  # all were tried
@@ -187,7 +232,7 @@ class Core:
                     )
                 pause = _pause(error, retry, at_once=at_once) if retry < retries_left else None
                 if pause is None:
-                    raise error
+                    raise doubt or error
                 yield Pause(pause)
                 retry += 1
                 tried.clear()
@@ -196,18 +241,29 @@ class Core:
             try:
                 response = yield from self._send(call, endpoint, timeout)
             except httpx2.TransportError as exc:
-                lost = self._unreachable(endpoint, exc)
-                if lost.maybe_done and not (yield from self._repeatable(call, endpoint)):
-                    raise lost from exc
+                lost = _connection_error(endpoint, exc) if spare else self._unreachable(endpoint, exc)
+                if lost.maybe_done:
+                    doubt = lost
+                    call = again() if again else call
+                    if not (yield from self._repeatable(call, endpoint)):
+                        raise lost from exc
                 error = lost
-                tried.append(endpoint)
+                tried += [] if spare else [endpoint]
+                spare = False
                 continue
             if self._is_answer(call, response):
                 self._well(endpoint)
-                return self._read(call, response)
+                return self._read(call, endpoint, response)
+            response = self._whole(call, endpoint, response)
             error = self._status_error(call, response)
+            if again and error.maybe_done:
+                call = again()
+            is_safe = call.repeatable or not error.maybe_done
+            if spare and response.status_code in (502, 503, 504) and is_safe and not is_postponed(error):
+                spare = False
+                continue
             remedy = self._remedy(call, response, error, endpoint)
-            if remedy is None:
+            if remedy is None or (at_once and is_postponed(error)):
                 raise error
             tried.extend([endpoint] if remedy == "elsewhere" else self.endpoints.all)
 
@@ -244,32 +300,29 @@ class Core:
             if retry >= self.settings.max_retries and len(tried) == len(self.endpoints.all):
                 raise error
 
-    def _is_answer(self, call: calls.Call[Any], response: httpx2.Response) -> bool:
+    def _is_answer(self, call: calls.Call[Any], response: Answer) -> bool:
         status = response.status_code
         if 200 <= status < 300:
             return True
         # A 429 may also come from a limit on calls, which decides nothing about the bucket.
         return status in call.answers and (status != 429 or b'"allowed"' in response.content)
 
-    def _read(self, call: calls.Call[T], response: httpx2.Response) -> T:
+    def _read(self, call: calls.Call[T], endpoint: Endpoint, response: Answer) -> T:
         try:
             return call.parse(response)
         except (KeyError, ValueError, TypeError, AttributeError) as exc:
             raise APIStatusError(
                 f"{call.method} {call.path}: the answer cannot be read: {exc!r}",
                 status_code=response.status_code,
-                response=response,
+                response=self._whole(call, endpoint, response),
             ) from exc
 
     def _unreachable(self, endpoint: Endpoint, exc: httpx2.TransportError) -> APIConnectionError:
-        text = f"{endpoint.name}: {str(exc) or type(exc).__name__}"
-        kind = APITimeoutError if isinstance(exc, httpx2.TimeoutException) else APIConnectionError
+        error = _connection_error(endpoint, exc)
         if not isinstance(exc, httpx2.PoolTimeout):  # that one is about this process, not about the node
             if self.endpoints.unreachable(endpoint, self.now()):
-                self.observers.unavailable(endpoint.name, text)
+                self.observers.unavailable(endpoint.name, str(error))
             self.wake()
-        error = kind(text, maybe_done=not isinstance(exc, _NOT_SENT))
-        error.__cause__ = exc
         return error
 
     def _well(self, endpoint: Endpoint) -> None:
@@ -287,7 +340,7 @@ class Core:
                 body = None
             problem = body if isinstance(body, dict) else {}
         said = problem.get("detail") or problem.get("title") or response.text[:200] or response.reason_phrase
-        kind = class_of(status)
+        kind = class_of(status, problem)
         if status == 404 and call.missing_means:
             kind = FeatureUnavailableError
             said = f"the node has no {call.missing_means}"
@@ -307,7 +360,7 @@ class Core:
         """What may help against an answer that is no success; None when nothing does."""
         status = response.status_code
         is_about_peers = error.field in (AFTER, "replicas") or (status == 504 and "code" in error.problem)
-        if status >= 500 and not is_about_peers:
+        if status >= 500 and not is_about_peers and not is_postponed(error):
             if self.endpoints.answered_badly(endpoint, self.now(), error.retry_after if status == 503 else None):
                 self.observers.unavailable(endpoint.name, str(error))
             self.wake()
@@ -383,9 +436,9 @@ class Core:
         call = calls.consume(agent, tokens, policy, parse, keyed=keyed, beside=beside)
         decision = None
         if self.ledger:
-            decision = yield from self._pay_first(key, tokens)
+            decision = yield from self.pay_first(key, tokens)
         if decision is None:
-            decision = yield from self._ask(call, key, tokens, wait_ms, whole=beside is not None)
+            decision = yield from self._ask(call, key, tokens, wait_ms, beside, int(reserves))
         self.note_decision(decision, started)
         if decision.allowed and not reserves:
             self.note_usage(agent, tokens, decision.source)
@@ -404,23 +457,35 @@ class Core:
             self.observers.decision(decision, (self.now() - started) / SECOND)
 
     def _ask(
-        self, call: calls.Call[Decision], key: BucketKey, tokens: int, wait_ms: int, *, whole: bool
+        self, call: calls.Call[Decision], key: BucketKey, tokens: int, wait_ms: int, beside: Beside | None, slots: int
     ) -> Flow[Decision]:
-        """Ask, or decide here. What takes more than tokens is reported as the `whole` call that it is."""
+        """Ask, or decide here. What takes more than tokens is reported as the whole call that it is."""
         asked = replace(call, wait_ms=wait_ms) if wait_ms else call  # a report of the call does not wait
+        falls_back = self.settings.on_unavailable != "raise"
+        was_lost = False
+
+        def again() -> calls.Call[Decision]:
+            """All later attempts share a key, so the call counts at most once more."""
+            nonlocal was_lost
+            was_lost = True
+            call.key = call.key or token_hex(16)
+            return replace(asked, key=call.key, repeatable=True)
+
         try:
-            decision = yield from self.execute(asked, at_once=self.settings.on_unavailable != "raise")
-        except _UNAVAILABLE as exc:
-            if self.settings.on_unavailable == "raise":
+            decision = yield from self.execute(asked, at_once=falls_back, again=again if falls_back else None)
+        except AboveLimitError as exc:
+            never_allowed(exc, key[0], tokens)
+            raise
+        except _UNAVAILABLE:
+            if not falls_back:
                 raise
-            maybe_done = isinstance(exc, APIConnectionError) and exc.maybe_done
-            return self.without_node(key, tokens, call if maybe_done or whole else None)
+            return self.without_node(key, tokens, call if was_lost or beside else None, need=need_of(beside, slots))
         due = self._share_due
         if due is not None and self.now() >= due:
             self.wake()
         return decision
 
-    def _decision(self, response: httpx2.Response, key: BucketKey, beside: Beside | None) -> Decision:
+    def _decision(self, response: Answer, key: BucketKey, beside: Beside | None) -> Decision:
         decision = self.heard(Decision.parse(calls.decode(response)), key[0], beside)
         self.note_level(decision, key, response.headers.get("ratelimit-policy", ""))
         return decision
@@ -437,14 +502,23 @@ class Core:
 
     def note_level(self, decision: Decision, key: BucketKey, quota: str) -> None:
         """Remember for an outage what a bucket has left. `quota` is the field RateLimit-Policy of the answer."""
-        rate = None if key[1] is None else per_second(key[1])
-        if rate is None and (found := _QUOTA.search(quota)):
-            rate = Fraction(int(found[1]), max(1, int(found[2])))
+        if decision.limits and "unit" in decision.limits[0]:
+            self.local.observe(key, Listed(decision.limits, self.now()))
+            return
+        if '"holds"' in quota:  # The number of open holds says nothing about tokens.
+            return
+        rate = _rate_of(quota) if key[1] is None else per_second(key[1])
         if rate is not None:
             self.local.observe(key, Seen(decision.remaining, decision.limit, rate, self.now()))
 
     def without_node(
-        self, key: BucketKey, tokens: int, call: calls.Call[Decision] | None = None, *, told_later: bool = False
+        self,
+        key: BucketKey,
+        tokens: int,
+        call: calls.Call[Decision] | None = None,
+        *,
+        told_later: bool = False,
+        need: Need = ONE_REQUEST,
     ) -> Decision:
         """Decide without a node. `call` is a question whose answer got lost: it is reported by asking it again.
 
@@ -457,17 +531,19 @@ class Core:
             return replace(self._denied_here(agent, tokens, "local"), strict=True)
         if mode == "deny":
             return self._denied_here(agent, tokens, "deny")
+        if need.slots and self.ledger.is_full:  # The bill of the reservation would have no room.
+            return self._denied_here(agent, tokens, "local" if mode == "local" else "allow")
         now = self.now()
         limit = remaining = 0
         if mode == "local":
-            verdict = self.local.take(key, tokens, now)
+            verdict = self.local.take(key, tokens, now, need)
             limit, remaining = verdict.limit, verdict.remaining
             if not verdict.allowed:
                 wait = None if verdict.wait is None else verdict.wait / SECOND
                 return self._denied_here(agent, tokens, "local", limit, remaining, wait)
         kept = told_later or (call is not None and self.ledger.add(call, [(key, tokens)]))
         if not kept and not self.ledger.owe(key, tokens):  # what cannot be reported later must not be granted now
-            self.local.give(key, tokens, now)
+            self.local.give(key, tokens, now, need)
             return self._denied_here(agent, tokens, "local" if mode == "local" else "allow")
         self.wake()
         return Decision(True, agent, tokens, limit, remaining, 0.0, None, "local" if mode == "local" else "allow")
@@ -499,7 +575,7 @@ class Core:
         else:
             log.error("no room to keep %s %s: it is not reported", call.method, call.path)
 
-    def _pay_first(self, key: BucketKey, tokens: int) -> Flow[Decision | None]:
+    def pay_first(self, key: BucketKey, tokens: int) -> Flow[Decision | None]:
         """What a bucket owes comes before what it is asked for. A denial, or None when nothing stands in the way."""
         for _ in range(PAY_ROUNDS):
             if not self.ledger.owed(key) or not self.endpoints.usable():
@@ -531,11 +607,11 @@ class Core:
             else:
                 self.ledger.put_back(report)
             raise
-        except (InternalServerError, RateLimitError):
-            self.ledger.put_back(report)
-            self.ledger.rest_until(self.now() + SECOND)
-            return False
         except APIStatusError as exc:
+            if exc.status_code >= 500 or exc.status_code == 429:
+                self.ledger.put_back(report, last=is_postponed(exc))
+                self.ledger.rest_until(self.now() + SECOND)
+                return False
             self._refused(report, exc)
             self.ledger.closed(report)
             return True
@@ -553,8 +629,8 @@ class Core:
         except httpx2.TransportError as exc:
             raise self._unreachable(endpoint, exc) from exc
         if self._is_answer(call, response):
-            return self._read(call, response)
-        raise self._status_error(call, response)
+            return self._read(call, endpoint, response)
+        raise self._status_error(call, self._whole(call, endpoint, response))
 
     def _delivered(self, report: Report, result: Any) -> None:
         decisions = result.results if isinstance(result, BatchDecision) else (result,)
@@ -567,7 +643,9 @@ class Core:
 
     def _refused(self, report: Report, exc: APIStatusError) -> None:
         """A report that no repetition helps: try its parts, then halves, then let it go."""
-        if isinstance(exc, BadRequestError) and len(report.parts) > 1:
+        if report.call.instead is not None and exc.status_code in (404, 410):
+            report.call.instead(exc.status_code)
+        elif isinstance(exc, BadRequestError) and len(report.parts) > 1:
             for key, tokens in report.parts:
                 self.ledger.add(calls.consume(key[0], tokens, key[1]), [(key, tokens)])
         elif isinstance(exc, BadRequestError) and report.parts and report.parts[0][1] > 1:
@@ -665,6 +743,21 @@ class Core:
             yield Pause(FLUSH_STEP)
         return not self.ledger
 
+    def drain(self, seconds: float) -> Flow[None]:
+        """Flush, and wait until the nodes have answered all bills, or until the time is over."""
+        yield from self.flush()
+        for _ in range(int(seconds / DRAIN_STEP)):
+            if not self.ledger.bills:
+                break
+            self.wake()
+            yield Pause(DRAIN_STEP)
+        else:
+            if self.ledger.bills:
+                log.error("%d calls are not billed: no node has answered within %g s", self.ledger.bills, seconds)
+            return
+        if self.ledger:
+            yield from self.flush()
+
     def note_model_call(self, call: ModelCall, *, pooled: bool = False) -> None:
         """Feedback and observers for a call of a model that ended. A pool learns from the call's turn instead."""
         agent = call.agent or consumed_last.get()
@@ -679,10 +772,38 @@ class Core:
         self.endpoints.after_fork()
         self.local.after_fork()
         self.ledger.after_fork()
+        self.leases.after_fork()
         self.feedback.after_fork()
         self.session.after_fork()
         self.waiting_places = threading.Semaphore(MAX_WAITING)
         self.forked()
+
+
+def _connection_error(endpoint: Endpoint, exc: httpx2.TransportError) -> APIConnectionError:
+    kind = APITimeoutError if isinstance(exc, httpx2.TimeoutException) else APIConnectionError
+    error = kind(f"{endpoint.name}: {str(exc) or type(exc).__name__}", maybe_done=not isinstance(exc, _NOT_SENT))
+    error.__cause__ = exc
+    return error
+
+
+def need_of(beside: Beside | None, slots: int = 0) -> Need:
+    """What a call takes from the limits beside its tokens, while no node answers."""
+    if beside is None:
+        return Need(slots=slots)
+    return Need(1 if beside.requests is None else beside.requests, slots, nanos(beside.money or 0), beside.classes)
+
+
+def never_allowed(error: AboveLimitError, agent: str, tokens: int) -> None:
+    """Give the error the decision that every denial has."""
+    detail = str(error.problem.get("detail", ""))
+    error.decision = Decision(False, agent, tokens, 0, 0, None, cause="too_large", detail=detail)
+
+
+@lru_cache(maxsize=1024)
+def _rate_of(quota: str) -> Fraction | None:
+    """The refill per second in a field RateLimit-Policy."""
+    found = _QUOTA.search(quota)
+    return Fraction(int(found[1]), max(1, int(found[2]))) if found else None
 
 
 def retry_after(response: httpx2.Response) -> float | None:

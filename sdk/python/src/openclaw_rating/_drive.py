@@ -1,7 +1,7 @@
 """The two drivers: what a flow asks for is done blocking or awaiting, and one round after the other goes on behind it.
 
-Each driver owns at most one thread or task. It exists only while there is something to probe or to report, and
-`close` waits for it.
+Each driver owns at most one thread or task for its rounds. It exists only while there is something to probe or to
+report, and `close` waits for it.
 """
 
 from __future__ import annotations
@@ -14,8 +14,9 @@ from typing import TYPE_CHECKING, TypeVar
 
 import httpx2
 
-from ._flow import Close, Flow, Pause, Send
+from ._flow import Answer, Close, Flow, Pause, Post, Send
 from ._http import AsyncHttp, Http, connect, connect_async
+from ._light import AsyncLight, Light
 from ._observe import log
 from ._turns import RENEWAL, Turn
 
@@ -35,12 +36,16 @@ class Driver:
         self._core = core
         self._given = http_client
         self._http: Http = http_client or connect(core.settings.tls)
-        self._inherited: list[Http] = []
+        self._inherited: list[Http | Light] = []
         self._reset()
         core.follow = self.follow
         core.wake, core.forked = self.wake, self._forked
+        core.leases.send = lambda request: self._http.send(request)
 
     def _reset(self) -> None:
+        self._light = Light(self._core.settings.tls)
+        if self._given is None:
+            self._core.is_light = self._light.reaches
         self._lock = threading.Lock()
         self._woken = threading.Event()
         self._thread: threading.Thread | None = None
@@ -58,9 +63,11 @@ class Driver:
         try:
             effect = flow.send(None)
             while True:
-                outcome: httpx2.Response | None = None
+                outcome: Answer | None = None
                 try:
-                    if type(effect) is Send:
+                    if type(effect) is Post:
+                        outcome = self._light.post(effect)
+                    elif type(effect) is Send:
                         outcome = http.send(effect.request, stream=effect.stream)
                     elif type(effect) is Pause:
                         time.sleep(effect.seconds)
@@ -135,11 +142,14 @@ class Driver:
             thread = self._thread
         if thread is not None and thread is not threading.current_thread():
             thread.join(CLOSE_WAIT)
+        self._core.leases.close()
+        self._light.close()
         if self._given is None:
             self._http.close()
 
     def _forked(self) -> None:
         closed = self._closed
+        self._inherited.append(self._light)
         self._reset()
         self._closed = closed
         if self._given is None:
@@ -162,6 +172,18 @@ class AsyncDriver:
         self._closed = False
         core.follow = self.follow
         core.wake, core.forked = self.wake, self._leave_loop
+        core.leases.send = self._send_from_thread
+        self._for_thread: Http | None = None
+        self._light = AsyncLight(core.settings.tls)
+        if http_client is None:
+            core.is_light = lambda url: self._light.reaches(url)
+
+    def _send_from_thread(self, request: httpx2.Request) -> httpx2.Response:
+        if self._given is not None and self._loop is not None:
+            return asyncio.run_coroutine_threadsafe(self._given.send(request), self._loop).result(CLOSE_WAIT)
+        http = self._for_thread or connect(self._core.settings.tls)
+        self._for_thread = http
+        return http.send(request)
 
     def _enter(self) -> AsyncHttp:
         loop = asyncio.get_running_loop()
@@ -175,6 +197,8 @@ class AsyncDriver:
         """Begin anew in another loop or process: connections and tasks belong to the loop they were made in."""
         self._loop = None
         self._task = None
+        self._for_thread = None
+        self._light = AsyncLight(self._core.settings.tls)
         self._woken = asyncio.Event()
         if self._given is None:
             self._http = connect_async(self._core.settings.tls)
@@ -190,9 +214,11 @@ class AsyncDriver:
         try:
             effect = flow.send(None)
             while True:
-                outcome: httpx2.Response | None = None
+                outcome: Answer | None = None
                 try:
-                    if type(effect) is Send:
+                    if type(effect) is Post:
+                        outcome = await self._light.post(effect)
+                    elif type(effect) is Send:
                         outcome = await http.send(effect.request, stream=effect.stream)
                     elif type(effect) is Pause:
                         await asyncio.sleep(effect.seconds)
@@ -266,5 +292,11 @@ class AsyncDriver:
         if task is not None and self._loop is asyncio.get_running_loop():
             task.cancel()
             await asyncio.gather(task, return_exceptions=True)
+        self._core.leases.close()
+        if self._for_thread is not None:
+            self._for_thread.close()
+        if self._loop is loop:
+            self._light.close()
+            await asyncio.sleep(0)  # The loop closes the sockets in its next turn.
         if self._given is None:
             await self._http.aclose()

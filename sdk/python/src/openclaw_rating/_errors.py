@@ -186,6 +186,10 @@ class RateLimitError(APIStatusError, RuntimeError):
         )
 
 
+class AboveLimitError(RateLimitError, BadRequestError):
+    """400: the call needs more than a limit ever allows, so waiting does not help."""
+
+
 class InternalServerError(APIStatusError):
     """5xx: the node has failed, or is temporarily unavailable (503)."""
 
@@ -216,8 +220,20 @@ _BY_STATUS: dict[int, type[APIStatusError]] = {
 }
 
 
-def class_of(status: int) -> type[APIStatusError]:
+def class_of(status: int, problem: Mapping[str, Any] | None = None) -> type[APIStatusError]:
     """The class of errors for a status that is no success."""
+    if status == 400 and problem and _has_code(problem, "above_limit", " is more than the capacity"):
+        return AboveLimitError
     if status >= 500:
         return InternalServerError
     return _BY_STATUS.get(status, APIStatusError)
+
+
+def is_postponed(error: OpenClawError) -> bool:
+    """Whether a healthy node cannot answer this one request yet."""
+    return isinstance(error, APIStatusError) and _has_code(error.problem, "postponed", "does not know the hold")
+
+
+def _has_code(problem: Mapping[str, Any], code: str, old_text: str) -> bool:
+    """Nodes up to 0.7.0 have no code for the cause, and their text no longer changes."""
+    return problem.get("code") == code or old_text in str(problem.get("detail"))

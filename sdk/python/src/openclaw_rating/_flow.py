@@ -7,8 +7,8 @@ is suspended.
 
 from __future__ import annotations
 
-from collections.abc import Generator
-from typing import Any, NamedTuple, TypeVar
+from collections.abc import Generator, Mapping
+from typing import Any, NamedTuple, Protocol, TypeVar
 
 import httpx2
 
@@ -20,6 +20,27 @@ class Send(NamedTuple):
 
     request: httpx2.Request
     stream: bool = False
+
+
+class Post(NamedTuple):
+    """Send a complete HTTP message on a light connection to a base URL, and read the whole answer."""
+
+    url: str
+    message: bytes
+    timeout: httpx2.Timeout
+    waits: float
+    """Seconds that the call may wait on the node, beyond the timeout."""
+
+
+class Answer(Protocol):
+    """A complete response. Look up its headers in lower case."""
+
+    @property
+    def status_code(self) -> int: ...
+    @property
+    def headers(self) -> Mapping[str, str]: ...
+    @property
+    def content(self) -> bytes: ...
 
 
 class Pause(NamedTuple):
@@ -34,5 +55,5 @@ class Close(NamedTuple):
     response: httpx2.Response
 
 
-Effect = Send | Pause | Close
+Effect = Send | Post | Pause | Close
 Flow = Generator[Effect, Any, T]

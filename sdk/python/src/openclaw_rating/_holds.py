@@ -11,7 +11,9 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Literal
 
 from . import _calls as calls
+from ._core import need_of, never_allowed
 from ._errors import (
+    AboveLimitError,
     APIConnectionError,
     APIStatusError,
     BadRequestError,
@@ -21,9 +23,8 @@ from ._errors import (
     RateLimitError,
 )
 from ._flow import Pause
-from ._local import SECOND
-from ._models import NEW_CLASSES, Beside, Decision, PricedCall, Settlement
-from ._observe import log
+from ._local import SECOND, Need, nanos
+from ._models import NEW_CLASSES, Beside, Decision, PricedCall, Settlement, TokenUsage
 from ._slots import Slot, slot_of
 from ._turns import Turn, kind_of
 
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
     from ._core import Core
     from ._flow import Flow
     from ._local import BucketKey
-    from ._models import JSON, Estimate, InlinePolicy, TokenUsage, UsageEvent
+    from ._models import JSON, Estimate, InlinePolicy, UsageEvent
     from ._usage import Progress
 
 HOLDS = "holds"
@@ -47,7 +48,7 @@ WAIT_FOR_HOLDS = 60
 """Seconds that a call waits if only the upper bounds of open calls keep it from a strict limit."""
 
 
-@dataclass(slots=True)
+@dataclass
 class Held:
     """One reservation.
 
@@ -61,6 +62,7 @@ class Held:
         classes: tells the classes of the tokens that were used until now, where they are known.
         call: the call of a model that is billed when the reservation is settled.
         priced: how the node has priced that call.
+        need: what was taken from the limits in this process beside the tokens, while no node answered.
     """
 
     key: BucketKey
@@ -75,6 +77,7 @@ class Held:
     classes: Callable[[], TokenUsage | None] | None = None
     call: Progress | None = None
     priced: JSON | None = None
+    need: Need | None = None
 
     def billed(self, used: int) -> UsageEvent | None:
         """The usage of the call, unless it has used no tokens."""
@@ -109,17 +112,21 @@ def reserve(
         beside = yield from _join_request(core, slot, beside or Beside())
     if estimate is not None:
         tokens = estimate.most
+    if core.ledger.owed(key):
+        yield from core.pay_first(key, tokens)
     if not core.ledger.owed(key) and core.endpoints.usable() and not _lacks_holds(core, policy):
         held = yield from _reserve_at_node(core, key, tokens, ttl_seconds, beside, estimate, wait_ms)
         if held is not None:
             return held
     tokens = max(tokens, 1)  # consumption is never of money alone
     if _told_later(beside, estimate) and not core.endpoints.usable() and core.settings.on_unavailable != "raise":
-        return _reserve_here(core, key, tokens, beside)
+        return _reserve_here(core, key, tokens, beside, estimate)
     decision = yield from core.decide(agent, tokens, policy, beside, reserves=True)
     if not decision.allowed:
         raise RateLimitError.of(decision)
-    return Held(key, tokens, decision, "node" if decision.source == "node" else "local")
+    if decision.source == "node":
+        return Held(key, tokens, decision, "node")
+    return Held(key, tokens, decision, "local", need=need_of(beside, slots=1))
 
 
 def _join_request(core: Core, slot: Slot, beside: Beside) -> Flow[Beside]:
@@ -127,6 +134,7 @@ def _join_request(core: Core, slot: Slot, beside: Beside) -> Flow[Beside]:
     if held := slot.take():
         # The middleware may have another client, whose connections this flow cannot use.
         if held.kind == "hold":
+            slot.core.leases.end(held.id)
             yield from cancel(core, held)
         else:
             abandon(slot.core, held, 0)
@@ -185,7 +193,14 @@ def _reserve_in_turn(
     return held
 
 
-def _end_turn(held: Held, used: int) -> None:
+def _end(core: Core, held: Held, used: int, money: str | None = None) -> None:
+    """End what the call has in this process: its lease, its part of the local limits, and its turn in a pool."""
+    core.leases.end(held.id)
+    if (need := held.need) is not None:
+        held.need = None
+        cost = (need.money or 0) * used // held.tokens if money is None else nanos(money)
+        spent = Need(need.requests, 0, cost, held.classes() if held.classes else need.classes)
+        core.local.settle(held.key, (held.tokens, need), (used, spent), core.now())
     if held.call is not None and held.call.turn is not None:
         held.call.turn.end(held.call.classes() if used else TokenUsage())
 
@@ -195,14 +210,26 @@ def _told_later(beside: Beside | None, estimate: Estimate | PricedCall | None) -
     return beside is not None or isinstance(estimate, PricedCall)
 
 
-def _reserve_here(core: Core, key: BucketKey, tokens: int, beside: Beside | None) -> Held:
+def _need_of_call(core: Core, call: PricedCall, tokens: int) -> Need:
+    """Only a node has prices. A token is assumed to cost what it did in the last hold for the model."""
+    prompt = min(call.call.get("input_tokens", 0), tokens)
+    last = ("0", 1) if call.call.get("free") else core.prices.get(call.call.get("model", ""))
+    money = None if last is None else nanos(last[0]) * tokens // last[1]
+    return Need(slots=1, money=money, classes=TokenUsage(prompt, tokens - prompt))
+
+
+def _reserve_here(
+    core: Core, key: BucketKey, tokens: int, beside: Beside | None, estimate: Estimate | PricedCall | None
+) -> Held:
     """Keep in an outage what could not be given back if a node knew of it."""
     started = core.now()
-    decision = core.without_node(key, tokens, told_later=True)
+    need = _need_of_call(core, estimate, tokens) if isinstance(estimate, PricedCall) else need_of(beside, slots=1)
+    need = need._replace(requests=need_of(beside).requests)
+    decision = core.without_node(key, tokens, told_later=True, need=need)
     core.note_decision(decision, started)
     if not decision.allowed:
         raise RateLimitError.of(decision)
-    return Held(key, tokens, decision, "untold", beside=beside)
+    return Held(key, tokens, decision, "untold", beside=beside, need=need)
 
 
 def _lacks_holds(core: Core, policy: InlinePolicy | None) -> bool:
@@ -220,12 +247,17 @@ def _reserve_at_node(
 ) -> Flow[Held | None]:
     """A hold, or None where plain consumption has to do."""
     agent, policy = key
-    call = replace(calls.reserve(agent, tokens, policy, ttl_seconds, beside, estimate), wait_ms=wait_ms)
+    lease = ttl_seconds is None or isinstance(estimate, PricedCall)  # A lifetime that the program states stays.
+    call = calls.reserve(agent, tokens, policy, ttl_seconds, beside, estimate, lease=lease)
+    call.wait_ms = wait_ms
     started = core.now()
     try:
         answer = yield from core.execute(call, at_once=core.settings.on_unavailable != "raise")
     except FeatureUnavailableError:
         return None
+    except AboveLimitError as exc:
+        never_allowed(exc, agent, tokens)
+        raise
     except BadRequestError as exc:
         if policy is None or not (exc.field or "").startswith("policy"):
             raise
@@ -235,14 +267,20 @@ def _reserve_at_node(
         # A hold whose answer got lost ends by itself; what is granted instead is decided without a node.
         if core.settings.on_unavailable == "raise":
             raise
-        return _reserve_here(core, key, max(tokens, 1), beside) if _told_later(beside, estimate) else None
+        return _reserve_here(core, key, max(tokens, 1), beside, estimate) if _told_later(beside, estimate) else None
     decision = core.heard(answer.decision, agent, beside)
-    if '"llm-tokens"' in answer.quota:  # what is left of money or of holds says nothing about tokens
-        core.note_level(decision, key, answer.quota)
+    core.note_level(decision, key, answer.quota)
     core.note_decision(decision, started)
     if not decision.allowed:
         raise RateLimitError.of(decision)
-    return Held(key, decision.tokens, decision, "hold", answer.id, beside, priced=answer.priced)
+    held = Held(key, decision.tokens, decision, "hold", answer.id, beside, priced=answer.priced)
+    if answer.lease_seconds:
+        core.leases.keep(held, answer.lease_seconds)
+    if isinstance(estimate, PricedCall) and answer.priced and float(answer.priced.get("money", 0)):
+        if len(core.prices) >= core.settings.max_local_keys:
+            core.prices.clear()
+        core.prices[estimate.call.get("model", "")] = answer.priced["money"], max(decision.tokens, 1)
+    return held
 
 
 def settle(
@@ -263,7 +301,7 @@ def settle(
         raise ValueError(f"{used} tokens are less than the {held.used} said before: the amount is the total so far")
     held.used = used
     if final:
-        _end_turn(held, used)
+        _end(core, held, used, money)
     if final and usage is None:
         usage = held.billed(used)
     if held.kind == "hold":
@@ -287,32 +325,57 @@ def _note(core: Core, held: Held, charged: int) -> None:
     held.noted = charged
 
 
+def _settlement(
+    held: Held, used: int, money: str | None, usage: UsageEvent | None, *, final: bool = True
+) -> calls.Call[Settlement]:
+    """A final settlement names its agent, so that any node can count it without the hold."""
+    hold_id = held.id or ""
+    agent = held.key[0] if final else ""
+    classes = held.classes_of(used)
+    return calls.settle(
+        hold_id, used, final=final, money=money, usage=usage, classes=classes, names=held.names(), agent=agent
+    )
+
+
+def _report_settlement(core: Core, held: Held, call: calls.Call[Settlement], usage: UsageEvent | None) -> None:
+    """Have a final settlement repeated until it is answered."""
+    call.instead = lambda status: _count_without_hold(core, held, usage, status)
+    core.report(call)
+
+
+def _count_without_hold(core: Core, held: Held, usage: UsageEvent | None, status: int) -> None:
+    """A node up to 0.7.0 refuses a settlement without its hold. The usage is then billed under the same ID."""
+    if status == 404 and held.used:  # The consumption was lost together with the hold.
+        core.owe(held.key, held.used)
+    _bill(core, usage and replace(usage, event_id=held.id or ""))
+
+
 def _settle_hold(
     core: Core, held: Held, used: int, *, final: bool, money: str | None, usage: UsageEvent | None
 ) -> Flow[Settlement]:
-    call = calls.settle(
-        held.id or "", used, final=final, money=money, usage=usage, classes=held.classes_of(used), names=held.names()
-    )
-    # Without its hold the usage is billed under the same id.
-    alone = None if usage is None else replace(usage, event_id=held.id or "")
+    call = _settlement(held, used, money, usage, final=final)
+    pending = Settlement(used, state="settled" if final else "open", pending=True)
     try:
         return (yield from core.execute(call, at_once=True))
-    except (APIConnectionError, InternalServerError):
+    except (APIConnectionError, InternalServerError, RateLimitError) as exc:
         if final:
-            core.report(call)
-        return Settlement(used, state="settled" if final else "open", pending=True)
-    except NotFoundError:
-        # The node that kept it crashed before anybody else knew: its consumption is gone, too.
-        if final and used:
-            core.owe(held.key, used)
-        _bill(core, alone)
-        return Settlement(used, pending=bool(used))
-    except APIStatusError as exc:
-        if exc.status_code != 410:
+            _report_settlement(core, held, call, usage)
+        elif isinstance(exc, RateLimitError):  # The agent is stopped.
             raise
-        log.warning("a reservation of %s was settled too late: %s", held.key[0], exc)
-        _bill(core, alone)
-        return Settlement(held.tokens, state="expired")
+        return pending
+    except APIStatusError as exc:
+        if exc.status_code not in (404, 410):
+            raise
+        if final:
+            _count_without_hold(core, held, usage, exc.status_code)
+        return (
+            Settlement(used, pending=bool(used)) if exc.status_code == 404 else Settlement(held.tokens, state="expired")
+        )
+    except BaseException:  # The task was cancelled, but its usage must be billed.
+        if final:
+            held.settlement = pending
+            _report_settlement(core, held, call, usage)
+        raise
 
 
 def _bill(core: Core, usage: UsageEvent | None) -> None:
@@ -334,8 +397,6 @@ def _tell(core: Core, held: Held, used: int, money: str | None, usage: UsageEven
     """Report what was kept without a node, now that it is known."""
     agent, policy = held.key
     beside = held.beside
-    if held.tokens > used:
-        core.local.give(held.key, held.tokens - used, core.now())
     if beside is not None:
         money = beside.money if money is None and usage is None else money
         beside = replace(beside, money=money, classes=held.classes_of(used))
@@ -358,7 +419,6 @@ def _correct(core: Core, held: Held, used: int) -> Flow[Settlement]:
         return Settlement(used, overrun=-back, pending=True)
     pending = held.kind == "local"
     if back and pending:
-        core.local.give(held.key, back, core.now())
         back -= core.ledger.forgive(held.key, back)
     if back:
         call = calls.refund(held.key[0], back, held.key[1])
@@ -378,10 +438,9 @@ def cancel(core: Core, held: Held) -> Flow[None]:
     """Give everything back. Once settled there is nothing to cancel."""
     if held.settlement is not None:
         return
-    _end_turn(held, 0)
+    _end(core, held, 0)
     _note(core, held, 0)
     if held.kind == "untold":
-        core.local.give(held.key, held.tokens, core.now())
         held.settlement = Settlement(0, held.tokens, state="cancelled")
         return
     if held.kind != "hold":
@@ -393,37 +452,42 @@ def cancel(core: Core, held: Held) -> Flow[None]:
     try:
         yield from core.execute(call, at_once=True)
     except (APIConnectionError, InternalServerError):
-        core.report(call)
+        _report_cancellation(core, held)
     except NotFoundError:
         pass
 
 
-def abandon(core: Core, held: Held, used: int | None = None) -> None:
+def _report_cancellation(core: Core, held: Held) -> None:
+    """Unlike a cancellation, a settlement needs no node that knows the hold."""
+    call = _settlement(held, held.used, None if held.used else "0", None)
+    call.is_bill = False
+    _report_settlement(core, held, call, None)
+
+
+def abandon(core: Core, held: Held, used: int | None = None, usage: UsageEvent | None = None) -> None:
     """Settle or cancel without I/O, where none can be done: the background does it."""
     if held.settlement is not None:
         return
     used = held.used if used is None else used
-    _end_turn(held, used)
+    _end(core, held, used)
     _note(core, held, used)
-    usage = held.billed(used)
+    usage = usage or held.billed(used)
     if held.kind == "untold" and used:
         held.settlement = _tell(core, held, used, None, usage)
         return
     if held.kind != "hold":
         _bill(core, usage)
     call: calls.Call[Any] | None = None
-    if held.kind == "hold":
-        classes = held.classes_of(used)
-        settlement = calls.settle(held.id or "", used, usage=usage, classes=classes, names=held.names())
-        call = settlement if used else calls.cancel(held.id or "")
-    elif held.kind == "untold":
-        core.local.give(held.key, held.tokens, core.now())
+    if held.kind == "hold" and used:
+        held.used = used
+        _report_settlement(core, held, _settlement(held, used, None, usage), usage)
+    elif held.kind == "hold":
+        call = calls.cancel(held.id or "")
     elif used > held.tokens:
         core.owe(held.key, used - held.tokens)
-    elif used < held.tokens:
+    elif used < held.tokens and held.kind != "untold":
         back = held.tokens - used
         if held.kind == "local":
-            core.local.give(held.key, back, core.now())
             back -= core.ledger.forgive(held.key, back)
         call = calls.refund(held.key[0], back, held.key[1]) if back else None
     if call is not None:

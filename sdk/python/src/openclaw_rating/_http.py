@@ -15,7 +15,9 @@ from urllib.request import getproxies
 
 import httpx2
 
-LIMITS = httpx2.Limits(max_connections=256, max_keepalive_connections=128, keepalive_expiry=30)
+MAX_CONNECTIONS = 256
+IDLE_SECONDS = 30
+LIMITS = httpx2.Limits(max_connections=MAX_CONNECTIONS, max_keepalive_connections=128, keepalive_expiry=IDLE_SECONDS)
 
 
 class Http(Protocol):

@@ -59,6 +59,17 @@ class Ledger:
         """Whether somebody is making a report now."""
         return bool(self._under_way)
 
+    @property
+    def bills(self) -> int:
+        """The number of settlements and usage events that no node has answered."""
+        with self._lock:
+            return sum(report.call.is_bill for report in (*self._calls, *self._under_way))
+
+    @property
+    def is_full(self) -> bool:
+        """Whether only the bills of calls that were already granted have room."""
+        return len(self._calls) >= self._max_keys
+
     def owe(self, key: BucketKey, tokens: int) -> bool:
         """Note consumption that no node knows of. False when there is no room for another bucket."""
         with self._lock:
@@ -90,7 +101,7 @@ class Ledger:
     def add(self, call: Call[Any], parts: list[tuple[BucketKey, int]] | None = None) -> bool:
         """Keep a call until it is answered. False when there is no room for it."""
         with self._lock:
-            if len(self._calls) >= self._max_keys:
+            if len(self._calls) >= self._max_keys * (2 if call.is_bill else 1):
                 return False
             self._calls.append(Report(call, parts or []))
             return True
@@ -104,11 +115,11 @@ class Ledger:
             self._under_way.add(report)
             return report
 
-    def put_back(self, report: Report) -> None:
-        """The call is still unanswered."""
+    def put_back(self, report: Report, *, last: bool = False) -> None:
+        """The call is still unanswered. As the `last` one, it blocks no other call."""
         with self._lock:
             self._under_way.discard(report)
-            self._calls.appendleft(report)
+            self._calls.insert(len(self._calls) if last else 0, report)
 
     def closed(self, report: Report) -> None:
         """The call was answered, or is given up."""

@@ -11,15 +11,20 @@ from collections import OrderedDict
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import lru_cache
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 if TYPE_CHECKING:
-    from ._models import InlinePolicy
+    from collections.abc import Mapping, Sequence
+
+    from ._models import InlinePolicy, TokenUsage
 
 SECOND = 1_000_000_000
 """One second in the nanoseconds that all instants here are counted in."""
 
 BucketKey = tuple[str, "InlinePolicy | None"]
+_MILLISECOND = SECOND // 1000
+_NEVER = -1
+_LIMITS_PER_KEY = 8
 
 
 class LocalBucket:
@@ -73,7 +78,14 @@ class LocalBucket:
         if cost > self._cap:
             return None
         missing = max(0, cost - self._level)
+        if not self._rate:
+            return None if missing else 0
         return -(-missing // self._rate)
+
+    @property
+    def used_at(self) -> int:
+        """When the bucket was last read or changed."""
+        return self._at
 
     @property
     def capacity(self) -> int:
@@ -81,18 +93,88 @@ class LocalBucket:
         return self._cap // self._token
 
 
-@dataclass(frozen=True, slots=True)
-class Seen:
-    """What a node last said of a bucket, and when."""
+def nanos(money: str | float) -> int:
+    """An amount of money in billionths of its currency."""
+    return int(Fraction(money) * 10**9)
+
+
+class Seen(NamedTuple):
+    """What a node last said of one limit, and when.
+
+    Attributes:
+        name: tells the limits of an agent apart; empty for an agent with a single bucket.
+        shared: the limit is for a group of agents.
+        reset: the nanoseconds after which a fixed limit first refills at once.
+        window: the nanoseconds between its later refills; 0 for any other limit.
+    """
 
     remaining: int
     limit: int
     refill_per_second: Fraction
     at: int
+    unit: str = "tokens"
+    name: str = ""
+    shared: bool = False
+    reset: int = 0
+    window: int = 0
+
+    def next_reset(self, after: int) -> int:
+        """When a fixed limit first refills after an instant."""
+        first = self.at + self.reset
+        return first if after < first else first + ((after - first) // self.window + 1) * self.window
 
     def level(self, now: int) -> Fraction:
         """What would be there if nobody had taken anything since."""
+        if self.window and now >= self.at + self.reset:
+            return Fraction(self.limit)
         return min(Fraction(self.limit), self.remaining + self.refill_per_second * max(0, now - self.at) / SECOND)
+
+
+class Listed(NamedTuple):
+    """The limits of a decision as the node wrote them. They are read only in an outage."""
+
+    limits: Sequence[Mapping[str, Any]]
+    at: int
+
+    def read(self) -> list[Seen]:
+        """The limits that can deny a call."""
+        return [self._seen(one) for one in self.limits if not one.get("shadow") and not one.get("flagged")]
+
+    def _seen(self, state: Mapping[str, Any]) -> Seen:
+        whole = nanos if state["unit"] == "money" else int
+        limit = whole(state["limit"])
+        remaining = whole(state["remaining"])
+        reset = state["reset_ms"] * _MILLISECOND
+        window = state.get("window_ms", 0) * _MILLISECOND
+        name = f"{state['policy']}/{state['name']}"
+        seen = Seen(remaining, limit, Fraction(0), self.at, state["unit"], name, state["scope"] == "group")
+        if state.get("fixed"):
+            return seen._replace(reset=reset, window=window)
+        if window:
+            return seen._replace(refill_per_second=Fraction(limit * SECOND, window))
+        if reset and seen.unit != "concurrency":  # Nodes up to 0.7.0 state no window.
+            return seen._replace(refill_per_second=Fraction((limit - remaining) * SECOND, reset))
+        return seen
+
+
+class Need(NamedTuple):
+    """What a call takes beside its tokens. `money` is in billionths, and None if the cost is unknown."""
+
+    requests: int = 1
+    slots: int = 0
+    money: int | None = 0
+    classes: TokenUsage | None = None
+
+    def of(self, unit: str, tokens: int) -> int | None:
+        """The amount for a limit. Tokens of no known class count in each class."""
+        other = {"requests": self.requests, "concurrency": self.slots, "money": self.money}
+        if unit == "tokens" or unit in other or self.classes is None:
+            return other.get(unit, tokens)
+        return max(0, tokens - (self.classes.input_tokens if unit == "output_tokens" else self.classes.output_tokens))
+
+
+ONE_REQUEST = Need()
+NOTHING = Need(requests=0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,8 +198,8 @@ class LocalBuckets:
         self.share = share
         self._max_keys = max_keys
         self._lock = threading.RLock()
-        self._buckets: OrderedDict[BucketKey, tuple[LocalBucket, int]] = OrderedDict()
-        self._seen: dict[BucketKey, Seen] = {}
+        self._buckets: OrderedDict[tuple[BucketKey | None, str], tuple[LocalBucket, int]] = OrderedDict()
+        self._seen: OrderedDict[BucketKey, Seen | Listed] = OrderedDict()
         self._strict: OrderedDict[tuple[str, bool], None] = OrderedDict()
 
     def note_mode(self, agent: str, *, in_session: bool, strict: bool) -> None:
@@ -135,30 +217,39 @@ class LocalBuckets:
         """Whether a node said that the agent has a strict limit."""
         return (agent, False) in self._strict or (agent, True) in self._strict
 
-    def observe(self, key: BucketKey, seen: Seen) -> None:
-        """Remember what a node said."""
-        known = self._seen
-        if key not in known and len(known) >= self._max_keys:
-            with self._lock:
-                while len(known) >= self._max_keys:
-                    del known[next(iter(known))]
-        known[key] = seen
-
-    def take(self, key: BucketKey, tokens: int, now: int) -> Verdict:
-        """Decide without a node. What no node ever told a limit of is denied."""
+    def observe(self, key: BucketKey, seen: Seen | Listed) -> None:
+        """Remember what a node said. The agent that has been idle for longest makes room."""
         with self._lock:
-            bucket = self._bucket(key, now)
-            if bucket is None:
+            self._seen[key] = seen
+            self._seen.move_to_end(key)
+            if len(self._seen) > self._max_keys:
+                self._seen.popitem(last=False)
+
+    def take(self, key: BucketKey, tokens: int, now: int, need: Need = ONE_REQUEST) -> Verdict:
+        """Decide without a node: all limits allow the call, or none is charged. An unknown agent is denied."""
+        with self._lock:
+            shares = self._shares(key, now)
+            if shares is None:
                 return Verdict(allowed=False, limit=0, remaining=0, wait=None)
-            allowed = bucket.take(tokens, now)
-            wait = 0 if allowed else bucket.wait_for(tokens, now)
-            return Verdict(allowed, bucket.capacity, bucket.remaining(now), wait)
+            waits = [(_wait(seen, bucket, need.of(seen.unit, tokens), now), seen, bucket) for seen, bucket in shares]
+            if not waits:
+                return Verdict(allowed=True, limit=0, remaining=0, wait=0)
+            wait, shown, bucket = max(waits, key=lambda one: (one[0] is None, one[0] or 0, one[1].unit == "tokens"))
+            if wait == 0:
+                self.settle(key, (0, NOTHING), (tokens, need), now)
+            scale = nanos(1) if shown.unit == "money" else 1
+            return Verdict(wait == 0, bucket.capacity // scale, bucket.remaining(now) // scale, wait)
 
-    def give(self, key: BucketKey, tokens: int, now: int) -> None:
+    def give(self, key: BucketKey, tokens: int, now: int, need: Need = NOTHING) -> None:
         """Give back what was taken here."""
+        self.settle(key, (tokens, need), (0, NOTHING), now)
+
+    def settle(self, key: BucketKey, taken: tuple[int, Need], used: tuple[int, Need], now: int) -> None:
+        """Replace amounts that were taken here by the used ones, into debt if necessary."""
         with self._lock:
-            if (bucket := self._bucket(key, now)) is not None:
-                bucket.give(tokens, now)
+            for seen, bucket in self._shares(key, now) or ():
+                before, after = (need.of(seen.unit, tokens) or 0 for tokens, need in (taken, used))
+                bucket.give(before - after, now)
 
     def set_share(self, share: Fraction) -> None:
         """Take another share from now on; what nodes last said bounds what the new buckets begin with."""
@@ -167,25 +258,31 @@ class LocalBuckets:
                 self.share = share
                 self._buckets.clear()
 
-    def _bucket(self, key: BucketKey, now: int) -> LocalBucket | None:
+    def _shares(self, key: BucketKey, now: int) -> list[tuple[Seen, LocalBucket]] | None:
+        """The bucket of each limit; None if no limit is known."""
         seen = self._seen.get(key)
-        if seen is not None and not (seen.limit and seen.refill_per_second):
-            return None  # a limit of 0 has no share
-        found = self._buckets.get(key)
-        if found is None:
-            limits = _limits(key[1], seen)
-            if limits is None:
-                return None
-            capacity, rate = limits
-            found = LocalBucket(max(Fraction(1), capacity * self.share), rate * self.share, now), 0
-            while len(self._buckets) >= self._max_keys:
-                self._buckets.popitem(last=False)
-        bucket, synced = found
-        if seen is not None and seen.at > synced:
-            bucket.lower_to(seen.level(now) * self.share, now)
-            synced = seen.at
-        self._buckets[key] = bucket, synced
-        self._buckets.move_to_end(key)
+        if isinstance(seen, Listed):
+            return [(one, self._bucket(key, one, now)) for one in seen.read()]
+        if (policy := key[1]) is not None:
+            # A policy on the nodes may have won over the one in the request.
+            seen = seen or Seen(policy.capacity, policy.capacity, per_second(policy), _NEVER)
+            seen = seen._replace(limit=min(seen.limit, policy.capacity), refill_per_second=per_second(policy))
+        return None if seen is None else [(seen, self._bucket(key, seen, now))]
+
+    def _bucket(self, key: BucketKey, seen: Seen, now: int) -> LocalBucket:
+        name = None if seen.shared else key, seen.name
+        bucket, synced = self._buckets.pop(name, (None, _NEVER))
+        if bucket is None or _is_outdated(bucket, seen, now):
+            capacity = max(Fraction(min(1, seen.limit)), seen.limit * self.share)
+            bucket = LocalBucket(capacity, seen.refill_per_second * self.share, now)
+            synced = _NEVER
+        # The calls that had slots at the last decision have probably ended.
+        if seen.at > synced and seen.unit != "concurrency":
+            is_unused = seen.name and seen.level(now) == seen.limit
+            bucket.lower_to(seen.level(now) * (1 if is_unused else self.share), now)
+        self._buckets[name] = bucket, max(synced, seen.at)
+        while len(self._buckets) > self._max_keys * (_LIMITS_PER_KEY if seen.name else 1):
+            self._buckets.popitem(last=False)
         return bucket
 
     def after_fork(self) -> None:
@@ -193,15 +290,19 @@ class LocalBuckets:
         self._lock = threading.RLock()
 
 
-def _limits(policy: InlinePolicy | None, seen: Seen | None) -> tuple[Fraction, Fraction] | None:
-    """Capacity and refill per second that hold on the nodes, as far as this process knows."""
-    if policy is None:
-        return None if seen is None else (Fraction(seen.limit), seen.refill_per_second)
-    capacity = Fraction(policy.capacity)
-    # A policy on the nodes may have won over the one in the request.
-    if seen is not None:
-        capacity = min(capacity, Fraction(seen.limit))
-    return capacity, per_second(policy)
+def _is_outdated(bucket: LocalBucket, seen: Seen, now: int) -> bool:
+    """Whether a fixed limit has refilled, or a node has listed the limit since the last outage."""
+    if seen.window and now >= seen.next_reset(bucket.used_at):
+        return True
+    return not seen.limit or (bool(seen.name) and seen.at > bucket.used_at)
+
+
+def _wait(seen: Seen, bucket: LocalBucket, amount: int | None, now: int) -> int | None:
+    """Nanoseconds until a limit allows an amount; None if that is unknown, or never happens."""
+    if amount is None or amount > bucket.capacity:
+        return None
+    wait = bucket.wait_for(max(amount, 1) if seen.unit == "money" else amount, now)
+    return seen.next_reset(now) - now if wait is None and seen.window else wait
 
 
 @lru_cache(maxsize=1024)

@@ -72,8 +72,7 @@ class Lock:
         if not self._is_exclusive:
             remedy = "clawd policy set locks --match 'lock:*' --limit concurrency=1,mode=strict"
             raise ConfigurationError(f"no policy makes {self._agent} a lock: run {remedy}")
-        body = {"tokens": 0, "final": False, "ttl_seconds": self._ttl}
-        return replace(calls.settle(self._id, 0, final=False), content=calls.encode(body))
+        return calls.renew(self._id, 0, self._ttl)
 
     def _renewed(self, sent: float, answer: Settlement) -> None:
         self._safe_until = sent + self._ttl * _SAFE_PART if answer.state == "open" and not self.lost else 0

@@ -153,7 +153,8 @@ class AsyncTokenBucket:
             input_tokens: for an estimate, the tokens of the prompt, which are reserved in full.
             max_tokens: for an estimate, the maximum output. The node reserves it until it has seen
                 enough calls.
-            ttl_seconds: the lifetime of the reservation; 300 when None.
+            ttl_seconds: the lifetime of the reservation; 300 when None. Without it, the client renews a reservation
+                that takes a slot of concurrency, for up to an hour.
             wait: as for `acquire`.
             money: what the call may cost, as a decimal string, for limits of money.
             requests: the amount to take from limits of requests. Default: 1.
@@ -373,7 +374,7 @@ class AsyncReservation:
 
     def abandon(self, tokens: int = 0) -> None:
         """Settle the usage so far in the background. Use it in code that cannot wait."""
-        holds.abandon(self._core, self._held, tokens)
+        holds.abandon(self._core, self._held, tokens, self._event() if tokens and self._model else None)
 
     async def __aenter__(self) -> AsyncReservation:
         return self

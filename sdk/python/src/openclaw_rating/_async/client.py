@@ -283,10 +283,14 @@ class AsyncOpenClawClient:
         """Send all pending reports now. Return False if some remain."""
         return await self._driver.run(self._core.flush())
 
-    async def close(self) -> None:
-        """Send the pending reports, and close the connections."""
+    async def close(self, wait: float = 30.0) -> None:
+        """Send the pending reports, and close the connections.
+
+        Args:
+            wait: the most seconds to wait until a node has accepted all settlements. Lost ones are logged.
+        """
         if not self._driver.closed:
-            await self.flush()
+            await self._driver.run(self._core.drain(wait))
         await self._driver.close()
 
     async def __aenter__(self) -> AsyncOpenClawClient:

@@ -284,10 +284,14 @@ class OpenClawClient:
         """Send all pending reports now. Return False if some remain."""
         return self._driver.run(self._core.flush())
 
-    def close(self) -> None:
-        """Send the pending reports, and close the connections."""
+    def close(self, wait: float = 30.0) -> None:
+        """Send the pending reports, and close the connections.
+
+        Args:
+            wait: the most seconds to wait until a node has accepted all settlements. Lost ones are logged.
+        """
         if not self._driver.closed:
-            self.flush()
+            self._driver.run(self._core.drain(wait))
         self._driver.close()
 
     def __enter__(self) -> OpenClawClient:

@@ -40,6 +40,8 @@ def _items(limit: Mapping[str, Any]) -> tuple[str, str]:
     wait = limit.get("retry_after_ms") or limit.get("reset_ms")
     if wait and unit != "concurrency":
         state += f";t={math.ceil(wait / 1000)}"
+    if window := limit.get("window_ms"):
+        quota += f";w={math.ceil(window / 1000)}"
     if unit in UNITS:
         quota += f';clawd-unit="{UNITS[unit]}"'
     return state, quota

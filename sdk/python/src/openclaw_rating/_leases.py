@@ -1,0 +1,124 @@
+"""Renews the holds that a node has shortened because they take a slot of concurrency.
+
+A thread renews them, also for the asynchronous client: a call that blocks its event loop must keep its slot. The thread
+exists only while there are leases. A failed renewal never ends a call.
+"""
+
+from __future__ import annotations
+
+import threading
+import weakref
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+import httpx2
+
+from . import _calls as calls
+from ._local import SECOND
+from ._observe import log
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from ._core import Core
+    from ._endpoints import Endpoint
+    from ._holds import Held
+
+RENEWALS = 5
+"""How often a lease is renewed within its lifetime."""
+USUAL_SECONDS = 300
+"""A hold stays open for this long even if the program has kept only its ID."""
+LONGEST_SECONDS = 3600
+"""After this long, the program has probably forgotten its reservation."""
+ROUND_SECONDS = 1.0
+
+
+@dataclass(slots=True)
+class _Lease:
+    held: weakref.ref[Held]
+    seconds: int
+    opened: int
+    renewed: int
+
+    def is_due(self, now: int) -> bool:
+        return now - self.renewed >= self.seconds * SECOND // RENEWALS
+
+    def is_abandoned(self, now: int) -> bool:
+        longest = USUAL_SECONDS - self.seconds if self.held() is None else LONGEST_SECONDS
+        return self.renewed - self.opened >= longest * SECOND or now - self.opened > 2 * LONGEST_SECONDS * SECOND
+
+
+class Leases:
+    """The leases of one client, by the IDs of their holds. Safe for concurrent use.
+
+    Attributes:
+        send: sends a request from the thread; the driver sets it.
+    """
+
+    def __init__(self, core: Core) -> None:
+        self._core = core
+        self.send: Callable[[httpx2.Request], httpx2.Response] | None = None
+        self.after_fork()
+
+    def after_fork(self) -> None:
+        """Begin anew: the parent process renews its own leases."""
+        self._lock = threading.RLock()
+        self._closed = threading.Event()
+        self._leases: dict[str, _Lease] = {}
+        self._thread: threading.Thread | None = None
+
+    def keep(self, held: Held, seconds: int) -> None:
+        """Renew a hold until `end`."""
+        now = self._core.now()
+        with self._lock:
+            self._leases[held.id or ""] = _Lease(weakref.ref(held), seconds, now, now)
+            if self._thread is None:
+                self._thread = threading.Thread(target=self._rounds, name="openclaw-rating-leases", daemon=True)
+                self._thread.start()
+
+    def end(self, hold_id: str | None) -> None:
+        """Stop the renewals of a hold."""
+        self._leases.pop(hold_id or "", None)
+
+    def close(self) -> None:
+        """Stop all renewals. The thread ends after its present request."""
+        self._closed.set()
+        self._leases.clear()
+
+    def _rounds(self) -> None:
+        while not self._closed.wait(ROUND_SECONDS):
+            try:
+                self.renew_due()
+            except Exception:  # noqa: BLE001 - the next round may fare better
+                log.warning("a reservation could not be renewed", exc_info=True)
+            with self._lock:
+                if not self._leases:
+                    self._thread = None
+                    return
+
+    def renew_due(self) -> None:
+        """One round. A node that fails is not asked again in it."""
+        endpoints = sorted(self._core.endpoints.all, key=lambda one: one.open)
+        for hold_id, lease in self._leases.copy().items():
+            now = self._core.now()
+            if lease.is_abandoned(now):
+                self.end(hold_id)
+            while endpoints and hold_id in self._leases and lease.is_due(now):
+                if self._renew(hold_id, lease, endpoints[0]):
+                    lease.renewed = now
+                else:
+                    del endpoints[0]
+
+    def _renew(self, hold_id: str, lease: _Lease, endpoint: Endpoint) -> bool:
+        """Returns whether the node has answered."""
+        held = lease.held()
+        call = calls.renew(hold_id, 0 if held is None else held.used, lease.seconds)
+        if self.send is None:
+            return False
+        try:
+            response = self.send(self._core.request(call, endpoint))
+        except httpx2.TransportError:
+            return False
+        if response.status_code in (404, 409, 410):
+            self.end(hold_id)
+        return response.status_code < 500 or b'"code":"postponed"' in response.content

@@ -1,0 +1,354 @@
+"""Light connections, for the calls that a service makes before each of its own requests.
+
+Such a call costs several times more in httpx2 than on the node. These connections send a finished message, and
+httptools parses the answer. They raise the errors of httpx2. All other calls stay with httpx2, and so do these if
+httptools is missing, if they need a proxy, or if a tracer or a mock has replaced the transport of httpx2.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import select
+import socket
+import ssl
+import threading
+import time
+from collections import defaultdict, deque
+from functools import cached_property, lru_cache
+from types import FunctionType
+from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
+from urllib.request import getproxies
+
+import httpcore2
+import httpx2
+
+from ._http import IDLE_SECONDS, MAX_CONNECTIONS, is_loopback
+
+try:
+    import httptools
+except ImportError:  # It has no wheel for this system.
+    HAS_PARSER = False
+else:
+    HAS_PARSER = True
+
+if TYPE_CHECKING:
+    from ._flow import Post
+
+
+class Target(NamedTuple):
+    """The parts of a base URL."""
+
+    host: str
+    port: int
+    tls: bool
+    authority: str
+    prefix: str
+
+
+@lru_cache(maxsize=256)
+def target_of(base: str) -> Target:
+    """Take a base URL apart."""
+    url = httpx2.URL(base)
+    tls = url.scheme == "https"
+    port = url.port or (443 if tls else 80)
+    return Target(url.raw_host.decode(), port, tls, url.netloc.decode(), url.raw_path.decode().rstrip("/"))
+
+
+class Reply(NamedTuple):
+    """A complete response."""
+
+    status_code: int
+    headers: dict[str, str]
+    content: bytes
+
+
+class _Connection:
+    """The responses on one socket. httptools calls the methods whose names begin with `on_`."""
+
+    def __init__(self) -> None:
+        self._parser = httptools.HttpResponseParser(self)
+        self._headers: dict[str, str] = {}
+        self._body: list[bytes] = []
+        self._reply: Reply | None = None
+        self.descriptor = -1
+        self.reusable = False
+        self.idle_since = 0.0
+
+    def on_header(self, name: bytes, value: bytes) -> None:
+        self._headers[name.decode().lower()] = value.decode("latin-1")
+
+    def on_body(self, part: bytes) -> None:
+        self._body.append(part)
+
+    def on_message_complete(self) -> None:
+        status = self._parser.get_status_code()
+        if status >= 200:
+            self._reply = Reply(status, self._headers, b"".join(self._body))
+            # After an error of a node, a balancer may lead a new connection to another one.
+            self.reusable = status < 500 and self._parser.should_keep_alive()
+        self._headers = {}
+        self._body = []
+
+    def feed(self, data: bytes) -> Reply | None:
+        """Take received bytes, or none at the end of the stream. Returns the response once it is complete."""
+        try:
+            self._parser.feed_data(data)
+        except (httptools.HttpParserError, httptools.HttpParserUpgrade) as exc:
+            raise httpx2.RemoteProtocolError(str(exc)) from exc
+        if not data:
+            if not self._body or self._headers.keys() & {"content-length", "transfer-encoding"}:
+                raise httpx2.RemoteProtocolError("the server disconnected without a complete response")
+            self.on_message_complete()
+            self.reusable = False
+        reply = self._reply
+        self._reply = None
+        return reply
+
+    def is_usable(self) -> bool:
+        """Whether an idle connection is still open. Its socket is readable only if the server has closed it."""
+        if not self.reusable or time.monotonic() - self.idle_since > IDLE_SECONDS:
+            return False
+        if not hasattr(select, "poll"):
+            return not select.select([self.descriptor], [], [], 0)[0]
+        poller = select.poll()
+        poller.register(self.descriptor, select.POLLIN)
+        return not poller.poll(0)
+
+    def close(self) -> None:
+        raise NotImplementedError
+
+
+C = TypeVar("C", bound=_Connection)
+
+
+def _is_original(method: object) -> bool:
+    return type(method) is FunctionType and method.__globals__["__name__"].startswith(("httpx2.", "httpcore2."))
+
+
+class _Pool(Generic[C]):
+    """The idle connections of one client. A deque needs no lock."""
+
+    def __init__(self, tls: ssl.SSLContext | None) -> None:
+        self._given_tls = tls
+        self._proxied = bool(getproxies())
+        self._idle: defaultdict[str, deque[C]] = defaultdict(deque)
+        self._closed = False
+
+    @cached_property
+    def _tls(self) -> ssl.SSLContext:
+        return self._given_tls or httpx2.create_ssl_context()
+
+    def reaches(self, url: str) -> bool:
+        """Whether the calls to a base URL can do without httpx2."""
+        if not HAS_PARSER or (self._proxied and not is_loopback(target_of(url).host)):
+            return False
+        return all(map(_is_original, self._replaceable()))
+
+    def _replaceable(self) -> tuple[object, ...]:
+        """The methods that tracers and mocks replace."""
+        raise NotImplementedError
+
+    def _take(self, url: str) -> C | None:
+        while True:
+            try:
+                connection = self._idle[url].pop()
+            except IndexError:
+                return None
+            if connection.is_usable():
+                return connection
+            connection.close()
+
+    def _keep(self, url: str, connection: C) -> None:
+        if connection.reusable and not self._closed:
+            connection.idle_since = time.monotonic()
+            self._idle[url].append(connection)
+        else:
+            connection.close()
+
+    def _fail(self, url: str, connection: C, cause: BaseException) -> None:
+        connection.close()
+        if isinstance(cause, httpx2.TransportError):
+            self._drop_idle(url)  # A balancer may lead them all to the same node.
+
+    def _drop_idle(self, url: str) -> None:
+        while (connection := self._take(url)) is not None:
+            connection.close()
+
+    def close(self) -> None:
+        """Close all connections."""
+        self._closed = True
+        for url in list(self._idle):
+            self._drop_idle(url)
+
+
+def _read_seconds(post: Post) -> float | None:
+    return None if post.timeout.read is None else post.timeout.read + post.waits
+
+
+class _Blocking(_Connection):
+    def __init__(self, connected: socket.socket) -> None:
+        super().__init__()
+        self._socket = connected
+        self.descriptor = connected.fileno()
+
+    def exchange(self, post: Post) -> Reply:
+        connected = self._socket
+        seconds = _read_seconds(post)
+        reply = None
+        try:
+            if connected.gettimeout() != seconds:
+                connected.settimeout(seconds)
+            connected.sendall(post.message)
+            while reply is None:
+                reply = self.feed(connected.recv(16384))
+        except TimeoutError as exc:
+            raise httpx2.ReadTimeout(str(exc)) from exc
+        except OSError as exc:
+            raise httpx2.ReadError(str(exc)) from exc
+        return reply
+
+    def close(self) -> None:
+        self._socket.close()
+
+
+class Light(_Pool[_Blocking]):
+    """Light connections that block. Safe for concurrent use."""
+
+    def __init__(self, tls: ssl.SSLContext | None) -> None:
+        super().__init__(tls)
+        self._places = threading.Semaphore(MAX_CONNECTIONS)
+
+    def _replaceable(self) -> tuple[object, ...]:
+        return httpx2.HTTPTransport.handle_request, httpcore2.ConnectionPool.handle_request
+
+    def post(self, post: Post) -> Reply:
+        """Send a message, and read its answer."""
+        if not self._places.acquire(timeout=post.timeout.pool):
+            raise httpx2.PoolTimeout("all connections are in use")
+        try:
+            connection = self._take(post.url) or self._connect(target_of(post.url), post.timeout.connect)
+            try:
+                reply = connection.exchange(post)
+            except BaseException as exc:
+                self._fail(post.url, connection, exc)
+                raise
+            self._keep(post.url, connection)
+            return reply
+        finally:
+            self._places.release()
+
+    def _connect(self, target: Target, seconds: float | None) -> _Blocking:
+        try:
+            connected = socket.create_connection((target.host, target.port), seconds)
+            connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            if target.tls:
+                connected = self._tls.wrap_socket(connected, server_hostname=target.host)
+        except TimeoutError as exc:
+            raise httpx2.ConnectTimeout(str(exc)) from exc
+        except OSError as exc:
+            raise httpx2.ConnectError(str(exc)) from exc
+        return _Blocking(connected)
+
+
+class _Awaiting(_Connection, asyncio.BufferedProtocol):
+    transport: asyncio.Transport
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._buffer = memoryview(bytearray(4096))
+        self._waiter: asyncio.Future[Reply] | None = None
+        self._lost = False
+
+    async def exchange(self, post: Post) -> Reply:
+        if self._lost:
+            raise httpx2.ReadError("the server has closed the connection")
+        loop = asyncio.get_running_loop()
+        self._waiter = loop.create_future()
+        seconds = _read_seconds(post)
+        alarm = None if seconds is None else loop.call_later(seconds, self._time_out)
+        try:
+            self.transport.write(post.message)
+            return await self._waiter
+        finally:
+            if alarm is not None:
+                alarm.cancel()
+
+    def _time_out(self) -> None:
+        self._finish(httpx2.ReadTimeout("timed out"))
+
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self._buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        try:
+            self._finish(self.feed(self._buffer[:nbytes].tobytes()))
+        except httpx2.TransportError as exc:
+            self._finish(exc)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._lost = True
+        if exc is None:
+            self.buffer_updated(0)
+        else:
+            self._finish(httpx2.ReadError(str(exc)))
+        self.reusable = False
+
+    def _finish(self, outcome: Reply | Exception | None) -> None:
+        if self._waiter is None or self._waiter.done():
+            self.reusable = False  # No call has asked for these bytes.
+        elif isinstance(outcome, Exception):
+            self._waiter.set_exception(outcome)
+        elif outcome is not None:
+            self._waiter.set_result(outcome)
+
+    def is_usable(self) -> bool:
+        return not self.transport.is_closing() and super().is_usable()
+
+    def close(self) -> None:
+        if not self._lost:
+            self.transport.abort()
+
+
+class AsyncLight(_Pool[_Awaiting]):
+    """Light connections of one event loop."""
+
+    def __init__(self, tls: ssl.SSLContext | None) -> None:
+        super().__init__(tls)
+        self._places = asyncio.Semaphore(MAX_CONNECTIONS)
+
+    def _replaceable(self) -> tuple[object, ...]:
+        pool = httpcore2.AsyncConnectionPool
+        return httpx2.AsyncHTTPTransport.handle_async_request, pool.handle_async_request
+
+    async def post(self, post: Post) -> Reply:
+        """Send a message, and read its answer."""
+        place = self._places.acquire()
+        try:
+            await (asyncio.wait_for(place, post.timeout.pool) if self._places.locked() else place)
+        except asyncio.TimeoutError as exc:
+            raise httpx2.PoolTimeout("all connections are in use") from exc
+        try:
+            connection = self._take(post.url) or await self._connect(target_of(post.url), post.timeout.connect)
+            try:
+                reply = await connection.exchange(post)
+            except BaseException as exc:
+                self._fail(post.url, connection, exc)
+                raise
+            self._keep(post.url, connection)
+            return reply
+        finally:
+            self._places.release()
+
+    async def _connect(self, target: Target, seconds: float | None) -> _Awaiting:
+        tls = self._tls if target.tls else None
+        opening = asyncio.get_running_loop().create_connection(_Awaiting, target.host, target.port, ssl=tls)
+        try:
+            transport, connection = await asyncio.wait_for(opening, seconds)
+        except asyncio.TimeoutError as exc:
+            raise httpx2.ConnectTimeout("timed out") from exc
+        except OSError as exc:
+            raise httpx2.ConnectError(str(exc)) from exc
+        connection.transport = transport
+        if not transport.is_closing():
+            connection.descriptor = transport.get_extra_info("socket").fileno()
+        return connection
