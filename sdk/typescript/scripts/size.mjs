@@ -3,18 +3,18 @@ import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
 const LIMIT = 10_000;
-// The whole client, with the methods for assignments and for complete statements.
-const CLIENT = 11_000;
+// Two entry points contain the whole client, with its leases, its fallback and its transport for Node.js.
+const CLIENT = 13_500;
 // The limit is for code that programs bundle. Only the gateway loads the plugin, from disk. It consists of the entry
 // points `index` and `fetch`, and of 5000 bytes of its own.
-const PLUGIN = 2 * LIMIT + 5000;
+const PLUGIN = CLIENT + LIMIT + 5000;
 const entries = {
   index: CLIENT,
   fetch: LIMIT,
   ai: LIMIT,
   store: LIMIT,
   middleware: LIMIT,
-  kv: LIMIT,
+  kv: CLIENT,
   edge: LIMIT,
   openclaw: PLUGIN,
 };

@@ -8,8 +8,8 @@ import type {
 import { usageOf } from "./answer.js";
 import type { TokenBucket } from "./bucket.js";
 import { type CallOptions, ModelCall } from "./call.js";
-import { renamed, snake } from "./client.js";
 import { totalOf } from "./usage.js";
+import { renamed, snake } from "./wire.js";
 
 export interface MiddlewareOptions extends CallOptions {
   /** Whose tokens a call costs. */

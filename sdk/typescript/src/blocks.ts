@@ -1,5 +1,6 @@
-import { type OpenClawClient, segment } from "./client.js";
+import type { OpenClawClient } from "./client.js";
 import { ifPossible } from "./quota.js";
+import { segment } from "./wire.js";
 
 const MAX_TTL_SECONDS = 315_360_000;
 

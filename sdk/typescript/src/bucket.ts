@@ -1,4 +1,4 @@
-import { bodyOf, type OpenClawClient, segment } from "./client.js";
+import type { OpenClawClient } from "./client.js";
 import { RateLimitError } from "./errors.js";
 import { newKey } from "./http.js";
 import type { Bucket } from "./ledger.js";
@@ -7,6 +7,7 @@ import { type Reservation, type ReserveOptions, reserve } from "./reservation.js
 import type { Amounts, Decision, Limit, TokenClasses } from "./types.js";
 import { StreamMeter, totalOf } from "./usage.js";
 import { untilGranted } from "./waiting.js";
+import { bodyOf, segment } from "./wire.js";
 
 const covering = (tokens: number, amounts?: Amounts): number =>
   whole("tokens", Math.max(tokens, totalOf(amounts?.classes)));

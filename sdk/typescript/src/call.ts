@@ -1,13 +1,14 @@
 import { combined, excerptOf, holderOf, modelName, tierOf, usageOf } from "./answer.js";
 import { type CallBound, type Length, RequestReader } from "./bound.js";
 import type { TokenBucket } from "./bucket.js";
-import { bodyOf, type OpenClawClient, renamed, snake } from "./client.js";
+import type { OpenClawClient } from "./client.js";
 import { RateLimitError } from "./errors.js";
 import { sleep } from "./http.js";
 import type { Reservation } from "./reservation.js";
 import { Turn } from "./turn.js";
 import type { TokenUsage } from "./types.js";
 import { BYTES_PER_TOKEN, generatedBytes, type Json, size, totalOf } from "./usage.js";
+import { bodyOf, renamed, snake } from "./wire.js";
 
 const DEFAULT_OUTPUT = 512;
 /** The lifetime of a hold, which is long enough for a slow answer. */

@@ -1,15 +1,15 @@
-import { APIStatusError, ConfigurationError, OpenClawError } from "./errors.js";
-import { type Answer, type Call, Http, newKey, positive, sleep } from "./http.js";
+import { ConfigurationError, OpenClawError } from "./errors.js";
+import { type Answer, type Call, Http, mayHaveCounted, newKey, positive, sleep } from "./http.js";
 import { type Bucket, keyOf, Ledger } from "./ledger.js";
-import { insert, LocalBuckets } from "./local.js";
+import { insert, LocalBuckets, type Need } from "./local.js";
 import type { ClientOptions } from "./settings.js";
+import { Sharing } from "./sharing.js";
 import { wholeStatement } from "./statement.js";
 import type {
   Agent,
   Amounts,
   Assignment,
   Decision,
-  LimitState,
   LimitWarning,
   OnUnavailable,
   Policy,
@@ -18,11 +18,26 @@ import type {
   StatementQuery,
   UsageEvent,
 } from "./types.js";
+import {
+  bodyOf,
+  camel,
+  decisionOf,
+  denied,
+  needOf,
+  renamed,
+  segment,
+  snake,
+  tooMuch,
+  unavailable,
+  windowOf,
+  withReached,
+} from "./wire.js";
 
 const DEFAULT_SHARE = 0.5;
 const REFRESH_SHARE = 300_000;
 /** A background round that shows no sign of life for so long was ended by the platform. */
 const ROUND_LOST = 15_000;
+const DRAIN_STEP = 10;
 /** Follows the name of an agent, which cannot contain it. */
 const IN_SESSION = "\0";
 
@@ -31,7 +46,8 @@ export class OpenClawClient {
   readonly #http: Http;
   readonly #local: LocalBuckets;
   readonly #ledger: Ledger;
-  /** The settlements that are on their way, with their agents. */
+  readonly #sharing: Sharing;
+  /** The settlements and cancellations that are on their way, with their agents. */
   readonly #ending = new Map<Promise<unknown>, string>();
   readonly #mode: OnUnavailable;
   readonly #exactlyOnce: boolean | undefined;
@@ -60,6 +76,7 @@ export class OpenClawClient {
     this.#http.wake = () => this.#wake();
     this.#local = new LocalBuckets(share === "auto" ? DEFAULT_SHARE : share, maxKeys);
     this.#ledger = new Ledger(this.#http, maxKeys);
+    this.#sharing = new Sharing(this.#http);
     this.#mode = mode;
     this.#exactlyOnce = options.exactlyOnce;
     this.#waitUntil = options.waitUntil;
@@ -165,13 +182,23 @@ export class OpenClawClient {
 
   /** Report what nodes do not know yet. False if not everything could be reported. */
   async flush(): Promise<boolean> {
+    while (this.#ending.size) await Promise.allSettled(this.#ending.keys());
     if (this.#http.usable) await this.#ledger.pay();
     return this.#ledger.empty;
   }
 
-  /** Report what can be reported, and stop the background work. */
-  async close(): Promise<void> {
+  /**
+   * Report what can be reported, and stop the background work.
+   * @param waitMs The longest wait until a node has accepted all settlements. Lost ones are logged.
+   */
+  async close(waitMs = 30_000): Promise<void> {
     await this.flush();
+    const deadline = Date.now() + waitMs;
+    while (this.#ledger.bills && !this.#closed && Date.now() < deadline) {
+      await sleep(DRAIN_STEP);
+      await this.flush();
+    }
+    if (this.#ledger.bills) console.error(`clawd: ${this.#ledger.bills} calls are not billed: no node has answered`);
     this.#closed = true;
     this.#interrupt();
   }
@@ -186,8 +213,8 @@ export class OpenClawClient {
   async decide(bucket: Bucket, tokens: number, amounts: Amounts = {}, waitMs?: number): Promise<Decision> {
     const { agent, limit } = bucket;
     const path = `/v1/agents/${segment(agent)}/consume`;
-    const key = this.#exactlyOnce ? newKey() : undefined;
-    const call: Call = { method: "POST", path, body: bodyOf(tokens, limit, amounts), key };
+    const body = bodyOf(tokens, limit, amounts);
+    let call: Call = { method: "POST", path, body, key: this.#exactlyOnce ? newKey() : undefined, frequent: true };
     const owed = this.#ledger.waitFor(bucket);
     if (owed !== undefined && this.#http.usable) {
       // Debts are paid before more is granted.
@@ -195,22 +222,32 @@ export class OpenClawClient {
       const wait = this.#ledger.waitFor(bucket);
       if (wait && this.#http.usable) return denied(agent, tokens, "local", { retryAfterMs: wait });
     }
-    try {
-      const answer = await this.#http.execute({ ...call, waitMs }, this.#mode !== "raise");
-      this.noteLevel(bucket, answer);
-      return this.heard(agent, tokens, answer.body, amounts);
-    } catch (error) {
-      if (tooMuch(error)) return denied(agent, tokens, "node");
-      if (this.#mode === "raise" || !unavailable(error)) throw error;
-      const repeat = (error as { maybeDone?: boolean }).maybeDone || Object.keys(amounts).length > 0;
-      return this.decideHere(bucket, tokens, () =>
-        repeat ? this.#ledger.report({ ...call, key: key ?? newKey() }, [{ ...bucket, tokens }]) : undefined,
-      );
+    const fallsBack = this.#mode !== "raise";
+    let wasLost = false;
+    for (;;) {
+      try {
+        const shared = !call.key && !waitMs && (await this.#sharing.decide({ agent, ...body }));
+        if (shared) return this.heard(bucket, tokens, shared, amounts, shared.window_seconds);
+        const answer = await this.#http.execute({ ...call, waitMs }, fallsBack, wasLost ? 0 : undefined);
+        return this.heard(bucket, tokens, answer.body, amounts, windowOf(answer));
+      } catch (error) {
+        if (tooMuch(error)) return denied(agent, tokens, "node");
+        if (!fallsBack || !unavailable(error)) throw error;
+        wasLost ||= mayHaveCounted(error);
+        const asksAgain = wasLost && !call.key;
+        // All later attempts share a key, so the call counts at most once more.
+        call = { ...call, key: call.key ?? newKey() };
+        if (asksAgain) continue;
+        const repeat = wasLost || Object.keys(amounts).length > 0;
+        const report = (): boolean | undefined =>
+          repeat ? this.#ledger.report(call, [{ ...bucket, tokens }]) : undefined;
+        return this.decideHere(bucket, tokens, report, needOf(amounts));
+      }
     }
   }
 
   /** @internal Decide without a node. What cannot be reported later is not granted. */
-  decideHere(bucket: Bucket, tokens: number, report: () => boolean | undefined = () => undefined): Decision {
+  decideHere(bucket: Bucket, tokens: number, report: () => boolean | undefined, need: Need): Decision {
     const { agent, limit } = bucket;
     const name = keyOf({ agent, limit: undefined });
     const reason = this.#stopped.get(name);
@@ -222,7 +259,7 @@ export class OpenClawClient {
     const source = this.#mode === "allow" ? "allow" : "local";
     let [left, remaining] = [0, 0];
     if (source === "local") {
-      const verdict = this.#local.take(keyOf(bucket), limit, tokens, this.#http.now());
+      const verdict = this.#local.take(keyOf(bucket), limit, tokens, this.#http.now(), need);
       [left, remaining] = [verdict.limit, verdict.remaining];
       if (!verdict.allowed) {
         const retryAfterMs = verdict.waitMs ?? this.#untilProbe();
@@ -230,15 +267,15 @@ export class OpenClawClient {
       }
     }
     if (!(report() ?? this.#ledger.owe(bucket, tokens))) {
-      this.giveBack(bucket, tokens);
+      this.giveBack(bucket, tokens, need);
       return denied(agent, tokens, source);
     }
     return { allowed: true, agent, tokens, limit: left, remaining, retryAfterMs: 0, source };
   }
 
   /** @internal */
-  giveBack(bucket: Bucket, tokens: number): void {
-    if (this.#mode === "local") this.#local.give(keyOf(bucket), bucket.limit, tokens, this.#http.now());
+  giveBack(bucket: Bucket, tokens: number, need?: Need, sign?: number): void {
+    if (this.#mode === "local") this.#local.give(keyOf(bucket), bucket.limit, tokens, this.#http.now(), need, sign);
   }
 
   /** @internal */
@@ -256,7 +293,12 @@ export class OpenClawClient {
     return this.#ledger;
   }
 
-  /** @internal Let `ended` wait for the end of a reservation. */
+  /** @internal */
+  get closed(): boolean {
+    return this.#closed;
+  }
+
+  /** @internal Let `flush` and `close` wait for the end of a reservation. */
   ending<T>(agent: string, work: Promise<T>): Promise<T> {
     const tracked = work.finally(() => this.#ending.delete(tracked));
     this.#ending.set(tracked, agent);
@@ -268,21 +310,22 @@ export class OpenClawClient {
     return Promise.allSettled([...this.#ending].map(([work, owner]) => owner === agent && work));
   }
 
-  /** @internal Remember for an outage what a bucket has left. */
-  noteLevel(bucket: Bucket, { body, headers }: Answer): void {
-    const quota = /;q=(\d+);w=(\d+)/.exec(headers.get("ratelimit-policy") ?? "");
-    const refill = bucket.limit ?? (quota && { refillRate: Number(quota[1]), intervalSeconds: Number(quota[2]) || 1 });
-    if (refill) {
-      const { refillRate, intervalSeconds } = refill;
-      const { remaining, limit } = body;
-      this.#local.observe(keyOf(bucket), { remaining, limit, refillRate, intervalSeconds, at: this.#http.now() });
+  /** Remember for an outage what each limit has left. A single bucket refills in `seconds`. */
+  #noteLevel(bucket: Bucket, { limits, limit, remaining }: Decision, seconds: number | undefined): void {
+    const at = this.#http.now();
+    const { refillRate = limit, intervalSeconds = seconds } = bucket.limit ?? {};
+    if (limits?.[0]?.unit) this.#local.observe(keyOf(bucket), { limits, at });
+    else if (intervalSeconds && seconds !== 0) {
+      this.#local.observe(keyOf(bucket), { remaining, limit, refillRate, intervalSeconds, at });
     }
-    if (this.#shareDue !== undefined && this.#shareDue <= this.#http.now()) this.#wake();
+    if (this.#shareDue !== undefined && this.#shareDue <= at) this.#wake();
   }
 
   /** @internal A decision as a node states it. A stop and a strict limit last here until a node says otherwise. */
-  heard(agent: string, tokens: number, body: Answer["body"], { session }: Amounts): Decision {
+  heard(bucket: Bucket, tokens: number, body: Answer["body"], { session }: Amounts, seconds?: number): Decision {
+    const { agent } = bucket;
     const decision = decisionOf(agent, tokens, body);
+    this.#noteLevel(bucket, decision, seconds);
     const name = keyOf({ agent, limit: undefined });
     this.#stopped.delete(name);
     if (body.reason !== undefined) insert(this.#stopped, name, body.reason, this.#ledger.maxKeys);
@@ -373,85 +416,4 @@ export class OpenClawClient {
       if (!(error instanceof OpenClawError)) throw error;
     }
   }
-}
-
-/** A name as one segment of a path. */
-export function segment(name: string): string {
-  // URL parsers remove the segments "." and "..", encoded or not: the node accepts them only as part of a longer name.
-  if (!name || name === "." || name === "..") throw new RangeError(`"${name}" is not a valid name`);
-  return encodeURIComponent(name);
-}
-
-/** The body that asks for tokens. */
-export function bodyOf(tokens: number | undefined, limit: Bucket["limit"], amounts: Amounts): object {
-  const { money, requests, session, classes } = amounts;
-  const { inputTokens, outputTokens, cachedInputTokens } = classes ?? {};
-  const beside =
-    (money ?? requests ?? classes) === undefined
-      ? undefined
-      : { money, requests, inputTokens, outputTokens, cachedInputTokens };
-  return renamed({ tokens, policy: limit, amounts: beside, session }, snake) as object;
-}
-
-/** A decision as a node states it. */
-export function decisionOf(agent: string, tokens: number, body: Answer["body"]): Decision {
-  const { allowed, limit = 0, remaining = 0, retry_after_ms, reset_ms, binding, reason, cause, detail } = body;
-  const limits = renamed(body.limits, camel) as LimitState[] | undefined;
-  const nodes = new Set(limits?.flatMap(({ elsewhere = [] }) => elsewhere.map(({ node }) => node)));
-  return {
-    allowed,
-    agent,
-    tokens,
-    limit,
-    remaining,
-    retryAfterMs: retry_after_ms,
-    resetMs: reset_ms,
-    source: "node",
-    ...(limits && { limits }),
-    ...(binding && { binding }),
-    ...(reason !== undefined && { reason }),
-    ...(cause && { cause, detail }),
-    ...(limits?.some(({ mode }) => mode === "strict") && { strict: true }),
-    ...(nodes.size > 0 && { rightsElsewhere: [...nodes] }),
-  };
-}
-
-export function denied(
-  agent: string,
-  tokens: number,
-  source: Decision["source"],
-  rest: Partial<Decision> = {},
-): Decision {
-  return { allowed: false, agent, tokens, limit: 0, remaining: 0, source, ...rest };
-}
-
-/** Whether the call asks for more than the bucket can ever hold: a denial that no waiting helps. */
-export function tooMuch(error: unknown): boolean {
-  return error instanceof APIStatusError && error.status === 400 && error.field === "tokens";
-}
-
-/** Whether no node could decide. */
-export function unavailable(error: unknown): boolean {
-  return error instanceof APIStatusError ? error.status >= 500 : error instanceof OpenClawError;
-}
-
-export const camel = (name: string): string => name.replace(/_(\w)/g, (_, letter: string) => letter.toUpperCase());
-export const snake = (name: string): string => name.replace(/[A-Z]|1h/g, (letter) => `_${letter.toLowerCase()}`);
-
-/** A copy of a JSON value with its members renamed. */
-export function renamed(value: unknown, rename: (name: string) => string): unknown {
-  if (Array.isArray(value)) return value.map((one) => renamed(one, rename));
-  if (!value || typeof value !== "object") return value;
-  const members = Object.entries(value).map(([name, one]) => {
-    const hasUsersNames = name === "limits" && !Array.isArray(one); // the amounts of an assignment
-    return [rename(name), hasUsersNames ? one : renamed(one, rename)];
-  });
-  return Object.fromEntries(members);
-}
-
-/** Name the limit of a denial, if fewer tokens would not have helped. */
-function withReached(decision: Decision): Decision {
-  const { unit } = decision.limits?.find((one) => `${one.policy}/${one.name}` === decision.binding) ?? {};
-  const countsCalls = unit === "concurrency" || unit === "requests";
-  return countsCalls ? { ...decision, reached: `has reached its ${unit} limit ${decision.binding}` } : decision;
 }

@@ -22,8 +22,9 @@ function itemsOf(one: LimitState): [string, string] {
   const name = JSON.stringify(`${one.policy}/${one.name}`.replace(/[^ -~]+/g, encodeURIComponent));
   const wait = one.retryAfterMs || one.resetMs;
   const reset = wait && one.unit !== "concurrency" ? `;t=${secondsAbove(wait)}` : "";
+  const window = one.windowMs ? `;w=${secondsAbove(one.windowMs)}` : "";
   const unit = UNITS[one.unit] ? `;clawd-unit="${UNITS[one.unit]}"` : "";
-  return [`${name};r=${count(one, one.remaining)}${reset}`, `${name};q=${count(one, one.limit)}${unit}`];
+  return [`${name};r=${count(one, one.remaining)}${reset}`, `${name};q=${count(one, one.limit)}${window}${unit}`];
 }
 
 /** The headers `RateLimit` and `RateLimit-Policy` of a decision, with one item for each enforced limit. */

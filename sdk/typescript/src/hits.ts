@@ -1,8 +1,9 @@
 // Counts hits for limiters that compare the count with a limit which the store does not know.
-import { type OpenClawClient, segment, unavailable } from "./client.js";
+import type { OpenClawClient } from "./client.js";
 import { APIConnectionError, APIStatusError } from "./errors.js";
 import { type Call, newKey, positive } from "./http.js";
 import { insert } from "./local.js";
+import { segment, unavailable } from "./wire.js";
 
 export interface Count {
   readonly totalHits: number;

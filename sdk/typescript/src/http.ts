@@ -1,3 +1,4 @@
+import { dispatch, dispatcherOfFetch, parsed } from "./dispatch.js";
 import { APIConnectionError, APIStatusError, ConfigurationError } from "./errors.js";
 import { type ClientOptions, secret, urls } from "./settings.js";
 
@@ -9,6 +10,14 @@ export interface Call {
   readonly body?: unknown;
   /** The body for a node that does not know a member which this package added by itself. */
   readonly older?: unknown;
+  /** A member of the body that nodes up to 0.7.0 do not know. */
+  readonly newest?: string | undefined;
+  /** Counts a settlement in another way, if such a node lacks its hold. */
+  readonly instead?: (status: number) => void;
+  /** Closing the client waits for the answer. */
+  readonly isBill?: boolean;
+  /** The call may bypass `fetch` on Node.js. */
+  readonly frequent?: boolean;
   readonly headers?: Readonly<Record<string, string | undefined>> | undefined;
   /** Doing it twice is the same as doing it once. */
   readonly repeatable?: boolean;
@@ -24,7 +33,7 @@ export type Send = (init: RequestInit) => Promise<Response>;
 
 export interface Answer {
   readonly status: number;
-  readonly headers: Headers;
+  readonly headers: Pick<Headers, "get">;
   // biome-ignore lint/suspicious/noExplicitAny: the contract describes the body; each caller reads what it needs
   readonly body: any;
 }
@@ -32,6 +41,9 @@ export interface Answer {
 /** One node, and what is known about its health. An unavailable node is left alone until a probe succeeds. */
 interface Endpoint {
   readonly url: string;
+  readonly origin: string;
+  /** The path of the URL, without a slash at the end. */
+  readonly prefix: string;
   down: boolean;
   failures: number;
   errors: number;
@@ -46,6 +58,17 @@ const LAST_PROBE = 5000;
 const ABANDONED = 10_000;
 const ERRORS_UNTIL_DOWN = 3;
 const NOT_SENT = /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|UND_ERR_CONNECT_TIMEOUT|ConnectionRefused/;
+
+/** Nodes that lack a feature are asked for it again after so long. */
+export const FORGET_MISSING = 60_000;
+
+/** Whether a healthy node cannot answer this one request yet. Nodes up to 0.7.0 have no code for that. */
+export const isPostponed = (error: unknown): boolean =>
+  error instanceof APIStatusError && (error.problem.code === "postponed" || /not know the hold/.test(error.message));
+
+/** Whether a node may have carried out a call despite its error. */
+export const mayHaveCounted = (error: unknown): boolean =>
+  error instanceof APIStatusError ? error.status === 502 || error.status === 504 : Object(error).maybeDone === true;
 
 export const newKey = (): string => crypto.randomUUID().replaceAll("-", "");
 
@@ -65,7 +88,7 @@ function inTime<T>(ms: number, work: (signal?: AbortSignal) => Promise<T>): Prom
 }
 
 /** How long to wait before the same request, as the answer says; nonsense counts as not said. */
-export function retryAfterMs(headers: Headers): number | undefined {
+export function retryAfterMs(headers: Answer["headers"]): number | undefined {
   for (const [name, scale] of [
     ["retry-after-ms", 1],
     ["retry-after", 1000],
@@ -110,8 +133,7 @@ const given = (members: object = {}): [string, string][] =>
 /** Read an answer, as JSON if it has that type. */
 export async function answerOf(response: Response): Promise<Answer> {
   const { status, headers } = response;
-  const text = await response.text();
-  return { status, headers, body: text && /json/.test(headers.get("content-type") ?? "") ? JSON.parse(text) : text };
+  return { status, headers, body: parsed(await response.text(), headers) };
 }
 
 /** Sends calls to the first healthy node, and remembers which nodes are not. */
@@ -121,7 +143,9 @@ export class Http {
   readonly #headers: Record<string, string>;
   readonly #timeout: number;
   readonly #retries: number;
-  readonly #fetch: typeof fetch;
+  readonly #fetch: typeof fetch | undefined;
+  /** Until when the nodes are believed to be of version 0.7.0 or earlier. */
+  #oldUntil = 0;
   /** Until when the nodes are believed not to let calls wait. */
   noQueuesUntil = 0;
   /** Called when a node needs to be probed. */
@@ -129,13 +153,26 @@ export class Http {
 
   constructor(options: ClientOptions) {
     this.now = options.clock ?? (() => performance.now());
-    this.#endpoints = urls(options.baseUrl).map((url) => ({ url, down: false, failures: 0, errors: 0, probeAt: 0 }));
+    this.#endpoints = urls(options.baseUrl).map((url) => {
+      const { origin, pathname } = new URL(url);
+      return { url, origin, prefix: pathname.replace(/\/$/, ""), down: false, failures: 0, errors: 0, probeAt: 0 };
+    });
     const key = secret(options.apiKey);
     this.#headers = { accept: "application/json, application/problem+json, */*" };
     if (key) this.#headers.authorization = `Bearer ${key}`;
     this.#timeout = positive("timeoutMs", options.timeoutMs ?? 2000);
     this.#retries = options.maxRetries ?? 2;
-    this.#fetch = options.fetch ?? ((input, init) => fetch(input, init));
+    this.#fetch = options.fetch;
+  }
+
+  /** Takes the frequent calls, unless the program has passed its own `fetch`. */
+  get dispatcher(): ReturnType<typeof dispatcherOfFetch> {
+    return this.#fetch ? undefined : dispatcherOfFetch();
+  }
+
+  /** Make a call that is repeated elsewhere only if it had no effect. Its caller tries again in another way. */
+  attempt(call: Call): Promise<Answer> {
+    return this.execute(call, true, 0, true);
   }
 
   /** Whether any node is believed to be healthy. */
@@ -153,17 +190,20 @@ export class Http {
    * Make a call: at another node if one fails, and again if its answer asks for that. With `atOnce`, nodes that are
    * down are left alone and there is no second round, because the caller can decide without them.
    */
-  async execute(call: Call, atOnce = false, retries = this.#retries): Promise<Answer> {
+  async execute(call: Call, atOnce = false, retries = this.#retries, isFirst = atOnce && retries > 0): Promise<Answer> {
     const tried = new Set<Endpoint>();
     const repeatable = call.repeatable || call.key !== undefined;
     let downToo = !atOnce;
     let round = 0;
+    // A lone address may be a balancer, so its first failure proves nothing.
+    let spare = isFirst && this.#endpoints.length === 1;
     let error: Error | undefined;
+    let doubt: Error | undefined; // of an attempt that may have taken effect
     for (;;) {
       const endpoint = this.#pick(tried, downToo);
       if (!endpoint) {
         const pause = error && round < retries ? pauseMs(error, round, atOnce) : undefined;
-        if (pause === undefined) throw error ?? new APIConnectionError("no node can be reached");
+        if (pause === undefined) throw doubt ?? error ?? new APIConnectionError("no node can be reached");
         await sleep(pause);
         round++;
         tried.clear();
@@ -172,12 +212,18 @@ export class Http {
       }
       let answer: Answer;
       try {
-        answer = await this.#send(endpoint, call);
+        answer = await (call.newest ? this.#sendKnownForm(endpoint, call) : this.#send(endpoint, call));
         if (call.older && answer.status === 400) answer = await this.#send(endpoint, { ...call, body: call.older });
       } catch (cause) {
-        if (!(cause instanceof APIConnectionError) || (cause.maybeDone && !repeatable)) throw cause;
+        if (!(cause instanceof APIConnectionError)) throw cause;
+        if (!spare) {
+          this.#unhealthy(endpoint);
+          tried.add(endpoint);
+        }
+        if (cause.maybeDone && !repeatable) throw cause;
+        if (cause.maybeDone) doubt = cause;
         error = cause;
-        tried.add(endpoint);
+        spare = false;
         continue;
       }
       const { status, body, headers } = answer;
@@ -189,13 +235,18 @@ export class Http {
       const wait = retryAfterMs(headers);
       const detail = body?.detail ?? body?.title ?? String(body).slice(0, 200);
       error = new APIStatusError(`${call.method} ${call.path}: ${status}: ${detail}`, status, Object(body), wait);
+      const next = remedy(answer, repeatable);
+      const postponed = isPostponed(error);
+      if (spare && status >= 500 && next && !postponed) {
+        spare = false;
+        continue;
+      }
       // A node that names a field is well: it has waited in vain for other nodes.
-      if (status < 500 || body?.field) this.#healthy(endpoint);
+      if (status < 500 || body?.field || postponed) this.#healthy(endpoint);
       else if (++endpoint.errors >= ERRORS_UNTIL_DOWN || (status === 503 && wait !== undefined)) {
         this.#unhealthy(endpoint, wait);
       }
-      const next = remedy(answer, repeatable);
-      if (!next) throw error;
+      if (!next || (atOnce && postponed)) throw error;
       for (const one of next === "elsewhere" ? [endpoint] : this.#endpoints) tried.add(one);
     }
   }
@@ -209,7 +260,9 @@ export class Http {
           const { status } = await this.#send(endpoint, { method: "GET", path: "/readyz" });
           if (status < 500) this.#healthy(endpoint);
           else this.#unhealthy(endpoint);
-        } catch {} // counted where it failed
+        } catch {
+          this.#unhealthy(endpoint);
+        }
       }),
     );
   }
@@ -223,10 +276,22 @@ export class Http {
     return abandoned;
   }
 
+  /** Send a call with its newest member, or without it to a node that does not know the member. */
+  async #sendKnownForm(endpoint: Endpoint, call: Call): Promise<Answer> {
+    const old = { ...call, body: { ...(call.body as object), [call.newest as string]: undefined } };
+    const [first, second] = this.#oldUntil > this.now() ? [old, call] : [call, old];
+    const answer = await this.#send(endpoint, first);
+    const isUnknown = answer.body?.detail === `${call.newest} is not a known field`;
+    if (isUnknown) this.#oldUntil = this.now() + FORGET_MISSING;
+    // After 422, the key may belong to the other form.
+    return isUnknown || answer.status === 422 ? this.#send(endpoint, second) : answer;
+  }
+
   async #send(endpoint: Endpoint, call: Call): Promise<Answer> {
-    const query = given({ wait_ms: call.waitMs, ...call.query });
-    const url = endpoint.url + call.path + (query.length ? `?${new URLSearchParams(query)}` : "");
-    const headers: Record<string, string> = { ...this.#headers, ...Object.fromEntries(given(call.headers)) };
+    const query = call.waitMs || call.query ? given({ wait_ms: call.waitMs, ...call.query }) : [];
+    const path = call.path + (query.length ? `?${new URLSearchParams(query)}` : "");
+    const headers: Record<string, string> = { ...this.#headers };
+    for (const [name, value] of given(call.headers)) headers[name] = value;
     if (call.key) headers["idempotency-key"] = `"${call.key}"`;
     // The API key goes to the configured node only.
     const init: RequestInit = { method: call.method, headers, redirect: "manual" };
@@ -235,13 +300,20 @@ export class Http {
       init.body = JSON.stringify(call.body);
     }
     try {
-      return await inTime(this.#timeout + (call.waitMs ?? 0), (signal) => {
-        const send: Send = (init) => this.#fetch(url, init);
+      const timeoutMs = this.#timeout + (call.waitMs ?? 0);
+      const dispatcher = call.frequent && this.dispatcher;
+      if (dispatcher) {
+        headers["user-agent"] = "node"; // as in `fetch`: some firewalls demand the header
+        const { origin, prefix } = endpoint;
+        const request = { origin, path: prefix + path, method: call.method, headers, body: init.body };
+        return await dispatch(dispatcher, request, timeoutMs);
+      }
+      return await inTime(timeoutMs, (signal) => {
+        const send: Send = (init) => (this.#fetch ?? fetch)(endpoint.url + path, init);
         if (signal) init.signal = signal;
         return call.exchange?.(send, init) ?? send(init).then(answerOf);
       });
     } catch (cause) {
-      this.#unhealthy(endpoint);
       const reason = (cause as { cause?: { code?: string } }).cause?.code ?? (cause as { code?: string }).code;
       const text = `${endpoint.url}: ${reason ?? (cause as Error).message}`;
       throw new APIConnectionError(text, !NOT_SENT.test(String(reason)), { cause });

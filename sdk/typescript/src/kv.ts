@@ -1,9 +1,10 @@
 // The client with the key-value store. It has an entry point of its own, so that programs which only limit do not bundle it.
-import { OpenClawClient as Client, segment, snake } from "./client.js";
+import { OpenClawClient as Client } from "./client.js";
 import { type Change, changes, type Entry, entryOf, SET, type WatchOptions } from "./entries.js";
 import { APIStatusError, ConfigurationError } from "./errors.js";
 import { type Answer, answerOf, type Call, type Http, newKey, type Send } from "./http.js";
 import type { ClientOptions } from "./settings.js";
+import { segment, snake } from "./wire.js";
 
 export type { Change, Entry, WatchOptions };
 

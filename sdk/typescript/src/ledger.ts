@@ -1,5 +1,5 @@
 import { APIConnectionError, APIStatusError } from "./errors.js";
-import { type Answer, type Call, type Http, newKey } from "./http.js";
+import { type Answer, type Call, type Http, isPostponed, newKey } from "./http.js";
 import type { Limit } from "./types.js";
 
 /** A bucket on the nodes: an agent, and the limit that the caller brings along. */
@@ -45,6 +45,8 @@ export class Ledger {
   #sending: Promise<void> | undefined;
   #inFlight = 0;
   #closedUntil = 0;
+  /** Settlements and usage events that no node has answered. */
+  bills = 0;
   /** Tokens that no node accepted. */
   dropped = 0;
 
@@ -63,6 +65,11 @@ export class Ledger {
 
   get empty(): boolean {
     return !this.#debts.size && !this.#calls.length && !this.#sending;
+  }
+
+  /** Whether only the bills of calls that were already granted have room. */
+  get full(): boolean {
+    return this.#calls.length >= this.maxKeys;
   }
 
   /** When there is something to report. */
@@ -85,15 +92,16 @@ export class Ledger {
 
   /** Repeat a call until it is answered. `parts` are the tokens that it consumes. */
   report(call: Call, parts: Report["parts"] = []): boolean {
-    if (this.#calls.length >= this.maxKeys) return false;
+    if (this.#calls.length >= this.maxKeys * (call.isBill ? 2 : 1)) return false;
     this.#calls.push({ call, parts });
+    if (call.isBill) this.bills++;
     this.http.wake();
     return true;
   }
 
   /** How long the bucket's debt keeps it from being asked; undefined without a debt. */
   waitFor(bucket: Bucket): number | undefined {
-    const debt = this.#debts.get(keyOf(bucket));
+    const debt = this.#debts.size ? this.#debts.get(keyOf(bucket)) : undefined;
     return debt && Math.max(0, debt.notBefore - this.http.now());
   }
 
@@ -118,6 +126,7 @@ export class Ledger {
         if (error instanceof APIConnectionError) return;
       } finally {
         this.#inFlight = 0;
+        if (report.call.isBill) this.bills--;
       }
     }
   }
@@ -161,10 +170,13 @@ export class Ledger {
     if (!status || status >= 500 || status === 429) {
       // To count twice is safe for a limit; to refund twice is not.
       if (error instanceof APIConnectionError && error.maybeDone && call.path.endsWith("/refund")) return;
-      this.#calls.unshift(report);
+      // As the last one, a call that waits for another node blocks no other call.
+      this.#calls.splice(isPostponed(error) ? Infinity : 0, 0, report);
+      if (call.isBill) this.bills++;
       if (status) this.#closedUntil = this.http.now() + 1000;
       return;
     }
+    if (status === 404 || status === 410) call.instead?.(status);
     // More than the capacity, for example: smaller amounts may pass.
     if (status === 400 && parts.length && sum(report) > parts.length) {
       for (const part of parts) this.#owed(part, part.tokens, 0, Math.ceil(part.tokens / 2));

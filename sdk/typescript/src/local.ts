@@ -1,5 +1,6 @@
-import type { Limit } from "./types.js";
+import type { Limit, LimitState, TokenClasses } from "./types.js";
 
+const LIMITS_PER_KEY = 8;
 const MILLION = 1_000_000n;
 const micros = (value: number): bigint => BigInt(Math.round(value * 1e6));
 
@@ -10,6 +11,49 @@ export interface Seen {
   readonly refillRate: number;
   readonly intervalSeconds: number;
   readonly at: number;
+  /** Set for one of several limits. */
+  readonly state?: LimitState;
+}
+
+/** The limits of a decision. They are read only in an outage. */
+interface Listed {
+  readonly limits: readonly LimitState[];
+  readonly at: number;
+}
+
+/** What a call takes beside its tokens. Money is in millionths, and NaN if the cost is unknown. */
+export interface Need {
+  readonly requests?: number;
+  readonly concurrency?: number;
+  readonly money?: number;
+  readonly classes?: TokenClasses | undefined;
+}
+
+/** The amount of a call for a limit. Tokens of no known class count in each class. */
+function amountOf({ state }: Seen, tokens: number, need: Need): number {
+  const unit = state?.unit ?? "tokens";
+  if (unit === "tokens") return tokens;
+  if (unit === "requests" || unit === "concurrency" || unit === "money") return Math.ceil(need[unit] ?? 0);
+  const other = unit === "output_tokens" ? need.classes?.inputTokens : need.classes?.outputTokens;
+  return Math.max(0, tokens - (other ?? 0));
+}
+
+const scaleOf = (state?: LimitState): number => (state?.unit === "money" ? 1e6 : 1);
+
+function seenOf(state: LimitState, at: number): Seen {
+  const limit = Math.floor(Number(state.limit) * scaleOf(state));
+  const remaining = Math.floor(Number(state.remaining) * scaleOf(state));
+  // Nodes up to 0.7.0 state no window.
+  const [refill, ms] = state.windowMs ? [limit, state.windowMs] : [limit - remaining, state.resetMs];
+  const isSteady = ms > 0 && !state.fixed && state.unit !== "concurrency";
+  return { limit, remaining, refillRate: isSteady ? refill : 0, intervalSeconds: ms / 1000 || 1, at, state };
+}
+
+/** When a fixed limit first refills after an instant; never for any other limit. */
+function nextReset({ state, at }: Seen, after: number): number {
+  if (!state?.fixed || !state.windowMs) return Infinity;
+  const first = at + state.resetMs;
+  return after < first ? first : first + (Math.floor((after - first) / state.windowMs) + 1) * state.windowMs;
 }
 
 /** The answer of a local bucket. `waitMs` is undefined if waiting does not help. */
@@ -32,13 +76,14 @@ class LocalBucket {
   #level: bigint;
   #at: bigint;
   seenAt = -1;
+  usedAt = 0;
 
   constructor(limit: Limit, share: bigint, now: number) {
     this.#token = micros(limit.intervalSeconds) * MILLION * MILLION;
     this.#refill = micros(limit.refillRate) * share;
     this.#share = share;
     const capacity = (BigInt(limit.capacity) * share * this.#token) / MILLION;
-    this.#capacity = capacity > this.#token ? capacity : this.#token;
+    this.#capacity = capacity > this.#token || !capacity ? capacity : this.#token;
     this.#level = this.#capacity;
     this.#at = micros(now / 1000);
   }
@@ -57,19 +102,21 @@ class LocalBucket {
     this.#level = level < this.#capacity ? level : this.#capacity;
   }
 
-  take(tokens: number, now: number): Verdict {
+  /** The milliseconds until the bucket has an amount: Infinity if it does not refill, NaN if the amount never fits. */
+  waitFor(amount: number, now: number): number {
     this.#advance(now);
-    const cost = BigInt(tokens) * this.#token;
-    const missing = cost - this.#level;
-    if (missing <= 0n) this.#level -= cost;
-    const verdict = {
-      allowed: missing <= 0n,
-      limit: Number(this.#capacity / this.#token),
-      remaining: Math.max(0, Number(this.#level / this.#token)),
-    };
-    if (verdict.allowed) return { ...verdict, waitMs: 0 };
-    if (cost > this.#capacity) return verdict;
-    return { ...verdict, waitMs: Number((missing + this.#refill - 1n) / this.#refill) / 1000 };
+    if (!(amount <= this.capacity)) return Number.NaN;
+    const missing = BigInt(amount) * this.#token - this.#level;
+    if (missing <= 0n) return 0;
+    return this.#refill ? Number((missing + this.#refill - 1n) / this.#refill) / 1000 : Infinity;
+  }
+
+  get capacity(): number {
+    return Number(this.#capacity / this.#token);
+  }
+
+  get remaining(): number {
+    return Math.max(0, Number(this.#level / this.#token));
   }
 
   give(tokens: number, now: number): void {
@@ -91,7 +138,7 @@ class LocalBucket {
 /** The buckets that decide while no node can be reached. Each holds a share of the limit, because others may be cut off too. */
 export class LocalBuckets {
   readonly #buckets = new Map<string, LocalBucket>();
-  readonly #seen = new Map<string, Seen>();
+  readonly #seen = new Map<string, Seen | Listed>();
   #share: bigint;
 
   constructor(
@@ -107,32 +154,64 @@ export class LocalBuckets {
     this.#buckets.clear();
   }
 
-  observe(key: string, seen: Seen): void {
+  observe(key: string, seen: Seen | Listed): void {
     insert(this.#seen, key, seen, this.maxKeys);
   }
 
-  /** Decide without a node. Without a limit from the caller or a node, the call is denied. */
-  take(key: string, limit: Limit | undefined, tokens: number, now: number): Verdict {
-    return this.#bucket(key, limit, now)?.take(tokens, now) ?? { allowed: false, limit: 0, remaining: 0 };
-  }
-
-  give(key: string, limit: Limit | undefined, tokens: number, now: number): void {
-    this.#bucket(key, limit, now)?.give(tokens, now);
-  }
-
-  #bucket(key: string, limit: Limit | undefined, now: number): LocalBucket | undefined {
-    const seen = this.#seen.get(key);
-    if (seen && !(seen.limit && seen.refillRate)) return undefined; // a limit of 0 has no share
-    let bucket = this.#buckets.get(key);
-    if (!bucket) {
-      const known = limit ?? (seen && { ...seen, capacity: seen.limit });
-      if (!known) return undefined;
-      // A stored policy may have replaced the limit of the caller.
-      const capacity = Math.min(known.capacity, seen?.limit ?? known.capacity);
-      bucket = new LocalBucket({ ...known, capacity }, this.#share, now);
+  /** Decide without a node: all limits allow the call, or none is charged. An unknown agent is denied. */
+  take(key: string, limit: Limit | undefined, tokens: number, now: number, need: Need = {}): Verdict {
+    const shares = this.#shares(key, limit, now);
+    let shown = shares?.find(([{ state }]) => state?.unit === "tokens") ?? shares?.[0];
+    let waitMs = shares ? 0 : Infinity;
+    for (const share of shares ?? []) {
+      const [seen, bucket] = share;
+      const least = seen.state?.unit === "money" ? 1 : 0; // A spent budget denies every call.
+      const refill = bucket.waitFor(Math.max(amountOf(seen, tokens, need), least), now);
+      const wait = Number.isNaN(refill) ? Infinity : Math.min(refill, nextReset(seen, now) - now);
+      if (wait > waitMs) {
+        waitMs = wait;
+        shown = share;
+      }
     }
-    if (seen) bucket.observe(seen, now);
-    insert(this.#buckets, key, bucket, this.maxKeys);
+    if (!waitMs) this.give(key, limit, tokens, now, need, -1);
+    const whole = (amount = 0): number => Math.floor(amount / scaleOf(shown?.[0].state));
+    const verdict = { allowed: !waitMs, limit: whole(shown?.[1].capacity), remaining: whole(shown?.[1].remaining) };
+    return waitMs === Infinity ? verdict : { ...verdict, waitMs };
+  }
+
+  /** Return the amounts of a call. With the sign -1, take them, into debt if necessary. */
+  give(key: string, limit: Limit | undefined, tokens: number, now: number, need: Need = {}, sign = 1): void {
+    for (const [seen, bucket] of this.#shares(key, limit, now) ?? []) {
+      bucket.give(sign * amountOf(seen, tokens, need) || 0, now);
+    }
+  }
+
+  /** The bucket of each limit that can deny a call; undefined if no limit is known. */
+  #shares(key: string, limit: Limit | undefined, now: number): [Seen, LocalBucket][] | undefined {
+    const last = this.#seen.get(key);
+    let all: Seen[] | undefined;
+    if (last && "limits" in last) {
+      all = last.limits.filter(({ shadow, flagged }) => !shadow && !flagged).map((state) => seenOf(state, last.at));
+    } else if (limit) {
+      // A stored policy may have replaced the limit of the caller.
+      all = [{ remaining: 0, at: -1, ...last, ...limit, limit: Math.min(limit.capacity, last?.limit ?? Infinity) }];
+    } else all = last && [last];
+    return all?.map((seen) => [seen, this.#bucket(key, seen, now)]);
+  }
+
+  #bucket(key: string, seen: Seen, now: number): LocalBucket {
+    const { state, at } = seen;
+    const name = state ? `${state.scope === "group" ? "" : key}\n${state.policy}/${state.name}` : key;
+    let bucket = this.#buckets.get(name);
+    // A fixed limit has refilled, or a node has listed the limit since the last outage.
+    const isOutdated = bucket && state && (at > bucket.usedAt || now >= nextReset(seen, bucket.usedAt));
+    if (!bucket || isOutdated || !seen.limit) {
+      bucket = new LocalBucket({ ...seen, capacity: seen.limit }, this.#share, now);
+    }
+    // The calls that had slots at the last decision have probably ended.
+    if (state?.unit !== "concurrency" && now < nextReset(seen, at)) bucket.observe(seen, now);
+    bucket.usedAt = now;
+    insert(this.#buckets, name, bucket, this.maxKeys * LIMITS_PER_KEY);
     return bucket;
   }
 }
@@ -141,8 +220,5 @@ export class LocalBuckets {
 export function insert<T>(map: Map<string, T>, key: string, value: T, max: number): void {
   map.delete(key);
   map.set(key, value);
-  for (const oldest of map.keys()) {
-    if (map.size <= max) break;
-    map.delete(oldest);
-  }
+  while (map.size > max) map.delete(map.keys().next().value as string);
 }

@@ -1,8 +1,9 @@
-import { decisionOf, type OpenClawClient, segment } from "./client.js";
+import type { OpenClawClient } from "./client.js";
 import { APIStatusError, ConfigurationError, OpenClawError, RateLimitError } from "./errors.js";
 import { newKey } from "./http.js";
 import { whole } from "./limit.js";
 import { untilGranted } from "./waiting.js";
+import { decisionOf, segment } from "./wire.js";
 
 /** Another holder may have the lock. */
 export class LockLostError extends OpenClawError {

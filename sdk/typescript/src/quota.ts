@@ -1,10 +1,11 @@
 // The operations that limiters of web frameworks need, with only the rights of a consumer.
 import type { TokenBucket } from "./bucket.js";
-import { type OpenClawClient, segment, unavailable } from "./client.js";
+import type { OpenClawClient } from "./client.js";
 import { APIStatusError } from "./errors.js";
 import { insert } from "./local.js";
 import { fitName } from "./names.js";
 import type { Limit } from "./types.js";
+import { segment, unavailable } from "./wire.js";
 
 interface Level {
   readonly level: number;

@@ -1,15 +1,18 @@
-import { bodyOf, denied, type OpenClawClient, renamed, segment, snake, tooMuch, unavailable } from "./client.js";
+import type { OpenClawClient } from "./client.js";
 import { APIStatusError, RateLimitError } from "./errors.js";
 import { type Answer, type Call, newKey } from "./http.js";
+import { Lease } from "./lease.js";
 import type { Bucket } from "./ledger.js";
 import { whole } from "./limit.js";
+import { insert, type Need } from "./local.js";
 import type { Amounts, Decision, Settlement, TokenClasses, TokenUsage } from "./types.js";
 import { totalOf } from "./usage.js";
+import { bodyOf, denied, needOf, renamed, segment, snake, tooMuch, unavailable, windowOf } from "./wire.js";
 
 export interface ReserveOptions extends Amounts {
   /** Wait so long for the tokens, like `acquire`. Default: 0. */
   readonly waitMs?: number;
-  /** The reservation ends after so long. Default: 300. */
+  /** The reservation ends after so long. Default: 300, but the client renews one that takes a slot of concurrency. */
   readonly ttlSeconds?: number;
   /** What becomes of tokens that are never settled. Default: as the policy says. */
   readonly onExpiry?: "estimate" | "cancel";
@@ -36,6 +39,19 @@ export interface SettleOptions {
   readonly consume?: true | undefined;
 }
 
+/** What a token of each model has cost in its last hold, in millionths. Only nodes have prices. */
+const prices = new Map<string, number>();
+const MOST_PRICES = 1000;
+
+/** What a reservation takes from the limits beside its tokens, while no node answers. */
+function needOfHold(tokens: number, amounts: Amounts, call: Answer["body"]): Need {
+  const need = { ...needOf(amounts), concurrency: 1 };
+  if (!call) return need;
+  const inputTokens = Math.min(call.input_tokens ?? 0, tokens);
+  const money = call.free ? 0 : tokens * (prices.get(call.model) ?? Number.NaN);
+  return { ...need, money, classes: { inputTokens, outputTokens: tokens - inputTokens } };
+}
+
 /** Set by the middleware. Inside a request of the agent, `replace` ends that request's reservation. */
 export const enclosing: { replace?: (agent: string) => Promise<void> | undefined } = {};
 
@@ -55,29 +71,40 @@ export async function reserve(
   const most = estimate ? estimate.inputTokens + estimate.maxTokens : Math.max(tokens, totalOf(amounts.classes));
   whole("tokens", most, options.money === undefined ? 1 : 0);
   const auto = estimate && { estimate: "auto", ...estimate };
-  const body = renamed(
-    { ...bodyOf(auto ? undefined : most || undefined, limit, amounts), ttlSeconds, onExpiry, ...auto },
-    snake,
-  );
-  const call = { method: "POST", path: `/v1/agents/${segment(agent)}/reservations`, body, key: newKey(), waitMs };
-  if (replacing && request) Object.assign(request.body as object, { amounts: { requests: 0 } });
+  const plain = { ...bodyOf(auto ? undefined : most || undefined, limit, amounts), ttlSeconds, onExpiry, ...auto };
+  const lease = ttlSeconds === undefined || undefined; // A lifetime that the program states stays.
+  const body: Answer["body"] = { ...((request?.body ?? renamed(plain, snake)) as object), lease };
+  if (replacing) body.amounts ??= { requests: 0 };
+  const path = `/v1/agents/${segment(agent)}/reservations`;
+  const call = {
+    ...request,
+    method: "POST",
+    path,
+    body,
+    key: newKey(),
+    waitMs,
+    frequent: true,
+    newest: lease && "lease",
+  };
+  let need: Need | undefined;
   let decision: Decision;
   let granted: Answer["body"];
   try {
     if (client.ledger.waitFor(bucket) !== undefined && client.http.usable) await client.ledger.pay();
-    const answer = await client.http.execute({ ...call, ...request }, client.mode !== "raise");
-    decision = client.heard(agent, answer.body.tokens ?? most, answer.body, amounts);
-    // What is left of money or of holds says nothing about tokens.
-    if (answer.headers.get("ratelimit-policy")?.includes('"llm-tokens"')) client.noteLevel(bucket, answer);
+    const answer = await client.http.execute(call, client.mode !== "raise");
     granted = answer.body;
+    decision = client.heard(bucket, granted.tokens ?? most, granted, amounts, windowOf(answer));
+    if (granted.call?.money > 0)
+      insert(prices, body.call.model, (granted.call.money * 1e6) / granted.tokens, MOST_PRICES);
   } catch (error) {
     if (tooMuch(error)) throw new RateLimitError(denied(agent, most, "node"));
     if (client.mode === "raise" || !unavailable(error)) throw error;
     // Nothing is reported before the actual cost is known.
-    decision = client.decideHere(bucket, Math.max(most, 1), () => true);
+    need = needOfHold(most, amounts, body.call);
+    decision = client.decideHere(bucket, Math.max(most, 1), () => !client.ledger.full, need);
   }
   if (!decision.allowed) throw new RateLimitError(decision);
-  return new Reservation(client, bucket, decision, granted?.id, amounts, granted?.call);
+  return new Reservation(client, bucket, decision, granted?.id, amounts, granted?.call, granted?.lease_seconds, need);
 }
 
 /** Tokens that are reserved until they are settled or cancelled. */
@@ -87,8 +114,12 @@ export class Reservation {
   /** Tokens used so far, as last reported. */
   used: number | undefined;
   #options: SettleOptions = {};
+  #reported = 0;
   #settling: Promise<Settlement> | undefined;
   #finish = (): void => {};
+  readonly #lease: Lease | undefined;
+  /** What was taken from the limits in this process beside the tokens. */
+  readonly #need: Need | undefined;
 
   /** @internal */
   constructor(
@@ -111,7 +142,12 @@ export class Reservation {
       readonly input_tokens: number;
       readonly output_tokens: number;
     },
-  ) {}
+    leaseSeconds?: number,
+    need?: Need,
+  ) {
+    if (id && leaseSeconds) this.#lease = new Lease(client, id, leaseSeconds, this);
+    this.#need = need;
+  }
 
   get tokens(): number {
     return this.decision.tokens;
@@ -127,6 +163,8 @@ export class Reservation {
   async update(tokens: number): Promise<void> {
     this.used = whole("tokens", tokens, 0);
     if (!this.id || this.settlement) return;
+    this.#reported = Math.max(this.#reported, tokens);
+    if (this.#lease) this.#lease.reported = this.#reported;
     const path = `/v1/reservations/${this.id}/settle`;
     await this.#send({ method: "POST", path, body: { tokens, final: false }, repeatable: true });
   }
@@ -161,8 +199,31 @@ export class Reservation {
   async cancel(): Promise<void> {
     if (this.settlement) return;
     this.settlement = { state: "cancelled", charged: 0 };
-    if (this.id) await this.#send({ method: "DELETE", path: `/v1/reservations/${this.id}`, repeatable: true });
-    else this.client.giveBack(this.bucket, this.tokens);
+    this.#end(0);
+    if (!this.id) return;
+    // Unlike a cancellation, a settlement needs no node that knows the hold.
+    const later = this.#settlement(bodyOf(this.#reported, undefined, { money: this.#reported ? undefined : "0" }));
+    const call = { method: "DELETE", path: `/v1/reservations/${this.id}`, repeatable: true };
+    await this.client.ending(this.bucket.agent, this.#send(call, later));
+  }
+
+  /** End what the call has in this process: its lease, or its part of the local limits. */
+  #end(used: number): void {
+    this.#lease?.end();
+    const need = this.#need;
+    if (!need) return;
+    const stated = used ? this.#options.money : "0";
+    const money = stated === undefined ? ((need.money ?? 0) * used) / this.tokens : Number(stated) * 1e6;
+    const classes = this.#options.classes ?? this.#options.usage ?? need.classes;
+    this.client.giveBack(this.bucket, used, { money, classes }, -1);
+    this.client.giveBack(this.bucket, this.tokens, { ...need, requests: 0 });
+  }
+
+  /** A final settlement names its agent, so that any node can count it without the hold. */
+  #settlement(members: object): Call {
+    const path = `/v1/reservations/${this.id}/settle`;
+    const body = { ...members, agent: this.bucket.agent };
+    return { method: "POST", path, body, newest: "agent", repeatable: true, frequent: true };
   }
 
   async #settle(used: number): Promise<Settlement> {
@@ -172,8 +233,8 @@ export class Reservation {
     const { client, bucket, id } = this;
     const { agent } = bucket;
     const event = usage && { model, tag, session: this.amounts.session, ...usage };
+    this.#end(used);
     if (!id) {
-      client.giveBack(bucket, Math.max(0, this.tokens - used));
       if (!consume) this.#owe(used, money);
       if (event) client.ledger.report(usageCall({ eventId: newKey(), agent, consume }, event));
       return { state: "settled", charged: used, pending: true };
@@ -184,13 +245,13 @@ export class Reservation {
       ...members,
     };
     const older = { ...bodyOf(used, undefined, { money }), usage: event && renamed(basic(event), snake) };
-    const call = { method: "POST", path: `/v1/reservations/${id}/settle`, body, older, repeatable: true };
-    const answer = await this.#send(call);
-    if (answer === "lost") {
-      // The node that kept it failed before another one knew of it, or it was settled too late: bill its usage alone.
+    // A node up to 0.7.0 refuses a settlement without its hold. The usage is then billed under the same ID.
+    const instead = (status: number): void => {
+      if (status === 404 && used) this.#owe(used, money); // The consumption was lost together with the hold.
       if (event) client.ledger.report(usageCall({ eventId: id, agent }, event));
-      return { state: "expired", charged: this.tokens };
-    }
+    };
+    const answer = await this.#send({ ...this.#settlement(body), older, instead, isBill: true });
+    if (answer === "lost") return { state: "expired", charged: this.tokens };
     return { state: "settled", charged: answer?.charged ?? used, ...(!answer && { pending: true }) };
   }
 
@@ -215,19 +276,19 @@ export class Reservation {
     client.ledger.report(call, [{ ...bucket, tokens: least }]);
   }
 
-  /** Make a call about the hold, now or when a node can be reached again. */
-  async #send(call: Call): Promise<{ charged: number } | "lost" | undefined> {
+  /** Make a call about the hold, or the `later` one when a node can be reached again. */
+  async #send(call: Call, later = call): Promise<{ charged: number } | "lost" | undefined> {
     try {
       return (await this.client.http.execute(call, true)).body;
     } catch (error) {
-      if (unavailable(error)) {
-        this.client.ledger.report(call);
+      const status = error instanceof APIStatusError ? error.status : 0;
+      if (unavailable(error) || (status === 429 && call.isBill)) {
+        this.client.ledger.report(later);
         return undefined;
       }
-      const status = error instanceof APIStatusError ? error.status : 0;
-      if (status === 404 && this.used) this.#owe(this.used, undefined);
-      if (status === 404 || status === 410) return "lost";
-      throw error;
+      if (status !== 404 && status !== 410) throw error;
+      call.instead?.(status);
+      return "lost";
     }
   }
 }
@@ -244,4 +305,5 @@ const usageCall = (head: object, event: TokenUsage): Call => ({
   body: renamed({ ...head, ...event }, snake),
   older: renamed({ ...head, ...basic(event) }, snake),
   repeatable: true,
+  isBill: true,
 });

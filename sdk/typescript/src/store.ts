@@ -1,9 +1,10 @@
 import { BucketHits } from "./buckethits.js";
-import { type OpenClawClient, segment } from "./client.js";
+import type { OpenClawClient } from "./client.js";
 import { ConfigurationError } from "./errors.js";
 import { type Hits, WindowHits } from "./hits.js";
 import { fitName } from "./names.js";
 import { AgentNames } from "./quota.js";
+import { segment } from "./wire.js";
 
 export { fastifyStore } from "./fastify.js";
 export { flexibleLimiter, type LimiterResult } from "./flexible.js";

@@ -1,7 +1,8 @@
-import { decisionOf, type OpenClawClient, segment } from "./client.js";
+import type { OpenClawClient } from "./client.js";
 import { RateLimitError } from "./errors.js";
 import type { TokenUsage } from "./types.js";
 import type { Json } from "./usage.js";
+import { decisionOf, segment } from "./wire.js";
 
 /** A node expects the state of a call again after this time. */
 const RENEWAL_MS = 2000;

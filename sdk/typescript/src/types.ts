@@ -74,6 +74,9 @@ export interface LimitState {
   readonly retryAfterMs: number;
   readonly resetMs: number;
   readonly wouldAllow: boolean;
+  /** The time in which the whole limit refills. A `fixed` limit refills at once, first after `resetMs`. */
+  readonly windowMs?: number;
+  readonly fixed?: boolean;
   readonly mode?: "strict";
   readonly reason?: "rights_elsewhere";
   readonly elsewhere?: readonly { readonly node: string; readonly remaining?: number | string }[];

@@ -1,5 +1,5 @@
 import { APIStatusError, RateLimitError } from "./errors.js";
-import { type Http, sleep } from "./http.js";
+import { FORGET_MISSING, type Http, sleep } from "./http.js";
 
 /** How long a call waits on a node before any node has answered it: a node that hangs looks like one that waits. */
 const FIRST_WAIT = 1000;
@@ -7,8 +7,6 @@ const FIRST_WAIT = 1000;
 const LONGEST_WAIT = 30_000;
 /** A waiting caller asks again after so long at most, because others may return tokens. */
 const LONGEST_PAUSE = 5000;
-/** Nodes without queues are asked for them again after so long. */
-const FORGET_MISSING = 60_000;
 
 /** Repeat an attempt that throws its denial. It receives the milliseconds that it may wait in the queue of a node. */
 export async function untilGranted<T>(

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { ModelCall } from "../src/call.js";
-import { decisionOf } from "../src/client.js";
 import { seconds } from "../src/duration.js";
 import { meteredFetch } from "../src/fetch.js";
 import { rateLimitHeaders } from "../src/headers.js";
@@ -11,6 +10,7 @@ import { OpenClawClient, type RateLimitError, TokenBucket } from "../src/index.j
 import { LocalBuckets } from "../src/local.js";
 import { secret, urls } from "../src/settings.js";
 import { generatedBytes, usageOf } from "../src/usage.js";
+import { decisionOf } from "../src/wire.js";
 
 // biome-ignore lint/suspicious/noExplicitAny: the cases that both SDKs share
 type Case = any;

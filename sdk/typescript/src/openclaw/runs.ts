@@ -1,10 +1,10 @@
 // The runs of agents. A run needs tokens to start. If none of its calls can be metered, it is charged when it ends.
 import { modelName } from "../answer.js";
-import { denied } from "../client.js";
 import { sleep } from "../http.js";
 import { Reservation, reserve } from "../reservation.js";
 import type { TokenUsage } from "../types.js";
 import { totalOf } from "../usage.js";
+import { denied } from "../wire.js";
 import type { Model, RunContext, Usage } from "./api.js";
 import { type Budgets, nameOf } from "./budgets.js";
 

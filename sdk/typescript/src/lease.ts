@@ -1,0 +1,58 @@
+import type { OpenClawClient } from "./client.js";
+import { APIStatusError } from "./errors.js";
+
+/** How often a lease is renewed within its lifetime. */
+const RENEWALS = 5;
+const RETRY_MS = 2000;
+/** A hold stays open for so long even if the program has kept only its ID. */
+const USUAL_MS = 300_000;
+/** After so long, the program has probably forgotten its reservation. */
+const LONGEST_MS = 3_600_000;
+
+/** Renews a hold that a node has shortened because it takes a slot of concurrency. A failed renewal ends no call. */
+export class Lease {
+  /** The tokens that the nodes know to be used. */
+  reported = 0;
+  readonly #owner: { deref(): unknown } | undefined;
+  readonly #opened: number;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(
+    readonly client: OpenClawClient,
+    readonly id: string,
+    readonly seconds: number,
+    owner: object,
+  ) {
+    this.#owner = globalThis.WeakRef && new WeakRef(owner);
+    this.#opened = client.http.now();
+    this.#schedule();
+  }
+
+  end(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+
+  #schedule(ms = (this.seconds * 1000) / RENEWALS): void {
+    this.#timer = setTimeout(() => this.#renew(), ms);
+    (this.#timer as { unref?: () => void }).unref?.();
+  }
+
+  async #renew(): Promise<void> {
+    const { client, id, seconds } = this;
+    const isDropped = this.#owner && !this.#owner.deref();
+    if (client.closed || client.http.now() - this.#opened > (isDropped ? USUAL_MS : LONGEST_MS)) return;
+    const body = { tokens: this.reported, final: false, ttl_seconds: seconds };
+    let pause: number | undefined;
+    try {
+      await client.http.execute(
+        { method: "POST", path: `/v1/reservations/${id}/settle`, body, repeatable: true },
+        true,
+      );
+    } catch (error) {
+      if (error instanceof APIStatusError && [404, 409, 410].includes(error.status)) return;
+      pause = RETRY_MS;
+    }
+    if (this.#timer !== undefined) this.#schedule(pause);
+  }
+}
