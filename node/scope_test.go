@@ -69,10 +69,26 @@ func TestOnlyTheSidecarEndsItsHold(t *testing.T) {
 	for _, key := range []string{key, g.key(foreign, access.Consumer)} {
 		g.expect(http.StatusForbidden, "DELETE", path, "", key, nil)
 		g.expect(http.StatusForbidden, "POST", path+"/settle", `{"tokens":0}`, key, nil)
+		g.expect(http.StatusForbidden, "POST", path+"/settle", `{"tokens":0,"agent":"mine"}`, key, nil)
 		g.expect(http.StatusForbidden, "POST", "/v1/usage", `{"event_id":"`+open.Holds[0].ID+`","agent":"mine","model":"m"}`, key, nil)
 		envoy := dialEnvoy(t, g.node)
 		envoy.key = key
 		envoy.expect("+0 clawd.settle=" + open.Holds[0].ID + " -> PermissionDenied")
+	}
+}
+
+func TestASharedBatchDefersOnlyTheChecksThatFail(t *testing.T) {
+	t.Parallel()
+	g := newGated(t)
+	var out struct {
+		Results []wire.SharedDecision `json:"results"`
+	}
+	const batch = `{"shared":true,"checks":[{"agent":"other"},{"agent":"mine"},{"agent":"mine","tokens":1000000000}]}`
+	g.expect(http.StatusOK, "POST", "/v1/consume", batch, g.bound(access.Agent).Key, &out)
+	for i, passes := range []bool{false, true, false} {
+		if got := out.Results[i]; got.Allowed != passes || got.Deferred == passes {
+			t.Errorf("check %d: %+v", i, got)
+		}
 	}
 }
 

@@ -141,6 +141,7 @@ def test_one_client_may_see_several_loops(clawd: ClawdProcess, key: str) -> None
 
 async def _closing(client: AsyncOpenClawClient, work: object) -> object:
     result = await work  # type: ignore[misc]
+    client._driver._light.close()
     await client._driver._http.aclose()  # sockets of a loop that ends are closed in it
     return result
 

@@ -120,7 +120,7 @@ def test_only_the_first_call_of_an_outage_touches_the_network() -> None:
     here = world(refused)
     for _ in range(5):
         here.run(here.core.decide("x", 1, POLICY))
-    assert len(here.requests) == 1
+        assert len(here.requests) == 2  # A lone address has a second attempt.
 
 
 def test_debts_are_told_before_the_node_is_asked_again() -> None:

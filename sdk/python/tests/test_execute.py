@@ -128,7 +128,7 @@ def test_a_pool_without_room_says_nothing_about_the_node() -> None:
 
 
 def test_a_node_that_cannot_now_is_waited_for_as_it_says() -> None:
-    answers = iter([answer(503, {"title": "draining"}, retry_after="2"), None])
+    answers = iter([*(answer(503, {"title": "draining"}, retry_after="2") for _ in range(2)), None])
     world = World(lambda r: next(answers) or decision(r), urls=("http://a",))
     assert world.run(world.core.execute(calls.consume("x"), at_once=True))
     assert len(world.pauses) == 1

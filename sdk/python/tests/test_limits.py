@@ -52,9 +52,11 @@ def test_waiting_calls_leave_connections_for_others() -> None:
 def test_the_report_of_a_lost_call_does_not_wait() -> None:
     here = World(lost)
     assert here.run(acquire(here.core, "x", 1, InlinePolicy(10, 1, 1), True)).source == "local"
-    here.answer = decision
-    assert here.run(here.core.flush())
-    assert [one.url.query for one in here.requests] == [b"wait_ms=1000", b""]
+    here.answer = lambda request: decision(request) if request.content else httpx2.Response(200, json={})
+    here.clock.advance(1)
+    here.run(here.core.background())
+    assert not here.core.ledger
+    assert [one.url.query for one in here.requests if one.method == "POST"] == [b"wait_ms=1000", b"wait_ms=1000", b""]
 
 
 def test_a_strict_limit_while_nodes_fail() -> None:

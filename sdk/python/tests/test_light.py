@@ -1,0 +1,154 @@
+"""Light connections give the same decisions, errors and counts as httpx2."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import socketserver
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from openclaw_rating import AsyncOpenClawClient, AsyncTokenBucket, OpenClawClient, OpenClawError, TokenBucket, _light
+from openclaw_rating.testing import ClawdProcess
+from waiting import PATIENT
+
+SLOW: dict[str, Any] = {"capacity": 100, "refill_rate": 1, "interval_seconds": 86400}
+BODY = b'{"allowed":true,"agent":"a","tokens":1,"limit":9,"remaining":8,"retry_after_ms":0,"reset_ms":1}'
+HEAD = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n"
+WHOLE = HEAD + b"Content-Length: %d\r\n\r\n" % len(BODY) + BODY
+ALLOWED = (True, 8)
+
+
+def outcomes(url: str, calls: list[tuple[str, int]], *, awaits: bool, timeout: object = PATIENT) -> list[object]:
+    options: dict[str, Any] = {"base_url": url, "timeout": timeout, "on_unavailable": "raise", "max_retries": 0}
+
+    async def ask(bucket: Any, agent: str, tokens: int) -> object:
+        try:
+            asked = bucket.try_consume(agent, tokens)
+            decision = await asked if awaits else asked
+        except OpenClawError as exc:
+            return type(exc).__name__
+        return decision.allowed, decision.remaining
+
+    async def run() -> list[object]:
+        async with AsyncOpenClawClient(**options) as awaiting:
+            with OpenClawClient(**options) as blocking:
+                assert blocking._core.is_light(url) == _light.HAS_PARSER
+                bucket = AsyncTokenBucket(awaiting, **SLOW) if awaits else TokenBucket(blocking, **SLOW)
+                return [await ask(bucket, *call) for call in calls]
+
+    return asyncio.run(run())
+
+
+@pytest.fixture(params=["light", "httpx2"])
+def _each_way(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_light, "HAS_PARSER", request.param == "light")
+
+
+@contextmanager
+def server(*answers: bytes | None) -> Iterator[tuple[str, threading.Event]]:
+    """Each connection gets one answer, and is then closed. None is silence. The event follows a request."""
+    left = list(answers)
+    served = threading.Event()
+
+    class Handler(socketserver.BaseRequestHandler):
+        def handle(self) -> None:
+            while (part := self.request.recv(4096)) and not part.endswith(b"}"):
+                pass
+            answer = left.pop(0) if left else b""
+            if answer is None:
+                served.set()
+                self.request.recv(1)
+                return
+            self.request.sendall(answer)
+            self.request.close()
+            served.set()
+
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler) as listening:
+        threading.Thread(target=listening.serve_forever, args=(0.01,)).start()
+        try:
+            yield f"http://127.0.0.1:{listening.server_address[1]}", served
+        finally:
+            listening.shutdown()
+
+
+@pytest.mark.parametrize("awaits", [False, True])
+def test_the_same_calls_have_the_same_outcomes(
+    clawd: ClawdProcess, key: str, monkeypatch: pytest.MonkeyPatch, awaits: bool
+) -> None:
+    draw = random.Random(1)
+    names = ["a", "\u00e9", "e\u0301", "a b/c?d#e%", "x" * 2000, "a\r\nHost: b"]
+    calls = [(draw.choice(names), draw.choice([1, 7, 40, 101])) for _ in range(100)]
+    light = outcomes(clawd.url, [(f"{key}1{name}", tokens) for name, tokens in calls], awaits=awaits)
+    monkeypatch.setattr(_light, "HAS_PARSER", False)
+    assert outcomes(clawd.url, [(f"{key}2{name}", tokens) for name, tokens in calls], awaits=awaits) == light
+    assert len(set(light)) > 10
+
+
+@pytest.mark.usefixtures("_each_way")
+@pytest.mark.parametrize("awaits", [False, True])
+@pytest.mark.parametrize(
+    ("answer", "outcome"),
+    [
+        pytest.param(WHOLE, ALLOWED, id="length"),
+        pytest.param(
+            HEAD + b"Transfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n" % (len(BODY), BODY), ALLOWED, id="chunks"
+        ),
+        pytest.param(HEAD + b"\r\n" + BODY, ALLOWED, id="until the end"),
+        pytest.param(b"HTTP/1.1 103 Early Hints\r\n\r\n" + WHOLE, ALLOWED, id="interim"),
+        pytest.param(b"HTTP/1.1 403 No\r\nContent-Length: 0\r\n\r\n", "PermissionDeniedError", id="refusal"),
+        pytest.param(WHOLE[:-5], "APIConnectionError", id="cut"),
+        pytest.param(b"", "APIConnectionError", id="closed"),
+        pytest.param(b"SSH-2.0\r\n\r\n", "APIConnectionError", id="no HTTP"),
+        pytest.param(None, "APITimeoutError", id="silence"),
+    ],
+)
+def test_each_form_of_an_answer(answer: bytes | None, outcome: object, awaits: bool) -> None:
+    with server(answer) as (url, _):
+        assert outcomes(url, [("a", 1)], awaits=awaits, timeout=0.1 if answer is None else PATIENT) == [outcome]
+
+
+@pytest.mark.usefixtures("_each_way")
+def test_a_closed_idle_connection_costs_no_call() -> None:
+    with (
+        server(WHOLE, WHOLE) as (url, served),
+        OpenClawClient(base_url=url, timeout=PATIENT, on_unavailable="raise", max_retries=0) as client,
+    ):
+        assert TokenBucket(client).consume("a")
+        assert served.wait(60)
+        assert TokenBucket(client).consume("a")
+
+
+@pytest.mark.usefixtures("_each_way")
+async def test_a_cancelled_call_gives_up_its_connection() -> None:
+    with server(None, WHOLE) as (url, served):
+        async with AsyncOpenClawClient(base_url=url, timeout=PATIENT, on_unavailable="raise", max_retries=0) as client:
+            call = asyncio.create_task(AsyncTokenBucket(client).consume("a"))
+            assert await asyncio.to_thread(served.wait, 60)
+            call.cancel()
+            await asyncio.wait([call])
+            assert call.cancelled()
+            assert await AsyncTokenBucket(client).consume("a")
+
+
+GREENLETS = """
+from gevent import monkey, pool
+monkey.patch_all()
+import sys
+from openclaw_rating import OpenClawClient, TokenBucket
+with OpenClawClient(base_url=sys.argv[1], timeout=60, on_unavailable="raise") as client:
+    bucket = TokenBucket(client, capacity=100, refill_rate=1, interval_seconds=86400)
+    print(sum(pool.Pool(20).map(bucket.consume, [sys.argv[2]] * 150)))
+"""
+
+
+def test_greenlets_share_a_client(clawd: ClawdProcess, key: str) -> None:
+    source = Path(_light.__file__).parents[1]
+    assert subprocess.check_output([sys.executable, "-c", GREENLETS, clawd.url, key], text=True, cwd=source) == "100\n"
