@@ -116,7 +116,7 @@ demo: build ## Three nodes with recorded traffic and a partition; prints a table
 TEST_STEPS    := "unit" "e2e doc ledger-short"
 CI_STEPS      := "test" \
 	+ "sdk-typescript sdk-python sdk-lint ui-lint compat-test" "check ui-short doc-redis sim-short bench-test" \
-	+ "race-short e2e-root chaos-short upgrade-test"
+	+ "race-short e2e-root chaos-short upgrade-test failover-short"
 RELEASE_STEPS := "abuse-short api-short" "vet repro license-test cross install-test" \
 	+ "mac-test" \
 	+ "sdk-guides clients-test" \
@@ -230,8 +230,13 @@ e2e-root: e2e-tools ## Real processes in namespaces, short form: partitions, mou
 	@$(GO) test -vet=off -short -count=1 -parallel 8 -timeout $(TIMEOUT) -tags root -run '^($(root_tests))$$' ./test/e2e
 
 .PHONY: failover
-failover: e2e-tools ## One node of three fails in each way, 5 minutes (root); updates docs/reference/failures.md
+failover: e2e-tools build ## Nodes and workers fail in each way, 30 minutes (root); updates docs/reference/failures.md
 	@$(GO) test -vet=off -count=1 -parallel 1 -timeout 20m -tags root -run AnyOneNodeOfThree ./test/e2e -failover-page $(CURDIR)/docs/reference/failures.md
+	@test/callers/run.sh -page $(CURDIR)/docs/reference/failures.md
+
+.PHONY: failover-short
+failover-short: build ## What each client loses when nodes and workers fail, 2 minutes (root)
+	@test/callers/run.sh -test.short
 
 chaos-short: e2e-tools ## Every fault of `make chaos` for a few seconds (root)
 	@$(GO) test -vet=off -short -count=1 -parallel 4 -timeout $(TIMEOUT) $(call under,$(CHAOS))
@@ -400,7 +405,7 @@ check: lint scripts-lint workflows-lint ## Lint Go, scripts and workflows; check
 
 .PHONY: scripts-lint workflows-lint
 # The Python files that have no settings of their own. The scripts in terraform/modules are checked as rendered, by terraform-check.
-PYTHON_SCRIPTS := deploy/helm/test deploy/gateway/test terraform/test/apply tools/check_sidecar_examples.py tools/recording test/clients
+PYTHON_SCRIPTS := deploy/helm/test deploy/gateway/test terraform/test/apply tools/check_sidecar_examples.py tools/recording test/clients test/callers bench/clients/caller.py
 scripts-lint:
 	@tools/need.sh python3=python3 shellcheck=shellcheck
 	@shellcheck $$(git ls-files '*.sh' ':!terraform/modules') .ci/run terraform/credentials

@@ -1,0 +1,30 @@
+#!/usr/bin/env bash
+# Runs the test of the callers, with the flags of a test binary: test/callers/run.sh -test.short -seed 7
+# CALLERS=previous takes the clients of the last release, and NODES=previous its nodes.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+tools/need.sh haproxy=haproxy unshare=util-linux ip=iproute2 python3=python3 node=nodejs npm=npm
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+cp bin/clawd "$work/clawd"
+source=$PWD sidecar=$work/clawd nodes=$work/clawd
+if [ "${CALLERS:-}" = previous ]; then
+	source=$(tools/previous-source.sh)
+	sidecar=$(tools/previous.sh)
+fi
+if [ "${NODES:-}" = previous ]; then
+	nodes=$(tools/previous.sh)
+fi
+
+sdk/python/scripts/venv.sh
+node=$(sdk/typescript/scripts/install.sh)
+PATH=$node:$PATH sdk/typescript/node_modules/.bin/tsc -p "$source/sdk/typescript/tsconfig.build.json" --noCheck --outDir "$work/sdk"
+echo '{"type":"module"}' >"$work/package.json"
+cp test/callers/worker.{py,mjs} test/callers/worker/main.go "$work"
+go build -C "$source" -o "$work/worker" "$work/main.go"
+go test -vet=off -c -tags root -o "$work/callers.test" ./test/callers
+
+cd "$work"
+unshare --net env -i PATH="$node:$OLDPWD/sdk/python/.venv/bin:$PATH:/usr/sbin" HOME="$work" PYTHONPATH="$source/sdk/python/src" \
+	sh -c 'ip link set lo up && exec "$@"' sh ./callers.test -test.v -test.timeout 40m -nodes "$nodes" -sidecar "$sidecar" "$@"
