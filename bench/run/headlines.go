@@ -14,7 +14,15 @@ var headlines = []struct {
 	figures []figure
 }{
 	{
-		"A decision over HTTP takes **%s µs** of processor time. A service that keeps its buckets in Redis takes %s µs.",
+		"A decision costs a Python service **%s µs** of processor time, and the node %s µs. With `limits`, the service pays %s µs, and Redis %s µs.",
+		callerFigures("Python, one at a time"),
+	},
+	{
+		"With 50 calls at once, it costs a Node.js service **%s µs**, and the node %s µs. With rate-limiter-flexible, the figures are %s and %s µs.",
+		callerFigures("Node.js, 50 at once"),
+	},
+	{
+		"Under full load, the node's own part of a request is **%s µs**. A service that keeps its buckets in Redis takes %s µs.",
 		[]figure{{"consume", "clawd", "CPU µs/request"}, {"consume", "net/http + Redis with Lua", "CPU µs/request"}},
 	},
 	{
@@ -30,6 +38,13 @@ var headlines = []struct {
 		"A million agents take **%s MB** of memory, and their node restarts in %s s.",
 		[]figure{{part: "agents", row: "resident memory with 1,000,000 agents, MB"}, {part: "agents", row: "restart with 1,000,000 agents, s"}},
 	},
+}
+
+func callerFigures(row string) (list []figure) {
+	for _, column := range []string{"CPU of the caller", "CPU of the node", "of the baseline", "of the baseline's server"} {
+		list = append(list, figure{"callers", row, column})
+	}
+	return list
 }
 
 // in returns the figure, or "" if it was not measured.

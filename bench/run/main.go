@@ -36,6 +36,7 @@ type part struct {
 
 // parts are in the order of the page. Together they take about an hour with default options.
 var parts = []part{
+	{name: "callers", about: "the CPU time of the calling process beside the usual limiters on Redis", run: callerCosts},
 	{name: "consume", about: "one call at a time: clawd beside other servers", run: consume},
 	{name: "ordinary", about: "mixed connections, wait_ms and checks beside a plain call, with an API key", run: ordinaryRequests},
 	{name: "clients", about: "the Go client and both SDKs with and without TLS", run: encryptedClients},

@@ -205,9 +205,11 @@ func (n *node) died(err error) error {
 	}
 }
 
+const admittedSeries = `clawd_limiter_tokens_total{result="allowed"}`
+
 // admitted returns the admissions of n, for more buckets than can be listed each time.
 func (n *node) admitted(ctx context.Context) (tally, error) {
-	v, err := n.metric(ctx, `clawd_limiter_tokens_total{result="allowed"}`)
+	v, err := n.metric(ctx, admittedSeries)
 	return tally{total: uint64(v)}, err
 }
 

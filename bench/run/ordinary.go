@@ -109,19 +109,35 @@ func encryptedClients(ctx context.Context, b *bench) (section, error) {
 	return s, nil
 }
 
-func clientPrograms(ctx context.Context) ([]clientProgram, error) {
+// clientTools are the paths that bench/clients/install.sh prints.
+type clientTools struct{ python, node, packages, previous string }
+
+func installClients(ctx context.Context) (clientTools, error) {
 	install := exec.CommandContext(ctx, "bench/clients/install.sh")
 	install.Stderr = os.Stderr
 	out, err := install.Output()
 	if err != nil {
-		return nil, fmt.Errorf("install the SDKs: %w", err)
+		return clientTools{}, fmt.Errorf("install the SDKs: %w", err)
 	}
-	python, node, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
+	paths := strings.Split(string(out), "\n")
+	return clientTools{paths[0], paths[1], paths[2], paths[3]}, nil
+}
+
+func clientPrograms(ctx context.Context) ([]clientProgram, error) {
+	tools, err := installClients(ctx)
 	return []clientProgram{
 		{"Go client", runGoClient},
-		{"Python SDK", sdkProgram(python, "bench/clients/consume.py")},
-		{"TypeScript SDK", sdkProgram(node, "bench/clients/consume.mts")},
-	}, nil
+		{"Python SDK", sdkProgram(tools.python, "bench/clients/consume.py")},
+		{"TypeScript SDK", sdkProgram(tools.node, "bench/clients/consume.mts")},
+	}, err
+}
+
+// environment leads the SDKs of a repository to the node.
+func (n *keyedNode) environment(source string) []string {
+	return []string{
+		"OPENCLAW_URL=" + n.url, "OPENCLAW_API_KEY=" + n.key, "OPENCLAW_CA_FILE=" + n.authority, "NODE_EXTRA_CA_CERTS=" + n.authority,
+		"PYTHONPATH=" + source + "/sdk/python/src",
+	}
 }
 
 func runGoClient(ctx context.Context, n *keyedNode, l wrkLoad) (wrkResult, error) {
@@ -136,11 +152,8 @@ func runGoClient(ctx context.Context, n *keyedNode, l wrkLoad) (wrkResult, error
 func sdkProgram(interpreter, script string) func(context.Context, *keyedNode, wrkLoad) (wrkResult, error) {
 	return func(ctx context.Context, n *keyedNode, l wrkLoad) (wrkResult, error) {
 		cmd := exec.CommandContext(ctx, interpreter, script)
-		cmd.Env = []string{
-			"OPENCLAW_URL=" + n.url, "OPENCLAW_API_KEY=" + n.key, "OPENCLAW_CA_FILE=" + n.authority, "NODE_EXTRA_CA_CERTS=" + n.authority,
-			"PYTHONPATH=sdk/python/src", "BENCH_CONNECTIONS=" + strconv.Itoa(l.connections), "BENCH_AGENTS=" + strconv.Itoa(l.agents),
-			"BENCH_SECONDS=" + fmt.Sprint(l.duration.Seconds()),
-		}
+		cmd.Env = append(n.environment("."), "BENCH_CONNECTIONS="+strconv.Itoa(l.connections), "BENCH_AGENTS="+strconv.Itoa(l.agents),
+			"BENCH_SECONDS="+fmt.Sprint(l.duration.Seconds()))
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			return wrkResult{}, fmt.Errorf("%s: %w\n%s", script, err, out)
