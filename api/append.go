@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/shell"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -242,7 +243,7 @@ func holders(r *ratelimit.Rule, nodes []ratelimit.Holder) (list []wire.RightsHol
 		x := wire.RightsHolder{Node: fmt.Sprintf("%016x", h.Node)}
 		if h.Forgotten {
 			x.Remedy = "its part of the budget is unusable until the period ends; " +
-				"'clawd members forget " + x.Node + " --accept-risk' divides the rest again"
+				"'clawd members forget " + shell.Quote(x.Node) + " --accept-risk' divides the rest again"
 		}
 		if h.Left >= 0 {
 			left := shown(r.Unit, h.Left)

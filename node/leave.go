@@ -8,6 +8,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/report"
+	"github.com/openclaw/clawd/internal/shell"
 )
 
 // A departure cannot be undone: the cluster refuses the node's data afterwards. So the node checks
@@ -28,7 +29,8 @@ func (p *public) Leave(ctx context.Context) error {
 	if err := n.exchange.AwaitHeir(ctx, leavePatience); err != nil {
 		// After a 503, a client could repeat the request at another node.
 		return fmt.Errorf("%w: this node stays, because %s; start or forget the stopped members, and repeat the command; "+
-			"to give up what only this node has, stop it, and run 'clawd members forget %s' on another member", api.ErrConflict, report.OneLine(err), n.Name())
+			"to give up what only this node has, stop it, and run 'clawd members forget %s' on another member",
+			api.ErrConflict, report.OneLine(err), shell.Quote(n.Name()))
 	}
 	n.log.Info("leaving the cluster for good")
 	n.leaving.Store(true)
