@@ -88,7 +88,7 @@ func (w *world) count(row string, k *worker, err error) {
 // introduce makes calls until a node has decided one, so that each worker knows its customer.
 func (w *world) introduce(workers []*worker, prefix string) {
 	each(workers, prefix, func(k *worker, customer string) {
-		if err := w.until(patience, func(ctx context.Context) error { return k.call(ctx, customer) }); err != nil {
+		if err := w.until(func(ctx context.Context) error { return k.call(ctx, customer) }); err != nil {
 			w.t.Error(err)
 		}
 	})
@@ -126,7 +126,7 @@ func (w *world) expectBills(workers []*worker, prefix, row string) {
 		}
 		used := w.model.used(customer)
 		var billed account
-		err := w.until(patience, func(ctx context.Context) error {
+		err := w.until(func(ctx context.Context) error {
 			for _, n := range w.Nodes() {
 				s, err := n.Client.Usage.Statement(ctx, customer, client.StatementOptions{From: time.Now().AddDate(0, 0, -1)})
 				billed = account{}
@@ -239,7 +239,7 @@ func (w *world) openCalls(workers []*worker, prefix string, ended func(*worker, 
 		before := w.model.used(customer)
 		w.model.delay(customer, gate)
 		calls.Go(func() { ended(k, k.call(w.t.Context(), customer)) })
-		err := w.until(patience, func(context.Context) error {
+		err := w.until(func(context.Context) error {
 			if holds, _ := w.openHolds(customer); w.model.used(customer) == before || (k.bills && len(holds) == 0) {
 				return fmt.Errorf("the call of %s has not begun", customer)
 			}
@@ -272,7 +272,7 @@ func (w *world) beginLongCalls(workers []*worker) (end func()) {
 			if !k.bills {
 				return
 			}
-			w.count("A call lasts 20 minutes: slots kept", k, w.until(patience, func(context.Context) error {
+			w.count("A call lasts 20 minutes: slots kept", k, w.until(func(context.Context) error {
 				if w.slotsEndBy(customer, began.Add(slotTime)) == nil {
 					return errors.New("the hold was not renewed")
 				}

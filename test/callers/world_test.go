@@ -112,8 +112,8 @@ func (w *world) must(err error) {
 	}
 }
 
-func (w *world) until(limit time.Duration, holds func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(w.t.Context(), limit)
+func (w *world) until(holds func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
 	defer cancel()
 	return cluster.Until(ctx, func(ctx context.Context) error {
 		err := holds(context.WithoutCancel(ctx))
@@ -175,7 +175,7 @@ func (w *world) start(addr string, argv ...string) *process.Process {
 			w.t.Logf("%v said:\n%.1500s", argv, p.Log())
 		}
 	})
-	w.must(w.until(patience, func(ctx context.Context) error {
+	w.must(w.until(func(ctx context.Context) error {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 		if err != nil {
 			return err

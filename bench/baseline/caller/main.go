@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"log"
 	"os"
 	"slices"
 	"strconv"
@@ -47,7 +46,7 @@ func main() {
 		"redis": func(agent string) {
 			result, err := limiter.Allow(ctx, agent, redis_rate.PerHour(1_000_000))
 			if err != nil || result.Allowed == 0 {
-				log.Fatal("a call was denied: ", err)
+				panic(fmt.Sprint("a call was denied: ", err))
 			}
 		},
 	}
@@ -85,6 +84,6 @@ func cpuTime() time.Duration {
 
 func must(err error) {
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 }

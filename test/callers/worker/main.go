@@ -5,7 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"log"
+	"log/slog"
 	"net/http"
 	"os"
 	"os/signal"
@@ -17,7 +17,7 @@ import (
 
 func main() {
 	if err := run(os.Args[1], os.Args[2], os.Args[3], os.Args[4]); err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 }
 
@@ -34,7 +34,7 @@ func run(kind, port, nodes, model string) error {
 	}
 	stopping, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	go func() { log.Print(server.ListenAndServe()) }()
+	go func() { slog.Info("the server has ended", "cause", server.ListenAndServe()) }()
 	<-stopping.Done()
 	err = server.Shutdown(context.Background())
 	// The client of release 0.7.0 has no Close.
@@ -61,7 +61,7 @@ func (s service) serveWithHold(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if _, err := s.client.Holds.SettleWith(r.Context(), d.ID, client.Settlement{Usage: s.ask(w, r)}); err != nil {
-		log.Print(err)
+		slog.Warn("a settlement has failed", "error", err)
 	}
 }
 
