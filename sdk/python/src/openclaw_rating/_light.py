@@ -15,6 +15,7 @@ import threading
 import time
 from collections import defaultdict, deque
 from functools import cached_property, lru_cache
+from importlib.util import find_spec
 from types import FunctionType
 from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
 from urllib.request import getproxies
@@ -24,12 +25,10 @@ import httpx2
 
 from ._http import IDLE_SECONDS, MAX_CONNECTIONS, is_loopback
 
-try:
+HAS_PARSER = find_spec("httptools") is not None  # Some systems have no wheel of it.
+
+if TYPE_CHECKING or HAS_PARSER:
     import httptools
-except ImportError:  # It has no wheel for this system.
-    HAS_PARSER = False
-else:
-    HAS_PARSER = True
 
 if TYPE_CHECKING:
     from ._flow import Post
