@@ -37,14 +37,16 @@ for change in griffe.find_breaking_changes(old, new):
 PYTHON
 }
 
-# The compiler checks that each exported type still exists, and that each exported value fits its former type. Private members
-# would make two classes incompatible, so they are removed from the declarations.
+# The compiler checks that each exported type still exists, and that each exported value fits its former type. Private and
+# @internal members would make two classes incompatible, so they are removed from the declarations.
 compare_typescript() {
 	local sdk=$root/sdk/typescript work=$old/sdk/typescript
 	ln -s "$sdk/node_modules" "$work/node_modules"
-	"$sdk/node_modules/.bin/tsc" -p "$work/tsconfig.build.json" --emitDeclarationOnly --outDir "$work/old" >&2
-	"$sdk/node_modules/.bin/tsc" -p "$sdk/tsconfig.build.json" --emitDeclarationOnly --outDir "$work/new" >&2
+	"$sdk/node_modules/.bin/tsc" -p "$work/tsconfig.build.json" --emitDeclarationOnly --stripInternal --outDir "$work/old" >&2
+	"$sdk/node_modules/.bin/tsc" -p "$sdk/tsconfig.build.json" --emitDeclarationOnly --stripInternal --outDir "$work/new" >&2
 	find "$work/old" "$work/new" -name '*.d.ts' -exec sed -i -E '/^ +(#private;|private )/d' {} +
+	# A program passes a client of the installed version, so a new method is no break. The export of the class is still compared.
+	sed -i -E '/^import /s|"\./client\.js"|"../new/client.js"|' "$work"/old/*.d.ts
 	for entry in $(node -p 'Object.values(require(process.argv[1]).exports).map(e => e.types.slice(7, -5)).join(" ")' "$work/package.json"); do
 		names=$(perl -0ne 'print "$1," while /^export (?:type )?\{(.*?)\}/gms; print "$1," while /^export (?:interface|type) (\w+)/gm' \
 			"$work/old/$entry.d.ts" | sed -E 's/\btype //g' | tr -d ' \n' | tr -s , | sed 's/^,//')
