@@ -80,7 +80,7 @@ func (n *Node) backUp(ctx context.Context, dir string) (storage.BackupManifest, 
 	}
 	manifest, err := n.store.BackupAt(dir, n.clock.Date())
 	if errors.Is(err, storage.ErrCorrupt) {
-		n.noteDamage()
+		n.keeper.NoteDamage()
 		err = fmt.Errorf("%w; back up another node", err)
 	}
 	if err != nil {

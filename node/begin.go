@@ -34,7 +34,7 @@ func (n *Node) begin(ctx context.Context) error {
 		return nil
 	}
 	if datadir.Lost.IsIn(n.options.DataDir) { // the operator has put other data in its place, or removed --join
-		if err := n.endLoss(); err != nil {
+		if err := n.keeper.Dir.EndLoss(); err != nil {
 			return err
 		}
 	}
@@ -61,12 +61,12 @@ func (n *Node) begin(ctx context.Context) error {
 		return n.beginWithStore(ctx, false)
 	}
 	own.Restored = n.restored
-	plan := n.planRebuild(ctx, own)
+	plan := n.keeper.Plan(ctx, own)
 	if plan.Cause == "" {
 		return n.beginWithStore(ctx, true)
 	}
-	n.beginLater(func(ctx context.Context) error {
-		err := n.rebuild(ctx, own, plan)
+	n.beginLater(func(ctx context.Context) (err error) {
+		n.store, err = n.keeper.Rebuild(ctx, n.store, own, plan)
 		if err == nil {
 			err = n.beginWithStore(ctx, true)
 		}
@@ -80,8 +80,7 @@ func (n *Node) begin(ctx context.Context) error {
 
 // beginWithStore opens the replica on a store that has data, or that begins a cluster.
 func (n *Node) beginWithStore(ctx context.Context, hasPeers bool) error {
-	n.reportStore("")
-	n.noteAside()
+	n.keeper.Report()
 	n.exchange.Restored.Store(n.restored && hasPeers)
 	err := n.openReplica()
 	if err == nil && hasPeers && n.exchange.WasForgotten(ctx, n.replica.Peers.IdlePage(n.now())) {
@@ -118,7 +117,7 @@ func (n *Node) beginLater(begin func(context.Context) error) {
 func (n *Node) loadAndBegin(ctx context.Context) (err error) {
 	bootstrap, loaded := n.newBootstrap(), false
 	if datadir.Lost.IsIn(n.options.DataDir) {
-		bootstrap.Vet = n.vetDonors
+		bootstrap.Vet = n.keeper.VetDonors
 	}
 	if len(n.options.Join) > 0 {
 		loaded, err = bootstrap.Run(ctx)
@@ -139,7 +138,7 @@ func (n *Node) loadAndBegin(ctx context.Context) (err error) {
 	if err := n.openReplica(); err != nil {
 		return err
 	}
-	if err := errors.Join(n.finishRestore(), n.endLoss()); err != nil {
+	if err := errors.Join(n.finishRestore(), n.keeper.Dir.EndLoss()); err != nil {
 		return err
 	}
 	if loaded && !n.joinsNewCluster() {
@@ -330,7 +329,7 @@ func (n *Node) startLoops() {
 }
 
 func (n *Node) startClusterLoops() {
-	n.group.Go("stores", n.storeLoop)
+	n.group.Go("stores", n.keeper.Run)
 	n.group.Go("lost members", n.newAddressBook().Run)
 	n.group.Go("pull", n.exchange.PullLoop)
 	n.group.Go("idle pages", n.exchange.IdleLoop)

@@ -17,9 +17,9 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/peering"
+	"github.com/openclaw/clawd/internal/cluster/rebuild"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/core/refill"
-	"github.com/openclaw/clawd/internal/feature/repair"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/listener"
 	"github.com/openclaw/clawd/internal/protocol/resp"
@@ -47,7 +47,7 @@ func Run(ctx context.Context, o Options) error {
 		case errors.Is(err, ErrForgotten) && !asNew:
 			asNew = true
 			log.Warn("starting as a new node", "reason", err)
-		case errors.Is(err, errRebuild):
+		case errors.Is(err, rebuild.ErrDue):
 			restarts-- // it is no failure
 			log.Warn("starting again", "reason", err)
 		case isDamaged && o.rebuildsDamage():
@@ -99,9 +99,6 @@ type Node struct {
 	catchUp   bool       // pull missing rows before being ready
 	forgotten bool       // a peer reported during the start that this node was forgotten
 
-	// foundLosses is what the snapshots of peers have lacked. Only the start writes it.
-	foundLosses map[repair.Attempt]string
-
 	restored    bool             // the store comes from a backup, and no node has started on it since
 	newIdentity bool             // the node that wrote the backup runs: take another identity
 	founding    *founding        // nil unless this node begins a new cluster from a backup
@@ -138,6 +135,7 @@ type Node struct {
 	membership    *membership.Membership
 	clusterHealth *peering.ClusterHealth
 	consistency   *peering.Consistency
+	keeper        *rebuild.Keeper
 	duplicates    *peering.Duplicates
 	search        *membership.Search
 	group         *task.Group
@@ -177,7 +175,8 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		return nil, n.end(ctx, err)
 	}
 	err := open(ctx)
-	if n.damaged(err) && o.rebuildsDamage() && n.markedCause() != repair.Damaged && n.markDamage() {
+	isNewDamage := n.damaged(err) && !o.directory().IsDamaged()
+	if isNewDamage && o.rebuildsDamage() && o.directory().MarkDamage(false) {
 		_ = n.cleanups.run(ctx) // their errors repeat the damage
 		n = newNode(n.options)
 		err = n.open(ctx)
@@ -254,7 +253,6 @@ func newNode(o Options) *Node {
 		fatal:     make(chan error, 1),
 		done:      make(chan struct{}),
 	}
-	n.foundLosses = make(map[repair.Attempt]string)
 	n.client = peering.NewClient(o.Network, &n.clusterID.ClusterID, peering.NewAuth(o.PeerSecret, trusted.Date))
 	n.telemetry = telemetry.NewRecorder(n.registry, o.TopAgents)
 	n.webhook = n.newWebhook()
@@ -325,7 +323,7 @@ func (n *Node) Close(ctx context.Context) error {
 		n.closeErr = n.end(ctx, nil)
 		if errors.Is(n.closeErr, storage.ErrFailed) { // A damaged backup or snapshot of a peer does not fail the store.
 			if errors.Is(n.closeErr, storage.ErrCorrupt) {
-				n.markDamage()
+				n.options.directory().MarkDamage(n.started() == nil)
 			}
 			n.closeErr = explainDamage(n.options, n.closeErr)
 		}

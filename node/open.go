@@ -62,7 +62,10 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.openGossip(sockets); err != nil {
 		return err
 	}
-	n.cleanups.add("history", func(context.Context) error { n.noteHistory(); return nil })
+	n.keeper = newKeeper(n)
+	if !n.options.Solitary {
+		n.cleanups.add("history", func(context.Context) error { n.keeper.NoteHistory(); return nil })
+	}
 	n.cleanups.add("last flush", n.lastFlush)
 	n.cleanups.add("loops", n.stopLoops)
 	if err := n.servePublic(sockets); err != nil {

@@ -37,7 +37,7 @@ var packages = []packageRule{
 	},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
 		"internal/atomicfile",
-		"internal/cluster/clock", "internal/datadir", "internal/feature/repair",
+		"internal/cluster/clock", "internal/datadir", "internal/feature/repair", "internal/cluster/rebuild",
 		"internal/service/backup", "internal/memlimit", "internal/service/shadow",
 		"internal/access", "api", "internal/protocol/envoy", "internal/fastpath", "internal/readloop", "internal/protocol/resp", "api/wire", "internal/service/console", "crdt", "internal/textfile", "mlrefill",
 		"internal/tflite", "internal/core/antientropy", "internal/service/auditlog", "internal/core/bucket", "internal/core/commit", "internal/connlimit", "internal/cluster/discovery", "internal/cluster/flush",
@@ -77,6 +77,10 @@ var packages = []packageRule{
 		"internal/access", "api", "internal/readloop", "api/wire", "crdt", "internal/core/antientropy", "internal/core/bucket", "internal/core/commit", "internal/cluster/health", "internal/listener",
 		"internal/cluster/membership", "internal/network", "internal/core/refill", "internal/feature/keyvalue", "internal/feature/replica", "internal/core/replication", "internal/report", "internal/core/rights", "internal/task",
 		"internal/cluster/telemetry", "internal/pki", "ratelimit", "storage", "internal/cluster/deciding", "internal/core/decider",
+	}},
+	{path: "internal/cluster/rebuild", job: "replaces the store of a node that is too old or damaged", imports: []string{
+		"crdt", "storage", "internal/cluster/health", "internal/cluster/membership", "internal/cluster/peering", "internal/core/antientropy",
+		"internal/datadir", "internal/feature/repair", "internal/report", "internal/task",
 	}},
 	{path: "internal/cluster/deciding", job: "brings conditional writes to the deciding nodes of their keys", imports: []string{
 		"api", "crdt", "internal/core/decider", "internal/task",

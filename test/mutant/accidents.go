@@ -27,6 +27,13 @@ var accidents = []Mutant{
 		Test:   "test/sim/operation.TestNoScheduleBreaksAPromise", Seeds: 300,
 	},
 	{
+		Name:   "refusedforever",
+		Why:    "a snapshot that was refused by a wrong clock stays refused after its correction",
+		Edits:  []Edit{{"internal/feature/repair.(*Planner).attemptAt", "p.clock.LastJump()", "0"}},
+		Breaks: []string{"promise"},
+		Test:   "test/sim/operation.TestHistoriesThatFoundBugs", Seeds: 1,
+	},
+	{
 		Name:   "emptyfirst",
 		Why:    "a node that began empty does not notice that it lacks idle rows",
 		Edits:  []Edit{{"internal/feature/repair.withReceipt", "min(receipt.Dropped, r.Seq)", "0"}},
@@ -111,7 +118,7 @@ var accidents = []Mutant{
 	{
 		Name:   "damageunmarked",
 		Why:    "damage that appears after the start leaves no mark",
-		Edits:  []Edit{{"node.(*Node).markDamage", "mark := datadir.Damaged", "mark := datadir.Mark(\"other\")"}},
+		Edits:  []Edit{{"internal/cluster/rebuild.Directory.MarkDamage", "mark := datadir.Damaged", "mark := datadir.Mark(\"other\")"}},
 		Breaks: []string{Failed},
 		Test:   "node.TestDamageThatAppearsLaterIsRebuiltAtTheNextStart", Seeds: 1,
 	},

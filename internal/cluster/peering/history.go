@@ -62,7 +62,7 @@ func Survey(members []membership.Member, relate func(membership.Member) (repair.
 	peers := make([]repair.Peer, len(members))
 	var wg sync.WaitGroup
 	for i, m := range members {
-		peers[i] = repair.Peer{Node: m.Node, Name: m.Name, Ready: m.Phase == health.Ready.String()}
+		peers[i] = repair.Peer{Node: m.Node, Run: m.Run, Name: m.Name, Ready: m.Phase == health.Ready.String()}
 		if m.Phase == health.Joining.String() {
 			continue // it has no replica
 		}

@@ -5,6 +5,7 @@
 // is damaged, loads the snapshot of a donor, and adds what only its own store has.
 //
 // [Relate] compares two histories, [Decide] chooses donors or names the operator's choices, and
-// [Merge] completes a snapshot. Majorities and the calendar prove nothing here. The package starts
-// no goroutine and reads no clock, and it never changes the old store.
+// [Merge] completes a snapshot. A [Planner] combines them for one process, in a node and in the
+// simulator. Majorities and the calendar prove nothing here. The package starts no goroutine, takes
+// the time from its caller, and never changes the old store.
 package repair

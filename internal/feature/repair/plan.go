@@ -23,6 +23,7 @@ const (
 // Peer is a live member.
 type Peer struct {
 	Node     crdt.NodeID
+	Run      crdt.Origin
 	Name     string
 	Ready    bool
 	Answered bool // else the relation is unknown
@@ -51,6 +52,8 @@ type Plan struct {
 	Turn int
 	// Problem is the text for the status, with the operator's choices.
 	Problem string
+
+	situation Situation
 }
 
 // HasDonor reports whether the node can be rebuilt, now or soon.
@@ -58,7 +61,7 @@ func (p *Plan) HasDonor() bool { return len(p.Donors) > 0 || p.Awaits }
 
 // Decide returns the plan for a situation.
 func Decide(s Situation) Plan {
-	p := Plan{Cause: s.cause()}
+	p := Plan{Cause: s.cause(), situation: s}
 	if p.Cause == "" {
 		return p
 	}
@@ -81,7 +84,7 @@ func Decide(s Situation) Plan {
 	}
 	switch {
 	case s.Crowded:
-		return Plan{Cause: p.Cause, Problem: string(p.Cause) + ", but " + NoRoom}
+		return Plan{Cause: p.Cause, Problem: string(p.Cause) + ", but " + NoRoom, situation: s}
 	case p.HasDonor():
 		p.Problem = string(p.Cause) + ", so this node loads the state of a ready peer"
 	default:

@@ -17,13 +17,6 @@ import (
 
 var kindNames = map[crdt.Kind]string{crdt.KindBucket: "budgets", crdt.KindCounter: "counters", crdt.KindUsage: "sums of bills"}
 
-// Attempt identifies the conditions under which Merge has found a loss. Another attempt is useful
-// when the donor has restarted, or when the clock has jumped: the time decides which totals must last.
-type Attempt struct {
-	Donor    crdt.Origin
-	LastJump int64
-}
-
 // checkTotals describes the totals that are lower in the merged store than in the old one.
 func (m *merger) checkTotals(now crdt.Instant) (loss string, err error) {
 	tomorrow := crdt.Instant{Wall: now.Wall + idleRows} // allows for the donor's clock

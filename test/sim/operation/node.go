@@ -3,7 +3,6 @@ package operation
 import (
 	"bytes"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -20,16 +19,16 @@ import (
 	"github.com/openclaw/clawd/test/sim/rig"
 )
 
-// node does on a machine what package node does in a process. Without a replica, a process waits
-// for a donor.
+// node is a machine whose process carries out the decisions of a repair.Planner. Without a replica,
+// the process waits for a donor.
 type node struct {
 	*rig.Machine
 	directory
-	clock       *clock.Clock // nil without a process
-	rightSince  int64        // the true time since which both of its clocks have been right
-	isSteady    bool         // for more than a day
-	problem     string       // of its status
-	foundLosses map[repair.Attempt]string
+	clock      *clock.Clock // nil without a process
+	rightSince int64        // the true time since which both of its clocks have been right
+	isSteady   bool         // for more than a day
+	problem    string       // of its status
+	planner    *repair.Planner
 }
 
 // directory is what a data directory has beside the store.
@@ -64,7 +63,7 @@ func (w *world) boot(n *node) {
 	}
 	n.Trusted = n.clock.Instant
 	n.rightSince = never
-	n.foundLosses = make(map[repair.Attempt]string)
+	n.planner = repair.NewPlanner(n.clock)
 	if n.unreadable {
 		w.setAside(n)
 	}
@@ -110,16 +109,23 @@ func (w *world) begin(n *node) {
 		return
 	}
 	plan, _ := w.decide(n, own)
-	replaced := slices.ContainsFunc(plan.Donors, func(p repair.Peer) bool { return w.rebuild(n, own, w.nodes[p.Name[0]-'a']) })
-	if !replaced && plan.Cause == repair.Damaged {
-		w.Seen["wait for a donor"]++
-		if !n.acceptsLoss || n.from != "" {
+	for len(plan.Donors) > 0 {
+		if w.rebuild(n, own, &plan) {
+			w.open(n)
 			return
 		}
+		plan, _ = w.decide(n, own)
+	}
+	switch plan.Fallback(true) {
+	case repair.Wait:
+		w.Seen["wait for a donor"]++
+	case repair.GiveUp:
 		w.setAside(n)
 		n.had = 0
+		w.open(n)
+	case repair.Serve:
+		w.open(n)
 	}
-	w.open(n)
 }
 
 func (w *world) open(n *node) {
@@ -150,10 +156,9 @@ func (w *world) decide(n *node, own *repair.History) (repair.Plan, []repair.Peer
 		if n.lost != nil {
 			relation = repair.RelateLost(n.lost, peer.history)
 		}
-		relation.Loss += n.foundLosses[n.attemptAt(peer)]
-		s.Peers = append(s.Peers, repair.Peer{Node: peer.ID, Name: peer.Name, Ready: true, Answered: true, Relation: relation})
+		s.Peers = append(s.Peers, repair.Peer{Node: peer.ID, Run: peer.Run, Name: peer.Name, Ready: true, Answered: true, Relation: relation})
 	}
-	plan := repair.Decide(s)
+	plan := n.planner.Plan(s)
 	if plan.Problem != n.problem {
 		w.Logf("%v has the problem %q: %+v", n, plan.Problem, s.Peers)
 	}
@@ -161,24 +166,20 @@ func (w *world) decide(n *node, own *repair.History) (repair.Plan, []repair.Peer
 	return plan, s.Peers
 }
 
-func (n *node) attemptAt(donor *node) repair.Attempt {
-	return repair.Attempt{Donor: donor.Run, LastJump: n.clock.LastJump()}
-}
-
-func (w *world) rebuild(n *node, own *repair.History, donor *node) (replaced bool) {
+// rebuild tries the first donor of a plan.
+func (w *world) rebuild(n *node, own *repair.History, plan *repair.Plan) (replaced bool) {
+	donor := w.nodes[plan.Donors[0].Name[0]-'a']
 	next := &rig.Machine{Disk: storage.NewMemory()}
 	w.LoadFrom(next, donor.Machine)
-	old, loaded := w.OpenDisk(n.Machine), w.OpenDisk(next)
-	loss, err := repair.Merge(n.Trusted(), repair.Stores{Old: old.Queries, Loaded: loaded, Own: own, Damaged: n.damaged})
+	outcome, err := n.planner.Complete(plan, repair.Candidate{
+		Donor: donor.Run, Old: w.OpenDisk(n.Machine), Loaded: w.OpenDisk(next), Own: own, Damaged: n.damaged,
+	})
 	w.Must(err)
-	w.Logf("%v loads from %v, with the loss %q", n, donor, loss)
-	if loss != "" && !n.acceptsLoss {
+	w.Logf("%v loads from %v, with the loss %q", n, donor, outcome.Loss)
+	if !outcome.Replaces {
 		w.Note(n.Machine, "refused snapshot")
-		n.foundLosses[n.attemptAt(donor)] = loss
 		return false
 	}
-	_, err = replica.CarryOver(old, loaded)
-	w.Must(err)
 	n.Disk = next.Disk
 	w.Note(n.Machine, "rebuild")
 	if n.acceptsLoss {
@@ -200,7 +201,7 @@ func (w *world) round(after time.Duration) {
 			w.begin(n)
 			continue
 		}
-		if plan := w.exchange(n); len(plan.Donors) > 0 {
+		if plan := w.exchange(n); plan.Restarts(len(w.nodes)) { // a restart takes no time, so no node waits for its turn
 			w.stop(n)
 			w.boot(n)
 			continue
