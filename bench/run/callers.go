@@ -37,9 +37,6 @@ type callerCost struct {
 
 const threeLimits = "plan"
 
-// notReached is the scene whose goal is an aim. Each call with asyncio still has a request of its own.
-const notReached = "Python, 50 at once"
-
 var callerScenes = []struct {
 	label     string
 	load      callerLoad
@@ -105,8 +102,7 @@ func callerCosts(ctx context.Context, b *bench) (s section, err error) {
 			s.row(label, wholeMedian(ours.cpu), wholeMedian(theirs.cpu), spread(ratio), wholeMedian(ours.server), wholeMedian(theirs.server),
 				wholeMedian(ours.latency), wholeMedian(theirs.latency))
 			if most, has := scene.goals[language.name]; has {
-				cost := goal.AtMost(label+": CPU of the caller ÷ baseline", median(ratio), most, "%.2f")
-				s.Goals = append(s.Goals, cost.AimIf(label == notReached))
+				s.Goals = append(s.Goals, goal.AtMost(label+": CPU of the caller ÷ baseline", median(ratio), most, "%.2f"))
 			}
 		}
 	}

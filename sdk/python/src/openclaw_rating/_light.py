@@ -8,6 +8,7 @@ httptools is missing, if they need a proxy, or if a tracer or a mock has replace
 from __future__ import annotations
 
 import asyncio
+import math
 import select
 import socket
 import ssl
@@ -109,9 +110,13 @@ class _Connection:
             return False
         if not hasattr(select, "poll"):
             return not select.select([self.descriptor], [], [], 0)[0]
+        return not self._poller.poll(0)
+
+    @cached_property
+    def _poller(self) -> select.poll:
         poller = select.poll()
         poller.register(self.descriptor, select.POLLIN)
-        return not poller.poll(0)
+        return poller
 
     def close(self) -> None:
         raise NotImplementedError
@@ -132,6 +137,7 @@ class _Pool(Generic[C]):
         self._proxied = bool(getproxies())
         self._idle: defaultdict[str, deque[C]] = defaultdict(deque)
         self._closed = False
+        self._originals: tuple[object, object] = None, None
 
     @cached_property
     def _tls(self) -> ssl.SSLContext:
@@ -141,9 +147,15 @@ class _Pool(Generic[C]):
         """Whether the calls to a base URL can do without httpx2."""
         if not HAS_PARSER or (self._proxied and not is_loopback(target_of(url).host)):
             return False
-        return all(map(_is_original, self._replaceable()))
+        outer, inner = self._replaceable()
+        if outer is self._originals[0] and inner is self._originals[1]:
+            return True
+        if not (_is_original(outer) and _is_original(inner)):
+            return False
+        self._originals = outer, inner
+        return True
 
-    def _replaceable(self) -> tuple[object, ...]:
+    def _replaceable(self) -> tuple[object, object]:
         """The methods that tracers and mocks replace."""
         raise NotImplementedError
 
@@ -217,7 +229,7 @@ class Light(_Pool[_Blocking]):
         super().__init__(tls)
         self._places = threading.Semaphore(MAX_CONNECTIONS)
 
-    def _replaceable(self) -> tuple[object, ...]:
+    def _replaceable(self) -> tuple[object, object]:
         return httpx2.HTTPTransport.handle_request, httpcore2.ConnectionPool.handle_request
 
     def post(self, post: Post) -> Reply:
@@ -257,23 +269,36 @@ class _Awaiting(_Connection, asyncio.BufferedProtocol):
         self._buffer = memoryview(bytearray(4096))
         self._waiter: asyncio.Future[Reply] | None = None
         self._lost = False
+        self._loop = asyncio.get_running_loop()
+        self._deadline = math.inf
+        self._alarm: asyncio.TimerHandle | None = None
+        self._alarm_at = math.inf
 
-    async def exchange(self, post: Post) -> Reply:
+    def exchange(self, post: Post) -> asyncio.Future[Reply]:
         if self._lost:
             raise httpx2.ReadError("the server has closed the connection")
-        loop = asyncio.get_running_loop()
-        self._waiter = loop.create_future()
+        self._waiter = self._loop.create_future()
         seconds = _read_seconds(post)
-        alarm = None if seconds is None else loop.call_later(seconds, self._time_out)
-        try:
-            self.transport.write(post.message)
-            return await self._waiter
-        finally:
-            if alarm is not None:
-                alarm.cancel()
+        self._deadline = math.inf if seconds is None else self._loop.time() + seconds
+        # A timer for each call is expensive. So the alarm of an earlier call stays, and moves on when it rings.
+        if self._deadline < self._alarm_at:
+            self._set_alarm(self._deadline)
+        self.transport.write(post.message)
+        return self._waiter
 
-    def _time_out(self) -> None:
-        self._finish(httpx2.ReadTimeout("timed out"))
+    def _set_alarm(self, at: float) -> None:
+        if self._alarm is not None:
+            self._alarm.cancel()
+        self._alarm = None if at == math.inf else self._loop.call_at(at, self._ring)
+        self._alarm_at = at
+
+    def _ring(self) -> None:
+        if self._waiter is None or self._waiter.done():
+            self._set_alarm(math.inf)
+        elif self._deadline > self._alarm_at:
+            self._set_alarm(self._deadline)
+        else:
+            self._finish(httpx2.ReadTimeout("timed out"))
 
     def get_buffer(self, sizehint: int) -> memoryview:
         return self._buffer
@@ -286,6 +311,7 @@ class _Awaiting(_Connection, asyncio.BufferedProtocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._lost = True
+        self._set_alarm(math.inf)
         if exc is None:
             self.buffer_updated(0)
         else:
@@ -315,7 +341,7 @@ class AsyncLight(_Pool[_Awaiting]):
         super().__init__(tls)
         self._places = asyncio.Semaphore(MAX_CONNECTIONS)
 
-    def _replaceable(self) -> tuple[object, ...]:
+    def _replaceable(self) -> tuple[object, object]:
         pool = httpcore2.AsyncConnectionPool
         return httpx2.AsyncHTTPTransport.handle_async_request, pool.handle_async_request
 

@@ -147,6 +147,13 @@ class Decision:
     def parse(cls, body: JSON) -> Decision:
         """Create an instance from a node's JSON."""
         limits = tuple(body.get("limits", ()))
+        strict = False
+        holders: list[str] = []
+        for one in limits:
+            if one.get("mode") == "strict":
+                strict = True
+            if "elsewhere" in one:
+                holders += [holder["node"] for holder in one["elsewhere"]]
         return cls(
             body["allowed"],
             body["agent"],
@@ -160,8 +167,8 @@ class Decision:
             limits,
             body.get("binding", ""),
             body.get("reason", ""),
-            any(one.get("mode") == "strict" for one in limits),
-            tuple(dict.fromkeys(holder["node"] for one in limits for holder in one.get("elsewhere", ()))),
+            strict,
+            tuple(dict.fromkeys(holders)) if holders else (),
             body.get("cause", ""),
             body.get("detail", "") if "cause" in body else "",
         )
