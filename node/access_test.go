@@ -22,7 +22,7 @@ func firstKey(t *testing.T, n *Node) wire.APIKey {
 	if verdict != access.Admitted {
 		t.Fatal(verdict)
 	}
-	k, err := n.service.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: "admin"})
+	k, err := n.service.Admin.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: "admin"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,17 +40,17 @@ func TestKeysAndRevocationsReachEveryNode(t *testing.T) {
 	nodes := trio(t)
 	admin := firstKey(t, nodes[0])
 	by, _ := nodes[0].guard.Identify([]byte(admin.Key), true, time.Now().UnixMilli())
-	victim, err := nodes[0].service.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: "consumer", Tenant: "acme"})
+	victim, err := nodes[0].service.Admin.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: "consumer", Tenant: "acme"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range nodes {
 		eventually(t, "the key works", func() bool { return n.admits(victim.Key) && n.admits(admin.Key) && !n.admits("") })
 	}
-	if err := nodes[1].service.RevokeAPIKey(t.Context(), by, admin.ID); !errors.Is(err, api.ErrConflict) {
+	if err := nodes[1].service.Admin.RevokeAPIKey(t.Context(), by, admin.ID); !errors.Is(err, api.ErrConflict) {
 		t.Errorf("the last admin key was revoked: %v", err)
 	}
-	if err := nodes[1].service.RevokeAPIKey(t.Context(), by, victim.ID); err != nil {
+	if err := nodes[1].service.Admin.RevokeAPIKey(t.Context(), by, victim.ID); err != nil {
 		t.Fatal(err)
 	}
 	began := time.Now()
@@ -59,7 +59,7 @@ func TestKeysAndRevocationsReachEveryNode(t *testing.T) {
 	}
 	t.Logf("a revocation took %v to reach three nodes", time.Since(began))
 
-	fresh, err := nodes[2].service.RotateAPIKey(t.Context(), by, admin.ID, 0)
+	fresh, err := nodes[2].service.Admin.RotateAPIKey(t.Context(), by, admin.ID, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -206,7 +206,7 @@ func BenchmarkConsumeOverHTTP(b *testing.B) {
 			field := ""
 			if keyed {
 				by, _ := n.guard.Identify(nil, true, 0)
-				k, err := n.service.CreateAPIKey(b.Context(), by, wire.NewAPIKey{Role: "admin"})
+				k, err := n.service.Admin.CreateAPIKey(b.Context(), by, wire.NewAPIKey{Role: "admin"})
 				if err != nil {
 					b.Fatal(err)
 				}

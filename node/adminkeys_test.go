@@ -48,7 +48,7 @@ func TestAdminKeyFile(t *testing.T) {
 		t.Error("not exactly the key of the file is admitted")
 	}
 	by, _ := n.guard.Identify([]byte(first.Reveal()), false, 0)
-	made, err := n.service.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: "consumer", Tenant: "acme"})
+	made, err := n.service.Admin.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: "consumer", Tenant: "acme"})
 	if err != nil || made.CreatedBy != first.ID() {
 		t.Fatalf("%+v %v", made, err)
 	}

@@ -116,7 +116,7 @@ func TestANewClusterStartsFromABackup(t *testing.T) {
 			first.Backups.RestoreFrom = archive
 			again := open(t, first)
 			waitReady(t, again)
-			if again.ID() != nodes[0].ID() || again.founding != nil || admitted(t, "bot", 3, again) != 0 {
+			if again.ID() != nodes[0].ID() || again.restore.Founds() || admitted(t, "bot", 3, again) != 0 {
 				t.Error("a restart restored the backup again")
 			}
 		})

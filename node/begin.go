@@ -9,15 +9,18 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/cluster/edge"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/peering"
+	"github.com/openclaw/clawd/internal/cluster/rightskeeper"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/feature/repair"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/memlimit"
+	"github.com/openclaw/clawd/internal/service/edgehome"
 	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/storage"
 )
@@ -29,7 +32,7 @@ func (n *Node) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if repair.IsEmpty(own) && n.founding == nil && (len(n.options.Join) > 0 || n.options.Backups.RestoreFrom != "") {
+	if repair.IsEmpty(own) && !n.restore.Founds() && (len(n.options.Join) > 0 || n.options.Backups.RestoreFrom != "") {
 		n.beginLater(n.loadAndBegin)
 		return nil
 	}
@@ -48,19 +51,19 @@ func (n *Node) begin(ctx context.Context) error {
 		if err := n.duplicates.AwaitPeer(ctx); err != nil {
 			return err
 		}
-		n.learnTime(ctx)
+		n.time.Learn(ctx)
 		if err := n.duplicates.Reject(ctx); err != nil {
 			return err
 		}
 	}
-	if err := n.checkFounding(); err != nil {
+	if err := n.restore.CheckFounding(n.membership.Alive()); err != nil {
 		return err
 	}
-	hasPeers = hasPeers && (n.founding == nil || !n.restored) // the first node of a new cluster has nobody to catch up with
+	hasPeers = hasPeers && (!n.restore.Founds() || !n.restore.IsRestored()) // the first node of a new cluster has nobody to catch up with
 	if !hasPeers {
 		return n.beginWithStore(ctx, false)
 	}
-	own.Restored = n.restored
+	own.Restored = n.restore.IsRestored()
 	plan := n.keeper.Plan(ctx, own)
 	if plan.Cause == "" {
 		return n.beginWithStore(ctx, true)
@@ -81,7 +84,7 @@ func (n *Node) begin(ctx context.Context) error {
 // beginWithStore opens the replica on a store that has data, or that begins a cluster.
 func (n *Node) beginWithStore(ctx context.Context, hasPeers bool) error {
 	n.keeper.Report()
-	n.exchange.Restored.Store(n.restored && hasPeers)
+	n.exchange.Restored.Store(n.restore.IsRestored() && hasPeers)
 	err := n.openReplica()
 	if err == nil && hasPeers && n.exchange.WasForgotten(ctx, n.replica.Peers.IdlePage(n.now())) {
 		err = errors.Join(ErrForgotten, n.markForgotten()) // Open starts a new node, before this one has answered a call
@@ -90,7 +93,7 @@ func (n *Node) beginWithStore(ctx context.Context, hasPeers bool) error {
 		n.forgotten = errors.Is(err, ErrForgotten)
 		return err
 	}
-	if n.restored && hasPeers {
+	if n.restore.IsRestored() && hasPeers {
 		if err := n.replica.Peers.Enrol(n.now()); err != nil {
 			return err
 		}
@@ -131,7 +134,7 @@ func (n *Node) loadAndBegin(ctx context.Context) (err error) {
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
-	n.learnTime(ctx)
+	n.time.Learn(ctx)
 	if err := n.firstOfItsName(); err != nil {
 		return err
 	}
@@ -223,11 +226,11 @@ func (n *Node) becomeReady(ctx context.Context) error {
 			return nil
 		}
 	}
-	if err := n.exchange.Rejoin(ctx, min(n.options.SyncWait, rosterPatience)); err != nil && ctx.Err() == nil {
+	if err := n.exchange.Rejoin(ctx, min(n.options.SyncWait, rightskeeper.RosterPatience)); err != nil && ctx.Err() == nil {
 		n.log.Warn("cannot record that this node is back: for up to a minute, replicas=all does not wait for it", "error", err)
 	}
-	n.exchange.SeekVote(ctx, min(n.options.SyncWait, rosterPatience))
-	n.awaitRights(ctx)
+	n.exchange.SeekVote(ctx, min(n.options.SyncWait, rightskeeper.RosterPatience))
+	n.rights.AwaitPart(ctx)
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -243,7 +246,12 @@ func (n *Node) startServing() {
 	n.startExchange()
 	n.flusher = n.newFlusher()
 	n.flusher.Disk = n.disk
+	n.rights = n.newRights()
 	n.serve(n.replica)
+	n.home.Serve(&edgehome.Loaded{
+		Self:    edge.Address{Node: n.id.node, Name: n.id.name, Peer: n.advertise.peer},
+		Replica: n.replica, Service: n.service, Exchange: n.exchange, Peers: n.peers,
+	})
 	if n.catchUp && n.health.Advance(health.Syncing) {
 		n.membership.Announce(n.health.Phase)
 	}
@@ -265,8 +273,9 @@ func (n *Node) openReplica() error {
 	t := n.options.tuning
 	memory := memoryDefaults()
 	n.refill = n.newRefill()
-	n.clusterID.HasOwnData.Store(!n.restored)
-	copied, confirmed, err := n.checkOrigin()
+	n.clusterID.HasOwnData.Store(!n.restore.IsRestored())
+	confirmed := datadir.Confirmed.IsIn(n.options.DataDir)
+	copied, err := rightskeeper.IsCopy(n.options.DataDir, n.store, n.id.node, n.log)
 	if err != nil {
 		return err
 	}
@@ -281,7 +290,8 @@ func (n *Node) openReplica() error {
 			SpareBytes:   int(memory.SpareBytes),
 			CachedBytes:  int(memory.KeyCacheBytes(memlimit.Bytes())),
 			MaxHolds:     int(memory.HoldBytes / openHoldBytes), MaxEndedHolds: memlimit.Count(endedHoldBytes, 8, maxHolds),
-			Setting: n.process.LearnSetting, Quotas: n.guard, Copied: copied, RolledBack: n.dropOrigin, Restored: n.restored,
+			Setting: n.process.LearnSetting, Quotas: n.guard, Copied: copied, Restored: n.restore.IsRestored(),
+			RolledBack:  func() { rightskeeper.DropOrigin(n.options.DataDir, n.log) },
 			Features:    []func(*replica.Replica){n.home.Attach},
 			Unconfirmed: !confirmed, EndTombstones: replica.TombstoneLife,
 		}, now)
@@ -307,16 +317,16 @@ func (n *Node) startLoops() {
 		{"tick", n.tickLoop},
 		{"processors", n.processorsLoop},
 		{"refill", n.newPlanner().run},
-		{"strict limits", n.rightsLoop},
-		{"rights", n.transferLoop},
-		{"collection", n.collectLoop},
+		{"strict limits", n.rights.Run},
+		{"rights", n.rights.RunTransfers},
+		{"collection", n.newCollector().Run},
 		{"consistency check", n.consistency.Run},
 		{"disk", func(ctx context.Context) error { return n.disk.Run(ctx, n.store) }},
-		{"access", n.service.AccessLoop},
-		{"file admins", n.service.FileAdminLoop},
+		{"access", n.service.Admin.AccessLoop},
+		{"file admins", n.service.Admin.FileAdminLoop},
 		{"quota recount", n.service.RecountLoop},
 		{"webhook", n.webhook.Run},
-		{"backups", n.backupLoop},
+		{"backups", n.backups.Run},
 		{"activity samples", func(ctx context.Context) error { // also while nobody watches: the console shows the last minutes
 			return task.Every(ctx, telemetry.SampleInterval, n.state.NewSampler().Sample)
 		}},
@@ -336,15 +346,15 @@ func (n *Node) startClusterLoops() {
 	n.group.Go("cluster statistics", n.statistics.Run)
 	n.group.Go("duplicates", n.duplicates.Loop)
 	n.group.Go("cluster", n.clusterHealth.Run)
-	n.group.Go("edge nodes", n.homeLoop)
+	n.group.Go("edge nodes", n.home.Run)
 }
 
 func (n *Node) stopLoops(ctx context.Context) (err error) {
 	n.stopDeciding(ctx)
 	if n.leaving.Load() {
 		err = n.depart(ctx)
-	} else {
-		n.leaveRoster(ctx, false)
+	} else if n.started() == nil {
+		n.rights.LeaveRoster(ctx, false)
 	}
 	n.membership.Interrupt()
 	_ = n.group.Stop() // what a task failed with is reported by end, once

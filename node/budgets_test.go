@@ -142,7 +142,7 @@ func BenchmarkListBudgets(b *testing.B) {
 		}
 		<-n.Ready()
 		p := wire.Policy{Name: "all", Match: "*", Capacity: 1_000_000, Terms: ratelimit.Terms{Window: &ratelimit.Window{Unit: ratelimit.Monthly}}}
-		if _, err := n.service.PutPolicy(b.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
+		if _, err := n.service.Admin.PutPolicy(b.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
 			b.Fatal(err)
 		}
 		for i := range agents {
@@ -154,7 +154,7 @@ func BenchmarkListBudgets(b *testing.B) {
 		for name, q := range map[string]api.BudgetQuery{"nearest": {Nearest: true, Limit: 10}, "name": {Limit: 100}} {
 			b.Run(fmt.Sprintf("%s/%d", name, agents), func(b *testing.B) {
 				for q.Tenant = api.DefaultTenant; b.Loop(); {
-					list, err := n.service.ListBudgets(b.Context(), &q)
+					list, err := n.service.Admin.ListBudgets(b.Context(), &q)
 					if err != nil || len(list.Budgets) != q.Limit || q.Nearest && list.Budgets[0].Used != fmt.Sprint(agents) {
 						b.Fatal(list, err)
 					}

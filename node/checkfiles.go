@@ -7,6 +7,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/discovery"
 	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/listener"
+	"github.com/openclaw/clawd/internal/service/backup"
 )
 
 // CheckFiles reads the files that the options name, as Open does, and reports
@@ -30,7 +31,7 @@ func (o Options) CheckFiles() error {
 	}
 	_, err = loadModel(o.RefillModel)
 	check(err)
-	check((&Node{options: o.WithDefaults()}).checkBackupTarget())
+	check(backup.CheckTarget(o.WithDefaults().DataDir, o.Backups))
 	check(discovery.CheckFiles(o.Join))
 	return errors.Join(errs...)
 }

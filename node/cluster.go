@@ -13,6 +13,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/health"
+	"github.com/openclaw/clawd/internal/service/backup"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -46,11 +47,11 @@ func (p *public) Backup(ctx context.Context, directory string) (wire.BackupRespo
 	if !filepath.IsAbs(directory) {
 		return wire.BackupResponse{}, api.Invalid("directory", "is not an absolute path")
 	}
-	if err := p.n.checkBackupDir(directory); err != nil {
+	if err := backup.CheckDirectory(p.n.options.DataDir, directory); err != nil {
 		return wire.BackupResponse{}, err
 	}
 	began := p.n.options.Now()
-	m, err := p.n.backUp(ctx, directory)
+	m, err := p.n.backups.WriteDirectory(ctx, directory)
 	switch {
 	case errors.Is(err, storage.ErrNotEmpty):
 		return wire.BackupResponse{}, fmt.Errorf("%w: %w", api.ErrConflict, err)

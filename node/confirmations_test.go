@@ -24,10 +24,10 @@ func TestPeersConfirmAWriteOnTheStream(t *testing.T) {
 		for range writes {
 			key := fmt.Sprint("k", written)
 			written++
-			if _, err := a.service.PutKey(t.Context(), put(key, "v")); err != nil {
+			if _, err := a.service.Store.PutKey(t.Context(), put(key, "v")); err != nil {
 				t.Fatal(err)
 			}
-			if have, err := a.service.AwaitReplicas(t.Context(), api.ReplicasAll, time.Minute); have != 2 || err != nil {
+			if have, err := a.service.Store.AwaitReplicas(t.Context(), api.ReplicasAll, time.Minute); have != 2 || err != nil {
 				t.Fatalf("%d replicas, %v", have, err)
 			}
 			if stored, err := b.store.HasRegister("kdefault\x00" + key); !stored || err != nil {

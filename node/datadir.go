@@ -11,6 +11,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/datadir"
+	"github.com/openclaw/clawd/internal/service/restore"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -23,7 +24,7 @@ func openStore(o Options, certified crdt.NodeID, hooks storage.Options) (store *
 	if err := datadir.FinishRebuild(o.DataDir); err != nil {
 		return nil, false, err
 	}
-	if err := replaceStore(o); err != nil {
+	if err := restore.ReplaceStore(o.DataDir, o.Now(), o.Logger); err != nil {
 		return nil, false, err
 	}
 	if err := setForgottenAside(o, certified); err != nil {

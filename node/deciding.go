@@ -24,7 +24,7 @@ func (b peerBackend) Decide(ctx context.Context, r api.PeerRequest) ([]byte, err
 	if b.n.started() != nil {
 		return peering.AnswerJSON(ctx, r, new(deciding.Question), deciding.AnswerWhileLoading)
 	}
-	return peering.AnswerJSON(ctx, r, new(deciding.Question), b.n.service.Conditions.Answer)
+	return peering.AnswerJSON(ctx, r, new(deciding.Question), b.n.service.Store.Conditions.Answer)
 }
 
 // Queue implements api.PeerDecider. A node that starts or stops leaves the queues to the next one.
@@ -48,7 +48,7 @@ func (n *Node) stopDeciding(ctx context.Context) {
 	if n.started() != nil {
 		return
 	}
-	if err := n.service.Conditions.Stop(ctx); err != nil {
+	if err := n.service.Store.Conditions.Stop(ctx); err != nil {
 		n.log.Debug("the last conditional writes are left to the last flush", "error", err)
 	}
 }

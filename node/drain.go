@@ -82,7 +82,7 @@ func (n *Node) handOver() bool {
 			heirs = append(heirs, uint64(m.Node))
 		}
 	}
-	budgets, pools := n.handOverRights(false), n.handOverPools(heirs)
+	budgets, pools := n.rights.HandOver(false), n.handOverPools(heirs)
 	stated, err := n.replica.Peers.Stop(n.now())
 	if err != nil {
 		n.log.Warn("cannot record that this node stops in order: it counts for majorities until it is forgotten", "error", err)

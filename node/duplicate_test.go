@@ -15,6 +15,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/peering"
+	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/test/faults"
 )
 
@@ -80,7 +81,7 @@ func copied(t *testing.T, n *Node) string {
 	if err := Restore(backup, dir, nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Remove(restoredMark(dir)); err != nil { // a copy does not say that it is one
+	if err := os.Remove(datadir.Restored.Path(dir)); err != nil { // a copy does not say that it is one
 		t.Fatal(err)
 	}
 	return dir

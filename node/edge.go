@@ -7,19 +7,18 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/edge"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/peering"
-	"github.com/openclaw/clawd/internal/cluster/telemetry"
+	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/fastpath"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/network"
 	"github.com/openclaw/clawd/internal/service"
+	"github.com/openclaw/clawd/internal/service/edgenode"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -79,11 +78,15 @@ func (n *Node) openEdge(ctx context.Context) (err error) {
 		Grace: o.Edge.Grace, MaxBuckets: o.HotAgents, Defaults: peering.DefaultsHash(o.DefaultPolicy),
 		Open: n.openEdgeReplica,
 	})
-	n.edge = n.newEdgeRole(limiter)
-	n.exportEdge()
-	n.cleanups.add("last report", n.edge.lastReport)
-	n.group.Go("reports", n.edge.run)
-	n.group.Go("search", n.edge.search)
+	n.edge = edgenode.New(edgenode.Options{
+		Limiter: limiter, Name: n.id.name, Cluster: o.Cluster, DataDir: datadir.Absolute(o.DataDir), Join: o.Join, Network: o.Network,
+		GossipKey: o.GossipKey, PeerSecret: o.PeerSecret, PeerCerts: n.peerCerts, StrictAuth: o.StrictAuth, HeapHeadroom: o.HeapHeadroom,
+		Grace: o.Edge.Grace, FlushInterval: o.FlushInterval, JoinInterval: o.tuning.joinInterval, DrainTimeout: o.DrainTimeout,
+		Now: n.now, SystemTime: o.Now, Guard: n.guard, Health: n.health, Registry: n.registry, Telemetry: n.telemetry, Group: n.group, Log: n.log,
+	})
+	n.cleanups.add("last report", n.edge.LastReport)
+	n.group.Go("reports", n.edge.Run)
+	n.group.Go("search", n.edge.Search)
 	n.group.Go("processors", n.processorsLoop)
 	if err := n.servePublic(s); err != nil {
 		return err
@@ -125,38 +128,10 @@ func (n *Node) openEdgeReplica(store *storage.Store) (r *replica.Replica, err er
 	return r, err
 }
 
-// exportEdge registers the metrics that read the state of an edge node.
-func (n *Node) exportEdge() {
-	state := n.edge.limiter.Node
-	gauge := func(name, help string, labels prometheus.Labels, value func() float64) {
-		n.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}, value))
-	}
-	gauge("clawd_edge_staleness_seconds", "Time since the last complete answer of a full node to this edge node.", nil, func() float64 {
-		return time.Duration(n.now().Mono - state.Status().Heard).Seconds()
-	})
-	gauge("clawd_edge_buckets", "Buckets in the memory of this edge node.", nil, func() float64 {
-		if r := state.Replica(); r != nil {
-			return float64(r.Buckets.Cells.InMemory())
-		}
-		return 0
-	})
-	for reason := range n.health.Degraded() {
-		gauge("clawd_node_degraded", "1 while the node is degraded for this reason.", prometheus.Labels{"reason": reason}, func() float64 {
-			if n.health.IsDegraded(health.Reason(reason)) {
-				return 1
-			}
-			return 0
-		})
-	}
-	n.registry.MustRegister(telemetry.BuildInfo(), prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Name: "clawd_edge_notices_total", Help: "Levels and sums that this edge node has received.",
-	}, func() float64 { return float64(state.Status().Notices) }))
-}
-
 // backend returns what answers the public listener.
 func (n *Node) backend() api.PublicBackend {
 	if n.edge != nil {
-		return edgePublic{n.public(), n.edge.limiter, n.edge}
+		return edgePublic{n.public(), n.edge.Limiter, n.edge}
 	}
 	return n.public()
 }
@@ -164,7 +139,7 @@ func (n *Node) backend() api.PublicBackend {
 // publicHandler returns the handler of the public listener. A full node also serves it to edge nodes.
 func (n *Node) publicHandler(o api.Options) (http.Handler, error) {
 	if n.edge != nil {
-		return n.edge.api().NewPublic(o)
+		return n.edge.API().NewPublic(o)
 	}
 	h, err := api.NewPublic(o)
 	if err != nil {
@@ -176,7 +151,7 @@ func (n *Node) publicHandler(o api.Options) (http.Handler, error) {
 // fastHandler returns the handler of the fast path of the public listener.
 func (n *Node) fastHandler(o api.Options) (fastpath.Handler, error) {
 	if n.edge != nil {
-		return n.edge.api().NewFastPath(o)
+		return n.edge.API().NewFastPath(o)
 	}
 	return api.NewFastPath(o)
 }
@@ -185,13 +160,13 @@ func (n *Node) fastHandler(o api.Options) (fastpath.Handler, error) {
 type edgePublic struct {
 	*public
 	service.Edge
-	role *edgeRole
+	role *edgenode.Role
 }
 
 // Ready implements api.Health.
 func (p edgePublic) Ready() []wire.HealthCheck {
 	checks := p.public.Ready()
-	if p.role.cutOff.Load() {
+	if p.role.IsCutOff() {
 		for i := range checks {
 			if checks[i].Name == string(health.ReasonAlone) {
 				checks[i].Status = wire.HealthFailed

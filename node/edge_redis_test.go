@@ -11,6 +11,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/health"
+	"github.com/openclaw/clawd/internal/service/edgenode"
 	"github.com/openclaw/clawd/test/faults"
 )
 
@@ -31,7 +32,7 @@ func openTunnel(t *testing.T, e *Node) {
 		t.Fatal(err)
 	}
 	eventually(t, "the tunnel to the home is open", func() bool {
-		response, err := e.edge.calls.RoundTrip(addressed(request, *e.edge.limiter.Node.Home()))
+		response, err := e.edge.Calls.RoundTrip(edgenode.Addressed(request, *e.edge.Limiter.Node.Home()))
 		return err == nil && response.Body.Close() == nil
 	})
 }
@@ -123,7 +124,7 @@ func TestTheHomeAppliesTheKeyOfAClientOfRedis(t *testing.T) {
 	t.Parallel()
 	full := openReady(t, peered(t, "a"))
 	admin := full.admin(t, firstKey(t, full).Key)
-	key, err := full.service.CreateAPIKey(t.Context(), admin, wire.NewAPIKey{Role: "consumer", Agents: "mine", KVPrefix: "mine/"})
+	key, err := full.service.Admin.CreateAPIKey(t.Context(), admin, wire.NewAPIKey{Role: "consumer", Agents: "mine", KVPrefix: "mine/"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +136,7 @@ func TestTheHomeAppliesTheKeyOfAClientOfRedis(t *testing.T) {
 		SET other/a x -> -NOPERM…
 		CL.THROTTLE other 1 1 1 -> -NOPERM…
 	`)
-	if err := full.service.RevokeAPIKey(t.Context(), admin, key.ID); err != nil {
+	if err := full.service.Admin.RevokeAPIKey(t.Context(), admin, key.ID); err != nil {
 		t.Fatal(err)
 	}
 	if got := c.do("GET mine/a"); got == "x" { // the edge node may have closed the connection
@@ -149,8 +150,8 @@ func TestAClientOfRedisOutlivesTheHomeOfItsEdgeNode(t *testing.T) {
 	e, c := edgeWithRedis(t, asEdge(t, "e", nodes...))
 	var home *Node
 	eventually(t, "two replicas have the write", func() bool { // the edge node may still move to a home that it prefers
-		c, home = dialRedis(t, e), nodes[slices.IndexFunc(nodes, func(n *Node) bool { return n.Name() == e.edge.limiter.Node.Home().Name })]
-		return c.do("SET a x") == "OK" && c.do("WAIT 2 0") == "2" && home.Name() == e.edge.limiter.Node.Home().Name
+		c, home = dialRedis(t, e), nodes[slices.IndexFunc(nodes, func(n *Node) bool { return n.Name() == e.edge.Limiter.Node.Home().Name })]
+		return c.do("SET a x") == "OK" && c.do("WAIT 2 0") == "2" && home.Name() == e.edge.Limiter.Node.Home().Name
 	})
 	closeNode(t, home)
 	eventually(t, "another home answers", func() bool { return dialRedis(t, e).do("GET a") == "x" })

@@ -99,7 +99,7 @@ func synced(t *testing.T, n *Node) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	if err := n.edge.settle(ctx, true); err != nil {
+	if err := n.edge.Settle(ctx, true); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -253,7 +253,7 @@ func TestKeysScopesRevocationsAndStopsHoldOnAnEdgeNode(t *testing.T) {
 	t.Parallel()
 	full := openReady(t, peered(t, "a"))
 	early, admin := openReady(t, asEdge(t, "early", full)), edgeCaller{t, firstKey(t, full).Key}
-	scoped, err := full.service.CreateAPIKey(t.Context(), full.admin(t, admin.key), wire.NewAPIKey{Role: "consumer", Agents: "team-*"})
+	scoped, err := full.service.Admin.CreateAPIKey(t.Context(), full.admin(t, admin.key), wire.NewAPIKey{Role: "consumer", Agents: "team-*"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -290,7 +290,7 @@ func TestEdgeNodesComeAndGoAndLeaveExactTotals(t *testing.T) {
 	}
 	consume(t, stays, "a", 1)
 	synced(t, stays)
-	home := slices.IndexFunc(nodes, func(n *Node) bool { return n.Name() == stays.edge.limiter.Node.Home().Name })
+	home := slices.IndexFunc(nodes, func(n *Node) bool { return n.Name() == stays.edge.Limiter.Node.Home().Name })
 	closeNode(t, nodes[home])
 	others := slices.Delete(nodes, home, home+1)
 	consume(t, stays, "a", 2)

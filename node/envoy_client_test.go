@@ -60,7 +60,7 @@ func importEnvoy(t testing.TB, n *Node, tenant, descriptors string) {
 		t.Fatal(limits, err)
 	}
 	for _, p := range limits.Policies {
-		if _, err := n.service.PutPolicy(t.Context(), tenant, p, api.Condition{}); err != nil {
+		if _, err := n.service.Admin.PutPolicy(t.Context(), tenant, p, api.Condition{}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -35,7 +35,7 @@ func refillingNode(t *testing.T, o Options) *Node {
 		Name: "d/u=*", Match: "d/u=*", Capacity: 10, RefillRate: ratelimit.Whole(10), IntervalSeconds: ratelimit.Whole(60),
 		AllowInline: new(true), Envoy: &ratelimit.EnvoyTerms{},
 	}
-	if _, err := n.service.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
+	if _, err := n.service.Admin.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
 		t.Fatal(err)
 	}
 	return n
@@ -212,7 +212,7 @@ func TestNoValueEscapesItsLimitInEnvoy(t *testing.T) {
 	sessions := wire.Policy{Name: "d/s=a", Limits: []ratelimit.LimitSpec{{
 		Name: "each", Scope: ratelimit.ScopeSession, Capacity: ratelimit.WholeQuantity(1), RefillRate: ratelimit.WholeQuantity(1), IntervalSeconds: ratelimit.Whole(60),
 	}}}
-	if _, err := n.service.PutPolicy(t.Context(), api.DefaultTenant, sessions, api.Condition{}); err != nil {
+	if _, err := n.service.Admin.PutPolicy(t.Context(), api.DefaultTenant, sessions, api.Condition{}); err != nil {
 		t.Fatal(err)
 	}
 	c, long := dialEnvoy(t, n), strings.Repeat("x", 60_000)
@@ -275,7 +275,7 @@ func TestEnvoyHasKeysTenantsQuotasAndTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	use := func(role access.Role) (id string) {
-		key, err := n.service.CreateAPIKey(t.Context(), admin, wire.NewAPIKey{Tenant: "acme", Role: string(role)})
+		key, err := n.service.Admin.CreateAPIKey(t.Context(), admin, wire.NewAPIKey{Tenant: "acme", Role: string(role)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -288,7 +288,7 @@ func TestEnvoyHasKeysTenantsQuotasAndTLS(t *testing.T) {
 	c.expect("u=a -> ok 0")
 	importEnvoy(t, n, "acme", tenAMinute)
 	c.expect("u=a -> ok 9/10 …\n" + strings.Repeat("x=y;", 9) + "x=y -> ResourceExhausted")
-	if err := n.service.RevokeAPIKey(t.Context(), admin, id); err != nil {
+	if err := n.service.Admin.RevokeAPIKey(t.Context(), admin, id); err != nil {
 		t.Fatal(err)
 	}
 	c.expect("u=a -> Unauthenticated")

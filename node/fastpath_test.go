@@ -36,7 +36,7 @@ func openHot(tb testing.TB) *Node {
 	}
 	tb.Cleanup(func() { _ = n.Close(context.Background()) })
 	for name, capacity := range map[string]int64{"full": 1 << 32, "empty": 1} {
-		_, err := n.service.PutPolicy(tb.Context(), api.DefaultTenant, ratelimit.Policy{
+		_, err := n.service.Admin.PutPolicy(tb.Context(), api.DefaultTenant, ratelimit.Policy{
 			Name: name, Match: name + "-*", Capacity: capacity, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(3600),
 		}, api.Condition{})
 		if err != nil {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/datadir"
@@ -25,17 +24,15 @@ func (n *Node) stopForgotten(err error) {
 // markForgotten records that the data and the identity of this directory must not be used
 // again.
 func (n *Node) markForgotten() error {
-	return os.WriteFile(forgottenMark(n.options.DataDir), []byte(n.id.node.String()), 0o600)
+	return os.WriteFile(datadir.Forgotten.Path(n.options.DataDir), []byte(n.id.node.String()), 0o600)
 }
-
-func forgottenMark(dataDir string) string { return filepath.Join(dataDir, "forgotten") }
 
 // setForgottenAside moves the data of a forgotten node away, so that it starts as a new one.
 // It fails without a peer to join, since the node would be alone, and if the certificate names
 // the old identity, since the peers would reject it. If it is unknown whether the mark exists,
 // nothing is moved.
 func setForgottenAside(o Options, certified crdt.NodeID) error {
-	mark := forgottenMark(o.DataDir)
+	mark := datadir.Forgotten.Path(o.DataDir)
 	old, err := os.ReadFile(mark)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -118,7 +118,7 @@ func (n *Node) serveCheck(l net.Listener) (stop func(context.Context) error, err
 	o.Public, o.LegacyHeaders = n.backend(), n.options.LegacyHeaders
 	newHandler := api.NewCheck
 	if n.edge != nil {
-		newHandler = n.edge.api().NewCheck
+		newHandler = n.edge.API().NewCheck
 	}
 	h, err := newHandler(o)
 	if err != nil {
@@ -137,8 +137,8 @@ func (n *Node) serveEnvoy(l net.Listener) (stop func(context.Context) error, err
 		return nil, err
 	}
 	if n.edge != nil {
-		o.Limiter = edgePublic{n.public(), n.edge.limiter.ForDescriptors(), n.edge}
-		o.Edge = &envoy.Edge{Edge: n.edge.api(), Decides: n.edge.limiter.Decides}
+		o.Limiter = edgePublic{n.public(), n.edge.Limiter.ForDescriptors(), n.edge}
+		o.Edge = &envoy.Edge{Edge: n.edge.API(), Decides: n.edge.Limiter.Decides}
 	}
 	s, err := envoy.Serve(l, o)
 	if err != nil {
@@ -164,8 +164,8 @@ func (n *Node) serveRedis(l net.Listener) (stop func(context.Context) error, err
 		return nil, err
 	}
 	if n.edge != nil {
-		o.Limiter = edgePublic{n.public(), n.edge.limiter, n.edge}
-		o.Edge = new(n.edge.api())
+		o.Limiter = edgePublic{n.public(), n.edge.Limiter, n.edge}
+		o.Edge = new(n.edge.API())
 	}
 	return resp.Serve(l, o).Stop, nil
 }

@@ -21,7 +21,7 @@ func TestEnvoyHoldsMoney(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the policy is stored", func() bool {
-		_, err := n.service.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{})
+		_, err := n.service.Admin.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{})
 		return err == nil
 	})
 	price := wire.Price{Model: "m", Currency: "USD", InputPerMillion: rating.Unit, OutputPerMillion: 5 * rating.Unit}

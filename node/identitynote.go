@@ -7,6 +7,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/datadir"
+	"github.com/openclaw/clawd/internal/service/restore"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -35,7 +36,7 @@ func (n *Node) noteIdentity() {
 // checkNotedIdentity returns the error with which Open would reject the identity of the data directory. It returns nil if the
 // identity is unknown, or if the next start replaces the store.
 func checkNotedIdentity(o Options, certified crdt.NodeID) error {
-	for _, replaced := range []string{nextStoreDir(o.DataDir), forgottenMark(o.DataDir)} {
+	for _, replaced := range []string{restore.NextStore(o.DataDir), datadir.Forgotten.Path(o.DataDir)} {
 		if _, err := os.Stat(replaced); err == nil {
 			return nil
 		}

@@ -5,6 +5,9 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/openclaw/clawd/internal/datadir"
+	"github.com/openclaw/clawd/internal/service/restore"
 )
 
 // An operator checks new settings while the node still runs with the old ones.
@@ -35,7 +38,7 @@ func TestCheckFilesComparesTheSettingsWithTheDataDirectory(t *testing.T) {
 	}
 	closeNode(t, n)
 
-	for _, replaced := range []string{forgottenMark(own.DataDir), nextStoreDir(own.DataDir)} {
+	for _, replaced := range []string{datadir.Forgotten.Path(own.DataDir), restore.NextStore(own.DataDir)} {
 		if err := os.WriteFile(replaced, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}

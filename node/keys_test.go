@@ -26,7 +26,7 @@ func TestAdminsWhoRevokeEachOtherLeaveOne(t *testing.T) {
 	t.Parallel()
 	nodes := trio(t)
 	keys := []wire.APIKey{firstKey(t, nodes[0])}
-	second, err := nodes[0].service.CreateAPIKey(t.Context(), nodes[0].admin(t, keys[0].Key), wire.NewAPIKey{Role: "admin"})
+	second, err := nodes[0].service.Admin.CreateAPIKey(t.Context(), nodes[0].admin(t, keys[0].Key), wire.NewAPIKey{Role: "admin"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func TestAStandaloneNodeBringsNoAdministrator(t *testing.T) {
 	alone := open(t, o)
 	waitReady(t, alone)
 	stray := firstKey(t, alone)
-	consumer, err := alone.service.CreateAPIKey(t.Context(), alone.admin(t, stray.Key), wire.NewAPIKey{Role: "consumer"})
+	consumer, err := alone.service.Admin.CreateAPIKey(t.Context(), alone.admin(t, stray.Key), wire.NewAPIKey{Role: "consumer"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ func within(t *testing.T, n *Node, after string, call func(ctx context.Context) 
 	var session api.Session
 	eventually(t, "the node reaches the position", func() bool {
 		var err error
-		session, err = n.service.BeginSession(t.Context(), after)
+		session, err = n.service.Store.BeginSession(t.Context(), after)
 		return err == nil
 	})
 	if err := call(session); err != nil {
@@ -38,7 +38,7 @@ func TestASessionReadsItsWritesOnEveryNode(t *testing.T) {
 				{Op: wire.OpIncrement, Put: api.Put{Key: "n"}, By: 1},
 			}
 			out := make([]api.Outcome, len(ops))
-			err := n.service.BatchKeys(ctx, api.DefaultTenant, ops, out)
+			err := n.service.Store.BatchKeys(ctx, api.DefaultTenant, ops, out)
 			if got := string(out[0].Record.Value); i > 0 && got != fmt.Sprint(i) || out[2].Record.Number != int64(i+1) {
 				t.Errorf("request %d reads %q and counts to %d", i, got, out[2].Record.Number)
 			}
@@ -48,10 +48,10 @@ func TestASessionReadsItsWritesOnEveryNode(t *testing.T) {
 	eventually(t, "the position is empty", func() bool {
 		return within(t, nodes[0], position, func(context.Context) error { return nil }) == "0.0"
 	})
-	if _, err := nodes[0].service.BeginSession(t.Context(), "invented000.1"); !errors.Is(err, api.ErrUnavailable) {
+	if _, err := nodes[0].service.Store.BeginSession(t.Context(), "invented000.1"); !errors.Is(err, api.ErrUnavailable) {
 		t.Errorf("an invented position: %v", err)
 	}
-	if _, err := nodes[0].service.BeginSession(t.Context(), "nonsense"); !errors.Is(err, api.ErrInvalid) {
+	if _, err := nodes[0].service.Store.BeginSession(t.Context(), "nonsense"); !errors.Is(err, api.ErrInvalid) {
 		t.Errorf("no position: %v", err)
 	}
 }
@@ -61,12 +61,12 @@ func TestAWriteWaitsForTheDisksOfOtherNodes(t *testing.T) {
 	nodes, ctx := trio(t), t.Context()
 	a := nodes[0].service
 	write := func(key string, want api.Replicas, patience time.Duration) (int, error) {
-		if _, err := a.PutKey(ctx, put(key, "v")); err != nil {
+		if _, err := a.Store.PutKey(ctx, put(key, "v")); err != nil {
 			t.Fatal(err)
 		}
-		return a.AwaitReplicas(ctx, want, patience)
+		return a.Store.AwaitReplicas(ctx, want, patience)
 	}
-	if err := a.CheckReplicas(4); !errors.Is(err, api.ErrInvalid) {
+	if err := a.Store.CheckReplicas(4); !errors.Is(err, api.ErrInvalid) {
 		t.Errorf("more replicas than members: %v", err)
 	}
 	if have, err := write("all", api.ReplicasAll, time.Minute); have != 3 || err != nil {
@@ -89,11 +89,11 @@ func TestAWriteWaitsForTheDisksOfOtherNodes(t *testing.T) {
 func TestADeletionByPrefixDeletesTheKeysOfOtherNodes(t *testing.T) {
 	t.Parallel()
 	nodes, ctx := trio(t), t.Context()
-	if _, err := nodes[0].service.AddMembers(ctx, api.DefaultTenant, "p/set", []string{"x"}, time.Hour); err != nil {
+	if _, err := nodes[0].service.Store.AddMembers(ctx, api.DefaultTenant, "p/set", []string{"x"}, time.Hour); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the set is deleted", func() bool {
-		deleted, _, err := nodes[1].service.DeleteKeys(ctx, api.DefaultTenant, "p/", 0)
+		deleted, _, err := nodes[1].service.Store.DeleteKeys(ctx, api.DefaultTenant, "p/", 0)
 		return err == nil && deleted == 1
 	})
 }

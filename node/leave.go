@@ -45,11 +45,11 @@ func (p *public) Leave(ctx context.Context) error {
 func (n *Node) depart(ctx context.Context) error {
 	if err := n.exchange.AwaitHeir(ctx, departPatience); err != nil {
 		n.leaving.Store(false)
-		n.leaveRoster(ctx, false)
+		n.rights.LeaveRoster(ctx, false)
 		return fmt.Errorf("this node remains a member, because %w: start it on the same data, and repeat 'clawd members leave'", err)
 	}
-	n.leaveRoster(ctx, true)
-	n.handOverRights(true)
+	n.rights.LeaveRoster(ctx, true)
+	n.rights.HandOver(true)
 	flush, err := n.replica.Peers.Leave(n.now())
 	if err := n.service.Durably(ctx, flush, err); err != nil {
 		return err

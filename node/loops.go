@@ -8,7 +8,10 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/internal/cluster/clock"
+	"github.com/openclaw/clawd/internal/cluster/collector"
 	"github.com/openclaw/clawd/internal/cluster/health"
+	"github.com/openclaw/clawd/internal/cluster/rightskeeper"
 	"github.com/openclaw/clawd/internal/gcpacer"
 	"github.com/openclaw/clawd/internal/processors"
 	"github.com/openclaw/clawd/internal/service/webhook"
@@ -80,4 +83,36 @@ func (n *Node) newWebhook() *webhook.Sender {
 	return webhook.New(n.options.Webhook, filepath.Join(n.options.DataDir, "webhook"), n.log, func(result string) {
 		results.WithLabelValues(result).Inc()
 	})
+}
+
+// followJumps tells the replica of all jumps so far. Call it before the replica deletes by the time.
+func (n *Node) followJumps() {
+	n.replica.Node.Clock.Rewind(n.now().Wall)
+	n.replica.Registers.NoteJump(n.clock.LastJump())
+}
+
+func (n *Node) askClocks(ctx context.Context) clock.Survey {
+	hasStarted := n.started() == nil // before that, the node may not have found its peers
+	peers := n.membership.Alive()
+	listed := len(peers)
+	if hasStarted {
+		peers = n.peers.Alive()
+	}
+	readings := n.exchange.ReadClocks(ctx, peers)
+	return clock.Survey{Readings: readings, Asked: len(peers), Complete: hasStarted && len(readings) >= listed}
+}
+
+func (n *Node) newCollector() *collector.Collector {
+	t := &n.options.tuning
+	return &collector.Collector{Replica: n.replica, Interval: t.collectInterval, Rest: t.collectRest, FollowJumps: n.followJumps, Now: n.now, Log: n.log}
+}
+
+func (n *Node) newRights() *rightskeeper.Keeper {
+	return &rightskeeper.Keeper{
+		Replica: n.replica, Name: n.id.name, DataDir: n.options.DataDir, DrainTimeout: n.options.DrainTimeout,
+		Exchange: n.exchange, Membership: n.membership, Leaving: n.leaving.Load,
+		RollCall:   func(ctx context.Context) []uint64 { return n.service.Store.Conditions.RollCall(ctx) },
+		OnDraining: func() { n.handOverPools(nil) },
+		Now:        n.now, Wait: n.wait, Health: n.health, Group: n.group, Log: n.log,
+	}
 }

@@ -228,7 +228,7 @@ func (g *gated) make(tenant string, role access.Role) {
 	if role == access.Agent {
 		key.Agents, key.KVPrefix = "*", "s"
 	}
-	k, err := g.node.service.CreateAPIKey(g.t.Context(), by, key)
+	k, err := g.node.service.Admin.CreateAPIKey(g.t.Context(), by, key)
 	if err != nil {
 		g.t.Fatal(err)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/cluster/rebuild"
+	"github.com/openclaw/clawd/internal/cluster/rightskeeper"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/internal/feature/replica"
@@ -27,6 +28,9 @@ import (
 	"github.com/openclaw/clawd/internal/service"
 	"github.com/openclaw/clawd/internal/service/auditlog"
 	"github.com/openclaw/clawd/internal/service/backup"
+	"github.com/openclaw/clawd/internal/service/edgehome"
+	"github.com/openclaw/clawd/internal/service/edgenode"
+	"github.com/openclaw/clawd/internal/service/restore"
 	"github.com/openclaw/clawd/internal/service/webhook"
 	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/mlrefill"
@@ -82,6 +86,7 @@ type Node struct {
 	options   Options // with defaults; Now is for intervals, and clock for dates
 	log       *slog.Logger
 	clock     *clock.Clock
+	time      *clock.Keeper
 	id        identity
 	clusterID peering.ClusterIdentity
 	advertise advertisement
@@ -99,14 +104,12 @@ type Node struct {
 	catchUp   bool       // pull missing rows before being ready
 	forgotten bool       // a peer reported during the start that this node was forgotten
 
-	restored    bool             // the store comes from a backup, and no node has started on it since
-	newIdentity bool             // the node that wrote the backup runs: take another identity
-	founding    *founding        // nil unless this node begins a new cluster from a backup
-	backups     *backup.Schedule // nil without scheduled backups
-	checkpoints atomic.Int32     // archives that are being written
-	replica     *replica.Replica
-	refill      *refill.Controller
-	model       *mlrefill.Model
+	restore *restore.Start
+	backups *backup.Writer
+	rights  *rightskeeper.Keeper // nil until up is closed
+	replica *replica.Replica
+	refill  *refill.Controller
+	model   *mlrefill.Model
 
 	guard         *access.Guard
 	auditor       *auditlog.Recorder
@@ -140,8 +143,8 @@ type Node struct {
 	search        *membership.Search
 	group         *task.Group
 
-	home *home     // of a full node
-	edge *edgeRole // of an edge node, which has no store, no gossip and no peers
+	home *edgehome.Home // of a full node
+	edge *edgenode.Role // of an edge node, which has no store, no gossip and no peers
 
 	done        chan struct{}
 	doneOnce    sync.Once
@@ -185,7 +188,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	case err == nil:
 	case n.damaged(err):
 		n, err = n.reopenEmpty(ctx, err)
-	case n.forgotten, n.restored && errors.Is(err, peering.ErrIdentityInUse):
+	case n.forgotten, n.restore.IsRestored() && errors.Is(err, peering.ErrIdentityInUse):
 		n, err = n.reopenAsNewNode(ctx, err)
 	}
 	if err != nil {
@@ -232,7 +235,7 @@ func (n *Node) reopenAsNewNode(ctx context.Context, cause error) (*Node, error) 
 		return n, errors.Join(cause, err)
 	}
 	anew := newNode(n.options)
-	anew.newIdentity = n.restored && !n.forgotten
+	anew.restore.NewIdentity = n.restore.IsRestored() && !n.forgotten
 	return anew, anew.open(ctx)
 }
 
@@ -243,6 +246,7 @@ func newNode(o Options) *Node {
 		options:   o,
 		log:       o.Logger,
 		clock:     trusted,
+		restore:   newRestore(o),
 		guard:     access.NewGuard(access.Options{Strict: o.StrictAuth, OpenToAll: o.Insecure}),
 		waiters:   flush.NewWaiters(),
 		health:    health.New(o.Logger),
@@ -265,7 +269,12 @@ func newNode(o Options) *Node {
 	n.exchange = n.newExchange()
 	n.clusterID.Exchange = n.exchange
 	n.clusterHealth = n.newClusterHealth()
+	n.time = &clock.Keeper{
+		Clock: trusted, DataDir: o.DataDir, Tick: o.tuning.tickInterval, Ask: n.askClocks,
+		Health: n.health, SetError: n.metrics.clockError.Set, Log: n.log,
+	}
 	n.makeProcess()
+	n.backups = n.newBackups()
 	n.statistics = peering.NewClusterStatistics(n.exchange)
 	return n
 }

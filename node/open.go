@@ -92,14 +92,14 @@ func (n *Node) openStore() error {
 	}
 	n.disk.Watch(n.store)
 	n.forgetFailure()
-	n.resumeClock()
-	if err := errors.Join(os.RemoveAll(datadir.Loading(n.options.DataDir)), n.openBackups(), n.adoptRestored(n.certified)); err != nil {
+	n.time.Resume()
+	if err := errors.Join(os.RemoveAll(datadir.Loading(n.options.DataDir)), n.backups.Open(), n.adoptRestored(n.certified)); err != nil {
 		return err
 	}
 	if n.id, err = identify(n.store, n.options, n.certified, n.options.Now()); err != nil {
 		return err
 	}
-	if err := n.clusterID.Load(n.id.fresh || n.restored); err != nil {
+	if err := n.clusterID.Load(n.id.fresh || n.restore.IsRestored()); err != nil {
 		return err
 	}
 	if n.client.Auth != nil {
@@ -285,7 +285,7 @@ func (n *Node) openGossip(s *sockets) error {
 	}
 	n.exchange.Membership, n.duplicates = n.membership, n.newDuplicates()
 	n.group.Go("join", n.search.Run)
-	n.group.Go("clock", n.clockLoop)
+	n.group.Go("clock", n.time.Run)
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/openclaw/clawd/internal/cluster/peering"
+	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/network"
 	"github.com/openclaw/clawd/internal/service/owner"
 )
@@ -25,7 +26,7 @@ func (n *Node) loadOwnerSecret() {
 	if err := os.MkdirAll(o.DataDir, 0o750); err != nil {
 		return // opening the store reports it
 	}
-	secret, err := owner.LoadSecret(o.user.stateDir, absolute(o.DataDir), n.log)
+	secret, err := owner.LoadSecret(o.user.stateDir, datadir.Absolute(o.DataDir), n.log)
 	if err != nil {
 		if o.AdminKeyFile == "" || len(o.PeerSecret) == 0 && o.PeerTLS.Cert == "" { // The secret replaces a missing admin key or peer credential.
 			n.log.Warn("the owner secret cannot be stored: use --admin-key-file for the first API key and --peer-secret-file for other nodes",
@@ -38,8 +39,8 @@ func (n *Node) loadOwnerSecret() {
 	})
 	host, _, _ := net.SplitHostPort(o.PeerAddr)
 	if len(o.PeerSecret) == 0 && !o.PeerTLS.Used() && network.IsLoopback(host) {
-		n.home.secret = []byte(secret.Reveal())
-		n.client.Auth = peering.NewAuth(n.home.secret, n.clock.Date)
+		n.home.Secret = []byte(secret.Reveal())
+		n.client.Auth = peering.NewAuth(n.home.Secret, n.clock.Date)
 		n.client.Auth.Generated, n.client.Auth.Owner = true, owner.OfOtherEnd
 		if o.user.otherEnd != nil {
 			n.client.Auth.Owner = o.user.otherEnd

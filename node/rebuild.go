@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/openclaw/clawd/internal/cluster/rebuild"
+	"github.com/openclaw/clawd/internal/cluster/rightskeeper"
 	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/feature/repair"
 )
@@ -21,8 +22,9 @@ func newKeeper(n *Node) *rebuild.Keeper {
 		Dir: o.directory(), Self: n.id.node, Planner: repair.NewPlanner(n.clock),
 		Exchange: n.exchange, Loader: n.newBootstrap(), Health: n.health, Log: n.log, Now: o.Now,
 		OpenStore: o.tuning.openStore, StoreOptions: n.storeHooks(), WatchDisk: n.disk.Watch,
-		IsCopy: n.isCopy, DropOrigin: n.dropOrigin,
-		SyncWait: o.SyncWait, RetryInterval: o.tuning.joinInterval, TickInterval: o.tuning.tickInterval,
+		IsCopy:     func() (bool, error) { return rightskeeper.IsCopy(o.DataDir, n.store, n.id.node, n.log) },
+		DropOrigin: func() { rightskeeper.DropOrigin(o.DataDir, n.log) },
+		SyncWait:   o.SyncWait, RetryInterval: o.tuning.joinInterval, TickInterval: o.tuning.tickInterval,
 	}
 }
 

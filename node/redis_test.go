@@ -432,7 +432,7 @@ func TestRedisNeedsAKey(t *testing.T) {
 	before.expect("GET a -> -NOAUTH…")
 
 	by, _ := n.guard.Identify([]byte(admin.Key), true, time.Now().UnixMilli())
-	reader, err := n.service.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: string(access.ReadOnly)})
+	reader, err := n.service.Admin.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: string(access.ReadOnly)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -449,7 +449,7 @@ func TestRedisNeedsAKey(t *testing.T) {
 		HELLO 3 AUTH default ` + admin.Key + ` SETNAME me -> [server clawd…
 		CL.THROTTLE a 1 1 1 -> [0 2 1 -1 1]
 	`)
-	if err := n.service.RevokeAPIKey(t.Context(), by, reader.ID); err != nil {
+	if err := n.service.Admin.RevokeAPIKey(t.Context(), by, reader.ID); err != nil {
 		t.Fatal(err)
 	}
 	late := dialRedis(t, n)

@@ -254,7 +254,7 @@ func TestACallerThatCannotWriteDoesNotWaitForWrites(t *testing.T) {
 	g := gatedOn(t, withRedis(t, "a"))
 	reader := dialRedis(t, g.node)
 	reader.expect("AUTH " + g.key(own, access.ReadOnly) + " -> OK")
-	_, err := g.node.service.Transact(own, func(api.Transaction) error { // holds the lock for writes
+	_, err := g.node.service.Store.Transact(own, func(api.Transaction) error { // holds the lock for writes
 		reader.eval("nil", `return redis.call('GET', KEYS[1])`, "a")
 		reader.expect("MGET a b -> [nil nil]\nMULTI -> OK\nGET a -> QUEUED\nEXEC -> [nil]")
 		return nil
@@ -270,7 +270,7 @@ func TestAScriptDelaysOnlyItsTenant(t *testing.T) {
 	g := gatedOn(t, withRedis(t, "a"))
 	other := dialRedis(t, g.node)
 	other.expect("AUTH " + g.key(foreign, access.Consumer) + " -> OK")
-	_, err := g.node.service.Transact(own, func(tx api.Transaction) error {
+	_, err := g.node.service.Store.Transact(own, func(tx api.Transaction) error {
 		_, err := tx.Increment("a", 1)
 		other.eval("1", `return redis.call('INCR', KEYS[1])`, "a")
 		other.expect("CL.THROTTLE a 0 1 1 -> [0…")

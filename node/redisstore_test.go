@@ -51,7 +51,7 @@ func TestWhatACrashLosesOfAsynchronousWrites(t *testing.T) {
 	n, c = start(10 * time.Second)
 	expect(c, "GET waited", "2")
 	expect(c, "SET followed 3", "OK")
-	if _, err := n.service.PutKey(t.Context(), put("rest", "4")); err != nil {
+	if _, err := n.service.Store.PutKey(t.Context(), put("rest", "4")); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "a write is answered before its flush", func() bool { // unless a periodic flush comes just then

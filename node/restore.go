@@ -1,117 +1,96 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
+	"fmt"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/core/replication"
+	"github.com/openclaw/clawd/internal/datadir"
+	"github.com/openclaw/clawd/internal/service/restore"
 	"github.com/openclaw/clawd/storage"
 )
+
+// ErrBackupTooOld is wrapped by the error for a backup that is older than RestoreOptions.MaxAge.
+var ErrBackupTooOld = restore.ErrTooOld
+
+// ErrStoreExists is wrapped by the error for a data directory that has a store, without RestoreOptions.Replace.
+var ErrStoreExists = storage.ErrNotEmpty
+
+// RestoreOptions say which backup RestoreWith restores, and how.
+type RestoreOptions restore.Options
+
+// Restored describes the backup that RestoreWith has restored.
+type Restored restore.Result
+
+// RestoreWith verifies a backup and copies it to a data directory. After an error, the data directory is as it was.
+func RestoreWith(ctx context.Context, o RestoreOptions) (Restored, error) {
+	result, err := restore.Run(ctx, restore.Options(o))
+	return Restored(result), err
+}
 
 // Restore fills the store of a data directory that no node has open from a
 // backup that a node has written. The store must not exist or be empty; it
 // appears whole or not at all. The node that opens it starts a new run and
 // learns from its peers what happened since. It may be another node than the
-// one that wrote the backup: see takeOver.
+// one that wrote the backup.
 func Restore(backup, dataDir string, progress func(done float64)) error {
 	_, err := RestoreWith(context.Background(), RestoreOptions{Source: backup, DataDir: dataDir, Progress: progress})
 	return err
 }
 
-// restoredMark is a file that exists if the store comes from a backup and no node has started on
-// it since.
-func restoredMark(dataDir string) string { return filepath.Join(dataDir, "restored") }
-
-// isRestored reports whether the store of a data directory was restored from a backup and not
-// used since.
-func isRestored(dataDir string) (bool, error) {
-	_, err := os.Stat(restoredMark(dataDir))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
+func newRestore(o Options) *restore.Start {
+	return &restore.Start{
+		DataDir: o.DataDir, Cluster: o.Cluster, Now: o.Now, Log: o.Logger,
+		NameOf: func(id crdt.NodeID) string { return cmp.Or(o.Name, defaultName(id)) },
+		NewID:  func() crdt.NodeID { return crdt.NodeID(randomID()) },
 	}
-	return err == nil, err
 }
 
-// takeOver sets the identity of a node that starts on a restored backup. The backup contains the
-// identity of the node that wrote it, which may be running. The node takes the identity that
-// belonged to its name: names are unique, so it is that node after the loss of its disk. A node
-// with a new name gets a new identity, and so does one whose identity is in use (newIdentity).
-func takeOver(store *storage.Store, o Options, certified crdt.NodeID, newIdentity bool) error {
-	self, found, err := store.Self()
-	if err != nil || !found {
-		return err
+// adoptRestored gives a restored store the identity of this node. certified is that identity if it is fixed already.
+func (n *Node) adoptRestored(certified crdt.NodeID) error {
+	err := n.restore.Adopt(n.store, certified)
+	if errors.Is(err, restore.ErrOldMember) {
+		return fmt.Errorf("%s: %w: %w", n.options.PeerTLS.Cert, ErrOtherIdentity, err)
 	}
-	owner := certified
-	if owner == 0 && !newIdentity {
-		if owner, err = formerID(store, o.Name); err != nil {
-			return err
-		}
+	return err
+}
+
+// restoreFirst replaces the empty store by Backups.RestoreFrom, unless bootstrap loads the state of a peer meanwhile.
+func (n *Node) restoreFirst(ctx context.Context, bootstrap func(context.Context) (bool, error)) (loaded bool, err error) {
+	o := n.options
+	first := restore.First{
+		Start: n.restore, Source: o.Backups.RestoreFrom, MaxAge: o.Backups.RestoreMaxAge, Name: n.id.name, Health: n.health,
+		RetryInterval: o.tuning.joinInterval,
 	}
-	if owner == 0 {
-		owner = crdt.NodeID(randomID())
+	if len(o.Join) > 0 {
+		first.Bootstrap = bootstrap
 	}
-	b := storage.NewBatch()
-	b.FinishImport() // only a node that has loaded its state writes backups
-	if owner == self.Node {
-		return store.Commit(b, true)
+	created, err := first.Stage(ctx)
+	if errors.Is(err, restore.ErrPeerHasData) {
+		return true, nil
 	}
-	last, _, err := store.CurrentRun()
 	if err != nil {
-		return err
+		return false, fmt.Errorf("restore-from: %w", err)
 	}
-	if _, listed, err := store.Run(last.Origin); err != nil {
-		return err
-	} else if !listed && last.Origin != 0 {
-		b.PutRun(last) // its node is a member from the start, also if it has written nothing else
+	if err := n.store.Close(); err != nil {
+		return false, err
 	}
-	// What the other node had reserved is its own to account for.
-	err = store.HighWaters(func(key string, _ storage.HighWater) bool {
-		b.DeleteHighWater(key)
-		return true
+	n.store = nil
+	if err := first.Activate(); err != nil {
+		return false, err
+	}
+	if n.store, err = o.tuning.openStore(datadir.Store(o.DataDir), n.storeHooks()); err != nil {
+		return false, err
+	}
+	n.disk.Watch(n.store)
+	n.log.Info("restored a backup", "location", o.Backups.RestoreFrom, "created", created)
+	return false, n.adoptRestored(n.id.node)
+}
+
+func (n *Node) finishRestore() error {
+	return n.restore.Finish(restore.Opened{
+		Replica: n.replica, Now: n.now(), AuditLog: n.auditor.File, AdoptCluster: n.clusterID.Adopt, Waiters: n.waiters, Group: n.group,
 	})
-	if err != nil {
-		return err
-	}
-	self.Node = owner
-	if err := errors.Join(store.Commit(b, true), store.InitSelf(self)); err != nil {
-		return err
-	}
-	o.Logger.Info("the data come from the backup of another node; this node has an identity of its own",
-		"backup_of", last.Name, "node", owner)
-	return nil
-}
-
-// formerID returns the id of the last node with a name, or 0 if there was none or it is not a
-// member any more. Without a name, the default name of this machine counts.
-func formerID(store *storage.Store, name string) (crdt.NodeID, error) {
-	runs, err := store.Runs()
-	if err != nil {
-		return 0, err
-	}
-	last, found, err := store.CurrentRun()
-	if err != nil {
-		return 0, err
-	}
-	if found {
-		runs[last.Origin] = last
-	}
-	var newest crdt.Run
-	for _, run := range runs {
-		named := run.Name == name || name == "" && run.Name == defaultName(run.Node)
-		if named && run.Started > newest.Started {
-			newest = run
-		}
-	}
-	if newest.Node == 0 {
-		return 0, nil
-	}
-	gone, err := replication.IsFormer(store, newest.Node)
-	if err != nil || gone {
-		return 0, err
-	}
-	return newest.Node, nil
 }

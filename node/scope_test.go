@@ -167,7 +167,7 @@ func TestListingsAndStreamsKeepToTheScope(t *testing.T) {
 func TestOnlyNodesWriteReservedKeys(t *testing.T) {
 	t.Parallel()
 	g := gatedOn(t, withRedis(t, "a"))
-	if _, err := g.node.service.PutKey(t.Context(), api.Put{Tenant: own, Key: wire.WarningPrefix + "a"}); err != nil {
+	if _, err := g.node.service.Store.PutKey(t.Context(), api.Put{Tenant: own, Key: wire.WarningPrefix + "a"}); err != nil {
 		t.Fatal(err)
 	}
 	key, admin, path := g.key(own, access.Consumer), g.key(own, access.Admin), "/v1/kv/clawd%2Fwarnings%2Fa"
@@ -344,7 +344,7 @@ func BenchmarkScopedKey(b *testing.B) {
 	by, _ := n.guard.Identify(nil, true, 0)
 	var keys [][]byte
 	for _, k := range []wire.NewAPIKey{{Role: "admin"}, {Role: "consumer"}, {Role: "agent", Agents: "bot*", KVPrefix: "bot/"}} {
-		made, err := n.service.CreateAPIKey(b.Context(), by, k)
+		made, err := n.service.Admin.CreateAPIKey(b.Context(), by, k)
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -352,7 +352,7 @@ func BenchmarkScopedKey(b *testing.B) {
 	}
 	one := ratelimit.Whole(1)
 	plenty := wire.Policy{Name: "all", Match: "*", Capacity: api.MaxTokens, RefillRate: one, IntervalSeconds: one}
-	if _, err := n.service.PutPolicy(b.Context(), api.DefaultTenant, plenty, api.Condition{}); err != nil {
+	if _, err := n.service.Admin.PutPolicy(b.Context(), api.DefaultTenant, plenty, api.Condition{}); err != nil {
 		b.Fatal(err)
 	}
 	handler, err := api.NewFastPath(api.Options{Public: n.public(), Gate: n.guard})

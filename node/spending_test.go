@@ -23,7 +23,7 @@ func BenchmarkSpending(b *testing.B) {
 	n := nodeWithHistory(b, agents, rating.DayOf(today.UnixMilli()))
 	summarise := func(b *testing.B, days int) time.Duration {
 		began := processTime(b)
-		s, err := n.service.UsageSummary(b.Context(), api.StatementQuery{
+		s, err := n.service.Statements.UsageSummary(b.Context(), api.StatementQuery{
 			Tenant: "default", From: today.AddDate(0, 0, 1-days), To: today, Limit: 10,
 		})
 		if want := wire.Money(agents*days) * rating.Unit; err != nil || s.Total != want || s.Agents.Count != agents {

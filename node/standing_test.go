@@ -15,13 +15,13 @@ func TestAllReplicasDuringARollingRestart(t *testing.T) {
 	a := nodes[0].service
 	writeToAll := func(key string, copies int) {
 		t.Helper()
-		if err := a.CheckReplicas(api.ReplicasAll); err != nil {
+		if err := a.Store.CheckReplicas(api.ReplicasAll); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := a.PutKey(ctx, put(key, "v")); err != nil {
+		if _, err := a.Store.PutKey(ctx, put(key, "v")); err != nil {
 			t.Fatal(err)
 		}
-		if have, err := a.AwaitReplicas(ctx, api.ReplicasAll, time.Minute); have != copies || err != nil {
+		if have, err := a.Store.AwaitReplicas(ctx, api.ReplicasAll, time.Minute); have != copies || err != nil {
 			t.Fatalf("%s: %d replicas, %v", key, have, err)
 		}
 	}
@@ -32,14 +32,14 @@ func TestAllReplicasDuringARollingRestart(t *testing.T) {
 	writeToAll("during", 2)
 	back := open(t, o)
 	waitReady(t, back)
-	if _, err := back.service.GetKey(ctx, api.DefaultTenant, "during"); err != nil {
+	if _, err := back.service.Store.GetKey(ctx, api.DefaultTenant, "during"); err != nil {
 		t.Errorf("the node is ready without the confirmed write: %v", err)
 	}
 	writeToAll("after", 3)
 
 	closeNode(t, back)
 	closeNode(t, nodes[1])
-	if err := a.CheckReplicas(api.ReplicasMajority); !errors.Is(err, api.ErrUnavailable) {
+	if err := a.Store.CheckReplicas(api.ReplicasMajority); !errors.Is(err, api.ErrUnavailable) {
 		t.Errorf("a single copy is a majority: %v", err)
 	}
 }

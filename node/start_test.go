@@ -261,7 +261,7 @@ func TestANodeThatWasForgottenStartsAsANewOne(t *testing.T) {
 	if got := consumed(t, b, "x"); got != 6 {
 		t.Errorf("it says %d, want 6", got)
 	}
-	if _, err := os.Stat(forgottenMark(o.DataDir)); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(datadir.Forgotten.Path(o.DataDir)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the mark is still there: %v", err)
 	}
 }
@@ -275,16 +275,16 @@ func TestAnUnreadableMarkMovesNoData(t *testing.T) {
 	waitReady(t, a, b)
 	id := b.ID()
 	closeNode(t, b)
-	if err := os.Mkdir(forgottenMark(o.DataDir), 0o700); err != nil {
+	if err := os.Mkdir(datadir.Forgotten.Path(o.DataDir), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := refused(t, o); errors.Is(err, ErrForgotten) || !strings.Contains(err.Error(), forgottenMark(o.DataDir)) {
+	if err := refused(t, o); errors.Is(err, ErrForgotten) || !strings.Contains(err.Error(), datadir.Forgotten.Path(o.DataDir)) {
 		t.Errorf("%v", err)
 	}
 	if aside, _ := filepath.Glob(datadir.Store(o.DataDir) + ".set-aside-*"); len(aside) != 0 {
 		t.Errorf("data were moved to %v", aside)
 	}
-	if err := os.Remove(forgottenMark(o.DataDir)); err != nil {
+	if err := os.Remove(datadir.Forgotten.Path(o.DataDir)); err != nil {
 		t.Fatal(err)
 	}
 	if b = open(t, o); b.ID() != id {

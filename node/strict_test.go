@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/cluster/rightskeeper"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -210,8 +211,8 @@ func TestARestoredDiskHasNoRightsUntilAnOperatorConfirms(t *testing.T) {
 	if !consume(t, confirmed, "x", 5) || consume(t, confirmed, "x", 1) {
 		t.Error("after the confirmation, the node must use the rest of the budget")
 	}
-	confirmed.dropOrigin()
-	if isCopy, err := confirmed.isCopy(); err != nil || !isCopy {
+	rightskeeper.DropOrigin(confirmed.options.DataDir, confirmed.log)
+	if isCopy, err := rightskeeper.IsCopy(confirmed.options.DataDir, confirmed.store, confirmed.ID(), confirmed.log); err != nil || !isCopy {
 		t.Errorf("a restart would return the rights to a disk that went back in time (%v)", err)
 	}
 }

@@ -33,7 +33,7 @@ func TestAStrictRefillingLimitSurvivesAScaleIn(t *testing.T) {
 	}, nodes...)
 	eventually(t, "a node uses its part", func() bool { return consume(t, nodes[2], "x", 10) })
 	for _, n := range nodes[1:] {
-		n.leaveRoster(t.Context(), true)
+		n.rights.LeaveRoster(t.Context(), true)
 		eventually(t, n.Name()+" has left the roster", func() bool { return !n.replica.Rights.Leaving() }) // a stop waits less long
 		closeNode(t, n)
 	}

@@ -118,7 +118,7 @@ func importPeople(b *testing.B, people int) (cpu time.Duration) {
 	o := Options{Name: "a", DataDir: b.TempDir(), HTTPAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0"}
 	withNode(b, o, func(n *Node, _ *client.Client) {
 		owner, _ := n.guard.Identify(nil, true, n.now().Wall)
-		admin, err := n.service.CreateAPIKey(b.Context(), owner, wire.NewAPIKey{Role: "admin"})
+		admin, err := n.service.Admin.CreateAPIKey(b.Context(), owner, wire.NewAPIKey{Role: "admin"})
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -162,7 +162,7 @@ func isWorkingDay(day uint32) bool {
 func foundCompany(b *testing.B, n *Node, teams int, today uint32) {
 	b.Helper()
 	change := func(policies []wire.Policy) {
-		if _, err := n.service.Change(b.Context(), api.ChangeCall{Tenant: api.DefaultTenant}, wire.Change{Put: policies}); err != nil {
+		if _, err := n.service.Admin.Change(b.Context(), api.ChangeCall{Tenant: api.DefaultTenant}, wire.Change{Put: policies}); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -42,7 +42,7 @@ func TestWarningsAreOnTheChangeStreamOfEveryNode(t *testing.T) {
 	// told counts the events about the warning since its last call.
 	told := func(step int) (events int) {
 		marker := fmt.Sprint(wire.WarningPrefix, "z", step)
-		if _, err := b.service.PutKey(t.Context(), api.Put{Tenant: api.DefaultTenant, Key: marker}); err != nil {
+		if _, err := b.service.Store.PutKey(t.Context(), api.Put{Tenant: api.DefaultTenant, Key: marker}); err != nil {
 			t.Fatal(err)
 		}
 		for e := range stream {

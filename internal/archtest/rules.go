@@ -35,29 +35,74 @@ var packages = []packageRule{
 			"internal/cli/launch/shim", "internal/cli/launch/adapter", "internal/cli/launch/runreport", "internal/cli/launch/runstate", "internal/cli/launch/terms",
 		},
 	},
-	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
-		"internal/atomicfile",
-		"internal/cluster/clock", "internal/datadir", "internal/feature/repair", "internal/cluster/rebuild",
-		"internal/service/backup", "internal/memlimit", "internal/service/shadow",
-		"internal/access", "api", "internal/protocol/envoy", "internal/fastpath", "internal/readloop", "internal/protocol/resp", "api/wire", "internal/service/console", "crdt", "internal/textfile", "mlrefill",
-		"internal/tflite", "internal/core/antientropy", "internal/service/auditlog", "internal/core/bucket", "internal/core/commit", "internal/connlimit", "internal/cluster/discovery", "internal/cluster/flush",
-		"internal/cluster/edge", "internal/cluster/edge/tunnel", "internal/pki", "internal/cluster/deciding", "internal/cluster/poolqueue",
-		"internal/gcpacer", "internal/processors", "internal/cluster/health", "internal/core/hold", "internal/listener", "internal/cluster/membership", "internal/network", "internal/service/owner", "internal/cluster/peering",
-		"internal/core/refill", "internal/feature/replica", "internal/core/replication", "internal/report", "internal/service", "internal/task", "internal/cluster/telemetry", "internal/service/webhook",
-		"ratelimit", "rating", "sidecar", "storage", "internal/lease",
+	{path: "node", job: "the process: it assembles, starts and stops the parts of a node", imports: []string{
+		"api", "api/wire", "crdt", "internal/access", "internal/atomicfile", "internal/cluster/clock", "internal/cluster/collector",
+		"internal/cluster/deciding", "internal/cluster/discovery", "internal/cluster/edge", "internal/cluster/edge/tunnel",
+		"internal/cluster/flush", "internal/cluster/health", "internal/cluster/membership", "internal/cluster/peering",
+		"internal/cluster/poolqueue", "internal/cluster/rebuild", "internal/cluster/rightskeeper", "internal/cluster/telemetry",
+		"internal/connlimit", "internal/core/antientropy", "internal/core/bucket", "internal/core/commit", "internal/core/hold",
+		"internal/core/refill", "internal/core/replication", "internal/datadir", "internal/fastpath", "internal/feature/repair",
+		"internal/feature/replica", "internal/gcpacer", "internal/lease", "internal/listener", "internal/memlimit", "internal/network",
+		"internal/pki", "internal/processors", "internal/protocol/envoy", "internal/protocol/resp", "internal/readloop", "internal/report",
+		"internal/service", "internal/service/auditlog", "internal/service/backup", "internal/service/console", "internal/service/edgehome",
+		"internal/service/edgenode", "internal/service/owner", "internal/service/restore", "internal/service/shadow",
+		"internal/service/webhook", "internal/task", "internal/textfile", "internal/tflite", "mlrefill", "ratelimit", "rating", "sidecar",
+		"storage",
 	}},
 	{path: "node/backup", job: "the released import path of types in `node.Options`", imports: []string{"internal/service/backup"}},
 	{path: "node/network", job: "the released import path of types in `node.Options`", imports: []string{"internal/network"}},
 	{path: "node/listener", job: "the released import path of types in `node.Options`", imports: []string{"internal/listener"}},
 	{path: "node/webhook", job: "the released name of the type of `node.Options.Webhook`", imports: []string{"internal/service/webhook"}},
-	{path: "internal/service", job: "implements the interfaces of `api` on top of the replica", imports: []string{
-		"internal/denial",
-		"internal/core/control", "internal/core/directory", "internal/core/peerqueue",
-		"internal/access", "api", "api/wire", "crdt", "internal/glob", "mlrefill", "internal/sizing", "internal/service/auditlog", "internal/feature/billing", "internal/core/bucket",
-		"internal/feature/claim", "internal/core/commit", "internal/cluster/health", "internal/core/hold", "internal/feature/keyvalue", "internal/cluster/membership", "internal/core/refill", "internal/feature/replica",
-		"internal/core/replication", "internal/task", "internal/cluster/telemetry", "internal/service/webhook", "ratelimit", "rating", "internal/catalog", "internal/cluster/edge",
-		"internal/feature/modelcall", "internal/waiting", "internal/cluster/deciding", "internal/cluster/poolqueue", "internal/core/decider",
-		"internal/core/policy", "internal/modelname", "internal/memlimit", "internal/service/shadow",
+	{path: "internal/service", job: "implements the interfaces of `api` for decisions, and assembles the packages with the others", imports: []string{
+		"api", "api/wire", "crdt", "internal/access", "internal/catalog", "internal/cluster/deciding", "internal/cluster/edge",
+		"internal/cluster/health", "internal/cluster/membership", "internal/cluster/poolqueue", "internal/cluster/telemetry",
+		"internal/core/bucket", "internal/core/commit", "internal/core/control", "internal/core/directory", "internal/core/hold",
+		"internal/core/peerqueue", "internal/core/refill", "internal/core/replication", "internal/denial", "internal/feature/billing",
+		"internal/feature/keyvalue", "internal/feature/modelcall", "internal/feature/replica", "internal/service/admin",
+		"internal/service/auditlog", "internal/service/kvstore", "internal/service/shadow", "internal/service/statements",
+		"internal/service/translate", "internal/service/webhook", "internal/sizing", "internal/task", "internal/waiting", "mlrefill",
+		"ratelimit", "rating",
+	}},
+	{path: "internal/service/kvstore", job: "implements the interfaces of `api` for the key-value store", imports: []string{
+		"api", "api/wire", "crdt", "internal/cluster/deciding", "internal/core/bucket", "internal/core/commit", "internal/core/decider",
+		"internal/core/replication", "internal/feature/claim", "internal/feature/keyvalue", "internal/feature/replica",
+		"internal/service/translate", "internal/task",
+	}},
+	{path: "internal/service/statements", job: "implements the interfaces of `api` for bills", imports: []string{
+		"api", "api/wire", "crdt", "internal/access", "internal/catalog", "internal/core/commit", "internal/core/policy",
+		"internal/feature/billing", "internal/feature/claim", "internal/feature/replica", "internal/memlimit", "internal/modelname",
+		"internal/service/translate", "ratelimit", "rating",
+	}},
+	{path: "internal/service/admin", job: "implements the interfaces of `api` that decide who may spend what", imports: []string{
+		"api", "api/wire", "crdt", "internal/access", "internal/catalog", "internal/cluster/membership", "internal/core/commit",
+		"internal/core/control", "internal/core/policy", "internal/core/replication", "internal/feature/billing", "internal/feature/replica",
+		"internal/glob", "internal/modelname", "internal/service/statements", "internal/service/translate", "internal/task",
+		"internal/waiting", "ratelimit", "rating",
+	}},
+	{path: "internal/service/translate", job: "converts between the terms of the replica and those of the API", imports: []string{
+		"api", "api/wire", "crdt", "internal/access", "internal/core/bucket", "internal/core/hold", "internal/feature/replica", "ratelimit",
+	}},
+	{path: "internal/service/restore", job: "starts a node from a backup", imports: []string{
+		"api/wire", "crdt", "internal/cluster/flush", "internal/cluster/health", "internal/cluster/membership", "internal/core/commit",
+		"internal/core/replication", "internal/datadir", "internal/feature/replica", "internal/service/auditlog", "internal/service/backup",
+		"internal/task", "storage",
+	}},
+	{path: "internal/service/edgenode", job: "runs the role of an edge node", imports: []string{
+		"api", "crdt", "internal/access", "internal/cluster/discovery", "internal/cluster/edge", "internal/cluster/edge/tunnel",
+		"internal/cluster/health", "internal/cluster/membership", "internal/cluster/telemetry", "internal/gcpacer", "internal/listener",
+		"internal/network", "internal/pki", "internal/report", "internal/service", "internal/service/owner", "internal/task",
+	}},
+	{path: "internal/service/edgehome", job: "answers the reports of edge nodes", imports: []string{
+		"api", "crdt", "internal/cluster/edge", "internal/cluster/edge/tunnel", "internal/cluster/health", "internal/cluster/membership",
+		"internal/cluster/peering", "internal/cluster/telemetry", "internal/core/replication", "internal/feature/replica", "internal/report",
+		"internal/service", "internal/task",
+	}},
+	{path: "internal/cluster/rightskeeper", job: "drives the division of strict limits on a running node", imports: []string{
+		"crdt", "internal/cluster/health", "internal/cluster/membership", "internal/cluster/peering", "internal/core/commit",
+		"internal/datadir", "internal/feature/replica", "internal/task", "storage",
+	}},
+	{path: "internal/cluster/collector", job: "paces the garbage collection of the replica", imports: []string{
+		"crdt", "internal/feature/replica", "internal/task",
 	}},
 	{
 		path: "internal/cluster/edge", job: "the protocol between edge nodes and their homes, without the network: reports, notices, the choice of a home",
@@ -69,7 +114,9 @@ var packages = []packageRule{
 		"crdt", "internal/cluster/discovery", "internal/cluster/health", "internal/network", "internal/report", "internal/task",
 	}},
 	{path: "internal/datadir", job: "knows the files around the store in a data directory", imports: []string{"internal/atomicfile", "storage"}},
-	{path: "internal/cluster/clock", job: "decides what time it is on a node", imports: []string{"api/wire", "crdt", "internal/task"}},
+	{path: "internal/cluster/clock", job: "decides what time it is on a node", imports: []string{
+		"api/wire", "crdt", "internal/atomicfile", "internal/cluster/health", "internal/datadir", "internal/task",
+	}},
 	{path: "internal/cluster/peering", job: "exchanges data with the other nodes over HTTP, and watches them: push, pull, bootstrap, authentication, " +
 		"consistency check", imports: []string{
 		"internal/core/escrow", "internal/core/peerqueue",
@@ -101,12 +148,10 @@ var packages = []packageRule{
 	{path: "internal/processors", job: "lets a small machine run more goroutines at a time than it has cores", stdlib: true},
 	{path: "internal/gcpacer", job: "starts a garbage collection after a constant amount of garbage", stdlib: true},
 	{path: "internal/memlimit", job: "derives the memory bounds of a node from its control group", stdlib: true},
-	{
-		path: "internal/service/backup", job: "keeps the backups of a cluster in a directory or in S3", imports: []string{
-			"internal/atomicfile",
-			"storage", "internal/task", "internal/s3",
-		},
-	},
+	{path: "internal/service/backup", job: "keeps the backups of a cluster in a directory or in S3", imports: []string{
+		"api", "internal/atomicfile", "internal/cluster/health", "internal/cluster/telemetry", "internal/datadir", "internal/report",
+		"internal/s3", "internal/service/auditlog", "internal/task", "storage",
+	}},
 	{path: "internal/waiting", job: "the order in which waiting calls pass a limit or a pool", imports: []string{"internal/access", "api/wire", "mlrefill"}, stdlib: true},
 	{path: "internal/task", job: "goroutines with an owner, and waiting", stdlib: true},
 	{path: "internal/cluster/telemetry", job: "records what a node does: metrics, activity samples, busiest agents, denials, traces", imports: []string{

@@ -21,6 +21,8 @@ const (
 	History    Mark = "store/history"    // what the store has, for the case that it becomes unreadable
 	Confirmed  Mark = "origin.confirmed" // an operator confirms that no other process uses the rights of this copy
 	Lost       Mark = "lost-history"     // the history of an unreadable store that no peer has replaced yet
+	Forgotten  Mark = "forgotten"        // the cluster has removed the node that the file names
+	Restored   Mark = "restored"         // the store comes from a backup, and no node has started on it since
 )
 
 // Path returns the name of the file.

@@ -84,3 +84,11 @@ func (a Aside) Warning() string {
 	return fmt.Sprintf("stores that were set aside (%d) take %.1f MiB: delete the directories %s* in the data directory "+
 		"when you no longer need them", a.Stores, float64(a.Bytes)/(1<<20), asidePrefix)
 }
+
+// Absolute returns the absolute form of a path, or the path itself if the working directory is unknown.
+func Absolute(path string) string {
+	if abs, err := filepath.Abs(path); err == nil {
+		return abs
+	}
+	return path
+}

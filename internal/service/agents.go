@@ -13,6 +13,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/directory"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -20,7 +21,7 @@ import (
 func (s *Service) Explain(_ context.Context, q *ratelimit.Request) (wire.Agent, error) {
 	matching, _ := s.replica.Buckets.Policies().Table(q.Tenant).Lookup(q.Agent)
 	if err := matching.Plan.PermitModel(q); err != nil { // the answer must not promise a call that would be refused
-		return wire.Agent{}, apiError(err)
+		return wire.Agent{}, translate.Error(err)
 	}
 	ask := *q
 	asked := q.Tokens > 0 || q.Money > 0
@@ -29,25 +30,25 @@ func (s *Service) Explain(_ context.Context, q *ratelimit.Request) (wire.Agent, 
 	}
 	v, err := s.replica.Explain(s.Now(), &ask)
 	if err != nil {
-		return wire.Agent{}, apiError(err)
+		return wire.Agent{}, translate.Error(err)
 	}
 	s.warn(q, &v.Decision, false)
 	for i := range v.Decision.Limits {
-		s.correctForecast(q, &v.Decision.Limits[i])
+		s.Statements.CorrectForecast(q, &v.Decision.Limits[i])
 	}
 	a := agentOf(&v)
 	addLimits(&a, &v)
 	for _, list := range matching.Plan.AllowLists {
 		a.AllowLists = append(a.AllowLists, list.Patterns)
 	}
-	if a.Team, err = s.teamBudgets(q.Tenant, q.Agent); err != nil {
+	if a.Team, err = s.Admin.TeamBudgets(q.Tenant, q.Agent); err != nil {
 		return wire.Agent{}, err
 	}
 	a.Refill = s.RefillOf(q.Tenant, q.Agent, a.Refill)
 	if asked {
 		a.WouldAllow = &v.WouldAllow
 	}
-	a.Assignment = s.assignmentOf(q.Tenant, q.Agent)
+	a.Assignment = s.Admin.AssignmentOf(q.Tenant, q.Agent)
 	s.addStop(&a)
 	return a, nil
 }
@@ -58,7 +59,7 @@ func agentOf(v *bucket.AgentView) wire.Agent {
 	b := &v.Buckets[0]
 	a := wire.Agent{
 		Agent: v.Agent, Tenant: v.Tenant,
-		Policy: b.Policy, PolicySource: sourceOnWire(b.Source), Assigned: b.Source == ratelimit.SourceAssigned,
+		Policy: b.Policy, PolicySource: translate.Source(b.Source), Assigned: b.Source == ratelimit.SourceAssigned,
 		Level: wholeDown(b.Level), Limit: b.Decision.Capacity / ratelimit.Token,
 		Consumed: wholeTokens(v.Total.Consumed), Refunded: wholeTokens(v.Total.Refunded),
 		RetryAfterMS: millisUp(v.RetryAfter), ResetMS: millisUp(b.Decision.Reset),
@@ -77,7 +78,7 @@ func agentOf(v *bucket.AgentView) wire.Agent {
 
 func bucketOf(b *bucket.View) wire.Bucket {
 	return wire.Bucket{
-		Policy: b.Policy, Source: sourceOnWire(b.Source),
+		Policy: b.Policy, Source: translate.Source(b.Source),
 		Level: wholeDown(b.Level), Limit: b.Decision.Capacity / ratelimit.Token,
 		Consumed: wholeTokens(b.Total.Consumed), Refunded: wholeTokens(b.Total.Refunded),
 	}
@@ -92,7 +93,7 @@ func addLimits(a *wire.Agent, v *bucket.AgentView) {
 	a.Level, a.Limit, a.ResetMS = wholeDown(level), size/ratelimit.Token, millisUp(v.Decision.Reset)
 	a.Chain, a.LevelUnit = v.Plan.Chain, levelUnit(v.Level())
 	for i := range v.Decision.Limits {
-		a.Limits = append(a.Limits, limitState(&v.Decision.Limits[i]))
+		a.Limits = append(a.Limits, translate.LimitState(&v.Decision.Limits[i]))
 	}
 	if v.Decision.Binding != nil {
 		a.Binding = v.Decision.Binding.Label
@@ -138,7 +139,7 @@ func addOrigins(list []wire.Origin, at map[crdt.Origin]int, rows []bucket.RowVie
 func (s *Service) ListAgents(_ context.Context, page api.Page) ([]wire.AgentSummary, bool, error) {
 	list, err := s.replica.Directory.Agents(s.Now(), page.Tenant, page.Prefix, page.After, page.Limit+1)
 	if err != nil {
-		return nil, false, apiError(err)
+		return nil, false, translate.Error(err)
 	}
 	more := len(list) > page.Limit
 	if more {
@@ -190,7 +191,7 @@ func (s *Service) TopAgents(_ context.Context, tenant string, count int) ([]wire
 func (s *Service) ranked(r telemetry.RankedAgent) (wire.AgentSummary, error) {
 	v, err := s.replica.Explain(s.Now(), &ratelimit.Request{Tenant: r.Tenant, Agent: r.Name})
 	if err != nil {
-		return wire.AgentSummary{}, apiError(err)
+		return wire.AgentSummary{}, translate.Error(err)
 	}
 	level, size := v.Standing()
 	d, _ := s.Telemetry.Denials.Last(r.Agent)
@@ -218,13 +219,13 @@ func (s *Service) Refund(ctx context.Context, q *ratelimit.Request, once *api.On
 	if once == nil {
 		given, out, err = s.replica.Buckets.Refund(s.Now(), q, nil)
 	} else {
-		given, out, err = s.replica.Calls.Refund(s.Now(), q, onceOf(once), func(given int64, out *bucket.Outcome) []byte {
+		given, out, err = s.replica.Calls.Refund(s.Now(), q, translate.Once(once), func(given int64, out *bucket.Outcome) []byte {
 			return once.JSON(http.StatusOK, answer(given, out))
 		})
 		once.Kept = err == nil
 	}
 	if err != nil {
-		return wire.RefundResponse{}, apiError(err)
+		return wire.RefundResponse{}, translate.Error(err)
 	}
 	if err := s.Wait(ctx, out.Wait); err != nil {
 		return wire.RefundResponse{}, err
@@ -285,7 +286,7 @@ func perSecond(p *ratelimit.Policy) float64 {
 func (s *Service) Peek(_ context.Context, q *ratelimit.Request) (ratelimit.Decision, error) {
 	v, err := s.replica.Explain(s.Now(), q)
 	if err != nil {
-		return ratelimit.Decision{}, apiError(err)
+		return ratelimit.Decision{}, translate.Error(err)
 	}
 	if v.Plan != nil {
 		return v.Decision, nil

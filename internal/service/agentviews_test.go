@@ -30,7 +30,7 @@ func TestAllViewsAgreeWithTheDecision(t *testing.T) {
 			{Name: "money", Limits: []ratelimit.LimitSpec{{Name: "spend", Unit: ratelimit.Money, Capacity: whole(3), Terms: day}}},
 			{Name: "calls", Limits: []ratelimit.LimitSpec{{Name: "open", Unit: ratelimit.Concurrency, Capacity: whole(2)}}},
 		} {
-			if _, err := u.service.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
+			if _, err := u.service.Admin.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -94,7 +94,7 @@ func TestACallerCannotReplaceAStoredLimit(t *testing.T) {
 		store := func(inline *bool) {
 			t.Helper()
 			p := wire.Policy{Name: "bots", Match: "bot:*", Capacity: 5, RefillRate: ratelimit.Whole(5), IntervalSeconds: ratelimit.Whole(86400), AllowInline: inline}
-			if _, err := u.service.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
+			if _, err := u.service.Admin.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/internal/waiting"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -20,7 +21,7 @@ func (p Public) ConsumeAtOnce(ctx context.Context, q *ratelimit.Request) (d rate
 		return d, false, nil // a denial here would add the call to the agent's demand twice
 	}
 	if d, err = p.consume(ctx, q); err != nil {
-		return ratelimit.Decision{}, false, apiError(err)
+		return ratelimit.Decision{}, false, translate.Error(err)
 	}
 	if !d.Allowed {
 		return ratelimit.Decision{}, false, nil

@@ -9,6 +9,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/service/auditlog"
+	"github.com/openclaw/clawd/internal/service/translate"
 )
 
 // archivePatience is how long a backup waits for one page of a peer's log.
@@ -54,7 +55,7 @@ func (p *Process) wholeAuditOf(ctx context.Context, m membership.Member, before 
 func (p *Process) auditGap(node string) auditlog.Part {
 	p.Logger.Warn("the backup lacks the audit log of a node", "of", node)
 	return auditlog.Part{Entries: []wire.AuditEntry{{
-		At: timeText(p.Now().Wall), Remote: p.Name(), Action: "backup of the audit log", Target: node,
+		At: translate.Time(p.Now().Wall), Remote: p.Name(), Action: "backup of the audit log", Target: node,
 		Status: http.StatusServiceUnavailable, Result: wire.AuditFailed, Changes: "earlier entries of " + node + " are missing",
 	}}}
 }

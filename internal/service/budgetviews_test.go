@@ -85,7 +85,7 @@ func TestBudgetsOfAgentsAndTeamsAreListed(t *testing.T) {
 				t.Errorf("%s: got %s, want %s", query, got, want)
 			}
 		}
-		scoped, err := u.service.ListBudgets(t.Context(), &api.BudgetQuery{Tenant: api.DefaultTenant, Limit: 10, Reaches: func(agent string) bool {
+		scoped, err := u.service.Admin.ListBudgets(t.Context(), &api.BudgetQuery{Tenant: api.DefaultTenant, Limit: 10, Reaches: func(agent string) bool {
 			return agent == "research-ada" || agent == "research"
 		}})
 		if err != nil || len(scoped.Budgets) != 1 || !scoped.Budgets[0].Exhausted || scoped.Budgets[0].Currency != "USD" {
@@ -128,7 +128,7 @@ func TestCallsOfModelsMeetTopUpsAndLimitsForModels(t *testing.T) {
 		expect("small", `"allowed":true`)
 		expect("without-a-price", `"allowed":true`)
 		expect("large", "limit a/money allows 1.00 EUR")
-		if _, err := u.service.TopUp(t.Context(), api.DefaultTenant, "", wire.TopUpRequest{ID: "1", Owner: "a", Amount: "2"}); err != nil {
+		if _, err := u.service.Admin.TopUp(t.Context(), api.DefaultTenant, "", wire.TopUpRequest{ID: "1", Owner: "a", Amount: "2"}); err != nil {
 			t.Fatal(err)
 		}
 		expect("large", `"allowed":true`)

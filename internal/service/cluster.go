@@ -186,11 +186,3 @@ func (s *Service) candidates(list []replication.MemberInfo) string {
 	}
 	return strings.Join(texts, ", ")
 }
-
-// farTimeout extends a wait for other nodes by what their distance adds.
-func (s *Service) farTimeout(near time.Duration) time.Duration {
-	if s.Deciders == nil {
-		return near
-	}
-	return s.Deciders.Timeout(near)
-}

@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -35,7 +36,7 @@ func (s *Service) PermittedModels(tenant, agent, provider string) func(model str
 // PermitCall returns an error if an allow list of an agent refuses a model call.
 func (s *Service) PermitCall(tenant, agent string, call *ratelimit.ModelCall) error {
 	c, _ := s.replica.Buckets.Policies().Table(tenant).Lookup(agent)
-	return apiError(c.Plan.PermitCall(agent, call))
+	return translate.Error(c.Plan.PermitCall(agent, call))
 }
 
 // Stopped returns the denial of a request if an operator has stopped its agent.
@@ -51,5 +52,5 @@ func (s *Service) Charge(_ context.Context, q *ratelimit.Request) error {
 	tx := s.replica.Node.Begin(s.Now())
 	defer tx.End()
 	_, err := s.replica.Buckets.Charge(tx, q)
-	return apiError(err)
+	return translate.Error(err)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/edge"
 	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -62,7 +63,7 @@ func (e Edge) Consume(_ context.Context, q *ratelimit.Request, once *api.Once) (
 	}
 	var out bucket.Outcome
 	if err := e.Local.replica.Buckets.Consume(now, q, &out); err != nil {
-		return ratelimit.Decision{}, apiError(err)
+		return ratelimit.Decision{}, translate.Error(err)
 	}
 	if out.Again { // the policy has changed this very moment
 		return ratelimit.Decision{}, errForFullNode

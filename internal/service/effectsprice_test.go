@@ -12,6 +12,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/feature/billing"
+	"github.com/openclaw/clawd/internal/service/admin"
 	"github.com/openclaw/clawd/rating"
 	"github.com/openclaw/clawd/test/replicatest"
 )
@@ -21,12 +22,12 @@ var dryRun = api.ChangeCall{Tenant: api.DefaultTenant, DryRun: true}
 // report bills an event at the first node, and returns the total of the tenant.
 func (c *company) report(e rating.Event) wire.Money {
 	c.spend(c.services[0], e, 1)
-	return must(c.services[0].TenantStatement(c.T.Context(), api.StatementQuery{Tenant: api.DefaultTenant, GroupBy: "model"})).Total
+	return must(c.services[0].Statements.TenantStatement(c.T.Context(), api.StatementQuery{Tenant: api.DefaultTenant, GroupBy: "model"})).Total
 }
 
 func (c *company) expectEffects(in wire.Change, want ...string) []wire.Effect {
 	c.T.Helper()
-	effects := must(c.services[0].Change(c.T.Context(), dryRun, in)).Effects
+	effects := must(c.services[0].Admin.Change(c.T.Context(), dryRun, in)).Effects
 	var got []string
 	for _, e := range effects {
 		got = append(got, e.Kind+": "+e.Text)
@@ -83,7 +84,7 @@ func TestTheEffectOfAPriceIsWhatTheSameCallsCostAfterwards(t *testing.T) {
 			before := reportAll()
 			next := was
 			change(&next)
-			effects := must(s.Change(t.Context(), dryRun, wire.Change{Prices: []wire.Price{next}})).Effects
+			effects := must(s.Admin.Change(t.Context(), dryRun, wire.Change{Prices: []wire.Price{next}})).Effects
 			publish(next)
 			after := reportAll() - before
 			if len(effects) != 1 || *effects[0].Amount != after || (effects[0].Kind == wire.EffectBillRises) != (after > before) {
@@ -114,15 +115,15 @@ func TestEffectsOfPrices(t *testing.T) {
 
 	backdated := perCall("gpt-5", 2)
 	backdated[0].EffectiveFrom = 5
-	if _, err := s.Change(t.Context(), dryRun, wire.Change{Prices: backdated}); !errors.Is(err, api.ErrConflict) {
+	if _, err := s.Admin.Change(t.Context(), dryRun, wire.Change{Prices: backdated}); !errors.Is(err, api.ErrConflict) {
 		t.Errorf("a price for a time that has one: %v", err)
 	}
 
 	for i := range 14 {
 		c.spend(s, rating.Event{Agent: "ada", Model: fmt.Sprint("small-", i)}, 1)
 	}
-	effects := must(s.Change(t.Context(), dryRun, wire.Change{Prices: perCall("*", 2)})).Effects
-	if len(effects) != maxBillEffects+1 || effects[0].Owner != "gpt-5" || effects[maxBillEffects].Text != coming+"5 other models would cost $10.00 instead of $5.00." {
+	effects := must(s.Admin.Change(t.Context(), dryRun, wire.Change{Prices: perCall("*", 2)})).Effects
+	if len(effects) != admin.MaxBillEffects+1 || effects[0].Owner != "gpt-5" || effects[admin.MaxBillEffects].Text != coming+"5 other models would cost $10.00 instead of $5.00." {
 		t.Errorf("the effects on 15 models are %+v", effects)
 	}
 }
@@ -156,7 +157,7 @@ func TestEachPreviewOfAPriceEqualsTheChangeOfTheStatement(t *testing.T) {
 				p.EffectiveFrom = someTime()
 				in = wire.Change{Prices: []wire.Price{p}}
 			}
-			preview, err := s.Change(t.Context(), dryRun, in)
+			preview, err := s.Admin.Change(t.Context(), dryRun, in)
 			if err != nil {
 				continue // there is no such version, or the time has a price
 			}

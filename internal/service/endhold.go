@@ -7,6 +7,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/internal/waiting"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -30,7 +31,7 @@ func (s *Service) EndHold(id string, settlement *hold.Settlement) (flush uint64,
 		}
 	}
 	if err != nil {
-		return 0, apiError(err)
+		return 0, translate.Error(err)
 	}
 	s.settleDraw(draw, &out.Hold, settlement)
 	s.lines.Wake(waiting.Line{Tenant: settlement.Tenant, Agent: out.Hold.Agent})

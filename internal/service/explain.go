@@ -10,6 +10,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/denial"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -26,7 +27,7 @@ func (s *Service) ExplainAgent(ctx context.Context, q *ratelimit.Request) (wire.
 		return wire.Explanation{}, err
 	}
 	x := wire.Explanation{
-		Node: s.Name(), At: instantText(s.Now().Wall), State: state,
+		Node: s.Name(), At: translate.Time(s.Now().Wall), State: state,
 		Policies: s.matches(q.Tenant, q.Agent, &state), Degraded: s.Degraded(),
 	}
 	seen, _ := s.Telemetry.Denials.Last(telemetry.Agent{Tenant: q.Tenant, Name: q.Agent})
@@ -110,7 +111,7 @@ func (s *Service) lastDenial(tenant, agent string, d *telemetry.Denial) (*wire.L
 	}
 	now := s.Now()
 	out := &wire.LastDenial{
-		At: instantText(d.Wall), AgeMS: max(0, now.Mono-d.Mono) / int64(time.Millisecond),
+		At: translate.Time(d.Wall), AgeMS: max(0, now.Mono-d.Mono) / int64(time.Millisecond),
 		Tokens: d.Tokens / ratelimit.Token, Remaining: d.Remaining / d.Unit.Scale(),
 		Policy: d.Policy, RetryAfterMS: millisUp(d.RetryAfter), Count: d.Count,
 		Cause: denial.Rows[d.Cause].Name, Detail: d.Detail,
@@ -127,7 +128,7 @@ func (s *Service) lastDenial(tenant, agent string, d *telemetry.Denial) (*wire.L
 	}
 	v, err := s.replica.Explain(now, &again)
 	if err != nil {
-		return nil, apiError(err)
+		return nil, translate.Error(err)
 	}
 	if d.Inline != v.Buckets[0].Inline {
 		return out, nil // another limit decides now
@@ -430,9 +431,4 @@ func twoUnits(d, large time.Duration, largeName string, small time.Duration, sma
 		text += fmt.Sprintf(" %d %s", rest, smallName)
 	}
 	return text
-}
-
-// instantText is a wall clock's ms in RFC 3339.
-func instantText(wall int64) string {
-	return time.UnixMilli(wall).UTC().Format("2006-01-02T15:04:05.000Z07:00")
 }

@@ -16,7 +16,7 @@ func TestAnExplanationSaysWhatDecides(t *testing.T) {
 		{Name: "all", Match: "*", Capacity: 5, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(3600)},
 		{Name: "bots", Match: "bot:*", Capacity: 10, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(3600)},
 	} {
-		if _, err := a.service.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
+		if _, err := a.service.Admin.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -92,7 +92,7 @@ func TestAnExplanationNamesTheLimitThatBinds(t *testing.T) {
 		{Name: "team", Limits: []ratelimit.LimitSpec{{Name: "tokens", Capacity: whole(50), Terms: ratelimit.Terms{Window: &ratelimit.Window{Unit: ratelimit.Monthly}}}}},
 		{Name: "member", Match: "member-*", Capacity: 80, RefillRate: ratelimit.Whole(80), IntervalSeconds: ratelimit.Whole(1), Parent: "team"},
 	} {
-		if _, err := a.service.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
+		if _, err := a.service.Admin.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -122,7 +122,7 @@ func TestAnExplanationOfSeveralLimits(t *testing.T) {
 			{Name: "each", Scope: ratelimit.ScopeSession, Capacity: ratelimit.WholeQuantity(10), Terms: day},
 		}},
 	} {
-		if _, err := a.service.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
+		if _, err := a.service.Admin.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/denial"
 	"github.com/openclaw/clawd/internal/feature/modelcall"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -25,7 +26,7 @@ func (s *Service) openModelHold(ctx context.Context, q *hold.Request, once *api.
 	}
 	p, err := s.priceCall(q, call)
 	if err != nil {
-		return out, apiError(err)
+		return out, translate.Error(err)
 	}
 	offer := s.firstOffer(&p)
 	offer.Apply(&q.Request)

@@ -12,6 +12,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/internal/waiting"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -54,7 +55,7 @@ func (s *Service) decideHold(ctx context.Context, q *hold.Request, once *api.Onc
 	out.Tokens = q.Tokens / ratelimit.Token
 	got, err := s.openHold(ctx, q, once, answerHeld(once, *out))
 	if err != nil {
-		return apiError(err)
+		return translate.Error(err)
 	}
 	if got.Decision.Cause == ratelimit.CauseMaxHolds {
 		out.Open = s.replica.Holds.Count(s.Now(), q.Tenant, q.Agent)
@@ -95,7 +96,7 @@ func (s *Service) openHold(
 		if once == nil {
 			out, err = s.replica.Holds.Open(now, q)
 		} else {
-			out, once.Kept, err = s.replica.Calls.OpenHold(now, q, onceOf(once), render)
+			out, once.Kept, err = s.replica.Calls.OpenHold(now, q, translate.Once(once), render)
 		}
 		return out.Wait, out.Again, err
 	}, func() (err error) {
@@ -112,7 +113,7 @@ func (s *Service) openHold(
 
 // WithdrawHold implements api.HoldWithdrawer.
 func (s *Service) WithdrawHold(once *api.Once) error {
-	return s.replica.Calls.Withdraw(s.Now(), onceOf(once))
+	return s.replica.Calls.Withdraw(s.Now(), translate.Once(once))
 }
 
 // SettleHold implements api.Holds.
@@ -173,7 +174,7 @@ func patienceFor(settlement *hold.Settlement, prompt bool) time.Duration {
 func (s *Service) settleDetached(ctx context.Context, settlement *hold.Settlement) (replica.SettleOutcome, error) {
 	out, wait, err := s.replica.Calls.SettleDetached(s.Now(), settlement)
 	if err != nil {
-		return out, apiError(err)
+		return out, translate.Error(err)
 	}
 	return out, s.Wait(ctx, wait)
 }
@@ -233,7 +234,7 @@ func (s *Service) withHold(ctx context.Context, tenant, text string, patience ti
 		return s.Wait(ctx, wait)
 	}
 	if patience == 0 || !errors.Is(err, errkind.NotFound) || !s.replica.Holds.MayCome(s.Now(), id) {
-		return apiError(err)
+		return translate.Error(err)
 	}
 	return s.awaitHold(ctx, tenant, id, patience, do)
 }
@@ -261,7 +262,7 @@ func (s *Service) awaitHold(ctx context.Context, tenant string, id hold.ID, pati
 			return s.Wait(ctx, wait)
 		}
 		if !errors.Is(err, errkind.NotFound) {
-			return apiError(err)
+			return translate.Error(err)
 		}
 		select {
 		case <-news:

@@ -9,6 +9,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -52,8 +53,8 @@ func (s *Service) BeginOnce(ctx context.Context, o *api.Once) ([]byte, error) {
 	answer, found, err := s.replica.Calls.Recall(s.Now(), o.Tenant, o.Key, o.Digest)
 	if err != nil || found {
 		s.once.end(name)
-		s.coverReplay(ctx)
-		return answer, apiError(err)
+		s.Store.CoverReplay(ctx)
+		return answer, translate.Error(err)
 	}
 	return nil, nil
 }
@@ -63,15 +64,11 @@ func (s *Service) EndOnce(o *api.Once) { s.once.end(onceName{o.Tenant, o.Key}) }
 
 // KeepOnce implements api.OnceKeeper.
 func (s *Service) KeepOnce(ctx context.Context, o *api.Once, answer []byte) error {
-	wait, err := s.replica.Calls.Keep(s.Now(), onceOf(o), answer)
+	wait, err := s.replica.Calls.Keep(s.Now(), translate.Once(o), answer)
 	if err != nil {
 		return err
 	}
 	return s.Wait(ctx, wait)
-}
-
-func onceOf(o *api.Once) *replica.Once {
-	return &replica.Once{Tenant: o.Tenant, Key: o.Key, Digest: o.Digest}
 }
 
 // consumeOnce is consume for a call with an idempotency key.
@@ -86,7 +83,7 @@ func (s *Service) consumeOnce(ctx context.Context, o *api.Once, q *ratelimit.Req
 func (s *Service) batchOnce(
 	ctx context.Context, o *api.Once, qs []ratelimit.Request, atomic bool, outs []bucket.Outcome, out []ratelimit.Decision,
 ) (binding int, err error) {
-	once := onceOf(o)
+	once := translate.Once(o)
 	once.Answer = func(outs []bucket.Outcome, b *bucket.BatchOutcome) []byte {
 		decisionsOf(outs, out)
 		if !atomic {
@@ -113,5 +110,5 @@ func (s *Service) withdraw(o *api.Once) error {
 	if !o.Kept {
 		return nil
 	}
-	return s.replica.Calls.Withdraw(s.Now(), onceOf(o))
+	return s.replica.Calls.Withdraw(s.Now(), translate.Once(o))
 }

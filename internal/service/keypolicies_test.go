@@ -10,19 +10,20 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/service/admin"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
 func TestThePoliciesOfEndedKeysCountAgainstNoBound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(t)
-		s.MaxTenantKeys, s.MaxPolicies = 6, 4
+		s.Admin.MaxTenantKeys, s.Admin.MaxPolicies = 6, 4
 		owner, _ := s.Guard.Identify(nil, true, s.Now().Wall)
-		first := must(s.CreateAPIKey(t.Context(), owner, wire.NewAPIKey{Role: "admin"}))
-		admin, _ := s.Guard.Identify([]byte(first.Key), true, s.Now().Wall)
+		first := must(s.Admin.CreateAPIKey(t.Context(), owner, wire.NewAPIKey{Role: "admin"}))
+		operator, _ := s.Guard.Identify([]byte(first.Key), true, s.Now().Wall)
 		create := func(agent string, seconds int64) wire.APIKey {
 			t.Helper()
-			k, err := s.CreateAPIKey(t.Context(), admin, wire.NewAPIKey{
+			k, err := s.Admin.CreateAPIKey(t.Context(), operator, wire.NewAPIKey{
 				Role: "agent", Tenant: "jobs", Agents: wire.Patterns(agent), Models: "gpt-*", ExpiresInSeconds: seconds,
 			})
 			if err != nil {
@@ -33,7 +34,7 @@ func TestThePoliciesOfEndedKeysCountAgainstNoBound(t *testing.T) {
 		}
 		put := func(name string) error {
 			p := ratelimit.Policy{Name: name, Capacity: 5, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(1)}
-			_, err := s.PutPolicy(t.Context(), "jobs", p, api.Condition{})
+			_, err := s.Admin.PutPolicy(t.Context(), "jobs", p, api.Condition{})
 			return err
 		}
 
@@ -41,7 +42,7 @@ func TestThePoliciesOfEndedKeysCountAgainstNoBound(t *testing.T) {
 		create("existing", 1)
 		create("changed", 1)
 		must(0, put("changed"))
-		must(s.RotateAPIKey(t.Context(), admin, create("rotated", 0).ID, 0))
+		must(s.Admin.RotateAPIKey(t.Context(), operator, create("rotated", 0).ID, 0))
 		for job := range 20 {
 			create(fmt.Sprint("job-", job/2), 1)
 		}
@@ -52,8 +53,8 @@ func TestThePoliciesOfEndedKeysCountAgainstNoBound(t *testing.T) {
 			t.Errorf("a policy above the bound: %v", err)
 		}
 
-		<-time.After(deadKeysStay)
-		s.CollectKeys()
+		<-time.After(admin.DeadKeysStay)
+		s.Admin.CollectKeys()
 		var names []string
 		for _, p := range s.replica.Buckets.Policies().Policies("jobs") {
 			names = append(names, p.Name)

@@ -157,9 +157,9 @@ func TestRotationObeysTheMaximumOfKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newKeyHolder(t)
 		admin, consumer := g.issue(`{"role":"tenant-admin","tenant":"acme"}`), g.issue(`{"role":"consumer","tenant":"acme"}`)
-		g.service.MaxTenantKeys = 2
+		g.service.Admin.MaxTenantKeys = 2
 		g.expect(http.StatusConflict, "POST", "/v1/keys/"+consumer.ID+"/rotate", "", admin.Key, nil)
-		g.service.MaxTenantKeys = 3
+		g.service.Admin.MaxTenantKeys = 3
 		g.expect(http.StatusCreated, "POST", "/v1/keys/"+consumer.ID+"/rotate", "", admin.Key, nil)
 	})
 }
@@ -168,7 +168,7 @@ func TestMaximumOfPolicies(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newKeyHolder(t)
-		g.service.MaxPolicies = 2
+		g.service.Admin.MaxPolicies = 2
 		own, other := g.issue(`{"role":"tenant-admin","tenant":"acme"}`).Key, g.issue(`{"role":"tenant-admin","tenant":"other"}`).Key
 		const policy = `{"capacity":1,"refill_rate":1,"interval_seconds":1}`
 		g.expect(http.StatusCreated, "PUT", "/v1/policies/a", policy, own, nil)

@@ -14,14 +14,14 @@ import (
 func TestOnlyLiveKeysCountAgainstTheMaximum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(t)
-		s.MaxTenantKeys = 3
+		s.Admin.MaxTenantKeys = 3
 		callerOf := func(key string) (*access.Caller, access.Verdict) {
 			return s.Guard.Identify([]byte(key), true, s.Now().Wall)
 		}
 		owner, _ := callerOf("")
-		admin, _ := callerOf(must(s.CreateAPIKey(t.Context(), owner, wire.NewAPIKey{Role: "admin"})).Key)
+		admin, _ := callerOf(must(s.Admin.CreateAPIKey(t.Context(), owner, wire.NewAPIKey{Role: "admin"})).Key)
 		create := func(seconds int64) (wire.APIKey, error) {
-			return s.CreateAPIKey(t.Context(), admin, wire.NewAPIKey{Role: "consumer", Tenant: "jobs", ExpiresInSeconds: seconds})
+			return s.Admin.CreateAPIKey(t.Context(), admin, wire.NewAPIKey{Role: "consumer", Tenant: "jobs", ExpiresInSeconds: seconds})
 		}
 
 		lasting := must(create(0))
@@ -31,16 +31,16 @@ func TestOnlyLiveKeysCountAgainstTheMaximum(t *testing.T) {
 			}
 			<-time.After(2 * time.Second)
 		}
-		if kept := len(s.Guard.Keys()); kept != 1+s.MaxTenantKeys {
+		if kept := len(s.Guard.Keys()); kept != 1+s.Admin.MaxTenantKeys {
 			t.Errorf("the node keeps %d keys", kept)
 		}
-		must(s.RotateAPIKey(t.Context(), admin, lasting.ID, time.Hour))
+		must(s.Admin.RotateAPIKey(t.Context(), admin, lasting.ID, time.Hour))
 		revoked := must(create(0))
 		if _, err := create(0); !errors.Is(err, api.ErrConflict) {
 			t.Errorf("a fourth live key: %v", err)
 		}
 
-		if err := s.RevokeAPIKey(t.Context(), admin, revoked.ID); err != nil {
+		if err := s.Admin.RevokeAPIKey(t.Context(), admin, revoked.ID); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := create(0); err != nil {

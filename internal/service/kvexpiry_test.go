@@ -15,11 +15,11 @@ func TestExpiredKeysAreNotFound(t *testing.T) {
 		s := newService(t)
 		short := put("k", "v")
 		short.TTL = time.Minute
-		must(s.PutKey(t.Context(), short))
+		must(s.Store.PutKey(t.Context(), short))
 		<-time.After(time.Minute - time.Millisecond)
-		must(s.GetKey(t.Context(), api.DefaultTenant, "k"))
+		must(s.Store.GetKey(t.Context(), api.DefaultTenant, "k"))
 		<-time.After(time.Millisecond)
-		if _, err := s.GetKey(t.Context(), api.DefaultTenant, "k"); !errors.Is(err, api.ErrNotFound) {
+		if _, err := s.Store.GetKey(t.Context(), api.DefaultTenant, "k"); !errors.Is(err, api.ErrNotFound) {
 			t.Errorf("after its time: %v", err)
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -26,7 +27,7 @@ func (s *Service) Consume(ctx context.Context, q *ratelimit.Request, once *api.O
 	}
 	if err != nil {
 		s.recordBan(q, err)
-		return ratelimit.Decision{}, apiError(err)
+		return ratelimit.Decision{}, translate.Error(err)
 	}
 	s.count(q, &d)
 	return d, nil
@@ -176,9 +177,9 @@ func micro(tokens int64) int64 { return tokens * ratelimit.Token }
 // batchError is apiError for a batch.
 func batchError(err error) error {
 	if of, ok := errors.AsType[*bucket.BatchError](err); ok {
-		return inCheck(of.Index, apiError(of.Err))
+		return inCheck(of.Index, translate.Error(of.Err))
 	}
-	return apiError(err)
+	return translate.Error(err)
 }
 
 // inCheck moves an error that names a field into the i-th check.

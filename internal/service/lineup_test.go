@@ -25,8 +25,8 @@ func (o *offices) apply(in wire.Lineup, want ...string) []wire.APIKey {
 	o.T.Helper()
 	dry := o.admin
 	dry.DryRun = true
-	planned := must(o.a.ApplyLineup(o.T.Context(), dry, in))
-	done := must(o.a.ApplyLineup(o.T.Context(), o.admin, in))
+	planned := must(o.a.Admin.ApplyLineup(o.T.Context(), dry, in))
+	done := must(o.a.Admin.ApplyLineup(o.T.Context(), o.admin, in))
 	if fmt.Sprint(done.Edits) != fmt.Sprint(want) || !slices.Equal(planned.Edits, done.Edits) || len(planned.Keys) > 0 {
 		o.T.Fatalf("the edits are %q after the preview %q, want %q", done.Edits, planned.Edits, want)
 	}
@@ -51,7 +51,7 @@ func (o *offices) expectLive(keys []wire.APIKey, want ...bool) {
 
 func TestALineupChangesOnlyWhatDiffers(t *testing.T) {
 	o := newOffices(t)
-	must(o.a.PutMember(t.Context(), o.admin, "red", "ci-*", wire.MemberSettings{}))
+	must(o.a.Admin.PutMember(t.Context(), o.admin, "red", "ci-*", wire.MemberSettings{}))
 	in := twoPeople()
 	keys := o.apply(in, "created blue: limit $20.00 per month in Asia/Tokyo", "added ada: team red; limit $5.00 per day", "added bob: team blue")
 	before := o.a.replica.Buckets.Policies()
@@ -76,7 +76,7 @@ func TestALineupChangesOnlyWhatDiffers(t *testing.T) {
 func TestARefusedLineupChangesNothing(t *testing.T) {
 	o := newOffices(t)
 	o.add(o.a, "red")
-	o.a.MaxTenantKeys = 4
+	o.a.Admin.MaxTenantKeys = 4
 	before := o.a.replica.Buckets.Policies()
 	third := func(m wire.LineupMember) func(*wire.Lineup) {
 		return func(in *wire.Lineup) { in.Members = append(in.Members, m) }
@@ -103,10 +103,12 @@ func TestARefusedLineupChangesNothing(t *testing.T) {
 		in := twoPeople()
 		in.Keys = wire.KeysReplace
 		spoil(&in)
-		if _, err := o.a.ApplyLineup(t.Context(), o.admin, in); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := o.a.Admin.ApplyLineup(t.Context(), o.admin, in); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
-		if o.a.replica.Buckets.Policies() != before || len(o.a.Guard.Keys()) != 2 || len(o.a.liveKeys(o.admin.Tenant)) != 1 {
+		keys := o.a.Guard.Keys()
+		isRevoked := func(k access.Key) bool { return !k.Live(o.a.Now().Wall) }
+		if o.a.replica.Buckets.Policies() != before || len(keys) != 2 || slices.ContainsFunc(keys, isRevoked) {
 			t.Fatalf("%s: something has changed", want)
 		}
 	}
@@ -115,9 +117,9 @@ func TestARefusedLineupChangesNothing(t *testing.T) {
 func TestALineupGivesNoKeysToARoleThatMayCreateNone(t *testing.T) {
 	o := newOffices(t)
 	operator := o.admin
-	key := must(o.a.CreateAPIKey(t.Context(), o.admin.By, wire.NewAPIKey{Role: "operator"}))
+	key := must(o.a.Admin.CreateAPIKey(t.Context(), o.admin.By, wire.NewAPIKey{Role: "operator"}))
 	operator.By, _ = o.a.Guard.Identify([]byte(key.Key), true, o.Now.Wall)
-	if _, err := o.a.ApplyLineup(t.Context(), operator, twoPeople()); !errors.Is(err, api.ErrForbidden) {
+	if _, err := o.a.Admin.ApplyLineup(t.Context(), operator, twoPeople()); !errors.Is(err, api.ErrForbidden) {
 		t.Fatal(err)
 	}
 }
@@ -134,7 +136,7 @@ func TestAPeerAppliesALargeLineupInFewSteps(t *testing.T) {
 	var keys []wire.APIKey
 	for _, in := range []wire.Lineup{adding, removing} {
 		before := o.b.replica.Buckets.Policies()
-		keys = append(keys, must(o.a.ApplyLineup(t.Context(), o.admin, in)).Keys...)
+		keys = append(keys, must(o.a.Admin.ApplyLineup(t.Context(), o.admin, in)).Keys...)
 		o.Settle()
 		o.expectLive(keys, slices.Repeat([]bool{in.Add}, people)...)
 		after := o.b.replica.Buckets.Policies()

@@ -10,6 +10,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/feature/billing"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
@@ -21,7 +22,7 @@ func batchKey(tenant, id string) string { return "batch/" + objectKey(tenant+"\n
 
 // MessageBatch implements api.MessageBatches.
 func (s *Service) MessageBatch(ctx context.Context, tenant, id string) (b wire.MessageBatch, err error) {
-	record, err := s.GetKey(ctx, objectsTenant, batchKey(tenant, id))
+	record, err := s.Store.GetKey(ctx, objectsTenant, batchKey(tenant, id))
 	if errors.Is(err, api.ErrNotFound) {
 		return b, fmt.Errorf("%w: no record of the batch %q", api.ErrNotFound, id)
 	}
@@ -54,7 +55,7 @@ func (s *Service) PutMessageBatch(ctx context.Context, tenant, id string, b *wir
 	}
 	// The bill is complete. Without the mark, the next reader only repeats it, which changes nothing.
 	value, _ := json.Marshal(stored) // It has only texts and numbers.
-	_, _ = s.PutKey(ctx, api.Put{Tenant: objectsTenant, Key: batchKey(tenant, id), Value: value, TTL: billing.BatchLife})
+	_, _ = s.Store.PutKey(ctx, api.Put{Tenant: objectsTenant, Key: batchKey(tenant, id), Value: value, TTL: billing.BatchLife})
 	return stored, nil
 }
 
@@ -72,7 +73,7 @@ func (s *Service) recordBatch(ctx context.Context, tenant, id string, b wire.Mes
 	if err := s.recordFirst(ctx, ofHold, []byte(id), billing.BatchLife); err != nil {
 		return b, err
 	}
-	first, err := s.GetKey(ctx, objectsTenant, ofHold)
+	first, err := s.Store.GetKey(ctx, objectsTenant, ofHold)
 	if err != nil {
 		return b, err
 	}
@@ -98,7 +99,7 @@ func (s *Service) billBatch(ctx context.Context, tenant string, b *wire.MessageB
 	change := billing.UsageChange{EventID: st.ID.String(), Reason: "results of the batch"}
 	if st.Usage != nil {
 		if err := s.priceUsage(st); err != nil {
-			return apiError(err)
+			return translate.Error(err)
 		}
 		change.Usage = st.Usage.Usage
 		change.Model = st.Usage.Model

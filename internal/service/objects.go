@@ -25,7 +25,7 @@ func objectKey(id string) string {
 
 // ObjectOwner implements sidecar.Objects.
 func (s *Service) ObjectOwner(ctx context.Context, id string) (string, error) {
-	record, err := s.GetKey(ctx, objectsTenant, objectKey(id))
+	record, err := s.Store.GetKey(ctx, objectsTenant, objectKey(id))
 	if errors.Is(err, api.ErrNotFound) {
 		return api.DefaultTenant, nil
 	}
@@ -39,20 +39,20 @@ func (s *Service) RecordObject(ctx context.Context, id, tenant string, lifetime 
 
 // recordFirst stores a record unless its key has one.
 func (s *Service) recordFirst(ctx context.Context, key string, value []byte, lifetime time.Duration) error {
-	_, err := s.PutKey(ctx, api.Put{Tenant: objectsTenant, Key: key, Value: value, TTL: lifetime, Cond: api.Condition{NoneMatch: []string{"*"}}})
+	_, err := s.Store.PutKey(ctx, api.Put{Tenant: objectsTenant, Key: key, Value: value, TTL: lifetime, Cond: api.Condition{NoneMatch: []string{"*"}}})
 	if errors.Is(err, api.ErrPrecondition) {
 		return nil
 	}
-	if err == nil && s.Clustered() && s.CheckReplicas(api.ReplicasAll) == nil {
+	if err == nil && s.Store.Clustered() && s.Store.CheckReplicas(api.ReplicasAll) == nil {
 		// The next call of the program may reach another node. A node that is late gets the record with the next push.
-		_, _ = s.AwaitReplicas(ctx, api.ReplicasAll, s.farTimeout(objectPatience))
+		_, _ = s.Store.AwaitReplicas(ctx, api.ReplicasAll, s.Store.FarTimeout(objectPatience))
 	}
 	return err
 }
 
 // ForgetObject implements sidecar.Objects.
 func (s *Service) ForgetObject(ctx context.Context, id string) error {
-	err := s.DeleteKey(ctx, objectsTenant, objectKey(id), api.Condition{})
+	err := s.Store.DeleteKey(ctx, objectsTenant, objectKey(id), api.Condition{})
 	if errors.Is(err, api.ErrNotFound) {
 		return nil
 	}

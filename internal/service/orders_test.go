@@ -10,6 +10,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/catalog"
+	"github.com/openclaw/clawd/internal/service/admin"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
@@ -33,14 +34,14 @@ func TestASuspensionCanBeUndoneForSevenDays(t *testing.T) {
 	right, wrong := twoPeople(), twoPeople()
 	wrong.Members = wrong.Members[:1]
 	wrong.Prune = true
-	keys := must(o.a.ApplyLineup(t.Context(), o.admin, right)).Keys
+	keys := must(o.a.Admin.ApplyLineup(t.Context(), o.admin, right)).Keys
 	pass := func(d time.Duration) {
 		o.Pass(d)
-		o.b.removeSuspended(t.Context())
+		o.b.Admin.RemoveSuspended(t.Context())
 	}
 
 	o.apply(wrong, suspended)
-	pass(suspensionLife - time.Hour)
+	pass(admin.SuspensionLife - time.Hour)
 	o.expectStopped("bob")
 	o.apply(right, "resumed bob")
 	pass(2 * time.Hour)
@@ -48,7 +49,7 @@ func TestASuspensionCanBeUndoneForSevenDays(t *testing.T) {
 	o.expectLive(keys, true, true)
 
 	o.apply(wrong, suspended)
-	pass(suspensionLife - time.Hour)
+	pass(admin.SuspensionLife - time.Hour)
 	o.apply(wrong)
 	pass(2 * time.Hour)
 	o.Settle()
@@ -72,7 +73,7 @@ func TestNoImportEndsASuspensionByName(t *testing.T) {
 	wrong.Prune = true
 	importWith := func(budget string) string {
 		right.Members[1].Budget = &budget
-		return fmt.Sprint(must(o.a.ApplyLineup(t.Context(), o.admin, right)).Effects)
+		return fmt.Sprint(must(o.a.Admin.ApplyLineup(t.Context(), o.admin, right)).Effects)
 	}
 	importWith("1/month")
 	o.apply(wrong, "suspended bob: team blue; removed in 7 days")
@@ -80,7 +81,7 @@ func TestNoImportEndsASuspensionByName(t *testing.T) {
 		t.Errorf("bob is resumed with the effects %s", effects)
 	}
 	o.apply(wrong, "suspended bob: team blue; removed in 7 days")
-	must(o.a.ApplyLineup(t.Context(), o.admin, wire.Lineup{Suspend: []string{"ada", "bob"}}))
+	must(o.a.Admin.ApplyLineup(t.Context(), o.admin, wire.Lineup{Suspend: []string{"ada", "bob"}}))
 	o.apply(wrong)
 	if effects := importWith("2/month"); !strings.Contains(effects, "clawd agents resume bob") {
 		t.Errorf("the effects are %s", effects)
@@ -95,7 +96,7 @@ func TestNoImportEndsASuspensionByName(t *testing.T) {
 
 func TestAStopOfATeamStopsItsMembers(t *testing.T) {
 	o := newOffices(t)
-	must(o.a.ApplyLineup(t.Context(), o.admin, twoPeople()))
+	must(o.a.Admin.ApplyLineup(t.Context(), o.admin, twoPeople()))
 	stop := func(name string, isUnscoped bool, want string) {
 		t.Helper()
 		if got := must(o.a.StopAgent(t.Context(), api.DefaultTenant, wire.Stop{Agent: name, Team: isUnscoped})).Effect.Text; !strings.Contains(got, want) {
@@ -107,9 +108,9 @@ func TestAStopOfATeamStopsItsMembers(t *testing.T) {
 	o.expectStopped()
 	stop("blue", true, "1 now")
 	o.expectStopped("bob")
-	must(o.a.PutTeam(t.Context(), o.admin, "red", wire.TeamSettings{Parent: new("blue")}))
+	must(o.a.Admin.PutTeam(t.Context(), o.admin, "red", wire.TeamSettings{Parent: new("blue")}))
 	o.expectStopped("ada", "bob")
-	if _, err := o.a.PutTeam(t.Context(), o.admin, "green", wire.TeamSettings{RenamedFrom: "blue"}); err == nil {
+	if _, err := o.a.Admin.PutTeam(t.Context(), o.admin, "green", wire.TeamSettings{RenamedFrom: "blue"}); err == nil {
 		t.Error("a new name has ended the stop")
 	}
 	if err := o.b.ResumeAgent(t.Context(), api.DefaultTenant, "blue"); err != nil {
@@ -129,16 +130,16 @@ func labWithAda(t *testing.T, team, own string) (*company, *Service) {
 func setBudgets(c *company, team, own string) []wire.Effect {
 	c.agreeOnRights()
 	defer c.Pass(time.Second)
-	return must(c.services[0].ApplyLineup(c.T.Context(), byAdmin, wire.Lineup{
+	return must(c.services[0].Admin.ApplyLineup(c.T.Context(), byAdmin, wire.Lineup{
 		Add: true, Teams: []wire.LineupTeam{{Name: "lab", Budget: &team}}, Members: []wire.LineupMember{{Name: "ada", Team: "lab", Budget: &own}},
 	})).Effects
 }
 
 // usedAndLeft returns the dollars of each budget of ada.
 func usedAndLeft(t *testing.T, s *Service) (used, left []int64) {
-	sp := s.spendingOf(api.DefaultTenant)
-	for _, rule := range sp.rulesOf("ada") {
-		u, l, err := sp.measure("ada", rule)
+	policy, _ := s.replica.Buckets.Policies().Table(api.DefaultTenant).Lookup("ada")
+	for _, rule := range policy.Plan.Rules {
+		u, l, err := s.replica.Buckets.MeasureBudget(s.Now(), &ratelimit.Request{Tenant: api.DefaultTenant, Agent: "ada"}, rule)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -151,7 +152,7 @@ func usedAndLeft(t *testing.T, s *Service) (used, left []int64) {
 func TestAnOrderSaysIfTheCallsStayDenied(t *testing.T) {
 	for name, order := range map[string]func(c *company, team string) []wire.Effect{
 		"top-up": func(c *company, _ string) []wire.Effect {
-			return []wire.Effect{must(c.services[0].TopUp(t.Context(), api.DefaultTenant, "", wire.TopUpRequest{ID: "1", Owner: "ada", Amount: "5"})).Effect}
+			return []wire.Effect{must(c.services[0].Admin.TopUp(t.Context(), api.DefaultTenant, "", wire.TopUpRequest{ID: "1", Owner: "ada", Amount: "5"})).Effect}
 		},
 		"reset": func(c *company, _ string) []wire.Effect {
 			return c.change(wire.Change{Reset: &wire.Reset{Owner: "ada"}})
@@ -226,13 +227,13 @@ func TestABudgetEqualsTheBillOfItsPeriod(t *testing.T) {
 func TestOnlyNewPeopleGetTheDefaultBudget(t *testing.T) {
 	_, s := labWithAda(t, "", "5/day")
 	in := wire.Lineup{Add: true, Members: []wire.LineupMember{{Name: "bob", Team: "lab"}}}
-	if effects := must(s.ApplyLineup(t.Context(), byAdmin, in)).Effects; len(effects) != 1 || effects[0].Kind != wire.EffectNoBudget {
+	if effects := must(s.Admin.ApplyLineup(t.Context(), byAdmin, in)).Effects; len(effects) != 1 || effects[0].Kind != wire.EffectNoBudget {
 		t.Errorf("the effects are %v", effects)
 	}
 	in.DefaultBudget = "1/day"
 	in.Members = append(in.Members, wire.LineupMember{Name: "cy", Team: "lab"})
-	must(s.ApplyLineup(t.Context(), byAdmin, in))
-	if got := s.WithoutBudget(api.DefaultTenant); !slices.Equal(got, []string{"bob"}) {
+	must(s.Admin.ApplyLineup(t.Context(), byAdmin, in))
+	if got := s.Admin.WithoutBudget(api.DefaultTenant); !slices.Equal(got, []string{"bob"}) {
 		t.Errorf("%q have no budget", got)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -30,7 +31,7 @@ func (p *pipeline) Consume(ctx context.Context, q *ratelimit.Request) (*ratelimi
 	}
 	q.Agent = p.Spelling(q.Tenant, q.Agent)
 	if err := p.decide(ctx, &p.now, q, &p.out); err != nil {
-		return nil, apiError(err)
+		return nil, translate.Error(err)
 	}
 	d := &p.out.Decision
 	if d.Allowed && len(d.Limits) == 0 && inlineApplied(q, d) {

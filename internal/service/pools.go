@@ -12,6 +12,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/poolqueue"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/mlrefill"
 )
 
@@ -19,7 +20,7 @@ import (
 func (s *Service) Pool(ctx context.Context, tenant, name string, top int) (wire.PoolState, string, error) {
 	pool, version, writer, err := s.replica.Config.ReadPool(tenant, name)
 	if err != nil {
-		return wire.PoolState{}, "", apiError(err)
+		return wire.PoolState{}, "", translate.Error(err)
 	}
 	out := wire.PoolState{Pool: pool}
 	if state := s.refill.Pool(tenant, name); state != nil {
@@ -30,7 +31,7 @@ func (s *Service) Pool(ctx context.Context, tenant, name string, top int) (wire.
 		out.Queue = s.Queues.Status(ctx, poolqueue.Pool{Tenant: tenant, Name: name}, top)
 	}
 	out.Status.Nodes = orNone(out.Status.Nodes)
-	return out, revisionText(version, writer), nil
+	return out, translate.Revision(version, writer), nil
 }
 
 // ListPools implements api.Pools.
@@ -61,12 +62,12 @@ func (s *Service) PutPool(ctx context.Context, tenant string, pool wire.Pool, co
 	if err := s.Durably(ctx, wait, err); err != nil {
 		return api.Written{}, err
 	}
-	return api.Written{Version: revisionText(version, s.node), Created: created}, nil
+	return api.Written{Version: translate.Revision(version, s.node), Created: created}, nil
 }
 
 // poolCondition adapts a condition of the API to the current write of a pool.
 func (s *Service) poolCondition(c api.Condition, tenant, name string) replica.Cond {
-	return revisionCondition(c, func() (crdt.NodeID, error) { return s.replica.Config.PoolWriter(tenant, name) })
+	return translate.Condition(c, func() (crdt.NodeID, error) { return s.replica.Config.PoolWriter(tenant, name) })
 }
 
 // DeletePool implements api.Pools.

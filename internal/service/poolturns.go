@@ -20,8 +20,8 @@ var _ api.PoolTurns = Public{}
 
 func (s *Service) newQueues() *poolqueue.Node {
 	return &poolqueue.Node{
-		Self: s.Conditions.Self, Name: s.Name, Cluster: s.Deciders, Bounds: s.queueBounds, Shares: s.sharesOf,
-		Model: mlrefill.NewModel(mlrefill.DefaultPrior()), Members: s.Conditions, Mono: func() int64 { return s.Now().Mono }, Go: s.Go,
+		Self: s.Store.Conditions.Self, Name: s.Name, Cluster: s.Deciders, Bounds: s.queueBounds, Shares: s.sharesOf,
+		Model: mlrefill.NewModel(mlrefill.DefaultPrior()), Members: s.Store.Conditions, Mono: func() int64 { return s.Now().Mono }, Go: s.Go,
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/catalog"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/rating"
 )
 
@@ -41,7 +42,7 @@ func (s *Service) publishesAlways(tenant string, t *rating.Tariff) bool {
 func (s *Service) publish(tenant string, t *rating.Tariff) error {
 	for _, p := range t.Unpublished() {
 		if err := s.replica.Billing.PublishPrice(s.Now(), tenant, p); err != nil {
-			return apiError(err)
+			return translate.Error(err)
 		}
 	}
 	return nil

@@ -20,7 +20,7 @@ func TestARefundGivesATeamNoMoreThanItsAgentTook(t *testing.T) {
 			if err := json.Unmarshal([]byte(text), &p); err != nil {
 				t.Fatal(err)
 			}
-			must(s.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}))
+			must(s.Admin.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}))
 		}
 		tokens := func(agent string, n int64) *ratelimit.Request {
 			return &ratelimit.Request{Tenant: api.DefaultTenant, Agent: agent, Tokens: n * ratelimit.Token}

@@ -47,7 +47,7 @@ func newRestUser(t *testing.T) restUser {
 func newRestUserWith(t *testing.T, defaultPolicy ratelimit.Policy) restUser {
 	t.Helper()
 	t.Parallel()
-	service := Public{Service: newServiceWith(t, defaultPolicy)}
+	service := newServiceWith(t, defaultPolicy).Public()
 	return restUser{t, service, must(api.NewPublic(api.Options{Public: withoutProcess{Public: service}}))}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -32,12 +33,12 @@ func (p Public) FillSent(ctx context.Context, tenant, agent string) error {
 // emptiestSent returns the bucket of a sent limit that lacks the most tokens, or nil. All such buckets of an agent share their refunds.
 func (s *Service) emptiestSent(tenant, agent string) (emptiest *bucket.View, err error) {
 	if known, err := s.replica.Buckets.HasAgent(tenant, agent); !known {
-		return nil, apiError(err)
+		return nil, translate.Error(err)
 	}
 	q := ratelimit.Request{Tenant: tenant, Agent: agent}
 	v, err := s.replica.Buckets.Explain(s.Now(), &q)
 	if err != nil {
-		return nil, apiError(err)
+		return nil, translate.Error(err)
 	}
 	for i := range v.Buckets {
 		if b := &v.Buckets[i]; b.Inline && lack(b) > 0 && (emptiest == nil || lack(b) > lack(emptiest)) {
@@ -49,7 +50,7 @@ func (s *Service) emptiestSent(tenant, agent string) (emptiest *bucket.View, err
 	}
 	q.Inline = emptiest.Policy.Limit()
 	if v, err = s.replica.Buckets.Explain(s.Now(), &q); err != nil || !v.Buckets[0].Inline { // a policy that was stored since decides
-		return nil, apiError(err)
+		return nil, translate.Error(err)
 	}
 	return emptiest, nil
 }

@@ -19,13 +19,15 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/poolqueue"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/core/commit"
-	"github.com/openclaw/clawd/internal/core/decider"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/internal/feature/replica"
-	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/service/admin"
 	"github.com/openclaw/clawd/internal/service/auditlog"
+	"github.com/openclaw/clawd/internal/service/kvstore"
 	"github.com/openclaw/clawd/internal/service/shadow"
+	"github.com/openclaw/clawd/internal/service/statements"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/internal/service/webhook"
 	"github.com/openclaw/clawd/internal/waiting"
 )
@@ -83,9 +85,6 @@ type Options struct {
 	Unreachable   func(run crdt.Origin) bool           // whether a member refuses connections
 	Recent        func(m *replication.MemberInfo) bool // whether a member has sent something recently
 	RetryInterval time.Duration                        // between attempts to forget a member that was alive recently
-
-	// Each policy and each key is in the memory of every node. Defaults: 10,000 of each per tenant.
-	MaxPolicies, MaxTenantKeys int
 }
 
 // Process implements the interfaces of api that work while the node still loads its replica: the members, the gossip keys and the
@@ -103,33 +102,26 @@ type Process struct {
 func NewProcess(o Options) *Process {
 	o.Random = cmp.Or(o.Random, rand.Reader)
 	o.Shadows = cmp.Or(o.Shadows, shadow.NewDenials(0))
-	o.MaxPolicies = cmp.Or(o.MaxPolicies, defaultMaxPolicies)
-	o.MaxTenantKeys = cmp.Or(o.MaxTenantKeys, defaultMaxTenantKeys)
 	return &Process{Options: o, lines: waiting.Lines{PerLine: maxAgentWaiting, PerTenant: maxWaiting}, loaded: make(chan struct{})}
 }
 
-// Service implements the interfaces of api that need the replica.
+// Service implements the interfaces of api for decisions: limits, reservations, pools and usage. It builds the other parts that need
+// the replica, and [Public] has the methods of all.
 type Service struct {
 	*Process
 	node    crdt.NodeID
 	replica *replica.Replica
 	refill  *refill.Controller
 
-	// Conditions has the part of this node in conditional writes.
-	Conditions   *deciding.Node
-	decidedFlush atomic.Uint64 // the flush with the last conditional write
-	sessionless  sharedPosition
+	Store      *kvstore.Store
+	Statements *statements.Statements
+	Admin      *admin.Admin
 
-	// Queues has its part in the pools with an upstream.
+	// Queues has the part of this node in the pools with an upstream.
 	Queues *poolqueue.Node
 	orders sync.Map // a *waiting.Order for each other poolqueue.Pool
 
-	replacingKey sync.Mutex // see replaceOwnKey
-
-	watchMemory  *watchMemory
 	once         underWay
-	pulls        pulls
-	turns        turns // of statements
 	sizes        *holdSizes
 	holdsAwaited *access.Shares // bounds the calls about holds that this node does not know yet
 }
@@ -138,20 +130,26 @@ type Service struct {
 func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controller) *Service {
 	s := &Service{
 		Process: p, node: node, replica: r, refill: f,
-		watchMemory:  newWatchMemory(defaultWatchMemory),
-		turns:        turns{guard: p.Guard},
 		sizes:        newHoldSizes(),
 		holdsAwaited: access.NewShares(maxHoldsAwaited),
 	}
-	s.Conditions = deciding.New(deciding.Options{
-		Self: decider.Member{Node: uint64(node), Run: uint64(r.Node.Run)}, Cluster: p.Deciders, Store: decidedStore{s},
-		Ready: p.BecameReady, Now: p.Now, Go: p.Go,
-	})
+	s.Store = kvstore.New(kvstore.Node{
+		Now: p.Now, Wait: p.Wait, Logger: p.Logger, Go: p.Go, BecameReady: p.BecameReady,
+		WritesFail: p.WritesFail, WritesAreSlow: p.WritesAreSlow,
+		HasPeers: p.HasPeers, Pull: p.Pull, WantConfirmations: p.WantConfirmations, Deciders: p.Deciders,
+	}, r)
+	s.Statements = statements.New(statements.Node{Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger}, r)
+	s.Admin = admin.New(admin.Node{
+		ID: node, Name: p.Name, Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger, Random: p.Random,
+		Audit:      func(e wire.AuditEntry) { p.Audit(e) },
+		StrictAuth: p.StrictAuth, BecameReady: p.BecameReady, PollInterval: p.pollInterval,
+		NeedRevision: p.needRevision, NeedRevisionEverywhere: p.needRevisionEverywhere,
+		Lines: &p.lines, PrepareStrict: s.prepareStrict, Spelling: s.Spelling, ListAgents: s.ListAgents,
+	}, r, s.Statements)
 	s.Queues = s.newQueues()
 	tx := r.Node.Begin(p.Now())
 	r.Billing.WatchCharges(tx, p.Telemetry.Charges.Add)
 	tx.End()
-	p.Guard.SetSuspensions(func(tenant, person string) int64 { return r.Buckets.Stops.SuspendedAt(tenant, glob.Composed(person)) })
 	p.service.Store(s)
 	close(p.loaded)
 	return s
@@ -160,7 +158,7 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 // Durably ends a write: it returns its error, or waits until the write is on disk.
 func (s *Service) Durably(ctx context.Context, wait commit.Wait, err error) error {
 	if err != nil {
-		return apiError(err)
+		return translate.Error(err)
 	}
 	return s.Wait(ctx, wait)
 }
@@ -172,4 +170,36 @@ func (s *Service) age(at int64) *int64 {
 	}
 	ms := max(s.Now().Mono-at, 0) / int64(time.Millisecond)
 	return &ms
+}
+
+// LearnSetting passes the records of keys and tenants from the replica to the guard.
+func (p *Process) LearnSetting(r replica.Setting) {
+	learn := p.Guard.LearnTenant
+	if r.Key.Space == crdt.SpaceAPIKey {
+		learn = p.Guard.Learn
+	}
+	if r.More {
+		learn = p.Guard.Stage
+	}
+	if err := learn(r.Key.Name, r.Value, r.Deleted); err != nil {
+		p.Logger.Warn("a record of a key or a tenant was ignored", "name", r.Key.Name, "error", err)
+	}
+	if ids, byFile := p.Guard.Superseded(); len(ids) > 0 { // writing takes the lock that the caller holds
+		p.Go("superseded keys", func(ctx context.Context) error {
+			select {
+			case <-p.loaded:
+				p.service.Load().Admin.RevokeSuperseded(ids, byFile)
+			case <-ctx.Done():
+			}
+			return nil
+		})
+	}
+}
+
+// pollInterval returns the interval of a loop that a solitary node may run rarely.
+func (p *Process) pollInterval(usual time.Duration) time.Duration {
+	if p.Solitary {
+		return 5 * time.Second
+	}
+	return usual
 }

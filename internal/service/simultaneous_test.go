@@ -50,7 +50,7 @@ func newOffices(t *testing.T) *offices {
 	o.b = o.services[1]
 	o.agreeOnRights()
 	owner, _ := o.a.Guard.Identify(nil, true, o.Now.Wall)
-	key := must(o.a.CreateAPIKey(t.Context(), owner, wire.NewAPIKey{Role: "admin"}))
+	key := must(o.a.Admin.CreateAPIKey(t.Context(), owner, wire.NewAPIKey{Role: "admin"}))
 	o.admin.Tenant = api.DefaultTenant
 	o.admin.By, _ = o.a.Guard.Identify([]byte(key.Key), true, o.Now.Wall)
 	o.team(o.a, "red", wire.TeamSettings{Budget: new("10/month")})
@@ -60,20 +60,21 @@ func newOffices(t *testing.T) *offices {
 
 func (o *offices) team(s *Service, name string, in wire.TeamSettings) {
 	o.Pass(time.Millisecond)
-	must(s.PutTeam(o.T.Context(), o.admin, name, in))
+	must(s.Admin.PutTeam(o.T.Context(), o.admin, name, in))
 }
 
 // add adds ada to a team, and returns the ID of her key.
 func (o *offices) add(s *Service, team string) string {
 	o.Pass(time.Millisecond)
-	return must(s.PutMember(o.T.Context(), o.admin, team, "ada", wire.MemberSettings{NewKey: true})).Key.ID
+	return must(s.Admin.PutMember(o.T.Context(), o.admin, team, "ada", wire.MemberSettings{NewKey: true})).Key.ID
 }
 
 // onBoth settles the nodes, restarts one, and calls check with each of them.
 func (o *offices) onBoth(check func(*Service)) {
 	o.Settle()
 	o.Nodes[1].Crash()
-	o.b.replica = o.Nodes[1].Replica
+	o.b = NewProcess(o.b.Options).Load(o.Nodes[1].ID, o.Nodes[1].Replica, nil)
+	o.services[1] = o.b
 	check(o.a)
 	check(o.b)
 	o.SameEverywhere()
@@ -87,7 +88,7 @@ func (o *offices) wantDenial(cause, repair string) {
 		if d := out.Decision; err != nil || d.Allowed || !strings.Contains(d.Reason, cause) || !strings.HasSuffix(d.Reason, repair) {
 			o.T.Errorf("a call gets %+v, %v", d, err)
 		}
-		if list := s.BrokenReferences(api.DefaultTenant); len(list) != 1 || list[0].Repair != repair {
+		if list := s.Admin.BrokenReferences(api.DefaultTenant); len(list) != 1 || list[0].Repair != repair {
 			o.T.Errorf("the node lists %+v", list)
 		}
 	})
@@ -102,7 +103,7 @@ func (o *offices) wantNoDenial() {
 }
 
 func (o *offices) teamNames(s *Service) (names []string) {
-	teams, _, err := s.ListTeams(o.T.Context(), api.Page{Tenant: api.DefaultTenant, Limit: 10})
+	teams, _, err := s.Admin.ListTeams(o.T.Context(), api.Page{Tenant: api.DefaultTenant, Limit: 10})
 	for _, team := range must(teams, err) {
 		names = append(names, team.Name)
 	}
@@ -115,7 +116,7 @@ func TestANewMemberFollowsASimultaneousRename(t *testing.T) {
 	o.team(o.a, "red", wire.TeamSettings{}) // another team, without a budget
 	o.add(o.b, "red")
 	o.onBoth(func(s *Service) {
-		if blue := must(s.Team(t.Context(), api.DefaultTenant, "blue")); blue.MemberCount != 1 || blue.Budget != "10/month" {
+		if blue := must(s.Admin.Team(t.Context(), api.DefaultTenant, "blue")); blue.MemberCount != 1 || blue.Budget != "10/month" {
 			t.Errorf("the renamed team is %+v", blue)
 		}
 		stored, _, err := s.replica.Registers.Get(policy.Key(api.DefaultTenant, "ada").Encode())
@@ -127,11 +128,11 @@ func TestANewMemberFollowsASimultaneousRename(t *testing.T) {
 
 func TestAMemberOfADeletedTeamIsDeniedUntilItIsMoved(t *testing.T) {
 	o := newOffices(t)
-	must(o.a.DeleteTeam(t.Context(), o.admin, "red"))
+	must(o.a.Admin.DeleteTeam(t.Context(), o.admin, "red"))
 	o.add(o.b, "red")
 	o.wantDenial("the team red, which was deleted", "clawd team move ada TEAM")
 	o.team(o.a, "blue", wire.TeamSettings{Budget: new("5/month")})
-	must(o.a.PutMember(t.Context(), o.admin, "blue", "ada", wire.MemberSettings{}))
+	must(o.a.Admin.PutMember(t.Context(), o.admin, "blue", "ada", wire.MemberSettings{}))
 	o.wantNoDenial()
 }
 
@@ -141,10 +142,10 @@ func TestTheRotatedKeyOfALeaverIsDenied(t *testing.T) {
 		o.team(o.a, "red", wire.TeamSettings{Budget: &budget})
 		id := o.add(o.a, "red")
 		o.Settle()
-		must(o.a.RemoveMember(t.Context(), o.admin, "red", "ada"))
-		fresh := must(o.b.RotateAPIKey(t.Context(), o.admin.By, id, time.Hour))
+		must(o.a.Admin.RemoveMember(t.Context(), o.admin, "red", "ada"))
+		fresh := must(o.b.Admin.RotateAPIKey(t.Context(), o.admin.By, id, time.Hour))
 		o.wantDenial("has lost its member", "clawd key revoke "+fresh.ID)
-		if err := o.a.RevokeAPIKey(t.Context(), o.admin.By, fresh.ID); err != nil {
+		if err := o.a.Admin.RevokeAPIKey(t.Context(), o.admin.By, fresh.ID); err != nil {
 			t.Fatal(err)
 		}
 		o.wantNoDenial()
@@ -153,11 +154,11 @@ func TestTheRotatedKeyOfALeaverIsDenied(t *testing.T) {
 
 func TestAKeyThatLosesBothBudgetsIsDeniedUntilItEnds(t *testing.T) {
 	o := newOffices(t)
-	must(o.a.PutMember(t.Context(), o.admin, "red", "ada", wire.MemberSettings{Budget: new("2/month")}))
-	key := must(o.a.CreateAPIKey(t.Context(), o.admin.By, wire.NewAPIKey{Role: "agent", Agents: "ada", ExpiresInSeconds: 60}))
+	must(o.a.Admin.PutMember(t.Context(), o.admin, "red", "ada", wire.MemberSettings{Budget: new("2/month")}))
+	key := must(o.a.Admin.CreateAPIKey(t.Context(), o.admin.By, wire.NewAPIKey{Role: "agent", Agents: "ada", ExpiresInSeconds: 60}))
 	o.Settle()
 	o.team(o.a, "red", wire.TeamSettings{Budget: new("")})
-	must(o.b.PutMember(t.Context(), o.admin, "red", "ada", wire.MemberSettings{Budget: new("")}))
+	must(o.b.Admin.PutMember(t.Context(), o.admin, "red", "ada", wire.MemberSettings{Budget: new("")}))
 	o.wantDenial("has lost its budget", "clawd key revoke "+key.ID)
 	o.Pass(time.Minute)
 	o.Nodes[0].Tick(o.Now)
@@ -176,7 +177,7 @@ func TestSimultaneousChangesOfDifferentFieldsBothApply(t *testing.T) {
 			t.Fatalf("the teams are %v", names)
 		}
 		for name, want := range map[string]string{"blue": "2/month openai/*", "green": "3/month anthropic/*"} {
-			team := must(s.Team(t.Context(), api.DefaultTenant, name))
+			team := must(s.Admin.Team(t.Context(), api.DefaultTenant, name))
 			if got := team.Budget + " " + strings.Join(team.Models, ","); got != want {
 				t.Errorf("%s has %s, expected %s", name, got, want)
 			}
@@ -195,7 +196,7 @@ func TestTwoTeamsThatTakeOneNameBothStay(t *testing.T) {
 		if len(names) != 2 || !strings.HasPrefix(names[1], "blue~") {
 			t.Fatalf("the teams are %v", names)
 		}
-		if renamed := must(s.Team(t.Context(), api.DefaultTenant, names[1])); renamed.MemberCount != 1 || renamed.Budget != "10/month" {
+		if renamed := must(s.Admin.Team(t.Context(), api.DefaultTenant, names[1])); renamed.MemberCount != 1 || renamed.Budget != "10/month" {
 			t.Errorf("the renamed team is %+v", renamed)
 		}
 	})
@@ -216,7 +217,7 @@ func TestABudgetThatTwoNodesBeginCountsPastUsageOnce(t *testing.T) {
 		if used := must(rating.ParseMoney(o.budgetOf(o.b, "blue").Used)); used != rating.Nano(billed)*rating.Unit {
 			t.Fatalf("the budget has counted %v of $%d", used, billed)
 		}
-		must(o.a.RemoveMember(t.Context(), o.admin, "blue", "ada"))
+		must(o.a.Admin.RemoveMember(t.Context(), o.admin, "blue", "ada"))
 		o.team(o.a, "blue", wire.TeamSettings{Budget: new("")})
 		o.add(o.a, "blue")
 	}
@@ -239,7 +240,7 @@ func TestAChangeThatAnEarlierReleaseWouldMisreadIsRefused(t *testing.T) {
 			{"red", wire.TeamSettings{Models: &[]string{"openai/*"}}, membership.RevisionTeams},
 			{"red", wire.TeamSettings{Models: &[]string{"!o3"}}, membership.RevisionExclusions},
 		} {
-			_, err := o.a.PutTeam(t.Context(), dryRun, c.team, c.in)
+			_, err := o.a.Admin.PutTeam(t.Context(), dryRun, c.team, c.in)
 			isRefused := errors.Is(err, api.ErrConflict) && strings.Contains(err.Error(), "the member old")
 			if isRefused != (revision < c.needs) || !isRefused && err != nil {
 				t.Errorf("with a member of revision %d, %+v gets %v", revision, c, err)
@@ -275,13 +276,13 @@ func TestWhatSimultaneousChangesOfAnEarlierReleaseHaveLeftIsRepaired(t *testing.
 func TestTheLaterOfTwoChangesWinsIfTheyAreInvalidTogether(t *testing.T) {
 	o := newOffices(t)
 	o.team(o.a, "blue", wire.TeamSettings{})
-	must(o.a.PutMember(t.Context(), o.admin, "red", "ada", wire.MemberSettings{Budget: new("2/month")}))
+	must(o.a.Admin.PutMember(t.Context(), o.admin, "red", "ada", wire.MemberSettings{Budget: new("2/month")}))
 	o.Settle()
 	alone, _, _ := o.a.replica.Buckets.Policies().Policy(api.DefaultTenant, "ada")
 	alone.Parent = ""
-	must(o.a.PutPolicy(t.Context(), api.DefaultTenant, alone, api.Condition{}))
+	must(o.a.Admin.PutPolicy(t.Context(), api.DefaultTenant, alone, api.Condition{}))
 	o.Pass(time.Millisecond)
-	must(o.b.PutMember(t.Context(), o.admin, "red", "ada", wire.MemberSettings{Budget: new("")}))
+	must(o.b.Admin.PutMember(t.Context(), o.admin, "red", "ada", wire.MemberSettings{Budget: new("")}))
 	o.onBoth(func(s *Service) {
 		if ada, _, _ := s.replica.Buckets.Policies().Policy(api.DefaultTenant, "ada"); ada.Parent != "red" || len(ada.Limits) > 0 {
 			t.Errorf("ada is %+v", ada)
@@ -299,7 +300,7 @@ func TestFirstPricesInTwoCurrenciesAreNotAddedUp(t *testing.T) {
 	}
 	c.Settle()
 	for _, s := range c.services {
-		got := must(s.TenantStatement(t.Context(), api.StatementQuery{Tenant: api.DefaultTenant, GroupBy: "agent"}))
+		got := must(s.Statements.TenantStatement(t.Context(), api.StatementQuery{Tenant: api.DefaultTenant, GroupBy: "agent"}))
 		if got.Currency != "EUR" || got.Total != 5*rating.Unit || !got.Items[0].Incomplete {
 			t.Errorf("the statement is %+v", got)
 		}

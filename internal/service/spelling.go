@@ -9,11 +9,14 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/internal/service/admin"
+	"github.com/openclaw/clawd/internal/service/kvstore"
+	"github.com/openclaw/clawd/internal/service/statements"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
 
-// Public is a Service whose callers may name an agent in any Unicode spelling: é is one character on
+// Public has the methods of all parts of a Service. Its callers may name an agent in any Unicode spelling: é is one character on
 // most systems and two on macOS.
 //
 // The spelling is resolved here, once, between the API and the state:
@@ -29,26 +32,34 @@ import (
 // stored, one for each spelling, both stay until one is deleted or expires.
 //
 // ASCII names are only scanned, which costs less than a nanosecond per character.
-type Public struct{ *Service }
+type Public struct {
+	*Service
+	*kvstore.Store
+	*statements.Statements
+	*admin.Admin
+}
+
+// Public returns the service as the listeners call it.
+func (s *Service) Public() Public { return Public{s, s.Store, s.Statements, s.Admin} }
 
 // Spelling returns the name under which an agent is stored, or will be.
-func (p Public) Spelling(tenant, agent string) string {
+func (s *Service) Spelling(tenant, agent string) string {
 	for i := range len(agent) {
 		if agent[i] >= utf8.RuneSelf {
-			return p.storedSpelling(tenant, agent)
+			return s.storedSpelling(tenant, agent)
 		}
 	}
 	return agent
 }
 
-func (p Public) storedSpelling(tenant, agent string) string {
+func (s *Service) storedSpelling(tenant, agent string) string {
 	composed, decomposed := norm.NFC.String(agent), norm.NFD.String(agent)
 	if composed == agent && decomposed == agent || len(composed) > api.MaxNameBytes {
 		return agent
 	}
 	for _, name := range [...]string{agent, composed, decomposed} {
 		// A store that fails reports it to the call itself.
-		if found, err := p.replica.HasAgent(tenant, name); found || err != nil {
+		if found, err := s.replica.HasAgent(tenant, name); found || err != nil {
 			return name
 		}
 	}
@@ -105,7 +116,7 @@ func (p Public) Standing(ctx context.Context, q *ratelimit.Request) (api.Decisio
 // Statement implements api.Billing.
 func (p Public) Statement(ctx context.Context, q api.StatementQuery) (wire.Statement, error) {
 	q.Agent = p.Spelling(q.Tenant, q.Agent)
-	return p.Service.Statement(ctx, q)
+	return p.Statements.Statement(ctx, q)
 }
 
 // Explain implements api.Agents.

@@ -41,7 +41,7 @@ func TestPoliciesMatchBothSpellings(t *testing.T) {
 		u := newVirtualUser(t, thousandAnHour)
 		for i, form := range []norm.Form{norm.NFC, norm.NFD} {
 			p := ratelimit.Policy{Name: "p" + string(rune('0'+i)), Match: form.String("é") + string(rune('0'+i)) + "*", Capacity: 5, RefillRate: 1, IntervalSeconds: ratelimit.Whole(3600)}
-			if _, err := u.service.Service.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
+			if _, err := u.service.Service.Admin.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
 				t.Fatal(err)
 			}
 		}

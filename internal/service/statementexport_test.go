@@ -9,6 +9,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/service/statements"
 	"github.com/openclaw/clawd/rating"
 )
 
@@ -39,6 +40,6 @@ func TestAnExportIsCompleteUnlessTheCallerAsksForAPage(t *testing.T) {
 	if _, s := call[wire.TenantStatement](u, http.MethodGet, "/v1/usage", nil); len(s.Items) != 2500 || s.Total != 2500*rating.Unit || s.Next != "" {
 		t.Errorf("%d items for %v, then %q", len(s.Items), s.Total, s.Next)
 	}
-	bill(2500, maxPageItems+7)
-	export("?group_by=agent,team", maxPageItems+7, false)
+	bill(2500, statements.MaxPageItems+7)
+	export("?group_by=agent,team", statements.MaxPageItems+7, false)
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/core/control"
+	"github.com/openclaw/clawd/internal/service/admin"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -18,7 +20,7 @@ func (s *Service) StopAgent(ctx context.Context, tenant string, stop wire.Stop) 
 	stored, wait, err := s.replica.Buckets.Stops.Stop(s.Now(), tenant, order)
 	out := stopOf(&stored)
 	if stop.Team {
-		out.Effect = s.effectOfStop(tenant, stop.Agent)
+		out.Effect = s.Admin.EffectOfStop(tenant, stop.Agent)
 	}
 	return out, s.Durably(ctx, wait, err)
 }
@@ -43,7 +45,7 @@ func (s *Service) ListStops(_ context.Context, page api.Page) ([]wire.Stop, bool
 }
 
 func stopOf(s *control.Stop) wire.Stop {
-	return wire.Stop{Agent: s.Agent, Reason: s.Reason, StoppedAt: wire.Time(s.At), StoppedBy: s.By, Team: s.Team, RemovalAt: removalAfter(s.SuspendedAt)}
+	return wire.Stop{Agent: s.Agent, Reason: s.Reason, StoppedAt: wire.Time(s.At), StoppedBy: s.By, Team: s.Team, RemovalAt: admin.RemovalAfter(s.SuspendedAt)}
 }
 
 // stoppedError is the answer to an interim report of a hold whose agent is stopped. What the report says was used counts.
@@ -94,8 +96,8 @@ func stopText(stop *wire.Stop) string {
 	if stop.StoppedBy != "" {
 		by = " by " + stop.StoppedBy
 	}
-	return fmt.Sprintf("It is stopped%s since %s: %s. Every call is denied until somebody runs: %s", by, instantText(int64(stop.StoppedAt)),
-		stop.Reason, resumeCommand(stop.Agent))
+	return fmt.Sprintf("It is stopped%s since %s: %s. Every call is denied until somebody runs: %s", by, translate.Time(int64(stop.StoppedAt)),
+		stop.Reason, admin.ResumeCommand(stop.Agent))
 }
 
 // MayContinue returns an error of kind api.ErrQuota if the agent is stopped. Calls that are open poll it.

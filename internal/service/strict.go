@@ -16,6 +16,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/core/peerqueue"
 	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -32,11 +33,11 @@ func (s *Service) prepareStrict(ctx context.Context, p *ratelimit.Policy) error 
 	const pause = 20 * time.Millisecond
 	for waited := time.Duration(0); ; waited += pause { // The time for this node's own disk does not count.
 		if err := s.Wait(ctx, s.replica.Rights.Unsaved()); err != nil {
-			return apiError(err)
+			return translate.Error(err)
 		}
 		ready, missing, err := s.replica.Rights.Prepare(s.Now())
 		if err != nil || ready {
-			return apiError(err)
+			return translate.Error(err)
 		}
 		if waited < strictPatience && ctx.Err() == nil {
 			task.Sleep(ctx, pause)
@@ -91,7 +92,7 @@ func (s *Service) recoverRights(ctx context.Context, node crdt.NodeID, refill fl
 	}
 	rk := s.replica.Rights
 	if _, err := rk.Tick(s.Now()); err != nil {
-		return nil, apiError(err)
+		return nil, translate.Error(err)
 	}
 	lost := rk.Stats(s.Now()).Lost
 	var division uint64
@@ -120,7 +121,7 @@ func (s *Service) surveyRights(ctx context.Context, q *ratelimit.Request) error 
 	for i := 0; i < len(waits) && err == nil; i++ {
 		err = s.Wait(ctx, waits[i])
 	}
-	return apiError(err)
+	return translate.Error(err)
 }
 
 // nameHolders adds the names of the nodes that have rights.
@@ -156,7 +157,7 @@ func (s *Service) keepPlace(ctx context.Context, text string, settlement *hold.S
 	case err != nil || !limited || place.State == hold.Settled || place.State == hold.Cancelled:
 		return err
 	case place.Keeper == 0 && place.State == hold.Expired:
-		return apiError(replica.ErrPlaceFreed)
+		return translate.Error(replica.ErrPlaceFreed)
 	case place.Keeper == 0:
 		return nil
 	}
@@ -171,7 +172,7 @@ func (s *Service) keepPlace(ctx context.Context, text string, settlement *hold.S
 	if !wait.Answered() {
 		return fmt.Errorf("%w: this node is stopping; repeat the call", api.ErrUnavailable)
 	}
-	return apiError(q.Err)
+	return translate.Error(q.Err)
 }
 
 // freePlace follows the end of a hold under a strict limit of concurrency. It waits until the live peers know of the end, because the

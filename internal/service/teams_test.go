@@ -62,7 +62,7 @@ func teamWith(name string, dollars int64) wire.Policy {
 
 func (c *company) change(in wire.Change) []wire.Effect {
 	defer c.Pass(time.Second)
-	return must(c.services[0].Change(c.T.Context(), byAdmin, in)).Effects
+	return must(c.services[0].Admin.Change(c.T.Context(), byAdmin, in)).Effects
 }
 
 // spend bills dollars at a node, and takes them from the budgets. It returns the ID of the event.
@@ -85,7 +85,7 @@ func (c *company) spend(s *Service, e rating.Event, dollars uint64) string {
 // amounts returns the dollars of a statement of November by its dimensions.
 func (c *company) amounts(s *Service, q api.StatementQuery) map[string]int64 {
 	q.Tenant = api.DefaultTenant
-	statement := must(s.TenantStatement(c.T.Context(), q))
+	statement := must(s.Statements.TenantStatement(c.T.Context(), q))
 	found, sum := make(map[string]int64), wire.Money(0)
 	for _, it := range statement.Items {
 		key := ""
@@ -114,7 +114,7 @@ func (c *company) expect(q api.StatementQuery, want map[string]int64) {
 }
 
 func (c *company) budgetOf(s *Service, team string) wire.Budget {
-	return must(s.Team(c.T.Context(), api.DefaultTenant, team)).Budgets[0]
+	return must(s.Admin.Team(c.T.Context(), api.DefaultTenant, team)).Budgets[0]
 }
 
 // books is what an accountant would write down: each amount with its day and its team.
@@ -151,7 +151,7 @@ func (b *books) statement() map[string]int64 {
 		if e.team >= 0 {
 			name = b.names[e.team]
 		}
-		want[dayText(e.day)+"/"+name] += dollars
+		want[time.UnixMilli(rating.DayStart(e.day)).UTC().Format(time.DateOnly)+"/"+name] += dollars
 	}
 	return want
 }
@@ -194,18 +194,18 @@ func runRandomChanges(t *testing.T, random *rand.Rand) {
 		s, member, team := c.services[node], members[random.IntN(len(members))], random.IntN(3)
 		switch present := b.teamAt(member, c.Now.Wall); random.IntN(10) {
 		case 0, 1:
-			must(s.PutMember(ctx, byAdmin, b.names[team], member, wire.MemberSettings{}))
+			must(s.Admin.PutMember(ctx, byAdmin, b.names[team], member, wire.MemberSettings{}))
 			b.stints[member] = append(b.stints[member], stint{c.Now.Wall, team})
 		case 2: // a team takes the name that another one has given up
-			must(s.PutTeam(ctx, byAdmin, spare, wire.TeamSettings{RenamedFrom: b.names[team]}))
+			must(s.Admin.PutTeam(ctx, byAdmin, spare, wire.TeamSettings{RenamedFrom: b.names[team]}))
 			b.names[team], spare = spare, b.names[team]
 		case 3:
 			if present >= 0 {
-				must(s.RemoveMember(ctx, byAdmin, b.names[present], member))
+				must(s.Admin.RemoveMember(ctx, byAdmin, b.names[present], member))
 				b.stints[member] = append(b.stints[member], stint{c.Now.Wall, -1})
 			}
 		case 4:
-			must(s.Change(ctx, byAdmin, wire.Change{Reset: &wire.Reset{Owner: b.names[team]}}))
+			must(s.Admin.Change(ctx, byAdmin, wire.Change{Reset: &wire.Reset{Owner: b.names[team]}}))
 			b.used[team] = 0
 		case 5, 6:
 			book(s, member, c.Now.Wall-random.Int64N([]int64{100_000, 5 * 86_400_000}[random.IntN(2)]))
@@ -231,7 +231,7 @@ func runRandomChanges(t *testing.T, random *rand.Rand) {
 		for dollars := range maps.Values(c.amounts(c.services[1], api.StatementQuery{GroupBy: "session", Team: name})) {
 			sum += dollars
 		}
-		if spent := must(c.services[2].Team(ctx, api.DefaultTenant, name)).Spent; sum != byTeam[name] || spent != wire.Money(sum)*rating.Unit {
+		if spent := must(c.services[2].Admin.Team(ctx, api.DefaultTenant, name)).Spent; sum != byTeam[name] || spent != wire.Money(sum)*rating.Unit {
 			t.Errorf("%s has %d by session, %v in its view, and %d by team", name, sum, spent, byTeam[name])
 		}
 	}
@@ -245,7 +245,7 @@ func TestAVoidAfterAMoveReturnsTheMoneyToItsTeam(t *testing.T) {
 	c.spend(c.services[0], rating.Event{Agent: "bot-1"}, 3)
 	wrong := c.spend(c.services[0], rating.Event{Agent: "bot-1"}, 40)
 	c.Settle()
-	must(c.services[1].CorrectUsage(t.Context(), api.DefaultTenant, api.UsageCorrection{EventID: wrong, Reason: "a test"}))
+	must(c.services[1].Statements.CorrectUsage(t.Context(), api.DefaultTenant, api.UsageCorrection{EventID: wrong, Reason: "a test"}))
 	c.Settle()
 	c.expect(api.StatementQuery{GroupBy: "team"}, map[string]int64{"red": 5, "blue": 3})
 }
@@ -284,7 +284,7 @@ func TestANewTeamWithTheOldNameOfAnotherBeginsAtZero(t *testing.T) {
 	s := c.services[0]
 	c.change(wire.Change{Put: []wire.Policy{teamWith("red", 100), {Name: "ada", Parent: "red"}}})
 	c.spend(s, rating.Event{Agent: "ada"}, 60)
-	must(s.TopUp(t.Context(), api.DefaultTenant, "", wire.TopUpRequest{ID: "more", Owner: "red", Amount: "50"}))
+	must(s.Admin.TopUp(t.Context(), api.DefaultTenant, "", wire.TopUpRequest{ID: "more", Owner: "red", Amount: "50"}))
 	if effects := c.change(wire.Change{Rename: map[string]string{"red": "blue"}}); len(effects) > 0 {
 		t.Errorf("a new name has effects: %+v", effects)
 	}
@@ -323,7 +323,7 @@ func TestAbsurdUsageIsFlaggedAndNoSumOverflows(t *testing.T) {
 	c.spend(s, rating.Event{Agent: "twice"}, 600_000_000)
 	c.spend(s, rating.Event{Agent: "twice"}, 600_000_000)
 	q := api.StatementQuery{Tenant: api.DefaultTenant, GroupBy: "agent"}
-	got := must(s.TenantStatement(t.Context(), q))
+	got := must(s.Statements.TenantStatement(t.Context(), q))
 	if honest, twice := got.Items[0], got.Items[1]; got.Total != 2*rating.Unit || !got.Excessive || honest.Excessive || !twice.Excessive {
 		t.Errorf("the statement is %+v", got)
 	}
@@ -331,7 +331,7 @@ func TestAbsurdUsageIsFlaggedAndNoSumOverflows(t *testing.T) {
 		c.spend(s, rating.Event{Agent: fmt.Sprint("many-", i)}, 600_000_000)
 	}
 	q.Limit = 5
-	summary := must(s.UsageSummary(t.Context(), q))
+	summary := must(s.Statements.UsageSummary(t.Context(), q))
 	if summary.Total != rating.MaxAmount || !summary.Excessive || slices.Min(summary.Daily) < 0 || *summary.Models.Items[0].Amount != rating.MaxAmount {
 		t.Errorf("the summary is %+v", summary)
 	}
@@ -345,8 +345,8 @@ func TestADepartmentExplainsWhatItsTeamsSpentBeforeTheyJoined(t *testing.T) {
 	c.change(wire.Change{Put: []wire.Policy{lab}})
 	c.spend(s, rating.Event{Agent: "ada", OccurredAt: rating.UnixMS(c.Now.Wall - 86_400_000)}, 7)
 	c.spend(s, rating.Event{Agent: "ada"}, 2)
-	m := must(s.Team(t.Context(), api.DefaultTenant, "science")).Members[0]
-	if own := must(s.Team(t.Context(), api.DefaultTenant, "lab")).Spent; m.SpentOutside != 7*rating.Unit || m.Spent+m.SpentOutside != own {
+	m := must(s.Admin.Team(t.Context(), api.DefaultTenant, "science")).Members[0]
+	if own := must(s.Admin.Team(t.Context(), api.DefaultTenant, "lab")).Spent; m.SpentOutside != 7*rating.Unit || m.Spent+m.SpentOutside != own {
 		t.Errorf("the department shows %v and %v of the %v of its team", m.Spent, m.SpentOutside, own)
 	}
 }
@@ -355,7 +355,7 @@ func TestAnotherSpellingOfANameIsNoSecondMember(t *testing.T) {
 	c := newCompany(t, 1)
 	c.change(wire.Change{Put: []wire.Policy{teamWith("red", 100), {Name: "ada", Parent: "red"}}})
 	for _, name := range []string{"ada ", "\u00a0ada", "Ada"} {
-		if _, err := c.services[0].PutMember(t.Context(), byAdmin, "red", name, wire.MemberSettings{}); err == nil {
+		if _, err := c.services[0].Admin.PutMember(t.Context(), byAdmin, "red", name, wire.MemberSettings{}); err == nil {
 			t.Errorf("%q is a second member", name)
 		}
 	}

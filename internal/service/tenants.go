@@ -13,6 +13,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/service/translate"
 )
 
 func tenantRegister(name string) crdt.RegisterKey {
@@ -59,7 +60,7 @@ func (s *Service) showTenant(t *access.Tenant) wire.Tenant {
 		},
 	}
 	if stored {
-		out.CreatedAt = timeText(r.Created)
+		out.CreatedAt = translate.Time(r.Created)
 	}
 	return out
 }

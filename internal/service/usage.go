@@ -8,6 +8,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/feature/billing"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
@@ -20,7 +21,7 @@ func (s *Service) RecordUsage(ctx context.Context, tenant string, events []ratin
 	var last commit.Wait
 	for i := range events {
 		res, wait, err := s.replica.Billing.RecordUsage(s.Now(), tenant, &events[i])
-		out[i] = api.UsageOutcome{Err: apiError(err)}
+		out[i] = api.UsageOutcome{Err: translate.Error(err)}
 		if err == nil {
 			out[i].Result = usageResult(events[i].EventID, &res)
 		}
@@ -48,7 +49,7 @@ func (s *Service) Standing(_ context.Context, q *ratelimit.Request) (api.Decisio
 	}
 	d, err := s.replica.Buckets.Standing(s.Now(), q)
 	if err != nil {
-		return d, apiError(err)
+		return d, translate.Error(err)
 	}
 	s.warn(q, &d, false)
 	return d, nil
@@ -74,7 +75,7 @@ func usageResult(id string, o *billing.Outcome) wire.UsageResult {
 func (s *Service) UsageConflicts(_ context.Context, page api.Page) ([]wire.UsageConflict, string, error) {
 	list, next, err := s.replica.Billing.UsageConflicts(s.Now(), page.Tenant, page.After, page.Limit)
 	if err != nil {
-		return nil, "", apiError(err)
+		return nil, "", translate.Error(err)
 	}
 	out := make([]wire.UsageConflict, len(list))
 	for i, c := range list {

@@ -18,7 +18,7 @@ var thousandAnHour = ratelimit.Policy{Name: "default", Capacity: 1000, RefillRat
 // newVirtualUser returns the user of a new service in a bubble of testing/synctest.
 func newVirtualUser(t *testing.T, defaultPolicy ratelimit.Policy) restUser {
 	t.Helper()
-	service := Public{Service: newServiceWith(t, defaultPolicy)}
+	service := newServiceWith(t, defaultPolicy).Public()
 	return restUser{t: t, service: service, routes: must(api.NewPublic(api.Options{Public: withoutProcess{Public: service}}))}
 }
 
@@ -34,7 +34,7 @@ func newKeyHolder(t *testing.T) keyHolder {
 	u.routes = must(api.NewPublic(api.Options{Public: withoutProcess{Public: u.service}, Gate: u.service.Guard}))
 	u.divideStrictLimits() // for the budgets of keys
 	owner, _ := u.service.Guard.Identify(nil, true, u.service.Now().Wall)
-	return keyHolder{u, must(u.service.CreateAPIKey(t.Context(), owner, wire.NewAPIKey{Role: "admin"})).Key}
+	return keyHolder{u, must(u.service.Admin.CreateAPIKey(t.Context(), owner, wire.NewAPIKey{Role: "admin"})).Key}
 }
 
 // issue lets the administrator create a key.

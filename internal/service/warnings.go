@@ -10,6 +10,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/internal/service/webhook"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -105,7 +106,7 @@ func (s *Service) report(q *ratelimit.Request, l *ratelimit.LimitState) {
 // announce sends an event to the webhook, and stores it under a key of the tenant. So it reaches the change streams of all nodes, and
 // clients that resume a stream later. Each bucket of a limit has one such key. An event that another node has stored is not repeated.
 func (s *Service) announce(n *notice, q *ratelimit.Request, l *ratelimit.LimitState) {
-	s.correctForecast(q, l)
+	s.Statements.CorrectForecast(q, l)
 	w := warningOf(q, l, s.Now().Wall, s.Name())
 	key, reset := n.prefix+bucketName(q, l.Rule), s.replica.Buckets.Epochs.LastReset(q.Tenant, q.Agent, l.Rule)
 	fraction := w.Limit.Warned
@@ -181,7 +182,7 @@ func bucketName(q *ratelimit.Request, rule *ratelimit.Rule) string {
 }
 
 func warningOf(q *ratelimit.Request, s *ratelimit.LimitState, wall int64, node string) wire.LimitWarning {
-	w := wire.LimitWarning{Agent: q.Agent, At: wire.Time(wall), Node: node, Limit: limitState(s)}
+	w := wire.LimitWarning{Agent: q.Agent, At: wire.Time(wall), Node: node, Limit: translate.LimitState(s)}
 	if s.Rule.Scope == ratelimit.ScopeSession {
 		w.Session = q.Session
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/bucket"
@@ -264,3 +265,15 @@ func DecodeAnswer(b []byte) (*Answer, error) {
 	}
 	return m, nil
 }
+
+// What both ends agree on, beside the messages.
+const (
+	// ReportPath is the route of reports in a tunnel.
+	ReportPath = "/report"
+	// RevisionField has the membership.Revision of an edge node in its reports.
+	RevisionField = "X-Clawd-Revision"
+	// TickInterval is the interval of the background work, in both roles.
+	TickInterval = 100 * time.Millisecond
+	// MaxSilence is the age of the last contact at which a node may have missed a revocation.
+	MaxSilence = 3 * time.Second
+)

@@ -144,7 +144,7 @@ func (w *world) setTeam(m *machine, name string, in wire.TeamSettings) {
 		c.sets[fieldName] = name
 	}
 	confirmed := w.request(m, fmt.Sprintf("put the team %s (%s): %v", name, in.RenamedFrom, c.sets), func(ctx context.Context, by api.ChangeCall) error {
-		return second(w.services[m].PutTeam(ctx, by, name, in))
+		return second(w.services[m].Admin.PutTeam(ctx, by, name, in))
 	})
 	isRename := !found && !c.creates
 	if confirmed && isRename && w.upgrading {
@@ -183,7 +183,7 @@ func (w *world) replaceTeam(m *machine) {
 		c.sets[fieldParent] = ""
 	}
 	confirmed := w.request(m, fmt.Sprintf("replace the team %s: %v", p.Name, c.sets), func(ctx context.Context, by api.ChangeCall) error {
-		return second(w.services[m].Change(ctx, by, wire.Change{Put: []wire.Policy{p}, CountUsage: true}))
+		return second(w.services[m].Admin.Change(ctx, by, wire.Change{Put: []wire.Policy{p}, CountUsage: true}))
 	})
 	if confirmed {
 		w.note(m, p.GroupName(), c)
@@ -195,7 +195,7 @@ func (w *world) deleteTeam(m *machine) { w.dropTeam(m, w.someTeam(m)) }
 func (w *world) dropTeam(m *machine, name string) {
 	id := idOf(m, name)
 	confirmed := w.request(m, "delete the team "+name, func(ctx context.Context, by api.ChangeCall) error {
-		return second(w.services[m].DeleteTeam(ctx, by, name))
+		return second(w.services[m].Admin.DeleteTeam(ctx, by, name))
 	})
 	if confirmed {
 		w.note(m, id, &change{deletes: true})
@@ -210,7 +210,7 @@ func (w *world) setMember(m *machine, team, name string, in wire.MemberSettings)
 	}
 	var out wire.Changed
 	confirmed := w.request(m, fmt.Sprintf("put %s into %s: %v", name, team, c.sets), func(ctx context.Context, by api.ChangeCall) (err error) {
-		out, err = w.services[m].PutMember(ctx, by, team, name, in)
+		out, err = w.services[m].Admin.PutMember(ctx, by, team, name, in)
 		return err
 	})
 	if confirmed {
@@ -243,7 +243,7 @@ func (w *world) removeMember(m *machine) { w.dropMember(m, pick(w, memberNames..
 func (w *world) dropMember(m *machine, name string) {
 	p, _ := shown(m, name)
 	confirmed := w.request(m, "remove "+name, func(ctx context.Context, by api.ChangeCall) error {
-		return second(w.services[m].RemoveMember(ctx, by, p.Parent, name))
+		return second(w.services[m].Admin.RemoveMember(ctx, by, p.Parent, name))
 	})
 	if !confirmed {
 		return
@@ -285,7 +285,7 @@ func (w *world) rotateKey(m *machine) {
 func (w *world) rotate(m *machine, old *key) {
 	var fresh wire.APIKey
 	confirmed := w.request(m, "rotate "+old.id, func(ctx context.Context, by api.ChangeCall) (err error) {
-		fresh, err = w.services[m].RotateAPIKey(ctx, by.By, old.id, 0)
+		fresh, err = w.services[m].Admin.RotateAPIKey(ctx, by.By, old.id, 0)
 		return err
 	})
 	if confirmed {
@@ -304,7 +304,7 @@ func (w *world) revokeKey(m *machine) {
 
 func (w *world) revoke(m *machine, k *key) {
 	confirmed := w.request(m, "revoke "+k.id, func(ctx context.Context, by api.ChangeCall) error {
-		return w.services[m].RevokeAPIKey(ctx, by.By, k.id)
+		return w.services[m].Admin.RevokeAPIKey(ctx, by.By, k.id)
 	})
 	k.ended = k.ended || confirmed
 }
@@ -312,7 +312,7 @@ func (w *world) revoke(m *machine, k *key) {
 func (w *world) createBudgetKey(m *machine) {
 	var issued wire.APIKey
 	confirmed := w.request(m, "create a key with a budget", func(ctx context.Context, by api.ChangeCall) (err error) {
-		issued, err = w.services[m].CreateAPIKey(ctx, by.By, wire.NewAPIKey{Role: string(access.Agent), Agents: soloAgent, Budget: *w.someBudget()})
+		issued, err = w.services[m].Admin.CreateAPIKey(ctx, by.By, wire.NewAPIKey{Role: string(access.Agent), Agents: soloAgent, Budget: *w.someBudget()})
 		return err
 	})
 	if confirmed {
@@ -328,7 +328,7 @@ func (w *world) deleteKeyPolicy(m *machine) {
 		}
 	}
 	w.request(m, "delete the policy of the keys", func(ctx context.Context, _ api.ChangeCall) error {
-		return w.services[m].DeletePolicy(ctx, tenant, soloAgent, api.Condition{})
+		return w.services[m].Admin.DeletePolicy(ctx, tenant, soloAgent, api.Condition{})
 	})
 }
 

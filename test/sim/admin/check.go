@@ -168,14 +168,14 @@ func (w *world) checkAgent(m *machine, agent string) {
 func (w *world) repair(m *machine) {
 	const refuge = "refuge"
 	for round := 0; m.Buckets.Policies().HasBreaks(); round++ {
-		list := w.services[m].BrokenReferences(tenant)
+		list := w.services[m].Admin.BrokenReferences(tenant)
 		if round == 20 {
 			w.fail("denial", "the commands do not repair %+v", list)
 		}
 		w.setTeam(m, refuge, wire.TeamSettings{Budget: w.someBudget()})
 		switch words := strings.Fields(strings.ReplaceAll(list[0].Repair, "'", "")); words[2] {
 		case "revoke":
-			w.Must(w.services[m].RevokeAPIKey(context.Background(), w.admin(m), words[3]))
+			w.Must(w.services[m].Admin.RevokeAPIKey(context.Background(), w.admin(m), words[3]))
 		case "move":
 			w.setMember(m, refuge, words[3], wire.MemberSettings{})
 		default:

@@ -55,7 +55,7 @@ func (w *world) checkStatement(m *machine) {
 		least[agent] += low * int64(c.requests)
 		most[agent] += high * int64(c.requests)
 	}
-	statement, err := w.services[m].TenantStatement(context.Background(), api.StatementQuery{Tenant: tenant, GroupBy: "agent,team"})
+	statement, err := w.services[m].Statements.TenantStatement(context.Background(), api.StatementQuery{Tenant: tenant, GroupBy: "agent,team"})
 	w.Must(err)
 	got, requests, dollars := make(map[line]uint64), make(map[string]uint64), make(map[string]int64)
 	for _, it := range statement.Items {

@@ -34,7 +34,7 @@ func (w *world) putPlan(m *machine, name string) {
 		p.Match = "customer:*"
 	}
 	w.request(m, "put the plan "+name, func(ctx context.Context, _ api.ChangeCall) error {
-		return second(w.services[m].PutPolicy(ctx, tenant, p, api.Condition{}))
+		return second(w.services[m].Admin.PutPolicy(ctx, tenant, p, api.Condition{}))
 	})
 }
 
@@ -46,7 +46,7 @@ func (w *world) togglePlan(m *machine) {
 		return
 	}
 	w.request(m, "delete the plan "+name, func(ctx context.Context, _ api.ChangeCall) error {
-		return w.services[m].DeletePolicy(ctx, tenant, name, api.Condition{})
+		return w.services[m].Admin.DeletePolicy(ctx, tenant, name, api.Condition{})
 	})
 }
 
@@ -57,7 +57,7 @@ func (w *world) assign(m *machine) {
 		a.Limits = map[string]ratelimit.Quantity{a.Policy: ratelimit.WholeQuantity(5000 + w.Rand.Int64N(3))}
 	}
 	confirmed := w.request(m, fmt.Sprintf("assign %s to %s", a.Agent, a.Terms()), func(ctx context.Context, by api.ChangeCall) error {
-		return second(w.services[m].Assign(ctx, by, []wire.Assignment{a}))
+		return second(w.services[m].Admin.Assign(ctx, by, []wire.Assignment{a}))
 	})
 	if confirmed && w.upgrading && a.Policy != "" {
 		w.fail("plan", "%s is assigned, although an old member would ignore that", a.Agent)

@@ -112,7 +112,7 @@ func (w *world) begin(nodes int) {
 		w.gossip(m)
 	}
 	first := w.Machines[0]
-	key, err := w.services[first].CreateAPIKey(context.Background(), w.admin(first), wire.NewAPIKey{Role: string(access.Admin)})
+	key, err := w.services[first].Admin.CreateAPIKey(context.Background(), w.admin(first), wire.NewAPIKey{Role: string(access.Admin)})
 	w.Must(err)
 	w.adminKey = key.Key
 	w.setPrice(first)

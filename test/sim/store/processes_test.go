@@ -21,6 +21,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/decider"
 	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/internal/service"
+	"github.com/openclaw/clawd/internal/service/kvstore"
 	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/test/sim/link"
 )
@@ -52,7 +53,7 @@ const (
 
 // process is one run of a machine. It implements deciding.Cluster.
 type process struct {
-	*service.Service
+	*kvstore.Store
 	net     *network
 	machine *machine
 	member  decider.Member
@@ -83,7 +84,7 @@ func (n *network) serveLocked(m *machine) {
 	ready := make(chan struct{})
 	close(ready)
 	boot, booted := n.Instant(m), time.Now()
-	p.Service = service.NewProcess(service.Options{
+	p.Store = service.NewProcess(service.Options{
 		Now: func() crdt.Instant {
 			age := time.Since(booted)
 			return crdt.Instant{Wall: boot.Wall + age.Milliseconds(), Mono: boot.Mono + age.Nanoseconds()}
@@ -94,7 +95,7 @@ func (n *network) serveLocked(m *machine) {
 		WritesFail:    func() bool { return p.has(diskFull) },
 		WritesAreSlow: func() bool { return p.has(diskSlow) },
 		Wait:          p.flush, Pull: p.pull, Deciders: p, BecameReady: ready, Logger: slog.New(slog.DiscardHandler),
-	}).Load(m.ID, m.Replica, nil)
+	}).Load(m.ID, m.Replica, nil).Store
 	n.processes = slices.DeleteFunc(n.processes, func(old *process) bool { return old.machine == m })
 	n.processes = append(n.processes, p)
 	p.gossipLocked()

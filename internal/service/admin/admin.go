@@ -1,0 +1,78 @@
+// Package admin implements the interfaces of package api that decide who may spend what: policies, budgets, teams and API
+// keys. They share one package because a team is a policy, and no key may outlive the policy with its budget. So each change of
+// policies passes checkDraft.
+//
+// An [Admin] is safe for concurrent use. A change is on disk when its call returns.
+package admin
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/service/statements"
+	"github.com/openclaw/clawd/internal/waiting"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// Node is what the administration uses of its node. service.Options and service.Service describe the fields.
+type Node struct {
+	ID      crdt.NodeID
+	Name    func() string
+	Now     func() crdt.Instant
+	Durably func(context.Context, commit.Wait, error) error
+	Guard   *access.Guard
+	Logger  *slog.Logger
+	Random  io.Reader
+	Audit   func(wire.AuditEntry)
+
+	StrictAuth   bool
+	BecameReady  <-chan struct{}
+	PollInterval func(usual time.Duration) time.Duration
+
+	// These two return an error if another node runs a release that would misread a change.
+	NeedRevision, NeedRevisionEverywhere func(needed int, what string) error
+
+	// These belong to the limiter.
+	Lines         *waiting.Lines
+	PrepareStrict func(context.Context, *ratelimit.Policy) error
+	Spelling      func(tenant, agent string) string
+	ListAgents    func(context.Context, api.Page) ([]wire.AgentSummary, bool, error)
+}
+
+// Admin has the policies, teams and API keys of all tenants.
+type Admin struct {
+	// These bound each tenant, because each policy and each key is in the memory of every node.
+	MaxPolicies, MaxTenantKeys int
+
+	node       Node
+	replica    *replica.Replica
+	statements *statements.Statements
+
+	replacingKey sync.Mutex // see replaceOwnKey
+}
+
+// New returns the administration of a loaded replica.
+func New(n Node, r *replica.Replica, bills *statements.Statements) *Admin {
+	n.Guard.SetSuspensions(func(tenant, person string) int64 { return r.Buckets.Stops.SuspendedAt(tenant, glob.Composed(person)) })
+	return &Admin{MaxPolicies: defaultMaxPolicies, MaxTenantKeys: defaultMaxTenantKeys, node: n, replica: r, statements: bills}
+}
+
+// spending reads the budgets and the bills of one tenant, for one request.
+type spending struct {
+	*Admin
+	*statements.Spending
+}
+
+func (s *Admin) spendingOf(tenant string) *spending {
+	return &spending{s, s.statements.SpendingOf(tenant)}
+}

@@ -1,0 +1,263 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/policy"
+	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/internal/service/translate"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// Change implements api.Teams.
+func (s *Admin) Change(ctx context.Context, c api.ChangeCall, in wire.Change) (wire.Changed, error) {
+	if in.Recount {
+		return s.recount(ctx, c)
+	}
+	if in.Reset != nil {
+		return s.reset(ctx, c, in.Reset)
+	}
+	if len(in.Prices)+len(in.CorrectedPrices) > 0 { // the API accepts them only in a dry run
+		effects, err := s.priceEffects(ctx, c.Tenant, &in)
+		return wire.Changed{Effects: effects}, translate.Error(err)
+	}
+	return s.change(ctx, c, in, derivation{})
+}
+
+// derivation says how a change of a team or a member was made from a request that states only some fields.
+type derivation struct {
+	// basis has the policies that were read. The change fails if another one has written the same policies since.
+	basis  *policy.Set
+	fields *policy.Fields
+}
+
+// change checks a change of policies, finds its effects, and makes it unless the call is a dry run.
+func (s *Admin) change(ctx context.Context, c api.ChangeCall, in wire.Change, from derivation) (out wire.Changed, err error) {
+	edit := replica.Edit{Rename: in.Rename, Put: in.Put, Delete: in.Delete, Fields: from.fields, RevokesKeys: in.RevokeKeys, CountsUsage: in.CountUsage}
+	keys := s.liveKeys(c.Tenant)
+	var ending []access.Key
+	if in.RevokeKeys {
+		if ending, out.Effects, err = s.takeKeys(c, keys, in.Delete); err != nil {
+			return wire.Changed{}, err
+		}
+	}
+	check := func(d *replica.Draft) error {
+		if err := unchangedSince(from.basis, d); err != nil {
+			return err
+		}
+		return s.checkDraft(d, keys)
+	}
+	found, err := s.preview(ctx, c.Tenant, edit, in.CountUsage, check)
+	if err != nil {
+		return wire.Changed{}, translate.Error(err)
+	}
+	out.Effects = append(found.effects, out.Effects...)
+	out.Effects = append(out.Effects, s.keysMadeBy(c.Tenant, in.Delete)...)
+	out.Edits = s.edits(found.draft)
+	if c.DryRun {
+		return out, nil
+	}
+	if err := s.prepareAllStrict(ctx, in.Put); err != nil {
+		return wire.Changed{}, err
+	}
+	if err := s.revokeAll(ctx, c.By, ending); err != nil { // first, so that no key ever lives without its budget
+		return wire.Changed{}, err
+	}
+	suspended := s.suspendedAmong(c.Tenant, in.Delete)
+	_, wait, err := s.replica.Config.EditPolicies(s.node.Now(), c.Tenant, edit, check)
+	if err == nil && in.CountUsage {
+		wait, err = s.countUsage(c.Tenant, found.newBudgets, wait)
+	}
+	if err == nil && in.RevokeKeys {
+		err = s.writeEach(ctx, c.Tenant, suspended, s.replica.Buckets.Stops.EndSuspension)
+	}
+	return out, s.node.Durably(ctx, wait, err)
+}
+
+// recount adds to each budget of money what it lacks of the bill of its period.
+func (s *Admin) recount(ctx context.Context, call api.ChangeCall) (out wire.Changed, err error) {
+	end, err := s.statements.TakeTurn(ctx, call.Tenant)
+	if err != nil {
+		return out, err
+	}
+	defer end()
+	set := s.replica.Buckets.Policies()
+	c := &comparison{spending: s.spendingOf(call.Tenant), after: set.Table(call.Tenant), countUsage: true, recounts: true}
+	c.Table = c.after
+	for _, p := range set.Policies(call.Tenant) {
+		if c.after.Named(p.Name) == nil {
+			continue
+		}
+		if err := c.findNewBudgets(ctx, &p); err != nil {
+			return out, translate.Error(err)
+		}
+	}
+	out.Effects = c.effects
+	if call.DryRun {
+		return out, nil
+	}
+	wait, err := s.countUsage(call.Tenant, c.newBudgets, commit.Wait{})
+	return out, s.node.Durably(ctx, wait, err)
+}
+
+// preview returns the comparison for an edit that passes a check.
+func (s *Admin) preview(
+	ctx context.Context, tenant string, edit replica.Edit, countUsage bool, check func(*replica.Draft) error,
+) (*comparison, error) {
+	end, err := s.statements.TakeTurn(ctx, tenant)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	d, err := s.replica.Config.DraftPolicies(s.node.Now(), tenant, edit)
+	if err != nil {
+		return nil, err
+	}
+	if err := check(d); err != nil {
+		return nil, err
+	}
+	return s.compare(ctx, d, countUsage)
+}
+
+func unchangedSince(basis *policy.Set, d *replica.Draft) error {
+	if basis == nil {
+		return nil
+	}
+	for _, name := range d.Names {
+		if basis.Stamps(d.Tenant, name) != d.Before.Stamps(d.Tenant, name) {
+			return fmt.Errorf("%w: somebody else has changed %q at the same moment: repeat the change", api.ErrConflict, name)
+		}
+	}
+	return nil
+}
+
+// checkDraft has the rules that hold for every change of policies.
+func (s *Admin) checkDraft(d *replica.Draft, keys keysByPolicy) error {
+	have, wanted := len(d.Before.Policies(d.Tenant)), len(d.After.Policies(d.Tenant))
+	if wanted > have && s.countedPolicies(d) > s.MaxPolicies {
+		return fmt.Errorf("%w: the tenant has %d policies, and the maximum is %d; delete one, or let one match several agents",
+			api.ErrConflict, have, s.MaxPolicies)
+	}
+	for name := range d.Rename {
+		if stop := s.replica.Buckets.Stops.Of(d.Tenant, name); stop != nil && stop.Team && stop.Agent == name {
+			return fmt.Errorf("%w: the team %q is stopped, and a new name would end that: resume it first", api.ErrConflict, name)
+		}
+	}
+	if err := s.checkReleases(d); err != nil {
+		return err
+	}
+	if err := s.checkNewKeyLimits(d, keys); err != nil {
+		return err
+	}
+	return keys.keepTheirLimits(d)
+}
+
+func (s *Admin) prepareAllStrict(ctx context.Context, policies []ratelimit.Policy) error {
+	for i := range policies {
+		if policies[i].Strict() {
+			return s.node.PrepareStrict(ctx, &policies[i]) // the nodes divide all strict limits at once
+		}
+	}
+	return nil
+}
+
+// takeKeys removes the keys of the members among some policies from keys, and returns them if the caller may revoke all of them.
+func (s *Admin) takeKeys(c api.ChangeCall, keys keysByPolicy, names []string) (taken []access.Key, effects []wire.Effect, err error) {
+	for _, name := range names {
+		own := keys[name]
+		if p, _, _ := s.replica.Buckets.Policies().Policy(c.Tenant, name); len(own) == 0 || p.Parent == "" {
+			continue
+		}
+		for i := range own {
+			if _, err := s.reachableKey(c.By, own[i].ID); err != nil {
+				return nil, nil, err
+			}
+		}
+		text := fmt.Sprintf("The %d API keys of %s are revoked.", len(own), name)
+		if len(own) == 1 {
+			text = fmt.Sprintf("The API key of %s is revoked.", name)
+		}
+		effects = append(effects, wire.Effect{Kind: wire.EffectRevokesKeys, Owner: name, Text: text})
+		taken = append(taken, own...)
+		delete(keys, name)
+	}
+	return taken, effects, nil
+}
+
+// countUsage adds to new budgets what they lack of their bills, and returns the wait for that and for the earlier one.
+func (s *Admin) countUsage(tenant string, budgets []newBudget, wait commit.Wait) (commit.Wait, error) {
+	for _, b := range budgets {
+		q := ratelimit.Request{Tenant: tenant, Agent: b.owner, Money: int64(b.billed)}
+		begun, err := s.replica.Calls.BeginBudget(s.node.Now(), &q, b.rule)
+		if err != nil {
+			return wait, err
+		}
+		wait = wait.Join(begun)
+	}
+	return wait, nil
+}
+
+// reset makes the budgets of one owner, and with in.Teams those of the teams above, begin again.
+func (s *Admin) reset(ctx context.Context, c api.ChangeCall, in *wire.Reset) (out wire.Changed, err error) {
+	sp := s.spendingOf(c.Tenant)
+	agent := s.node.Spelling(c.Tenant, in.Owner)
+	matching, _ := sp.Table.Lookup(agent)
+	rules := matching.Plan.Rules
+	write := func() (commit.Wait, error) { return s.replica.Buckets.ResetLimits(s.node.Now(), c.Tenant, agent) }
+	if !in.Teams {
+		shared := sp.Table.Shared(in.Owner)
+		if in.Scope == ratelimit.ScopeGroup || in.Scope == "" && len(shared) > 0 {
+			rules = shared
+			write = func() (commit.Wait, error) {
+				return s.replica.Buckets.Epochs.ResetGroup(s.node.Now(), c.Tenant, shared[0].Group)
+			}
+		} else {
+			rules = slices.DeleteFunc(slices.Clone(rules), func(r *ratelimit.Rule) bool { return r.Scope == ratelimit.ScopeGroup })
+			write = func() (commit.Wait, error) { return s.replica.Buckets.Epochs.ResetOwn(s.node.Now(), c.Tenant, agent) }
+		}
+		hasBudget := slices.ContainsFunc(rules, func(r *ratelimit.Rule) bool { return r.Budget != nil && !r.Prepaid() })
+		if !hasBudget && in.Scope != ratelimit.ScopeAgent { // a caller that names this scope also means the agent's rates
+			return out, fmt.Errorf("%w: %q has no budget of its own that a reset would fill%s", api.ErrNotFound, in.Owner, teamHint(matching))
+		}
+	}
+	if out.Effects, err = sp.forgetting(agent, rules); err != nil {
+		return out, translate.Error(err)
+	}
+	if e := sp.stillDenied(agent, rules); e.Kind != "" {
+		out.Effects = append(out.Effects, e)
+	}
+	if onlyBudgets := !in.Teams && in.Scope != ratelimit.ScopeAgent; onlyBudgets && len(out.Effects) == 0 {
+		out.Effects = append(out.Effects, effectf(wire.EffectNone, agent, "The budget of %s is full already. To add to it, top it up.", agent))
+	}
+	if in.Scope == ratelimit.ScopeAgent && matching.Policy.Parent != "" && len(s.liveKeys(c.Tenant)[agent]) > 0 { // as for a deletion
+		out.Effects = append(out.Effects, effectf(wire.EffectKeyStays, agent,
+			"%s stays a member of %s, with a valid API key. To end both, use clawd team remove.", agent, matching.Policy.Parent))
+	}
+	if c.DryRun {
+		return out, nil
+	}
+	wait, err := write()
+	return out, s.node.Durably(ctx, wait, err)
+}
+
+// ResetOwnLimits implements api.Agents.
+func (s *Admin) ResetOwnLimits(ctx context.Context, tenant, agent string) error {
+	wait, err := s.replica.Buckets.Epochs.ResetOwn(s.node.Now(), tenant, s.node.Spelling(tenant, agent))
+	return s.node.Durably(ctx, wait, err)
+}
+
+// teamHint names the nearest team of an agent that has a budget.
+func teamHint(c *ratelimit.Compiled) string {
+	for _, r := range c.Plan.Rules {
+		if r.Budget != nil && r.Scope == ratelimit.ScopeGroup {
+			return fmt.Sprintf(": its calls count in the budget of %q", r.Policy)
+		}
+	}
+	return ""
+}

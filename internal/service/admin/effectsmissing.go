@@ -1,0 +1,200 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/catalog"
+	"github.com/openclaw/clawd/internal/cluster/membership"
+	"github.com/openclaw/clawd/internal/core/control"
+	"github.com/openclaw/clawd/internal/core/policy"
+	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/modelname"
+	"github.com/openclaw/clawd/internal/service/translate"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// This file finds the orders that do not do what their author probably means.
+
+func effectf(kind, owner, format string, args ...any) wire.Effect {
+	return wire.Effect{Kind: kind, Owner: owner, Text: fmt.Sprintf(format, args...)}
+}
+
+// rulesOf returns the limits of an agent, or those that the members of a team share.
+func (sp *spending) rulesOf(owner string) []*ratelimit.Rule {
+	if !sp.Table.IsParent(owner) {
+		c, _ := sp.Table.Lookup(owner)
+		return c.Plan.Rules
+	}
+	return slices.DeleteFunc(slices.Clone(sp.Table.PlanBelow(owner).Rules), func(r *ratelimit.Rule) bool { return r.Scope != ratelimit.ScopeGroup })
+}
+
+// nearlySpent: a budget with less than one part in this many left has no room for a usual call.
+const nearlySpent = 100
+
+func stillStopped(owner string, stop *control.Stop) wire.Effect {
+	return effectf(wire.EffectNone, owner, "The calls of %s stay denied, because %s is stopped: %s.", owner, stop.Agent, stop.Reason)
+}
+
+// stillDenied returns what keeps an agent or a team from calling after an order has filled some of
+// its limits. The effect has no kind if nothing does.
+func (sp *spending) stillDenied(owner string, filled []*ratelimit.Rule) wire.Effect {
+	if stop := sp.replica.Buckets.Stops.Of(sp.Tenant, owner); stop != nil {
+		return stillStopped(owner, stop)
+	}
+	for _, rule := range sp.rulesOf(owner) {
+		countsAll := rule.Budget != nil && rule.Enforced() && len(rule.Models) == 0 && rule.Scope != ratelimit.ScopeSession
+		if !countsAll || successorOf(rule, filled) != nil {
+			continue
+		}
+		used, left, err := sp.measure(owner, rule)
+		payer := translate.Owner(owner, rule)
+		switch {
+		case err != nil:
+			return effectf(wire.EffectNotShown, owner, "The node cannot read the budget of %s.", payer)
+		case left <= 0:
+			return effectf(wire.EffectNone, owner, "The calls of %s stay denied, because %s has spent its %s. Top up that budget.",
+				owner, payer, sp.describe(rule))
+		case left < used/nearlySpent:
+			return effectf(wire.EffectNone, owner, "%s can use only %s, because %s has no more left of its %s. Top up that budget.",
+				owner, sp.text(rule, left), payer, sp.describe(rule))
+		}
+	}
+	return wire.Effect{}
+}
+
+// StillDenied implements api.Agents.
+func (s *Admin) StillDenied(tenant, agent string) wire.Effect {
+	if glob.IsPattern(agent) {
+		return wire.Effect{}
+	}
+	return s.spendingOf(tenant).stillDenied(glob.Composed(agent), nil)
+}
+
+// findHiddenRaise adds an effect if a budget rises while something else denies the calls.
+func (c *comparison) findHiddenRaise(was, is *ratelimit.Policy) {
+	if was == nil || glob.IsPattern(is.Match) {
+		return
+	}
+	owner := callingName(is)
+	rises := func(rule *ratelimit.Rule) bool {
+		earlier := c.earlierBudget(translate.Owner(owner, rule), rule)
+		return rule.Policy == is.Name && earlier != nil && rule.Size > earlier.Size
+	}
+	if !slices.ContainsFunc(c.rulesOf(owner), rises) {
+		return
+	}
+	if e := c.stillDenied(owner, nil); e.Kind != "" {
+		c.effects = append(c.effects, e)
+	}
+}
+
+// findIdlePatterns adds an effect for each new pattern of an allow list that matches no known model.
+func (c *comparison) findIdlePatterns(was, is *ratelimit.Policy) {
+	for _, pattern := range is.AllowedModels {
+		name := strings.TrimPrefix(pattern, "!")
+		if was != nil && slices.Contains(was.AllowedModels, pattern) || c.isKnownModel(name) {
+			continue
+		}
+		advice := "Check its spelling."
+		for _, wider := range []string{"*" + name + "*", name + "*"} {
+			if c.isKnownModel(wider) {
+				advice = fmt.Sprintf("Did you mean %s?", strings.TrimSuffix(pattern, name)+wider)
+			}
+		}
+		c.add(wire.Effect{Kind: wire.EffectNone, Owner: is.Name}, "The pattern %s of %s matches no known model. %s", pattern, is.Name, advice)
+	}
+}
+
+// isKnownModel reports whether a pattern matches a model with an included price or with one of the
+// tenant. Any provider may serve such a model.
+func (c *comparison) isKnownModel(pattern string) bool {
+	known, found := c.known[pattern]
+	if found {
+		return known
+	}
+	patterns := []string{pattern[strings.LastIndexByte(pattern, '/')+1:]}
+	for _, price := range c.replica.Billing.Book(c.Tenant).Prices() {
+		known = known || modelname.Matches(patterns, "", price.Model)
+	}
+	for name := range catalog.Included.Names() {
+		if known = known || modelname.Matches(patterns, "", name); known {
+			break
+		}
+	}
+	if c.known == nil {
+		c.known = make(map[string]bool)
+	}
+	c.known[pattern] = known
+	return known
+}
+
+// findWithoutBudget adds an effect for each new member that lacks a budget although others have one.
+func (c *comparison) findWithoutBudget() {
+	joins := make(map[string]bool)
+	for _, name := range c.draft.Names {
+		if is := c.draft.Later(name); is != nil && is.Parent != "" && c.draft.Earlier(name) == nil {
+			joins[name] = true
+		}
+	}
+	if len(joins) == 0 {
+		return
+	}
+	for _, name := range withoutBudget(c.draft.After, c.Tenant) {
+		if joins[name] {
+			c.add(wire.Effect{Kind: wire.EffectNoBudget, Owner: name}, "%s has no budget, although others have one.", name)
+		}
+	}
+}
+
+// WithoutBudget implements api.Teams.
+func (s *Admin) WithoutBudget(tenant string) []string {
+	names := withoutBudget(s.replica.Buckets.Policies(), tenant)
+	return slices.DeleteFunc(names, func(name string) bool { return s.replica.Buckets.Stops.IsSuspended(tenant, name) })
+}
+
+func withoutBudget(set *policy.Set, tenant string) (names []string) {
+	othersHaveOne := false
+	for _, p := range set.Policies(tenant) {
+		switch parent, _, _ := set.Policy(tenant, p.Parent); {
+		case !parent.Team || set.Table(tenant).IsParent(p.Name) || !isNamedForItsAgents(&p):
+		case set.HasBudget(tenant, p.Name):
+			othersHaveOne = true
+		default:
+			names = append(names, p.Name)
+		}
+	}
+	if !othersHaveOne {
+		return nil
+	}
+	return names
+}
+
+// EffectOfStop says whom the stop of a name or a pattern affects, unless that is plain.
+func (s *Admin) EffectOfStop(tenant, name string) wire.Effect {
+	set := s.replica.Buckets.Policies()
+	table := set.Table(tenant)
+	members, similar := 0, ""
+	for _, p := range set.Policies(tenant) {
+		c := table.Named(p.Name)
+		switch {
+		case c == nil:
+		case !table.IsParent(p.Name) && (slices.Contains(c.Plan.Chain[1:], name) || glob.Match(name, callingName(&p))):
+			members++
+		case p.Name == name, strings.EqualFold(p.Name, name), strings.HasPrefix(strings.ToLower(p.Name), strings.ToLower(name)+"@"),
+			table.IsParent(p.Name) && glob.Match(name, p.Name):
+			similar = callingName(&p)
+		}
+	}
+	switch {
+	case table.IsParent(name) && s.node.NeedRevision(membership.RevisionDeciding, "") != nil:
+		return effectf(wire.EffectNone, name, "Nodes of release 0.5.0 or earlier do not stop the members of %s. Give the team a budget of 0.", name)
+	case table.IsParent(name):
+		return effectf(wire.EffectStops, name, "All members of the team %s are stopped: %d now, and those who join it.", name, members)
+	case members == 0 && similar != "":
+		return effectf(wire.EffectNone, name, "This stops only agents that call as %s. Did you mean %s?", name, similar)
+	}
+	return wire.Effect{}
+}

@@ -1,0 +1,230 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/feature/billing"
+	"github.com/openclaw/clawd/internal/service/statements"
+	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/rating"
+)
+
+const (
+	// sampleDays is the number of days, with today, whose usage stands for the usage to come.
+	sampleDays = 30
+	// MaxBillEffects is the number of models that get an effect of their own. The others share one.
+	MaxBillEffects = 10
+)
+
+// priceComparison finds the effects of a change of prices: it rates the usage of a tenant under the prices before and after it.
+type priceComparison struct {
+	*billing.PriceDraft
+	// past has all statements. They change by a correction, and by a price for usage that had none or an assumed one. An included price
+	// also applies before its date, so the date of a version does not bound its effect.
+	past billChanges
+	// kept has the usage since the beginning of a backdated price that stays at the version under which it was billed.
+	kept map[keptVersion]rating.Nano
+	// coming has the usage from the day firstSampled on, as if it occurred at the instant. It is nil if no version is published.
+	coming       billChanges
+	firstSampled uint32
+	instant      int64
+	isBackdated  bool
+}
+
+// keptVersion is a version of a price.
+type keptVersion struct {
+	pattern string
+	from    rating.UnixMS
+}
+
+// billChanges has the amounts of usage before and after a change, by model.
+type billChanges map[string]*billChange
+
+type billChange struct{ before, after billedAmount }
+
+type billedAmount struct {
+	total    rating.Nano
+	unpriced bool // the total lacks usage that has no price
+}
+
+// priceEffects returns the effects of the prices in a change.
+func (s *Admin) priceEffects(ctx context.Context, tenant string, in *wire.Change) ([]wire.Effect, error) {
+	end, err := s.statements.TakeTurn(ctx, tenant)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	now := s.node.Now()
+	draft, err := s.replica.Billing.DraftPrices(now, tenant, in.Prices, in.CorrectedPrices)
+	if err != nil {
+		return nil, err
+	}
+	today := rating.DayOf(now.Wall)
+	c := &priceComparison{
+		PriceDraft: draft, past: billChanges{}, kept: make(map[keptVersion]rating.Nano),
+		firstSampled: today + 1 - sampleDays, instant: max(now.Wall, draft.Latest),
+	}
+	if len(in.Prices) > 0 {
+		c.coming = billChanges{}
+		c.isBackdated = draft.Earliest < now.Wall
+	}
+	oldest := rating.DayOf(max(now.Wall-billing.UsageLife.Milliseconds(), 0))
+	days := billing.StatementRange{
+		From: rating.MonthStart(oldest), To: today, Breakdown: rating.Breakdown{Zone: time.UTC}, AllAgents: true,
+	}
+	var lines []rating.Line
+	err = s.replica.Billing.EachAgent(now, tenant, func(agent string) error {
+		lines = lines[:0]
+		err := s.replica.Billing.EachLine(now, tenant, agent, days, func(r *rating.Rated) error {
+			lines = append(lines, r.Line)
+			return nil
+		})
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		return c.addAgent(lines)
+	})
+	if err != nil {
+		return nil, err
+	}
+	currency := draft.After.Currency()
+	return slices.Concat(
+		c.past.effects(currency, "Statements will show the past usage of %s at %s instead of %s."),
+		c.keptEffects(currency),
+		c.coming.effects(currency, fmt.Sprintf("At the new price, the last %d days of %%s would cost %%s instead of %%s.", sampleDays)),
+	), nil
+}
+
+// addAgent rates the lines of an agent under both books. It overwrites the lines.
+func (c *priceComparison) addAgent(lines []rating.Line) error {
+	// A draft has no reported costs, which no price changes.
+	lines = slices.DeleteFunc(lines, func(l rating.Line) bool { return rating.IsReported(l.Pattern) })
+	if err := c.past.add(c.PriceDraft, lines, lines, 0); err != nil || c.coming == nil {
+		return err
+	}
+	if err := c.findKept(lines); err != nil {
+		return err
+	}
+	repriced := make([]rating.Line, len(lines))
+	for i := range lines {
+		repriced[i] = c.After.Repriced(lines[i], c.instant)
+		lines[i] = c.Before.Repriced(lines[i], c.instant)
+	}
+	return c.coming.add(c.PriceDraft, lines, repriced, c.firstSampled)
+}
+
+// findKept finds the usage that would get a backdated price if it were billed again, and keeps another one.
+func (c *priceComparison) findKept(lines []rating.Line) error {
+	if !c.isBackdated {
+		return nil
+	}
+	return c.After.EachRated(lines, func(r *rating.Rated) error {
+		again := c.After.Repriced(r.Line, min(rating.DayStart(r.Day+1)-1, c.instant))
+		_, existed := c.Before.Version(again.Pattern, again.From)
+		billed := keptVersion{rating.Stem(r.Price.Model), r.Price.EffectiveFrom}
+		if r.Priced && again.Pattern != "" && !existed && billed != (keptVersion{rating.Stem(again.Pattern), rating.UnixMS(again.From)}) {
+			total := c.kept[billed]
+			total.Add(r.Charge.Total)
+			c.kept[billed] = total
+		}
+		return nil
+	})
+}
+
+// keptEffects names the command that changes each version in kept.
+func (c *priceComparison) keptEffects(currency string) (effects []wire.Effect) {
+	versions := slices.SortedFunc(maps.Keys(c.kept), func(a, b keptVersion) int {
+		return cmp.Or(cmp.Compare(c.kept[b], c.kept[a]), cmp.Compare(a.pattern, b.pattern), cmp.Compare(a.from, b.from))
+	})
+	for _, v := range versions[:min(len(versions), MaxBillEffects)] {
+		from := time.UnixMilli(int64(v.from)).UTC().Format(time.RFC3339Nano)
+		text := fmt.Sprintf("The usage of %s that is already billed stays at %s. To change it, run %s with the new amounts.",
+			v.pattern, ratelimit.Money.Text(int64(c.kept[v]), currency), shell.Command("clawd price correct --from "+from, v.pattern))
+		effects = append(effects, wire.Effect{Kind: wire.EffectBillStays, Owner: v.pattern, Amount: new(c.kept[v]), Text: text})
+	}
+	return effects
+}
+
+// add adds the amounts from a day on: those of some lines under the earlier prices, and those of the same usage under the later prices.
+func (b billChanges) add(d *billing.PriceDraft, before, after []rating.Line, from uint32) error {
+	rate := func(book *rating.Book, lines []rating.Line, side func(*billChange) *billedAmount) error {
+		return book.EachRated(lines, func(r *rating.Rated) error {
+			if r.Day < from {
+				return nil
+			}
+			model := rating.Stem(r.Model)
+			if b[model] == nil {
+				if len(b) >= statements.MaxItems {
+					return statements.ErrTooManyItems
+				}
+				b[model] = new(billChange)
+			}
+			side(b[model]).add(billedAmount{r.Charge.Total, !r.Priced})
+			return nil
+		})
+	}
+	if err := rate(d.Before, before, func(c *billChange) *billedAmount { return &c.before }); err != nil {
+		return err
+	}
+	return rate(d.After, after, func(c *billChange) *billedAmount { return &c.after })
+}
+
+func (a *billedAmount) add(other billedAmount) {
+	a.total.Add(other.total)
+	a.unpriced = a.unpriced || other.unpriced
+}
+
+func (a *billedAmount) text(currency string) string {
+	amount := ratelimit.Money.Text(int64(a.total), currency)
+	switch {
+	case a.unpriced && a.total == 0:
+		return "an unknown amount"
+	case a.unpriced:
+		return "at least " + amount
+	}
+	return amount
+}
+
+// effects returns an effect for each model whose amount changes, with the greatest rise first. format takes the model, the new amount
+// and the old amount.
+func (b billChanges) effects(currency, format string) (effects []wire.Effect) {
+	maps.DeleteFunc(b, func(_ string, c *billChange) bool { return c.before.total == c.after.total })
+	rise := func(model string) rating.Nano { return b[model].after.total - b[model].before.total }
+	models := slices.SortedFunc(maps.Keys(b), func(x, y string) int { return cmp.Or(cmp.Compare(rise(y), rise(x)), cmp.Compare(x, y)) })
+	shown := len(models)
+	if shown > MaxBillEffects+1 {
+		shown = MaxBillEffects
+	}
+	for _, model := range models[:shown] {
+		e := b[model].effect(currency, format, model)
+		e.Owner = model
+		effects = append(effects, e)
+	}
+	if shown == len(models) {
+		return effects
+	}
+	var others billChange
+	for _, model := range models[shown:] {
+		others.before.add(b[model].before)
+		others.after.add(b[model].after)
+	}
+	return append(effects, others.effect(currency, format, fmt.Sprintf("%d other models", len(models)-shown)))
+}
+
+func (c *billChange) effect(currency, format, subject string) wire.Effect {
+	e := wire.Effect{
+		Kind: wire.EffectBillFalls, Amount: new(c.after.total), Text: fmt.Sprintf(format, subject, c.after.text(currency), c.before.text(currency)),
+		Lifts: c.after == billedAmount{}, // no budget of money stops a free model
+	}
+	if c.after.total > c.before.total {
+		e.Kind = wire.EffectBillRises
+	}
+	return e
+}

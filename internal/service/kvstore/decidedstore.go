@@ -1,0 +1,194 @@
+package kvstore
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/cluster/deciding"
+	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/feature/keyvalue"
+)
+
+// decidedStore is the store as a deciding node uses it.
+type decidedStore struct{ s *Store }
+
+var _ deciding.Store = decidedStore{}
+
+const (
+	// pushPatience is how long a node expects a push that is on its way, before it pulls.
+	pushPatience = 20 * time.Millisecond
+	// writerPatience is how long a node pulls only from the writers of what it lacks.
+	writerPatience = 250 * time.Millisecond
+	// relayPatience is longer than the silence after which the rows of a failed node are relayed.
+	relayPatience = 4 * time.Second
+)
+
+// Reach implements deciding.Store.
+func (d decidedStore) Reach(ctx context.Context, from decider.Member, position string) bool {
+	return d.reach(ctx, from, position, d.s.FarTimeout(positionPatience))
+}
+
+func (d decidedStore) reach(ctx context.Context, from decider.Member, position string, patience time.Duration) bool {
+	var p keyvalue.Position
+	if p.Parse(position) != nil {
+		return false
+	}
+	_, arrival := d.s.replica.KV.Missing(&p)
+	if arrival == nil {
+		return true
+	}
+	late := time.NewTimer(pushPatience)
+	defer late.Stop()
+	for ; arrival != nil; _, arrival = d.s.replica.KV.Missing(&p) {
+		select {
+		case <-arrival:
+		case <-late.C:
+			return d.s.pullPosition(ctx, writerPatience, &p) || d.s.pullUntil(ctx, patience-writerPatience, func() ([]crdt.NodeID, <-chan struct{}, bool) {
+				writers, arrival := d.s.replica.KV.Missing(&p)
+				return append(writers, crdt.NodeID(from.Node)), arrival, arrival == nil // a writer may be silent
+			})
+		}
+	}
+	return true
+}
+
+// CatchUp implements deciding.Store. The pull is needed because the text of a position leaves out
+// what all members had before this node joined.
+func (d decidedStore) CatchUp(ctx context.Context, from decider.Member, position string) error {
+	pulling, cancel := context.WithTimeout(ctx, relayPatience)
+	defer cancel()
+	if err := d.s.node.Pull(pulling, crdt.NodeID(from.Node)); err != nil {
+		return err
+	}
+	// The position of release 0.6.0 can name an unfinished push, which stays out of reach.
+	d.reach(ctx, from, position, relayPatience)
+	return nil
+}
+
+// Save implements deciding.Store.
+func (d decidedStore) Save(ctx context.Context) error {
+	if flush := d.s.decidedFlush.Load(); flush > d.s.replica.Node.Durable() {
+		return d.s.node.Wait(ctx, commit.Wait{Flush: flush})
+	}
+	return nil
+}
+
+// Position implements deciding.Store.
+func (d decidedStore) Position() string {
+	var p keyvalue.Position
+	d.s.replica.KV.NoteComplete(&p)
+	return d.s.replica.KV.Text(&p)
+}
+
+// Disk implements deciding.Store.
+func (d decidedStore) Disk() (slow, fails bool) {
+	return d.s.node.WritesAreSlow(), d.s.node.WritesFail()
+}
+
+// Begin implements deciding.Store.
+func (d decidedStore) Begin(ctx context.Context) deciding.Batch {
+	return &decidedBatch{s: d.s, session: session{Context: ctx, store: d.s.replica.KV}}
+}
+
+// decidedBatch implements deciding.Batch.
+type decidedBatch struct {
+	s       *Store
+	session session
+	wait    commit.Wait
+	results []*deciding.Result
+	wanted  []api.Replicas // by result
+}
+
+var errLeaseEnded = errors.New("the lease has ended")
+
+// Apply implements deciding.Batch.
+func (b *decidedBatch) Apply(w *deciding.Write, r *deciding.Result, inTime func() bool) bool {
+	err := b.s.checkDisk()
+	if err == nil && w.Replicas != 0 {
+		err = b.s.CheckReplicas(w.Replicas) // members may have failed while the write waited
+	}
+	if err != nil {
+		r.Failure = deciding.FailureOf(errkind.New(errkind.Unavailable, err.Error()))
+		return true
+	}
+	var out api.Outcome
+	_ = b.session.position.Parse(w.After) // the replicas must have what the client has seen, too
+	wait, err := b.s.transact(w.Tenant, &b.session.position, func(t *keyvalue.Txn) error {
+		put := api.Put{Key: w.Key, Value: w.Value, ContentType: w.ContentType, TTL: w.TTL}
+		put.Cond = api.Condition{Match: w.Match, NoneMatch: w.NoneMatch}
+		if w.Op == deciding.OpSetNew {
+			out.Err = setNew(transaction{t}, w)
+		} else {
+			b.s.applyWrite(t, &api.Operation{Op: w.Op, Put: put}, &out)
+		}
+		if !inTime() {
+			return errLeaseEnded
+		}
+		return nil
+	})
+	if errors.Is(err, errLeaseEnded) {
+		return false
+	}
+	if err == nil {
+		err = out.Err
+	}
+	r.Version = out.Written.Version
+	r.Created = out.Written.Created
+	r.Failure = deciding.FailureOf(err)
+	b.s.noteDecidedFlush(wait.Flush)
+	b.wait = b.wait.Join(wait)
+	b.results = append(b.results, r)
+	b.wanted = append(b.wanted, w.Replicas)
+	return true
+}
+
+func (s *Store) noteDecidedFlush(flush uint64) {
+	for last := s.decidedFlush.Load(); last < flush; last = s.decidedFlush.Load() {
+		s.decidedFlush.CompareAndSwap(last, flush)
+	}
+}
+
+func setNew(t transaction, w *deciding.Write) error {
+	_, found, err := t.Get(w.Key)
+	if err != nil {
+		return err
+	}
+	if found {
+		return api.ErrPrecondition
+	}
+	var expiresAt int64
+	if w.TTL > 0 {
+		expiresAt = t.Now().Add(w.TTL).UnixMilli()
+	}
+	return t.Set(w.Key, w.Value, expiresAt)
+}
+
+// Finish implements deciding.Batch. A write whose replicas take longer waits for them on the node
+// that has its client, so that it does not delay the others.
+func (b *decidedBatch) Finish() string {
+	if len(b.results) == 0 {
+		return ""
+	}
+	failed := b.s.finish(&b.session, &b.session.position, b.wait)
+	replicated := make(map[api.Replicas]bool)
+	for i, r := range b.results {
+		if failed != nil && r.Failure == nil {
+			r.Failure = deciding.FailureOf(errkind.New(errkind.Unknown, failed.Error()))
+		}
+		want := b.wanted[i]
+		if want == 0 || r.Failure != nil {
+			continue
+		}
+		if _, known := replicated[want]; !known {
+			_, err := b.s.AwaitReplicas(&b.session, want, confirmationPatience)
+			replicated[want] = err == nil
+		}
+		r.Replicated = replicated[want]
+	}
+	return b.session.Position()
+}
