@@ -26,7 +26,11 @@ type reserve struct {
 
 // mayFreeSpace reports whether a flush on a full disk is worth an attempt.
 func (f *Flusher) mayFreeSpace(freed, mono int64) bool {
-	return freed > max(f.Disk.flushed.Load(), f.reserve.refused) && mono >= f.reserve.retryAt
+	due := f.reserve.retryAt
+	if freed == f.reserve.refused { // the same deletions fit only if the disk has got more room
+		due += f.Disk.Interval.Nanoseconds()
+	}
+	return freed > f.Disk.flushed.Load() && mono >= due
 }
 
 // fitsReserve reports whether a flush may be written to a full disk.
