@@ -39,7 +39,7 @@ func (q Queries) addAnnexes(kind crdt.Kind, key string, c *Cell) (found bool, er
 		if err != nil {
 			return false, err
 		}
-		found, err = Queries{snapshot}.Cell(kind, key, c)
+		found, err = Queries{reader: snapshot}.Cell(kind, key, c)
 		return found, errors.Join(err, snapshot.Close())
 	}
 	s := scratches.Get().(*scratch)

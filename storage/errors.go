@@ -1,6 +1,9 @@
 package storage
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // The kinds of failure that a caller can act on. Every returned error wraps one of these and
 // names the path or key.
@@ -10,6 +13,9 @@ var (
 	// ErrCorrupt reports that bytes on the disk differ from what was written. This node cannot use the
 	// directory any more; its peers have the data.
 	ErrCorrupt = errors.New("the data is corrupt")
+	// ErrValueMissing is the ErrCorrupt of a register that has a head, but no large value. Release
+	// 0.6.0 copied such heads from the data of later releases. A peer can supply the value.
+	ErrValueMissing = fmt.Errorf("a large value is missing: %w", ErrCorrupt)
 	// ErrUnreadable reports that the directory cannot be used at present, but the data may be intact:
 	// missing permissions, an I/O error, a newer format.
 	ErrUnreadable = errors.New("the data directory cannot be used")

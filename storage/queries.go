@@ -10,7 +10,10 @@ import (
 // Queries are the read methods of a Store, for the latest state, and of a View, for its
 // snapshot. Each call reads one consistent state. Callbacks end the iteration by returning
 // false, and may call the Store.
-type Queries struct{ reader Reader }
+type Queries struct {
+	reader  Reader
+	missing chan string // see Store.MissingValues; may be nil
+}
 
 // scratch holds the key and value of one lookup. Every consume call for an agent that is not in
 // memory reads from the store, so lookups must not allocate.

@@ -79,25 +79,38 @@ func (q Queries) Register(key string) (r crdt.Register, found bool, err error) {
 	if err != nil || r.Omitted == 0 {
 		return r, found, err
 	}
-	return q.withValue(key, r)
+	return q.withValue(key)
 }
 
 // withValue returns the register of a head, or a later one if a commit has come in between.
-func (q Queries) withValue(key string, head crdt.Register) (r crdt.Register, found bool, err error) {
-	for {
-		r, found, err = lookup(q, func(b []byte) []byte { return appendNamedKey(b, largeSpace, key) }, decodeRegister)
-		if err != nil || found {
-			return r, found, err
-		}
-		r, found, err = q.Head(key)
-		if err != nil || r.Omitted == 0 {
-			return r, found, err
-		}
-		if r.Equal(head) {
-			return crdt.Register{}, false, fmt.Errorf("storage: the value of %q is missing: %w", key, ErrCorrupt)
-		}
-		head = r
+func (q Queries) withValue(key string) (r crdt.Register, found bool, err error) {
+	r, found, err = lookup(q, func(b []byte) []byte { return appendNamedKey(b, largeSpace, key) }, decodeRegister)
+	if err != nil || found {
+		return r, found, err
 	}
+	engine, isLive := q.reader.(Engine)
+	if !isLive {
+		return r, false, q.reportMissing(key)
+	}
+	// The two reads may have seen different commits. Only a snapshot proves that the value is missing.
+	snapshot, err := engine.Snapshot()
+	if err != nil {
+		return r, false, err
+	}
+	r, found, err = Queries{reader: snapshot, missing: q.missing}.Register(key)
+	return r, found, firstError(err, snapshot.Close())
+}
+
+// MissingValues receives the key of a read that has returned ErrValueMissing. It holds one key; the
+// next read of another key reports that key again.
+func (s *Store) MissingValues() <-chan string { return s.missing }
+
+func (q Queries) reportMissing(key string) error {
+	select {
+	case q.missing <- strings.Clone(key):
+	default:
+	}
+	return fmt.Errorf("storage: key %q: %w", key, ErrValueMissing)
 }
 
 // Heads is PeekRegisters without large values.
@@ -117,7 +130,7 @@ func (q Queries) PeekRegisters(prefix, from string, fn func(key string, r crdt.R
 	err := q.Heads(prefix, from, func(key string, r crdt.Register) bool {
 		found := true
 		if r.Omitted != 0 {
-			r, found, failed = q.withValue(key, r)
+			r, found, failed = q.withValue(key)
 		}
 		return failed == nil && (!found || fn(key, r))
 	})
@@ -128,10 +141,14 @@ func (q Queries) PeekRegisters(prefix, from string, fn func(key string, r crdt.R
 // releases can read them.
 func (v *View) wholeRecord(headKey []byte) ([]byte, error) {
 	record, found, err := v.reader.Get(append([]byte(largeSpace), headKey[len(registerSpace):]...), nil)
-	if err == nil && !found {
-		err = fmt.Errorf("storage: the value of %q is missing: %w", headKey, ErrCorrupt)
+	if err != nil || found {
+		return record, err
 	}
-	return record, err
+	key, err := unescape(nil, headKey[len(registerSpace):])
+	if err != nil {
+		return nil, decodeError(headKey, err)
+	}
+	return nil, v.reportMissing(string(key))
 }
 
 // importRegister is PutRegister for a pair of a transfer.

@@ -28,7 +28,7 @@ type Store struct {
 // New returns a Store on an engine, which the Store then owns. It rejects data of a newer
 // schema.
 func New(e Engine) (*Store, error) {
-	s := &Store{Queries: Queries{reader: e}, engine: e}
+	s := &Store{Queries: Queries{reader: e, missing: make(chan string, 1)}, engine: e}
 	if err := s.checkSchema(); err != nil {
 		return nil, err
 	}
@@ -194,7 +194,7 @@ func (s *Store) View() (*View, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &View{Queries: Queries{reader: snap}, snapshot: snap}, nil
+	return &View{Queries: Queries{reader: snap, missing: s.missing}, snapshot: snap}, nil
 }
 
 // Close makes everything durable and unlocks the directory.

@@ -17,6 +17,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/antientropy"
 	"github.com/openclaw/clawd/internal/core/replication"
+	"github.com/openclaw/clawd/internal/report"
 	"github.com/openclaw/clawd/internal/task"
 )
 
@@ -44,6 +45,8 @@ type Consistency struct {
 
 	suspects []antientropy.Range // each is one key
 	compared atomic.Int64        // mono ns of the last complete comparison
+
+	lostValues report.LogLimiter
 }
 
 // Age returns the time since the last complete comparison, or since the start. It is 0 for a node
@@ -70,6 +73,8 @@ func (c *Consistency) Run(ctx context.Context) error {
 		case <-c.Gaps.Storm:
 			c.Log.Warn("many pages of peers had gaps: starting a consistency check")
 			due = time.Now()
+		case key := <-c.Replica.Node.Store.MissingValues():
+			c.fetchValue(ctx, key)
 		}
 		if time.Until(due) <= 0 {
 			turn++
@@ -91,10 +96,16 @@ func (c *Consistency) readyPeers() []membership.Member {
 
 func (c *Consistency) checkInTurn(ctx context.Context, turn int) (done bool) {
 	peers := c.readyPeers()
-	if len(peers) == 0 || c.checkComparable() != nil {
+	if len(peers) == 0 {
 		return false
 	}
-	m := peers[turn%len(peers)]
+	return c.checkAndLog(ctx, peers[turn%len(peers)])
+}
+
+func (c *Consistency) checkAndLog(ctx context.Context, m membership.Member) (done bool) {
+	if c.checkComparable() != nil {
+		return false
+	}
 	err := c.Check(ctx, m)
 	earlierRelease := errors.Is(err, api.ErrNotFound)
 	if err != nil && ctx.Err() == nil && !earlierRelease {

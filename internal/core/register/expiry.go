@@ -92,16 +92,20 @@ func (s *Store) expireValue(tx commit.Tx, t storage.Timer, due deadlines) error 
 	if err != nil || !found || !s.isExpiredValue(due[expiring], key, &reg) {
 		return err
 	}
-	if queue, waits := s.waitsIn(tx.Now, due, key, &reg); waits {
-		s.setTimer(tx, queue, reg.ExpiresAt, key)
-		if t.Queue == expiring {
-			return s.announce(tx, due[expiring], key)
-		}
-		return nil
-	}
 	k, err := crdt.ParseRegisterKey(key)
 	if err != nil {
 		return err
+	}
+	if queue, waits := s.waitsIn(tx.Now, due, key, &reg); waits {
+		s.setTimer(tx, queue, reg.ExpiresAt, key)
+		if t.Queue != expiring {
+			return nil
+		}
+		if storage.IsLarge(key, &reg) {
+			return s.spaceOf(key).AnnounceLarge(tx, k, reg)
+		}
+		s.announce(tx, due[expiring], key, reg)
+		return nil
 	}
 	changed, err := s.spaceOf(key).Expire(tx, k, reg)
 	if err != nil {
@@ -140,13 +144,9 @@ func (s *Store) provenFor(now crdt.Instant, reg *crdt.Register) int64 {
 // usualLingering is how long, in ms, a value lingers at most while all members are in contact.
 const usualLingering = 5000
 
-// announce tells watchers of an expired value that stays for now. Its tombstone will have a new
+// announce tells watchers of a small expired value that stays for now. Its tombstone will have a new
 // place in the index. If that takes long, the value gets one, too.
-func (s *Store) announce(tx commit.Tx, wall int64, key string) error {
-	reg, found, err := s.Get(key)
-	if err != nil || !found {
-		return err
-	}
+func (s *Store) announce(tx commit.Tx, wall int64, key string, reg crdt.Register) {
 	w := &write{key: key, reg: reg}
 	if late := reg.ExpiresAt + usualLingering; wall < late {
 		s.setTimer(tx, expiring, late, key)
@@ -155,7 +155,6 @@ func (s *Store) announce(tx commit.Tx, wall int64, key string) error {
 	}
 	w.changed = true
 	s.buffer.stage(w, s.node.Run)
-	return nil
 }
 
 // waitsIn returns the queue of an expired value that cannot become a tombstone yet.

@@ -34,6 +34,8 @@ type Space struct {
 	// Expire turns expired values into tombstones; see expiry.go. The store calls it for each of them instead of Changed. It
 	// reports whether the next flush lists the register as changed.
 	Expire func(tx commit.Tx, key crdt.RegisterKey, value crdt.Register) (changed bool, err error)
+	// AnnounceLarge tells watchers of a large value that has expired, but stays for now. It gets only the head.
+	AnnounceLarge func(tx commit.Tx, key crdt.RegisterKey, head crdt.Register) error
 
 	// Collect decides whether to delete a register that was deleted or has expired long enough ago, once every member has it.
 	// Without it, such registers stay.
@@ -150,10 +152,13 @@ func (s *Store) Head(key string) (reg crdt.Register, found bool, err error) {
 	return s.get(key, storage.Queries.Head)
 }
 
-// rivalOf returns the register with which next is joined. Its head suffices if next is later.
-func (s *Store) rivalOf(key string, next *crdt.Register) (have crdt.Register, found bool, err error) {
+// rivalOf returns the register with which next is joined. Its head suffices, unless both come from
+// the same write and the value may stay.
+func (s *Store) rivalOf(tx commit.Tx, key string, next *crdt.Register) (have crdt.Register, found bool, err error) {
 	have, found, err = s.Head(key)
-	if have.Omitted != 0 && have.Version >= next.Version {
+	isSameWrite := have.Version == next.Version && have.Writer == next.Writer
+	endsValue := next.Deleted && next.ExpiresAt <= tx.Now.Wall
+	if have.Omitted != 0 && isSameWrite && !endsValue {
 		return s.Get(key)
 	}
 	return have, found, err
@@ -303,7 +308,7 @@ func (s *Store) Offer(tx commit.Tx, key string, reg crdt.Register, seen *Seen) (
 	case current:
 		have, found = seen.Register, seen.Found
 	default:
-		if have, found, err = s.rivalOf(key, &reg); err != nil {
+		if have, found, err = s.rivalOf(tx, key, &reg); err != nil {
 			return err
 		}
 	}
@@ -324,9 +329,9 @@ func (s *Store) Offer(tx commit.Tx, key string, reg crdt.Register, seen *Seen) (
 
 // Join joins a register from a peer.
 func (s *Store) Join(tx commit.Tx, key string, in crdt.Register) error {
-	have, found, err := s.rivalOf(key, &in)
-	if errors.Is(err, storage.ErrCorrupt) && s.restoreValue(tx, key, &in) {
-		have, found, err = s.rivalOf(key, &in)
+	have, found, err := s.rivalOf(tx, key, &in)
+	if errors.Is(err, storage.ErrValueMissing) && s.RestoreValue(tx, key, &in) {
+		have, found, err = s.rivalOf(tx, key, &in)
 	}
 	if err != nil {
 		return err
@@ -363,9 +368,8 @@ func (s *Store) Join(tx commit.Tx, key string, in crdt.Register) error {
 	return nil
 }
 
-// restoreValue completes a head whose large value is missing, if a peer has sent the same write.
-// Release 0.6.0 copied such heads from the data of later releases.
-func (s *Store) restoreValue(tx commit.Tx, key string, in *crdt.Register) bool {
+// RestoreValue completes a head whose large value is missing, if a peer has sent the same write.
+func (s *Store) RestoreValue(tx commit.Tx, key string, in *crdt.Register) bool {
 	head, _, err := s.Head(key)
 	isSameWrite := head.Version == in.Version && head.Writer == in.Writer && head.Size() == len(in.Value)
 	if err != nil || head.Omitted == 0 || !isSameWrite {

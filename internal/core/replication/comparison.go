@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -46,6 +47,7 @@ type Step struct {
 	antientropy.Comparison
 	have    crdt.VersionVector
 	records []antientropy.Record
+	missing []string // the keys whose large values this node lacks
 }
 
 // BeginStep reads the first keys of a range.
@@ -89,15 +91,17 @@ func (s *State) readStep(now crdt.Instant, r antientropy.Range, factor int) (*St
 		return false
 	}
 	if r.Kind == crdt.KindRegister {
-		return st, view.Registers(r.Prefix, r.After, func(key string, reg crdt.Register) bool {
+		var failed error
+		err := view.Heads(r.Prefix, r.After, func(key string, head crdt.Register) bool {
 			if !r.Contains(key) {
 				return false
 			}
-			if s.regs.Comparable(now.Wall, key, &reg) {
-				st.records = append(st.records, antientropy.Record{Key: key, Register: &reg})
+			if s.regs.Comparable(now.Wall, key, &head) {
+				failed = st.addRegister(view, key, head)
 			}
-			return goesOn(key, len(reg.Value)+len(reg.Meta))
+			return failed == nil && goesOn(key, head.Size()+len(head.Meta))
 		})
+		return st, cmp.Or(failed, err)
 	}
 	return st, view.Cells(r.Kind, r.Prefix, r.After, func(key string, c *storage.Cell) bool {
 		if !r.Contains(key) {
@@ -112,6 +116,21 @@ func (s *State) readStep(now crdt.Instant, r antientropy.Range, factor int) (*St
 		}
 		return goesOn(key, rowBytes*len(c.Slots))
 	})
+}
+
+// addRegister adds the record of a head. It leaves out a head without its value, so that a peer
+// which has the value sends its record.
+func (st *Step) addRegister(view *storage.SyncedView, key string, reg crdt.Register) (err error) {
+	reg.Value = bytes.Clone(reg.Value)
+	if reg.Omitted != 0 {
+		reg, _, err = view.Register(key)
+	}
+	if errors.Is(err, storage.ErrValueMissing) {
+		st.missing = append(st.missing, key)
+		return nil
+	}
+	st.records = append(st.records, antientropy.Record{Key: key, Register: &reg})
+	return err
 }
 
 func sumIndex(key string, sums int) uint64 { return storage.DigestHash([]byte(key)) % uint64(sums) }
@@ -224,6 +243,14 @@ func sharedTotal(r, other *antientropy.Record, otherHas crdt.VersionVector) crdt
 
 // repairRecord merges the entries of a peer that this node lacks although its vector covers them.
 func (s *State) repairRecord(now crdt.Instant, st *Step, peer crdt.NodeID, ours, theirs *antientropy.Record) (repaired int, err error) {
+	if theirs.Register != nil && slices.Contains(st.missing, theirs.Key) {
+		tx := s.node.Begin(now)
+		defer tx.End()
+		if s.regs.RoomToMerge() == nil && s.regs.RestoreValue(tx, theirs.Key, theirs.Register) {
+			repaired++
+		}
+		return repaired, nil
+	}
 	newer := make(map[crdt.Origin]crdt.Entry)
 	for _, row := range theirs.Rows {
 		if row.Seq > rowOf(ours, row.Origin).Seq {

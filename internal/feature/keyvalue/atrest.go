@@ -23,7 +23,7 @@ func IsDeleted(disk storage.Queries, cell string) (bool, error) {
 	if err != nil {
 		return false, nil
 	}
-	reg, _, err := disk.Register(Key(k.Tenant, k.Name).Encode())
+	reg, _, err := disk.Head(Key(k.Tenant, k.Name).Encode())
 	oldest := OldestEpoch(&reg)
 	return k.Epoch < oldest && !isFloor(oldest), err
 }

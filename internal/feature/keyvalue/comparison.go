@@ -209,7 +209,7 @@ func (c *comparison) apply(batch []deletion) error {
 // deletedRegisters returns the finder for the registers of a space.
 func (c *comparison) deletedRegisters(space byte) finder[crdt.Register] {
 	return func(after string, theirs map[string]crdt.Register, visit func(string, deletion) bool) error {
-		return c.store.node.Store.PeekRegisters(string(space), after, func(name string, mine crdt.Register) bool {
+		return c.store.node.Store.Heads(string(space), after, func(name string, mine crdt.Register) bool {
 			other, found := theirs[name]
 			expiredThere := other.ExpiresAt != 0 && other.ExpiresAt == mine.ExpiresAt // it expires here, too
 			unseenThere := mine.Seq > c.received[mine.Origin]
@@ -225,7 +225,7 @@ func (c *comparison) deletedRegisters(space byte) finder[crdt.Register] {
 
 // deleteMissed writes the tombstone of a register, if it is still the given write.
 func (s *Store) deleteMissed(tx commit.Tx, name string, version crdt.HLC, writer crdt.NodeID) (deleted bool, err error) {
-	seen, err := s.regs.See(name)
+	seen, err := s.regs.SeeHead(name)
 	if err != nil {
 		return false, err
 	}
@@ -287,7 +287,7 @@ func (c *comparison) deletedCounters(after string, theirs map[string]bool, visit
 // because it followed the deletion.
 func (s *Store) deleteMissedCounter(tx commit.Tx, k crdt.RegisterKey, epoch crdt.HLC) (deleted bool, err error) {
 	name := k.Encode()
-	seen, err := s.regs.See(name)
+	seen, err := s.regs.SeeHead(name)
 	if err != nil || EpochOf(&seen.Register, tx.Now.Wall) != epoch {
 		return false, err
 	}

@@ -255,6 +255,9 @@ func (t *Txn) Add(key string, members []string, expiresAt int64) (added int, err
 	if err := s.roomInSet(&e, more); err != nil {
 		return 0, err
 	}
+	if err := s.regs.RoomToGrow(); err != nil {
+		return 0, err
+	}
 	if err := t.admit(growth); err != nil {
 		return 0, err
 	}
@@ -312,11 +315,11 @@ func (s *Store) examineMember(name string, reg crdt.Register) func(commit.Tx) er
 		return nil
 	}
 	key := Key(k.Tenant, reg.Meta).Encode()
-	if owner, _, err := s.regs.Get(key); err != nil || reg.Version > OldestEpoch(&owner) {
+	if owner, _, err := s.regs.Head(key); err != nil || reg.Version > OldestEpoch(&owner) {
 		return nil
 	}
 	return func(tx commit.Tx) error {
-		owner, _, err := s.regs.Get(key)
+		owner, _, err := s.regs.Head(key)
 		if err != nil || reg.Version > OldestEpoch(&owner) {
 			return err
 		}
@@ -338,7 +341,7 @@ func (s *Store) hasMembers(k crdt.RegisterKey) (found bool, err error) {
 }
 
 func (s *Store) replacingMember(tx commit.Tx, name string, have, next crdt.Register, own bool) {
-	s.countRegister(tx, name, &have, &next, own)
+	s.countRegister(tx, name, &have, &next, own && !isNotice(name))
 	s.noteDisplaced(&have, &next)
 	if prefix := prefixOfMember(name); !next.Deleted && prefix != "" {
 		s.sizes.grow(prefix, max(0, len(next.Value)-firstLen))

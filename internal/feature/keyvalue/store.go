@@ -75,7 +75,7 @@ func New(node *commit.Node, regs *register.Store, buckets *bucket.Table, peers *
 	regs.Add(
 		register.Space{
 			ID: crdt.SpaceKV, Cached: true, Changed: s.changed, Replacing: s.replacing, Joining: s.joining, Lingers: lingers, Expire: s.expired,
-			Collect: s.mayDrop, Ending: ending,
+			AnnounceLarge: s.announceLarge, Collect: s.mayDrop, Ending: ending,
 		},
 		register.Space{ID: crdt.SpaceExpiry, Replacing: s.replacingExpiry, Joining: s.joiningExpiry, Collect: always, Ending: ending},
 		register.Space{ID: crdt.SpaceInitial, Replacing: s.yieldInitial, Collect: always, Ending: ending},

@@ -178,13 +178,16 @@ func (t *Txn) load(it *item, key string, headOnly bool) error {
 		r.seen = r.seen.WithoutValue()
 		r.entry.Value = nil
 	}
+	if err := t.hold(len(r.seen.Value)); err != nil {
+		return err
+	}
 	it.name = r.name
 	it.seen = r.seen
 	it.reg = r.seen.Register
 	it.keyState = r.keyState
 	it.wasCounter = it.found && it.entry.Counter
 	it.epoch = EpochOf(&it.reg, t.Now.Wall)
-	return t.hold(len(it.seen.Value))
+	return nil
 }
 
 // hold counts bytes that stay in memory.
@@ -312,6 +315,7 @@ func (t *Txn) replace(it *item, next crdt.Register, more int64) (err error) {
 		return err
 	}
 	if err := t.admit(visibleBytes(key, &next, wall) + more - freed); err != nil {
+		t.bytes -= len(next.Value)
 		return err
 	}
 	t.members = append(t.members, removals...)

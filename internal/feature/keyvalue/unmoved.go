@@ -17,7 +17,7 @@ func (s *Store) precedesFloor(cell string) bool {
 	if err != nil {
 		return false
 	}
-	reg, _, err := s.regs.Get(Key(k.Tenant, k.Name).Encode())
+	reg, _, err := s.regs.Head(Key(k.Tenant, k.Name).Encode())
 	s.checkRead(err)
 	epoch := OldestEpoch(&reg)
 	return isFloor(epoch) && k.Epoch < epoch

@@ -138,7 +138,7 @@ func (w *Watch) takeRest(now crdt.Instant, b *Batch) (err error) {
 // storedChange returns the state of a key on disk.
 func (s *Store) storedChange(now crdt.Instant, disk *storage.Queries, tenant, key string) (Change, error) {
 	c := Change{Tenant: tenant, Entry: Entry{Key: key}}
-	reg, _, err := disk.Register(Key(tenant, key).Encode())
+	reg, _, err := readUnlessExpired(now, disk, Key(tenant, key).Encode())
 	switch {
 	case err != nil:
 	case IsValue(&reg, now.Wall):
@@ -159,6 +159,15 @@ func (s *Store) storedChange(now crdt.Instant, disk *storage.Queries, tenant, ke
 		}
 	}
 	return c, err
+}
+
+// readUnlessExpired returns a register, or only the head of a large value that no reader sees.
+func readUnlessExpired(now crdt.Instant, disk *storage.Queries, name string) (crdt.Register, bool, error) {
+	head, found, err := disk.Head(name)
+	if head.Omitted != 0 && head.Visible(now.Wall) {
+		return disk.Register(name)
+	}
+	return head, found, err
 }
 
 // lastOfEach leaves out the partial changes that another one of the same key follows, so that a set is read once.
@@ -372,7 +381,7 @@ func (w *Watch) changeAt(
 	case kind == crdt.KindCounter:
 		c = counterChange(key)
 	case kind == crdt.KindRegister && w.mayWant(key):
-		reg, found, err := view.Register(key)
+		reg, found, err := readUnlessExpired(now, &view.Queries, key)
 		if err != nil || !found || reg.Origin != o || reg.Seq != seq {
 			return Change{}, err
 		}
