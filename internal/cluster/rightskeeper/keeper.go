@@ -123,6 +123,10 @@ func (k *Keeper) reportRights(before map[uint64]int64) (stopped map[uint64]int64
 		unusable = "stopped members keep their part of the strict limits: " +
 			strings.Join(names, ", ") + "; start them again, or remove them with 'clawd members forget'"
 	}
+	if shares.Withheld() {
+		unusable = "merged clusters have each brought their strict budgets, so this node denies calls under these budgets " +
+			"until all members have divided them anew: start, repair or forget the members that are stopped or degraded"
+	}
 	k.Health.Degrade(health.ReasonRights, unusable)
 	k.Health.Note(health.ReasonRights, lost)
 	return stopped

@@ -4,22 +4,41 @@ import (
 	"slices"
 )
 
-// Overdivided reports whether the parts of the running budgets add up to more than the whole, and all
-// members could divide them again. Two clusters that have merged each bring a whole division.
+// Overdivided reports whether the parts of the running budgets add up to more than the whole. Two
+// clusters that have merged each bring a whole division.
 //
 // Statements of different ages can count one seat twice, so the caller must confirm that they are current.
 func (r *Rosters) Overdivided(wall int64) bool {
 	const rounding = 1e-6
 	var weight float64
 	for s := range r.statements {
-		if slices.Contains(r.gone, s.Node) {
-			continue
+		if !slices.Contains(r.gone, s.Node) {
+			weight += s.weight(wall)
 		}
-		isDividing := s.Division != r.own.Division || s.Redivide > s.Division
-		if isDividing || !r.hasRights(s) {
-			return false
-		}
-		weight += s.weight(wall)
 	}
 	return weight > 2+rounding // a weight covers two periods
 }
+
+// CanRedivide reports whether all members have their rights, and no new division is on its way.
+func (r *Rosters) CanRedivide() bool {
+	for s := range r.statements {
+		isDividing := s.Division != r.own.Division || s.Redivide > s.Division
+		isReady := !isDividing && r.hasRights(s)
+		if !isReady && !slices.Contains(r.gone, s.Node) {
+			return false
+		}
+	}
+	return true
+}
+
+// Withhold closes or opens the budgets of this node. A new division needs every member, so the
+// others must not spend an excess while one member is stopped or cannot write.
+func (r *Rosters) Withhold(withheld bool) {
+	if r.withheld != withheld {
+		r.withheld = withheld
+		r.changes++
+	}
+}
+
+// Withheld returns the last argument of [Rosters.Withhold].
+func (s *Shares) Withheld() bool { return s.withheld }

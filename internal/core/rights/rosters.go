@@ -102,6 +102,7 @@ type Rosters struct {
 	lasting     []uint64          // nil = all members; see SetLasting
 	runs        map[uint64]uint64 // the present processes of the nodes, this one included
 	frozen      bool
+	withheld    bool
 	movesTokens bool
 	concludable Uptime // since when the newest roster waits for releases
 
@@ -461,10 +462,19 @@ func (r *Rosters) Next(wall, margin int64) (next Roster, due bool) {
 	}
 	earliest := r.earliestFrom()
 	next.From = max(next.From+margin, earliest)
-	refused = refused || !x.Agreed && x.From < earliest
+	isStuck := x.From < earliest || r.isDisplaced(x)
+	refused = refused || !x.Agreed && isStuck
 	next.Division, next.Anew = r.nextDivision(x)
 	changed := awaited || next.Anew || !slices.Equal(x.Nodes, next.Nodes)
 	return next, len(next.Nodes) > 0 && (refused || changed && r.settled(x))
+}
+
+// isDisplaced reports whether a peer has a later roster that this node cannot adopt, such as the
+// roster of a cluster that has merged with this one. Only the latest roster spreads, so the nodes
+// that lack x will never announce it.
+func (r *Rosters) isDisplaced(x *Roster) bool {
+	displaces := func(y Roster) bool { return y.Version > x.Version && y.From < r.own.Horizon }
+	return slices.ContainsFunc(r.peers, func(s Statement) bool { return slices.ContainsFunc(s.Rosters, displaces) })
 }
 
 // Redivide asks for a roster that divides the rest of all running periods again, by what the rows show as consumed. This returns the
@@ -511,7 +521,7 @@ func (r *Rosters) Shares(now int64) *Shares {
 	return &Shares{
 		Generation: r.changes, self: r.own.Node, rosters: slices.Clone(r.own.Rosters), counted: now, horizon: r.saved, closed: r.closed,
 		history: r.history, placement: r.places(), frozen: r.frozen, division: r.own.Division, dividing: x != nil && x.Anew && !x.Agreed,
-		holders: r.holders(), seats: r.own.Seats, stopping: r.stopping, restored: r.restored, endless: r.endless(),
+		holders: r.holders(), seats: r.own.Seats, stopping: r.stopping, restored: r.restored, endless: r.endless(), withheld: r.withheld,
 	}
 }
 

@@ -24,6 +24,7 @@ type Shares struct {
 
 	division uint64
 	dividing bool
+	withheld bool
 	endless  bool
 
 	holders  []holder
@@ -105,7 +106,9 @@ const Closed = -maxDebt
 // Budget returns this node's part of the budget of a period that begins at start, in unix ms. It is
 // Closed on a suspended, frozen or stopping node and beyond the horizon; see [Rosters.Extend].
 func (s *Shares) Budget(start, size, unit int64, seed uint64) int64 {
-	if s.closed || s.frozen || s.dividing || s.stopping || start >= s.horizon {
+	isUnable := s.closed || s.frozen || s.stopping
+	awaitsDivision := s.dividing || s.withheld
+	if isUnable || awaitsDivision || start >= s.horizon {
 		return Closed
 	}
 	return s.Part(start, size, unit, seed)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
@@ -17,17 +18,27 @@ type excess struct {
 const excessProof = 2 * time.Second
 
 // divideAfterMerge asks for a new division when two clusters have merged. The statements prove that
-// if none has changed while this node caught up with all members.
+// if none has changed while this node caught up with all members. Closing the budgets until then
+// can be undone, so the confirmation of one member suffices for that.
 func (rk *Rights) divideAfterMerge(tx commit.Tx, ready []uint64) {
-	if slices.Min(ready) != uint64(rk.node.ID) || !rk.rosters.Overdivided(tx.Now.Wall) {
+	if !rk.rosters.Overdivided(tx.Now.Wall) {
 		rk.excess = excess{}
+		rk.rosters.Withhold(false)
 		return
 	}
 	if generation := rk.rosters.Generation(); rk.excess.since == 0 || rk.excess.generation != generation {
 		rk.excess = excess{tx.Now.Mono, generation}
 	}
-	caughtUp, known := rk.peers.CaughtUp(tx, rk.peers.Serving(tx)...)
-	if known && caughtUp >= rk.excess.since+excessProof.Nanoseconds() {
+	confirm := func(members ...crdt.NodeID) bool {
+		caughtUp, known := rk.peers.CaughtUp(tx, members...)
+		return known && caughtUp >= rk.excess.since+excessProof.Nanoseconds()
+	}
+	if slices.ContainsFunc(rk.peers.Others(tx), func(n crdt.NodeID) bool { return confirm(n) }) {
+		rk.rosters.Withhold(true)
+		rk.excess.generation = rk.rosters.Generation() // no statement has changed
+	}
+	isFirst := slices.Min(ready) == uint64(rk.node.ID)
+	if isFirst && rk.rosters.CanRedivide() && confirm(rk.peers.Serving(tx)...) {
 		rk.rosters.Redivide()
 	}
 }
