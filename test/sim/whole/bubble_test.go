@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/openclaw/clawd/test/faults"
 )
 
 var (
@@ -22,6 +24,7 @@ var (
 func inVirtualTime(t *testing.T, test func(*testing.T)) {
 	t.Helper()
 	if *isChild {
+		volumes = faults.MountVolumes()
 		synctest.Test(t, func(t *testing.T) {
 			pass(time.Until(time.Date(2027, 1, 13, 12, 0, 0, 0, time.UTC)))
 			t.Cleanup(func() { pass(time.Hour) }) // probes and repeated packets outlive the nodes

@@ -9,6 +9,10 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/storage"
 )
 
 const (
@@ -24,10 +28,11 @@ type history struct {
 	sites  []*site
 	named  int
 	cutOff string // a region, or ""
+	full   *site  // whose disk is full, or nil
 	rounds int
 
 	mu     sync.Mutex
-	values map[string]string // confirmed writes
+	values map[string]string // confirmed writes; "" = a confirmed deletion
 	spent  map[string]int    // by agent
 }
 
@@ -63,6 +68,26 @@ func (h *history) heal() {
 	}
 }
 
+// fill lets another program fill the disk of a node. The node must still delete a document.
+func (h *history) fill(s *site) {
+	h.free()
+	h.t.Log("fill the disk of", s.Name)
+	key := fmt.Sprint("document-", h.rounds)
+	s.must("PUT /v1/kv/"+key, document)
+	s.fillDisk(24 << 20)
+	h.full = s
+	s.must("DELETE /v1/kv/"+key, "")
+	h.values[key] = ""
+}
+
+func (h *history) free() {
+	if h.full != nil {
+		h.t.Log("free the disk of", h.full.Name)
+		h.full.freeDisk()
+		h.full = nil
+	}
+}
+
 // grow adds two neighbours to a node.
 func (h *history) grow(s *site) {
 	for range min(2, maxSites-len(h.sites)) {
@@ -80,7 +105,7 @@ func (h *history) leave(s *site) {
 	status, answer := s.call(leave, "")
 	h.t.Log("leave", s.Name, status)
 	if status != http.StatusAccepted {
-		if h.cutOff == "" {
+		if h.cutOff == "" && h.full == nil {
 			h.t.Errorf("a connected node cannot leave: %s", answer)
 		}
 		return
@@ -88,6 +113,9 @@ func (h *history) leave(s *site) {
 	<-s.exited
 	if s.err != nil {
 		h.t.Errorf("%s has left with an error: %v", s.Name, s.err)
+	}
+	if h.full == s {
+		h.t.Fatalf("%s has left, although it could not store its changes", s.Name)
 	}
 	h.sites = slices.DeleteFunc(h.sites, func(other *site) bool { return other == s })
 }
@@ -134,6 +162,7 @@ func (h *history) serve() (winners []string, spent int) {
 			h.spent[agent] += admitted
 			if hasLock {
 				winners = append(winners, s.Name)
+				h.values[lock] = s.Name
 			}
 			if isWritten {
 				h.values[key] = key
@@ -149,6 +178,7 @@ func (h *history) serve() (winners []string, spent int) {
 
 // check heals the network. The cluster must then work, and each node must have the whole ledger.
 func (h *history) check() {
+	h.free()
 	h.heal()
 	pass(20 * time.Second)
 	if winners, spent := h.serve(); len(winners) != 1 || spent < strictBudget/2 {
@@ -157,8 +187,10 @@ func (h *history) check() {
 	pass(5 * time.Second)
 	for _, s := range h.sites {
 		for key, want := range h.values {
-			if _, got := s.call("GET /v1/kv/"+key, ""); got != want {
-				h.t.Errorf("%s has lost %s: %s", s.Name, key, got)
+			status, got := s.call("GET /v1/kv/"+key, "")
+			staysDeleted := want == "" && status == http.StatusNotFound
+			if got != want && !staysDeleted {
+				h.t.Errorf("%s has lost the last change of %s: %.200s", s.Name, key, got)
 			}
 		}
 		for agent, want := range h.spent {
@@ -169,15 +201,36 @@ func (h *history) check() {
 	}
 }
 
+// explainFailure logs the state of the cluster, because a seed may not fail again.
+func (h *history) explainFailure() {
+	if !h.t.Failed() {
+		return
+	}
+	for _, s := range h.sites {
+		checks := get[wire.Health](s, "/readyz?verbose").Checks
+		h.t.Log(s.Name, s.member(s.Name).Node, slices.DeleteFunc(checks, func(c wire.HealthCheck) bool { return c.Detail == "" }))
+	}
+	for _, region := range regions {
+		h.Isolate(region) // so that the stop changes no roster
+	}
+	h.sites[0].editStore(func(store *storage.Store, _ *storage.Batch) {
+		_ = store.Registers(string(crdt.SpaceRights), "", func(key string, reg crdt.Register) bool {
+			h.t.Logf("%q: %s", key, reg.Value)
+			return true
+		})
+	})
+}
+
 func TestGeneratedChangesOfMembersKeepTheLedger(t *testing.T) {
 	forSeeds(t, func(w *world, chance *rand.Rand) {
 		h := newHistory(w, chance)
+		defer h.explainFailure()
 		var at *site
 		for range 5 {
 			if !slices.Contains(h.sites, at) || chance.IntN(3) == 0 { // an operator mostly stays with one troubled region
 				at = pick(chance, h.sites...)
 			}
-			pick(chance, h.cut, h.cut, h.grow, h.leave, h.restart, h.merge)(at)
+			pick(chance, h.cut, h.cut, h.grow, h.leave, h.restart, h.merge, h.fill)(at)
 			h.serve()
 		}
 		h.check()
@@ -209,6 +262,19 @@ func TestMergedClustersShareOneStrictBudget(t *testing.T) {
 		h := newHistory(newWorld(t, 0), rand.New(rand.NewPCG(1, 1)))
 		h.merge(h.sites[0])
 		h.cut(h.sites[3])
+		h.serve()
+		h.check()
+	})
+}
+
+func TestAMergeWithAMemberThatCannotWriteExceedsNoBudget(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		h := newHistory(newWorld(t, 0), rand.New(rand.NewPCG(1, 1)))
+		h.fill(h.sites[1])
+		h.merge(h.sites[0])
+		if problem := h.sites[3].problem("rights"); !strings.Contains(problem, "merged clusters") {
+			t.Errorf("the status says %q", problem)
+		}
 		h.serve()
 		h.check()
 	})
