@@ -10,13 +10,14 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/network"
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 // withoutUDP is a network that loses all datagrams.
-type withoutUDP struct{ network.System }
+type withoutUDP struct{ network.Network }
 
 func (w withoutUDP) ListenPacket(ctx context.Context, addr string) (net.PacketConn, error) {
-	conn, err := w.System.ListenPacket(ctx, addr)
+	conn, err := w.Network.ListenPacket(ctx, addr)
 	return muteConn{conn}, err
 }
 
@@ -32,12 +33,13 @@ func healthOf(n *Node, reason health.Reason) wire.HealthCheck {
 
 // The report depends on the text of a log line of memberlist, so the test uses real gossip.
 func TestBlockedUDPIsReported(t *testing.T) {
-	t.Parallel()
-	a := open(t, peered(t, "a"))
-	o := peered(t, "b", a)
-	o.Network = withoutUDP{}
-	open(t, o)
-	eventually(t, "a names UDP", func() bool {
-		return strings.Contains(healthOf(a, health.ReasonUDP).Detail, "reaches b over TCP but not over UDP")
+	virtual.Test(t, func(t *testing.T) {
+		a := open(t, peered(t, "a"))
+		o := peered(t, "b", a)
+		o.Network = withoutUDP{testNetwork}
+		open(t, o)
+		eventually(t, "a names UDP", func() bool {
+			return strings.Contains(healthOf(a, health.ReasonUDP).Detail, "reaches b over TCP but not over UDP")
+		})
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/service/webhook"
 	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 func storeBudgetPolicy(t *testing.T, n *Node, name, policy string) {
@@ -56,49 +56,51 @@ const monthlyMoney = `{"name":"money","unit":"money","window":{"unit":"month"},"
 
 // Parallel callers on three nodes spend a strict prepaid balance exactly, and each node gets the same top-up.
 func TestAStrictPrepaidBalanceOnThreeNodes(t *testing.T) {
-	t.Parallel()
-	a := open(t, peered(t, "a"))
-	nodes := []*Node{a, open(t, peered(t, "b", a)), open(t, peered(t, "c", a))}
-	waitReady(t, nodes...)
-	meet(t, nodes...)
-	storeBudgetPolicy(t, a, "customer", `{"mode":"strict","limits":[{"name":"credit","unit":"money","capacity":"0","prepaid":true}]}`)
-	var admitted atomic.Int64
-	for round := int64(1); round <= 2; round++ {
-		var callers sync.WaitGroup
-		for _, n := range nodes {
-			eventually(t, "the node has the policy", func() bool { return budgetsOf(t, n, "") != "" })
-			in := wire.TopUpRequest{ID: fmt.Sprint("payment-", round), Owner: "customer", Amount: "5"}
-			if status, _ := call[wire.TopUp](t, http.MethodPost, n.HTTPAddr(), "/v1/budgets/top-ups", in); status/100 != 2 {
-				t.Fatalf("the top-up: %d", status)
+	virtual.Test(t, func(t *testing.T) {
+		a := open(t, peered(t, "a"))
+		nodes := []*Node{a, open(t, peered(t, "b", a)), open(t, peered(t, "c", a))}
+		waitReady(t, nodes...)
+		meet(t, nodes...)
+		storeBudgetPolicy(t, a, "customer", `{"mode":"strict","limits":[{"name":"credit","unit":"money","capacity":"0","prepaid":true}]}`)
+		var admitted atomic.Int64
+		for round := int64(1); round <= 2; round++ {
+			var callers sync.WaitGroup
+			for _, n := range nodes {
+				eventually(t, "the node has the policy", func() bool { return budgetsOf(t, n, "") != "" })
+				in := wire.TopUpRequest{ID: fmt.Sprint("payment-", round), Owner: "customer", Amount: "5"}
+				if status, _ := call[wire.TopUp](t, http.MethodPost, n.HTTPAddr(), "/v1/budgets/top-ups", in); status/100 != 2 {
+					t.Fatalf("the top-up: %d", status)
+				}
 			}
-		}
-		eventually(t, "the balance is spent", func() bool {
-			for _, n := range slices.Concat(nodes, nodes) {
-				callers.Go(func() {
-					for range 6 {
-						d, err := n.service.Consume(t.Context(), &ratelimit.Request{Tenant: api.DefaultTenant, Agent: "customer", Money: 250_000_000}, nil)
-						if err == nil && d.Allowed {
-							admitted.Add(1)
+			eventually(t, "the balance is spent", func() bool {
+				for _, n := range slices.Concat(nodes, nodes) {
+					callers.Go(func() {
+						for range 6 {
+							d, err := n.service.Consume(t.Context(), &ratelimit.Request{Tenant: api.DefaultTenant, Agent: "customer", Money: 250_000_000}, nil)
+							if err == nil && d.Allowed {
+								admitted.Add(1)
+							}
 						}
-					}
-				})
-			}
-			callers.Wait()
-			return admitted.Load() >= 20*round
-		})
-		for _, n := range nodes {
-			if status, _ := spendMoney(t, n, "customer", "0.01"); status != http.StatusTooManyRequests || admitted.Load() != 20*round {
-				t.Fatalf("%d calls for $0.25 were admitted after %d top-ups of $5, and one more gets %d", admitted.Load(), round, status)
+					})
+				}
+				callers.Wait()
+				return admitted.Load() >= 20*round
+			})
+			for _, n := range nodes {
+				if status, _ := spendMoney(t, n, "customer", "0.01"); status != http.StatusTooManyRequests || admitted.Load() != 20*round {
+					t.Fatalf("%d calls for $0.25 were admitted after %d top-ups of $5, and one more gets %d", admitted.Load(), round, status)
+				}
 			}
 		}
-	}
+	})
 }
 
+// This test needs real time, because a webhook uses the sockets of the system.
 func TestTheFirstDenialOfABudgetIsAnEvent(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
 	texts := map[string]string{}
-	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	receiver := startServer(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var e webhook.Event
 		if err := json.NewDecoder(r.Body).Decode(&e); err != nil {
 			t.Error(err)

@@ -27,6 +27,7 @@ import (
 	"github.com/openclaw/clawd/storage"
 	"github.com/openclaw/clawd/test/faults"
 	"github.com/openclaw/clawd/test/process"
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 func TestMain(m *testing.M) {
@@ -35,6 +36,10 @@ func TestMain(m *testing.M) {
 	if os.Getenv("GOGC") == "" {
 		_ = os.Setenv("GOGC", "200") // fails only for an invalid name
 		debug.SetGCPercent(200)
+	}
+	if virtual.IsActive() {
+		testNetwork = faults.Loopback()
+		http.DefaultTransport.(*http.Transport).DialContext = dialContext
 	}
 	// The shutdown of memberlist does not wait for a probe, which ends with its own timeout.
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
@@ -45,7 +50,7 @@ func TestMain(m *testing.M) {
 func peered(t *testing.T, name string, join ...*Node) Options {
 	t.Helper()
 	o := Options{
-		Name: name, DataDir: t.TempDir(),
+		Name: name, DataDir: t.TempDir(), Network: testNetwork, user: user{inMemory: virtual.IsActive()},
 		HTTPAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0",
 		FlushInterval: 20 * time.Millisecond, PullInterval: 100 * time.Millisecond,
 		DrainTimeout: patience,
@@ -88,6 +93,14 @@ func reserved(t *testing.T, addr string) string {
 	t.Helper()
 	if addr != "127.0.0.1:0" {
 		return addr
+	}
+	if virtual.IsActive() { // The network in memory draws no port twice.
+		l, err := testNetwork.Listen(t.Context(), addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = l.Close()
+		return l.Addr().String()
 	}
 	addr, err := process.FreeAddr()
 	if err != nil {
@@ -197,7 +210,7 @@ func call[T any](t *testing.T, method, addr, path string, body any) (status int,
 }
 
 // testClient keeps no connection, which would be a leak between tests.
-var testClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
+var testClient = &http.Client{Transport: &http.Transport{DialContext: dialContext, DisableKeepAlives: true}, Timeout: patience}
 
 func consume(t *testing.T, n *Node, agent string, tokens int64) bool {
 	t.Helper()
@@ -247,95 +260,100 @@ func agree(t *testing.T, nodes ...*Node) {
 }
 
 func TestConsumptionIsSeenByAllWithinASecond(t *testing.T) {
-	nodes := trio(t)
-	for i, n := range nodes {
-		agent := fmt.Sprintf("agent-%d", i)
-		if !consume(t, n, agent, 100) {
-			t.Fatalf("%s denied the first call of an agent", n.Name())
-		}
-		// A busy machine may be late, but not each time.
-		took, began := time.Hour, time.Now()
-		for total := uint64(100); took > time.Second && time.Since(began) < patience && total < 900; total += 10 {
-			asked := time.Now()
-			for _, other := range nodes {
-				eventually(t, other.Name()+" sees it", func() bool { return consumed(t, other, agent) == total })
+	virtual.Test(t, func(t *testing.T) {
+		nodes := trio(t)
+		for i, n := range nodes {
+			agent := fmt.Sprintf("agent-%d", i)
+			if !consume(t, n, agent, 100) {
+				t.Fatalf("%s denied the first call of an agent", n.Name())
 			}
-			told := time.Now()
-			for _, other := range nodes { // the time of the requests is not propagation delay
-				consumed(t, other, agent)
+			// A busy machine may be late, but not each time.
+			took, began := time.Hour, time.Now()
+			for total := uint64(100); took > time.Second && time.Since(began) < patience && total < 900; total += 10 {
+				asked := time.Now()
+				for _, other := range nodes {
+					eventually(t, other.Name()+" sees it", func() bool { return consumed(t, other, agent) == total })
+				}
+				told := time.Now()
+				for _, other := range nodes { // the time of the requests is not propagation delay
+					consumed(t, other, agent)
+				}
+				took = told.Sub(asked) - time.Since(told)
+				if !consume(t, n, agent, 10) {
+					t.Fatalf("%s denied", n.Name())
+				}
 			}
-			took = told.Sub(asked) - time.Since(told)
-			if !consume(t, n, agent, 10) {
-				t.Fatalf("%s denied", n.Name())
+			if took > time.Second {
+				t.Errorf("consumption on %s was seen by all after %v at best, want 1 s", n.Name(), took)
 			}
 		}
-		if took > time.Second {
-			t.Errorf("consumption on %s was seen by all after %v at best, want 1 s", n.Name(), took)
+		for _, n := range nodes {
+			if s := n.replica.Stats(n.now()); s.Buckets.Merged < 2 {
+				t.Errorf("%s merged %d rows: it did not learn by syncing", n.Name(), s.Buckets.Merged)
+			}
 		}
-	}
-	for _, n := range nodes {
-		if s := n.replica.Stats(n.now()); s.Buckets.Merged < 2 {
-			t.Errorf("%s merged %d rows: it did not learn by syncing", n.Name(), s.Buckets.Merged)
-		}
-	}
+	})
 }
 
 func TestQuietNodesHaveEqualTotalsAndDigests(t *testing.T) {
-	t.Parallel()
-	nodes := trio(t)
-	const agents = 50
-	want := make(map[string]uint64)
-	for i := range 600 {
-		agent := fmt.Sprintf("agent-%d", i%agents)
-		if consume(t, nodes[i%3], agent, int64(i%7+1)) {
-			want[agent] += uint64(i%7 + 1)
-		}
-	}
-	agree(t, nodes...)
-	for agent, sum := range want {
-		for _, n := range nodes {
-			if got := consumed(t, n, agent); got != sum {
-				t.Errorf("%s says %s consumed %d, want %d", n.Name(), agent, got, sum)
+	virtual.Test(t, func(t *testing.T) {
+		nodes := trio(t)
+		const agents = 50
+		want := make(map[string]uint64)
+		for i := range 600 {
+			agent := fmt.Sprintf("agent-%d", i%agents)
+			if consume(t, nodes[i%3], agent, int64(i%7+1)) {
+				want[agent] += uint64(i%7 + 1)
 			}
 		}
-	}
+		agree(t, nodes...)
+		for agent, sum := range want {
+			for _, n := range nodes {
+				if got := consumed(t, n, agent); got != sum {
+					t.Errorf("%s says %s consumed %d, want %d", n.Name(), agent, got, sum)
+				}
+			}
+		}
+	})
 }
 
 func TestAFourthNodeJoinsEmptyAndServesTheSameTotals(t *testing.T) {
-	t.Parallel()
-	nodes := trio(t)
-	for i, n := range nodes {
-		consume(t, n, "early", int64(10*(i+1)))
-	}
-	agree(t, nodes...)
-	d := open(t, peered(t, "d", nodes[1]))
-	waitReady(t, d)
-	if got := consumed(t, d, "early"); got != 60 {
-		t.Errorf("a node that is ready says %d were consumed, want 60", got)
-	}
-	consume(t, d, "early", 5)
-	nodes = append(nodes, d)
-	meet(t, nodes...)
-	agree(t, nodes...)
-	for _, n := range nodes {
-		if got := consumed(t, n, "early"); got != 65 {
-			t.Errorf("%s says %d, want 65", n.Name(), got)
+	virtual.Test(t, func(t *testing.T) {
+		nodes := trio(t)
+		for i, n := range nodes {
+			consume(t, n, "early", int64(10*(i+1)))
 		}
-	}
+		agree(t, nodes...)
+		d := open(t, peered(t, "d", nodes[1]))
+		waitReady(t, d)
+		if got := consumed(t, d, "early"); got != 60 {
+			t.Errorf("a node that is ready says %d were consumed, want 60", got)
+		}
+		consume(t, d, "early", 5)
+		nodes = append(nodes, d)
+		meet(t, nodes...)
+		agree(t, nodes...)
+		for _, n := range nodes {
+			if got := consumed(t, n, "early"); got != 65 {
+				t.Errorf("%s says %d, want 65", n.Name(), got)
+			}
+		}
+	})
 }
 
 func TestANodeThatLeavesReleasesItsShareAtOnce(t *testing.T) {
-	t.Parallel()
-	nodes := trio(t)
-	consume(t, nodes[2], "x", 1)
-	agree(t, nodes...)
-	closeNode(t, nodes[2])
-	for _, n := range nodes[:2] {
-		eventually(t, n.Name()+" releases the share", func() bool {
-			m := memberNamed(t, n, "c")
-			return m.State == replication.PeerLeft && m.Released
-		})
-	}
+	virtual.Test(t, func(t *testing.T) {
+		nodes := trio(t)
+		consume(t, nodes[2], "x", 1)
+		agree(t, nodes...)
+		closeNode(t, nodes[2])
+		for _, n := range nodes[:2] {
+			eventually(t, n.Name()+" releases the share", func() bool {
+				m := memberNamed(t, n, "c")
+				return m.State == replication.PeerLeft && m.Released
+			})
+		}
+	})
 }
 
 func memberNamed(t *testing.T, n *Node, name string) replication.MemberInfo {
@@ -350,85 +368,88 @@ func memberNamed(t *testing.T, n *Node, name string) replication.MemberInfo {
 }
 
 func TestAFailedNodesShareIsReleasedByTheMajorityOnly(t *testing.T) {
-	t.Parallel()
-	world := faults.NewNetwork()
-	var nodes []*Node
-	for _, name := range []string{"a", "b", "c"} {
-		o := peered(t, name, nodes...)
-		o.Network = world.Host(name)
-		nodes = append(nodes, open(t, o))
-	}
-	waitReady(t, nodes...)
-	meet(t, nodes...)
-	world.Isolate("c", "a", "b")
-	for _, n := range nodes[:2] {
-		eventually(t, n.Name()+" releases the share", func() bool {
-			m := memberNamed(t, n, "c")
-			return m.State == replication.PeerFailed && m.Released
-		})
-	}
-	eventually(t, "c sees that it is alone", func() bool { return nodes[2].health.IsDegraded(health.ReasonAlone) })
-	for _, name := range []string{"a", "b"} {
-		if memberNamed(t, nodes[2], name).Released {
-			t.Errorf("the minority released the share of %s", name)
+	virtual.Test(t, func(t *testing.T) {
+		world := faults.NewNetwork(testNetwork)
+		var nodes []*Node
+		for _, name := range []string{"a", "b", "c"} {
+			o := peered(t, name, nodes...)
+			o.Network = world.Host(name)
+			nodes = append(nodes, open(t, o))
 		}
-	}
-	if !consume(t, nodes[2], "lonely", 3) || !consume(t, nodes[0], "many", 4) {
-		t.Error("a node denied although there was enough on either side")
-	}
-	world.Heal()
-	agree(t, nodes...)
-	for _, n := range nodes {
-		if l, m := consumed(t, n, "lonely"), consumed(t, n, "many"); l != 3 || m != 4 {
-			t.Errorf("%s says %d and %d after the heal, want 3 and 4", n.Name(), l, m)
+		waitReady(t, nodes...)
+		meet(t, nodes...)
+		world.Isolate("c", "a", "b")
+		for _, n := range nodes[:2] {
+			eventually(t, n.Name()+" releases the share", func() bool {
+				m := memberNamed(t, n, "c")
+				return m.State == replication.PeerFailed && m.Released
+			})
 		}
-	}
-	meet(t, nodes...)
-	eventually(t, "c is no longer degraded", func() bool { return !nodes[2].health.IsDegraded(health.ReasonAlone) })
+		eventually(t, "c sees that it is alone", func() bool { return nodes[2].health.IsDegraded(health.ReasonAlone) })
+		for _, name := range []string{"a", "b"} {
+			if memberNamed(t, nodes[2], name).Released {
+				t.Errorf("the minority released the share of %s", name)
+			}
+		}
+		if !consume(t, nodes[2], "lonely", 3) || !consume(t, nodes[0], "many", 4) {
+			t.Error("a node denied although there was enough on either side")
+		}
+		world.Heal()
+		agree(t, nodes...)
+		for _, n := range nodes {
+			if l, m := consumed(t, n, "lonely"), consumed(t, n, "many"); l != 3 || m != 4 {
+				t.Errorf("%s says %d and %d after the heal, want 3 and 4", n.Name(), l, m)
+			}
+		}
+		meet(t, nodes...)
+		eventually(t, "c is no longer degraded", func() bool { return !nodes[2].health.IsDegraded(health.ReasonAlone) })
+	})
 }
 
 func TestARestartKeepsTotals(t *testing.T) {
-	t.Parallel()
-	a := open(t, peered(t, "a"))
-	o := peered(t, "b", a)
-	b := open(t, o)
-	waitReady(t, a, b)
-	consume(t, b, "x", 7)
-	consume(t, a, "x", 1)
-	closeNode(t, b)
-	consume(t, a, "x", 2)
-	settle(t, a)
+	virtual.Test(t, func(t *testing.T) {
+		a := open(t, peered(t, "a"))
+		o := peered(t, "b", a)
+		b := open(t, o)
+		waitReady(t, a, b)
+		consume(t, b, "x", 7)
+		consume(t, a, "x", 1)
+		closeNode(t, b)
+		consume(t, a, "x", 2)
+		settle(t, a)
 
-	b = open(t, o)
-	waitReady(t, b)
-	if got := consumed(t, b, "x"); got != 10 {
-		t.Errorf("a node that came back and is ready says %d, want 10", got)
-	}
-	consume(t, b, "x", 5)
-	meet(t, a, b)
-	agree(t, a, b)
-	if got := consumed(t, a, "x"); got != 15 {
-		t.Errorf("its peer says %d, want 15", got)
-	}
+		b = open(t, o)
+		waitReady(t, b)
+		if got := consumed(t, b, "x"); got != 10 {
+			t.Errorf("a node that came back and is ready says %d, want 10", got)
+		}
+		consume(t, b, "x", 5)
+		meet(t, a, b)
+		agree(t, a, b)
+		if got := consumed(t, a, "x"); got != 15 {
+			t.Errorf("its peer says %d, want 15", got)
+		}
+	})
 }
 
 func TestANodeOfAnotherClusterIsRefused(t *testing.T) {
-	t.Parallel()
-	a := open(t, peered(t, "a"))
-	o := peered(t, "b", a)
-	o.Cluster = "other"
-	o.SyncWait = 300 * time.Millisecond
-	b := open(t, o)
-	waitReady(t, a, b)
-	consume(t, a, "x", 3)
-	if alive, _ := b.peers.Count(); alive != 0 {
-		t.Error("a node of another cluster was taken as a peer")
-	}
-	page := b.replica.Peers.IdlePage(b.now())
-	if err := push(t, a, a, peering.Frames(page)[0]); err == nil {
-		t.Error("a page of another cluster was taken")
-	}
-	if got := consumed(t, b, "x"); got != 0 {
-		t.Errorf("a node of another cluster learnt of %d tokens", got)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		a := open(t, peered(t, "a"))
+		o := peered(t, "b", a)
+		o.Cluster = "other"
+		o.SyncWait = 300 * time.Millisecond
+		b := open(t, o)
+		waitReady(t, a, b)
+		consume(t, a, "x", 3)
+		if alive, _ := b.peers.Count(); alive != 0 {
+			t.Error("a node of another cluster was taken as a peer")
+		}
+		page := b.replica.Peers.IdlePage(b.now())
+		if err := push(t, a, a, peering.Frames(page)[0]); err == nil {
+			t.Error("a page of another cluster was taken")
+		}
+		if got := consumed(t, b, "x"); got != 0 {
+			t.Errorf("a node of another cluster learnt of %d tokens", got)
+		}
+	})
 }

@@ -68,7 +68,7 @@ func importEnvoy(t testing.TB, n *Node, tenant, descriptors string) {
 
 func dialEnvoy(t *testing.T, n *Node, options ...grpc.DialOption) *envoyClient {
 	t.Helper()
-	plain := []grpc.DialOption{grpc.WithNoProxy(), grpc.WithTransportCredentials(insecure.NewCredentials())}
+	plain := []grpc.DialOption{grpc.WithNoProxy(), grpc.WithContextDialer(testNetwork.Dial), grpc.WithTransportCredentials(insecure.NewCredentials())}
 	conn, err := grpc.NewClient("passthrough:///"+n.Gateways().Envoy, append(plain, options...)...)
 	if err != nil {
 		t.Fatal(err)

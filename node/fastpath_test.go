@@ -47,7 +47,7 @@ func openHot(tb testing.TB) *Node {
 }
 
 func dialHot(tb testing.TB, addr string) *caller {
-	c, err := net.Dial("tcp", addr)
+	c, err := dialTCP(addr)
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 // putPolicy makes one policy for all agents, with the durability given.
@@ -44,29 +45,30 @@ func TestNoAcknowledgedConsumptionIsLostInACrash(t *testing.T) {
 		step       int64 // tokens a crash may add; 1 % of the capacity for reserve
 	}{{ratelimit.Sync, 0}, {ratelimit.Reserve, 10_000}} {
 		t.Run(string(c.durability), func(t *testing.T) {
-			t.Parallel()
-			const rounds = 5
-			rng := rand.New(rand.NewPCG(7, 7))
-			disk := storage.NewMemory()
-			o := peered(t, "a")
-			var l ledger
-			for round := range rounds {
-				o.tuning.openStore = onto(lateDisk{disk})
-				n, err := Open(t.Context(), o)
-				if err != nil {
-					t.Fatal(err)
+			virtual.Test(t, func(t *testing.T) {
+				const rounds = 5
+				rng := rand.New(rand.NewPCG(7, 7))
+				disk := storage.NewMemory()
+				o := peered(t, "a")
+				var l ledger
+				for round := range rounds {
+					o.tuning.openStore = onto(lateDisk{disk})
+					n, err := Open(t.Context(), o)
+					if err != nil {
+						t.Fatal(err)
+					}
+					if round == 0 {
+						putPolicy(t, n, c.durability)
+					}
+					l.check(t, n, int64(round)*c.step)
+					disk = crashUnderLoad(t, n, disk, rng, &l)
 				}
-				if round == 0 {
-					putPolicy(t, n, c.durability)
+				o.tuning.openStore = onto(disk)
+				l.check(t, open(t, o), rounds*c.step)
+				if l.acknowledged.Load() == 0 {
+					t.Error("nothing was acknowledged")
 				}
-				l.check(t, n, int64(round)*c.step)
-				disk = crashUnderLoad(t, n, disk, rng, &l)
-			}
-			o.tuning.openStore = onto(disk)
-			l.check(t, open(t, o), rounds*c.step)
-			if l.acknowledged.Load() == 0 {
-				t.Error("nothing was acknowledged")
-			}
+			})
 		})
 	}
 }
@@ -129,159 +131,165 @@ func crashUnderLoad(t *testing.T, n *Node, disk *storage.Memory, rng *rand.Rand,
 }
 
 func TestANodeWithAFullDiskAnswersAndSaysSo(t *testing.T) {
-	t.Parallel()
-	o := peered(t, "a")
-	o.tuning.disk = storage.DiskLimits{Low: 2, Critical: 2, BallastBytes: -1} // no disk is free enough
-	n := open(t, o)
-	waitReady(t, n)
-	eventually(t, "the disk is critical", func() bool { return n.health.IsDegraded(health.ReasonDisk) })
+	virtual.Test(t, func(t *testing.T) {
+		o := peered(t, "a")
+		o.tuning.disk = storage.DiskLimits{Low: 2, Critical: 2, BallastBytes: -1} // no disk is free enough
+		n := open(t, o)
+		waitReady(t, n)
+		eventually(t, "the disk is critical", func() bool { return n.health.IsDegraded(health.ReasonDisk) })
 
-	if !consume(t, n, "x", 1) {
-		t.Error("it denied a call although it could count in memory")
-	}
-	eventually(t, "the refused flush shows", func() bool { return n.health.IsDegraded(health.ReasonFlush) })
-	status, p := call[wire.Problem](t, http.MethodPut, n.HTTPAddr(), "/v1/kv/k", "value")
-	if status != http.StatusServiceUnavailable {
-		t.Errorf("a write that promises durability answered %d: %+v", status, p)
-	}
-	status, h := call[wire.Health](t, http.MethodGet, n.HTTPAddr(), "/readyz?verbose", nil)
-	if status != http.StatusOK || h.Status != wire.HealthDegraded {
-		t.Errorf("/readyz answered %d %q, want 200 and degraded", status, h.Status)
-	}
-	n.store.SetFull(false) // for the last flush
+		if !consume(t, n, "x", 1) {
+			t.Error("it denied a call although it could count in memory")
+		}
+		eventually(t, "the refused flush shows", func() bool { return n.health.IsDegraded(health.ReasonFlush) })
+		status, p := call[wire.Problem](t, http.MethodPut, n.HTTPAddr(), "/v1/kv/k", "value")
+		if status != http.StatusServiceUnavailable {
+			t.Errorf("a write that promises durability answered %d: %+v", status, p)
+		}
+		status, h := call[wire.Health](t, http.MethodGet, n.HTTPAddr(), "/readyz?verbose", nil)
+		if status != http.StatusOK || h.Status != wire.HealthDegraded {
+			t.Errorf("/readyz answered %d %q, want 200 and degraded", status, h.Status)
+		}
+		n.store.SetFull(false) // for the last flush
+	})
 }
 
 func TestASlowDiskDelaysNoAnswer(t *testing.T) {
-	t.Parallel()
-	disk := storage.NewMemory()
-	o := peered(t, "a")
-	o.tuning.openStore = onto(disk)
-	o.tuning.slowFlush = 20 * time.Millisecond
-	n := open(t, o)
-	waitReady(t, n)
-	consume(t, n, "x", 1)
-	settle(t, n)
-	slow := make(chan struct{})
-	disk.Inject(func(op storage.Op) error {
-		if op.Kind == storage.OpApply {
-			<-slow
-		}
-		return nil
-	})
-	consume(t, n, "x", 1)
-	eventually(t, "the slow flush shows", func() bool { return n.health.IsDegraded(health.ReasonSlow) })
-	for range 10 { // of a bucket that is in memory
+	virtual.Test(t, func(t *testing.T) {
+		disk := storage.NewMemory()
+		o := peered(t, "a")
+		o.tuning.openStore = onto(disk)
+		o.tuning.slowFlush = 20 * time.Millisecond
+		n := open(t, o)
+		waitReady(t, n)
 		consume(t, n, "x", 1)
-	}
-	close(slow)
-	disk.Inject(nil)
-	eventually(t, "the disk is fast again", func() bool { return !n.health.IsDegraded(health.ReasonSlow) })
+		settle(t, n)
+		slow := make(chan struct{})
+		disk.Inject(func(op storage.Op) error {
+			if op.Kind == storage.OpApply {
+				<-slow
+			}
+			return nil
+		})
+		consume(t, n, "x", 1)
+		eventually(t, "the slow flush shows", func() bool { return n.health.IsDegraded(health.ReasonSlow) })
+		for range 10 { // of a bucket that is in memory
+			consume(t, n, "x", 1)
+		}
+		close(slow)
+		disk.Inject(nil)
+		eventually(t, "the disk is fast again", func() bool { return !n.health.IsDegraded(health.ReasonSlow) })
+	})
 }
 
 func TestAStoreThatFailsEndsTheNode(t *testing.T) {
-	t.Parallel()
-	disk := storage.NewMemory()
-	o := peered(t, "a")
-	o.tuning.openStore = onto(disk)
-	n, err := Open(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	waitReady(t, n)
-	disk.Inject(func(op storage.Op) error {
-		if op.Kind == storage.OpApply {
-			return errors.New("bad sector")
+	virtual.Test(t, func(t *testing.T) {
+		disk := storage.NewMemory()
+		o := peered(t, "a")
+		o.tuning.openStore = onto(disk)
+		n, err := Open(t.Context(), o)
+		if err != nil {
+			t.Fatal(err)
 		}
-		return nil
+		waitReady(t, n)
+		disk.Inject(func(op storage.Op) error {
+			if op.Kind == storage.OpApply {
+				return errors.New("bad sector")
+			}
+			return nil
+		})
+		consume(t, n, "x", 1)
+		select {
+		case <-n.Done():
+		case <-time.After(patience):
+			t.Error("the node goes on without a store")
+		}
+		err = n.Close(context.Background())
+		if !errors.Is(err, storage.ErrFailed) || strings.Count(err.Error(), "bad sector") != 1 {
+			t.Errorf("close: %v, want ErrFailed with its cause once", err)
+		}
 	})
-	consume(t, n, "x", 1)
-	select {
-	case <-n.Done():
-	case <-time.After(patience):
-		t.Error("the node goes on without a store")
-	}
-	err = n.Close(context.Background())
-	if !errors.Is(err, storage.ErrFailed) || strings.Count(err.Error(), "bad sector") != 1 {
-		t.Errorf("close: %v, want ErrFailed with its cause once", err)
-	}
 }
 
 func TestDrainFinishesOpenRequestsAndNotifiesThePeers(t *testing.T) {
-	t.Parallel()
-	o := peered(t, "a")
-	o.PullInterval = 10 * time.Minute // a receives only pushes
-	a := open(t, o)
-	o = peered(t, "b", a)
-	o.FlushInterval = 10 * time.Second // only the drain flushes
-	b := open(t, o)
-	waitReady(t, a, b)
-	meet(t, a, b)
-	for i := range 5 {
-		consume(t, b, fmt.Sprintf("x%d", i), 1)
-	}
-	b.health.Advance(health.Draining)
-	if status, _ := call[wire.Health](t, http.MethodGet, b.HTTPAddr(), "/readyz", nil); status != http.StatusServiceUnavailable {
-		t.Errorf("/readyz of a draining node answered %d", status)
-	}
-	closeNode(t, b)
-	for i := range 5 {
-		if got := consumed(t, a, fmt.Sprintf("x%d", i)); got != 1 {
-			t.Errorf("after the drain the peer says %d, want 1", got)
+	virtual.Test(t, func(t *testing.T) {
+		o := peered(t, "a")
+		o.PullInterval = 10 * time.Minute // a receives only pushes
+		a := open(t, o)
+		o = peered(t, "b", a)
+		o.FlushInterval = 10 * time.Second // only the drain flushes
+		b := open(t, o)
+		waitReady(t, a, b)
+		meet(t, a, b)
+		for i := range 5 {
+			consume(t, b, fmt.Sprintf("x%d", i), 1)
 		}
-	}
-	eventually(t, "a sees that b left", func() bool { return memberNamed(t, a, "b").State == replication.PeerLeft })
+		b.health.Advance(health.Draining)
+		if status, _ := call[wire.Health](t, http.MethodGet, b.HTTPAddr(), "/readyz", nil); status != http.StatusServiceUnavailable {
+			t.Errorf("/readyz of a draining node answered %d", status)
+		}
+		closeNode(t, b)
+		for i := range 5 {
+			if got := consumed(t, a, fmt.Sprintf("x%d", i)); got != 1 {
+				t.Errorf("after the drain the peer says %d, want 1", got)
+			}
+		}
+		eventually(t, "a sees that b left", func() bool { return memberNamed(t, a, "b").State == replication.PeerLeft })
+	})
 }
 
 func TestAnotherGossipKeyKeepsNodesApart(t *testing.T) {
-	t.Parallel()
-	oa := peered(t, "a")
-	oa.GossipKey = []byte(strings.Repeat("k", 32))
-	a := open(t, oa)
-	ok := peered(t, "b", a)
-	ok.GossipKey = oa.GossipKey
-	b := open(t, ok)
-	waitReady(t, a, b)
-	meet(t, a, b)
-	o := peered(t, "c", a)
-	o.GossipKey = []byte(strings.Repeat("x", 32))
-	o.SyncWait = 300 * time.Millisecond
-	c := open(t, o)
-	waitReady(t, c)
-	if alive, _ := c.peers.Count(); alive != 0 {
-		t.Error("a node without the key got in")
-	}
-	eventually(t, "a sees b, and nobody else", func() bool { alive, _ := a.peers.Count(); return alive == 1 })
+	virtual.Test(t, func(t *testing.T) {
+		oa := peered(t, "a")
+		oa.GossipKey = []byte(strings.Repeat("k", 32))
+		a := open(t, oa)
+		ok := peered(t, "b", a)
+		ok.GossipKey = oa.GossipKey
+		b := open(t, ok)
+		waitReady(t, a, b)
+		meet(t, a, b)
+		o := peered(t, "c", a)
+		o.GossipKey = []byte(strings.Repeat("x", 32))
+		o.SyncWait = 300 * time.Millisecond
+		c := open(t, o)
+		waitReady(t, c)
+		if alive, _ := c.peers.Count(); alive != 0 {
+			t.Error("a node without the key got in")
+		}
+		eventually(t, "a sees b, and nobody else", func() bool { alive, _ := a.peers.Count(); return alive == 1 })
+	})
 }
 
 // TestPeersCatchUpAfterADiskWasFull keeps a node in memory with changes that it may not send before they are durable.
 // The peers see a gap, and must not accept a later page before they have the omitted rows.
 func TestPeersCatchUpAfterADiskWasFull(t *testing.T) {
-	t.Parallel()
-	a := open(t, peered(t, "a"))
-	disk := storage.NewMemory()
-	o := peered(t, "b", a)
-	o.tuning.openStore = onto(disk)
-	b := open(t, o)
-	waitReady(t, a, b)
-	meet(t, a, b)
-	agree(t, a, b)
-	disk.Inject(func(op storage.Op) error {
-		if op.Kind == storage.OpApply {
-			return storage.ErrFull
+	virtual.Test(t, func(t *testing.T) {
+		a := open(t, peered(t, "a"))
+		disk := storage.NewMemory()
+		o := peered(t, "b", a)
+		o.tuning.openStore = onto(disk)
+		b := open(t, o)
+		waitReady(t, a, b)
+		meet(t, a, b)
+		agree(t, a, b)
+		disk.Inject(func(op storage.Op) error {
+			if op.Kind == storage.OpApply {
+				return storage.ErrFull
+			}
+			return nil
+		})
+		if status, _ := call[wire.Problem](t, http.MethodPut, b.HTTPAddr(), "/v1/kv/k", "value"); status != http.StatusServiceUnavailable {
+			t.Errorf("a write to a full disk answered %d", status)
 		}
-		return nil
+		for range 5 {
+			consume(t, b, "x", 1)
+			attempts := testutil.ToFloat64(b.metrics.flushes.Errors)
+			eventually(t, "another flush is refused", func() bool { return testutil.ToFloat64(b.metrics.flushes.Errors) > attempts+1 })
+		}
+		disk.Inject(nil)
+		agree(t, a, b)
+		if got := consumed(t, a, "x"); got != 5 {
+			t.Errorf("a says %d, want 5", got)
+		}
 	})
-	if status, _ := call[wire.Problem](t, http.MethodPut, b.HTTPAddr(), "/v1/kv/k", "value"); status != http.StatusServiceUnavailable {
-		t.Errorf("a write to a full disk answered %d", status)
-	}
-	for range 5 {
-		consume(t, b, "x", 1)
-		attempts := testutil.ToFloat64(b.metrics.flushes.Errors)
-		eventually(t, "another flush is refused", func() bool { return testutil.ToFloat64(b.metrics.flushes.Errors) > attempts+1 })
-	}
-	disk.Inject(nil)
-	agree(t, a, b)
-	if got := consumed(t, a, "x"); got != 5 {
-		t.Errorf("a says %d, want 5", got)
-	}
 }

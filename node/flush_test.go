@@ -12,6 +12,7 @@ import (
 )
 
 // However fast the disk is, there is at most one flush per pause, besides the periodic ones.
+// This test needs real time, because calls gather while the disk works.
 func TestWaitingCallsShareFlushes(t *testing.T) {
 	t.Parallel()
 	var syncs atomic.Int64

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"testing"
 	"time"
+
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 func TestChecksAndRedisUseTLS(t *testing.T) {
@@ -29,7 +31,7 @@ func TestChecksAndRedisUseTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 		req.Header.Set("X-Clawd-Agent", "a")
-		resp, err := (&http.Transport{TLSClientConfig: trust.Clone(), ForceAttemptHTTP2: http2, DisableKeepAlives: true}).RoundTrip(req)
+		resp, err := (&http.Transport{DialContext: dialContext, TLSClientConfig: trust.Clone(), ForceAttemptHTTP2: http2, DisableKeepAlives: true}).RoundTrip(req)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -41,28 +43,29 @@ func TestChecksAndRedisUseTLS(t *testing.T) {
 }
 
 func TestFixedWindowsOfRedisCountAcrossNodes(t *testing.T) {
-	t.Parallel()
-	var skipped testClock
-	start := func(o Options) *Node {
-		o.Now = func() time.Time { return time.Now().Add(time.Duration(skipped.after.Load())) }
-		return open(t, o)
-	}
-	a := start(withRedis(t, "a"))
-	b := start(withRedis(t, "b", a))
-	waitReady(t, a, b)
-	meet(t, a, b)
-	onA, onB := dialRedis(t, a), dialRedis(t, b)
-	for range 3 {
-		for _, c := range []*redisConn{onA, onB, onB, onA, onB} {
-			if c.do("INCR calls") == "1" {
-				c.expect("EXPIRE calls 120 -> 1")
-			}
+	virtual.Test(t, func(t *testing.T) {
+		var skipped testClock
+		start := func(o Options) *Node {
+			o.Now = func() time.Time { return time.Now().Add(time.Duration(skipped.after.Load())) }
+			return open(t, o)
 		}
-		eventually(t, "both nodes have the calls of the window, and its end", func() bool {
-			return onA.do("GET calls") == "5" && onB.do("GET calls") == "5" && onA.do("TTL calls") != "-1" && onB.do("TTL calls") != "-1"
-		})
-		skipped.advance(121 * time.Second)
-		onA.expect("GET calls -> nil")
-		onB.expect("GET calls -> nil")
-	}
+		a := start(withRedis(t, "a"))
+		b := start(withRedis(t, "b", a))
+		waitReady(t, a, b)
+		meet(t, a, b)
+		onA, onB := dialRedis(t, a), dialRedis(t, b)
+		for range 3 {
+			for _, c := range []*redisConn{onA, onB, onB, onA, onB} {
+				if c.do("INCR calls") == "1" {
+					c.expect("EXPIRE calls 120 -> 1")
+				}
+			}
+			eventually(t, "both nodes have the calls of the window, and its end", func() bool {
+				return onA.do("GET calls") == "5" && onB.do("GET calls") == "5" && onA.do("TTL calls") != "-1" && onB.do("TTL calls") != "-1"
+			})
+			skipped.advance(121 * time.Second)
+			onA.expect("GET calls -> nil")
+			onB.expect("GET calls -> nil")
+		}
+	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 // budgeted is peered with a budget that does not refill within a test.
@@ -119,86 +120,90 @@ func (f fiftieth) storm(t *testing.T, times int, nodes ...*Node) (granted int64)
 
 // A thousand holds of a fiftieth of the budget at once: one node grants fifty.
 func TestAThousandHoldsAtOneNode(t *testing.T) {
-	t.Parallel()
-	n := open(t, budgeted(t, "a"))
-	waitReady(t, n)
-	giveBuyer(t, n)
-	for of, f := range fiftieths {
-		if got := f.storm(t, 1000, n); got != 50 || f.open(t, n) != 50 {
-			t.Errorf("%s: %d were granted, %d are open", of, got, f.open(t, n))
+	virtual.Test(t, func(t *testing.T) {
+		n := open(t, budgeted(t, "a"))
+		waitReady(t, n)
+		giveBuyer(t, n)
+		for of, f := range fiftieths {
+			if got := f.storm(t, 1000, n); got != 50 || f.open(t, n) != 50 {
+				t.Errorf("%s: %d were granted, %d are open", of, got, f.open(t, n))
+			}
 		}
-	}
-	if got := netOf(t, n); got != 500 {
-		t.Errorf("%d tokens are consumed", got)
-	}
+		if got := netOf(t, n); got != 500 {
+			t.Errorf("%d tokens are consumed", got)
+		}
+	})
 }
 
 // Three nodes grant at least fifty in total and at most fifty each, before they know of each other's holds. After that,
 // they grant no more.
 func TestAThousandHoldsAtThreeNodes(t *testing.T) {
-	t.Parallel()
-	nodes := budgetedTrio(t)
-	giveBuyer(t, nodes...)
-	for of, f := range fiftieths {
-		got := f.storm(t, 999, nodes...)
-		if got < 50 || got > 150 {
-			t.Errorf("%s: %d were granted", of, got)
+	virtual.Test(t, func(t *testing.T) {
+		nodes := budgetedTrio(t)
+		giveBuyer(t, nodes...)
+		for of, f := range fiftieths {
+			got := f.storm(t, 999, nodes...)
+			if got < 50 || got > 150 {
+				t.Errorf("%s: %d were granted", of, got)
+			}
+			for _, n := range nodes {
+				eventually(t, n.Name()+" knows of all holds", func() bool {
+					_, a := call[wire.Agent](t, "GET", n.HTTPAddr(), "/v1/agents/"+f.agent+"?"+f.peek, nil)
+					return f.open(t, n) == got && a.WouldAllow != nil && !*a.WouldAllow
+				})
+			}
+			if more := f.storm(t, 30, nodes...); more != 0 {
+				t.Errorf("%s: %d more were granted", of, more)
+			}
 		}
-		for _, n := range nodes {
-			eventually(t, n.Name()+" knows of all holds", func() bool {
-				_, a := call[wire.Agent](t, "GET", n.HTTPAddr(), "/v1/agents/"+f.agent+"?"+f.peek, nil)
-				return f.open(t, n) == got && a.WouldAllow != nil && !*a.WouldAllow
-			})
-		}
-		if more := f.storm(t, 30, nodes...); more != 0 {
-			t.Errorf("%s: %d more were granted", of, more)
-		}
-	}
+	})
 }
 
 // A hold can be settled at any node, at once, and after its opener has died.
 func TestHoldsAreSettledAnywhere(t *testing.T) {
-	t.Parallel()
-	nodes := budgetedTrio(t)
-	a, b, c := nodes[0], nodes[1], nodes[2]
-	first := openHold(t, a, map[string]any{"tokens": 100})
-	if status, got := settledAt(t, b, first.ID, map[string]any{"tokens": 30}); status != http.StatusOK || got.Returned != 70 {
-		t.Errorf("at once, at a peer: %d %+v", status, got)
-	}
-	if status, got := settledAt(t, c, first.ID, map[string]any{"tokens": 30}); status != http.StatusOK || got.Charged != 30 {
-		t.Errorf("the same at another: %d %+v", status, got)
-	}
-	eventually(t, "the sum is that of one settlement", func() bool { return netOf(t, a) == 30 && netOf(t, c) == 30 })
-	if status, _ := settledAt(t, a, first.ID, map[string]any{"tokens": 31}); status != http.StatusConflict {
-		t.Errorf("another amount: %d", status)
-	}
-	orphan := openHold(t, a, map[string]any{"tokens": 100})
-	eventually(t, "b knows the hold", func() bool {
-		status, _ := call[wire.Hold](t, "GET", b.HTTPAddr(), "/v1/reservations/"+orphan.ID, nil)
-		return status == http.StatusOK
+	virtual.Test(t, func(t *testing.T) {
+		nodes := budgetedTrio(t)
+		a, b, c := nodes[0], nodes[1], nodes[2]
+		first := openHold(t, a, map[string]any{"tokens": 100})
+		if status, got := settledAt(t, b, first.ID, map[string]any{"tokens": 30}); status != http.StatusOK || got.Returned != 70 {
+			t.Errorf("at once, at a peer: %d %+v", status, got)
+		}
+		if status, got := settledAt(t, c, first.ID, map[string]any{"tokens": 30}); status != http.StatusOK || got.Charged != 30 {
+			t.Errorf("the same at another: %d %+v", status, got)
+		}
+		eventually(t, "the sum is that of one settlement", func() bool { return netOf(t, a) == 30 && netOf(t, c) == 30 })
+		if status, _ := settledAt(t, a, first.ID, map[string]any{"tokens": 31}); status != http.StatusConflict {
+			t.Errorf("another amount: %d", status)
+		}
+		orphan := openHold(t, a, map[string]any{"tokens": 100})
+		eventually(t, "b knows the hold", func() bool {
+			status, _ := call[wire.Hold](t, "GET", b.HTTPAddr(), "/v1/reservations/"+orphan.ID, nil)
+			return status == http.StatusOK
+		})
+		closeNode(t, a)
+		if status, got := settledAt(t, b, orphan.ID, map[string]any{"tokens": 1}); status != http.StatusOK || got.Returned != 99 {
+			t.Errorf("after the issuer died: %d %+v", status, got)
+		}
+		eventually(t, "c has the sum", func() bool { return netOf(t, c) == 31 })
 	})
-	closeNode(t, a)
-	if status, got := settledAt(t, b, orphan.ID, map[string]any{"tokens": 1}); status != http.StatusOK || got.Returned != 99 {
-		t.Errorf("after the issuer died: %d %+v", status, got)
-	}
-	eventually(t, "c has the sum", func() bool { return netOf(t, c) == 31 })
 }
 
 // Holds outlast a restart.
 func TestHoldsOutlastARestart(t *testing.T) {
-	t.Parallel()
-	o := budgeted(t, "a")
-	n := open(t, o)
-	waitReady(t, n)
-	h := openHold(t, n, map[string]any{"tokens": 100})
-	closeNode(t, n)
-	n = open(t, o)
-	waitReady(t, n)
-	_, list := call[wire.HoldList](t, "GET", n.HTTPAddr(), "/v1/agents/bot/reservations", nil)
-	if len(list.Holds) != 1 || list.Holds[0].ID != h.ID || list.Holds[0].ExpiresAt != h.ExpiresAt {
-		t.Fatalf("%+v", list)
-	}
-	if status, got := settleAt(t, n, h.ID, map[string]any{"tokens": 1}); status != http.StatusOK || got.Charged != 1 || netOf(t, n) != 1 {
-		t.Errorf("%d %+v", status, got)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		o := budgeted(t, "a")
+		n := open(t, o)
+		waitReady(t, n)
+		h := openHold(t, n, map[string]any{"tokens": 100})
+		closeNode(t, n)
+		n = open(t, o)
+		waitReady(t, n)
+		_, list := call[wire.HoldList](t, "GET", n.HTTPAddr(), "/v1/agents/bot/reservations", nil)
+		if len(list.Holds) != 1 || list.Holds[0].ID != h.ID || list.Holds[0].ExpiresAt != h.ExpiresAt {
+			t.Fatalf("%+v", list)
+		}
+		if status, got := settleAt(t, n, h.ID, map[string]any{"tokens": 1}); status != http.StatusOK || got.Charged != 1 || netOf(t, n) != 1 {
+			t.Errorf("%d %+v", status, got)
+		}
+	})
 }

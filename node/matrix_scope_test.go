@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 // issue creates a key over the API, as the administrator of a tenant.
@@ -57,63 +57,65 @@ var scopableRoles = []access.Role{access.TenantAdmin, access.Consumer, access.Ag
 
 // A key with a scope can neither see nor change the rest of its own tenant, by any route.
 func TestNoRouteLeavesTheScope(t *testing.T) {
-	t.Parallel()
-	g := newGated(t)
-	g.furnish()
-	keys := map[access.Role]string{}
-	for _, role := range scopableRoles {
-		keys[role] = g.bound(role).Key
-	}
-	before := g.inventory()
-	names := strings.NewReplacer("SHAREDKEY", g.keys[foreign+"/consumer"].ID, "SHAREDHOLD", g.hold, "/kv/mine", "/kv/mine-not")
-	for route, a := range matrix {
-		method, _, _ := strings.Cut(route, " ")
-		for role, key := range keys {
-			status, text := g.call(method, names.Replace(a.path), names.Replace(a.body), key)
-			refused := status == http.StatusForbidden || status == http.StatusNotFound && strings.Contains(route, "{id}")
-			if want := !has(a.may, role) || a.scope == wholeTenant || a.scope == named; refused != want || status >= 500 {
-				t.Errorf("%s as %s: %d, want refused %v\n%s", route, role, status, want, text)
-			}
-			text = strings.ReplaceAll(text, foreign, "")
-			if !strings.Contains(route, "/v1/prices") && (strings.Contains(text, "marker") || markedNumber.MatchString(text)) ||
-				a.scope == filtered && furnished.MatchString(text) {
-				t.Errorf("%s as %s shows what is outside the scope:\n%s", route, role, text)
+	virtual.Test(t, func(t *testing.T) {
+		g := newGated(t)
+		g.furnish()
+		keys := map[access.Role]string{}
+		for _, role := range scopableRoles {
+			keys[role] = g.bound(role).Key
+		}
+		before := g.inventory()
+		names := strings.NewReplacer("SHAREDKEY", g.keys[foreign+"/consumer"].ID, "SHAREDHOLD", g.hold, "/kv/mine", "/kv/mine-not")
+		for route, a := range matrix {
+			method, _, _ := strings.Cut(route, " ")
+			for role, key := range keys {
+				status, text := g.call(method, names.Replace(a.path), names.Replace(a.body), key)
+				refused := status == http.StatusForbidden || status == http.StatusNotFound && strings.Contains(route, "{id}")
+				if want := !has(a.may, role) || a.scope == wholeTenant || a.scope == named; refused != want || status >= 500 {
+					t.Errorf("%s as %s: %d, want refused %v\n%s", route, role, status, want, text)
+				}
+				text = strings.ReplaceAll(text, foreign, "")
+				if !strings.Contains(route, "/v1/prices") && (strings.Contains(text, "marker") || markedNumber.MatchString(text)) ||
+					a.scope == filtered && furnished.MatchString(text) {
+					t.Errorf("%s as %s shows what is outside the scope:\n%s", route, role, text)
+				}
 			}
 		}
-	}
-	if after := g.inventory(); after != before {
-		t.Errorf("the tenant had\n%s\nand has\n%s", before, after)
-	}
+		if after := g.inventory(); after != before {
+			t.Errorf("the tenant had\n%s\nand has\n%s", before, after)
+		}
+	})
 }
 
 func TestRolesWithinTheScope(t *testing.T) {
-	t.Parallel()
-	g := newGated(t)
-	for _, role := range scopableRoles {
-		key := g.bound(role).Key
-		for route, a := range matrix {
-			if a.scope != named {
-				continue
-			}
-			var held wire.Hold
-			var other wire.APIKey
-			if strings.Contains(a.path, "SHAREDHOLD") {
-				g.expect(http.StatusCreated, "POST", "/v1/agents/mine/reservations", `{"tokens":1}`, g.key(foreign, access.Consumer), &held)
-				batch := `{"reservation":"` + held.ID + `","agent":"mine","usage":{"model":"m"}}`
-				g.expect(http.StatusOK, "PUT", "/v1/message-batches/"+held.ID, batch, g.key(foreign, access.Consumer), new(wire.MessageBatch))
-			} else if strings.Contains(a.path, "SHAREDKEY") {
-				other = g.bound(access.Agent)
-			}
-			names := strings.NewReplacer("SHAREDKEY", other.ID, "SHAREDHOLD", held.ID, "/kv/", "/kv/mine%2F", `"key":"`, `"key":"mine/`,
-				"shared", "mine", "halted", "mine-halted")
-			method, _, _ := strings.Cut(route, " ")
-			status, text := g.call(method, names.Replace(a.path), names.Replace(a.body), key)
-			if has(a.may, role) == (status == http.StatusForbidden) || status >= 500 ||
-				status == http.StatusNotFound && strings.Contains(route, "{id}") {
-				t.Errorf("%s as %s: %d\n%s", route, role, status, text)
+	virtual.Test(t, func(t *testing.T) {
+		g := newGated(t)
+		for _, role := range scopableRoles {
+			key := g.bound(role).Key
+			for route, a := range matrix {
+				if a.scope != named {
+					continue
+				}
+				var held wire.Hold
+				var other wire.APIKey
+				if strings.Contains(a.path, "SHAREDHOLD") {
+					g.expect(http.StatusCreated, "POST", "/v1/agents/mine/reservations", `{"tokens":1}`, g.key(foreign, access.Consumer), &held)
+					batch := `{"reservation":"` + held.ID + `","agent":"mine","usage":{"model":"m"}}`
+					g.expect(http.StatusOK, "PUT", "/v1/message-batches/"+held.ID, batch, g.key(foreign, access.Consumer), new(wire.MessageBatch))
+				} else if strings.Contains(a.path, "SHAREDKEY") {
+					other = g.bound(access.Agent)
+				}
+				names := strings.NewReplacer("SHAREDKEY", other.ID, "SHAREDHOLD", held.ID, "/kv/", "/kv/mine%2F", `"key":"`, `"key":"mine/`,
+					"shared", "mine", "halted", "mine-halted")
+				method, _, _ := strings.Cut(route, " ")
+				status, text := g.call(method, names.Replace(a.path), names.Replace(a.body), key)
+				if has(a.may, role) == (status == http.StatusForbidden) || status >= 500 ||
+					status == http.StatusNotFound && strings.Contains(route, "{id}") {
+					t.Errorf("%s as %s: %d\n%s", route, role, status, text)
+				}
 			}
 		}
-	}
+	})
 }
 
 // gatewayCall reports whether a listener serves a call about a name: an agent, or the beginning of a key of the store.
@@ -208,7 +210,7 @@ var gatewayMatrix = map[string]map[string]gatewayCall{
 
 // withAllListeners starts a node with keys and all gateways. upstream answers the calls of the sidecar.
 func withAllListeners(t *testing.T, upstream http.HandlerFunc, changes ...func(*Options)) *gated {
-	server := httptest.NewServer(upstream)
+	server := startServer(t, upstream)
 	t.Cleanup(server.Close)
 	o := peered(t, "a")
 	for _, gw := range o.Gateways.list() {
@@ -228,38 +230,39 @@ func answerAsModel(w http.ResponseWriter, _ *http.Request) {
 
 // Every call of every gateway, without a key, with each role, and with a scope for names inside and outside of it.
 func TestRolesAndScopesByGateway(t *testing.T) {
-	t.Parallel()
-	g := withAllListeners(t, answerAsModel)
-	commands := dialRedis(t, g.node)
-	commands.expect(fmt.Sprintf("AUTH %s -> OK\nCOMMAND COUNT -> %d", g.key(own, access.Metrics), len(gatewayMatrix["redis"])))
-	bound := map[access.Role]string{}
-	for _, role := range scopableRoles {
-		key := wire.NewAPIKey{Role: string(role), Agents: wire.PatternsOf("mine", "d/u=mine"), KVPrefix: "mine/"}
-		bound[role] = g.issue(foreign, key).Key
-	}
-	for _, gw := range new(Gateways).list() {
-		if len(gatewayMatrix[gw.name]) == 0 {
-			t.Errorf("the listener %s has no row in the matrix: say who may use it", gw.name)
+	virtual.Test(t, func(t *testing.T) {
+		g := withAllListeners(t, answerAsModel)
+		commands := dialRedis(t, g.node)
+		commands.expect(fmt.Sprintf("AUTH %s -> OK\nCOMMAND COUNT -> %d", g.key(own, access.Metrics), len(gatewayMatrix["redis"])))
+		bound := map[access.Role]string{}
+		for _, role := range scopableRoles {
+			key := wire.NewAPIKey{Role: string(role), Agents: wire.PatternsOf("mine", "d/u=mine"), KVPrefix: "mine/"}
+			bound[role] = g.issue(foreign, key).Key
 		}
-		for what, c := range gatewayMatrix[gw.name] {
-			check := func(who, key, name string, want bool) {
-				if got := c.do(g, key, name); got != want {
-					t.Errorf("%s %s as %s for %s: served %v", gw.name, what, who, name, got)
+		for _, gw := range new(Gateways).list() {
+			if len(gatewayMatrix[gw.name]) == 0 {
+				t.Errorf("the listener %s has no row in the matrix: say who may use it", gw.name)
+			}
+			for what, c := range gatewayMatrix[gw.name] {
+				check := func(who, key, name string, want bool) {
+					if got := c.do(g, key, name); got != want {
+						t.Errorf("%s %s as %s for %s: served %v", gw.name, what, who, name, got)
+					}
+				}
+				check("a stranger", "nonsense", "mine", c.may == everybody)
+				for _, role := range unscopedRoles {
+					check(string(role), g.key(foreign, role), "other", has(c.may, role))
+				}
+				for role, key := range bound {
+					check("a scoped "+string(role), key, "mine", has(c.may, role))
+					check("a scoped "+string(role), key, "other", has(c.may, role) && !c.name)
 				}
 			}
-			check("a stranger", "nonsense", "mine", c.may == everybody)
-			for _, role := range unscopedRoles {
-				check(string(role), g.key(foreign, role), "other", has(c.may, role))
-			}
-			for role, key := range bound {
-				check("a scoped "+string(role), key, "mine", has(c.may, role))
-				check("a scoped "+string(role), key, "other", has(c.may, role) && !c.name)
-			}
 		}
-	}
-	var agents wire.AgentList
-	g.expect(http.StatusOK, "GET", "/v1/agents", "", g.key(own, access.ReadOnly), &agents)
-	if len(agents.Agents) > 0 {
-		t.Errorf("the calls have reached another tenant: %+v", agents)
-	}
+		var agents wire.AgentList
+		g.expect(http.StatusOK, "GET", "/v1/agents", "", g.key(own, access.ReadOnly), &agents)
+		if len(agents.Agents) > 0 {
+			t.Errorf("the calls have reached another tenant: %+v", agents)
+		}
+	})
 }

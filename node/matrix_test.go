@@ -15,6 +15,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 // The roles that may use a route, as documented. They are repeated here so that a change of the rights table needs a
@@ -296,88 +297,92 @@ func (g *gated) furnish() {
 
 // TestEveryRouteHasARow: a route without an entry in the matrix fails here.
 func TestEveryRouteHasARow(t *testing.T) {
-	routes := routesOfContract(t)
-	for _, r := range routes {
-		if _, ok := matrix[r]; !ok {
-			t.Errorf("%s has no row in the matrix: say who may use it", r)
+	virtual.Test(t, func(t *testing.T) {
+		routes := routesOfContract(t)
+		for _, r := range routes {
+			if _, ok := matrix[r]; !ok {
+				t.Errorf("%s has no row in the matrix: say who may use it", r)
+			}
 		}
-	}
-	for r := range matrix {
-		if !slices.Contains(routes, r) {
-			t.Errorf("%s is in the matrix, but no route", r)
+		for r := range matrix {
+			if !slices.Contains(routes, r) {
+				t.Errorf("%s is in the matrix, but no route", r)
+			}
 		}
-	}
+	})
 }
 
 // TestRolesByRoute: every route with no key, a wrong key, and each role.
 func TestRolesByRoute(t *testing.T) {
-	t.Parallel()
-	g := newGated(t)
-	g.furnish()
-	for _, route := range routesOfContract(t) {
-		a := matrix[route]
-		method, _, _ := strings.Cut(route, " ")
-		path := strings.NewReplacer("SHAREDKEY", "00000000000000aa", "SHAREDHOLD", strings.Repeat("0", 29)).Replace(a.path)
-		var texts []string
-		for _, key := range []string{"", "ock_0000000000000000_" + strings.Repeat("A", 43), g.key(own, access.Admin) + "x", "nonsense"} {
-			status, text := g.call(method, path, a.body, key)
-			if a.may == everybody {
-				if status != http.StatusOK {
-					t.Errorf("%s with key %q: %d %s", route, key, status, text)
+	virtual.Test(t, func(t *testing.T) {
+		g := newGated(t)
+		g.furnish()
+		for _, route := range routesOfContract(t) {
+			a := matrix[route]
+			method, _, _ := strings.Cut(route, " ")
+			path := strings.NewReplacer("SHAREDKEY", "00000000000000aa", "SHAREDHOLD", strings.Repeat("0", 29)).Replace(a.path)
+			var texts []string
+			for _, key := range []string{"", "ock_0000000000000000_" + strings.Repeat("A", 43), g.key(own, access.Admin) + "x", "nonsense"} {
+				status, text := g.call(method, path, a.body, key)
+				if a.may == everybody {
+					if status != http.StatusOK {
+						t.Errorf("%s with key %q: %d %s", route, key, status, text)
+					}
+					continue
 				}
-				continue
+				if status != http.StatusUnauthorized || !strings.Contains(text, "Www-Authenticate: Bearer") {
+					t.Errorf("%s with key %q: %d", route, key, status)
+				}
+				texts = append(texts, text[strings.Index(text, `"detail"`):strings.Index(text, `,"request_id"`)])
 			}
-			if status != http.StatusUnauthorized || !strings.Contains(text, "Www-Authenticate: Bearer") {
-				t.Errorf("%s with key %q: %d", route, key, status)
+			if len(slices.Compact(texts)) > 1 {
+				t.Errorf("%s tells one bad key from another: %q", route, texts)
 			}
-			texts = append(texts, text[strings.Index(text, `"detail"`):strings.Index(text, `,"request_id"`)])
+			for _, role := range unscopedRoles {
+				status, text := g.call(method, path, a.body, g.key(own, role))
+				may := a.may == everybody || slices.Contains(strings.Fields(a.may), string(role))
+				if refused := status == http.StatusForbidden || status == http.StatusUnauthorized; may == refused {
+					t.Errorf("%s as %s: %d, want admitted %v\n%s", route, role, status, may, text)
+				}
+				if status >= 500 {
+					t.Errorf("%s as %s: %d %s", route, role, status, text)
+				}
+			}
 		}
-		if len(slices.Compact(texts)) > 1 {
-			t.Errorf("%s tells one bad key from another: %q", route, texts)
-		}
-		for _, role := range unscopedRoles {
-			status, text := g.call(method, path, a.body, g.key(own, role))
-			may := a.may == everybody || slices.Contains(strings.Fields(a.may), string(role))
-			if refused := status == http.StatusForbidden || status == http.StatusUnauthorized; may == refused {
-				t.Errorf("%s as %s: %d, want admitted %v\n%s", route, role, status, may, text)
-			}
-			if status >= 500 {
-				t.Errorf("%s as %s: %d %s", route, role, status, text)
-			}
-		}
-	}
+	})
 }
 
 // No response to a key of one tenant reveals or changes the data of another tenant.
 func TestNoRouteShowsAnotherTenant(t *testing.T) {
-	t.Parallel()
-	g := newGated(t)
-	g.furnish()
-	before := g.inventory()
-	for _, route := range routesOfContract(t) {
-		a := matrix[route]
-		method, _, _ := strings.Cut(route, " ")
-		path := strings.NewReplacer("SHAREDKEY", g.keys[foreign+"/consumer"].ID, "SHAREDHOLD", g.hold).Replace(a.path)
-		for _, role := range access.Roles {
-			if role == access.Admin || role == access.Operator && (strings.HasPrefix(path, "/v1/tenants") || path == "/metrics") {
-				continue // this role may see the whole cluster
-			}
-			if route == "GET /v1/audit" {
-				continue // a tenant's own attempts repeat what they asked for: TestTheAuditLogRecordsTheChanges
-			}
-			status, text := g.call(method, path, a.body, g.key(own, role))
-			asked := strings.Contains(path, "marker") // the name asked for may be repeated
-			if !asked && strings.Contains(text, "marker") || markedNumber.MatchString(text) {
-				t.Errorf("%s as %s shows another tenant's: %d\n%s", route, role, status, text)
-			}
-			if asked && status != http.StatusForbidden && status != http.StatusNotFound {
-				t.Errorf("%s as %s: %d %s", route, role, status, text)
+	virtual.Test(t, func(t *testing.T) {
+		g := newGated(t)
+		g.furnish()
+		before := g.inventory()
+		for _, route := range routesOfContract(t) {
+			a := matrix[route]
+			method, _, _ := strings.Cut(route, " ")
+			path := strings.NewReplacer("SHAREDKEY", g.keys[foreign+"/consumer"].ID, "SHAREDHOLD", g.hold).Replace(a.path)
+			for _, role := range access.Roles {
+				if role == access.Admin || role == access.Operator && (strings.HasPrefix(path, "/v1/tenants") || path == "/metrics") {
+					continue // this role may see the whole cluster
+				}
+				if route == "GET /v1/audit" {
+					continue // a tenant's own attempts repeat what they asked for: TestTheAuditLogRecordsTheChanges
+				}
+				status, text := g.call(method, path, a.body, g.key(own, role))
+				asked := strings.Contains(path, "marker") // the name asked for may be repeated
+				if !asked && strings.Contains(text, "marker") || markedNumber.MatchString(text) {
+					t.Errorf("%s as %s shows another tenant's: %d\n%s", route, role, status, text)
+				}
+				if asked && status != http.StatusForbidden && status != http.StatusNotFound {
+					t.Errorf("%s as %s: %d %s", route, role, status, text)
+				}
 			}
 		}
-	}
-	if after := g.inventory(); after != before {
-		t.Errorf("the other tenant's things were\n%s\nand are\n%s", before, after)
-	}
+		if after := g.inventory(); after != before {
+			t.Errorf("the other tenant's things were\n%s\nand are\n%s", before, after)
+		}
+	})
 }
 
 // inventory is all that the foreign tenant has.
@@ -407,65 +412,67 @@ func (g *gated) inventory() string {
 
 // A name that another tenant has gets the same response as a name that does not exist.
 func TestAnAbsentThingLooksLikeAForeignOne(t *testing.T) {
-	t.Parallel()
-	g := newGated(t)
-	g.furnish()
-	admin := g.key(own, access.TenantAdmin)
-	for _, c := range [][3]string{
-		{"GET", "/v1/kv/shared", "/v1/kv/absent"},
-		{"DELETE", "/v1/kv/shared", "/v1/kv/absent"},
-		{"GET", "/v1/policies/shared", "/v1/policies/absent"},
-		{"DELETE", "/v1/policies/shared", "/v1/policies/absent"},
-		{"GET", "/v1/agents/shared", "/v1/agents/absent"},
-		{"GET", "/v1/tenants/" + foreign, "/v1/tenants/absent"},
-		{"POST", "/v1/keys/" + g.keys[foreign+"/consumer"].ID + "/rotate", "/v1/keys/00000000000000aa/rotate"},
-		{"DELETE", "/v1/keys/" + g.keys[foreign+"/consumer"].ID, "/v1/keys/00000000000000aa"},
-		{"GET", "/v1/reservations/" + g.hold, "/v1/reservations/" + strings.Repeat("0", 29)},
-		{"DELETE", "/v1/reservations/" + g.hold, "/v1/reservations/" + strings.Repeat("0", 29)},
-	} {
-		answer := func(path string) string {
-			status, text := g.call(c[0], path, "", admin)
-			_, body, _ := strings.Cut(text, "{")
-			body, _, _ = strings.Cut(body, `,"request_id"`)
-			name := path[strings.LastIndex(path, "/")+1:]
-			return http.StatusText(status) + strings.ReplaceAll(body, name, "NAME")
+	virtual.Test(t, func(t *testing.T) {
+		g := newGated(t)
+		g.furnish()
+		admin := g.key(own, access.TenantAdmin)
+		for _, c := range [][3]string{
+			{"GET", "/v1/kv/shared", "/v1/kv/absent"},
+			{"DELETE", "/v1/kv/shared", "/v1/kv/absent"},
+			{"GET", "/v1/policies/shared", "/v1/policies/absent"},
+			{"DELETE", "/v1/policies/shared", "/v1/policies/absent"},
+			{"GET", "/v1/agents/shared", "/v1/agents/absent"},
+			{"GET", "/v1/tenants/" + foreign, "/v1/tenants/absent"},
+			{"POST", "/v1/keys/" + g.keys[foreign+"/consumer"].ID + "/rotate", "/v1/keys/00000000000000aa/rotate"},
+			{"DELETE", "/v1/keys/" + g.keys[foreign+"/consumer"].ID, "/v1/keys/00000000000000aa"},
+			{"GET", "/v1/reservations/" + g.hold, "/v1/reservations/" + strings.Repeat("0", 29)},
+			{"DELETE", "/v1/reservations/" + g.hold, "/v1/reservations/" + strings.Repeat("0", 29)},
+		} {
+			answer := func(path string) string {
+				status, text := g.call(c[0], path, "", admin)
+				_, body, _ := strings.Cut(text, "{")
+				body, _, _ = strings.Cut(body, `,"request_id"`)
+				name := path[strings.LastIndex(path, "/")+1:]
+				return http.StatusText(status) + strings.ReplaceAll(body, name, "NAME")
+			}
+			if here, absent := answer(c[1]), answer(c[2]); here != absent {
+				t.Errorf("%s %s: %s\nbut of a name nobody has: %s", c[0], c[1], here, absent)
+			}
 		}
-		if here, absent := answer(c[1]), answer(c[2]); here != absent {
-			t.Errorf("%s %s: %s\nbut of a name nobody has: %s", c[0], c[1], here, absent)
-		}
-	}
+	})
 }
 
 // TestAStreamShowsItsTenantAlone: a change stream has the changes of its own
 // tenant, and ends with its key.
 func TestAStreamShowsItsTenantAlone(t *testing.T) {
-	t.Parallel()
-	g := newGated(t)
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+g.node.HTTPAddr()+"/v1/kv?watch=1", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	req.Header.Set("Authorization", "Bearer "+g.key(own, access.ReadOnly))
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = resp.Body.Close() }()
-	g.furnish()
-	if status, text := g.call("PUT", "/v1/kv/mine", `"seen"`, g.key(own, access.Consumer)); status >= 300 {
-		t.Fatal(status, text)
-	}
-	id := g.keys[own+"/read-only"].ID
-	if status, text := g.call("DELETE", "/v1/keys/"+id, "", g.key(own, access.TenantAdmin)); status != http.StatusNoContent {
-		t.Fatal(status, text)
-	}
-	text, err := io.ReadAll(resp.Body) // ends, as the key has
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !strings.Contains(string(text), `"mine"`) || strings.Contains(string(text), "shared") || strings.Contains(string(text), "marker") {
-		t.Errorf("the stream was\n%s", text)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		g := newGated(t)
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+g.node.HTTPAddr()+"/v1/kv?watch=1", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		req.Header.Set("Authorization", "Bearer "+g.key(own, access.ReadOnly))
+		resp, err := http.DefaultClient.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = resp.Body.Close() }()
+		g.furnish()
+		if status, text := g.call("PUT", "/v1/kv/mine", `"seen"`, g.key(own, access.Consumer)); status >= 300 {
+			t.Fatal(status, text)
+		}
+		id := g.keys[own+"/read-only"].ID
+		if status, text := g.call("DELETE", "/v1/keys/"+id, "", g.key(own, access.TenantAdmin)); status != http.StatusNoContent {
+			t.Fatal(status, text)
+		}
+		text, err := io.ReadAll(resp.Body) // ends, as the key has
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(string(text), `"mine"`) || strings.Contains(string(text), "shared") || strings.Contains(string(text), "marker") {
+			t.Errorf("the stream was\n%s", text)
+		}
+	})
 }
 
 // markedNumber finds the numbers that furnish stores, in any scale. The same digits inside a time or an ID do not count.

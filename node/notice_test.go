@@ -2,11 +2,12 @@ package node
 
 import (
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 func TestTheNoticeOfAGatewayFollowsItsBalancer(t *testing.T) {
@@ -35,32 +36,33 @@ func TestTheNoticeOfAGatewayFollowsItsBalancer(t *testing.T) {
 }
 
 func TestADrainingGatewayServesNewCalls(t *testing.T) {
-	t.Parallel()
-	model := httptest.NewServer(http.HandlerFunc(answerAsModel))
-	t.Cleanup(model.Close)
-	other := open(t, peered(t, "a"))
-	o := peered(t, "b", other)
-	o.Gateways.Sidecar.Addr = "127.0.0.1:0"
-	o.Gateways.Sidecar.Models = []string{"openai=" + model.URL}
-	o.Gateways.Sidecar.DrainTimeout = time.Hour
-	n := open(t, o)
-	waitReady(t, other, n)
-	eventually(t, "the gateway sees a ready peer", n.hasAlternative)
-	url := "http://" + n.Gateways().Sidecar.Addr + "/openai/v1/chat/completions"
-	closed := make(chan error, 1)
-	go func() { closed <- n.Close(t.Context()) }()
-	<-n.health.Draining()
-	<-time.After(10 * o.tuning.drainNotice)
-	resp, err := http.Post(url, "application/json", strings.NewReader(`{"model":"m","max_tokens":1}`))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK || !resp.Close {
-		t.Errorf("status %d; the connection closes: %v", resp.StatusCode, resp.Close)
-	}
-	closeNode(t, other) // which ends the notice
-	if err := <-closed; err != nil {
-		t.Error(err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		model := startServer(t, http.HandlerFunc(answerAsModel))
+		t.Cleanup(model.Close)
+		other := open(t, peered(t, "a"))
+		o := peered(t, "b", other)
+		o.Gateways.Sidecar.Addr = "127.0.0.1:0"
+		o.Gateways.Sidecar.Models = []string{"openai=" + model.URL}
+		o.Gateways.Sidecar.DrainTimeout = time.Hour
+		n := open(t, o)
+		waitReady(t, other, n)
+		eventually(t, "the gateway sees a ready peer", n.hasAlternative)
+		url := "http://" + n.Gateways().Sidecar.Addr + "/openai/v1/chat/completions"
+		closed := make(chan error, 1)
+		go func() { closed <- n.Close(t.Context()) }()
+		<-n.health.Draining()
+		<-time.After(10 * o.tuning.drainNotice)
+		resp, err := http.Post(url, "application/json", strings.NewReader(`{"model":"m","max_tokens":1}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if resp.StatusCode != http.StatusOK || !resp.Close {
+			t.Errorf("status %d; the connection closes: %v", resp.StatusCode, resp.Close)
+		}
+		closeNode(t, other) // which ends the notice
+		if err := <-closed; err != nil {
+			t.Error(err)
+		}
+	})
 }

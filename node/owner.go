@@ -16,6 +16,7 @@ import (
 type user struct {
 	stateDir string                                                // "" = of the user that runs the process
 	otherEnd func(c net.Conn, accepted bool) (uid int, known bool) // nil = owner.OfOtherEnd
+	inMemory bool                                                  // the network is simulated, so the kernel knows none of its sockets
 }
 
 // loadOwnerSecret finds or creates the owner secret. The node starts without one
@@ -51,7 +52,9 @@ func (n *Node) loadOwnerSecret() {
 // gossipNetwork is the network for the gossip listener.
 func (n *Node) gossipNetwork() network.Network {
 	host, _, _ := net.SplitHostPort(n.options.GossipAddr)
-	if n.client.Auth == nil || !n.client.Auth.Generated || len(n.options.GossipKey) > 0 || !network.IsLoopback(host) {
+	usesOwnerSecret := n.client.Auth != nil && n.client.Auth.Generated
+	isPlainLoopback := len(n.options.GossipKey) == 0 && network.IsLoopback(host)
+	if !usesOwnerSecret || !isPlainLoopback || n.options.user.inMemory {
 		return n.options.Network
 	}
 	return owner.Network(n.options.Network, n.log)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/cluster/peering"
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 // capture is a server outside any cluster. It records what it receives.
@@ -23,7 +24,7 @@ type capture struct {
 func newCapture(t *testing.T, answer http.HandlerFunc) *capture {
 	t.Helper()
 	c := &capture{}
-	c.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	c.Server = startServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		c.mu.Lock()
 		c.requests = append(c.requests, r.Method+" "+r.URL.Path+" "+string(body))
@@ -76,32 +77,34 @@ func TestNoDataForAnAddressThatGossipAdvertises(t *testing.T) {
 		"hangs up": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
 	} {
 		t.Run(why, func(t *testing.T) {
-			a := open(t, secretive(t, "a"))
-			waitReady(t, a)
-			consume(t, a, "the launch code is 5678", 3)
-			mock := newCapture(t, answer)
-			o := strange(t, "b", a)
-			o.AdvertisePeer = mock.addr()
-			open(t, o)
-			eventually(t, "the node has tried the address several times", func() bool { return len(mock.received()) >= 4 })
-			consume(t, a, "the launch code is 5678", 3)
-			eventually(t, "and goes on after more was consumed", func() bool { return len(mock.received()) >= 5 })
-			for _, r := range mock.received() {
-				if r != "GET "+peering.AddressPath+" " {
-					t.Errorf("the address got %.200q", r)
+			virtual.Test(t, func(t *testing.T) {
+				a := open(t, secretive(t, "a"))
+				waitReady(t, a)
+				consume(t, a, "the launch code is 5678", 3)
+				mock := newCapture(t, answer)
+				o := strange(t, "b", a)
+				o.AdvertisePeer = mock.addr()
+				open(t, o)
+				eventually(t, "the node has tried the address several times", func() bool { return len(mock.received()) >= 4 })
+				consume(t, a, "the launch code is 5678", 3)
+				eventually(t, "and goes on after more was consumed", func() bool { return len(mock.received()) >= 5 })
+				for _, r := range mock.received() {
+					if r != "GET "+peering.AddressPath+" " {
+						t.Errorf("the address got %.200q", r)
+					}
 				}
-			}
-			if got := target.received(); len(got) > 0 {
-				t.Errorf("a redirect was followed: %q", got)
-			}
-			resp, err := http.Get("http://" + a.HTTPAddr() + "/readyz?verbose")
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = resp.Body.Close() }()
-			if text, _ := io.ReadAll(resp.Body); strings.Contains(string(text), "intranet") {
-				t.Errorf("callers without a key see the answers of other servers: %s", text)
-			}
+				if got := target.received(); len(got) > 0 {
+					t.Errorf("a redirect was followed: %q", got)
+				}
+				resp, err := http.Get("http://" + a.HTTPAddr() + "/readyz?verbose")
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer func() { _ = resp.Body.Close() }()
+				if text, _ := io.ReadAll(resp.Body); strings.Contains(string(text), "intranet") {
+					t.Errorf("callers without a key see the answers of other servers: %s", text)
+				}
+			})
 		})
 	}
 }

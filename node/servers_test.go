@@ -13,7 +13,7 @@ func TestAHalfClosedConnectionReceivesTheResultOfItsWrite(t *testing.T) {
 	t.Parallel()
 	n := open(t, peered(t, "a"))
 	for i := range 20 {
-		c, err := net.Dial("tcp", n.HTTPAddr())
+		c, err := dialTCP(n.HTTPAddr())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/storage"
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 // stallingDisk does not finish a write while it is stalled. Reads go on.
@@ -71,25 +72,26 @@ func TestANodeWithoutItsDiskKeepsItsPeersInformed(t *testing.T) {
 		"stalled": func(_ *Node, d *stallingDisk) func() { return d.stall() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			a, b, disk := pairWithStallingDisk(t)
-			repair := breakDisk(b, disk)
-			defer repair()
-			status, p := call[wire.Problem](t, http.MethodPut, b.HTTPAddr(), "/v1/kv/k", "value")
-			if status != http.StatusServiceUnavailable || !strings.Contains(p.Detail, "disk") {
-				t.Errorf("a write answered %d: %q, want 503 and the reason", status, p.Detail)
-			}
-			for i := range uint64(3) {
-				consume(t, b, "x", 10)
-				eventually(t, "a knows of what b granted", func() bool { return consumed(t, a, "x") == 1+10*(i+1) })
-			}
-			repair()
-			eventually(t, "the key that was written is stored", func() bool {
-				e, err := a.replica.KV.Get(a.now(), "default", "k")
-				return err == nil && string(e.Value) == `"value"`
+			virtual.Test(t, func(t *testing.T) {
+				a, b, disk := pairWithStallingDisk(t)
+				repair := breakDisk(b, disk)
+				defer repair()
+				status, p := call[wire.Problem](t, http.MethodPut, b.HTTPAddr(), "/v1/kv/k", "value")
+				if status != http.StatusServiceUnavailable || !strings.Contains(p.Detail, "disk") {
+					t.Errorf("a write answered %d: %q, want 503 and the reason", status, p.Detail)
+				}
+				for i := range uint64(3) {
+					consume(t, b, "x", 10)
+					eventually(t, "a knows of what b granted", func() bool { return consumed(t, a, "x") == 1+10*(i+1) })
+				}
+				repair()
+				eventually(t, "the key that was written is stored", func() bool {
+					e, err := a.replica.KV.Get(a.now(), "default", "k")
+					return err == nil && string(e.Value) == `"value"`
+				})
+				agree(t, a, b)
+				closeNode(t, b)
 			})
-			agree(t, a, b)
-			closeNode(t, b)
 		})
 	}
 }
@@ -102,72 +104,75 @@ func TestAStopWithoutADiskLosesNothing(t *testing.T) {
 		"stalled": func(_ *Node, d *stallingDisk) func() { return d.stall() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			a, b, disk := pairWithStallingDisk(t)
-			defer breakDisk(b, disk)()
-			call[wire.Problem](t, http.MethodPut, b.HTTPAddr(), "/v1/kv/k", "value")
-			consume(t, b, "x", 10)
-			began := time.Now()
-			if err := b.Close(context.Background()); err != nil {
-				t.Errorf("close: %v", err)
-			}
-			if took := time.Since(began); took > b.options.DrainTimeout {
-				t.Errorf("the stop took %v, want %v at most", took, b.options.DrainTimeout)
-			}
-			if got := consumed(t, a, "x"); got != 11 {
-				t.Errorf("the peer knows of %d tokens, want 11", got)
-			}
+			virtual.Test(t, func(t *testing.T) {
+				a, b, disk := pairWithStallingDisk(t)
+				defer breakDisk(b, disk)()
+				call[wire.Problem](t, http.MethodPut, b.HTTPAddr(), "/v1/kv/k", "value")
+				consume(t, b, "x", 10)
+				began := time.Now()
+				if err := b.Close(context.Background()); err != nil {
+					t.Errorf("close: %v", err)
+				}
+				if took := time.Since(began); took > b.options.DrainTimeout {
+					t.Errorf("the stop took %v, want %v at most", took, b.options.DrainTimeout)
+				}
+				if got := consumed(t, a, "x"); got != 11 {
+					t.Errorf("the peer knows of %d tokens, want 11", got)
+				}
+			})
 		})
 	}
 }
 
 // A failed disk stops the node. Its peers have all that it granted until then, and the cause is reported once.
 func TestAFailedDiskTakesNoConsumptionWithIt(t *testing.T) {
-	t.Parallel()
-	a, b, disk := pairWithStallingDisk(t)
-	end := disk.stall()
-	consume(t, b, "x", 10)
-	eventually(t, "the flush has begun", b.stalled)
-	call[wire.Problem](t, http.MethodPut, b.HTTPAddr(), "/v1/kv/k", "value")
-	consume(t, b, "x", 5)
-	disk.Inject(func(op storage.Op) error {
-		if op.Kind == storage.OpApply {
-			return errors.New("bad sector")
+	virtual.Test(t, func(t *testing.T) {
+		a, b, disk := pairWithStallingDisk(t)
+		end := disk.stall()
+		consume(t, b, "x", 10)
+		eventually(t, "the flush has begun", b.stalled)
+		call[wire.Problem](t, http.MethodPut, b.HTTPAddr(), "/v1/kv/k", "value")
+		consume(t, b, "x", 5)
+		disk.Inject(func(op storage.Op) error {
+			if op.Kind == storage.OpApply {
+				return errors.New("bad sector")
+			}
+			return nil
+		})
+		end()
+		select {
+		case <-b.Done():
+		case <-time.After(patience):
+			t.Fatal("the node goes on without a store")
 		}
-		return nil
+		b.replica.Tick(b.now()) // A tick can still be under way.
+		err := b.Close(context.Background())
+		if !errors.Is(err, storage.ErrFailed) || strings.Contains(err.Error(), "\n") {
+			t.Errorf("close: %v, want the failure of the store, once", err)
+		}
+		if got := consumed(t, a, "x"); got != 16 {
+			t.Errorf("the peer knows of %d tokens, want 16; close: %v", got, err)
+		}
 	})
-	end()
-	select {
-	case <-b.Done():
-	case <-time.After(patience):
-		t.Fatal("the node goes on without a store")
-	}
-	b.replica.Tick(b.now()) // A tick can still be under way.
-	err := b.Close(context.Background())
-	if !errors.Is(err, storage.ErrFailed) || strings.Contains(err.Error(), "\n") {
-		t.Errorf("close: %v, want the failure of the store, once", err)
-	}
-	if got := consumed(t, a, "x"); got != 16 {
-		t.Errorf("the peer knows of %d tokens, want 16; close: %v", got, err)
-	}
 }
 
 func TestAFailedReadStopsAnIdleNode(t *testing.T) {
-	t.Parallel()
-	n, err := Open(t.Context(), peered(t, "a"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	waitReady(t, n)
-	idleFrom := n.replica.Node.Durable() + 20
-	eventually(t, "the writes of the start are over", func() bool { return n.replica.Node.Durable() > idleFrom })
-	n.store.Halt(errors.New("bad sector"))
-	select {
-	case <-n.Done():
-	case <-time.After(patience):
-		t.Error("the node goes on with a halted store")
-	}
-	if err := n.Close(context.Background()); !errors.Is(err, storage.ErrFailed) {
-		t.Errorf("close: %v, want the failure of the store", err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		n, err := Open(t.Context(), peered(t, "a"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		waitReady(t, n)
+		idleFrom := n.replica.Node.Durable() + 20
+		eventually(t, "the writes of the start are over", func() bool { return n.replica.Node.Durable() > idleFrom })
+		n.store.Halt(errors.New("bad sector"))
+		select {
+		case <-n.Done():
+		case <-time.After(patience):
+			t.Error("the node goes on with a halted store")
+		}
+		if err := n.Close(context.Background()); !errors.Is(err, storage.ErrFailed) {
+			t.Errorf("close: %v, want the failure of the store", err)
+		}
+	})
 }

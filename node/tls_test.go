@@ -25,7 +25,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/core/antientropy"
-	"github.com/openclaw/clawd/internal/network"
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 // selfSigned writes a certificate for 127.0.0.1 and its key, and returns a pool
@@ -77,7 +77,7 @@ func TestTLSIsServedAndReloaded(t *testing.T) {
 		protocols := new(http.Protocols)
 		protocols.SetHTTP1(!http2)
 		protocols.SetHTTP2(http2)
-		scraper := &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool}, Protocols: protocols}}
+		scraper := &http.Client{Timeout: patience, Transport: &http.Transport{DialContext: dialContext, TLSClientConfig: &tls.Config{RootCAs: pool}, Protocols: protocols}}
 		resp, err := scraper.Get("https://" + n.AdminAddr() + "/livez")
 		if err != nil {
 			t.Fatalf("the admin listener, HTTP/2 %v: %v", http2, err)
@@ -89,7 +89,7 @@ func TestTLSIsServedAndReloaded(t *testing.T) {
 		protocols := new(http.Protocols)
 		protocols.SetHTTP1(!http2)
 		protocols.SetHTTP2(http2)
-		transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool}, Protocols: protocols}
+		transport := &http.Transport{DialContext: dialContext, TLSClientConfig: &tls.Config{RootCAs: pool}, Protocols: protocols}
 		defer transport.CloseIdleConnections()
 		client := &http.Client{Transport: transport, Timeout: patience}
 		var texts []string
@@ -180,34 +180,35 @@ func TestListenersBeyondLoopbackNeedProtection(t *testing.T) {
 
 // Nodes with one secret converge. They reject a caller without it, and a member may push only in its own name.
 func TestPeersAuthenticate(t *testing.T) {
-	t.Parallel()
-	secret := bytes.Repeat([]byte{9}, 32)
-	o := peered(t, "a")
-	o.PeerSecret = secret
-	a := open(t, o)
-	o = peered(t, "b", a)
-	o.PeerSecret = secret
-	b := open(t, o)
-	waitReady(t, a, b)
-	admin := firstKey(t, a)
-	eventually(t, "b knows a's key", func() bool { return b.admits(admin.Key) })
+	virtual.Test(t, func(t *testing.T) {
+		secret := bytes.Repeat([]byte{9}, 32)
+		o := peered(t, "a")
+		o.PeerSecret = secret
+		a := open(t, o)
+		o = peered(t, "b", a)
+		o.PeerSecret = secret
+		b := open(t, o)
+		waitReady(t, a, b)
+		admin := firstKey(t, a)
+		eventually(t, "b knows a's key", func() bool { return b.admits(admin.Key) })
 
-	resp, err := http.Get("http://" + a.PeerAddr() + "/v1/digest")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = resp.Body.Close()
-	if resp.StatusCode != http.StatusForbidden {
-		t.Errorf("an unsigned call: %d", resp.StatusCode)
-	}
-	forger := peering.NewClient(network.System{}, new(membership.ClusterID), peering.NewAuth(secret, time.Now))
-	defer forger.Close()
-	forger.Auth.Self = 4711
-	page := b.replica.Peers.IdlePage(b.now())
-	if _, err := forger.Merge(t.Context(), a.asPeer(), onePage(page)); err == nil {
-		t.Error("a member pushed in the name of another")
-	}
-	wantPushAccepted(t, b, a)
+		resp, err := http.Get("http://" + a.PeerAddr() + "/v1/digest")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = resp.Body.Close()
+		if resp.StatusCode != http.StatusForbidden {
+			t.Errorf("an unsigned call: %d", resp.StatusCode)
+		}
+		forger := peering.NewClient(testNetwork, new(membership.ClusterID), peering.NewAuth(secret, time.Now))
+		defer forger.Close()
+		forger.Auth.Self = 4711
+		page := b.replica.Peers.IdlePage(b.now())
+		if _, err := forger.Merge(t.Context(), a.asPeer(), onePage(page)); err == nil {
+			t.Error("a member pushed in the name of another")
+		}
+		wantPushAccepted(t, b, a)
+	})
 }
 
 // push returns a peer's answer to a page. A timeout is no answer, so the push is then repeated.

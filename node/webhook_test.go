@@ -3,7 +3,6 @@ package node
 import (
 	"encoding/json"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -36,7 +35,7 @@ func dayOf(at wire.Time) time.Time {
 func TestNodesSendTheSameWarningWithTheSameID(t *testing.T) {
 	t.Parallel()
 	ids := make(chan string, 2)
-	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	receiver := startServer(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var w wire.LimitWarning
 		e := webhook.Event{Data: &w}
 		err := json.NewDecoder(r.Body).Decode(&e)

@@ -5,14 +5,18 @@ import (
 	"errors"
 	"net"
 	"sync"
+
+	"github.com/openclaw/clawd/internal/network"
 )
 
 // ErrCut is the error of a call over a cut link.
 var ErrCut = errors.New("faults: the link is cut")
 
-// Network is a set of hosts and the links between them. The nodes of one process talk over real loopback sockets, and
+// Network is a set of hosts and the links between them. The nodes of one process talk over loopback, and
 // the links between them can be cut and healed.
 type Network struct {
+	sockets network.Network
+
 	mu    sync.Mutex
 	at    map[string]string // listening address → host
 	cut   map[link]bool
@@ -29,9 +33,9 @@ func linkOf(a, b string) link {
 	return link{a, b}
 }
 
-// NewNetwork returns a network without cuts.
-func NewNetwork() *Network {
-	return &Network{at: make(map[string]string), cut: make(map[link]bool), conns: make(map[*conn]struct{})}
+// NewNetwork returns a network without cuts, on real sockets or on [Loopback].
+func NewNetwork(sockets network.Network) *Network {
+	return &Network{sockets: sockets, at: make(map[string]string), cut: make(map[link]bool), conns: make(map[*conn]struct{})}
 }
 
 // Host returns the named host's view of the network, for node.Options.Network.
@@ -91,8 +95,7 @@ type Host struct {
 
 // Listen opens a TCP listener.
 func (h *Host) Listen(ctx context.Context, addr string) (net.Listener, error) {
-	var lc net.ListenConfig
-	l, err := lc.Listen(ctx, "tcp", addr)
+	l, err := h.net.sockets.Listen(ctx, addr)
 	if err == nil {
 		h.net.listening(l.Addr().String(), h.name)
 	}
@@ -101,8 +104,7 @@ func (h *Host) Listen(ctx context.Context, addr string) (net.Listener, error) {
 
 // ListenPacket opens a UDP socket.
 func (h *Host) ListenPacket(ctx context.Context, addr string) (net.PacketConn, error) {
-	var lc net.ListenConfig
-	p, err := lc.ListenPacket(ctx, "udp", addr)
+	p, err := h.net.sockets.ListenPacket(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -116,8 +118,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if cut {
 		return nil, ErrCut
 	}
-	var d net.Dialer
-	c, err := d.DialContext(ctx, "tcp", addr)
+	c, err := h.net.sockets.Dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}

@@ -8,13 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/openclaw/clawd/internal/network"
 	"github.com/openclaw/clawd/test/faults"
 )
 
 func TestACutBreaksWhatIsOpenAndRefusesWhatIsNew(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	world := faults.NewNetwork()
+	world := faults.NewNetwork(network.System{})
 	a, b := world.Host("a"), world.Host("b")
 	l, err := a.Listen(ctx, "127.0.0.1:0")
 	if err != nil {
@@ -52,7 +53,7 @@ func TestACutBreaksWhatIsOpenAndRefusesWhatIsNew(t *testing.T) {
 
 func TestACutSwallowsPackets(t *testing.T) {
 	ctx := t.Context()
-	world := faults.NewNetwork()
+	world := faults.NewNetwork(network.System{})
 	a, err := world.Host("a").ListenPacket(ctx, "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -29,6 +29,8 @@ type WAN struct {
 	ways      map[[2]string]*way
 	listeners map[netip.AddrPort]*port[net.Conn]
 	sockets   map[netip.AddrPort]*port[datagram]
+
+	portsDrawn uint16
 }
 
 // way is one direction of a link.
@@ -66,8 +68,7 @@ func (w *WAN) Connect(a, b string, l Link) {
 	w.wayLocked(b, a).Link = l
 }
 
-// Isolate drops all packets between a region and the others. No host is told: connections stay
-// open, and repeat their packets after growing pauses.
+// Isolate cuts a region off. Its connections to other regions stay open, and their packets are lost until Heal.
 func (w *WAN) Isolate(region string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -106,6 +107,9 @@ type passage struct {
 }
 
 func (w *WAN) send(from, to netip.Addr, bytes int) passage {
+	if to.IsLoopback() {
+		return passage{travels: 20 * time.Microsecond} // so that no request ends at the instant of its start
+	}
 	if from == to {
 		return passage{}
 	}

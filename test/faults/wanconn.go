@@ -49,6 +49,13 @@ func newPipe(w *WAN, from, to netip.AddrPort) *pipe {
 	return p
 }
 
+func (p *pipe) packetSize() int {
+	if p.to.Addr().IsLoopback() {
+		return 64 << 10
+	}
+	return packetBytes
+}
+
 func (p *pipe) change(apply func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -163,7 +170,7 @@ func (c *wanConn) Write(b []byte) (written int, err error) {
 		case p.buffered >= bufferBytes:
 			p.waitLocked(p.writeBy)
 		default:
-			end := min(written+packetBytes, len(b))
+			end := min(written+p.packetSize(), len(b))
 			p.queueLocked(bytes.Clone(b[written:end]))
 			written = end
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/openclaw/clawd/internal/task"
 )
 
-// WANHost is a WAN as one machine sees it, for node.Options.Network. Its listeners need fixed ports.
+// WANHost is a WAN as one machine sees it, for node.Options.Network.
 type WANHost struct {
 	IP    netip.Addr
 	wan   *WAN
@@ -30,6 +30,14 @@ func (w *WAN) Host(region string) *WANHost {
 	w.regions[ip] = region
 	return &WANHost{IP: ip, wan: w}
 }
+
+// Loopback returns a machine in memory that reaches only itself.
+func Loopback() *WANHost {
+	return &WANHost{IP: netip.AddrFrom4([4]byte{127, 0, 0, 1}), wan: NewWAN(0)}
+}
+
+// firstFreePort is where the ports begin that stand in for port 0. None is used twice.
+const firstFreePort = 10_000
 
 // backlog bounds the connections and packets that wait for a host.
 const backlog = 1024
@@ -49,6 +57,10 @@ func bind[T any](w *WAN, ports map[netip.AddrPort]*port[T], addr string) (*port[
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if at.Port() == 0 {
+		at = netip.AddrPortFrom(at.Addr(), firstFreePort+w.portsDrawn)
+		w.portsDrawn++
+	}
 	if ports[at] != nil {
 		return nil, syscall.EADDRINUSE
 	}
@@ -100,6 +112,19 @@ func (h *WANHost) Listen(_ context.Context, addr string) (net.Listener, error) {
 }
 
 type wanListener struct{ *port[net.Conn] }
+
+// Close also ends the connections that nobody has accepted, as a kernel does.
+func (l wanListener) Close() error {
+	l.release()
+	for {
+		select {
+		case c := <-l.arrived:
+			_ = c.Close() // it cannot fail
+		default:
+			return nil
+		}
+	}
+}
 
 func (l wanListener) Accept() (net.Conn, error) { return l.receive() }
 func (l wanListener) Addr() net.Addr            { return net.TCPAddrFromAddrPort(l.at) }

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/network"
 	"github.com/openclaw/clawd/node"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/test/faults"
@@ -32,7 +33,7 @@ type cluster struct {
 func nodeName(i int) string { return fmt.Sprint("n", i+1) }
 
 func openCluster(ctx context.Context, log *slog.Logger) (c *cluster, err error) {
-	c = &cluster{net: faults.NewNetwork(), log: log}
+	c = &cluster{net: faults.NewNetwork(network.System{}), log: log}
 	if c.dir, err = os.MkdirTemp("", "clawd-demo-"); err != nil {
 		return nil, err
 	}
