@@ -21,6 +21,7 @@ from openclaw_rating import (
     TokenUsage,
     UpstreamError,
 )
+from openclaw_rating._core import consumed_last
 from openclaw_rating.testing import ClawdProcess, FakeUpstream, Reply
 from waiting import PATIENT, eventually, eventually_async
 
@@ -227,6 +228,32 @@ def test_how_calls_went_is_fed_back_in_batches(upstream: FakeUpstream) -> None:
     by_agent = {one["agent"]: one for one in reports}
     assert (by_agent["a"]["requests"], by_agent["a"]["errors"], by_agent["a"].get("latency_ms_sum")) == (2, 1, None)
     assert by_agent["b"]["window_seconds"] >= 1
+
+
+@pytest.mark.parametrize(
+    ("code", "is_old_node", "rate_limited"),
+    [("rate_limit_exceeded", False, 1), ("insufficient_quota", False, None), ("rate_limit_exceeded", True, None)],
+)
+def test_feedback_tells_a_rate_limit_from_other_errors(code: str, is_old_node: bool, rate_limited: int | None) -> None:
+    reports: list[dict[str, object]] = []
+
+    def node(request: httpx2.Request) -> httpx2.Response:
+        if request.url.path != "/v1/feedback":
+            return httpx2.Response(429, json={"error": {"code": code}})
+        if is_old_node and b"rate_limited" in request.content:
+            return httpx2.Response(400, json={})
+        reports.extend(json.loads(request.content)["reports"])
+        return httpx2.Response(204)
+
+    earlier = consumed_last.set("a")
+    with (
+        httpx2.Client(transport=httpx2.MockTransport(node)) as http,
+        OpenClawClient(base_url="http://node", ai_base_url="http://model/v1", http_client=http) as ai,
+        pytest.raises(UpstreamError),
+    ):
+        ai.invoke_ai(prompt="Hi", model="m", agent=None)
+    consumed_last.reset(earlier)
+    assert [(one["errors"], one.get("rate_limited")) for one in reports] == [(1, rate_limited)]
 
 
 def _chat() -> dict[str, object]:

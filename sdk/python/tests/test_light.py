@@ -8,14 +8,18 @@ import socketserver
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
+import httpx2
 import pytest
 
 from openclaw_rating import AsyncOpenClawClient, AsyncTokenBucket, OpenClawClient, OpenClawError, TokenBucket, _light
+from openclaw_rating._flow import Post
 from openclaw_rating.testing import ClawdProcess
 from waiting import PATIENT
 
@@ -136,6 +140,24 @@ async def test_a_cancelled_call_gives_up_its_connection() -> None:
             await asyncio.wait([call])
             assert call.cancelled()
             assert await AsyncTokenBucket(client).consume("a")
+
+
+@pytest.mark.parametrize(("first", "second"), [(0.5, 1.0), (3600, 0.1)])
+async def test_each_call_on_a_connection_has_its_own_timeout(first: float, second: float) -> None:
+    def post(seconds: float) -> Post:
+        return Post("http://node", b"", httpx2.Timeout(seconds), 0)
+
+    connection = _light._Awaiting()
+    connection.transport = Mock()
+    answered = connection.exchange(post(first))
+    connection.get_buffer(-1)[: len(WHOLE)] = WHOLE
+    connection.buffer_updated(len(WHOLE))
+    assert (await answered).content == BODY
+
+    began = time.monotonic()
+    with pytest.raises(httpx2.ReadTimeout):
+        await asyncio.wait_for(connection.exchange(post(second)), 60)
+    assert time.monotonic() - began > 0.9 * second
 
 
 GREENLETS = """

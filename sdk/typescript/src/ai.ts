@@ -84,14 +84,14 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
   };
 }
 
-/** Add the usage as the provider has stated it, which has its cost and its models, or else as the AI SDK has read it. */
 /** An error of a provider has the status and the headers of its answer. */
 function fail(call: ModelCall, error: unknown): void {
-  const { statusCode, responseHeaders } = Object(error) as { statusCode?: number; responseHeaders?: HeadersInit };
-  call.turn?.answered(statusCode, responseHeaders);
+  const answer = Object(error) as { statusCode?: number; responseHeaders?: HeadersInit; responseBody?: string };
+  call.turn?.answered(answer.statusCode, answer.responseHeaders, answer.responseBody);
   call.cancel();
 }
 
+/** Add the usage as the provider has stated it, which has its cost and its models, or else as the AI SDK has read it. */
 function addUsage(call: ModelCall, usage: LanguageModelV4Usage | undefined): void {
   const { total: input, cacheRead, cacheWrite } = usage?.inputTokens ?? {};
   const read = usageOf({

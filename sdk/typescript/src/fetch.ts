@@ -46,15 +46,15 @@ const LAST_EVENT = /^(message_stop|response\.(completed|incomplete|failed))$/;
  * 429 in the provider's format, which the clients do not retry.
  */
 export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions): typeof fetch {
-  const send = options.fetch ?? ((input, init) => fetch(input, init));
   return async (input, init) => {
+    const send = options.fetch ?? fetch;
     const text = init?.body;
     const request = typeof text === "string" ? undefined : new Request(input, init);
-    const url = request?.url ?? (input instanceof Request ? input.url : String(input));
-    const method = (request ?? init)?.method?.toUpperCase() ?? "GET";
+    const url = (request ?? (input as Request)).url ?? String(input);
+    const method = (request ?? init)?.method ?? "GET";
     const path = new URL(url).pathname.replace(/\/$/, "").replace(PREFIX, "");
-    if (/^(GET|HEAD|DELETE|OPTIONS)$/.test(method) || FREE.test(path))
-      return send(request ?? input, request ? undefined : init);
+    if (/^(GET|HEAD|DELETE|OPTIONS)$/i.test(method) || FREE.test(path))
+      return request ? send(request) : send(input, init);
     if (UNMETERABLE.test(path)) {
       const message = `${method} ${path} cannot be metered: use an unmetered client and reserve its tokens`;
       return refusal(400, { type: "invalid_request_error", message });
@@ -92,11 +92,11 @@ export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions):
     let response: Response;
     try {
       response = await (request ? send(new Request(request, { body: asked })) : send(input, { ...init, body: asked }));
+      call.turn?.answered(response.status, response.headers, response.ok ? "" : await response.clone().text());
     } catch (error) {
       call.cancel();
       throw error;
     }
-    call.turn?.answered(response.status, response.headers);
     if (!response.ok || !response.body) {
       if (response.ok) call.settle(true);
       else call.cancel();
@@ -104,8 +104,7 @@ export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions):
     }
     call.reservation?.keepAlive();
     const reader = new BodyMeter(response.headers.get("content-type") ?? "", call, asks);
-    const stream = metered(response.body, reader);
-    const answer = new Response(stream, response);
+    const answer = new Response(metered(response.body, reader), response);
     // The body is decoded already.
     answer.headers.delete("content-encoding");
     answer.headers.delete("content-length");
@@ -127,7 +126,7 @@ async function bodyOf(content: string | ArrayBuffer, type: string): Promise<Reco
 function parsed(text: string): Record<string, unknown> {
   try {
     const body = JSON.parse(text);
-    return body && typeof body === "object" ? body : {};
+    return (typeof body === "object" && body) || {};
   } catch {
     return {}; // without a model, a limit of money refuses the call
   }
@@ -237,15 +236,14 @@ class BodyMeter {
       if (!this.#onlyUsage(event)) passed += event;
     }
     this.#text = this.#text.slice(start);
-    this.#searched = Math.max(0, this.#text.length - 3); // the end of an event may be split between two chunks
+    this.#searched = this.#text.length - 3; // the end of an event may be split between two chunks
     return encoder.encode(passed);
   }
 
   #onlyUsage(event: string): boolean {
-    const data = [...event.matchAll(/^data: ?(.*)$/gm)].map(([, line]) => line).join("\n");
-    if (data.trim() === "[DONE]") this.#complete = true;
+    const data = [...event.matchAll(/^data: ?(.*)$/gm)].map((match) => match[1]).join("\n");
     const body = withUsage(parsed(this.#lines ? event : data)) as { type?: string; choices?: unknown[] };
-    if (LAST_EVENT.test(body.type ?? "")) this.#complete = true;
+    if (data.trim() === "[DONE]" || LAST_EVENT.test(body.type ?? "")) this.#complete = true;
     return this.#call.add(body) !== undefined && body.choices?.length === 0;
   }
 

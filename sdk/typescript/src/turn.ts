@@ -62,13 +62,13 @@ export class Turn {
     (this.#timer as Json).unref?.();
   }
 
-  /** Report the status of the server, and what it says about its quota. */
-  answered(status: number | undefined, all: HeadersInit | undefined): void {
+  /** Report the status of the server, and what it says about its quota. Used-up credit is no rate limit. */
+  answered(status: number | undefined, all: HeadersInit | undefined, error?: string): void {
     const headers: Record<string, string> = {};
     new Headers(all).forEach((value, name) => {
       if (/^retry-after|ratelimit/.test(name)) headers[name] = value;
     });
-    this.#change({ status, headers });
+    this.#change({ status: error?.includes("insufficient_quota") ? 402 : status, headers });
   }
 
   /** Text of the answer has arrived. */

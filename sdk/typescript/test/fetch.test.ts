@@ -138,6 +138,18 @@ test("calls in a pool take turns, and report what the server answers", async () 
   await charged(5 * 12);
 });
 
+test("used-up credit is no rejection of a pool, and the caller can read the error", async () => {
+  await client.http.execute({ method: "PUT", path: "/v1/pools/paid", body: { upstream: "paid", max_calls: 1 } });
+  const refusal = { error: { code: "insufficient_quota" } };
+  const server: typeof fetch = async () => Response.json(refusal, { status: 429 });
+  const init = { method: "POST", body: JSON.stringify({ model: "m", messages }) };
+  const metered = meteredFetch(bucket, { agent, provider: "paid", fetch: server });
+  assert.deepEqual(await (await metered("http://paid.test/v1/chat/completions", init)).json(), refusal);
+  const queue = async () => (await client.http.execute({ method: "GET", path: "/v1/pools/paid" })).body.queue;
+  await eventually(async () => (await queue()).running === 0, "the report");
+  assert.equal((await queue()).rejected, 0);
+});
+
 test("an aborted call leaves the queue of its pool", async () => {
   await client.http.execute({ method: "PUT", path: "/v1/pools/one", body: { upstream: "one", max_calls: 1 } });
   const init = { method: "POST", body: JSON.stringify({ model: "m", messages }) };

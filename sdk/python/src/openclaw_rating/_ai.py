@@ -14,6 +14,7 @@ from . import _calls as calls
 from . import _holds as holds
 from ._bound import priced
 from ._errors import ConfigurationError, UpstreamError
+from ._feedback import status_of
 from ._flow import Close, Flow, Send
 from ._local import SECOND
 from ._models import Completion, InlinePolicy, PricedCall, TokenUsage, UsageEvent
@@ -161,7 +162,7 @@ def _send(request: httpx2.Request, meter: Meter, *, stream: bool) -> Flow[httpx2
         response: httpx2.Response = yield Send(request, stream)
     except httpx2.TransportError as exc:
         raise UpstreamError(f"{shown(request.url)}: {exc or type(exc).__name__}") from exc
-    meter.tell_pool(response)
+    meter.note_response(response)
     if response.status_code >= 300:
         if stream:
             yield Close(response)
@@ -211,6 +212,7 @@ class Meter:
         self._started = core.now()
         self._progress = progress
         self._answered = False
+        self._status: int | None = None
         self._done = False
         self.held = held
         self.model: str | None = None
@@ -265,8 +267,9 @@ class Meter:
             raise UpstreamError(f"the stream broke off: {error}")
         return self.saw(chunk)
 
-    def tell_pool(self, response: httpx2.Response) -> None:
-        """Report the status and the quota of a response, if the call is in a pool."""
+    def note_response(self, response: httpx2.Response) -> None:
+        """Note the status of a response. If the call is in a pool, report the status and the quota at once."""
+        self._status = status_of(response)
         if self._progress.turn is not None:
             self._progress.turn.answered(response)
 
@@ -288,6 +291,7 @@ class Meter:
                 None if error is None else type(error).__name__,
             ),
             pooled=self._progress.turn is not None,
+            status=self._status,
         )
 
     def broken_off(self, error: BaseException | None = None) -> None:

@@ -626,7 +626,10 @@ def list_prices(prefix: str, after: str | None, limit: int | None) -> Call[m.Pag
 
 
 def feedback(reports: Sequence[m.JSON]) -> Call[None]:
-    return _post("/v1/feedback", _nothing, {"reports": list(reports)}, missing_means="feedback")
+    older = None
+    if any("rate_limited" in one for one in reports):  # Nodes up to 0.7.0 do not know this member.
+        older = encode({"reports": [_without(one, "rate_limited") for one in reports]})
+    return _post("/v1/feedback", _nothing, {"reports": list(reports)}, missing_means="feedback", older=older)
 
 
 # --- cluster ----------------------------------------------------------------------------------------------------------

@@ -758,11 +758,11 @@ class Core:
         if self.ledger:
             yield from self.flush()
 
-    def note_model_call(self, call: ModelCall, *, pooled: bool = False) -> None:
+    def note_model_call(self, call: ModelCall, *, pooled: bool = False, status: int | None = None) -> None:
         """Feedback and observers for a call of a model that ended. A pool learns from the call's turn instead."""
         agent = call.agent or consumed_last.get()
         wanted = agent is not None and not pooled and not self.lacks("feedback")
-        if wanted and self.feedback.note(agent or "", error=call.error is not None, now=self.now()):
+        if wanted and self.feedback.note(agent or "", error=call.error is not None, now=self.now(), status=status):
             self.wake()
         if self.observers:
             self.observers.model_call(call)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
@@ -15,10 +16,20 @@ MAX_WINDOW_SECONDS = 3600.0
 """The longest window that a report may be about."""
 
 
+def status_of(response: Any) -> int | None:
+    """The status of a provider's response. OpenAI answers 429 also if the credit is used up, which counts as 402."""
+    status = getattr(response, "status_code", None)
+    with suppress(RuntimeError, AttributeError):  # The body of a stream may be unread.
+        if status == 429 and b'"insufficient_quota"' in response.content:
+            return 402
+    return status if isinstance(status, int) else None
+
+
 @dataclass(slots=True)
 class _Sum:
     requests: int = 0
     errors: int = 0
+    rate_limited: int = 0
 
 
 class Feedback:
@@ -29,7 +40,7 @@ class Feedback:
         self._sums: dict[str, _Sum] = {}
         self._since = 0
 
-    def note(self, agent: str, *, error: bool, now: int) -> bool:
+    def note(self, agent: str, *, error: bool, now: int, status: int | None = None) -> bool:
         """Count one call. True when it is the first of a window."""
         with self._lock:
             first = not self._sums
@@ -40,6 +51,7 @@ class Feedback:
             entry = self._sums.setdefault(agent, _Sum())
             entry.requests += 1
             entry.errors += error
+            entry.rate_limited += error and status == 429
             return first
 
     def due(self) -> int | None:
@@ -57,6 +69,7 @@ class Feedback:
                 "requests": one.requests,
                 "errors": one.errors,
                 "window_seconds": round(window, 3),
+                **({"rate_limited": one.rate_limited} if one.rate_limited else {}),
             }
             for agent, one in sums.items()
         ]

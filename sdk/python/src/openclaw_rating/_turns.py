@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _calls as calls
 from ._errors import OpenClawError, RateLimitError
+from ._feedback import status_of
 from ._local import SECOND
 
 if TYPE_CHECKING:
@@ -108,8 +109,9 @@ class Turn:
 
     def answered(self, response: Any) -> None:
         """Take in a response of the server. A rejection counts, even if the client repeats the request."""
-        status = getattr(response, "status_code", None)
-        if isinstance(status, int) and self._state.get("status") not in REJECTIONS:
+        status = status_of(response)
+        stays_rejected = self._state.get("status") in REJECTIONS and status != 402
+        if status is not None and not stays_rejected:
             names = [name for name in map(str.lower, response.headers) if "retry-after" in name or "ratelimit" in name]
             self._change(status=status, headers={name: response.headers[name] for name in names[:MOST_HEADERS]})
 

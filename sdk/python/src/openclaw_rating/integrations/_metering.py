@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from .._bound import priced
+from .._feedback import status_of
 from .._local import SECOND
 from .._observe import ModelCall
 from .._usage import Progress
@@ -91,7 +92,8 @@ class MeteredCall:
         self._ended = True
         seconds = (self._core.now() - self._started) / SECOND
         kind = None if error is None else type(error).__name__
+        response = getattr(error, "response", None)
         if (turn := self.progress.turn) is not None:
-            turn.answered(getattr(error, "response", None))
+            turn.answered(response)
         call = ModelCall(self._model, self.agent, seconds, self.progress.usage, error=kind)
-        self._core.note_model_call(call, pooled=turn is not None)
+        self._core.note_model_call(call, pooled=turn is not None, status=status_of(response))
