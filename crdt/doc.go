@@ -1,6 +1,9 @@
 // Package crdt holds the replicated facts of clawd and their one binary
 // encoding, for the disk and for the wire.
 //
+// Other packages drive it: internal/core/bucket owns the rows, internal/core/register the registers, and
+// internal/core/replication merges what peers send.
+//
 // # Facts
 //
 // A fact is a Row (what one run consumed under one key), a Register (a value of which the last write

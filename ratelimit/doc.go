@@ -4,6 +4,9 @@
 // consumption of its peers to its own bucket. Nodes replicate only consumption. Each node derives the level of a
 // [Bucket] from it, so two levels differ by the consumption that is still in transit.
 //
+// The limiter of a node is internal/core/bucket, which owns the buckets and calls this package for each decision.
+// internal/core/rights divides strict limits among the nodes.
+//
 // The package reads no clock, starts no goroutine and does no I/O. An admission does not allocate. The argument now is
 // the monotonic clock of this node in nanoseconds; it must be positive, and should start with the process.
 //

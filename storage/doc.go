@@ -1,6 +1,9 @@
 // Package storage keeps the replicated state of one node on disk: cells of counters, registers,
 // the by-seq index that peers pull from, and the version vector entry of each run.
 //
+// Other packages drive it: internal/core/replication fills the batches, internal/cluster/flush commits
+// them and watches the disk, and node opens the store.
+//
 // # Responsibility
 //
 // A Batch collects the writes of one flush or one received page. Store.Commit makes them
