@@ -1,4 +1,4 @@
-# `make gosec` checks the shipped code, without tests and tools. Each exception has its reason here and in
+# `make lint PART=gosec` checks the shipped code, without tests and tools. Each exception has its reason here and in
 # test/abuse/README.md.
 version: "2"
 

@@ -74,7 +74,7 @@ for module in cluster network observability; do
 	ok
 done
 
-# terraform-apply-test applies the example quickstart.
+# terraform/test/apply applies the example quickstart.
 for module in modules/{user-data,network,cluster,observability} examples/{minimal,complete}; do
 	step "$module"
 	# With the override, only modules need to be initialised.

@@ -9,7 +9,11 @@ permissions:
   contents: read
 
 jobs:
-  release-check:
+  tier:
+    strategy:
+      fail-fast: false
+      matrix:
+        tier: [release-check, search]
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     steps:
@@ -22,7 +26,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2 # The Makefile installs Helm, Terraform and Traefik with it.
         with:
           init-shell: none
-      - run: sudo --preserve-env env "PATH=$PATH" make release-check
+      - run: sudo --preserve-env env "PATH=$PATH" make ${{ matrix.tier }}
 
   vulnerabilities:
     runs-on: ubuntu-24.04

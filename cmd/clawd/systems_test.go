@@ -25,7 +25,7 @@ type importerFunc func(path string) (*types.Package, error)
 
 func (f importerFunc) Import(path string) (*types.Package, error) { return f(path) }
 
-// TestCompilesForOtherSystems checks the types of clawd with the files that each system selects. A build, as by `make cross`, would
+// TestCompilesForOtherSystems checks the types of clawd with the files that each system selects. A build, as by `make build-test`, would
 // take minutes, because it compiles every dependency again.
 func TestCompilesForOtherSystems(t *testing.T) {
 	t.Parallel()

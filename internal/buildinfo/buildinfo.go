@@ -14,7 +14,7 @@ var (
 	commit  string
 )
 
-// unreleased is the version of a build without a tag or linker flags. `make version` copies the number from the changelog.
+// unreleased is the version of a build without a tag or linker flags. `make generate` copies the number from the changelog.
 const unreleased = "v0.7.0+dev"
 
 // Info describes a build. Its JSON form is what `clawd version -o json` prints.

@@ -58,7 +58,7 @@ func TestEveryPartHasTheVersionOfTheChangelog(t *testing.T) {
 				t.Fatal(err)
 			}
 		default:
-			t.Errorf("%s says %q, but the newest release is %s: run make version", c.file, stated.FindString(text), release)
+			t.Errorf("%s says %q, but the newest release is %s: run make generate", c.file, stated.FindString(text), release)
 		}
 	}
 }

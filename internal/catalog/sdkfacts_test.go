@@ -32,7 +32,7 @@ type sdkFile struct{ path, head, flag, number, row string }
 var sdkFiles = []sdkFile{
 	{
 		path: "../../sdk/python/src/openclaw_rating/_facts.py",
-		head: `"""Facts about models. Generated from internal/catalog/facts.tsv by make facts; do not edit.
+		head: `"""Facts about models. Generated from internal/catalog/facts.tsv by make generate; do not edit.
 
 Each expression is searched in the provider, a tab and the model, in lower case. In a list, the first match applies.
 """
@@ -46,7 +46,7 @@ import re
 	},
 	{
 		path: "../../sdk/typescript/src/facts.ts",
-		head: `// Facts about models. Generated from internal/catalog/facts.tsv by make facts; do not edit.
+		head: `// Facts about models. Generated from internal/catalog/facts.tsv by make generate; do not edit.
 // Each expression is searched in the provider, a tab and the model, in lower case. In a list, the first match applies.
 // biome-ignore-all format: one fact in each line
 
@@ -101,7 +101,7 @@ func TestTheSDKsHaveTheFacts(t *testing.T) {
 			}
 		}
 		if got, err := os.ReadFile(file.path); err != nil || string(got) != want {
-			t.Errorf("%s differs from facts.tsv: run make facts (%v)", file.path, err)
+			t.Errorf("%s differs from facts.tsv: run make generate (%v)", file.path, err)
 		}
 	}
 }

@@ -7,6 +7,6 @@
 //
 // TestDeployedSettings calls clusters with the settings of the package, the Helm chart and the Terraform module.
 //
-// The package contains only tests. `make abuse` writes the table of test/abuse/README.md; the short form, part
-// of `make abuse-short`, asserts no latency. Every connection goes to a loopback address, bounded in number and time.
+// The package contains only tests. `make abuse FORM=long` writes the table of test/abuse/README.md; the short form, part
+// of `make abuse`, asserts no latency. Every connection goes to a loopback address, bounded in number and time.
 package abuse

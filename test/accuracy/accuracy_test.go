@@ -48,14 +48,14 @@ func TestPartitionsStayBesideTheModel(t *testing.T) {
 	}
 }
 
-// The page shows what the code does now; `make accuracy` brings it up to date.
+// The page shows what the code does now; `make generate` brings it up to date.
 func TestThePageIsUpToDate(t *testing.T) {
 	page, err := os.ReadFile("../../test/chaos/README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if want := Part(SyncRows(), CutRows()); !strings.Contains(string(page), want) {
-		t.Errorf("test/chaos/README.md differs; make accuracy writes\n%s", want)
+		t.Errorf("test/chaos/README.md differs; make generate writes\n%s", want)
 	}
 }
 

@@ -14,13 +14,13 @@ import (
 	"github.com/openclaw/clawd/tools/dashboards"
 )
 
-// TestTheFilesAreWhatIsGenerated: `make dashboards` after each change.
+// TestTheFilesAreWhatIsGenerated: `make generate` after each change.
 func TestTheFilesAreWhatIsGenerated(t *testing.T) {
 	files, err := dashboards.Files(root)
 	must(t, err)
 	for name, want := range files {
 		if got, err := os.ReadFile(filepath.Join(root, name)); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%s is not what `make dashboards` writes (%v)", name, err)
+			t.Errorf("%s is not what `make generate` writes (%v)", name, err)
 		}
 	}
 	for _, dir := range []string{dashboards.Directory, "deploy/helm/clawd/files/dashboards"} {

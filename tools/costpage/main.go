@@ -6,7 +6,7 @@
 //	bench/surge.json   (make bench-surge) ─┼─► internal/cli/cost/measured.json ─► docs/operate/cost.md
 //	clawd cost, clawd replay              ─┘
 //
-// Run it from the root of the repository: make cost.
+// Run it from the root of the repository: make generate.
 package main
 
 import (

@@ -71,7 +71,7 @@ func TestPageIsCurrent(t *testing.T) {
 	}
 	want := measuredTable(cost.Measure())
 	if _, part, _, err := marked.Between(string(page), "measured"); err != nil || part != want {
-		t.Errorf("%s has\n%s%v\nwant\n%s: run make cost", pageFile, part, err, want)
+		t.Errorf("%s has\n%s%v\nwant\n%s: run make generate", pageFile, part, err, want)
 	}
 }
 

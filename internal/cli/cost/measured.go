@@ -9,7 +9,7 @@ import (
 //go:embed measured.json
 var measured []byte
 
-// Measured are the benchmark results of clawd. `make cost` updates them; they are part of the
+// Measured are the benchmark results of clawd. `make generate` updates them; they are part of the
 // binary.
 type Measured struct {
 	// CPUAlone is the CPU time of a consume call on a node without peers, in µs, from the

@@ -17,7 +17,8 @@ from waiting import PATIENT
 
 # How long an example takes says something of the machine, not of the code.
 UNHURRIED = hypothesis_settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
-# Every run draws the same examples, so that a failure is caused by the change. `make sdk-properties` draws new ones.
+# Every run draws the same examples, so that a failure is caused by the change.
+# `make sdk-python FORM=search` draws new ones.
 hypothesis_settings.register_profile("fixed", UNHURRIED, derandomize=True, database=None)
 hypothesis_settings.register_profile("random", UNHURRIED, derandomize=False, max_examples=2000)
 hypothesis_settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "fixed"))

@@ -1,4 +1,4 @@
-"""Agent frameworks and limiter libraries, the real ones: `make sdk-latest` installs them."""
+"""Agent frameworks and limiter libraries, the real ones: `make sdk-python FORM=search` installs them."""
 
 # pyright: reportMissingImports=false
 

@@ -105,7 +105,7 @@ def test_no_node_is_a_stricter_limit_and_not_a_failure(program: Any, key: str) -
 def prometheus(tmp_path: Path) -> Iterator[tuple[str, Any]]:
     """A Prometheus, started once it is known what to scrape."""
     binary = shutil.which("prometheus")
-    assert binary, "Debian's package prometheus is missing: make sdk-test installs it"
+    assert binary, "Debian's package prometheus is missing: make sdk-python sdk-typescript installs it"
     address = f"127.0.0.1:{_free_port()}"
     process: list[subprocess.Popen[bytes]] = []
 

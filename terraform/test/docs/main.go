@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	begin = "<!-- inputs and outputs: written by make terraform-docs -->"
+	begin = "<!-- inputs and outputs: written by make generate -->"
 	end   = "<!-- end -->"
 )
 
@@ -53,7 +53,7 @@ func refresh(dir string, check bool) error {
 	case next == string(text):
 		return nil
 	case check:
-		return fmt.Errorf("%s does not say what the variables say: run make terraform-docs", path)
+		return fmt.Errorf("%s does not say what the variables say: run make generate", path)
 	}
 	return os.WriteFile(path, []byte(next), 0o644)
 }

@@ -144,7 +144,7 @@ class Check:
 
 
 def main() -> None:
-    assert [name for _, name in socket.if_nameindex()] == ["lo"], "run this check with make providers-check"
+    assert [name for _, name in socket.if_nameindex()] == ["lo"], "run this check with make calls-test FORM=search"
     check = Check()
     table = [f"{'SDK':22}" + "".join(f"{name:>9}" for name in ("hosts", *OUTCOMES))]
     for sdk in SDKS:

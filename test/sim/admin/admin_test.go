@@ -26,7 +26,7 @@ func TestNoScheduleLiftsABudget(t *testing.T) {
 	}
 	run := func(seed uint64) {
 		if err := Run(seed, seen, nil); err != nil {
-			t.Errorf("seed %d: promise: %v\nmake sim-admin SEED=%d tells the story", seed, err, seed)
+			t.Errorf("seed %d: promise: %v\nmake sim PART=admin SEED=%d tells the story", seed, err, seed)
 		}
 	}
 	for seed := *first; seed < *first+*schedules && !t.Failed(); seed++ {

@@ -27,7 +27,7 @@ func TestNoScheduleBreaksAPromise(t *testing.T) {
 	}
 	run := func(seed uint64) {
 		if err := Run(seed, seen, nil); err != nil {
-			t.Errorf("seed %d: promise: %v (make sim-operation SEED=%[1]d tells the story)", seed, err)
+			t.Errorf("seed %d: promise: %v (make sim PART=operation SEED=%[1]d tells the story)", seed, err)
 		}
 	}
 	for i := range *schedules {

@@ -26,7 +26,7 @@ func TestNoScheduleBreaksAPromise(t *testing.T) {
 	}
 	for seed := *first; seed < *first+*schedules; seed++ {
 		if err := Run(seed, seen, nil); err != nil {
-			t.Fatalf("seed %d: promise: %v\nmake sim-store SEED=%d tells the story", seed, err, seed)
+			t.Fatalf("seed %d: promise: %v\nmake sim PART=store SEED=%d tells the story", seed, err, seed)
 		}
 	}
 	exploreNewSeeds(t, seen)
@@ -47,7 +47,7 @@ func exploreNewSeeds(t *testing.T, seen Seen) {
 	seed := start
 	for ; time.Now().Before(end); seed++ {
 		if err := Run(seed, seen, nil); err != nil {
-			t.Errorf("seed %d: promise: %v\nmake sim-store SEED=%d tells the story", seed, err, seed)
+			t.Errorf("seed %d: promise: %v\nmake sim PART=store SEED=%d tells the story", seed, err, seed)
 		}
 	}
 	t.Logf("%d schedules from seed %d", seed-start, start)

@@ -1,6 +1,6 @@
 // Command write puts the dashboards, and the copies that the Helm chart needs of
 // them and of the rules, where they are committed. Run it at the root of the
-// repository: `make dashboards`.
+// repository: `make generate`.
 package main
 
 import (

@@ -1,5 +1,5 @@
 # Recording rules and alerts for clawd. `make observe-test` checks them, runs their unit tests (clawd.rules.test.yml) and evaluates them with a real Prometheus.
-# The Helm chart has a copy, which `make dashboards` writes.
+# The Helm chart has a copy, which `make generate` writes.
 groups:
   - name: clawd.records
     rules:

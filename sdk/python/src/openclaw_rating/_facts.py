@@ -1,4 +1,4 @@
-"""Facts about models. Generated from internal/catalog/facts.tsv by make facts; do not edit.
+"""Facts about models. Generated from internal/catalog/facts.tsv by make generate; do not edit.
 
 Each expression is searched in the provider, a tab and the model, in lower case. In a list, the first match applies.
 """
