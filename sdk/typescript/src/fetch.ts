@@ -154,7 +154,7 @@ function denial({ message, retryAfterMs }: RateLimitError, anthropic: boolean): 
 }
 
 /** An error in the format of both providers. Without the header, their clients would retry, or sleep for hours. */
-function refusal(status: number, error: object, headers: Record<string, string> = {}): Response {
+function refusal(status: number, error: object, headers?: Record<string, string>): Response {
   return Response.json({ type: "error", error }, { status, headers: { "x-should-retry": "false", ...headers } });
 }
 
@@ -222,7 +222,7 @@ class BodyMeter {
   end(): Uint8Array {
     this.#complete = true;
     const passed = this.#events && this.#take(/$/g);
-    return passed && this.#hideUsage ? passed : new Uint8Array();
+    return (this.#hideUsage && passed) || new Uint8Array();
   }
 
   /** Read all complete events, and return those that the caller gets. */
