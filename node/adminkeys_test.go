@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
@@ -103,6 +104,7 @@ func TestAFileAdminSupersedesThoseOfANewMember(t *testing.T) {
 				cluster := open(t, o)
 				waitReady(t, cluster)
 				eventually(t, "the cluster knows its administrator", func() bool { return cluster.guard.HasFileAdmin(cluster.id.node.String()) })
+				<-time.After(time.Second) // The older of the two keeps its administrators.
 
 				o = peered(t, "b")
 				alone := open(t, o)

@@ -42,9 +42,9 @@ func admitted(t *testing.T, agent string, calls int, nodes ...*Node) (n int) {
 	return n
 }
 
-// The old cluster has three members, a pool, and a strict budget of which 30 are spent. The new one admits the other 60.
-func TestANewClusterStartsFromABackup(t *testing.T) {
-	t.Parallel()
+// archiveOfAnEndedCluster returns the backup of a cluster that has spent a part of its strict limits.
+func archiveOfAnEndedCluster(t *testing.T) string {
+t.Helper()
 	old := trio(t)
 	for _, put := range []struct {
 		path string
@@ -66,13 +66,18 @@ func TestANewClusterStartsFromABackup(t *testing.T) {
 	for _, n := range old {
 		closeNode(t, n)
 	}
+return archive
+}
 
-	for name, start := range map[string]func(*testing.T, Options) *Node{
-		"restore-from": func(t *testing.T, o Options) *Node {
+// The old cluster has three members, a pool, and a strict budget of which 30 are spent. The new one admits the other 60.
+func TestANewClusterStartsFromABackup(t *testing.T) {
+	t.Parallel()
+	for name, start := range map[string]func(*testing.T, Options, string) *Node{
+		"restore-from": func(t *testing.T, o Options, archive string) *Node {
 			o.Backups.RestoreFrom = archive
 			return open(t, o)
 		},
-		"restore": func(t *testing.T, o Options) *Node {
+		"restore": func(t *testing.T, o Options, archive string) *Node {
 			if _, err := RestoreWith(t.Context(), RestoreOptions{Source: archive, DataDir: o.DataDir, NewCluster: true}); err != nil {
 				t.Fatal(err)
 			}
@@ -81,9 +86,10 @@ func TestANewClusterStartsFromABackup(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
+archive := archiveOfAnEndedCluster(t)
 				first := peered(t, "a")
 				first.Cluster = "second"
-				nodes := []*Node{start(t, first)}
+				nodes := []*Node{start(t, first, archive)}
 				waitReady(t, nodes[0])
 				rate := 0
 				eventually(t, "the refilling limit is usable", func() bool { rate += admitted(t, "rate", 30, nodes...); return rate > 0 })

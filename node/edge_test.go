@@ -375,7 +375,7 @@ func (c tappedConn) Write(b []byte) (int, error) {
 
 func TestAnEdgeNodeNeedsTheCredentialsOfTheCluster(t *testing.T) {
 	t.Parallel()
-	ca, otherCA := newAuthority(t), newAuthority(t)
+	var ca, otherCA authority // created in the time of each subtest
 	secret := func(s string) func(*Options) { return func(o *Options) { o.PeerSecret = bytes.Repeat([]byte(s), 32) } }
 	certified := func(a *authority) func(*Options) {
 		return func(o *Options) { o.PeerTLS = a.node(o.Name, pki.NewNodeID()) }
@@ -386,12 +386,14 @@ func TestAnEdgeNodeNeedsTheCredentialsOfTheCluster(t *testing.T) {
 	}{
 		"secret":      {secret("a"), secret("b"), "another peer secret"},
 		"no secret":   {secret("a"), func(*Options) {}, "another peer secret"},
-		"certificate": {certified(ca), certified(otherCA), "certificate"},
+		"certificate": {certified(&ca), certified(&otherCA), "certificate"},
 		"gossip key":  {secret("a"), func(o *Options) { o.GossipKey = bytes.Repeat([]byte("x"), 16) }, "gossip key"},
 		"name":        {secret("a"), func(o *Options) { o.Cluster = "other" }, "name and the gossip key"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
+				ca = *newAuthority(t)
+otherCA = *newAuthority(t)
 				with := func(o Options, set func(*Options)) Options {
 					o.GossipKey = bytes.Repeat([]byte("k"), 16)
 					set(&o)

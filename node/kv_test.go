@@ -166,11 +166,11 @@ func TestWhatASyncPolicyTookIsGivenBackWhenTheDiskRefuses(t *testing.T) {
 // Nothing is written afterwards, so the engine has no reason of its own to compact.
 func TestDeletedAndExpiredValuesLeaveTheDiskOfAnIdleNode(t *testing.T) {
 	t.Parallel()
-	for name, end := range map[string]func(n *Node, key string) error{
-		"deleted": func(n *Node, key string) error {
+	for name, end := range map[string]func(t *testing.T, n *Node, key string) error{
+		"deleted": func(t *testing.T, n *Node, key string) error {
 			return n.public().DeleteKey(t.Context(), api.DefaultTenant, key, api.Condition{})
 		},
-		"expired": func(n *Node, key string) error {
+		"expired": func(t *testing.T, n *Node, key string) error {
 			return n.public().ExpireKey(t.Context(), api.DefaultTenant, key, time.Now().Add(time.Second))
 		},
 	} {
@@ -190,7 +190,7 @@ func TestDeletedAndExpiredValuesLeaveTheDiskOfAnIdleNode(t *testing.T) {
 				n = openReady(t, o)
 				eventually(t, "the values are in tables", func() bool { return tableBytes(o) >= values*size })
 				for i := range values {
-					if err := end(n, strconv.Itoa(i)); err != nil {
+					if err := end(t, n, strconv.Itoa(i)); err != nil {
 						t.Fatal(err)
 					}
 				}
