@@ -89,6 +89,10 @@ func (p *Process) Join(_ context.Context, addresses []string) (int, error) {
 
 // Forget implements api.Cluster.
 func (s *Service) Forget(ctx context.Context, r wire.ForgetRequest) (wire.ForgetResponse, error) {
+	// A removal cannot be undone, and would take effect even if the disk refused it.
+	if err := s.Wait(ctx, s.replica.Node.RequestFlush()); err != nil {
+		return wire.ForgetResponse{}, err
+	}
 	name := r.Member
 	info, err := s.lookup(name)
 	// A member that refuses connections is shown as failed before gossip has confirmed that no other member reaches it.

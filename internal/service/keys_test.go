@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -9,6 +10,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/core/commit"
 )
 
 func TestOnlyLiveKeysCountAgainstTheMaximum(t *testing.T) {
@@ -50,4 +52,40 @@ func TestOnlyLiveKeysCountAgainstTheMaximum(t *testing.T) {
 			t.Error("the revoked key works again")
 		}
 	})
+}
+
+func TestAFailedRotationKeepsTheOldKey(t *testing.T) {
+	for failing := 1; failing <= 2; failing++ {
+		s := newService(t)
+		owner, _ := s.Guard.Identify(nil, true, s.Now().Wall)
+		key := must(s.Admin.CreateAPIKey(t.Context(), owner, wire.NewAPIKey{Role: "admin"}))
+		admin, _ := s.Guard.Identify([]byte(key.Key), true, s.Now().Wall)
+		wait, flushes := s.Wait, 0
+		s.Wait = func(ctx context.Context, w commit.Wait) error {
+			flushes++
+			s.replica.Node.Store.SetFull(flushes == failing)
+			return wait(ctx, w)
+		}
+		if _, err := s.Admin.RotateAPIKey(t.Context(), admin, key.ID, 0); err == nil {
+			t.Fatalf("flush %d has not failed", failing)
+		}
+		if _, verdict := s.Guard.Identify([]byte(key.Key), true, s.Now().Wall); verdict != access.Admitted {
+			t.Errorf("flush %d: the only known admin key has ended", failing)
+		}
+		if err := s.Admin.RevokeAPIKey(t.Context(), admin, key.ID); !errors.Is(err, api.ErrConflict) {
+			t.Errorf("flush %d: the revocation of the only known admin key: %v", failing, err)
+		}
+	}
+}
+
+func TestARefusedFirstKeyLocksNobodyOut(t *testing.T) {
+	s := newService(t)
+	s.Wait = func(context.Context, commit.Wait) error { return api.ErrUnavailable }
+	owner, _ := s.Guard.Identify(nil, true, s.Now().Wall)
+	if _, err := s.Admin.CreateAPIKey(t.Context(), owner, wire.NewAPIKey{Role: "admin"}); err == nil {
+		t.Fatal("the key is confirmed without the disk")
+	}
+	if _, verdict := s.Guard.Identify(nil, true, s.Now().Wall); verdict != access.Admitted {
+		t.Error("the node demands a key that nobody knows")
+	}
 }

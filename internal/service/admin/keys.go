@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -48,6 +49,11 @@ func (s *Admin) CreateAPIKey(ctx context.Context, by *access.Caller, k wire.NewA
 	}
 	if err := s.mayIssue(by, &r, 1); err != nil {
 		return wire.APIKey{}, err
+	}
+	if s.node.Guard.Keyless() { // the first key ends all access without a key, even if the disk refuses it
+		if err := s.node.Durably(ctx, s.replica.Node.RequestFlush(), nil); err != nil {
+			return wire.APIKey{}, err
+		}
 	}
 	if k.Budget == "" && k.Models == "" {
 		return s.issue(ctx, r)
@@ -156,7 +162,21 @@ func (s *Admin) issueAll(ctx context.Context, records []access.KeyRecord) ([]wir
 		keys[i] = s.showKey(&access.Key{ID: secret.ID(), KeyRecord: r, Ends: r.Expires})
 		keys[i].Key = secret.Reveal()
 	}
-	return keys, s.putKeys(ctx, registers)
+	err := s.putKeys(ctx, registers)
+	if err != nil {
+		s.withdraw(keys...)
+	}
+	return keys, err
+}
+
+// withdraw deletes new admin keys whose secrets reach nobody. Such a key would permit the revocation
+// of the last usable admin key.
+func (s *Admin) withdraw(keys ...wire.APIKey) {
+	for i := range keys {
+		if access.Role(keys[i].Role) == access.Admin {
+			s.forgetSetting(keys[i].ID)
+		}
+	}
 }
 
 // putKeys stores records or endings of keys, and waits for the disk.
@@ -215,8 +235,29 @@ func (s *Admin) RotateAPIKey(ctx context.Context, by *access.Caller, id string, 
 	if old.Ends != 0 {
 		ending.At = min(ending.At, old.Ends)
 	}
-	_, wait, err := s.replica.Config.PutSetting(s.node.Now(), keyRegister(id+access.ReplacedSuffix), ending.Encode(), nil)
-	return fresh, s.node.Durably(ctx, wait, err)
+	if err := s.endReplaced(ctx, &old, ending); err != nil {
+		s.withdraw(fresh)
+		return wire.APIKey{}, err
+	}
+	return fresh, nil
+}
+
+// endReplaced ends a rotated key. After an error, the key keeps its earlier end, because the caller
+// does not learn the secret of its successor.
+func (s *Admin) endReplaced(ctx context.Context, old *access.Key, ending access.Ending) error {
+	name := old.ID + access.ReplacedSuffix
+	_, wait, err := s.replica.Config.PutSetting(s.node.Now(), keyRegister(name), ending.Encode(), nil)
+	err = s.node.Durably(ctx, wait, err)
+	if err == nil {
+		return nil
+	}
+	if old.Ends == old.Expires {
+		s.forgetSetting(name)
+		return err
+	}
+	ending.At = old.Ends // the grace of an earlier rotation
+	_, _, failed := s.replica.Config.PutSetting(s.node.Now(), keyRegister(name), ending.Encode(), nil)
+	return errors.Join(err, failed)
 }
 
 // RevokeAPIKey implements api.AccessControl.

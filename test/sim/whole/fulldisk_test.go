@@ -3,6 +3,7 @@ package whole
 import (
 	"crypto/rand"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -49,5 +50,25 @@ func TestRefusedDeletionsAreStoredOnceTheyFit(t *testing.T) {
 		pass(time.Minute)
 		s.fillDisk(24 << 20)
 		within(t, 3*time.Minute, "the node writes again", func() bool { return s.succeeds("PUT /v1/kv/probe", "1") })
+	})
+}
+
+func TestARefusedForgetHasNoEffect(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		w := newWorld(t, 0)
+		sites := w.cluster("us1", "us2")
+		full, stopped := sites[0], sites[1]
+		full.must("PUT /v1/kv/k?replicas=all", "1")
+		id := full.member("us2").Node
+		stopped.stop()
+		full.fillDisk(24 << 20)
+		if status, answer := full.call("POST /v1/cluster/forget", `{"member":"us2"}`); status != http.StatusServiceUnavailable {
+			t.Errorf("the command answered %d %s", status, answer)
+		}
+		full.freeDisk()
+		pass(time.Second)
+		if got := stopped.start().member("us2").Node; got != id {
+			t.Error("the member was forgotten")
+		}
 	})
 }
