@@ -1,6 +1,6 @@
 package mutant
 
-// memberChanges are bugs that the generated histories of whole nodes must find.
+// memberChanges are bugs that the histories of whole nodes must find.
 var memberChanges = []Mutant{
 	ofMembers("leavefirst", "a node leaves although no member has its data",
 		Edit{"internal/cluster/peering.(*Exchange).AwaitHeir", "len(others) == 0", "true"}),
@@ -8,11 +8,20 @@ var memberChanges = []Mutant{
 		Edit{"internal/core/replication.(*State).admit", "len(voters) > 0", "false"}),
 	ofMembers("twodivisions", "merged clusters keep both divisions of their strict budgets",
 		Edit{"internal/core/rights.(*Rosters).Overdivided", "2+rounding", "100+rounding"}),
+	ofMembers("spentexcess", "merged clusters spend both budgets while a member cannot write",
+		Edit{"internal/feature/replica.(*Rights).divideAfterMerge", "Withhold(true)", "Withhold(false)"}),
+	{
+		Name:   "minoritylease",
+		Why:    "most of the live members suffice for the lease of a majority write",
+		Edits:  []Edit{{"internal/service/kvstore.decidedStore.Suffice", "<= 0", "<= 100"}},
+		Breaks: []string{Failed},
+		Test:   "test/sim/whole.TestAMinorityOfTwoUndoesNoLock", Seeds: 1,
+	},
 }
 
 func ofMembers(name, why string, edit Edit) Mutant {
 	return Mutant{
 		Name: name, Why: why, Edits: []Edit{edit}, Breaks: []string{Failed},
-		Test: "test/sim/whole.TestGeneratedChangesOfMembersKeepTheLedger", Seeds: 12,
+		Test: "test/sim/whole.TestGeneratedChangesOfMembersKeepTheLedger", Seeds: 40,
 	}
 }

@@ -110,6 +110,9 @@ func (d *decision) applyIfFirst(w *Write, r *Result) Verdict {
 	if lease == nil {
 		return verdict
 	}
+	if !d.Store.Suffice(lease.Grantors(), w) {
+		return Again
+	}
 	if !d.batch.Apply(w, r, func() bool { return d.Now().Mono < lease.Until() }) {
 		return Again
 	}

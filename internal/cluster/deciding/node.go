@@ -38,6 +38,8 @@ type Store interface {
 	Position() string
 	// Disk reports whether writes are slow to reach the disk, and whether they fail.
 	Disk() (slow, fails bool)
+	// Suffice reports whether a lease from these members allows this node to execute a write.
+	Suffice(grantors []decider.Member, w *Write) bool
 	// Begin returns a batch without writes.
 	Begin(ctx context.Context) Batch
 }

@@ -136,6 +136,9 @@ func (t *Table) Lease(now int64) *Lease {
 // Until returns the end of the lease.
 func (l *Lease) Until() int64 { return l.round.Began + Term }
 
+// Grantors returns the other members that have granted the lease. The caller must not change them.
+func (l *Lease) Grantors() []Member { return l.round.With }
+
 // Admits reports whether the sender of a write still waited for it when the lease began.
 // Release 0.6.0 names no epoch.
 func (l *Lease) Admits(sender Member, epoch uint64) bool {

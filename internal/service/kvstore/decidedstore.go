@@ -3,6 +3,7 @@ package kvstore
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -88,6 +89,19 @@ func (d decidedStore) Position() string {
 // Disk implements deciding.Store.
 func (d decidedStore) Disk() (slow, fails bool) {
 	return d.s.node.WritesAreSlow(), d.s.node.WritesFail()
+}
+
+// Suffice implements deciding.Store. A lease needs only most of the live members, which a minority
+// has while gossip drops the others one by one. A write that the minority executed would not be
+// confirmed, but its later version would undo a write that the majority has confirmed.
+func (d decidedStore) Suffice(grantors []decider.Member, w *deciding.Write) bool {
+	if w.Replicas != api.ReplicasMajority && w.Replicas != api.ReplicasAll {
+		return true
+	}
+	hasGranted := func(n crdt.NodeID) bool {
+		return slices.ContainsFunc(grantors, func(m decider.Member) bool { return crdt.NodeID(m.Node) == n })
+	}
+	return d.s.missingVotes(hasGranted) <= 0
 }
 
 // Begin implements deciding.Store.
