@@ -1,6 +1,6 @@
 // Package client calls a clawd node through its public REST API.
 //
-// A Client has the addresses of nodes, or that of a load balancer. It calls the first healthy one.
+// A Client takes a list of addresses, of nodes or of a load balancer, and calls the first healthy one.
 // It is safe for concurrent use, and keeps connections alive between calls. A program that opens
 // holds calls Client.Close before it ends, so that no settlement is lost.
 //

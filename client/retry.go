@@ -20,7 +20,8 @@ func retry[T any](ctx context.Context, t *transport, c call, attempt func(contex
 	once := c.repeatable || c.idempotencyKey(ctx) != ""
 	for n := 0; ; n++ {
 		v, err := tryEachNode(ctx, t, c, once, attempt)
-		if err == nil || n >= t.opts.MaxRetries || ctx.Err() != nil || !retryable(c.method, once, err) {
+		isLast := n >= t.opts.MaxRetries || ctx.Err() != nil
+		if err == nil || isLast || !retryable(c.method, once, err) {
 			return v, err
 		}
 		pause := jitter(t.opts.Backoff(n))
@@ -49,7 +50,10 @@ func tryEachNode[T any](ctx context.Context, t *transport, c call, once bool, at
 		v, err := attempt(ctx, c)
 		t.noteOutcome(c.base, err)
 		isLast := len(tried)+1 == len(t.addresses.urls) || ctx.Err() != nil
-		if isLast || !isUnanswered(err) || (!hadNoEffect(err) && !retryable(c.method, once, err)) {
+		if isLast || !isUnanswered(err) {
+			return v, err
+		}
+		if mayRepeat := hadNoEffect(err) || retryable(c.method, once, err); !mayRepeat {
 			return v, err
 		}
 		tried = append(tried, c.base)

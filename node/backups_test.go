@@ -44,7 +44,7 @@ func admitted(t *testing.T, agent string, calls int, nodes ...*Node) (n int) {
 
 // archiveOfAnEndedCluster returns the backup of a cluster that has spent a part of its strict limits.
 func archiveOfAnEndedCluster(t *testing.T) string {
-t.Helper()
+	t.Helper()
 	old := trio(t)
 	for _, put := range []struct {
 		path string
@@ -66,7 +66,7 @@ t.Helper()
 	for _, n := range old {
 		closeNode(t, n)
 	}
-return archive
+	return archive
 }
 
 // The old cluster has three members, a pool, and a strict budget of which 30 are spent. The new one admits the other 60.
@@ -86,7 +86,7 @@ func TestANewClusterStartsFromABackup(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
-archive := archiveOfAnEndedCluster(t)
+				archive := archiveOfAnEndedCluster(t)
 				first := peered(t, "a")
 				first.Cluster = "second"
 				nodes := []*Node{start(t, first, archive)}

@@ -393,7 +393,7 @@ func TestAnEdgeNodeNeedsTheCredentialsOfTheCluster(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				ca = *newAuthority(t)
-otherCA = *newAuthority(t)
+				otherCA = *newAuthority(t)
 				with := func(o Options, set func(*Options)) Options {
 					o.GossipKey = bytes.Repeat([]byte("k"), 16)
 					set(&o)

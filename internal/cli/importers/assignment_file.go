@@ -17,7 +17,7 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// AssignmentColumns are the meanings of the columns of a file of assignments, beside those of limits.
+// AssignmentColumns are the fixed columns of a file of assignments. Any further column names a limit.
 var AssignmentColumns = []string{"agent", "policy", "month_start"}
 
 // assignmentHeaders are the keys of the usual headers, the best first.

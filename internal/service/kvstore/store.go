@@ -1,5 +1,5 @@
 // Package kvstore implements the interfaces of package api for the key-value store: keys, transactions, sessions, conditional writes,
-// writes that wait for replicas, and change streams. The data are those of internal/feature/keyvalue.
+// writes that wait for replicas, and change streams. Package keyvalue keeps the data.
 //
 // A [Store] is safe for concurrent use. A write is on disk when its call returns, except with [Store.Transact] and
 // [Store.TransactAsync], which return a commit to wait for.

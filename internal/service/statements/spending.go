@@ -142,7 +142,7 @@ func (sp *Spending) CorrectForecast(agent string, l *ratelimit.LimitState) error
 	return err
 }
 
-// CorrectForecast is that of Spending for a caller that has no use for an error: without a statement, the budget's own trend stays.
+// CorrectForecast calls Spending.CorrectForecast, and logs its error. The budget's own trend then stays.
 func (s *Statements) CorrectForecast(q *ratelimit.Request, l *ratelimit.LimitState) {
 	if err := s.SpendingOf(q.Tenant).CorrectForecast(q.Agent, l); err != nil {
 		s.node.Logger.Warn("cannot read the usage for a forecast", "limit", l.Rule.Label, "error", err)

@@ -1,4 +1,4 @@
-// Package statements implements the interfaces of package api that read or correct bills. The ledger is that of
+// Package statements implements the interfaces of package api that read or correct bills. It works on the ledger in
 // internal/feature/billing.
 //
 // [Statements] is safe for concurrent use, and bounds the statements that a node computes at a time. A correction is on disk when

@@ -23,7 +23,7 @@ export async function wholeStatement(
   while (whole.next && !wantsPage) {
     const { next, ...before } = whole;
     const page = await get({ ...query, after: next });
-    // Other pages than those of agents have the total of all pages.
+    // A page of agents has its own total. Any other page has the whole total.
     const isPartial = page.items.some((item) => item.agent);
     whole = {
       ...before,

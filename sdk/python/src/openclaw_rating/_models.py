@@ -773,7 +773,7 @@ class UsageReport:
         )
 
     def _followed_by(self, page: UsageReport) -> UsageReport:
-        """Append the next page. Other pages than those of agents have the total of all pages."""
+        """Append the next page. A page of agents has its own total. Any other page has the whole total."""
         is_partial = any(item.get("agent") for item in page.items)
         total = Decimal(self.total) + Decimal(page.total if is_partial else 0)
         return replace(

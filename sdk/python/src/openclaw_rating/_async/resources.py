@@ -143,7 +143,7 @@ class AsyncAgents(_AsyncResource):
         return await self._call(calls.assignment("GET", agent))
 
     async def assignments(self, *, policy: str | None = None, prefix: str = "") -> AsyncIterator[Assignment]:
-        """Yield all assignments, or those of one policy, ordered by agent."""
+        """Yield the assignments, ordered by agent. `policy` selects one plan."""
         after: str | None = None
         while True:
             page = await self._call(calls.list_assignments(policy, prefix, after))

@@ -144,7 +144,7 @@ class Agents(_Resource):
         return self._call(calls.assignment("GET", agent))
 
     def assignments(self, *, policy: str | None = None, prefix: str = "") -> Iterator[Assignment]:
-        """Yield all assignments, or those of one policy, ordered by agent."""
+        """Yield the assignments, ordered by agent. `policy` selects one plan."""
         after: str | None = None
         while True:
             page = self._call(calls.list_assignments(policy, prefix, after))
