@@ -17,8 +17,9 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/test/virtual"
 )
+
+// The tests of this file use real sockets, because the Redis listener reads those in a way of its own on Linux.
 
 // redisConn is a client of Redis that shows replies as text.
 type redisConn struct {
@@ -128,12 +129,12 @@ func (c *testClock) advance(d time.Duration) { c.after.Add(int64(d)) }
 
 // The first replies are those of the manual of redis-cell.
 func TestThrottleRepliesAreThoseOfRedisCell(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		clock := testClock{start: time.Now()}
-		o := withRedis(t, "a")
-		o.Now = clock.now
-		c := dialRedis(t, open(t, o))
-		c.expect(`
+	t.Parallel()
+	clock := testClock{start: time.Now()}
+	o := withRedis(t, "a")
+	o.Now = clock.now
+	c := dialRedis(t, open(t, o))
+	c.expect(`
 		CL.THROTTLE user123 15 30 60 -> [0 16 15 -1 2]
 		cl.throttle user123 15 30 60 1 -> [0 16 14 -1 4]
 		CL.THROTTLE user123 15 30 60 0 -> [0 16 14 -1 4]
@@ -150,25 +151,24 @@ func TestThrottleRepliesAreThoseOfRedisCell(t *testing.T) {
 		CL.THROTTLE user123 15 0 60 -> -ERR limit has a number that is not between 1 and…
 		CL.THROTTLE user123 15 30 60 -9999999999999999 -> -ERR quantity must be between…
 	`)
-		random := rand.New(rand.NewPCG(1, 2))
-		for _, limit := range []cellLimit{{15, 30, 60}, {0, 1, 1}, {4, 1000, 1}, {99, 5, 1}, {2, 1, 3600}, {1000, 8, 3}} {
-			key := fmt.Sprintf("random-%d-%d-%d", limit.burst, limit.count, limit.period)
-			cell := cellBucket{cellLimit: limit}
-			for range 200 {
-				quantity := random.Int64N(limit.burst + 3)
-				if random.IntN(2) == 0 {
-					quantity = min(quantity, 1)
-				}
-				command := fmt.Sprintf("CL.THROTTLE %s %d %d %d %d", key, limit.burst, limit.count, limit.period, quantity)
-				if got, want := c.do(command), cell.throttle(clock.after.Load(), quantity); got != want {
-					t.Fatalf("%s after %v: got %s, want %s", command, time.Duration(clock.after.Load()), got, want)
-				}
-				if random.IntN(3) == 0 {
-					clock.advance(time.Duration(random.Int64N(2*limit.interval()/1e6+2)) * time.Millisecond)
-				}
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, limit := range []cellLimit{{15, 30, 60}, {0, 1, 1}, {4, 1000, 1}, {99, 5, 1}, {2, 1, 3600}, {1000, 8, 3}} {
+		key := fmt.Sprintf("random-%d-%d-%d", limit.burst, limit.count, limit.period)
+		cell := cellBucket{cellLimit: limit}
+		for range 200 {
+			quantity := random.Int64N(limit.burst + 3)
+			if random.IntN(2) == 0 {
+				quantity = min(quantity, 1)
+			}
+			command := fmt.Sprintf("CL.THROTTLE %s %d %d %d %d", key, limit.burst, limit.count, limit.period, quantity)
+			if got, want := c.do(command), cell.throttle(clock.after.Load(), quantity); got != want {
+				t.Fatalf("%s after %v: got %s, want %s", command, time.Duration(clock.after.Load()), got, want)
+			}
+			if random.IntN(3) == 0 {
+				clock.advance(time.Duration(random.Int64N(2*limit.interval()/1e6+2)) * time.Millisecond)
 			}
 		}
-	})
+	}
 }
 
 // cellLimit and cellBucket are the generic cell rate algorithm as redis-cell documents it.
@@ -207,13 +207,13 @@ func cellSeconds(ns int64) int64 {
 }
 
 func TestKeysForClientsOfRedis(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		clock := testClock{start: time.Now()}
-		o := withRedis(t, "a")
-		o.Now = clock.now
-		n := open(t, o)
-		c := dialRedis(t, n)
-		c.expect(`
+	t.Parallel()
+	clock := testClock{start: time.Now()}
+	o := withRedis(t, "a")
+	o.Now = clock.now
+	n := open(t, o)
+	c := dialRedis(t, n)
+	c.expect(`
 		PING -> PONG
 		PING hello -> hello
 		ECHO hello -> hello
@@ -288,39 +288,38 @@ func TestKeysForClientsOfRedis(t *testing.T) {
 		HELLO 3 -> [server clawd version…
 		GET missing -> nil
 	`)
-		clock.advance(2 * time.Second)
-		c.expect("EXISTS a -> 0")
-		clock.advance(58 * time.Second)
-		c.expect(`
+	clock.advance(2 * time.Second)
+	c.expect("EXISTS a -> 0")
+	clock.advance(58 * time.Second)
+	c.expect(`
 		INCR window -> 1
 		TTL window -> -1
 		SET fixed 0 EX 60 NX -> OK
 		INCR fixed -> 1
 	`)
-		if _, got := call[wire.Counter](t, "GET", n.HTTPAddr(), "/v1/kv/m", nil); got.Value != 0 {
-			t.Error(got)
-		}
-		c.expect(`INCRBY m 5 -> 5`)
-		if _, got := call[wire.Counter](t, "GET", n.HTTPAddr(), "/v1/kv/m", nil); got.Value != 5 {
-			t.Errorf("the API reads %+v", got)
-		}
-		c.expect(`QUIT -> OK`)
-		if got := c.reply(); got != io.EOF.Error() {
-			t.Errorf("after QUIT: %s", got)
-		}
-	})
+	if _, got := call[wire.Counter](t, "GET", n.HTTPAddr(), "/v1/kv/m", nil); got.Value != 0 {
+		t.Error(got)
+	}
+	c.expect(`INCRBY m 5 -> 5`)
+	if _, got := call[wire.Counter](t, "GET", n.HTTPAddr(), "/v1/kv/m", nil); got.Value != 5 {
+		t.Errorf("the API reads %+v", got)
+	}
+	c.expect(`QUIT -> OK`)
+	if got := c.reply(); got != io.EOF.Error() {
+		t.Errorf("after QUIT: %s", got)
+	}
 }
 
 func TestScan(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		n := open(t, withRedis(t, "a"))
-		c := dialRedis(t, n)
-		want := map[string]bool{}
-		for i := range 25 {
-			c.do(fmt.Sprintf("SET user:%02d x", i))
-			want[fmt.Sprintf("user:%02d", i)] = true
-		}
-		c.expect(`
+	t.Parallel()
+	n := open(t, withRedis(t, "a"))
+	c := dialRedis(t, n)
+	want := map[string]bool{}
+	for i := range 25 {
+		c.do(fmt.Sprintf("SET user:%02d x", i))
+		want[fmt.Sprintf("user:%02d", i)] = true
+	}
+	c.expect(`
 		SET other x -> OK
 		SCAN 0 MATCH user:0? COUNT 100 -> [0 [user:00 user:01 user:02 user:03 user:04 user:05 user:06 user:07 user:08 user:09]]
 		SCAN 0 MATCH *:24 COUNT 100 -> [0 [user:24]]
@@ -331,119 +330,116 @@ func TestScan(t *testing.T) {
 		SCAN 0 MATCH -> -ERR syntax error in SCAN…
 		SCAN 0 MATCH [a] -> -ERR the pattern has…
 	`)
-		cursor, pages := "0", 0
-		for cursor != "0" || pages == 0 { // each page on another connection, as clients with a pool do
-			reply := strings.Trim(dialRedis(t, n).do("SCAN "+cursor+" MATCH user:*"), "[]")
-			next, names, _ := strings.Cut(reply, " [")
-			for _, name := range strings.Fields(names) {
-				if !want[name] {
-					t.Errorf("%s is listed twice, or does not match", name)
-				}
-				delete(want, name)
+	cursor, pages := "0", 0
+	for cursor != "0" || pages == 0 { // each page on another connection, as clients with a pool do
+		reply := strings.Trim(dialRedis(t, n).do("SCAN "+cursor+" MATCH user:*"), "[]")
+		next, names, _ := strings.Cut(reply, " [")
+		for _, name := range strings.Fields(names) {
+			if !want[name] {
+				t.Errorf("%s is listed twice, or does not match", name)
 			}
-			cursor = next
-			pages++
+			delete(want, name)
 		}
-		if len(want) > 0 || pages != 3 {
-			t.Errorf("%d pages, missing: %v", pages, want)
-		}
-	})
+		cursor = next
+		pages++
+	}
+	if len(want) > 0 || pages != 3 {
+		t.Errorf("%d pages, missing: %v", pages, want)
+	}
 }
 
 // Replies come in the order of the commands, whatever they wait for.
 func TestPipelines(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		clock := testClock{start: time.Now()}
-		o := withRedis(t, "a")
-		o.Now = clock.now
-		c := dialRedis(t, open(t, o))
-		var script strings.Builder
-		var want []string
-		add := func(reply string, args ...string) {
-			script.WriteString(redisCommand(args...))
-			want = append(want, reply)
+	t.Parallel()
+	clock := testClock{start: time.Now()}
+	o := withRedis(t, "a")
+	o.Now = clock.now
+	c := dialRedis(t, open(t, o))
+	var script strings.Builder
+	var want []string
+	add := func(reply string, args ...string) {
+		script.WriteString(redisCommand(args...))
+		want = append(want, reply)
+	}
+	for i := range 2000 {
+		add(strconv.Itoa(i+1), "INCR", "n")
+		if i%100 == 0 {
+			add("OK", "SET", "s", strconv.Itoa(i))
+			add(strconv.Itoa(i), "GET", "s")
+			add(strconv.Itoa(i+5), "INCRBY", "s", "5")
+			add("OK", "SET", "s", "text")
+			add("-ERR value is not an integer or out of range", "INCR", "s")
+			add("1", "DEL", "s", "s")
+			add(fmt.Sprintf("[0 100 %d -1 %d]", 99-i/100, 3600*(i/100+1)), "CL.THROTTLE", "agent", "99", "1", "3600")
 		}
-		for i := range 2000 {
-			add(strconv.Itoa(i+1), "INCR", "n")
-			if i%100 == 0 {
-				add("OK", "SET", "s", strconv.Itoa(i))
-				add(strconv.Itoa(i), "GET", "s")
-				add(strconv.Itoa(i+5), "INCRBY", "s", "5")
-				add("OK", "SET", "s", "text")
-				add("-ERR value is not an integer or out of range", "INCR", "s")
-				add("1", "DEL", "s", "s")
-				add(fmt.Sprintf("[0 100 %d -1 %d]", 99-i/100, 3600*(i/100+1)), "CL.THROTTLE", "agent", "99", "1", "3600")
-			}
+	}
+	written := make(chan error, 1)
+	go func() {
+		_, err := io.WriteString(c, script.String())
+		written <- err
+	}()
+	for i, w := range want {
+		if got := c.reply(); got != w {
+			t.Fatalf("reply %d: got %s, want %s", i, got, w)
 		}
-		written := make(chan error, 1)
-		go func() {
-			_, err := io.WriteString(c, script.String())
-			written <- err
-		}()
-		for i, w := range want {
-			if got := c.reply(); got != w {
-				t.Fatalf("reply %d: got %s, want %s", i, got, w)
-			}
-		}
-		if err := <-written; err != nil {
-			t.Fatal(err)
-		}
-	})
+	}
+	if err := <-written; err != nil {
+		t.Fatal(err)
+	}
 }
 
 func TestAPipelineOfEqualThrottlesIsDecidedAndCountedInOrder(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		clock := testClock{start: time.Now()}
-		o := withRedis(t, "a")
-		o.Now = clock.now
-		n := open(t, o)
-		c := dialRedis(t, n)
-		var script strings.Builder
-		var want []string
-		for i := range 150 {
-			script.WriteString(redisCommand("CL.THROTTLE", "agent", "99", "1", "3600", "2"))
-			if i < 50 {
-				want = append(want, fmt.Sprintf("[0 100 %d -1 %d]", 98-2*i, 7200*(i+1)))
-			} else {
-				want = append(want, "[1 100 0 7200 360000]")
-			}
-			if i == 10 {
-				script.WriteString(redisCommand("CL.THROTTLE", "..", "99", "1", "3600", "2") + redisCommand("SET", "k", "v"))
-				want = append(want, "[0 100 98 -1 7200]", "OK")
-			}
+	t.Parallel()
+	clock := testClock{start: time.Now()}
+	o := withRedis(t, "a")
+	o.Now = clock.now
+	n := open(t, o)
+	c := dialRedis(t, n)
+	var script strings.Builder
+	var want []string
+	for i := range 150 {
+		script.WriteString(redisCommand("CL.THROTTLE", "agent", "99", "1", "3600", "2"))
+		if i < 50 {
+			want = append(want, fmt.Sprintf("[0 100 %d -1 %d]", 98-2*i, 7200*(i+1)))
+		} else {
+			want = append(want, "[1 100 0 7200 360000]")
 		}
-		if _, err := io.WriteString(c, script.String()); err != nil {
-			t.Fatal(err)
+		if i == 10 {
+			script.WriteString(redisCommand("CL.THROTTLE", "..", "99", "1", "3600", "2") + redisCommand("SET", "k", "v"))
+			want = append(want, "[0 100 98 -1 7200]", "OK")
 		}
-		for i, w := range want {
-			if got := c.reply(); got != w {
-				t.Fatalf("reply %d: got %s, want %s", i, got, w)
-			}
+	}
+	if _, err := io.WriteString(c, script.String()); err != nil {
+		t.Fatal(err)
+	}
+	for i, w := range want {
+		if got := c.reply(); got != w {
+			t.Fatalf("reply %d: got %s, want %s", i, got, w)
 		}
-		m := n.telemetry
-		got := [...]float64{testutil.ToFloat64(m.Allowed), testutil.ToFloat64(m.AllowedTokens), testutil.ToFloat64(m.Denied), testutil.ToFloat64(m.InlineApplied)}
-		if got != [...]float64{51, 102, 100, 151} {
-			t.Errorf("allowed, their tokens, denied and inline are %v", got)
-		}
-	})
+	}
+	m := n.telemetry
+	got := [...]float64{testutil.ToFloat64(m.Allowed), testutil.ToFloat64(m.AllowedTokens), testutil.ToFloat64(m.Denied), testutil.ToFloat64(m.InlineApplied)}
+	if got != [...]float64{51, 102, 100, 151} {
+		t.Errorf("allowed, their tokens, denied and inline are %v", got)
+	}
 }
 
 func TestRedisNeedsAKey(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		n := open(t, withRedis(t, "a"))
-		waitReady(t, n)
-		before := dialRedis(t, n)
-		before.expect("SET a x -> OK")
-		admin := firstKey(t, n)
-		before.expect("GET a -> -NOAUTH…")
+	t.Parallel()
+	n := open(t, withRedis(t, "a"))
+	waitReady(t, n)
+	before := dialRedis(t, n)
+	before.expect("SET a x -> OK")
+	admin := firstKey(t, n)
+	before.expect("GET a -> -NOAUTH…")
 
-		by, _ := n.guard.Identify([]byte(admin.Key), true, time.Now().UnixMilli())
-		reader, err := n.service.Admin.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: string(access.ReadOnly)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		c := dialRedis(t, n)
-		c.expect(`
+	by, _ := n.guard.Identify([]byte(admin.Key), true, time.Now().UnixMilli())
+	reader, err := n.service.Admin.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: string(access.ReadOnly)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := dialRedis(t, n)
+	c.expect(`
 		PING -> -NOAUTH…
 		HELLO 3 -> -NOAUTH…
 		AUTH wrong -> -WRONGPASS…
@@ -455,118 +451,113 @@ func TestRedisNeedsAKey(t *testing.T) {
 		HELLO 3 AUTH default ` + admin.Key + ` SETNAME me -> [server clawd…
 		CL.THROTTLE a 1 1 1 -> [0 2 1 -1 1]
 	`)
-		if err := n.service.Admin.RevokeAPIKey(t.Context(), by, reader.ID); err != nil {
-			t.Fatal(err)
-		}
-		late := dialRedis(t, n)
-		late.expect("AUTH " + reader.Key + " -> -WRONGPASS…")
+	if err := n.service.Admin.RevokeAPIKey(t.Context(), by, reader.ID); err != nil {
+		t.Fatal(err)
+	}
+	late := dialRedis(t, n)
+	late.expect("AUTH " + reader.Key + " -> -WRONGPASS…")
 
-		// A client without a key cannot make the node buffer a long command.
-		stranger := dialRedis(t, n)
-		if _, err := io.WriteString(stranger, "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1000000\r\n"); err != nil {
-			t.Fatal(err)
-		}
-		if got := stranger.reply(); !strings.Contains(got, "send AUTH before longer commands") {
-			t.Errorf("got %s", got)
-		}
-		if got := stranger.reply(); got != io.EOF.Error() {
-			t.Errorf("the connection continues: %s", got)
-		}
-	})
+	// A client without a key cannot make the node buffer a long command.
+	stranger := dialRedis(t, n)
+	if _, err := io.WriteString(stranger, "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1000000\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	if got := stranger.reply(); !strings.Contains(got, "send AUTH before longer commands") {
+		t.Errorf("got %s", got)
+	}
+	if got := stranger.reply(); got != io.EOF.Error() {
+		t.Errorf("the connection continues: %s", got)
+	}
 }
 
 func TestRedisAppliesQuotas(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		clock := testClock{start: time.Now()}
-		o := withRedis(t, "a")
-		o.Now = clock.now
-		n := open(t, o)
-		waitReady(t, n)
-		if _, _, err := n.service.PutTenant(t.Context(), "default", wire.NewTenant{Quota: wire.Quota{RequestsPerSecond: 10}}); err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	clock := testClock{start: time.Now()}
+	o := withRedis(t, "a")
+	o.Now = clock.now
+	n := open(t, o)
+	waitReady(t, n)
+	if _, _, err := n.service.PutTenant(t.Context(), "default", wire.NewTenant{Quota: wire.Quota{RequestsPerSecond: 10}}); err != nil {
+		t.Fatal(err)
+	}
+	c := dialRedis(t, n)
+	refused := 0
+	for range 50 {
+		if got := c.do("CL.THROTTLE a 1000 1000 1"); strings.HasPrefix(got, `-ERR tenant "default" has reached its quota of requests_per_second`) {
+			refused++
 		}
-		c := dialRedis(t, n)
-		refused := 0
-		for range 50 {
-			if got := c.do("CL.THROTTLE a 1000 1000 1"); strings.HasPrefix(got, `-ERR tenant "default" has reached its quota of requests_per_second`) {
-				refused++
-			}
-		}
-		if refused < 30 || refused > 45 {
-			t.Errorf("%d of 50 calls are refused at 10 a second", refused)
-		}
-	})
+	}
+	if refused < 30 || refused > 45 {
+		t.Errorf("%d of 50 calls are refused at 10 a second", refused)
+	}
 }
 
 // A page in a browser can send HTTP to any port of its machine, and choose the body.
 func TestRedisIgnoresWebPages(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		n := open(t, withRedis(t, "a"))
-		c := dialRedis(t, n)
-		if _, err := io.WriteString(c, "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 40\r\n\r\n"+redisCommand("SET", "a", "x")); err != nil {
-			t.Fatal(err)
-		}
-		if got := c.reply(); !strings.Contains(got, "Protocol error: expected '*', got 'P'") {
-			t.Errorf("got %s", got)
-		}
-		dialRedis(t, n).expect("GET a -> nil")
-	})
+	t.Parallel()
+	n := open(t, withRedis(t, "a"))
+	c := dialRedis(t, n)
+	if _, err := io.WriteString(c, "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 40\r\n\r\n"+redisCommand("SET", "a", "x")); err != nil {
+		t.Fatal(err)
+	}
+	if got := c.reply(); !strings.Contains(got, "Protocol error: expected '*', got 'P'") {
+		t.Errorf("got %s", got)
+	}
+	dialRedis(t, n).expect("GET a -> nil")
 }
 
 func TestNodesShareWhatClientsOfRedisCount(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		a := open(t, withRedis(t, "a"))
-		b := open(t, withRedis(t, "b", a))
-		waitReady(t, a, b)
-		meet(t, a, b)
-		onA, onB := dialRedis(t, a), dialRedis(t, b)
-		for range 5 {
-			onA.do("INCR visits")
-			onB.do("INCR visits")
-			onA.do("CL.THROTTLE agent 19 1 3600")
-			onB.do("CL.THROTTLE agent 19 1 3600")
-		}
-		eventually(t, "both nodes have all visits", func() bool { return onA.do("GET visits") == "10" && onB.do("GET visits") == "10" })
-		eventually(t, "both nodes know the whole consumption", func() bool {
-			return strings.HasPrefix(onA.do("CL.THROTTLE agent 19 1 3600 0"), "[0 20 10 ") && strings.HasPrefix(onB.do("CL.THROTTLE agent 19 1 3600 0"), "[0 20 10 ")
-		})
+	t.Parallel()
+	a := open(t, withRedis(t, "a"))
+	b := open(t, withRedis(t, "b", a))
+	waitReady(t, a, b)
+	meet(t, a, b)
+	onA, onB := dialRedis(t, a), dialRedis(t, b)
+	for range 5 {
+		onA.do("INCR visits")
+		onB.do("INCR visits")
+		onA.do("CL.THROTTLE agent 19 1 3600")
+		onB.do("CL.THROTTLE agent 19 1 3600")
+	}
+	eventually(t, "both nodes have all visits", func() bool { return onA.do("GET visits") == "10" && onB.do("GET visits") == "10" })
+	eventually(t, "both nodes know the whole consumption", func() bool {
+		return strings.HasPrefix(onA.do("CL.THROTTLE agent 19 1 3600 0"), "[0 20 10 ") && strings.HasPrefix(onB.do("CL.THROTTLE agent 19 1 3600 0"), "[0 20 10 ")
 	})
 }
 
 // A stop answers the commands that have arrived, and does not wait for idle connections.
 func TestStoppingTheRedisListener(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		n, err := Open(t.Context(), withRedis(t, "a"))
-		if err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	n, err := Open(t.Context(), withRedis(t, "a"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	waitReady(t, n)
+	idle, busy := dialRedis(t, n), dialRedis(t, n)
+	idle.expect("PING -> PONG")
+	var script strings.Builder
+	for range 500 {
+		script.WriteString(redisCommand("INCR", "n") + redisCommand("GET", "n"))
+	}
+	if _, err := io.WriteString(busy, script.String()); err != nil {
+		t.Fatal(err)
+	}
+	if got := busy.reply(); got != "1" {
+		t.Fatal(got)
+	}
+	closed := make(chan error, 1)
+	go func() { closed <- n.Close(context.Background()) }()
+	for i := 1; i < 1000; i++ {
+		if got, want := busy.reply(), strconv.Itoa(i/2+1); got != want {
+			t.Fatalf("reply %d: got %s, want %s", i, got, want)
 		}
-		waitReady(t, n)
-		idle, busy := dialRedis(t, n), dialRedis(t, n)
-		idle.expect("PING -> PONG")
-		var script strings.Builder
-		for range 500 {
-			script.WriteString(redisCommand("INCR", "n") + redisCommand("GET", "n"))
+	}
+	for _, c := range []*redisConn{idle, busy} {
+		if got := c.reply(); got != io.EOF.Error() {
+			t.Errorf("the connection continues: %s", got)
 		}
-		if _, err := io.WriteString(busy, script.String()); err != nil {
-			t.Fatal(err)
-		}
-		if got := busy.reply(); got != "1" {
-			t.Fatal(got)
-		}
-		closed := make(chan error, 1)
-		go func() { closed <- n.Close(context.Background()) }()
-		for i := 1; i < 1000; i++ {
-			if got, want := busy.reply(), strconv.Itoa(i/2+1); got != want {
-				t.Fatalf("reply %d: got %s, want %s", i, got, want)
-			}
-		}
-		for _, c := range []*redisConn{idle, busy} {
-			if got := c.reply(); got != io.EOF.Error() {
-				t.Errorf("the connection continues: %s", got)
-			}
-		}
-		if err := <-closed; err != nil {
-			t.Error(err)
-		}
-	})
+	}
+	if err := <-closed; err != nil {
+		t.Error(err)
+	}
 }
