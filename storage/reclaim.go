@@ -17,6 +17,9 @@ import (
 const sliceShare = 32
 
 func (e *pebbleEngine) reclaim(ctx context.Context, lower, upper []byte) error {
+	if err := e.shrinkLogs(); err != nil {
+		return err
+	}
 	for bytes.Compare(lower, upper) < 0 {
 		if err := cmp.Or(e.usable(), ctx.Err()); err != nil {
 			return err
@@ -31,6 +34,27 @@ func (e *pebbleEngine) reclaim(ctx context.Context, lower, upper []byte) error {
 			return err
 		}
 		lower = after(bytes.Clone(end))
+	}
+	return nil
+}
+
+// shrinkLogs frees the logs that Pebble keeps for reuse, if the disk has little space. Each flush
+// makes thriftyFS replace the oldest log by an empty file.
+func (e *pebbleEngine) shrinkLogs() error {
+	const keptLogs, negligibleBytes = memTablesStop + 2, 1 << 20
+	if !(thriftyFS{e.fs, e.dir}).lacksRoomFor(memTableBytes) {
+		return nil
+	}
+	for range keptLogs {
+		if err := e.usable(); err != nil {
+			return err
+		}
+		if logs := e.db.Metrics().WAL; logs.PhysicalSize+logs.ObsoletePhysicalSize < negligibleBytes {
+			return nil
+		}
+		if err := e.db.Flush(); err != nil {
+			return err
+		}
 	}
 	return nil
 }

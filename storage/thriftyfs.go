@@ -2,9 +2,9 @@ package storage
 
 import "github.com/cockroachdb/pebble/v2/vfs"
 
-// thriftyFS preallocates no space on a disk that has little. Each manual compaction begins a new
-// log, and Pebble keeps several logs of the size of a memtable. So the compactions that should free
-// a full disk would use up its reserve.
+// thriftyFS neither preallocates space nor reuses logs on a disk that has little space. Each manual
+// compaction begins a new log, and Pebble keeps several logs of the size of a memtable. So the
+// compactions that should free a full disk would use up its reserve.
 type thriftyFS struct {
 	vfs.FS
 	dir string
@@ -18,9 +18,21 @@ func (fs thriftyFS) Create(name string, category vfs.DiskWriteCategory) (vfs.Fil
 	return fs.wrap(fs.FS.Create(name, category))
 }
 
-// ReuseForWrite implements vfs.FS.
+// lacksRoomFor reports whether the disk cannot spare some bytes that hold no data.
+func (fs thriftyFS) lacksRoomFor(bytes uint64) bool {
+	free, _, err := diskUsage(fs.FS, fs.dir)
+	return err == nil && free/preallocationShare < bytes
+}
+
+// ReuseForWrite implements vfs.FS, whose contract allows a new file in place of the old file.
 func (fs thriftyFS) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	return fs.wrap(fs.FS.ReuseForWrite(old, name, category))
+	if !fs.lacksRoomFor(memTableBytes) {
+		return fs.wrap(fs.FS.ReuseForWrite(old, name, category))
+	}
+	if err := fs.Remove(old); err != nil {
+		return nil, err
+	}
+	return fs.Create(name, category)
 }
 
 // Unwrap implements vfs.FS.
@@ -40,7 +52,7 @@ type thriftyFile struct {
 
 // Preallocate implements vfs.File.
 func (f thriftyFile) Preallocate(offset, length int64) error {
-	if free, _, err := diskUsage(f.fs.FS, f.fs.dir); err == nil && free/preallocationShare < uint64(length) {
+	if f.fs.lacksRoomFor(uint64(length)) {
 		return nil
 	}
 	return f.File.Preallocate(offset, length)
