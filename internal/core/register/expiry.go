@@ -15,9 +15,13 @@ const (
 	expiryBatch = 256 // timers that are read at a time
 	// expiriesPerTick bounds one call of Expire, beyond the number of new timers.
 	expiriesPerTick = 20_000
-	// maxFired bounds the fired timers that wait for a flush.
-	maxFired = 1 << 18
+	// worthSpace is the size above which a value takes much more of the disk than its tombstone.
+	worthSpace = 1024
 )
+
+// maxFired bounds the fired timers that wait for a flush. Their tombstones fill about a quarter of
+// the buffer.
+func (s *Store) maxFired() int64 { return int64(max(s.opts.WaitingBytes/1024, expiryBatch)) }
 
 // tombstoneOf returns the tombstone of an expired value, with the same place in the index.
 func tombstoneOf(reg crdt.Register) crdt.Register {
@@ -64,7 +68,7 @@ func (s *Store) expireBatch(now crdt.Instant, queue byte, due deadlines) (more b
 		return false, err
 	}
 	for i, t := range timers {
-		if fired, err := s.fire(now, t, due); !fired || err != nil {
+		if handled, err := s.fire(now, t, due); !handled || err != nil {
 			s.cursors.include(timers[i : i+1])
 			return false, err
 		}
@@ -73,13 +77,22 @@ func (s *Store) expireBatch(now crdt.Instant, queue byte, due deadlines) (more b
 }
 
 // fire handles one timer, unless too much waits for the disk.
-func (s *Store) fire(now crdt.Instant, t storage.Timer, due deadlines) (fired bool, err error) {
+func (s *Store) fire(now crdt.Instant, t storage.Timer, due deadlines) (handled bool, err error) {
 	tx := s.node.Begin(now)
 	defer tx.End()
-	delaysWrites := s.Crowded() && !s.node.Store.Full()
-	if delaysWrites || len(s.timers.fired) >= maxFired {
+	waiting := s.unsavedFired.Load()
+	isBacklog := waiting >= s.maxFired()
+	delaysWrites := !s.node.Store.Full() && (isBacklog || s.Crowded())
+	if delaysWrites || waiting >= 2*s.maxFired() {
 		return false, nil
 	}
+	if isBacklog { // only the larger values behind these timers can make room for a flush
+		if head, _, err := s.Head(t.Key); err != nil || head.Size() < worthSpace {
+			s.cursors.skip(t)
+			return true, err
+		}
+	}
+	s.unsavedFired.Add(1)
 	s.timers.fired = append(s.timers.fired, t)
 	return true, s.expireValue(tx, t, due)
 }

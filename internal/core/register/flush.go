@@ -78,6 +78,7 @@ func (s *Store) Write(c Changes, batch *storage.Batch) {
 	for _, t := range c.timers.fired {
 		batch.DeleteTimer(t)
 	}
+	s.flushingFired = len(c.timers.fired)
 	s.flushingTimers = slices.Clip(c.timers.set)
 	for _, w := range c.writes {
 		stays := !w.fresh && s.leaveIndex(batch, w)
@@ -129,6 +130,9 @@ func (s *Store) leaveIndex(batch *storage.Batch, w *write) (stays bool) {
 func (s *Store) EndFlush(generation uint64) {
 	s.cursors.include(s.flushingTimers)
 	s.flushingTimers = nil
+	s.cursors.include(s.cursors.takeSkipped())
+	s.unsavedFired.Add(-int64(s.flushingFired))
+	s.flushingFired = 0
 	b := &s.buffer
 	b.mu.Lock()
 	defer b.mu.Unlock()

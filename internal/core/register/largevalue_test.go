@@ -185,3 +185,40 @@ func TestAValueBeyondTheBoundOfATransactionStaysRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestSmallKeysDoNotKeepALargeValueOnAFullDisk(t *testing.T) {
+	const small = 3000 // of which 1,024 may wait for a flush
+	w := NewWorld(t, 1, PerHour(1))
+	h := w.Nodes[0]
+	for i := range small {
+		h.PutFor(strconv.Itoa(i), "1", time.Minute)
+	}
+	h.PutFor("large", largeValue, 2*time.Minute)
+	h.Flush()
+	h.Configure(func(o *replica.Options) { o.WaitingBytes = 1 << 20 })
+	stored := func() (values, bytes int) {
+		err := h.Node.Store.Heads(string(crdt.SpaceKV), "", func(_ string, reg crdt.Register) bool {
+			values += min(reg.Size(), 1)
+			bytes += reg.Size()
+			return true
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return values, bytes
+	}
+	h.Node.Store.SetFull(true)
+	w.Pass(3 * time.Minute)
+	h.Tick(w.Now)
+	if values, bytes := stored(); values != small-1024 || bytes != values {
+		t.Errorf("the full disk has %d values of %d bytes", values, bytes)
+	}
+	h.Node.Store.SetFull(false)
+	for range 5 {
+		h.Tick(w.Now)
+		h.Flush()
+	}
+	if values, _ := stored(); values != 0 {
+		t.Errorf("%d skipped values have not expired", values)
+	}
+}

@@ -92,8 +92,10 @@ type Store struct {
 	dropped        int             // registers that were collected
 	timers         timerChanges    // since the last flush began
 	flushingTimers []storage.Timer // that the flush in progress adds; only that flush uses them
+	flushingFired  int             // the number of timers that it deletes
 
-	jumped atomic.Int64 // see NoteJump
+	unsavedFired atomic.Int64 // fired timers that are still on the disk
+	jumped       atomic.Int64 // see NoteJump
 
 	written, unreadable        atomic.Uint64
 	tombstones, tombstoneBytes atomic.Int64 // see Stats

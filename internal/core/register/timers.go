@@ -1,6 +1,7 @@
 package register
 
 import (
+	"cmp"
 	"sync"
 
 	"github.com/openclaw/clawd/crdt"
@@ -23,11 +24,13 @@ const (
 // timerChanges wait for a flush. The state lock guards them.
 type timerChanges struct{ fired, set []storage.Timer }
 
-// cursors say where each queue continues. All timers before a cursor have fired.
+// cursors say where each queue continues. All timers before a cursor have fired, or were skipped.
 type cursors struct {
 	mu    sync.Mutex
 	next  [queues]storage.Timer
 	added int // timers since the last call of takeAdded
+	// skipped has the time of the earliest skipped timer of each queue, or 0.
+	skipped [queues]int64
 }
 
 // takeDue returns the next timers of a queue that are due at a time.
@@ -64,6 +67,26 @@ func (c *cursors) include(timers []storage.Timer) {
 			*next = t
 		}
 	}
+}
+
+// skip notes a due timer that must fire after the next flush.
+func (c *cursors) skip(t storage.Timer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.skipped[t.Queue] = min(cmp.Or(c.skipped[t.Queue], t.At), t.At)
+}
+
+// takeSkipped returns the places from which the queues must continue.
+func (c *cursors) takeSkipped() (from []storage.Timer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for queue, at := range c.skipped {
+		if at != 0 {
+			from = append(from, storage.Timer{Queue: byte(queue), At: at})
+		}
+	}
+	clear(c.skipped[:])
+	return from
 }
 
 func (c *cursors) takeAdded() (added int) {
