@@ -30,7 +30,7 @@ var accidents = []Mutant{
 		Name:   "refusedforever",
 		Why:    "a snapshot that was refused by a wrong clock stays refused after its correction",
 		Edits:  []Edit{{"internal/feature/repair.(*Planner).attemptAt", "p.clock.LastJump()", "0"}},
-		Breaks: []string{"promise"},
+		Breaks: []string{Failed},
 		Test:   "test/sim/operation.TestHistoriesThatFoundBugs", Seeds: 1,
 	},
 	{

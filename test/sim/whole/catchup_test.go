@@ -9,6 +9,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/test/faults"
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 // load makes decisions for a number of agents in turn, until the test ends.
@@ -49,7 +50,7 @@ func median(list []time.Duration) time.Duration {
 func TestReplicationRecoversAfterACut(t *testing.T) {
 	for _, names := range []string{"eu1-ap1", "eu1-ap1-us1"} {
 		t.Run(names, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
 				w := newWorld(t, weakRate)
 				sites := w.cluster(strings.Split(names, "-")...)
 				eu, ap := sites[0], sites[1]
@@ -73,7 +74,7 @@ func TestReplicationRecoversAfterACut(t *testing.T) {
 }
 
 func TestASlowLinkGetsFewerUpdates(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		sites := newWorld(t, weakRate/4).cluster("eu1", "ap1")
 		sites[0].load(2000, 300) // four times what the link carries
 		took := delays(sites[0], sites[1], 40*time.Second)
@@ -85,7 +86,7 @@ func TestASlowLinkGetsFewerUpdates(t *testing.T) {
 }
 
 func TestALastingDelayDegradesTheSender(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t, weakRate/4)
 		eu := w.cluster("eu1", "ap1")[0]
 		eu.load(600, 20_000)

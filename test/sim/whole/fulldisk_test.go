@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/test/faults"
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 // volumes has the data directories of this process.
-var volumes *faults.Volumes
+var volumes = faults.MountVolumes()
 
 // document is a large value, which the store keeps apart from its key.
 var document = strings.Repeat("1", 20_000)
@@ -31,7 +32,7 @@ func (s *site) freeDisk() {
 }
 
 func TestRefusedDeletionsAreStoredOnceTheyFit(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		s := newWorld(t, 0).site("us1").start()
 		const documents = 25
 		value := make([]byte, 1_000_000)
@@ -54,7 +55,7 @@ func TestRefusedDeletionsAreStoredOnceTheyFit(t *testing.T) {
 }
 
 func TestARefusedForgetHasNoEffect(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		sites := w.cluster("us1", "us2")
 		full, stopped := sites[0], sites[1]

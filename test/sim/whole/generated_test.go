@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/test/faults"
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 var (
@@ -26,7 +27,7 @@ func forSeeds(t *testing.T, test func(*world, *rand.Rand)) {
 	for i := range *seeds {
 		seed := *firstSeed + i
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
 				w := &world{faults.NewWAN(seed), t}
 				chance := rand.New(rand.NewPCG(seed, 1))
 				for i, region := range regions {

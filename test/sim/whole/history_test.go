@@ -13,6 +13,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/storage"
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 const (
@@ -238,7 +239,7 @@ func TestGeneratedChangesOfMembersKeepTheLedger(t *testing.T) {
 }
 
 func TestNewNodesGiveACutOffRegionNoMajority(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		h := newHistory(newWorld(t, 0), rand.New(rand.NewPCG(1, 1)))
 		h.cut(h.sites[2])
 		h.grow(h.sites[2])
@@ -258,7 +259,7 @@ func TestNewNodesGiveACutOffRegionNoMajority(t *testing.T) {
 }
 
 func TestAMinorityOfTwoUndoesNoLock(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		h := newHistory(newWorld(t, 0), rand.New(rand.NewPCG(1, 1)))
 		h.grow(h.sites[0])
 		pass(10 * time.Second)
@@ -282,7 +283,7 @@ func TestAMinorityOfTwoUndoesNoLock(t *testing.T) {
 }
 
 func TestMergedClustersShareOneStrictBudget(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		h := newHistory(newWorld(t, 0), rand.New(rand.NewPCG(1, 1)))
 		h.merge(h.sites[0])
 		h.cut(h.sites[3])
@@ -292,7 +293,7 @@ func TestMergedClustersShareOneStrictBudget(t *testing.T) {
 }
 
 func TestAMergeWithAMemberThatCannotWriteExceedsNoBudget(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		h := newHistory(newWorld(t, 0), rand.New(rand.NewPCG(1, 1)))
 		h.fill(h.sites[1])
 		h.merge(h.sites[0])
@@ -305,7 +306,7 @@ func TestAMergeWithAMemberThatCannotWriteExceedsNoBudget(t *testing.T) {
 }
 
 func TestARegionThatWasReplacedDuringACutFindsTheOthers(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		h := newHistory(newWorld(t, 0), rand.New(rand.NewPCG(1, 1)))
 		ap := h.sites[2]
 		for _, step := range []func(*site){h.cut, h.restart, h.grow, h.leave} {

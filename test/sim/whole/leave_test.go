@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 const leave = "POST /v1/cluster/leave"
@@ -28,7 +30,7 @@ func (s *site) mustStay() {
 }
 
 func TestACutOffNodeDoesNotLeave(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		sites := w.cluster("us1", "ap1")
 		us, ap := sites[0], sites[1]
@@ -46,7 +48,7 @@ func TestACutOffNodeDoesNotLeave(t *testing.T) {
 }
 
 func TestANodeBesideAStoppedMemberIsNotAlone(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		sites := newWorld(t, 0).cluster("us1", "us2")
 		sites[0].stop()
 		sites[1].consume("ada", 20)
@@ -55,7 +57,7 @@ func TestANodeBesideAStoppedMemberIsNotAlone(t *testing.T) {
 }
 
 func TestALeaveWaitsForAWeakLink(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		sites := newWorld(t, weakRate).cluster("eu1", "ap1")
 		const documents = 20
 		for i := range documents {
@@ -69,7 +71,7 @@ func TestALeaveWaitsForAWeakLink(t *testing.T) {
 }
 
 func TestANodeThatIsCutOffWhileItLeavesRemainsAMember(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		sites := w.cluster("us1", "ap1")
 		us, ap := sites[0], sites[1]
@@ -87,7 +89,7 @@ func TestANodeThatIsCutOffWhileItLeavesRemainsAMember(t *testing.T) {
 }
 
 func TestTheHeirOfACutOffRegionDoesNotLeave(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		sites := w.cluster("us1", "ap1", "ap2")
 		w.Isolate("ap")

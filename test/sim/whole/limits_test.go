@@ -6,12 +6,14 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 func TestASteadyCallerOfAStrictRateRarelyWaits(t *testing.T) {
 	for _, limit := range []struct{ rate, capacity int }{{10, 20}, {50, 50}} {
 		t.Run(fmt.Sprint(limit.rate, "-of-", limit.capacity), func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
 				ap := newWorld(t, 0).cluster("us1", "eu1", "ap1")[2]
 				ap.must("PUT /v1/policies/bot", fmt.Sprintf(
 					`{"match":"bot","mode":"strict","capacity":%d,"refill_rate":%d,"interval_seconds":1}`, limit.capacity, limit.rate))
@@ -38,7 +40,7 @@ func TestASteadyCallerOfAStrictRateRarelyWaits(t *testing.T) {
 func TestAPoolFollowsItsLoadAcrossRegions(t *testing.T) {
 	for _, names := range []string{"eu1-ap1", "eu1-ap1-us1"} {
 		t.Run(names, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
 				sites := newWorld(t, 0).cluster(strings.Split(names, "-")...)
 				sites[0].createPool()
 				var calls, denied, waited atomic.Int64
@@ -63,7 +65,7 @@ func TestAPoolFollowsItsLoadAcrossRegions(t *testing.T) {
 }
 
 func TestAnOverloadedPoolAdmitsItsCapacityAcrossRegions(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		sites := newWorld(t, 0).cluster("us1", "eu1", "ap1")
 		sites[0].createPool()
 		var admitted atomic.Int64
@@ -90,7 +92,7 @@ func (s *site) createPool() {
 func TestAFloodGetsMostOfAStrictRate(t *testing.T) {
 	for _, flooded := range []int{1, 3} {
 		t.Run(fmt.Sprint(flooded, "-regions"), func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
 				sites := newWorld(t, 0).cluster("ap1", "eu1", "us1")
 				sites[0].must("PUT /v1/policies/bot", `{"match":"bot","mode":"strict","capacity":30,"refill_rate":15,"interval_seconds":1}`)
 				pass(5 * time.Second)

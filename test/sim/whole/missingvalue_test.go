@@ -10,6 +10,7 @@ import (
 	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
 	"github.com/openclaw/clawd/storage"
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 // editStore stops a node, and commits a batch to its store.
@@ -30,7 +31,7 @@ func (s *site) editStore(edit func(*storage.Store, *storage.Batch)) {
 func registerOf(key string) string { return keyvalue.Key("default", key).Encode() }
 
 func TestOneReadFetchesAllMissingValues(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		sites := w.cluster("ap1", "eu1", "us1")
 		keys := []string{"read", "unread"}
@@ -61,7 +62,7 @@ func TestOneReadFetchesAllMissingValues(t *testing.T) {
 }
 
 func TestANodeWhoseMergesKeepFailingIsDegraded(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		sites := newWorld(t, 0).cluster("us1", "us2")
 		healthy, damaged := sites[0], sites[1]
 		healthy.must("PUT /v1/kv/first?replicas=all", "1")

@@ -9,10 +9,11 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/test/faults"
+	"github.com/openclaw/clawd/test/virtual"
 )
 
 func TestEdgeNodesChooseTheNearestRegion(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		sites := w.cluster("us1", "eu1", "ap1", "ap2")
 		const edges = 8
@@ -41,7 +42,7 @@ func TestEdgeNodesChooseTheNearestRegion(t *testing.T) {
 }
 
 func TestNewNodesLoadFromTheirRegion(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		sites := w.cluster("us1", "eu1", "ap1")
 		for _, name := range []string{"us2", "eu2", "ap2", "eu3"} {
@@ -57,7 +58,7 @@ func TestNewNodesLoadFromTheirRegion(t *testing.T) {
 }
 
 func TestSnapshotsTravelCompressed(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t, weakRate)
 		eu := w.site("eu1").start()
 		for i := range 5000 {
@@ -75,7 +76,7 @@ func TestSnapshotsTravelCompressed(t *testing.T) {
 }
 
 func TestANodeFindsItsNeighbourBehindSilentAddresses(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		sites := w.cluster("eu1", "eu2", "eu3", "eu4", "ap1")
 		returning := sites[4]
@@ -93,7 +94,7 @@ func TestANodeFindsItsNeighbourBehindSilentAddresses(t *testing.T) {
 }
 
 func TestRegionsMeetAgainAfterBothHaveRestarted(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		eu, ap := w.site("eu1").start(), w.site("ap1").start()
 		eu.must("POST /v1/cluster/join", fmt.Sprintf(`{"addresses":[%q]}`, ap.GossipAddr))
@@ -111,7 +112,7 @@ func TestRegionsMeetAgainAfterBothHaveRestarted(t *testing.T) {
 }
 
 func TestMembersShowTheirRoundTripAndDelay(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		w.Connect("eu", "ap", faults.Link{RoundTrip: 250 * time.Millisecond})
 		eu := w.cluster("eu1", "ap1")[0]
