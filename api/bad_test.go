@@ -183,6 +183,7 @@ func TestBadRequests(t *testing.T) {
 		{"POST /v1/feedback", `{"reports":[{"pool":"p","agent":"a","requests":1}]}`, nil, 400, "reports[0].pool"},
 		{"POST /v1/feedback", `{"reports":[{"agent":"a","requests":1},{"agent":"a","requests":-1}]}`, nil, 400, "reports[1].requests"},
 		{"POST /v1/feedback", `{"reports":[{"agent":"a","requests":1,"errors":2}]}`, nil, 400, "reports[0].errors"},
+		{"POST /v1/feedback", `{"reports":[{"agent":"a","requests":2,"errors":1,"rate_limited":2}]}`, nil, 400, "reports[0].rate_limited"},
 		{"POST /v1/feedback", `{"reports":[{"agent":"a","requests":1,"latency_ms_sum":-1}]}`, nil, 400, "reports[0].latency_ms_sum"},
 		{"POST /v1/feedback", `{"reports":[{"agent":"a","requests":1,"window_seconds":3601}]}`, nil, 400, "reports[0].window_seconds"},
 		{"POST /v1/feedback", `{"reports":[{"agent":"a","requests":1,"latency_histogram":{"bounds_ms":[],"counts":[1]}}]}`, nil, 400, "reports[0].latency_histogram.bounds_ms"},

@@ -198,7 +198,7 @@ func inReport(at string, err error) error {
 func reported(at string, r *wire.FeedbackReport) (Reported, error) {
 	out := Reported{
 		Pool: r.Pool, Agent: r.Agent, Requests: float64(r.Requests), Errors: float64(r.Errors),
-		LatencySum: r.LatencyMSSum / 1000, Seconds: r.WindowSeconds,
+		RateLimited: float64(r.RateLimited), LatencySum: r.LatencyMSSum / 1000, Seconds: r.WindowSeconds,
 	}
 	switch {
 	case (r.Pool == "") == (r.Agent == ""):
@@ -207,6 +207,8 @@ func reported(at string, r *wire.FeedbackReport) (Reported, error) {
 		return out, Invalid(at+"requests", "must be between 0 and %d", int64(maxIncrement))
 	case r.Errors < 0 || r.Errors > r.Requests:
 		return out, Invalid(at+"errors", "must be between 0 and requests")
+	case r.RateLimited < 0 || r.RateLimited > r.Errors:
+		return out, Invalid(at+"rate_limited", "must be between 0 and errors")
 	case !(r.LatencyMSSum >= 0 && r.LatencyMSSum <= maxLatencySum):
 		return out, Invalid(at+"latency_ms_sum", "must be between 0 and %g", float64(maxLatencySum))
 	case r.LatencyMSSum > 0 && r.Latency != nil:

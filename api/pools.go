@@ -25,6 +25,7 @@ type Pools interface {
 type Reported struct {
 	Pool, Agent      string // one of them is empty
 	Requests, Errors float64
+	RateLimited      float64 // the errors with status 429
 	LatencySum       float64 // of all requests, in seconds
 	Seconds          float64 // length of the observation, 0 = unknown
 }

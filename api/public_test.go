@@ -223,7 +223,7 @@ func TestPools(t *testing.T) {
 		{"GET /v1/pools?limit=1", "", nil, 200, `{"pools":[{"name":"a/b","hard_max":1}],"next":"a/b"}`},
 		{"GET /v1/pools/gpu", "", nil, 200, `{"name":"gpu","capacity_per_second":28000,"max_queue_delay_ms":50,"hard_max":40000.5,"tuner":"shadow","status":{…`},
 		{"GET /v1/pools/gpu?top=5", "", nil, 200, `{"name":"gpu",…`},
-		{"POST /v1/feedback", `{"reports":[{"pool":"gpu","requests":10,"errors":1,"latency_ms_sum":500,"window_seconds":1}]}`, nil, 200, `{"accepted":1}`},
+		{"POST /v1/feedback", `{"reports":[{"pool":"gpu","requests":10,"errors":1,"rate_limited":1,"latency_ms_sum":500,"window_seconds":1}]}`, nil, 200, `{"accepted":1}`},
 		{"POST /v1/feedback", `{"reports":[{"agent":"bot","requests":4,"latency_histogram":{"bounds_ms":[10,20],"counts":[2,1,1]}}]}`, nil, 200, `{"accepted":1}`},
 		{"POST /v1/feedback", `{"reports":[{"pool":"nope","requests":10}]}`, nil, 404, `{…`},
 		{"POST /v1/feedback", "{\"pool\":\"gpu\",\"requests\":7}\n\n{\"agent\":\"bot\",\"requests\":8}\n", []string{"Content-Type: application/x-ndjson"}, 200, `{"accepted":2}`},
@@ -235,7 +235,7 @@ func TestPools(t *testing.T) {
 		{"POST /v1/agents/bot/consume?attempt=2", "", nil, 200, `{"allowed":true,…`},
 	})
 	want := []api.Reported{
-		{Pool: "gpu", Requests: 10, Errors: 1, LatencySum: 0.5, Seconds: 1},
+		{Pool: "gpu", Requests: 10, Errors: 1, RateLimited: 1, LatencySum: 0.5, Seconds: 1},
 		{Agent: "bot", Requests: 4, LatencySum: 0.055},
 		{Pool: "gpu", Requests: 7},
 		{Agent: "bot", Requests: 8},

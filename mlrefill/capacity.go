@@ -20,6 +20,7 @@ type Capacity struct {
 	hiccupDelay float64 // queue delay at that cut
 	queuedRate  float64 // completions a second during the last real queue; 0 = exceeded since
 	declining   decliningLoad
+	slowness    slowness
 	noise       float64 // latency variation independent of load, seconds
 	undoneCuts  int     // cuts that did not help and were undone
 	holdoff     float64 // seconds until Ĝ may rise again
@@ -145,7 +146,10 @@ func (c *Capacity) Report(r Report) (delay float64) {
 		return 0
 	}
 	failing := w.errorShare > c.errors.min()*errorTolerance+extraErrors
+	isSlow := r.Requests > 0 && c.slowness.observe(&w)
 	switch {
+	case isSlow && r.Saturated && !failing && c.rate < c.limit:
+		c.acceptAsBaseline(&w)
 	case failing || w.delay > longQueueFactor*w.allowed:
 		c.onCongestion(&w, failing, longQueueCut, longQueueHoldoff)
 	case w.delay > w.allowed:

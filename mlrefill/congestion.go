@@ -136,7 +136,8 @@ func (c *Capacity) acceptAsBaseline(w *window) {
 	c.latency.reset(w.latency)
 	c.probe.baseline = w.latency
 	c.errors.reset(w.errorShare)
-	c.rate = min(c.congestion.rate, c.limit)
+	c.rate = min(max(c.congestion.rate, c.rate, c.slowness.busiest.completed), c.limit)
+	c.slowness = slowness{}
 	c.holdoff = 0
 	c.ceiling = 0
 	c.growth = 0

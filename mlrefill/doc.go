@@ -15,11 +15,15 @@
 //     publishes with one atomic store.
 //   - [Lender], on each request, tells how far each kind of demand may draw down the bucket of
 //     the pool.
-//   - [Capacity.Report], once a second per pool, estimates the capacity of the downstream from
-//     queue delay and errors.
+//   - [Downstream.Observe], once a second per pool, estimates the capacity of the downstream from
+//     queue delay, errors and answers with status 429.
 //   - [Ledger] and [Shares] divide the capacity of a pool among nodes that learn of each other
 //     late. A node can only give away what it holds, so the parts add up to at most the
 //     capacity under any delay, loss or partition.
+//
+// Package internal/core/refill drives these for pools of rates and for agents' rates, and
+// internal/core/bucket asks it about each request. Package internal/waiting drives [Slots] and [Quota]
+// for the queue in front of a model server.
 //
 // These guarantees hold for any input, including NaN, negative and false values: an entitlement
 // (guarantee, weight) comes from the policy and never from a forecast; rates stay within

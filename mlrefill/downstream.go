@@ -1,26 +1,26 @@
 package mlrefill
 
-import "math"
+import (
+	"cmp"
+	"math"
+)
 
 // Downstream estimates the rate that a service can carry, from the reports of its callers. It gives
 // each kind of evidence to the rule that can judge it:
 //
 //   - If the mean latency of a second is steady, a rise means a queue, and [Capacity] reacts at once.
 //   - The latency of a model follows the length of its answers, so only a growing backlog counts.
-//   - Errors count as the rejections of a [Quota] do.
+//   - Errors and timeouts limit the rate to twice the recent successes.
+//   - Answers with status 429 reveal a [Quota].
 type Downstream struct {
 	*Capacity
 	steadiness int
 	latency    float64 // of the last report with one
-	unreported float64 // seconds since the last report
+	unjudged   Traffic // since the last report to Capacity
 
-	backlog      backlog
-	errors       Quota
-	errorLimit   float64 // tokens a second; 0 = none
-	succeededAt  int64
-	sinceSuccess share
-	// owedCalls and owedErrors are the fractions that errors has not been told yet.
-	owedCalls, owedErrors float64
+	backlog backlog
+	errors  throttle
+	quota   rateQuota
 }
 
 // Traffic is what has happened in about a second.
@@ -30,6 +30,7 @@ type Traffic struct {
 	Admitted, Each float64
 	// Calls have ended, including Errors. Their mean Latency is in seconds; 0 = unknown.
 	Calls, Errors, Latency float64
+	RateLimited            float64 // the Errors with status 429
 	MaxDelay               float64 // allowed queue delay, seconds
 	Saturated              bool    // the limiter has refused calls for lack of capacity
 }
@@ -37,16 +38,14 @@ type Traffic struct {
 const (
 	// The latency is steady after steadyReports in a row that have at least steadyCalls each.
 	steadyReports, steadyCalls = 10, 5
-	// Among manyCalls, chance hardly moves the part that fails.
-	manyCalls = 1000
-	// mostDraws stand for all calls of a second.
-	mostDraws = 32
+	// Among manyCalls, chance hardly moves the mean latency. Fewer calls are collected for up to longestWindow seconds.
+	manyCalls, longestWindow = 40, 4
 )
 
 // Rate returns the estimate in tokens a second.
 func (d *Downstream) Rate() float64 {
 	rate := d.Capacity.Rate()
-	for _, limit := range [...]float64{d.backlog.limit, d.errorLimit} {
+	for _, limit := range [...]float64{d.backlog.limit, d.errors.limit, d.quota.limit} {
 		if limit > 0 {
 			rate = min(rate, max(limit, minPart*d.limit))
 		}
@@ -58,17 +57,68 @@ func (d *Downstream) Rate() float64 {
 func (d *Downstream) Observe(now int64, t Traffic) (delay float64) {
 	d.ObserveAdmitted(t.Admitted, t.Seconds)
 	d.observeErrors(now, t)
+	t.dropRateLimited()
+	if d.steadiness >= steadyReports && d.hidesLatency(t) {
+		d.unjudged = Traffic{}
+		return 0
+	}
 	if d.steadiness >= steadyReports {
 		d.backlog = backlog{}
 	} else if d.backlog.observe(t) {
 		d.cuts++
 	}
-	d.unreported += t.Seconds
-	if t.Calls == 0 {
+	d.unjudged.add(t)
+	if t.Calls == 0 || d.needsMoreCalls() {
 		return 0
 	}
-	r := Report{Seconds: clamp(d.unreported, 1e-3, 60), MaxDelay: t.MaxDelay, Saturated: t.Saturated}
-	d.unreported = 0
+	t = d.unjudged
+	d.unjudged = Traffic{}
+	return d.judgeLatency(t)
+}
+
+// dropRateLimited leaves out the calls with status 429, which take no time.
+func (t *Traffic) dropRateLimited() {
+	others := t.Calls - t.RateLimited
+	if others >= 1 {
+		t.Latency *= t.Calls / others
+	}
+	t.Calls = others
+	t.Errors -= t.RateLimited
+	t.Admitted = max(t.Admitted-t.RateLimited*t.Each, 0)
+	t.RateLimited = 0
+}
+
+// add appends a second to what judgeLatency needs of a longer window.
+func (t *Traffic) add(next Traffic) {
+	t.Seconds += next.Seconds
+	t.Calls += next.Calls
+	t.Errors += next.Errors
+	if next.Latency > 0 && next.Calls > 0 {
+		t.Latency = cmp.Or(t.Latency, next.Latency)
+		t.Latency += (next.Latency - t.Latency) * next.Calls / t.Calls
+	}
+	t.Each = next.Each
+	t.MaxDelay = next.MaxDelay
+	t.Saturated = t.Saturated || next.Saturated
+}
+
+// isPrecise reports whether chance moves the mean of calls with a latency by much less than the allowed delay.
+func (t *Traffic) isPrecise(latency float64) bool {
+	return 4*latency <= (t.MaxDelay+delaySlack)*math.Sqrt(t.Calls)
+}
+
+// needsMoreCalls reports whether a steady latency rests on too few calls, as it does after a deep cut.
+func (d *Downstream) needsMoreCalls() bool {
+	t := &d.unjudged
+	if d.steadiness < steadyReports || t.Calls >= manyCalls || t.Seconds >= longestWindow {
+		return false
+	}
+	return t.Calls < steadyCalls || !t.isPrecise(d.Capacity.latency.min())
+}
+
+// judgeLatency passes a window on to Capacity, and returns the queue delay.
+func (d *Downstream) judgeLatency(t Traffic) (delay float64) {
+	r := Report{Seconds: clamp(t.Seconds, 1e-3, 60), MaxDelay: t.MaxDelay, Saturated: t.Saturated}
 	if t.Latency == 0 {
 		t.Latency = d.Capacity.latency.min()
 	}
@@ -82,10 +132,6 @@ func (d *Downstream) Observe(now int64, t Traffic) (delay float64) {
 	}
 	r.Latency = t.Latency
 	r.Requests = (t.Calls - t.Errors) * t.Each
-	if t.Calls >= manyCalls || t.Errors == t.Calls && d.QueueDelay(t.Latency) > t.MaxDelay {
-		r.Errors = t.Errors * t.Each
-		r.Requests += r.Errors
-	}
 	return d.Report(r)
 }
 
@@ -95,11 +141,14 @@ func (d *Downstream) trustsLatency(t Traffic) bool {
 		return false
 	}
 	allowed := t.MaxDelay + delaySlack
-	hasCalls := t.Calls-t.Errors >= steadyCalls
-	isShort := 4*t.Latency <= allowed*math.Sqrt(t.Calls) && t.Latency <= max(allowed, 0.25)
+	answers := t.Calls - t.Errors
+	hasCalls := answers >= steadyCalls
+	isShort := t.isPrecise(t.Latency) && t.Latency <= max(allowed, 0.25)
 	isConstant := math.Abs(t.Latency-d.latency) < allowed/5
 	d.latency = t.Latency
 	switch {
+	case answers >= manyCalls && isShort:
+		d.steadiness = 2 * steadyReports
 	case hasCalls && isShort:
 		d.steadiness = min(d.steadiness+4, 2*steadyReports)
 	case hasCalls && isConstant:
@@ -112,54 +161,22 @@ func (d *Downstream) trustsLatency(t Traffic) bool {
 	return d.steadiness >= steadyReports
 }
 
-// isOutage reports whether all calls have failed for longer than a quota for a minute explains. The
-// rate of such a time says nothing about the capacity afterwards.
-func (d *Downstream) isOutage(now int64, t Traffic) bool {
-	if t.Calls > t.Errors {
-		d.succeededAt = now
-		d.sinceSuccess = share{}
-		return false
-	}
-	d.sinceSuccess = d.sinceSuccess.plus(share{t.Admitted / t.Each, t.Errors})
-	isLong := d.succeededAt == 0 || minutes(now-d.succeededAt) > 1.2
-	return isLong && d.sinceSuccess.failed > 0.9*d.sinceSuccess.calls
-}
-
-// observeErrors spreads the errors over the admitted calls. Rejections come at once, whereas the
-// successes of long calls are reported much later.
 func (d *Downstream) observeErrors(now int64, t Traffic) {
-	if t.Calls >= manyCalls && d.steadiness >= steadyReports {
-		t.Errors = 0
-	}
-	if d.isOutage(now, t) {
-		d.errors = Quota{}
-		d.errorLimit = 0
-		return
-	}
-	calls := max(t.Admitted/t.Each, t.Errors)
-	if t.Errors == t.Calls && 2*t.Errors > calls && t.Errors > leastRejected { // The other errors come with the next report.
-		t.Errors = calls
-	}
-	weight := max(calls/mostDraws, 1)
-	d.owedCalls += calls / weight
-	for ; d.owedCalls >= 1; d.owedCalls-- {
-		draw := d.errors.Take(now, weight*t.Each)
-		d.owedErrors += t.Errors / calls
-		if d.owedErrors >= 0.5 {
-			d.owedErrors--
-			d.errors.Settle(now, draw, 0)
-			d.errors.Reject(now, draw)
-		}
-	}
-	limit := d.errors.PerMinute(now) / 60
-	if limit > 0 && d.errors.guess.sign.at == now {
+	begun, undone := d.errors.observe(t, d.limit)
+	isCut := d.quota.observe(now, t, d.Capacity.Rate())
+	if begun || isCut {
 		d.cuts++
 	}
-	if limit > 0 && limit < d.Capacity.Rate() && (t.Saturated || t.Admitted > limit*t.Seconds) {
-		d.errors.guess.neededAt = now
+	if undone {
+		d.undoneCuts++
 	}
-	if !d.errors.guess.measured {
-		limit *= 2 // A rate denies the calls that a queue would delay, so one sign is too little.
-	}
-	d.errorLimit = limit
+}
+
+// hidesLatency reports whether errors set the mean latency. Either most calls have failed, or earlier
+// calls time out while the service answers the present ones.
+func (d *Downstream) hidesLatency(t Traffic) bool {
+	recent := &d.errors.recent
+	keepsUp := recent.answered > healthyAbove*recent.admitted || t.Calls-t.Errors/2 > t.Admitted/t.Each
+	hasLateErrors := t.Errors > 0 && keepsUp && t.Latency > 2*d.latency
+	return 2*t.Errors > t.Calls || hasLateErrors
 }

@@ -27,6 +27,9 @@ type Statement struct {
 	Admitted  float64 `json:"admitted"`
 	// Completed is the rate of completed requests that callers reported to this node.
 	Completed float64 `json:"completed"`
+	// Activity is what this node has seen since its last tick, a second. Nodes up to
+	// 0.7.0 state only Completed.
+	Activity *Activity `json:"activity,omitempty"`
 	// Capacity is Ĝ as estimated by this node, 0 without an estimate.
 	Capacity float64 `json:"capacity"`
 	// Chapters are the ledgers that may still be in use, in ascending order. A node announces
@@ -386,6 +389,9 @@ func (s *Statement) Valid() bool {
 		if !isValid(x) {
 			return false
 		}
+	}
+	if s.Activity != nil && !s.Activity.Valid() {
+		return false
 	}
 	if s.Node == 0 || len(s.Chapters) > maxChapters {
 		return false

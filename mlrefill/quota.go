@@ -148,3 +148,9 @@ func (q *Quota) Reject(now int64, d Draw) {
 		q.learnedAt = q.drawn
 	}
 }
+
+// LastMinute returns what the calls of the last minute have drawn.
+func (q *Quota) LastMinute(now int64) float64 {
+	q.guess.count(Draw{at: now}, 0, 0)
+	return q.guess.used()
+}

@@ -15,6 +15,8 @@ import (
 type guess struct {
 	base     float64 // a minute; 0 = no guess
 	measured bool    // between two signs
+	isEager  bool    // the guess limits a rate, and the quota refills continuously
+	beganAt  int64   // the first sign
 	neededAt int64   // when a call last had to wait
 
 	sign                    Draw    // the last draw before the last sign, with the time of the sign
@@ -40,6 +42,7 @@ const (
 	// A first guess doubles with each firstDoubling minutes of use. A measured one grows slowly at
 	// first, and has doubled after both doublingMinutes of use and doublingCalls.
 	firstDoubling, doublingMinutes, doublingCalls = 0.5, 3, 400
+	lastingMinutes, leastPatience                 = 4, 0.15
 	// guessBurst is the part of a guessed quota that may be used at once.
 	guessBurst = 0.05
 	// After a sign, at most guessReserve of the quota stays unused, so that the provider saves it up.
@@ -56,8 +59,19 @@ func (g *guess) perMinute(now int64) float64 {
 	if !g.measured {
 		return g.base * (1 + used/firstDoubling)
 	}
-	age := min(used/doublingMinutes, g.calls/doublingCalls)
+	patience := g.patience()
+	age := min(used/(patience*doublingMinutes), g.calls/(math.Sqrt(patience)*doublingCalls))
 	return g.base * (1 + age*age*age)
+}
+
+// patience scales the time in which a measured guess doubles. A rate denies the calls that a queue
+// would only delay, so it soon looks for the end of a quota that has not lasted long.
+func (g *guess) patience() float64 {
+	if !g.isEager {
+		return 1
+	}
+	lasted := minutes(g.sign.at-g.beganAt) / lastingMinutes
+	return clamp(lasted*lasted, leastPatience, 1)
 }
 
 // count adds to what the provider has accepted at the time of a draw.
@@ -74,6 +88,13 @@ func (g *guess) count(d Draw, amount, calls float64) {
 		g.amount += amount
 		g.calls += calls
 	}
+}
+
+func (g *guess) used() (sum float64) {
+	for _, amount := range g.lastMinute {
+		sum += amount
+	}
+	return sum
 }
 
 // share is a number of calls, of which some have failed.
@@ -123,15 +144,13 @@ func (g *guess) reject(now int64, draws []Draw) bool {
 		return false
 	}
 	g.strays = strays
-	var used float64
-	for _, amount := range g.lastMinute {
-		used += amount
-	}
+	used := g.used()
 	if isActive {
 		g.cut(now, used)
 	} else {
 		g.base = max(used, min(acceptedRate(now, run), 4*used))
 		g.measured = false
+		g.beganAt = now
 	}
 	g.sign = Draw{number: draws[len(draws)-1].number, at: now}
 	g.neededAt = now
@@ -175,16 +194,18 @@ func acceptedRate(now int64, run []Draw) float64 {
 
 // measure updates the rate at a sign. used is the amount of the last minute.
 func (g *guess) measure(now int64, used float64) {
-	if !g.measured {
+	span := minutes(max(now-g.sign.at, 1))
+	// If the signs of a rate follow each other within seconds, earlier measurements are out of date.
+	hasFallen := g.isEager && span < 0.1
+	if !g.measured || hasFallen {
 		g.weight = 0
 	}
 	// Some providers accept nothing until their next minute begins, so a short span alone says little.
-	span := minutes(max(now-g.sign.at, 1))
 	g.rate = (g.amount + g.rate*g.weight) / (span + g.weight)
 	g.weight = min(g.weight+span, 1)
 	// A quota that refills continuously yields at least half of the last minute's amount. A lower
 	// rate thus shows a quota for fixed minutes, which the last minute has about filled.
-	if g.rate < used/2 {
+	if g.rate < used/2 && !hasFallen {
 		g.rate = 0.8 * used
 	}
 	if span >= 1 {

@@ -24,7 +24,7 @@ type PoolState struct {
 
 // PoolStatus is the state of a pool on one node. Rates are in tokens per second; measured ones are those of the last second.
 type PoolStatus struct {
-	// Estimate is the capacity of the downstream (Ĝ) as estimated by this node, and Agreed the lowest estimate of all nodes.
+	// Estimate is the capacity of the downstream (Ĝ) as estimated by this node, and Agreed the median of all nodes.
 	Estimate float64 `json:"estimate"`
 	Agreed   float64 `json:"agreed"`
 	// Share is this node's fraction of the pool, 0..1, and Part the resulting rate.
@@ -149,6 +149,8 @@ type FeedbackReport struct {
 	Agent    string `json:"agent,omitempty"`
 	Requests int64  `json:"requests"`
 	Errors   int64  `json:"errors,omitempty"`
+	// RateLimited counts the Errors with status 429. Nodes up to 0.7.0 refuse a report that has any.
+	RateLimited int64 `json:"rate_limited,omitempty"`
 	// LatencyMSSum is the sum of the latencies of all requests.
 	LatencyMSSum float64           `json:"latency_ms_sum,omitempty"`
 	Latency      *LatencyHistogram `json:"latency_histogram,omitempty"`

@@ -79,7 +79,7 @@ func (s *Service) DeletePool(ctx context.Context, tenant, name string, cond api.
 // Feedback implements api.Pools.
 func (s *Service) Feedback(_ context.Context, tenant string, r api.Reported) error {
 	now := s.Now().Mono
-	o := refill.Outcome{Requests: r.Requests, Errors: r.Errors, LatencySum: r.LatencySum, Seconds: r.Seconds}
+	o := refill.Outcome{Requests: r.Requests, Errors: r.Errors, RateLimited: r.RateLimited, LatencySum: r.LatencySum, Seconds: r.Seconds}
 	s.Telemetry.FeedbackReports.Inc()
 	if r.Agent != "" {
 		s.refill.ReportAgent(now, s.replica.Buckets.Adaptive(tenant, r.Agent), o)

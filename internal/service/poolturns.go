@@ -110,7 +110,7 @@ func (s *Service) reportToRatePool(pool *refill.Pool, agent string, t *wire.Turn
 		return wire.TurnAnswer{State: wire.TurnRunning, Pool: pool.Name()}
 	}
 	if t.Status != 0 {
-		pool.ReportCall(s.Now().Mono, agent, waiting.Rejected(t.Status))
+		pool.ReportCall(s.Now().Mono, agent, t.Status)
 	}
 	return wire.TurnAnswer{State: wire.TurnEnded, Pool: pool.Name()}
 }

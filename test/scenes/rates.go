@@ -6,7 +6,6 @@ import (
 	"net/http"
 
 	"github.com/openclaw/clawd/internal/core/refill"
-	"github.com/openclaw/clawd/internal/waiting"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -118,7 +117,7 @@ func (l *rateLimiter) observe(r *request) {
 	b := l.buckets[r.agent]
 	if l.reports == byTurns {
 		if r.status != 0 {
-			b.Pool().ReportCall(l.mono(), r.agent.name, waiting.Rejected(r.status))
+			b.Pool().ReportCall(l.mono(), r.agent.name, r.status)
 		}
 		return
 	}

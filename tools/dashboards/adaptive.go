@@ -59,7 +59,7 @@ func adaptive() Dashboard {
 			{Title: "Capacity", Panels: []Panel{
 				{
 					Title: "Capacity of the downstream", About: "Tokens per second that the downstream can serve, " +
-						"as estimated by each node from feedback. All nodes use the lowest estimate.", Kind: Series, Unit: "short", Width: 12,
+						"as estimated by each node from feedback. All nodes use the median estimate.", Kind: Series, Unit: "short", Width: 12,
 					Asks: []Ask{
 						{Expr: ofPool("clawd_refill_pool_capacity_estimate_tokens{@}"), Legend: "{{pool}} by {{instance}}"},
 						pooledWorst("clawd_refill_pool_capacity_agreed_tokens", "agreed"),

@@ -1,6 +1,8 @@
 package refill
 
 import (
+	"math"
+
 	"github.com/openclaw/clawd/mlrefill"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -10,9 +12,9 @@ import (
 type agentFeedback struct {
 	capacity     mlrefill.Downstream
 	size         callSize
-	pending      Outcome
+	pending      mlrefill.Activity
 	lastEstimate int64
-	lastReport   int64
+	lastReport   int64 // to any node
 }
 
 // agentDraws counts the requests of an agent between two plans.
@@ -34,6 +36,7 @@ const (
 	agentFeedbackLifetime = 5 * 60 * second // after the last report
 	maxAgentFeedback      = 4096            // agents with such an estimate
 	agentQueueDelay       = 0.5             // allowed queue delay, seconds
+	leastWhileDraining    = 0.5             // of the estimate
 )
 
 // ReportAgent records the outcome of an agent's requests; if the agent has a pool, it counts
@@ -53,38 +56,55 @@ func (c *Controller) ReportAgent(now int64, a *Agent, o Outcome) bool {
 		return true
 	}
 	s := &c.standalone
-	most := a.policy.Policy.MostRate()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if f := s.noteReportLocked(a, now); f != nil {
+		f.pending.Add(o.activity(), 1)
+	}
+	return true
+}
+
+// noteReportLocked returns the feedback of an agent, or nil if too many agents have one. It requires s.mu.
+func (s *standaloneAgents) noteReportLocked(a *Agent, now int64) *agentFeedback {
+	most := a.policy.Policy.MostRate()
 	f := s.feedback[a.name]
 	if f == nil {
 		if len(s.feedback) >= maxAgentFeedback {
-			return true
+			return nil
 		}
 		f = &agentFeedback{capacity: mlrefill.Downstream{Capacity: mlrefill.NewCapacity(most)}, lastEstimate: now}
 		s.feedback[a.name] = f
 	}
 	f.capacity.SetStated(most)
-	f.pending.add(o)
 	f.lastReport = now
-	return true
+	return f
 }
 
-// reportedCapacity returns the estimated capacity of the agent's downstream, if there are
-// reports.
-func (s *standaloneAgents) reportedCapacity(a *Agent, now int64, drawn agentDraws) (float64, bool) {
+// estimate returns the rate that an agent's downstream can take, which is infinite without reports.
+// elsewhere is the activity of all other nodes, and own of this one, both a second.
+func (s *standaloneAgents) estimate(a *Agent, now int64, drawn agentDraws, elsewhere mlrefill.Activity) (rate float64, own mlrefill.Activity) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := s.feedback[a.name]
-	if f == nil {
-		return 0, false
+	if elsewhere.Calls > 0 {
+		f = s.noteReportLocked(a, now)
 	}
-	tokens := float64(drawn.tokens)
-	f.capacity.Observe(now, mlrefill.Traffic{
-		Seconds: max(float64(now-f.lastEstimate)/float64(second), 1), Admitted: tokens, Each: f.size.observe(tokens, float64(drawn.calls)),
-		Calls: f.pending.Requests, Errors: f.pending.Errors, Latency: f.pending.latency(), MaxDelay: agentQueueDelay, Saturated: drawn.refused,
-	})
-	f.pending = Outcome{}
+	if f == nil {
+		return math.Inf(1), own
+	}
+	seconds := max(float64(now-f.lastEstimate)/float64(second), 1)
+	all := f.pending
+	all.AdmittedTokens = float64(drawn.tokens)
+	all.AdmittedCalls = float64(drawn.calls)
+	all.Saturated = drawn.refused
+	own = all.PerSecond(seconds)
+	all.Add(elsewhere, seconds)
+	f.pending = mlrefill.Activity{}
 	f.lastEstimate = now
-	return f.capacity.Rate(), true
+
+	t := all.Traffic(seconds, f.size.observe(all.AdmittedTokens, all.AdmittedCalls))
+	t.MaxDelay = agentQueueDelay
+	excess := f.capacity.ExcessDelay(f.capacity.Observe(now, t), agentQueueDelay)
+	// A pool drains a queue through its bucket. An agent has only its rate for that.
+	return f.capacity.Rate() * max(1-excess/maxDrain, leastWhileDraining), own
 }

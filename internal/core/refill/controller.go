@@ -19,6 +19,15 @@ type Options struct {
 	Seed uint64
 	// Model is the initial forecast model; nil = the default.
 	Model *mlrefill.Model
+	Controls
+}
+
+// Controls turn parts of the planning off, so that a replay can show what they add. A node sets none.
+type Controls struct {
+	// NoForecast plans no rate beyond a guarantee, and divides a pool by the nodes' last demand.
+	NoForecast bool
+	// EqualParts gives each node the same part of a pool.
+	EqualParts bool
 }
 
 // Controller manages the adaptive rates of one node. See the package comment.

@@ -11,35 +11,27 @@ import (
 // Outcome is a caller's report about its requests to a downstream.
 type Outcome struct {
 	Requests, Errors float64
+	// RateLimited are the Errors with status 429.
+	RateLimited float64
 	// LatencySum is the total latency of all requests, in seconds.
 	LatencySum float64
 	// Seconds is the length of the window; 0 = since the last report.
 	Seconds float64
+}
 
-	timed float64 // in a sum, the requests that have a latency
+func (o *Outcome) activity() mlrefill.Activity {
+	r := mlrefill.Activity{Calls: o.Requests, Errors: o.Errors, RateLimited: o.RateLimited, LatencySum: o.LatencySum}
+	if o.LatencySum > 0 {
+		r.Timed = o.Requests
+	}
+	return r
 }
 
 // valid reports whether the numbers are usable.
 func (o *Outcome) valid() bool {
-	for _, x := range []float64{o.Requests, o.Errors, o.LatencySum, o.Seconds} {
-		if !isValid(x) {
-			return false
-		}
-	}
-	return o.Errors <= o.Requests
+	r := o.activity()
+	return r.Valid() && isValid(o.Seconds)
 }
-
-func (o *Outcome) add(more Outcome) {
-	o.Requests += more.Requests
-	o.Errors += more.Errors
-	o.LatencySum += more.LatencySum
-	if more.LatencySum > 0 {
-		o.timed += more.Requests
-	}
-}
-
-// latency is the mean of a sum of outcomes, or 0 if none has stated one.
-func (o *Outcome) latency() float64 { return o.LatencySum / cmp.Or(o.timed, 1) }
 
 // callSize converts between outcomes, which count requests, and rates, which count tokens.
 type callSize struct{ tokens, calls float64 }
@@ -57,11 +49,13 @@ func (s *callSize) observe(tokens, calls float64) float64 {
 
 // feedback collects outcomes between two ticks.
 type feedback struct {
-	pending      Outcome
+	pending      mlrefill.Activity
+	lastTick     mlrefill.Activity // what the last tick has found pending, a second
 	size         callSize
 	failing      map[string]errorRow // of agents whose last call has failed
 	succeededAt  int64
-	lastEstimate int64 // time of the last tick with outcomes
+	lastEstimate int64 // time of the last tick with outcomes of this node
+	lastOutcomes int64 // the same of any node; 0 = never
 	lastReport   int64 // 0 = never
 	reports      uint64
 	refused      uint64
@@ -74,6 +68,7 @@ type feedback struct {
 const (
 	feedbackTimeout   = 30 * second // without reports, after which a stated capacity recovers
 	maxFeedbackWindow = 60.0        // longest window of an estimate, seconds
+	tellingCalls      = 40          // have a mean latency that chance hardly moves
 )
 
 // Report records an outcome. It returns false if the outcome is invalid.
@@ -84,16 +79,23 @@ func (p *Pool) Report(now int64, o Outcome) bool {
 		p.feedback.refused++
 		return false
 	}
-	p.feedback.pending.add(o)
+	p.feedback.pending.Add(o.activity(), 1)
 	p.feedback.lastReport = now
 	p.feedback.reports++
 	return true
 }
 
-// ReportCall records the answer to a model call, whose duration says nothing about a queue.
-func (p *Pool) ReportCall(now int64, agent string, rejected bool) {
+// The statuses of HTTP that say something about the load.
+const statusTooManyRequests, firstServerError = 429, 500
+
+// ReportCall records the status of a model call, whose duration says nothing about a queue.
+func (p *Pool) ReportCall(now int64, agent string, status int) {
 	o := Outcome{Requests: 1}
-	if rejected {
+	switch {
+	case status == statusTooManyRequests:
+		o.Errors = 1
+		o.RateLimited = 1
+	case status >= firstServerError:
 		o.Errors = 1
 	}
 	p.reportOf(now, agent, o)
@@ -151,23 +153,23 @@ func (p *Pool) feedbackLocked(now int64, elapsed float64) {
 	allowed := p.allowedDelayLocked()
 	longest := max(allowed, p.prevAllowed)
 	p.prevAllowed = allowed
-	sent := p.window.admitted
-	for _, s := range p.freshPeersLocked(now) {
-		sent += s.Admitted * elapsed
-	}
-	t := mlrefill.Traffic{
-		Seconds: elapsed, Admitted: max(sent, 0), Each: f.size.observe(p.window.admitted, p.window.admittedRequests),
-		MaxDelay: longest, Saturated: p.window.saturated,
-	}
-	if f.pending.Requests > 0 {
-		p.processOutcomesLocked(now, t)
+	t := p.trafficLocked(now, elapsed)
+	t.MaxDelay = longest
+	f.endTick(now, t)
+	delay := p.capacity.Observe(now, t)
+	if t.Calls > 0 {
+		seconds := secondsSince(cmp.Or(f.lastOutcomes, now-second), now)
+		f.lastOutcomes = now
+		f.delay = delay
+		f.latency = t.Latency
+		f.errors = t.Errors / t.Calls
+		p.queueFactors.Report(delay, p.spec.QueueDelay(), seconds)
+		p.queueFactor = p.queueFactors.Value()
+		p.drainLocked(now, delay, (t.Calls-t.Errors)*t.Each/seconds)
 		return
 	}
-	p.capacity.Observe(now, t)
-	if f.lastReport != 0 && now-f.lastReport >= feedbackTimeout && p.spec.CapacityPerSecond != 0 {
-		// Without any reports, the estimate recovers to the stated capacity. Until then it does
-		// not change.
-		f.completed = 0
+	if f.lastOutcomes != 0 && now-f.lastOutcomes >= feedbackTimeout && p.spec.CapacityPerSecond != 0 {
+		// Without any reports, the estimate recovers to the stated capacity.
 		f.delay = 0
 		f.latency = 0
 		f.errors = 0
@@ -175,31 +177,50 @@ func (p *Pool) feedbackLocked(now int64, elapsed float64) {
 	}
 }
 
-// processOutcomesLocked reports the pending outcomes to the estimate.
-func (p *Pool) processOutcomesLocked(now int64, t mlrefill.Traffic) {
+// secondsSince returns the length of a window of reports.
+func secondsSince(from, now int64) float64 {
+	return min(max(float64(now-from)/float64(second), 1e-3), maxFeedbackWindow)
+}
+
+// endTick keeps of the pending outcomes what the node's statement needs.
+func (f *feedback) endTick(now int64, t mlrefill.Traffic) {
+	switch {
+	case f.pending.Calls > 0:
+		f.completed = (f.pending.Calls - f.pending.Errors) * t.Each / secondsSince(f.lastEstimate, now)
+		f.lastEstimate = now
+	case now-f.lastEstimate >= feedbackTimeout:
+		f.completed = 0
+	}
+	f.lastTick = f.pending.PerSecond(t.Seconds)
+	f.pending = mlrefill.Activity{}
+}
+
+// trafficLocked adds up what all nodes have admitted, and what callers have reported to them.
+func (p *Pool) trafficLocked(now int64, elapsed float64) mlrefill.Traffic {
 	f := &p.feedback
-	o := f.pending
-	seconds := min(max(float64(now-f.lastEstimate)/float64(second), 1e-3), maxFeedbackWindow)
-	f.pending, f.lastEstimate = Outcome{}, now
-	f.completed = (o.Requests - o.Errors) * t.Each / seconds
-	f.latency, f.errors = o.latency(), o.Errors/o.Requests
-	// Callers may report to another node than the one that admitted the request, so only the sum
-	// of all nodes is what the downstream completed.
-	all := f.completed
+	f.pending.AdmittedTokens = max(p.window.admitted, 0)
+	f.pending.AdmittedCalls = max(p.window.admittedRequests, 0)
+	f.pending.Saturated = p.window.saturated
+	all := f.pending
+	var oldAdmitted, oldCompleted float64 // tokens a second, of nodes up to 0.7.0
 	for _, s := range p.freshPeersLocked(now) {
-		all += s.Completed
+		switch {
+		case s.Activity == nil:
+			oldAdmitted += s.Admitted
+			oldCompleted += s.Completed
+		case p.hasActivityLocked(now, &s):
+			all.Add(*s.Activity, elapsed)
+		}
 	}
-	more := 1.0
-	if f.completed > 0 {
-		more = all / f.completed
+	t := all.Traffic(elapsed, f.size.observe(all.AdmittedTokens, all.AdmittedCalls))
+	if own := &f.pending; own.Timed >= tellingCalls { // The queue in the peers' older reports may have drained.
+		t.Latency = min(t.Latency, own.LatencySum/own.Timed)
 	}
-	t.Calls = o.Requests * more
-	t.Errors = o.Errors * more
-	t.Latency = f.latency
-	f.delay = p.capacity.Observe(now, t)
-	p.queueFactors.Report(f.delay, p.spec.QueueDelay(), seconds)
-	p.queueFactor = p.queueFactors.Value()
-	p.drainLocked(now, f.delay)
+	t.Admitted += oldAdmitted * elapsed
+	if t.Calls > 0 {
+		t.Calls += oldCompleted / t.Each * secondsSince(cmp.Or(f.lastOutcomes, now-second), now)
+	}
+	return t
 }
 
 // allowedDelayLocked returns the longest queue delay that the pool causes if Ĝ is correct.
@@ -211,16 +232,21 @@ func (p *Pool) allowedDelayLocked() float64 {
 }
 
 // drainLocked subtracts from the bucket what queues at the downstream beyond what the bucket
-// accounts for.
-func (p *Pool) drainLocked(now int64, delay float64) {
+// accounts for. completed is in tokens a second.
+func (p *Pool) drainLocked(now int64, delay, completed float64) {
 	p.adoptLocked(now)
 	beyond := p.capacity.ExcessDelay(delay, p.allowedDelayLocked()) * p.rate * ratelimit.Token
-	if !(beyond > 0) {
+	isOutvoted := p.capacity.Rate() < outvotedBelow*p.agreed
+	if !(beyond > 0) || isOutvoted {
 		return
 	}
+	beyond *= min(completed/p.agreed, 1) // A few late answers are no long queue.
 	beyond = min(beyond, p.rate*ratelimit.Token*maxDrain)
 	p.part.Drain(now, int64(beyond))
 }
 
 // maxDrain is the longest time, in seconds, for which one report can stop a pool.
 const maxDrain = 5
+
+// A node whose estimate is less than outvotedBelow of the agreed one sees a queue that most nodes do not.
+const outvotedBelow = 0.7

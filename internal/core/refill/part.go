@@ -24,8 +24,7 @@ type Size struct {
 }
 
 // Part is one node's bucket of a pool. What the bucket lacks is the node's queue: the tokens that
-// it accounts for in the queue of the downstream. Nodes and replays use the same Part. It is not
-// safe for concurrent use.
+// it accounts for in the queue of the downstream. It is not safe for concurrent use.
 //
 // A part is linked while all other members answer its transfers. It then uses only its share of
 // the bucket that a single node would have, and gets the rest from the others. Otherwise it has a

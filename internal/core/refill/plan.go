@@ -64,6 +64,10 @@ func (p *Pool) plan(pl *planner, now int64) {
 		if !active {
 			return false
 		}
+		if p.c.opts.NoForecast {
+			o.mean = 0
+			o.trust = 0
+		}
 		source := SourcePlan
 		if o.fallback {
 			source = SourceFallback

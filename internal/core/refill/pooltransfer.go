@@ -30,14 +30,19 @@ func (p *Pool) Collect(t *Transfer, now func() int64, ask func([]Question)) {
 		<-t.turn
 	}
 	for {
-		p.mu.Lock()
-		questions := p.part.Step(now(), t)
-		p.mu.Unlock()
+		questions := p.Step(now, t)
 		if len(questions) == 0 {
 			return
 		}
 		ask(questions)
 	}
+}
+
+// Step is one round of Collect, for a caller that cannot block; see [Part.Step].
+func (p *Pool) Step(now func() int64, t *Transfer) []Question {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.part.Step(now(), t)
 }
 
 // Give answers a valid Ask of another node. The answer may leave at once.

@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 	"strconv"
+
+	"github.com/openclaw/clawd/mlrefill"
 )
 
 // standaloneAgents manages the agents with an adaptive rate but without a pool. Each agent has
@@ -40,6 +42,8 @@ type peerRates struct {
 	at     int64
 	expect map[string]expectation
 	rates  map[string]float64
+
+	hasReports bool
 }
 
 // ratesStatement is the value of the register with a node's forecasts for agents and its
@@ -55,6 +59,8 @@ type expectation struct {
 	Mean  float64 `json:"mean"`
 	Bound float64 `json:"bound"`
 	Trust float64 `json:"trust"`
+	// Activity is set while the agent has reports. It counts a second.
+	Activity mlrefill.Activity `json:"activity,omitzero"`
 }
 
 type decision struct {
@@ -98,9 +104,10 @@ func (c *Controller) HearRates(now int64, name string, value []byte) bool {
 	}
 	p := &peerRates{epoch: r.Epoch, at: now, expect: make(map[string]expectation), rates: make(map[string]float64)}
 	for _, e := range r.Expect {
-		if !isValid(e.Mean) || !isValid(e.Bound) || !isValid(e.Trust) || e.Trust > 1 {
+		if !isValid(e.Mean) || !isValid(e.Bound) || !isValid(e.Trust) || e.Trust > 1 || !e.Activity.Valid() {
 			return false
 		}
+		p.hasReports = p.hasReports || e.Activity.Calls > 0
 		p.expect[string(e.Agent)] = e
 	}
 	for _, d := range r.Rates {

@@ -50,6 +50,7 @@ func (s *standaloneAgents) newRound(c *Controller, now int64) *planRound {
 				r.peers = make(map[uint64]*peerRates, len(s.peers))
 			}
 			r.peers[node] = p
+			r.hasFeedback = r.hasFeedback || p.hasReports
 		}
 	}
 	return r
@@ -65,13 +66,14 @@ func (r *planRound) plan(a *Agent, o agentForecast) {
 	if o.trust == 0 && o.fallback {
 		r.totals.Fallback++
 	}
-	rate, source, own := r.rateOf(a, &o)
+	capacity, activity := r.capacityOf(a, o.drawn)
+	rate, source, own := r.rateOf(a, &o, capacity)
 	if n := r.members.count(); n > 1 {
 		if own && rate != t.static {
 			r.decided = append(r.decided, decision{[]byte(a.name), rate})
 		}
-		if o.bound >= t.static/float64(2*n) {
-			r.expect = append(r.expect, expectation{[]byte(a.name), o.mean, o.bound, o.trust})
+		if o.bound >= t.static/float64(2*n) || activity != (mlrefill.Activity{}) {
+			r.expect = append(r.expect, expectation{[]byte(a.name), o.mean, o.bound, o.trust, activity})
 		}
 	}
 	if o.fallback && source == SourcePolicy {
@@ -89,7 +91,7 @@ func (r *planRound) plan(a *Agent, o agentForecast) {
 
 // rateOf returns the present rate of an agent: decided here if this node owns the agent, else
 // the owner's decision while it is valid, else the policy's static rate.
-func (r *planRound) rateOf(a *Agent, o *agentForecast) (rate float64, source string, own bool) {
+func (r *planRound) rateOf(a *Agent, o *agentForecast, capacity float64) (rate float64, source string, own bool) {
 	static := r.bounds.static
 	if owner := decider.Choose(r.members.Ready, a.name); owner != r.self && owner != 0 {
 		rate, source = static, SourcePolicy
@@ -98,7 +100,7 @@ func (r *planRound) rateOf(a *Agent, o *agentForecast) (rate float64, source str
 				rate, source = told, SourceOwner
 			}
 		}
-		return r.clip(a, o, rate), source, false
+		return r.clip(min(rate, capacity)), source, false
 	}
 	prev := a.plannedRate()
 	claim := mlrefill.Claim{
@@ -116,7 +118,7 @@ func (r *planRound) rateOf(a *Agent, o *agentForecast) (rate float64, source str
 	if several && math.Abs(rate-prev) <= rateHysteresis*static && rate != static {
 		rate = prev
 	}
-	rate = r.clip(a, o, rate)
+	rate = r.clip(min(rate, capacity))
 	if several && math.Abs(rate-static) <= rateHysteresis*static {
 		rate = static // not worth sending, so no node may use it
 	}
@@ -126,13 +128,17 @@ func (r *planRound) rateOf(a *Agent, o *agentForecast) (rate float64, source str
 	return rate, source, true
 }
 
-// clip limits a rate to the bounds of the policy and the reported capacity of the agent's own
-// downstream.
-func (r *planRound) clip(a *Agent, o *agentForecast, rate float64) float64 {
-	if r.hasFeedback {
-		if limit, ok := r.agents.reportedCapacity(a, r.now, o.drawn); ok {
-			rate = min(rate, limit)
-		}
+// capacityOf returns the rate that an agent's own downstream can take, and this node's activity there.
+func (r *planRound) capacityOf(a *Agent, drawn agentDraws) (float64, mlrefill.Activity) {
+	var elsewhere mlrefill.Activity
+	if !r.hasFeedback {
+		return math.Inf(1), elsewhere
 	}
-	return min(max(rate, r.bounds.min), r.bounds.max)
+	for _, peer := range r.peers {
+		elsewhere.Add(peer.expect[a.name].Activity, 1)
+	}
+	return r.agents.estimate(a, r.now, drawn, elsewhere)
 }
+
+// clip limits a rate to the bounds of the policy.
+func (r *planRound) clip(rate float64) float64 { return min(max(rate, r.bounds.min), r.bounds.max) }

@@ -71,8 +71,9 @@ func (p *Pool) publishLocked(now int64, seconds float64) (mlrefill.Statement, bo
 	if p.ledger.Version() == 0 {
 		return mlrefill.Statement{}, false
 	}
-	idle := p.window.offered == 0 && p.lastWindow.offered == 0 && p.ledger.Settled() && p.feedback.completed == 0 &&
-		!p.peersExpectDemandLocked()
+	hasReports := p.feedback.lastOutcomes != 0 && now-p.feedback.lastOutcomes < feedbackTimeout
+	hasDemand := p.window.offered > 0 || p.lastWindow.offered > 0 || p.peersExpectDemandLocked()
+	idle := !hasDemand && !hasReports && p.ledger.Settled()
 	if m.count() == 1 && p.ledger.Settled() && p.exchange.sent != 0 || idle && p.exchange.sent != 0 && now-p.exchange.sent < quietStatement {
 		return mlrefill.Statement{}, false
 	}
@@ -82,12 +83,19 @@ func (p *Pool) publishLocked(now int64, seconds float64) (mlrefill.Statement, bo
 		Forecast: e.Mean, Deviation: e.Deviation, Protected: p.lastPlan.Protected,
 		Offered: p.window.offered / seconds, Admitted: p.window.admitted / seconds,
 	}
+	switch {
+	case p.c.opts.EqualParts:
+		d = mlrefill.Demand{Offered: d.Offered, Admitted: d.Admitted}
+	case p.c.opts.NoForecast:
+		d = mlrefill.Demand{Forecast: d.Offered, Offered: d.Offered, Admitted: d.Admitted}
+	}
 	own := 0.0
-	if p.feedback.lastReport != 0 && now-p.feedback.lastReport < feedbackTimeout {
+	if hasReports {
 		own = p.capacity.Rate()
 	}
 	level := p.part.Divisible(now)
 	s, tokens := p.ledger.Publish(d, p.agreedCapacityLocked(now), own, p.feedback.completed, level)
+	s.Activity = new(p.feedback.lastTick)
 	p.part.Charge(now, int64(tokens))
 	p.exchange.sent = now
 	p.adoptLocked(now)
@@ -105,16 +113,28 @@ func (p *Pool) peersExpectDemandLocked() bool {
 	return false
 }
 
-// agreedCapacityLocked returns the lowest recent estimate of all nodes, of which all nodes
-// compute their parts.
+// agreedCapacityLocked returns the capacity of which all nodes compute their parts. Nodes that
+// exchange their activity judge the same calls, and differ only by chance, so their median counts:
+// the lowest estimate would add up the mistakes of all. Any other node's estimate is an upper bound.
 func (p *Pool) agreedCapacityLocked(now int64) float64 {
-	capacity := p.capacity.Rate()
+	estimates := []float64{p.capacity.Rate()}
+	most := p.capacity.Limit()
 	for _, s := range p.freshPeersLocked(now) {
-		if s.Capacity > 0 {
-			capacity = min(capacity, s.Capacity)
+		switch {
+		case s.Capacity == 0:
+		case p.hasActivityLocked(now, &s):
+			estimates = append(estimates, s.Capacity)
+		default:
+			most = min(most, s.Capacity)
 		}
 	}
-	return capacity
+	slices.Sort(estimates)
+	return min(estimates[(len(estimates)-1)/2], most)
+}
+
+// hasActivityLocked reports whether a statement tells what its node sees now.
+func (p *Pool) hasActivityLocked(now int64, s *mlrefill.Statement) bool {
+	return s.Activity != nil && now-p.exchange.received[s.Node] < quietStatement
 }
 
 // freshPeersLocked returns the recent statements of other nodes.

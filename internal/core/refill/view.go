@@ -12,7 +12,7 @@ import (
 type PoolView struct {
 	Spec     ratelimit.Pool
 	Estimate float64 // Ĝ of this node
-	Agreed   float64 // lowest Ĝ of all nodes, of which the parts are computed
+	Agreed   float64 // median Ĝ of the nodes, of which the parts are computed
 	Cuts     int
 	Undone   int     // cuts that were undone
 	Share    float64 // this node's fraction of the pool, 0 to 1

@@ -1,0 +1,46 @@
+package refill
+
+import (
+	"testing"
+
+	"github.com/openclaw/clawd/mlrefill"
+)
+
+func TestNodesAgreeOnTheMedianUnlessAPeerJudgesAlone(t *testing.T) {
+	for name, tc := range map[string]struct {
+		activity *mlrefill.Activity
+		age      int64
+		want     float64
+	}{
+		"peers that tell their activity": {new(mlrefill.Activity), 0, 600},
+		"peers of 0.7.0":                 {nil, 0, 100},
+		"silent peers":                   {new(mlrefill.Activity), quietStatement, 100},
+		"lost peers":                     {new(mlrefill.Activity), peerSilence, 1000},
+	} {
+		r := newTestNode(t, 1)
+		p := r.pool(poolOf1000())
+		for node, capacity := range map[uint64]float64{2: 100, 3: 600} {
+			p.hear(r.now, mlrefill.Statement{Node: node, Epoch: 1, Capacity: capacity, Activity: tc.activity}, false)
+		}
+		if got := p.View(r.now + tc.age).Agreed; got != tc.want {
+			t.Errorf("%s: the capacity is %v, want %v", name, got, tc.want)
+		}
+	}
+}
+
+func TestANodeLearnsFromTheReportsToItsPeers(t *testing.T) {
+	r := newTestNode(t, 1)
+	p := r.pool(poolOf1000())
+	outage := mlrefill.Statement{Node: 2, Activity: &mlrefill.Activity{AdmittedTokens: 500, AdmittedCalls: 500, Calls: 500, Errors: 500}}
+	r.seconds(3, nil, poolPolicy(1), func() {
+		outage.Epoch++
+		p.hear(r.now, outage, false)
+	})
+	if got := p.View(r.now).Estimate; got > 50 {
+		t.Errorf("the estimate is %v during an outage", got)
+	}
+	r.seconds(40, nil, poolPolicy(1), nil)
+	if got := p.View(r.now).Estimate; got != 1000 {
+		t.Errorf("the estimate is %v long after the last report", got)
+	}
+}
