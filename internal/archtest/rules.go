@@ -379,8 +379,12 @@ var packages = []packageRule{
 
 	{
 		path: "internal/cli/replay", job: "runs recorded traffic through the limiter in virtual time and reports the effect of a policy", imports: []string{
-			"ratelimit", "mlrefill", "internal/trace", "internal/core/refill",
+			"ratelimit", "mlrefill", "internal/trace", "internal/core/refill", "internal/refillsim",
 		},
+	},
+	{
+		path: "internal/refillsim", job: "connects the refill controllers of several nodes in virtual time",
+		imports: []string{"ratelimit", "mlrefill", "internal/core/refill"}, pure: true, stdlib: true,
 	},
 	{
 		path: "internal/cli/verify", job: "checks a running cluster from outside: limits, totals, replication", imports: []string{

@@ -1,5 +1,5 @@
 // Package replay simulates a refill policy in virtual time: recorded or generated requests pass
-// through the limiter (package ratelimit) and the refill code (package mlrefill) of a node, in
+// through the limiter (package ratelimit) and the controller (package refill) of a node, in
 // front of a simulated downstream. The result shows how much the policy throttled, the latency
 // of the requests, and how often the downstream was overloaded.
 //

@@ -3,7 +3,7 @@ package replay
 import (
 	"math"
 
-	"github.com/openclaw/clawd/mlrefill"
+	"github.com/openclaw/clawd/internal/core/refill"
 )
 
 // downstream is a FIFO queue that is processed at the capacity. The queue length is a real
@@ -15,7 +15,7 @@ type downstream struct {
 
 	pending    []answer // admitted requests in the order of completion
 	head       int
-	window     struct{ done, errors, latency, sent float64 }
+	outcomes   []refill.Outcome // since the last report, by node
 	ticks      int
 	overloaded int
 	delays     latencies
@@ -34,10 +34,12 @@ type answer struct {
 	at      int64
 	latency float64
 	failed  bool
+	node    int32
 }
 
 func newDownstream(o *Options) *downstream {
 	d := &downstream{steps: capacitySteps(o), limit: o.MaxDelay.Seconds() + Tick.Seconds(), disturbance: newDisturbance(o)}
+	d.outcomes = make([]refill.Outcome, o.Nodes)
 	return d
 }
 
@@ -101,16 +103,13 @@ func (d *downstream) wait() float64 {
 	return waited
 }
 
-// serve accepts a request at t, which the limiter has held back for some nanoseconds.
-func (d *downstream) serve(t, held int64) {
+// serve accepts a request at t, which a node has held back for some nanoseconds.
+func (d *downstream) serve(node int, t, held int64) {
 	d.advance(t)
-	d.window.sent++
 	wait := d.wait()
 	if wait > Patience.Seconds() {
 		d.errors++
-		d.window.errors++
-		d.window.done++
-		d.window.latency += ServiceTime.Seconds()
+		d.count(answer{latency: ServiceTime.Seconds(), failed: true, node: int32(node)})
 		return
 	}
 	latency := wait + ServiceTime.Seconds() + d.extraLatency(t)
@@ -119,7 +118,7 @@ func (d *downstream) serve(t, held int64) {
 		latency = max(latency, float64(d.pending[n-1].at-t)/second)
 	}
 	d.delays.add(latency + float64(held)/second)
-	d.pending = append(d.pending, answer{t + int64(latency*second), latency, d.failed()})
+	d.pending = append(d.pending, answer{t + int64(latency*second), latency, d.failed(), int32(node)})
 }
 
 // tick checks for overload.
@@ -132,30 +131,28 @@ func (d *downstream) tick(t int64) {
 	}
 }
 
-// report returns what a sidecar reports about the last window.
-func (d *downstream) report(t int64, seconds, maxDelay float64, saturated bool) mlrefill.Report {
-	w := &d.window
+func (d *downstream) count(a answer) {
+	o := &d.outcomes[a.node]
+	o.Requests++
+	o.LatencySum += a.latency
+	if a.failed {
+		o.Errors++
+	}
+}
+
+// report returns what the callers of each node have seen since the last report.
+func (d *downstream) report(t int64) []refill.Outcome {
 	for d.head < len(d.pending) && d.pending[d.head].at <= t {
-		w.done++
-		w.latency += d.pending[d.head].latency
-		if d.pending[d.head].failed {
-			w.errors++
-		}
+		d.count(d.pending[d.head])
 		d.head++
 	}
 	if d.head > 1<<16 {
 		d.pending = append(d.pending[:0], d.pending[d.head:]...)
 		d.head = 0
 	}
-	r := mlrefill.Report{
-		Seconds: seconds, Requests: w.done, Errors: w.errors,
-		MaxDelay: maxDelay, Saturated: saturated,
-	}
-	if w.done > 0 {
-		r.Latency = w.latency / w.done
-	}
-	*w = struct{ done, errors, latency, sent float64 }{}
-	return r
+	outcomes := d.outcomes
+	d.outcomes = make([]refill.Outcome, len(outcomes))
+	return outcomes
 }
 
 // latencies is a histogram of milliseconds.

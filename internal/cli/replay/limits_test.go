@@ -232,8 +232,7 @@ func tally(t *testing.T, l *Load, o *Options) (r Result, others, last sum) {
 		t.Fatal(err)
 	}
 	e := newEngine(l, o)
-	e.limiter.(*cluster).decided = func(agent int32, arrived, now int64, ok bool) {
-		e.decided(agent, arrived, now, ok)
+	e.observe = func(agent int32, _, _ int64, ok bool) {
 		s := &others
 		if int(agent) == len(l.Agents)-1 {
 			s = &last

@@ -55,14 +55,14 @@ func published(format string) string {
 	return b.String()
 }
 
-// The results of published traces never change, whether their format is named or detected.
+// The results of published traces change only with the controller, whether their format is named or detected.
 func TestPublishedTraces(t *testing.T) {
 	for format, want := range map[string]string{
-		trace.Counts:   `{"offered":464,"admitted":246,"throttled":218,"throttle_rate":0.4698275862068966,"overload_share":0.055,"p99_ms":802,"protected_throttled_rate":0.12831858407079644,"forecast_rrmse_1s":0,"forecast_rrmse_30s":0,"p95_coverage":0}`,
-		trace.Azure:    `{"offered":400,"admitted":300,"throttled":100,"throttle_rate":0.25,"overload_share":0.03888888888888889,"p99_ms":786,"protected_throttled_rate":0.11538461538461539,"forecast_rrmse_1s":0,"forecast_rrmse_30s":0,"p95_coverage":0}`,
-		trace.BurstGPT: `{"offered":400,"admitted":348,"throttled":52,"throttle_rate":0.13,"overload_share":0.0067226890756302525,"p99_ms":625,"protected_throttled_rate":0.06906906906906907,"forecast_rrmse_1s":0,"forecast_rrmse_30s":0,"p95_coverage":0}`,
-		trace.Mooncake: `{"offered":400,"admitted":275,"throttled":125,"throttle_rate":0.3125,"overload_share":0.019696969696969695,"p99_ms":725,"protected_throttled_rate":0.14084507042253522,"forecast_rrmse_1s":0,"forecast_rrmse_30s":0,"p95_coverage":0}`,
-		trace.ServeGen: `{"offered":4219,"admitted":3730,"throttled":489,"throttle_rate":0.11590424271154302,"overload_share":0.00375,"p99_ms":584,"protected_throttled_rate":0.05848336061102056,"forecast_rrmse_1s":0.6933204858661554,"forecast_rrmse_30s":0.8138989119661906,"p95_coverage":0.9611842105263158}`,
+		trace.Counts:   `{"offered":464,"admitted":249,"throttled":215,"throttle_rate":0.46336206896551724,"overload_share":0.06166666666666667,"p99_ms":763,"protected_throttled_rate":0.1393805309734513,"forecast_rrmse_1s":0,"forecast_rrmse_30s":0,"p95_coverage":0}`,
+		trace.Azure:    `{"offered":400,"admitted":304,"throttled":96,"throttle_rate":0.24,"overload_share":0.013888888888888888,"p99_ms":674,"protected_throttled_rate":0.09935897435897435,"forecast_rrmse_1s":0,"forecast_rrmse_30s":0,"p95_coverage":0}`,
+		trace.BurstGPT: `{"offered":400,"admitted":351,"throttled":49,"throttle_rate":0.1225,"overload_share":0.0067226890756302525,"p99_ms":625,"protected_throttled_rate":0.06606606606606606,"forecast_rrmse_1s":0,"forecast_rrmse_30s":0,"p95_coverage":0}`,
+		trace.Mooncake: `{"offered":400,"admitted":283,"throttled":117,"throttle_rate":0.2925,"overload_share":0.045454545454545456,"p99_ms":725,"protected_throttled_rate":0.11619718309859155,"forecast_rrmse_1s":0,"forecast_rrmse_30s":0,"p95_coverage":0}`,
+		trace.ServeGen: `{"offered":4219,"admitted":3751,"throttled":468,"throttle_rate":0.11092675989570988,"overload_share":0.0036666666666666666,"p99_ms":575,"protected_throttled_rate":0.05400981996726712,"forecast_rrmse_1s":0.6933204858661554,"forecast_rrmse_30s":0.8138989119661906,"p95_coverage":0.9611842105263158}`,
 	} {
 		for _, named := range []string{format, ""} {
 			l, err := Read(Source{File: format, Input: strings.NewReader(published(format)), Format: named, Seed: 3})

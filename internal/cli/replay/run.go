@@ -6,11 +6,18 @@ import (
 	"math/rand/v2"
 )
 
+// request is an agent's call to a node.
+type request struct {
+	node    int
+	agent   int32
+	arrived int64
+}
+
 // limiter decides in virtual time. Times begin with start, because the times of a bucket must
 // be positive.
 type limiter interface {
 	// offer passes the decision about one request to engine.decided, now or after a transfer.
-	offer(node int, agent int32, now int64)
+	offer(request)
 	// tick runs at each multiple of Tick, before the requests at that time.
 	tick(now int64, down *downstream)
 }
@@ -27,8 +34,8 @@ type atOnce struct {
 	engine *engine
 }
 
-func (l atOnce) offer(node int, agent int32, now int64) {
-	l.engine.decided(agent, now, now, l.admit(node, agent, now))
+func (l atOnce) offer(r request) {
+	l.engine.decided(r, r.arrived, l.admit(r.node, r.agent, r.arrived))
 }
 
 // start is the time of second 0.
@@ -47,7 +54,9 @@ func Run(l *Load, o Options) (Result, error) {
 	e.run()
 	m, _ := newModel(&Options{Prior: o.Prior})
 	r := e.stats.result(e.down, ScoreForecasts(l, m))
-	r.QuestionsPerSecond = float64(e.network.questions) / float64(len(l.Seconds))
+	if c, ok := e.limiter.(*cluster); ok {
+		r.QuestionsPerSecond = float64(c.Questions) / float64(len(l.Seconds))
+	}
 	r.WaitedRate = ratio(float64(e.waited), float64(r.Offered))
 	return r, nil
 }
@@ -79,6 +88,8 @@ type engine struct {
 	network    network
 	stats      *statistics
 	waited     int64 // requests that waited for a transfer
+	// observe, if set, sees each decision.
+	observe func(agent int32, arrived, now int64, ok bool)
 }
 
 func newEngine(l *Load, o *Options) *engine {
@@ -89,14 +100,17 @@ func newEngine(l *Load, o *Options) *engine {
 }
 
 // decided counts a request, and sends it to the downstream if it was admitted.
-func (e *engine) decided(agent int32, arrived, now int64, ok bool) {
-	if now > arrived {
+func (e *engine) decided(r request, now int64, ok bool) {
+	if e.observe != nil {
+		e.observe(r.agent, r.arrived, now, ok)
+	}
+	if now > r.arrived {
 		e.waited++
 	}
 	if ok {
-		e.down.serve(now-start, now-arrived)
+		e.down.serve(r.node, now-start, now-r.arrived)
 	}
-	e.stats.count(agent, ok)
+	e.stats.count(r.agent, ok)
 }
 
 func (e *engine) run() {
@@ -115,7 +129,7 @@ func (e *engine) run() {
 		for j, agent := range order {
 			now := start + int64(sec)*second + int64(j)*second/n
 			next = e.runTicks(next, now)
-			e.limiter.offer(places.of(agent), agent, now)
+			e.limiter.offer(request{places.of(agent), agent, now})
 		}
 		next = e.runTicks(next, start+int64(sec+1)*second-1)
 		if sec == len(e.load.Seconds)-1 {

@@ -76,8 +76,7 @@ func TestRatesStayWithinCapacityAndMaximum(t *testing.T) {
 		}.withDefaults()
 		e := newEngine(l, &o)
 		admitted := make([][]int64, len(l.Agents))
-		e.limiter.(*cluster).decided = func(agent int32, arrived, now int64, ok bool) {
-			e.decided(agent, arrived, now, ok)
+		e.observe = func(agent int32, _, now int64, ok bool) {
 			if ok {
 				admitted[agent] = append(admitted[agent], now)
 			}
@@ -146,10 +145,10 @@ func TestInvalidOptions(t *testing.T) {
 }
 
 func TestDownstream(t *testing.T) {
-	d := newDownstream(&Options{Capacity: 100, MaxDelay: 50 * time.Millisecond, Brownouts: []Brownout{{1, 2, 0.5}}})
+	d := newDownstream(&Options{Nodes: 1, Capacity: 100, MaxDelay: 50 * time.Millisecond, Brownouts: []Brownout{{1, 2, 0.5}}})
 	at := func(s float64) int64 { return int64(s * second) }
 	for range 10 {
-		d.serve(at(0.5), 0)
+		d.serve(0, at(0.5), 0)
 	}
 	if w := d.wait(); math.Abs(w-0.1) > 1e-9 {
 		t.Errorf("wait %v behind 10 at 100 a second", w)
@@ -160,13 +159,13 @@ func TestDownstream(t *testing.T) {
 	}
 	d.advance(at(0.95))
 	for range 10 {
-		d.serve(at(0.95), 0) // five are done before the brown-out, five at half the speed
+		d.serve(0, at(0.95), 0) // five are done before the brown-out, five at half the speed
 	}
 	if w := d.wait(); math.Abs(w-0.15) > 1e-9 {
 		t.Errorf("wait %v into the brown-out, want 0.15", w)
 	}
 	for range 300 {
-		d.serve(at(0.95), 0)
+		d.serve(0, at(0.95), 0)
 	}
 	if d.errors == 0 {
 		t.Error("a queue of three seconds refuses no requests")

@@ -19,12 +19,13 @@ func TestFiveNodesShareASmallPool(t *testing.T) {
 	}
 }
 
-// Nodes whose answers come too late rarely ask, and work as they do without transfers.
+// Nodes whose answers come too late rarely ask, and work as they do without transfers. Only the
+// requests that wait for such an answer can gain, from the refill of their own node.
 func TestLateAnswersDoLittleHarm(t *testing.T) {
 	l := generated(t, World{Name: "burst", Rate: 100})
 	without := played(t, l, Options{Capacity: 130, Nodes: 5, NoTransfers: true})
-	late := played(t, l, Options{Capacity: 130, Nodes: 5, RoundTrip: time.Second})
-	if gap := late.ThrottleRate - without.ThrottleRate; gap > 0.01 || gap < -0.01 || late.QuestionsPerSecond > 2 {
+	late := played(t, l, Options{Capacity: 130, Nodes: 5, RoundTrip: 20 * time.Second})
+	if gap := late.ThrottleRate - without.ThrottleRate; gap > 0.01 || gap < -late.WaitedRate || late.QuestionsPerSecond > 2 {
 		t.Errorf("gap %.2f pp with %.1f questions a second", 100*gap, late.QuestionsPerSecond)
 	}
 }
@@ -34,12 +35,12 @@ func TestNodesStayWithinTheBoundOfThePool(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := Options{
 			Capacity: float64(rapid.IntRange(2, 100).Draw(t, "capacity")), Nodes: rapid.IntRange(2, 5).Draw(t, "nodes"), NoFeedback: true,
-			RoundTrip: time.Millisecond << rapid.IntRange(0, 9).Draw(t, "round trip"), Seed: rapid.Uint64().Draw(t, "seed"),
+			RoundTrip: time.Millisecond << rapid.IntRange(0, 13).Draw(t, "round trip"), Seed: rapid.Uint64().Draw(t, "seed"),
 		}.withDefaults()
 		burst := o.Capacity*(math.Sqrt(float64(o.Nodes))*o.MaxDelay.Seconds()+0.07) + float64(o.Nodes)
 		e := newEngine(drawnLoad(t), &o)
 		var arrivals []int64 // of admitted requests, ascending
-		e.limiter.(*cluster).decided = func(_ int32, arrived, now int64, ok bool) {
+		e.observe = func(_ int32, arrived, now int64, ok bool) {
 			if !ok {
 				return
 			}
