@@ -8,7 +8,7 @@ import (
 
 // lane has the calls to one model, and what the queue has learned from them. Servers have slots and
 // providers have quotas for each model, so a call never waits for the calls of another lane, unless
-// the pool states a capacity.
+// the pool states a capacity or the models share a quota.
 type lane struct {
 	model   string
 	order   party
@@ -20,6 +20,9 @@ type lane struct {
 	slots         slotCount
 	quotas        quotas
 	room          room
+
+	host   *lane // whose quota this lane shares, or nil
+	guests int
 }
 
 // maxLanes bounds the models of a queue. If all have calls, further models share one more lane.
@@ -32,7 +35,7 @@ func (q *Queue) laneOf(now int64, model string) *lane {
 		if l.model == model {
 			return l
 		}
-		if l.open == 0 && (oldest == nil || l.usedAt < oldest.usedAt) {
+		if l.open+l.guests == 0 && (oldest == nil || l.usedAt < oldest.usedAt) {
 			oldest = l
 		}
 	}
@@ -40,6 +43,7 @@ func (q *Queue) laneOf(now int64, model string) *lane {
 		if oldest == nil {
 			return q.laneOf(now, "")
 		}
+		oldest.leaveHost()
 		q.lanes = without(q.lanes, oldest)
 	}
 	l := &lane{model: strings.Clone(model), room: newRoom(now, q.forecast)}
@@ -52,7 +56,7 @@ const firstOutput = 256
 
 func (c *call) expectedOutput() float64 { return cmp.Or(c.seat.output, c.lane.output, firstOutput) }
 
-func (c *call) expectedTokens() float64 { return float64(c.input) + c.expectedOutput() }
+func (c *call) expectedTokens() float64 { return c.expectedInput() + c.expectedOutput() }
 
 // nextOf returns the call of a lane that can start now, or nil.
 func (q *Queue) nextOf(now int64, l *lane) *call {
@@ -60,11 +64,11 @@ func (q *Queue) nextOf(now int64, l *lane) *call {
 		return nil
 	}
 	order := &l.order
-	if q.Bounds.statesCapacity() { // All models draw on it, so the tokens of all models count.
+	if q.Bounds.statesCapacity() || l.sharesQuota() { // Several models draw on it, so the tokens of all models count.
 		order = &q.pool
 	}
 	first, guaranteed := order.nextCall(now, func(agent *party) *call {
-		at := slices.IndexFunc(agent.line, func(c *call) bool { return c.lane == l })
+		at := slices.IndexFunc(agent.line, func(c *call) bool { return c.lane.account() == l.account() })
 		if at < 0 || agent.line[at].isPaused(now) {
 			return nil
 		}
@@ -73,7 +77,7 @@ func (q *Queue) nextOf(now int64, l *lane) *call {
 		}
 		return agent.line[at]
 	})
-	if first == nil || !first.fitsQuotas(now) {
+	if first == nil || first.lane != l || !first.fitsQuotas(now) {
 		return nil
 	}
 	if light := q.lightCall(first, guaranteed); light != nil && !light.isPaused(now) && light.fitsQuotas(now) {
@@ -83,7 +87,7 @@ func (q *Queue) nextOf(now int64, l *lane) *call {
 	if q.hasStatedSlot(now, preferred) && q.hasSlot(now, l, preferred) {
 		return first
 	}
-	return nil
+	return l.callForKeptSlot(now)
 }
 
 func (c *call) isPaused(now int64) bool { return now < c.seat.rejections.pausedUntil }

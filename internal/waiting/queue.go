@@ -70,6 +70,7 @@ type agentCalls struct {
 
 	// Only a lane keeps these.
 	rejections rejections
+	cache      cacheUse
 	output     float64 // the average
 	// restedAt is the instant from which a call of the agent follows a pause; 0 = it had no call.
 	restedAt int64
@@ -136,7 +137,9 @@ func (q *Queue) Update(now int64, path []Share, t *wire.Turn, via uint64) wire.T
 		c.adopted = true
 	}
 	if c.state == wire.TurnRunning {
-		c.lane.quotas.observe(now, c, t)
+		if c.lane.quotas.observe(now, c, t) {
+			q.reviewSharing(now, c.lane)
+		}
 		c.lane.slots.observe(now, c, t)
 	}
 	if t.State == wire.TurnEnded {
@@ -254,7 +257,7 @@ func (q *Queue) end(now int64, c *call, report *wire.Turn) {
 func (q *Queue) settle(now int64, c *call, report *wire.Turn) {
 	l := c.lane
 	if c.isAbandoned(report) { // The upstream has probably written an answer.
-		report = &wire.Turn{InputTokens: report.InputTokens, OutputTokens: int64(c.expectedOutput())}
+		report = &wire.Turn{InputTokens: int64(c.expectedInput()), OutputTokens: int64(c.expectedOutput())}
 	}
 	used := float64(report.InputTokens + report.OutputTokens)
 	for i, p := range c.parties() {
@@ -265,6 +268,7 @@ func (q *Queue) settle(now int64, c *call, report *wire.Turn) {
 		c.seat.output = average(c.seat.output, output)
 		l.output = average(l.output, output)
 		l.input = average(l.input, float64(c.input))
+		c.seat.cache.add(now, c.input, report.InputTokens)
 		l.room.noteEnd(now, c)
 	}
 	q.stated.Settle(now, c.stated, used)

@@ -374,3 +374,49 @@ func TestCallsThatWaitedForALoadProveNoSlots(t *testing.T) {
 		}
 	}
 }
+
+func TestSeveralChatsGetTheSlotsThatStayFree(t *testing.T) {
+	const slots, chats = 8, 4
+	w := newWorld(1, slots)
+	w.addWorkers(64, 64, 1)
+	for i := range chats {
+		w.users = append(w.users, &user{path: []Share{agent(fmt.Sprint("person", i))}, pause: 3 * time.Second, streams: 1})
+	}
+	w.run(time.Minute)
+	for range 1000 {
+		w.run(10 * simStep)
+		l := w.queue.lanes[0]
+		if len(l.room.waiting) > 0 && len(l.running) < l.knownSlots() {
+			t.Fatalf("at %v, a chat waits while %d of %d slots work", w.now, len(l.running), l.knownSlots())
+		}
+	}
+}
+
+func TestOnlyStatus429LeadsToAGuessedQuota(t *testing.T) {
+	for status, want := range map[int]bool{429: true, 503: false, 529: false} {
+		q := newTurns()
+		for i := range 110 {
+			answer := 200
+			if i >= 100 {
+				answer = status
+			}
+			q.answer(fmt.Sprint(i%10), answer, nil)
+		}
+		if got := q.Status(int64(q.now), 0).TokensPerMinute; (got > 0) != want {
+			t.Errorf("after status %d, the quota is %v", status, got)
+		}
+	}
+}
+
+func TestAnAgentPausesForUpToTwoMinutes(t *testing.T) {
+	for asked, want := range map[string]wire.TurnState{"120": wire.TurnWaiting, "86400": wire.TurnRunning} {
+		q := newTurns()
+		for range longRow {
+			q.answer("a", 429, map[string]string{"retry-after": asked})
+		}
+		q.now += 100 * time.Second
+		if got := q.ask("a", "m").State; got != want {
+			t.Errorf("100 s after a Retry-After of %s, a call is %s", asked, got)
+		}
+	}
+}

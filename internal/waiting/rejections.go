@@ -23,6 +23,8 @@ const (
 	longRow          = 3
 	leastBackOff     = 100 * time.Millisecond
 	mostBackOff      = 10 * time.Second
+	// A call does not wait for a pause above longestAsked: its caller gets the rejection, and decides.
+	longestAsked = 2 * time.Minute
 	// No quota for a minute explains a row of hopelessAfter.
 	hopelessAfter = int64(70 * time.Second)
 )
@@ -32,13 +34,13 @@ func Rejected(status int) bool {
 	return status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable || status == statusOverloaded
 }
 
-// retryAfter is the pause that a rejection asks for, or 0. Clients ignore more than a minute, too.
+// retryAfter is the pause that a rejection asks for, or 0.
 func retryAfter(headers map[string]string) time.Duration {
 	seconds, _ := number(headers["retry-after"])
 	if ms, ok := number(headers["retry-after-ms"]); ok {
 		seconds = ms / 1000
 	}
-	if seconds > 60 {
+	if seconds > longestAsked.Seconds() {
 		return 0
 	}
 	return time.Duration(seconds * float64(time.Second))

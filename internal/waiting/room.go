@@ -25,7 +25,7 @@ const (
 	// While a slot stays free, nothing shows that the server has gained slots. So the queue fills it
 	// for a moment, after the time in which probeAfterEnds calls end for each further call, but at
 	// least leastProbePause.
-	probeAfterEnds  = 10
+	probeAfterEnds  = 30
 	leastProbePause = int64(4 * time.Second)
 )
 
@@ -121,6 +121,19 @@ func (q *Queue) lightCall(first *call, guaranteed bool) *call {
 	return nil
 }
 
+// callForKeptSlot returns a light call for a free slot that the first call in the order may not take.
+func (l *lane) callForKeptSlot(now int64) *call {
+	if len(l.running) >= l.knownSlots() {
+		return nil
+	}
+	for _, c := range l.room.waiting {
+		if isLight(c) && !c.isPaused(now) && c.fitsQuotas(now) {
+			return c
+		}
+	}
+	return nil
+}
+
 // hasStatedSlot reports whether a call may take one of the free slots that the pool states. A
 // preferred call may take the slot that stays free.
 func (q *Queue) hasStatedSlot(now int64, preferred bool) bool {
@@ -134,11 +147,11 @@ func (q *Queue) hasStatedSlot(now int64, preferred bool) bool {
 // hasSlot is hasStatedSlot for the slots of a model.
 func (q *Queue) hasSlot(now int64, l *lane, preferred bool) bool {
 	open, slots := len(l.running), l.knownSlots()
-	kept := min(int(1.7+l.room.company), 1+slots/4)
+	kept := min(int(1.7+l.room.company)+slots/20, 1+slots/2) // A large count of slots is a few percent too high.
 	switch {
 	case slots == 0 || open < slots-kept:
 		return true
-	case open > 0 && open < gaplessCalls && q.mayBeEvicted(l):
+	case open > 0 && open < gaplessCalls && q.mustStayBusy(now, l):
 		return true // In a gap between two calls, the server would replace this model.
 	case open >= l.slots.Probe():
 		return false
@@ -149,6 +162,12 @@ func (q *Queue) hasSlot(now int64, l *lane, preferred bool) bool {
 		return open < slots
 	}
 	return open < max(slots-max(kept-l.lightCalls(), 0), 1)
+}
+
+// mustStayBusy reports whether a model with few calls needs another one to stay loaded. A chat would
+// wait behind each such call, so two calls must do while one is expected.
+func (q *Queue) mustStayBusy(now int64, l *lane) bool {
+	return q.mayBeEvicted(l) && (len(l.running) == 1 || !q.keepsRoom(now, l))
 }
 
 // probes reports whether a call starts to look for more slots. The best time is when a light call
