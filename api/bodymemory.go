@@ -34,6 +34,8 @@ func newMemoryBudget(most int64) *memoryBudget {
 	return &memoryBudget{max: most, tenants: make(map[*access.Tenant]int64)}
 }
 
+func (h *memoryBudget) ofTenant() int64 { return h.max / 2 }
+
 // take acquires n bytes if they are available. The tenant is nil for requests of other nodes.
 func (h *memoryBudget) take(t *access.Tenant, n int64) bool {
 	h.mu.Lock()
@@ -42,7 +44,7 @@ func (h *memoryBudget) take(t *access.Tenant, n int64) bool {
 }
 
 func (h *memoryBudget) takeLocked(t *access.Tenant, n int64) bool {
-	if h.all+n > h.max || t != nil && h.tenants[t]+n > h.max/2 {
+	if h.all+n > h.max || t != nil && h.tenants[t]+n > h.ofTenant() {
 		return false
 	}
 	h.all += n

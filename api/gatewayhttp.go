@@ -60,3 +60,6 @@ func (m *BodyMemory) Take(t *access.Tenant, n int) error {
 
 // Give returns n bytes.
 func (m *BodyMemory) Give(t *access.Tenant, n int) { m.memory.give(t, int64(n)) }
+
+// Bounds returns the bytes that all tenants together, and that one tenant, can take.
+func (m *BodyMemory) Bounds() (all, ofTenant int64) { return m.memory.max, m.memory.ofTenant() }

@@ -335,6 +335,7 @@ func (s *Server) admitModel(ctx context.Context, c *call, r *http.Request, e *en
 	c.describeServer()
 	c.hold.streams = q.stream
 	c.hold.bytes = int64(len(q.body))
+	c.hold.memory = int64(c.prompt.taken)
 	c.hold.Background = q.expects.background
 	c.facts = q.facts
 	c.recallChat(q)

@@ -63,6 +63,8 @@ type Hold struct {
 	pool    string
 	streams bool
 	bytes   int64
+	memory  int64 // what the body has taken of the memory for bodies
+	waits   int   // the nested waits of the call; see waitingMemory
 	turn    *turn
 }
 

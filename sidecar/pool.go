@@ -103,19 +103,32 @@ func (t *turn) send(ctx context.Context) wire.TurnAnswer {
 	return a
 }
 
-// hold waits for the turn, and then asks for the hold.
-func (t *turn) hold(ctx context.Context, h *Hold) (d *Denial, err error) {
+// await returns the first answer that ends the wait for the turn. A call for which no memory is left
+// asks only once.
+func (t *turn) await(ctx context.Context, h *Hold) wire.TurnAnswer {
+	if !t.server.waitingMemory.enter(h) {
+		return t.send(ctx)
+	}
+	defer t.server.waitingMemory.leave(h)
 	t.state.Wait = wire.TurnRenewal
 	a := t.send(ctx)
 	for a.State == wire.TurnWaiting && ctx.Err() == nil && !t.server.stopping.Load() {
 		a = t.send(ctx)
 	}
 	t.state.Wait = 0
+	return a
+}
+
+// hold waits for the turn, and then asks for the hold.
+func (t *turn) hold(ctx context.Context, h *Hold) (d *Denial, err error) {
+	a := t.await(ctx, h)
 	switch {
 	case ctx.Err() != nil:
 		err = ctx.Err()
-	case a.State == wire.TurnWaiting:
+	case a.State == wire.TurnWaiting && t.server.stopping.Load():
 		err = errStopped
+	case a.State == wire.TurnWaiting:
+		d = noMemoryToWait(a.Pool)
 	case a.State == wire.TurnBusy:
 		d = &Denial{Message: a.Detail, Wait: time.Duration(a.RetryAfterMS) * time.Millisecond}
 	case a.State == wire.TurnNoPool:
@@ -172,8 +185,9 @@ func (t *turn) answered(r *http.Response) {
 		return
 	}
 	headers := quotaHeaders(r)
+	status := poolStatus(r)
 	t.report(func(state *wire.Turn) bool {
-		state.Status = r.StatusCode
+		state.Status = status
 		state.Headers = headers
 		return len(headers) > 0
 	})

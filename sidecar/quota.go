@@ -2,6 +2,7 @@ package sidecar
 
 import (
 	"bufio"
+	"bytes"
 	"io"
 	"net/http"
 	"regexp"
@@ -25,6 +26,15 @@ func quotaHeaders(r *http.Response) map[string]string {
 		}
 	}
 	return headers
+}
+
+// poolStatus returns the status from which a pool learns. OpenAI also answers 429 if an account has
+// no credit, which says nothing about its rate.
+func poolStatus(r *http.Response) int {
+	if r.StatusCode == http.StatusTooManyRequests && bytes.Contains(peekBody(r), []byte(`"insufficient_quota"`)) {
+		return http.StatusPaymentRequired
+	}
+	return r.StatusCode
 }
 
 // geminiDelay matches the seconds of a RetryInfo, which Gemini sends instead of Retry-After.

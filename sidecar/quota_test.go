@@ -30,3 +30,12 @@ func TestAPoolHearsEachFormOfADelay(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAccountWithoutCreditIsNoRateLimit(t *testing.T) {
+	for code, want := range map[string]int{"insufficient_quota": http.StatusPaymentRequired, "rate_limit_exceeded": http.StatusTooManyRequests} {
+		r := &http.Response{StatusCode: http.StatusTooManyRequests, Body: io.NopCloser(strings.NewReader(`{"error":{"code":"` + code + `"}}`))}
+		if got := poolStatus(r); got != want {
+			t.Errorf("%s: the pool hears %d, want %d", code, got, want)
+		}
+	}
+}

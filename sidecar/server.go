@@ -69,6 +69,8 @@ type Server struct {
 	prompts countedPrompts
 	batches openBatches
 
+	waitingMemory waitingMemory
+
 	pooled    pooledKinds
 	turns     sync.WaitGroup
 	announced atomic.Bool
@@ -109,6 +111,7 @@ func Serve(l net.Listener, o Options) (*Server, error) {
 	o.Agent, o.DefaultOutput = cmp.Or(o.Agent, DefaultAgent), cmp.Or(o.DefaultOutput, DefaultOutput)
 	o.Listener.Patience = o.Listener.Patience.WithDefaults()
 	s := &Server{opts: o, upstreams: upstreams, gateway: gateway, memory: api.NewBodyMemory(o.API.MaxHeldBytes)}
+	s.waitingMemory.most, s.waitingMemory.mostOfTenant = s.memory.Bounds()
 	s.places = access.NewShares(int64(cmp.Or(o.MaxCalls, math.MaxInt32)))
 	s.closing, s.cutOff = context.WithCancel(context.Background())
 	s.transport = cmp.Or(o.Transport, http.DefaultTransport.(*http.Transport)).Clone()

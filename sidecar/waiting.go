@@ -17,9 +17,10 @@ func (s *Server) await(ctx context.Context, h *Hold, d *Denial, err error) (*Den
 	}
 	w := deniedCall{server: s, hold: h, denial: d, began: time.Now(), poll: firstPoll}
 	w.end = w.began.Add(s.patienceFor(d))
-	if !mayPass(d, w.end) {
+	if !mayPass(d, w.end) || !s.waitingMemory.enter(h) {
 		return d, nil
 	}
+	defer s.waitingMemory.leave(h)
 	line := waiting.Line{Tenant: h.Tenant, Agent: h.Agent, Session: h.Session}
 	// If the client has gone, the last denial stands.
 	_ = s.waiting.Wait(ctx, line, h.Tokens, func(place waiting.Place) (time.Duration, bool) { return w.step(ctx, place) })
