@@ -16,6 +16,14 @@ type call struct {
 	firstByteAt      float64
 }
 
+// prompt returns all tokens that the call sends, of which a quota counts c.input.
+func (c *call) prompt() float64 {
+	if c.model.headers == anthropic {
+		return c.input / (1 - c.model.cached)
+	}
+	return c.input
+}
+
 func drawCall(d dice, a *agent, m *model) *call {
 	input := a.size * d.factor(a.spread)
 	output := a.size * d.factor(a.spread)
@@ -59,7 +67,7 @@ func (p *play) work(a *agent, d dice) {
 		}
 		p.after(pause, func() { p.work(a, d) })
 	}
-	limit := p.workers[a.model]
+	limit := p.workers[a.model.account()]
 	switch {
 	case a.isChat():
 		p.chat(c, d, next)

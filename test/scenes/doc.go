@@ -3,6 +3,8 @@
 // several static limits, and with the code that decides in a node: waiting.Queue for a pool with an
 // upstream, and refill.Controller for agents' rates and for pools of rates.
 //
+// A second kind of scene has an ordinary API that fails and recovers, behind one node and behind three.
+//
 // The upstreams share no code with clawd. `make scenes` prints the results, and
 // SCENEARGS="-first 17 -scenes 1 -trace" follows one scene. docs/internals/pools.md has the method.
 package scenes

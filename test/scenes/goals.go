@@ -21,8 +21,10 @@ var (
 	chatWait      = &goal{"first token of a chat ÷ best static limit", 1.5, true}
 	quotaUsed     = &goal{"true quota: part used", 0.9, false}
 	quotaRejected = &goal{"true quota: calls rejected", 0.05, true}
+	rateRejected  = &goal{"true quota: calls of a rate rejected", 0.12, true}
+	chatFailures  = &goal{"stated quota: failed calls of chats", 0.2, true}
 
-	goals = []*goal{calmCalls, extraFailures, throughput, leastWork, chatWait, quotaUsed, quotaRejected}
+	goals = []*goal{calmCalls, extraFailures, throughput, leastWork, chatWait, quotaUsed, quotaRejected, rateRejected, chatFailures}
 )
 
 // excess is positive if a figure misses the goal.
@@ -78,10 +80,24 @@ func (s *scene) compare(got, none, static *result) figures {
 	if best := static.chatWait(); s.queuesForSlots() && !math.IsInf(best, 1) {
 		f[chatWait] = got.chatWait() / best
 	}
+	var chats tally
+	for _, a := range s.agents {
+		if a.isChat() && s.isWithinShare(a) {
+			chats.all += got.calls[a].all
+			chats.failed += got.calls[a].failed
+		}
+	}
+	if s.mechanism == upstreamPool && s.models[0].headers != "" && chats.all > 0 {
+		f[chatFailures] = chats.failures()
+	}
 	from, until := s.quotaMinutes()
 	if minutes := until - from; minutes >= 3 && none.quotaUsed >= 0.95*minutes {
 		f[quotaUsed] = got.quotaUsed / minutes
-		f[quotaRejected] = got.quotaCalls.failures()
+		rejected := rateRejected
+		if s.mechanism == upstreamPool {
+			rejected = quotaRejected
+		}
+		f[rejected] = got.quotaCalls.failures()
 	}
 	return f
 }
@@ -89,7 +105,7 @@ func (s *scene) compare(got, none, static *result) figures {
 func (s *scene) isWithinShare(a *agent) bool {
 	rivals := 0.0
 	for _, other := range s.agents {
-		if other.model == a.model || s.evicts {
+		if other.model.account() == a.model.account() || s.evicts {
 			rivals++
 		}
 	}
@@ -98,10 +114,10 @@ func (s *scene) isWithinShare(a *agent) bool {
 }
 
 func (s *scene) describe(w io.Writer, none, static, got *result) {
-	fmt.Fprintf(w, "seed %d: %s %s, %.0f s, evicts: %t, busy: %t\n", s.seed, s.mechanism, s.reports, s.seconds, s.evicts, s.isBusy)
+	fmt.Fprintf(w, "seed %d: %s %s, %d nodes, %.0f s, evicts: %t, busy: %t\n", s.seed, s.mechanism, s.reports, s.nodes, s.seconds, s.evicts, s.isBusy)
 	for _, m := range s.models {
-		fmt.Fprintf(w, "%s: %.2f s, width %.0f, silent %.2f + %.2f, slowdown %.1f, loading %.0f s, quota %q %s, windows %t, strays %.3f\n",
-			m.name, m.seconds, m.width, m.reading, m.thinking, m.slowdown, m.loading, m.quota, m.headers, m.windows, m.strays)
+		fmt.Fprintf(w, "%s: %.2f s, width %.0f, silent %.2f + %.2f, slowdown %.1f, loading %.0f s, quota %q %s, windows %t, strays %.3f, cached %.2f, shares %t\n",
+			m.name, m.seconds, m.width, m.reading, m.thinking, m.slowdown, m.loading, m.quota, m.headers, m.windows, m.strays, m.cached, m.sharesWith != nil)
 	}
 	for _, a := range s.agents {
 		fmt.Fprintf(w, "%s on %s, %.0f to %.0f s: demand %.2f, ramp %.0f, size %.1f ± %v, streams %v, timeout %.0f, retries %d; calls %v %v %v\n",

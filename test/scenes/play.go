@@ -30,6 +30,7 @@ type limiter interface {
 type request struct {
 	*call
 	luck    float64
+	node    int
 	askedAt float64
 	done    func()
 

@@ -22,7 +22,7 @@ const (
 
 // provider has any number of slots, and quotas for each model. OpenAI limits requests and tokens.
 // Anthropic limits requests, input and output, rounds the remaining tokens to thousands, and also
-// states the sum of input and output.
+// states the sum of input and output. OpenAI counts cached input, and Anthropic does not.
 type provider struct {
 	*play
 	quotas map[*model][]*quota
@@ -57,6 +57,10 @@ func newProvider(p *play) *provider {
 	v := &provider{play: p, quotas: make(map[*model][]*quota)}
 	for _, m := range p.models {
 		if m.quota == "" {
+			continue
+		}
+		if m.sharesWith != nil {
+			v.quotas[m] = v.quotas[m.sharesWith]
 			continue
 		}
 		units := []string{requests, inputTokens, outputTokens}
@@ -97,7 +101,7 @@ func (v *provider) receive(r *request) {
 	}
 	v.countQuota(r, wait > 0)
 	if wait > 0 {
-		v.overloaded[r.model] = true
+		v.overloaded[r.model.account()] = true
 		v.addHeaders(r)
 		v.reject(r, wait)
 		return

@@ -8,10 +8,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/waiting"
-	"github.com/openclaw/clawd/mlrefill"
 )
-
-var forecastModel = mlrefill.NewModel(mlrefill.DefaultPrior())
 
 // queueLimiter takes turns in a pool with an upstream, as a sidecar does.
 type queueLimiter struct {
@@ -53,7 +50,7 @@ func (q *queueLimiter) ask(r *request) {
 func (q *queueLimiter) observe(r *request) {
 	t := wire.Turn{
 		ID: q.ids[r], State: wire.TurnWaiting, Model: r.model.name, Stream: r.stream,
-		InputTokens: int64(r.input), Bytes: 4 * int64(r.input), Generating: r.generating,
+		InputTokens: int64(r.prompt()), Bytes: 4 * int64(r.prompt()), Generating: r.generating,
 	}
 	if r.sent {
 		t.State = wire.TurnRunning
@@ -67,6 +64,7 @@ func (q *queueLimiter) observe(r *request) {
 		delete(q.ids, r)
 		delete(q.byID, t.ID)
 		if r.status == http.StatusOK {
+			t.InputTokens = int64(r.prompt() * (1 - r.model.cached))
 			t.OutputTokens = int64(r.output)
 		} else if r.status != 0 || !r.sent { // The input of an interrupted call counts.
 			t.InputTokens = 0

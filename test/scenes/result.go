@@ -76,7 +76,7 @@ func (r *result) chatWait() float64 {
 func (s *scene) peak() (from, until float64) {
 	until = s.seconds
 	for _, a := range s.agents {
-		if a.model == s.models[0] && !a.isChat() && !a.noCredit {
+		if a.model.account() == s.models[0] && !a.isChat() && !a.noCredit {
 			from = max(from, a.from)
 			until = min(until, a.until)
 		}
@@ -93,7 +93,7 @@ func (s *scene) quotaMinutes() (from, until float64) {
 
 func (p *play) countQuota(r *request, rejected bool) {
 	from, until := p.quotaMinutes()
-	if r.model != p.models[0] || p.now < 60*from || p.now >= 60*until {
+	if r.model.account() != p.models[0] || p.now < 60*from || p.now >= 60*until {
 		return
 	}
 	p.quotaCalls.add(rejected)

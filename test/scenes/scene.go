@@ -17,6 +17,7 @@ type scene struct {
 	seed      uint64
 	mechanism string
 	reports   string // how callers report to the mechanisms for rates
+	nodes     int    // in front of a rate; one node keeps a queue
 	seconds   float64
 	evicts    bool // only one model fits into the server's memory
 	// isBusy lets the server prepare the calls of a burst side by side, which changes their order, and
@@ -44,10 +45,13 @@ type model struct {
 	windows    bool // the quota begins anew each minute, instead of refilling continuously
 	retryAfter bool
 	strays     float64 // the part of all calls that gets 429 under any load
+	sharesWith *model  // whose quota it draws on, or nil
+	cached     float64 // the part of each prompt that the provider has cached
 }
 
 type agent struct {
 	name        string
+	number      int
 	model       *model
 	from, until float64
 	// Each worker makes one call after the other, with a pause if the agent is a chat. Without
@@ -92,9 +96,10 @@ func oneOf[T any](d dice, values ...T) T { return values[d.IntN(len(values))] }
 // mostCallsPerSecond bounds the capacity of a model, and thereby the cost of a scene.
 const mostCallsPerSecond = 20
 
-func draw(seed uint64) *scene {
+// drawSmall returns a scene with one node, few agents, a quota for each model, and no cache.
+func drawSmall(seed uint64) *scene {
 	d := newDice(seed, 0)
-	s := &scene{seed: seed, mechanism: upstreamPool}
+	s := &scene{seed: seed, mechanism: upstreamPool, nodes: 1}
 	models := oneOf(d, 1, 1, 2, 3)
 	if d.chance(0.25) {
 		s.mechanism = oneOf(d, ratePool, agentRates)
@@ -203,7 +208,7 @@ func (s *scene) drawAgents(d dice) {
 
 func (s *scene) addAgent(d dice, kind string, m *model) *agent {
 	a := &agent{
-		name: fmt.Sprint(kind, len(s.agents)), model: m, until: s.seconds, size: 1,
+		name: fmt.Sprint(kind, len(s.agents)), number: len(s.agents), model: m, until: s.seconds, size: 1,
 		spread: oneOf(d, 0.1, 0.5, 0.8), streams: oneOf(d, 0, 0.75, 1), retries: oneOf(d, 0, 2),
 	}
 	if d.chance(0.5) { // A user chooses a timeout that the calls meet on an idle upstream.

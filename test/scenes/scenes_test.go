@@ -76,6 +76,7 @@ func (r row) print(g *goal) {
 // what clawd reaches today; docs/internals/pools.md compares that with the aims.
 var toleratedMisses = map[*goal]float64{
 	calmCalls: 0.03, extraFailures: 0.02, throughput: 0.04, leastWork: 0.01, chatWait: 0.25, quotaUsed: 0.08, quotaRejected: 0.2,
+	rateRejected: 0.2, chatFailures: 0.1,
 }
 
 func TestGeneratedScenes(t *testing.T) {
@@ -120,7 +121,7 @@ func TestScenesThatFoundFaults(t *testing.T) {
 		300124: "counts stop at one number hundreds of times without a verdict",
 		300693: "quick rejections make every answer seem to have queued",
 	} {
-		with, _ := draw(seed).measure(nil)
+		with, _ := drawSmall(seed).measure(nil)
 		for g, figure := range with {
 			if g.excess(figure) > 0 {
 				t.Errorf("seed %d (%s): %s is %.3f", seed, fault, g.name, figure)

@@ -1,0 +1,142 @@
+package scenes
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// apiFigures compare one play with its controls.
+type apiFigures struct {
+	*apiScene
+	timely, unreported float64 // answers ÷ the better control, with and without reports
+	recovery           int
+	rejected           float64
+}
+
+// apiSummary has the figures of several scenes.
+type apiSummary struct {
+	timely, unreported float64 // means
+	harmed             float64 // the part of the scenes that is a tenth worse than without reports
+	recovery           int     // 90th percentile
+	rejected           float64 // mean of the scenes with a quota
+	worst              []apiFigures
+}
+
+func summarize(scenes []apiFigures) (s apiSummary) {
+	var recoveries []int
+	var rejected tally
+	each := 1 / float64(len(scenes))
+	for _, f := range scenes {
+		s.timely += each * f.timely
+		s.unreported += each * f.unreported
+		if f.timely < 0.9*f.unreported {
+			s.harmed += each
+		}
+		if f.incident == spentQuota {
+			rejected.all++
+			rejected.failed += f.rejected
+		}
+		recoveries = append(recoveries, f.recovery)
+	}
+	slices.Sort(recoveries)
+	s.recovery = recoveries[(9*len(scenes)-1)/10]
+	s.rejected = rejected.failures()
+	slices.SortFunc(scenes, func(a, b apiFigures) int { return cmp.Compare(a.timely, b.timely) })
+	s.worst = scenes[:min(*worst, len(scenes))]
+	return s
+}
+
+func (s apiSummary) String() string {
+	text := fmt.Sprintf("timely %.3f (without reports %.3f), harmed %.1f %%, recovery %d s, rejected %.1f %%, worst",
+		s.timely, s.unreported, 100*s.harmed, s.recovery, 100*s.rejected)
+	for _, f := range s.worst {
+		text += fmt.Sprintf(" %.2f (%d)", f.timely, f.seed)
+	}
+	return text
+}
+
+// playAPIs returns the figures of each mechanism.
+func playAPIs(nodes int) map[string][]apiFigures {
+	all := make(map[string][]apiFigures)
+	for seed := *first; seed < *first+*count; seed++ {
+		a := drawAPI(seed)
+		if !strings.Contains(a.incident, *only) {
+			continue
+		}
+		unreported := a.play(noReports, nodes, nil).timely
+		better := max(unreported, a.play(trueCapacity, nodes, nil).timely)
+		for _, mechanism := range []string{ratePool, agentRates} {
+			var log io.Writer
+			if *trace {
+				log = os.Stdout
+				fmt.Printf("%s: %+v\n", mechanism, *a)
+			}
+			r := a.play(mechanism, nodes, log)
+			all[mechanism] = append(all[mechanism], apiFigures{a, r.timely / better, unreported / better, r.recovery(), r.sent.failures()})
+		}
+	}
+	return all
+}
+
+func TestGeneratedScenesOfAPIs(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint("nodes=", nodes), func(t *testing.T) {
+			all := playAPIs(nodes)
+			for _, mechanism := range []string{ratePool, agentRates} {
+				if len(all[mechanism]) > 0 {
+					checkAPIs(t, mechanism, all[mechanism])
+				}
+			}
+		})
+	}
+}
+
+// mostRejected guards what clawd reaches today. An agent's rate misses the aim, because the agent
+// may spend the burst of its policy after its rate has fallen.
+var mostRejected = map[string]float64{ratePool: rateRejected.bound, agentRates: 0.19}
+
+func checkAPIs(t *testing.T, mechanism string, scenes []apiFigures) {
+	t.Helper()
+	s := summarize(scenes)
+	fmt.Printf("%s: %v\n", mechanism, s)
+	for _, incident := range incidents {
+		some := slices.DeleteFunc(slices.Clone(scenes), func(f apiFigures) bool { return f.incident != incident })
+		if len(some) > 0 {
+			fmt.Printf("  %s: %v\n", incident, summarize(some))
+		}
+	}
+	if s.timely < 0.92 || s.harmed > 0.15 {
+		t.Errorf("%s: want at least 0.92 of the timely answers, and at most 15 %% of the scenes harmed", mechanism)
+	}
+	if s.recovery > 15 || s.rejected > mostRejected[mechanism] {
+		t.Errorf("%s: want a recovery within 15 s, and at most %v of the calls rejected", mechanism, mostRejected[mechanism])
+	}
+}
+
+// Each of these scenes has found a fault.
+func TestAPIsThatFoundFaults(t *testing.T) {
+	for _, c := range []struct {
+		seed      uint64
+		mechanism string
+		nodes     int
+		fault     string
+	}{
+		{18, ratePool, 1, "the timeouts of a past hang look like a queue"},
+		{43, ratePool, 1, "a slow service with few calls seems to lose capacity again and again"},
+		{63, agentRates, 1, "a cut for a slow service gets no verdict"},
+		{96, agentRates, 1, "an agent never drains the queue of its service"},
+		{70, ratePool, 3, "a node trusts the latency of its own few calls"},
+		{73, ratePool, 3, "the lowest estimate outlasts the verdicts of the other nodes"},
+		{93, agentRates, 3, "a node without calls never learns of a recovery"},
+	} {
+		a := drawAPI(c.seed)
+		if part := a.play(c.mechanism, c.nodes, nil).timely / a.play(trueCapacity, c.nodes, nil).timely; part < 0.9 {
+			t.Errorf("seed %d (%s): %.2f of the timely answers", c.seed, c.fault, part)
+		}
+	}
+}
