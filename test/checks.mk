@@ -79,8 +79,8 @@ else
 	@FORM=$(FORM) SEED=$(SEED) SEEDS=$(SEEDS) FIRST_SEED=$(FIRST_SEED) DURATION=$(DURATION) tools/sim.sh "$(PART)" $(SIMARGS)
 endif
 
-SCENEARGS ?= -first 400001 -scenes 1000
-scenes: ## Learned limits beside no adaptation and the best static limit, in 1,000 generated scenes, two minutes; SCENEARGS="-first 17 -scenes 1 -trace"
+SCENEARGS ?= -first 800001 -scenes 1000
+scenes: ## Learned limits beside no adaptation and the best static limit, in 1,000 generated scenes of each kind, ten minutes; SCENEARGS="-first 17 -scenes 1 -trace"
 	@GOGC=400 $(GO) test -vet=off -count=1 -v -timeout $(TIMEOUT) ./test/scenes -run TestGeneratedScenes $(SCENEARGS)
 
 reach: build ## Goals of adaptive refill, by clawd replay; REACHARGS="-v" prints the commands, -write updates bench/refill.md

@@ -34,7 +34,9 @@ func Test(t *testing.T, test func(*testing.T)) {
 		})
 		return
 	}
-	t.Parallel()
+	if flag.Lookup("test.failfast").Value.String() != "true" { // That flag stops no parallel test.
+		t.Parallel()
+	}
 	child := exec.CommandContext(t.Context(), os.Args[0], childArguments(t.Name())...)
 	// With more processors, waking threads would take most of the time.
 	child.Env = append(os.Environ(), childVariable+"=1", "GOMAXPROCS=1", "GORACE=atexit_sleep_ms=0")
