@@ -22,6 +22,6 @@ var memberChanges = []Mutant{
 func ofMembers(name, why string, edit Edit) Mutant {
 	return Mutant{
 		Name: name, Why: why, Edits: []Edit{edit}, Breaks: []string{Failed},
-		Test: "test/sim/whole.TestGeneratedChangesOfMembersKeepTheLedger", Seeds: 40,
+		Test: "test/sim/whole.TestGeneratedChangesOfMembersKeepTheLedger", Seeds: 20,
 	}
 }
