@@ -32,7 +32,8 @@ func (n *Node) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if repair.IsEmpty(own) && !n.restore.Founds() && (len(n.options.Join) > 0 || n.options.Backups.RestoreFrom != "") {
+	hasSource := len(n.options.Join) > 0 || n.options.Backups.RestoreFrom != ""
+	if repair.IsEmpty(own) && !n.restore.Founds() && hasSource {
 		n.beginLater(n.loadAndBegin)
 		return nil
 	}
