@@ -89,6 +89,7 @@ func (s *Admin) planSuspensions(plan *lineupPlan) (out suspensions, err error) {
 	return out, err
 }
 
+// ResumeCommand returns the command that ends the stop of an agent.
 func ResumeCommand(agent string) string { return shell.Command("clawd agents resume", agent) }
 
 // withoutEndedStops removes the warnings that people stay denied whom the same lineup resumes.
