@@ -28,7 +28,7 @@ func TestSurgeOnOneNode(t *testing.T) {
 }
 
 func TestGapToIdeal(t *testing.T) {
-	loads := []*Load{msmall(t), conv(t)}
+	loads := []*Load{msmall(t), conv(t), recorded(t, "azure_llm_2023_code_1s.csv.gz")}
 	for _, w := range []string{"steady", "burst", "daily", "stop", "flash"} {
 		loads = append(loads, generated(t, World{Name: w}))
 	}

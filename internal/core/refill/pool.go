@@ -156,8 +156,9 @@ func (p *Pool) adoptLocked(now int64) {
 	m := p.c.members.Load()
 	p.agreed = p.agreedCapacityLocked(now)
 	part := p.ledger.Part(p.agreed, m.Minority, m.count())
-	if part > 0 {
-		// Keeps rounding errors from lifting the sum of the parts above the capacity.
+	if part < p.agreed {
+		// Keeps rounding errors from lifting the sum of the parts above the capacity. The whole
+		// pool stays exact, or its bucket would lack a millionth of the last token of a burst.
 		part *= 1 - 1e-9
 	}
 	p.resizeLocked(now, p.tuner.limitGrowth(part, p.rate), p.occupancy)
