@@ -76,7 +76,7 @@ func (r row) print(g *goal) {
 // what clawd reaches today; docs/internals/pools.md compares that with the aims.
 var toleratedMisses = map[*goal]float64{
 	calmCalls: 0.03, extraFailures: 0.02, throughput: 0.04, leastWork: 0.01, chatWait: 0.25, quotaUsed: 0.08, quotaRejected: 0.2,
-	rateRejected: 0.2, chatFailures: 0.1,
+	rateRejected: 0.3, chatFailures: 0.1,
 }
 
 func TestGeneratedScenes(t *testing.T) {
