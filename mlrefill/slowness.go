@@ -2,7 +2,7 @@ package mlrefill
 
 import "math"
 
-// slowness recognizes a delay that is no queue. A service with a queue completes as much as it can,
+// slowness recognizes a delay that load does not cause. A service with a queue completes as much as it can,
 // however little it gets. So if it completes much less than before, at about the same high latency,
 // then it is idle and merely slow.
 type slowness struct {

@@ -39,7 +39,7 @@ func (k *quotas) explainsScarcity(now int64) bool {
 	return false
 }
 
-// account returns the lane whose quotas count all calls that compete with those of l.
+// account returns the lane whose quotas count all calls that compete with the calls of l.
 func (l *lane) account() *lane { return cmp.Or(l.host, l) }
 
 func (l *lane) sharesQuota() bool { return l.host != nil || l.guests > 0 }

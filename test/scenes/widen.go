@@ -30,7 +30,7 @@ func draw(seed uint64) *scene {
 	return s
 }
 
-// splitBatches divides the load of the first model's batches among up to so many agents in all.
+// splitBatches divides the load of the first model's batches until the scene has at most this many agents.
 func (s *scene) splitBatches(agents int) {
 	batches := slices.DeleteFunc(slices.Clone(s.agents), func(a *agent) bool {
 		return a.model != s.models[0] || a.isChat() || a.noCredit

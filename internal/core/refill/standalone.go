@@ -104,7 +104,9 @@ func (c *Controller) HearRates(now int64, name string, value []byte) bool {
 	}
 	p := &peerRates{epoch: r.Epoch, at: now, expect: make(map[string]expectation), rates: make(map[string]float64)}
 	for _, e := range r.Expect {
-		if !isValid(e.Mean) || !isValid(e.Bound) || !isValid(e.Trust) || e.Trust > 1 || !e.Activity.Valid() {
+		hasForecast := isValid(e.Mean) && isValid(e.Bound)
+		hasTrust := e.Trust >= 0 && e.Trust <= 1
+		if !hasForecast || !hasTrust || !e.Activity.Valid() {
 			return false
 		}
 		p.hasReports = p.hasReports || e.Activity.Calls > 0
