@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -18,6 +19,9 @@ import (
 )
 
 const childVariable = "TEST_IN_VIRTUAL_TIME"
+
+// running bounds the processes. They never wait for time, so more of them would starve the tests in real time that run beside them.
+var running = make(chan struct{}, runtime.NumCPU())
 
 // IsActive reports whether this process runs its one test in virtual time.
 func IsActive() bool { return os.Getenv(childVariable) != "" }
@@ -37,6 +41,8 @@ func Test(t *testing.T, test func(*testing.T)) {
 	if flag.Lookup("test.failfast").Value.String() != "true" { // That flag stops no parallel test.
 		t.Parallel()
 	}
+	running <- struct{}{}
+	defer func() { <-running }()
 	child := exec.CommandContext(t.Context(), os.Args[0], childArguments(t.Name())...)
 	// With more processors, waking threads would take most of the time.
 	child.Env = append(os.Environ(), childVariable+"=1", "GOMAXPROCS=1", "GORACE=atexit_sleep_ms=0")
