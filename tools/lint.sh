@@ -98,4 +98,4 @@ for part in "$@"; do
 		status=1
 	fi
 done
-exit "$status"
+[ "$status" -eq 0 ]
