@@ -46,8 +46,8 @@ const LAST_EVENT = /^(message_stop|response\.(completed|incomplete|failed))$/;
  * 429 in the provider's format, which the clients do not retry.
  */
 export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions): typeof fetch {
+  const send = options.fetch ?? ((input, init) => fetch(input, init));
   return async (input, init) => {
-    const send = options.fetch ?? fetch;
     const text = init?.body;
     const request = typeof text === "string" ? undefined : new Request(input, init);
     const url = (request ?? (input as Request)).url ?? String(input);

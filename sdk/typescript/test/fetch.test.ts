@@ -150,6 +150,13 @@ test("used-up credit is no rejection of a pool, and the caller can read the erro
   assert.equal((await queue()).rejected, 0);
 });
 
+test("a program may put the metered fetch into the options that it came from", async () => {
+  const server: typeof fetch = async () => new Response("models");
+  const options = { agent, fetch: server };
+  options.fetch = meteredFetch(bucket, options);
+  assert.equal(await (await options.fetch("http://own.test/v1/models")).text(), "models");
+});
+
 test("an aborted call leaves the queue of its pool", async () => {
   await client.http.execute({ method: "PUT", path: "/v1/pools/one", body: { upstream: "one", max_calls: 1 } });
   const init = { method: "POST", body: JSON.stringify({ model: "m", messages }) };
