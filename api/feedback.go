@@ -198,7 +198,7 @@ func inReport(at string, err error) error {
 func reported(at string, r *wire.FeedbackReport) (Reported, error) {
 	out := Reported{
 		Pool: r.Pool, Agent: r.Agent, Requests: float64(r.Requests), Errors: float64(r.Errors),
-		RateLimited: float64(r.RateLimited), LatencySum: r.LatencyMSSum / 1000, Seconds: r.WindowSeconds,
+		RateLimited: float64(rateLimited(r)), LatencySum: r.LatencyMSSum / 1000, Seconds: r.WindowSeconds,
 	}
 	switch {
 	case (r.Pool == "") == (r.Agent == ""):
@@ -207,7 +207,7 @@ func reported(at string, r *wire.FeedbackReport) (Reported, error) {
 		return out, Invalid(at+"requests", "must be between 0 and %d", int64(maxIncrement))
 	case r.Errors < 0 || r.Errors > r.Requests:
 		return out, Invalid(at+"errors", "must be between 0 and requests")
-	case r.RateLimited < 0 || r.RateLimited > r.Errors:
+	case out.RateLimited < 0 || out.RateLimited > out.Errors:
 		return out, Invalid(at+"rate_limited", "must be between 0 and errors")
 	case !(r.LatencyMSSum >= 0 && r.LatencyMSSum <= maxLatencySum):
 		return out, Invalid(at+"latency_ms_sum", "must be between 0 and %g", float64(maxLatencySum))
@@ -228,6 +228,18 @@ func reported(at string, r *wire.FeedbackReport) (Reported, error) {
 	mean, err := meanLatency(at+"latency_histogram", r.Latency)
 	out.LatencySum = mean * out.Requests
 	return out, err
+}
+
+// rateLimited returns the errors with status 429. Reports about model calls have no latency, and their
+// errors mostly come from a quota. Programs written for 0.7.0 cannot say so, and rely on its estimate.
+func rateLimited(r *wire.FeedbackReport) int64 {
+	switch {
+	case r.RateLimited != nil:
+		return *r.RateLimited
+	case r.LatencyMSSum == 0 && r.Latency == nil:
+		return r.Errors
+	}
+	return 0
 }
 
 const (

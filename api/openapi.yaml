@@ -4506,7 +4506,7 @@ components:
         agent: { type: string, maxLength: 128, description: "Its policy's pool, or without one its own rate, is concerned." }
         requests: { type: integer, format: int64, minimum: 0, description: "That have ended, errors included." }
         errors: { type: integer, format: int64, minimum: 0 }
-        rate_limited: { type: integer, format: int64, minimum: 0, description: "The errors with status 429, from which the node estimates a quota." }
+        rate_limited: { type: integer, format: int64, minimum: 0, description: "The errors with status 429, from which the node estimates a quota. The default is 0 in a report with a latency, and `errors` in one without." }
         latency_ms_sum: { type: number, minimum: 0, description: "Sum over all requests." }
         latency_histogram:
           type: object

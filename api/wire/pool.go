@@ -149,8 +149,9 @@ type FeedbackReport struct {
 	Agent    string `json:"agent,omitempty"`
 	Requests int64  `json:"requests"`
 	Errors   int64  `json:"errors,omitempty"`
-	// RateLimited counts the Errors with status 429. Nodes up to 0.7.0 refuse a report that has any.
-	RateLimited int64 `json:"rate_limited,omitempty"`
+	// RateLimited counts the Errors with status 429. Without it, all errors of a report without a latency count.
+	// Nodes up to 0.7.0 refuse a report that has it.
+	RateLimited *int64 `json:"rate_limited,omitempty"`
 	// LatencyMSSum is the sum of the latencies of all requests.
 	LatencyMSSum float64           `json:"latency_ms_sum,omitempty"`
 	Latency      *LatencyHistogram `json:"latency_histogram,omitempty"`

@@ -232,7 +232,7 @@ def test_how_calls_went_is_fed_back_in_batches(upstream: FakeUpstream) -> None:
 
 @pytest.mark.parametrize(
     ("code", "is_old_node", "rate_limited"),
-    [("rate_limit_exceeded", False, 1), ("insufficient_quota", False, None), ("rate_limit_exceeded", True, None)],
+    [("rate_limit_exceeded", False, 1), ("insufficient_quota", False, 0), ("rate_limit_exceeded", True, None)],
 )
 def test_feedback_tells_a_rate_limit_from_other_errors(code: str, is_old_node: bool, rate_limited: int | None) -> None:
     reports: list[dict[str, object]] = []

@@ -69,7 +69,7 @@ class Feedback:
                 "requests": one.requests,
                 "errors": one.errors,
                 "window_seconds": round(window, 3),
-                **({"rate_limited": one.rate_limited} if one.rate_limited else {}),
+                **({"rate_limited": one.rate_limited} if one.errors else {}),
             }
             for agent, one in sums.items()
         ]
