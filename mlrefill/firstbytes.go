@@ -19,6 +19,13 @@ type stops struct {
 	missed, usualGap float64
 }
 
+// followEnds reports whether chance does not explain how closely the first bytes follow the ends of other calls.
+func (k *stops) followEnds(last FirstByte) bool {
+	seeSeveralEnds := k.at.open-k.at.served >= 2
+	suffice := k.at.count > leastStops || (last.isChat() && k.at.count >= chatStops && seeSeveralEnds)
+	return suffice && k.at.followsEnd > 0.8
+}
+
 // meanCall is the mean of count calls.
 type meanCall struct{ count, open, served, delay, work, followsEnd float64 }
 

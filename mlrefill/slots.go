@@ -54,6 +54,9 @@ type FirstByte struct {
 	Alone bool
 }
 
+// isChat reports whether a person waits for the first token.
+func (b *FirstByte) isChat() bool { return b.Light && !b.Whole }
+
 // slotTrial is a lower limit that has not yet shown its use.
 type slotTrial struct {
 	kind   *firstBytes
@@ -70,12 +73,16 @@ const (
 	leastSigns, trialCalls = 8, 6
 	// leastStops suffice if the delays show a queue, too.
 	leastStops = 3
+	// A chat makes few calls, and each of them waits until the verdict. So chatStops of them suffice.
+	chatStops  = 2
 	mostDoubts = 4
 	// Calls wait at the server if their usual delay is less than queuedBelow of the present one.
 	queuedBelow = 0.6
 	// surelyQueued applies to calls that were selected for a sign of waiting, which favours slow ones.
 	surelyQueued = 0.35
-	slotGrowth   = 7.0 / 6
+	// plainlyQueued needs no second call of a chat.
+	plainlyQueued = 0.2
+	slotGrowth    = 7.0 / 6
 )
 
 // Known returns the number of slots, or 0 if the server has shown no limit.
@@ -176,7 +183,8 @@ func (s *Slots) dips(kind *firstBytes, b FirstByte) bool {
 	isCheap := s.enough > 0 || s.rounds > 150*lostRounds
 	// Without a queue, some stream soon counts more than a third of the open calls.
 	suggestsQueue := !b.Whole && s.rounds > 4 && b.Open > 3*s.proven
-	if (isCheap || suggestsQueue) && kind.usual.upTo(s.proven, true).count < leastStops {
+	stopsChat := s.streams[1].stops.at.count >= chatStops
+	if (isCheap || suggestsQueue || stopsChat) && kind.usual.upTo(s.proven, true).count < leastStops {
 		s.dipped = true
 		s.rounds = 0
 		s.dipLeft = max(leastStops, s.proven/2)
@@ -215,7 +223,9 @@ func (s *Slots) prove(b FirstByte) {
 	}
 	s.refuted = 0
 	proven := min(s.above, b.Served)
-	if !s.exact {
+	if !s.exact && b.isChat() {
+		proven = b.Served
+	} else if !s.exact {
 		proven = max(proven, b.Served-1)
 	}
 	if proven > s.proven {
@@ -266,14 +276,10 @@ func (s *Slots) countStop(kind *firstBytes, b FirstByte) {
 	}
 	k.at.add(b)
 	own := kind.usual.partOf(k.beyond, s.proven)
-	followEnds := k.at.count > leastStops && k.at.followsEnd > 0.8
-	isSure := followEnds || kind.usual.partOf(k.at, s.proven) < surelyQueued
+	ownAtStops := kind.usual.partOf(k.at, s.proven)
+	isSure := k.followEnds(b) || ownAtStops < surelyQueued
 	isSlower := isSure || own < queuedBelow
-	isConfirmed := isSure || s.enough > 0
-	needed := leastSigns
-	if !b.Whole && isConfirmed {
-		needed = leastStops
-	}
+	needed := stopsNeeded(b, isSure || s.enough > 0, ownAtStops)
 	pilesUp := int(k.at.count) >= needed<<s.doubts && 2*int(k.at.count) >= k.below
 	// Whole answers of the same length end in their order of arrival, on any number of slots.
 	isBlind := b.Whole && (b.Alone || s.proven == 1 && !isSlower || float64(s.proven) < 0.7*s.enough)
@@ -286,6 +292,21 @@ func (s *Slots) countStop(kind *firstBytes, b FirstByte) {
 		s.lower(kind, k.beyond, s.proven, float64(s.proven))
 		s.exact = true
 	}
+}
+
+// stopsNeeded returns how many calls like b must count the proven slots. own is the usual part of their delay.
+func stopsNeeded(b FirstByte, isConfirmed bool, own float64) int {
+	switch {
+	case b.isChat() && own < plainlyQueued:
+		return 1
+	case b.isChat() && isConfirmed:
+		return chatStops
+	case b.isChat():
+		return 2 * chatStops
+	case !b.Whole && isConfirmed:
+		return leastStops
+	}
+	return leastSigns
 }
 
 // bound lowers an estimate by a call that has waited, and has counted nearly all proven slots.

@@ -33,3 +33,27 @@ func TestALimitStaysOnlyIfTheDelayFalls(t *testing.T) {
 		}
 	}
 }
+
+func TestAChatNeedNotWaitOftenToRevealTheSlots(t *testing.T) {
+	for _, c := range []struct {
+		name              string
+		usualDelay        float64
+		open, waits, want int
+	}{
+		{"far slower than usual", 0.1, 10, 1, 2},
+		{"no usual delay", 0, 10, 2, 2},
+		{"one wait may be chance", 0, 10, 1, 0},
+		{"one end may be chance", 0, 3, 2, 0},
+	} {
+		var s Slots
+		if c.usualDelay > 0 {
+			s.Add(FirstByte{Served: 1, Open: 1, Delay: c.usualDelay, Work: 1, Light: true})
+		}
+		for range c.waits {
+			s.Add(FirstByte{Served: 2, Open: c.open, Delay: 20, Work: 1, Light: true, FollowsEnd: true})
+		}
+		if s.Known() != c.want {
+			t.Errorf("%s: %d slots, want %d", c.name, s.Known(), c.want)
+		}
+	}
+}

@@ -147,7 +147,7 @@ func (q *Queue) hasStatedSlot(now int64, preferred bool) bool {
 // hasSlot is hasStatedSlot for the slots of a model.
 func (q *Queue) hasSlot(now int64, l *lane, preferred bool) bool {
 	open, slots := len(l.running), l.knownSlots()
-	kept := min(int(1.7+l.room.company)+slots/20, 1+slots/2) // A large count of slots is a few percent too high.
+	kept := min(int(1.9+l.room.company)+slots/20, 1+slots/2) // A large count of slots is a few percent too high.
 	switch {
 	case slots == 0 || open < slots-kept:
 		return true
