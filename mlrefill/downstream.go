@@ -53,6 +53,9 @@ func (d *Downstream) Rate() float64 {
 	return rate
 }
 
+// IsOverQuota reports whether the last second has shown a spent quota.
+func (d *Downstream) IsOverQuota() bool { return d.quota.isSpent }
+
 // Observe takes each second, also one without reports. It returns the queue delay, if that is known.
 func (d *Downstream) Observe(now int64, t Traffic) (delay float64) {
 	d.ObserveAdmitted(t.Admitted, t.Seconds)

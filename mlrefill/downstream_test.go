@@ -2,7 +2,7 @@ package mlrefill
 
 import "testing"
 
-// service returns the outcomes of a second with so many calls.
+// service simulates one second in which a service gets a number of calls.
 type service func(calls float64) Traffic
 
 func failing(part float64) service {

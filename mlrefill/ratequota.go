@@ -2,7 +2,8 @@ package mlrefill
 
 // rateQuota limits a rate to the [Quota] that answers with status 429 reveal.
 type rateQuota struct {
-	limit float64 // tokens a second; 0 = none
+	limit   float64 // tokens a second; 0 = none
+	isSpent bool    // by the last second
 
 	quota        Quota
 	acceptedAt   int64
@@ -16,7 +17,7 @@ type rateQuota struct {
 const (
 	// mostDraws stand for all calls of a second.
 	mostDraws = 32
-	// manyRejections in one second are no chance.
+	// Chance does not cause manyRejections in one second.
 	manyRejections = 10
 )
 
@@ -38,6 +39,7 @@ func (r *rateQuota) observe(now int64, t Traffic, most float64) (cut bool) {
 	if r.rejectsAll(now, t) {
 		r.quota = Quota{}
 		r.limit = 0
+		r.isSpent = false
 		return false
 	}
 	g := &r.quota.guess
@@ -54,10 +56,13 @@ func (r *rateQuota) observe(now int64, t Traffic, most float64) (cut bool) {
 	if r.limit > 0 && r.limit < most && holdsBack {
 		g.neededAt = now
 	}
-	if !g.measured && t.RateLimited < max(t.Calls/3, manyRejections) {
+	isWeak := !g.measured && t.RateLimited < max(t.Calls/3, manyRejections)
+	if isWeak {
 		r.limit *= 2 // A rate denies the calls that a queue would delay, so one weak sign is too little.
 	}
-	return r.limit > 0 && g.sign != lastSign
+	cut = r.limit > 0 && g.sign != lastSign
+	r.isSpent = cut && !isWeak
+	return cut
 }
 
 // draw spreads the rejections over the admitted calls. Rejections come at once, whereas the

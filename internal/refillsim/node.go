@@ -75,10 +75,7 @@ func (n *Node[R]) bucketOf(now int64, agent int) *bucket {
 		b.Bucket = ratelimit.NewBucket(now, b.limit(), n.view)
 		n.buckets[agent] = b
 	}
-	if b.adaptive.Moved() {
-		old, since := b.adaptive.Renew()
-		b.Relimit(min(now, since), &old, b.limit(), n.view)
-	}
+	b.adaptive.Renew(now, &b.Bucket, n.view)
 	return b
 }
 

@@ -30,7 +30,7 @@ type apiScene struct {
 	capacity        float64 // calls a second
 	seconds, spread float64 // of a call: the mean, and the log's deviation
 	load            float64 // the usual part of the capacity
-	stated, allowed float64 // the capacity and the queue delay that clawd is told
+	stated, allowed float64 // the configured capacity and queue delay
 	timeout         float64 // of the callers, which the service does not notice
 	sheds           float64 // the service answers 503 instead of queueing for longer
 

@@ -96,10 +96,6 @@ func TestGeneratedScenesOfAPIs(t *testing.T) {
 	}
 }
 
-// mostRejected guards what clawd reaches today. An agent's rate misses the aim, because the agent
-// may spend the burst of its policy after its rate has fallen.
-var mostRejected = map[string]float64{ratePool: rateRejected.bound, agentRates: 0.19}
-
 func checkAPIs(t *testing.T, mechanism string, scenes []apiFigures) {
 	t.Helper()
 	s := summarize(scenes)
@@ -113,8 +109,8 @@ func checkAPIs(t *testing.T, mechanism string, scenes []apiFigures) {
 	if s.timely < 0.92 || s.harmed > 0.15 {
 		t.Errorf("%s: want at least 0.92 of the timely answers, and at most 15 %% of the scenes harmed", mechanism)
 	}
-	if s.recovery > 15 || s.rejected > mostRejected[mechanism] {
-		t.Errorf("%s: want a recovery within 15 s, and at most %v of the calls rejected", mechanism, mostRejected[mechanism])
+	if s.recovery > 15 || s.rejected > rateRejected.bound {
+		t.Errorf("%s: want a recovery within 15 s, and at most %v of the calls rejected", mechanism, rateRejected.bound)
 	}
 }
 

@@ -9,14 +9,6 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// renewLocked applies a changed refill rate to the bucket.
-func (t *Table) renewLocked(c *cell, a *refill.Agent, now crdt.Instant) {
-	if a.Moved() {
-		old, since := a.Renew()
-		c.bucket.Relimit(min(now.Mono, since), &old, c.limit(), t.View())
-	}
-}
-
 // decideAdaptive decides about a bucket with an adaptive rate or a pool. The bucket bounds what one agent can take of the pool.
 func (t *Table) decideAdaptive(c *cell, now crdt.Instant, q *ratelimit.Request, out *Outcome) {
 	a := c.adaptive()
@@ -26,7 +18,7 @@ func (t *Table) decideAdaptive(c *cell, now crdt.Instant, q *ratelimit.Request, 
 		*d = c.bucket.Decide(now.Mono, c.policy, view, q.Tokens)
 		return
 	}
-	t.renewLocked(c, a, now)
+	a.Renew(now.Mono, &c.bucket, t.View())
 	if a.Pool() == nil {
 		*d = c.bucket.Decide(now.Mono, c.policy, view, q.Tokens)
 		a.Want(now.Mono, refill.Draw{Tokens: q.Tokens, Retry: q.Retry, Fits: d.Allowed})

@@ -36,7 +36,7 @@ func (t *Table) checkLocked(d *debit, now crdt.Instant, q *ratelimit.Request) er
 		d.left, d.size = rule.Size, rule.Size // a policy that changes this very moment
 	default:
 		if a := d.c.adaptive(); a != nil {
-			t.renewLocked(d.c, a, now)
+			a.Renew(now.Mono, &d.c.bucket, t.View())
 		}
 		d.left, d.size = d.c.bucket.Level(now.Mono, d.c.limit(), view), d.c.limit().Capacity
 	}

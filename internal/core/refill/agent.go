@@ -21,6 +21,7 @@ type Agent struct {
 	planned   atomic.Uint64 // float64 bits: tokens a second
 	plannedAt atomic.Int64  // time of the last change of planned
 	listed    atomic.Bool   // is in its agentSet
+	overQuota atomic.Bool   // the last plan has found the downstream's quota spent
 
 	mu          sync.Mutex
 	lastRequest int64
@@ -95,15 +96,21 @@ func (c *Controller) Bind(old *Agent, name string, p *ratelimit.Compiled, now in
 // Policy returns the policy with the limit of the caller's bucket. Only Renew changes it.
 func (a *Agent) Policy() *ratelimit.Compiled { return &a.callerPolicy }
 
-// Moved reports whether the limit of Policy is outdated, so that the caller must call Renew.
-func (a *Agent) Moved() bool { return a.currentCallerRate() != a.callerRate }
-
-// Renew updates the limit of Policy. It returns the old limit and the time of the change; the
-// caller settles its bucket with the old limit up to that time.
-func (a *Agent) Renew() (old ratelimit.Limit, since int64) {
-	old, a.callerRate = a.callerPolicy.Limit, a.currentCallerRate()
-	a.callerPolicy.Limit = a.policy.Limit.WithRate(a.callerRate)
-	return old, a.plannedAt.Load()
+// Renew applies the last plan to the limit of Policy, and to the caller's bucket.
+func (a *Agent) Renew(now int64, b *ratelimit.Bucket, v *ratelimit.View) {
+	limit := &a.callerPolicy.Limit
+	if rate := a.currentCallerRate(); rate != a.callerRate {
+		old := *limit
+		a.callerRate = rate
+		*limit = a.policy.Limit.WithRate(rate)
+		b.Relimit(min(now, a.plannedAt.Load()), &old, limit, v)
+	}
+	if a.overQuota.Load() && a.overQuota.Swap(false) {
+		// The downstream would reject a saved burst. The capacity stays, so the agent can save again.
+		empty := *limit
+		empty.Capacity = 0
+		b.Relimit(now, limit, &empty, v)
+	}
 }
 
 // currentCallerRate returns the refill rate that the caller's bucket should have now.

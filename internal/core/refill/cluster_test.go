@@ -188,10 +188,7 @@ func (w *testCluster) request(node int, agent string, n int64) bool {
 		b.bucket = ratelimit.NewBucket(w.now, &b.a.Policy().Limit, nil)
 		w.agents[node][agent] = b
 	}
-	if b.a.Moved() {
-		old, since := b.a.Renew()
-		b.bucket.Relimit(min(w.now, since), &old, &b.a.Policy().Limit, nil)
-	}
+	b.a.Renew(w.now, &b.bucket, nil)
 	l := &b.a.Policy().Limit
 	fits := b.bucket.Level(w.now, l, nil) >= n
 	ok := b.a.Take(w.now, Draw{Tokens: n, Fits: fits}, nil).OK

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/openclaw/clawd/mlrefill"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 func TestNodesAgreeOnTheMedianUnlessAPeerJudgesAlone(t *testing.T) {
@@ -42,5 +43,31 @@ func TestANodeLearnsFromTheReportsToItsPeers(t *testing.T) {
 	r.seconds(40, nil, poolPolicy(1), nil)
 	if got := p.View(r.now).Estimate; got != 1000 {
 		t.Errorf("the estimate is %v long after the last report", got)
+	}
+}
+
+func TestASpentQuotaTakesTheSavedTokensOfAnAgent(t *testing.T) {
+	policy := ratelimit.Policy{
+		Name: "p", Match: "*", Capacity: 10_000, RefillRate: ratelimit.Whole(400), IntervalSeconds: ratelimit.Whole(1), MinRate: ratelimit.Whole(1),
+	}
+	for quota, keepsTokens := range map[float64]bool{50: false, 198: true} {
+		r := newTestNode(t, 1)
+		a := r.agent("a", policy)
+		play := func(seconds int, accepted float64) {
+			for range seconds {
+				calls := float64(r.seconds(1, map[string]int{"a": 200}, policy, nil)["a"])
+				rejected := max(calls-accepted, 0)
+				r.c.ReportAgent(r.now, a.a, Outcome{Requests: calls, Errors: rejected, RateLimited: rejected})
+			}
+		}
+		play(60, 200)
+		play(5, quota)
+		if got := r.ask(a, 5000); got != keepsTokens {
+			t.Errorf("under a quota of %v calls a second, a burst is admitted: %t", quota, got)
+		}
+		play(300, 200)
+		if !r.ask(a, 5000) {
+			t.Errorf("after a quota of %v calls a second, the agent saves no tokens", quota)
+		}
 	}
 }

@@ -55,10 +55,7 @@ func (r *testNode) agent(name string, p ratelimit.Policy) *boundAgent {
 }
 
 func (r *testNode) ask(b *boundAgent, n int64) bool {
-	if b.a.Moved() {
-		old, since := b.a.Renew()
-		b.bucket.Relimit(min(r.now, since), &old, &b.a.Policy().Limit, nil)
-	}
+	b.a.Renew(r.now, &b.bucket, nil)
 	l := &b.a.Policy().Limit
 	drawn := b.a.Take(r.now, Draw{Tokens: n * ratelimit.Token, Fits: b.bucket.Level(r.now, l, nil) >= n*ratelimit.Token}, nil)
 	ok, wait := drawn.OK, drawn.Wait
