@@ -63,7 +63,9 @@ func (b *backlog) findQueue(allowed float64) bool {
 	isSlower := last.calls > 0 && r.latency() > 1.05*last.latency()
 	// When long calls begin, they end at a rising rate. A full server cannot do that.
 	isFull := r.completed*last.seconds < 1.25*last.completed*r.seconds
-	if !isSlower || !isFull || r.admitted < 1.1*r.completed {
+	// A service that hangs shows nothing of its capacity. The rule for errors covers that.
+	isDown := r.completed < downBelow*r.admitted
+	if !isSlower || !isFull || isDown || r.admitted < 1.1*r.completed {
 		b.signs = 0
 		return false
 	}

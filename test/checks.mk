@@ -79,7 +79,7 @@ else
 	@FORM=$(FORM) SEED=$(SEED) SEEDS=$(SEEDS) FIRST_SEED=$(FIRST_SEED) DURATION=$(DURATION) tools/sim.sh "$(PART)" $(SIMARGS)
 endif
 
-SCENEARGS ?= -first 800001 -scenes 1000
+SCENEARGS ?= -first 910001 -scenes 1000
 scenes: ## Learned limits beside no adaptation and the best static limit, in 1,000 generated scenes of each kind, ten minutes; SCENEARGS="-first 17 -scenes 1 -trace"
 	@GOGC=400 $(GO) test -vet=off -count=1 -v -timeout $(TIMEOUT) ./test/scenes -run TestGeneratedScenes $(SCENEARGS)
 

@@ -136,3 +136,9 @@ func TestAPIsThatFoundFaults(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLastAnswersBeforeAHangDoNotSetTheCapacity(t *testing.T) {
+	if seconds := drawAPI(900178).play(ratePool, 1, nil).recovery(); seconds > 15 {
+		t.Errorf("the pool recovers after %d s, want at most 15", seconds)
+	}
+}
