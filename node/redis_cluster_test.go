@@ -70,41 +70,41 @@ func TestARefusedScriptIsShownToTheOperator(t *testing.T) {
 	})
 }
 
+// This test needs real time, because calls gather while the disk works.
 func TestPipelinedConditionsKeepTheirOrderAndShareFlushes(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		a, onA, _ := redisPair(t)
-		steps := [][2]string{
-			{"SET a 1 NX", "OK"},
-			{"SETNX b 1", "1"},
-			{"SETNX a 2", "0"},
-			{"NONSENSE", "ERR"},
-			{"SET c 1 NX", "OK"},
-			{"GET c", "1"},
-			{"SET d 1 NX", "OK"},
-			{"DEL d", "1"},
-			{"SET d 2 NX", "OK"},
-			{"SET b 2 NX", "nil"},
-			{"MGET a b d", "[1 1 2]"},
+	t.Parallel()
+	a, onA, _ := redisPair(t)
+	steps := [][2]string{
+		{"SET a 1 NX", "OK"},
+		{"SETNX b 1", "1"},
+		{"SETNX a 2", "0"},
+		{"NONSENSE", "ERR"},
+		{"SET c 1 NX", "OK"},
+		{"GET c", "1"},
+		{"SET d 1 NX", "OK"},
+		{"DEL d", "1"},
+		{"SET d 2 NX", "OK"},
+		{"SET b 2 NX", "nil"},
+		{"MGET a b d", "[1 1 2]"},
+	}
+	const many = 1000
+	for i := range many {
+		steps = append(steps, [2]string{fmt.Sprintf("SET key%d x NX", i), "OK"})
+	}
+	var pipeline strings.Builder
+	for _, step := range steps {
+		pipeline.WriteString(redisCommand(strings.Fields(step[0])...))
+	}
+	before := a.replica.Node.Durable()
+	if _, err := onA.Write([]byte(pipeline.String())); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range steps {
+		if got := onA.reply(); !strings.HasPrefix(strings.TrimLeft(got, "+-"), step[1]) {
+			t.Fatalf("%s: got %s, want %s", step[0], got, step[1])
 		}
-		const many = 1000
-		for i := range many {
-			steps = append(steps, [2]string{fmt.Sprintf("SET key%d x NX", i), "OK"})
-		}
-		var pipeline strings.Builder
-		for _, step := range steps {
-			pipeline.WriteString(redisCommand(strings.Fields(step[0])...))
-		}
-		before := a.replica.Node.Durable()
-		if _, err := onA.Write([]byte(pipeline.String())); err != nil {
-			t.Fatal(err)
-		}
-		for _, step := range steps {
-			if got := onA.reply(); !strings.HasPrefix(strings.TrimLeft(got, "+-"), step[1]) {
-				t.Fatalf("%s: got %s, want %s", step[0], got, step[1])
-			}
-		}
-		if flushes := a.replica.Node.Durable() - before; flushes > many/3 { // this node decides half of the keys
-			t.Errorf("%d conditions took %d flushes", many, flushes)
-		}
-	})
+	}
+	if flushes := a.replica.Node.Durable() - before; flushes > many/3 { // this node decides half of the keys
+		t.Errorf("%d conditions took %d flushes", many, flushes)
+	}
 }
