@@ -10,8 +10,8 @@ else
 	@$(GO) run ./bench/run $(BENCHARGS)
 endif
 
-bench-neighbour: build ## Effect of a tenant at 50 times its quota on another one; fails above 20 % of p99; updates test/abuse/README.md
-	@$(GO) run ./bench/run -goals -only neighbour -write $(BENCHARGS)
+bench-neighbour: build ## Effect of a tenant at 50 times its quota on another one; fails above 20 % of p99; updates test/abuse/README.md. search: only prints
+	@$(GO) run ./bench/run -goals -only neighbour $(if $(FORM),,-write) $(BENCHARGS)
 	@$(GO) test -short -run '^$$' -bench NeighbourAtEachLimit -benchtime 3x -timeout 20m $(MODULE)/test/abuse
 
 bench-regions: build ## Three regions beside a central Redis and a Redis in each, 5 minutes (root); updates docs/operate/regions.md
@@ -36,8 +36,8 @@ bench-pools: build ## A pool beside the best static limit, with llama.cpp and Ol
 		ollama=$$(tools/conda-tool.sh ollama ollama '0.24.0=cpu*'); \
 		unshare --net sh -c 'ip link set lo up && exec "$$@"' sh bin/bench-pools -llama "$$llama" -ollama "$$ollama" $(POOLSARGS)
 
-CALLS ?= 2000000
-soak-calls: build ## CALLS (2000000) model calls on three nodes while each is replaced; fails if the statement is not the provider's bill, or memory grows
+CALLS ?= $(if $(filter search,$(FORM)),100000,2000000)
+soak-calls: build ## CALLS (2000000) model calls on three nodes while each is replaced; fails if the statement is not the provider's bill, or memory grows. search: 100000
 	@$(GO) run ./test/soak -clawd bin/clawd -calls $(CALLS)
 
 PAST_LISTS = 1.74.0 1.80.0 1.83.0 1.92.0 1.102.0 1.109.0 $(LITELLM_VERSION)

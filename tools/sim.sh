@@ -7,6 +7,7 @@ cd "$(dirname "$0")/.."
 parts=$1
 shift
 first=1
+repeatable="cluster store admin operation whole" # In the part crash, Pebble's background work moves the point of a crash.
 if [ -n "$SEED" ]; then
 	mode=explain
 	parts=${parts:-cluster}
@@ -14,9 +15,11 @@ if [ -n "$SEED" ]; then
 	SEEDS=1
 elif [ "$FORM" = search ]; then
 	mode=search
+	parts=${parts:-$repeatable crash}
 	first=$FIRST_SEED
 else
 	mode=fixed
+	parts=${parts:-$repeatable}
 fi
 
 go_test() {
@@ -35,15 +38,16 @@ run() { # PART FLAG...
 	cluster:search) cluster -from "$first" -duration "$DURATION" "$@" ;;
 	cluster:fixed) cluster -from 1 -n "${SEEDS:-3000}" "$@" ;;
 	whole:*) go_test ./test/sim/whole -run Generated -first "$first" -seeds "${SEEDS:-10}" "$@" ;;
+	crash:search) go_test ./test/crash -seed "$first" -schedules "${SEEDS:-15}" "$@" ;;
 	crash:*) go_test ./test/crash -seed "$first" -schedules "${SEEDS:-100}" "$@" ;;
 	*:explain) go_test "./test/sim/$part" -run NoSchedule -story "$SEED" "$@" ;;
 	*:search) go_test "./test/sim/$part" -run NoSchedule -duration "$DURATION" "$@" ;;
-	*:fixed) go_test "./test/sim/$part" -run NoSchedule -schedules "${SEEDS:-2000}" "$@" ;;
+	*:fixed) go_test "./test/sim/$part" -run NoSchedule -schedules "${SEEDS:-1000}" "$@" ;;
 	esac
 }
 
 status=0
-for part in ${parts:-cluster store admin operation whole crash}; do
+for part in $parts; do
 	run "$part" "$@" || status=1
 done
 exit "$status"

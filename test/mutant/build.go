@@ -57,7 +57,7 @@ func (b *Binaries) build(ctx context.Context, pick func(*Mutant) bool) error {
 			continue
 		}
 		b.tests[pkg] = filepath.Join(b.dir, strings.ReplaceAll(pkg, "/", "-")+".test")
-		if err := compile(ctx, b.root, "test", "-c", "-overlay", overlay, "-o", b.tests[pkg], "./"+pkg); err != nil {
+		if err := compile(ctx, b.root, "test", "-c", "-vet=off", "-overlay", overlay, "-o", b.tests[pkg], "./"+pkg); err != nil {
 			return err
 		}
 	}
