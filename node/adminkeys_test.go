@@ -11,6 +11,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/textfile"
 	"github.com/openclaw/clawd/test/virtual"
 )
 
@@ -36,7 +37,7 @@ func TestAdminKeyFile(t *testing.T) {
 		}
 		for want, content := range map[string]string{
 			"line 2": "# ours\n" + first.Reveal() + "x\n", "0 keys": "# nothing\n", "1 to 16": strings.Repeat(first.Reveal()+"\n", 17),
-			"is larger than": strings.Repeat(" ", maxKeyFile+1),
+			"is larger than": strings.Repeat(" ", textfile.MaxValue+1),
 		} {
 			write(content)
 			if err := refused(t, o); !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), first.Reveal()[21:]) {

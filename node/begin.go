@@ -196,7 +196,7 @@ func (n *Node) hasPeers() (bool, error) {
 // firstOfItsName rejects the identity of a certificate that belonged to another data directory:
 // the others would assume that this node still has the rows that it acknowledged there.
 func (n *Node) firstOfItsName() error {
-	if n.certified == 0 {
+	if n.credentials.Certified == 0 {
 		return nil
 	}
 	// A node of a cluster without data loads the state at each start, and then finds its own earlier runs.
@@ -208,10 +208,10 @@ func (n *Node) firstOfItsName() error {
 		return err
 	}
 	for _, run := range runs {
-		if run.Node == n.certified {
+		if run.Node == n.credentials.Certified {
 			return errors.Join(fmt.Errorf("%s: %w: node %s was here before with data that this directory lacks; "+
 				"forget it (clawd members forget) and issue a new certificate (clawd ca issue)",
-				n.options.PeerTLS.Cert, ErrOtherIdentity, n.certified), n.markForgotten())
+				n.options.PeerTLS.Cert, ErrOtherIdentity, n.credentials.Certified), n.markForgotten())
 		}
 	}
 	return nil
@@ -243,7 +243,7 @@ func (n *Node) becomeReady(ctx context.Context) error {
 
 // startServing starts everything that needs the replica.
 func (n *Node) startServing() {
-	n.noteIdentity()
+	identityNote{Node: n.id.node, Cluster: n.options.Cluster}.write(n.options.DataDir, n.log)
 	n.startExchange()
 	n.flusher = n.newFlusher()
 	n.flusher.Disk = n.disk

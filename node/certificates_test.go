@@ -64,7 +64,7 @@ func TestTheExpiryOfEveryCertificateIsReported(t *testing.T) {
 		}
 
 		ahead.Store(int64(30 * time.Minute))
-		n.checkCertificates()
+		n.credentials.CheckExpiry()
 		c := healthOf(n, health.ReasonCertificate)
 		if c.Status != wire.HealthDegraded || !strings.HasPrefix(c.Detail, "the peer certificate expired") {
 			t.Errorf("after the expiry: %+v", c)

@@ -5,9 +5,9 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/discovery"
-	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/listener"
 	"github.com/openclaw/clawd/internal/service/backup"
+	"github.com/openclaw/clawd/internal/service/credentials"
 )
 
 // CheckFiles reads the files that the options name, as Open does, and reports
@@ -26,7 +26,7 @@ func (o Options) CheckFiles() error {
 		check(checkNotedIdentity(o.WithDefaults(), certified))
 	}
 	if o.AdminKeyFile != "" {
-		_, err := readAdminKeys(o.AdminKeyFile)
+		_, err := credentials.ReadAdminKeys(o.AdminKeyFile)
 		check(err)
 	}
 	_, err = loadModel(o.RefillModel)
@@ -43,9 +43,7 @@ func (o Options) checkPeerCertificate() (crdt.NodeID, error) {
 	if p.Cert == "" || p.Key == "" || p.ClientCA == "" {
 		return 0, nil
 	}
-	conf, err := (&Node{options: o}).peerConfig(p)
-	if err != nil || o.Edge.Enabled {
-		return 0, err
-	}
-	return peering.NodeOf(conf)
+	files := credentials.Files{PeerTLS: p, IsEdge: o.Edge.Enabled}
+	err := files.LoadPeer()
+	return files.Certified, err
 }

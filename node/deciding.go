@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"io"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
@@ -51,4 +52,12 @@ func (n *Node) stopDeciding(ctx context.Context) {
 	if err := n.service.Store.Conditions.Stop(ctx); err != nil {
 		n.log.Debug("the last conditional writes are left to the last flush", "error", err)
 	}
+}
+
+// AuditLog implements api.PeerAudit.
+func (b peerBackend) AuditLog(_ context.Context, r api.PeerRequest, w io.Writer) error {
+	if err := b.Started(); err != nil {
+		return err
+	}
+	return b.n.process.AnswerAudit(r.Body, w)
 }

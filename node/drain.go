@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/cluster/health"
+	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/storage"
 )
@@ -121,7 +122,7 @@ func (n *Node) closeStore(context.Context) error {
 // waits for half of the remaining time only.
 func (n *Node) leaveGossip(ctx context.Context) error {
 	if !n.stalled() {
-		return n.endGossip(ctx)
+		return endGossip(ctx, n.membership)
 	}
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
@@ -129,7 +130,7 @@ func (n *Node) leaveGossip(ctx context.Context) error {
 		defer cancel()
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- n.endGossip(ctx) }()
+	go func() { ended <- endGossip(ctx, n.membership) }()
 	select {
 	case err := <-ended:
 		return err
@@ -138,10 +139,10 @@ func (n *Node) leaveGossip(ctx context.Context) error {
 	}
 }
 
-func (n *Node) endGossip(ctx context.Context) error {
+func endGossip(ctx context.Context, m *membership.Membership) error {
 	var err error
-	if len(n.membership.Alive()) > 0 && ctx.Err() == nil {
-		err = n.membership.Leave()
+	if len(m.Alive()) > 0 && ctx.Err() == nil {
+		err = m.Leave()
 	}
-	return errors.Join(err, n.membership.Close())
+	return errors.Join(err, m.Close())
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/fastpath"
 	"github.com/openclaw/clawd/internal/feature/replica"
-	"github.com/openclaw/clawd/internal/network"
 	"github.com/openclaw/clawd/internal/service"
 	"github.com/openclaw/clawd/internal/service/edgenode"
 	"github.com/openclaw/clawd/storage"
@@ -61,12 +60,12 @@ func (o Options) forRole(c *complaints) Options {
 func (n *Node) openEdge(ctx context.Context) (err error) {
 	o := &n.options
 	n.metrics = &metrics{refused: refusedConnections(n.registry)}
-	if err := errors.Join(n.registry.RegisterRuntime(), n.loadAdminKeys(), n.loadPeerTLS()); err != nil {
+	if err := errors.Join(n.registry.RegisterRuntime(), n.loadCredentials()); err != nil {
 		return err
 	}
 	n.id = identity{node: crdt.NodeID(randomID()), run: crdt.Origin(randomID())}
 	n.id.name = cmp.Or(o.Name, defaultName(n.id.node))
-	s, err := n.listenAsEdge(ctx)
+	s, err := n.listen(ctx)
 	if err != nil {
 		return err
 	}
@@ -80,7 +79,7 @@ func (n *Node) openEdge(ctx context.Context) (err error) {
 	})
 	n.edge = edgenode.New(edgenode.Options{
 		Limiter: limiter, Name: n.id.name, Cluster: o.Cluster, DataDir: datadir.Absolute(o.DataDir), Join: o.Join, Network: o.Network,
-		GossipKey: o.GossipKey, PeerSecret: o.PeerSecret, PeerCerts: n.peerCerts, StrictAuth: o.StrictAuth, HeapHeadroom: o.HeapHeadroom,
+		GossipKey: o.GossipKey, PeerSecret: o.PeerSecret, PeerCerts: n.credentials.Peer, StrictAuth: o.StrictAuth, HeapHeadroom: o.HeapHeadroom,
 		Grace: o.Edge.Grace, FlushInterval: o.FlushInterval, JoinInterval: o.tuning.joinInterval, DrainTimeout: o.DrainTimeout,
 		Now: n.now, SystemTime: o.Now, Guard: n.guard, Health: n.health, Registry: n.registry, Telemetry: n.telemetry, Group: n.group, Log: n.log,
 	})
@@ -93,26 +92,6 @@ func (n *Node) openEdge(ctx context.Context) (err error) {
 	}
 	n.gateways, err = n.openGateways(ctx, o.Gateways)
 	return err
-}
-
-func (n *Node) listenAsEdge(ctx context.Context) (_ *sockets, err error) {
-	s, o := &sockets{}, &n.options
-	n.cleanups.add("sockets", func(context.Context) error { return s.close() })
-	if s.http, err = network.Listen(ctx, o.Network, "http", o.HTTPAddr); err != nil {
-		return nil, err
-	}
-	if o.AdminAddr != "" {
-		if s.admin, err = network.Listen(ctx, o.Network, "admin", o.AdminAddr); err != nil {
-			return nil, err
-		}
-		n.bound.admin = s.admin.Addr().String()
-	}
-	n.limitPublicListeners(s)
-	n.bound.http = s.http.Addr().String()
-	if n.advertise.http, err = network.Advertised(o.AdvertiseHTTP, s.http.Addr()); err != nil {
-		n.advertise.http = n.bound.http // only operators read it
-	}
-	return s, nil
 }
 
 func (n *Node) openEdgeReplica(store *storage.Store) (r *replica.Replica, err error) {

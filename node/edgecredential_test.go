@@ -27,7 +27,7 @@ func TestTheCertificateOfEdgeNodesOpensOnlyTheirRoute(t *testing.T) {
 
 		caller := peering.NewClient(testNetwork, new(membership.ClusterID), nil)
 		defer caller.Close()
-		caller.Certs = e.peerCerts
+		caller.Certs = e.credentials.Peer
 		if _, err := caller.Snapshot(t.Context(), full.asPeer()); !errors.Is(err, api.ErrForbidden) {
 			t.Errorf("the certificate of an edge node asks for the store: %v", err)
 		}

@@ -29,8 +29,8 @@ func (n *Node) newHome() *edgehome.Home {
 // acceptEdges adds the tunnels of edge nodes to the handler of the peer listener.
 func (n *Node) acceptEdges(peers http.Handler) http.Handler {
 	tunnels := n.home.Tunnels.Handler(n.id.node.String(), n.home.Secret, func(h http.Handler) http.Handler {
-		h = n.refuseForgotten(h)
-		if n.peerCerts != nil {
+		h = n.newPeerGate().RefuseForgotten(h)
+		if n.credentials.Peer != nil {
 			return peering.RequireEdgeCertificate(h)
 		}
 		return h
@@ -54,7 +54,7 @@ func (n *Node) serveEdges(public http.Handler, o api.Options) error {
 		api.ListenerAPI: public, api.ListenerCheck: check,
 		api.ListenerEnvoy: onFirstCall(n.envoyForEdges), api.ListenerRedis: onFirstCall(n.redisForEdges),
 	}
-	l := n.limitConnections(n.home.Tunnels, listenerPeer, connlimit.Bounds{Total: maxTunnels}, nil)
+	l := n.connections.limit(n.home.Tunnels, listenerPeer, connlimit.Bounds{Total: maxTunnels}, nil)
 	srv := listener.Serve(l, api.FromEdges(listeners, n.home), listener.Options{
 		Patience: n.options.Patience, MaxRequests: n.options.MaxConnections + maxTunnels, Encrypted: true, Log: n.log, OnFailure: n.group.Fail,
 	})

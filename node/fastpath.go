@@ -19,7 +19,7 @@ func (n *Node) serveBothPaths(l net.Listener, o fastpath.Options, h http.Handler
 	listener.PreferHTTP1(l)
 	fast := fastpath.Listen(l, o)
 	general := listener.Serve(fast, h, listener.Options{
-		Patience: p, MaxRequests: n.options.MaxConnections, Encrypted: n.certs != nil, Log: n.log, OnFailure: n.group.Fail,
+		Patience: p, MaxRequests: n.options.MaxConnections, Encrypted: n.credentials.Public != nil, Log: n.log, OnFailure: n.group.Fail,
 		ConnState: fastpath.ConnState,
 	})
 	return func(ctx context.Context) error { return errors.Join(general.Stop(ctx), fast.Wait(ctx)) }

@@ -81,9 +81,9 @@ func (n *Node) openGateways(ctx context.Context, g Gateways) (Gateways, error) {
 			return g, err
 		}
 		*gw.addr = l.Addr().String()
-		l = n.limitConnections(l, gw.name, n.gatewayBounds(), nil)
-		if n.certs != nil {
-			l = n.certs.Wrap(l, n.options.Patience.Header)
+		l = n.connections.limit(l, gw.name, n.gatewayBounds(), nil)
+		if n.credentials.Public != nil {
+			l = n.credentials.Public.Wrap(l, n.options.Patience.Header)
 		}
 		stop, err := gw.serve(n, l)
 		if err != nil {

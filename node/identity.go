@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/service/credentials"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -16,7 +17,7 @@ import (
 var ErrOtherCluster = errors.New("the data directory belongs to another cluster")
 
 // ErrOtherIdentity reports that the node's certificate was issued to another node.
-var ErrOtherIdentity = errors.New("the certificate is another node's")
+var ErrOtherIdentity = credentials.ErrOtherIdentity
 
 // identity names this process in the cluster.
 type identity struct {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"encoding/json"
+	"log/slog"
 	"os"
 	"path/filepath"
 
@@ -22,14 +23,14 @@ func identityNoteFile(dataDir string) string {
 	return filepath.Join(datadir.Store(dataDir), "identity.json")
 }
 
-// noteIdentity writes the identityNote. A failure does not stop the node, because only CheckFiles needs the file.
-func (n *Node) noteIdentity() {
-	text, err := json.Marshal(identityNote{Node: n.id.node, Cluster: n.options.Cluster})
+// write does not stop the node after a failure, because only CheckFiles needs the file.
+func (note identityNote) write(dataDir string, log *slog.Logger) {
+	text, err := json.Marshal(note)
 	if err == nil {
-		err = os.WriteFile(identityNoteFile(n.options.DataDir), text, 0o600)
+		err = os.WriteFile(identityNoteFile(dataDir), text, 0o600)
 	}
 	if err != nil {
-		n.log.Debug("cannot write the identity of the store to a file: config check will not compare it with the settings", "error", err)
+		log.Debug("cannot write the identity of the store to a file: config check will not compare it with the settings", "error", err)
 	}
 }
 

@@ -40,8 +40,8 @@ func (n *Node) tickLoop(ctx context.Context) error {
 		}
 		n.auditor.Sync()
 		n.clusterID.Follow(now)
-		n.noteBlockedUDP()
-		n.noteBrokenReferences()
+		n.health.Note(health.ReasonUDP, describeBlockedUDP(n.membership.WithoutUDP()))
+		n.health.Degrade(health.ReasonReferences, describeBrokenReferences(n.replica.Buckets.Policies().CountBreaks()))
 		n.health.Note(health.ReasonRedis, n.refusals.Warning(n.options.Now()))
 		alive, silent := n.peers.Count()
 		if alive == 0 && silent > 0 {
@@ -58,23 +58,21 @@ func (n *Node) processorsLoop(ctx context.Context) error {
 	return nil
 }
 
-// noteBrokenReferences names no member, because the health of a node needs no API key.
-func (n *Node) noteBrokenReferences() {
-	detail := ""
-	if count := n.replica.Buckets.Policies().CountBreaks(); count > 0 {
-		detail = fmt.Sprintf("members or API keys without their team or budget: %d; their calls are denied. "+
-			"clawd status and the page Teams of the console list those of a tenant, with their repairs", count)
+// describeBrokenReferences names no member, because the health of a node needs no API key.
+func describeBrokenReferences(count int) string {
+	if count == 0 {
+		return ""
 	}
-	n.health.Degrade(health.ReasonReferences, detail)
+	return fmt.Sprintf("members or API keys without their team or budget: %d; their calls are denied. "+
+		"clawd status and the page Teams of the console list those of a tenant, with their repairs", count)
 }
 
-func (n *Node) noteBlockedUDP() {
-	note := ""
-	if names := n.membership.WithoutUDP(); len(names) > 0 {
-		note = "gossip reaches " + strings.Join(names, ", ") + " over TCP but not over UDP, so live members may be shown as failed: " +
-			"open the gossip port for UDP in both directions"
+func describeBlockedUDP(members []string) string {
+	if len(members) == 0 {
+		return ""
 	}
-	n.health.Note(health.ReasonUDP, note)
+	return "gossip reaches " + strings.Join(members, ", ") + " over TCP but not over UDP, so live members may be shown as failed: " +
+		"open the gossip port for UDP in both directions"
 }
 
 func (n *Node) newWebhook() *webhook.Sender {

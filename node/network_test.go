@@ -10,7 +10,7 @@ import (
 	"github.com/openclaw/clawd/internal/network"
 )
 
-// testNetwork is in memory for a test in virtual time. The tests about real sockets, and the benchmarks, use those of the system.
+// testNetwork simulates sockets for a test in virtual time. The tests about real sockets, and the benchmarks, use those of the system.
 var testNetwork network.Network = network.System{}
 
 func dialContext(ctx context.Context, _, addr string) (net.Conn, error) {

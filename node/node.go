@@ -22,12 +22,12 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/internal/feature/replica"
-	"github.com/openclaw/clawd/internal/listener"
 	"github.com/openclaw/clawd/internal/protocol/resp"
 	"github.com/openclaw/clawd/internal/report"
 	"github.com/openclaw/clawd/internal/service"
 	"github.com/openclaw/clawd/internal/service/auditlog"
 	"github.com/openclaw/clawd/internal/service/backup"
+	"github.com/openclaw/clawd/internal/service/credentials"
 	"github.com/openclaw/clawd/internal/service/edgehome"
 	"github.com/openclaw/clawd/internal/service/edgenode"
 	"github.com/openclaw/clawd/internal/service/restore"
@@ -113,9 +113,8 @@ type Node struct {
 
 	guard         *access.Guard
 	auditor       *auditlog.Recorder
-	certs         *listener.Certificates // nil without TLS
-	peerCerts     *listener.Certificates // nil without an authority of the cluster
-	certified     crdt.NodeID            // the node that the certificate names, 0 = none
+	credentials   credentials.Files
+	connections   connectionLimits
 	disk          *flush.Disk
 	waiters       *flush.Waiters
 	flusher       *flush.Flusher

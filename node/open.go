@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"sync"
@@ -21,7 +19,6 @@ import (
 	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/fastpath"
 	"github.com/openclaw/clawd/internal/listener"
-	"github.com/openclaw/clawd/internal/network"
 	"github.com/openclaw/clawd/internal/readloop"
 	"github.com/openclaw/clawd/internal/service/auditlog"
 	"github.com/openclaw/clawd/internal/task"
@@ -42,7 +39,8 @@ func (n *Node) open(ctx context.Context) error {
 	if n.model, err = loadModel(n.options.RefillModel); err != nil {
 		return err
 	}
-	if err := errors.Join(n.loadPeerCertificate(), n.loadAdminKeys()); err != nil {
+	n.loadOwnerSecret()
+	if err := n.loadCredentials(); err != nil {
 		return err
 	}
 	if err := n.openStore(); err != nil {
@@ -51,6 +49,7 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.openAuditor(); err != nil {
 		return err
 	}
+	n.noteStandalone()
 	sockets, err := n.listen(ctx)
 	if err != nil {
 		return err
@@ -85,7 +84,7 @@ func (n *Node) openStore() error {
 	n.cleanups.add("store", n.closeStore)
 	hooks := n.storeHooks()
 	hooks.Quiet = n.options.Solitary
-	store, rebuilt, err := openStore(n.options, n.certified, hooks)
+	store, rebuilt, err := openStore(n.options, n.credentials.Certified, hooks)
 	n.store, n.rebuilt = store, n.rebuilt || rebuilt
 	if err != nil {
 		return err
@@ -93,10 +92,10 @@ func (n *Node) openStore() error {
 	n.disk.Watch(n.store)
 	n.forgetFailure()
 	n.time.Resume()
-	if err := errors.Join(os.RemoveAll(datadir.Loading(n.options.DataDir)), n.backups.Open(), n.adoptRestored(n.certified)); err != nil {
+	if err := errors.Join(os.RemoveAll(datadir.Loading(n.options.DataDir)), n.backups.Open(), n.adoptRestored(n.credentials.Certified)); err != nil {
 		return err
 	}
-	if n.id, err = identify(n.store, n.options, n.certified, n.options.Now()); err != nil {
+	if n.id, err = identify(n.store, n.options, n.credentials.Certified, n.options.Now()); err != nil {
 		return err
 	}
 	if err := n.clusterID.Load(n.id.fresh || n.restore.IsRestored()); err != nil {
@@ -143,71 +142,6 @@ func (n *Node) forgetFailure() {
 	}
 }
 
-// sockets are the node's listeners before and while they are served.
-type sockets struct {
-	http, peer, admin net.Listener // admin may be nil
-	gossip            *membership.Transport
-}
-
-func (n *Node) listen(ctx context.Context) (*sockets, error) {
-	s := &sockets{}
-	n.cleanups.add("sockets", func(context.Context) error { return s.close() })
-	var err error
-	if s.http, err = network.Listen(ctx, n.options.Network, "http", n.options.HTTPAddr); err != nil {
-		return nil, err
-	}
-	if s.peer, err = network.Listen(ctx, n.options.Network, "peer", n.options.PeerAddr); err != nil {
-		return nil, err
-	}
-	if n.options.AdminAddr != "" {
-		if s.admin, err = network.Listen(ctx, n.options.Network, "admin", n.options.AdminAddr); err != nil {
-			return nil, err
-		}
-		n.bound.admin = s.admin.Addr().String()
-	}
-	if s.gossip, err = membership.Listen(ctx, n.gossipNetwork(), n.options.GossipAddr); err != nil {
-		return nil, network.ListenError("gossip", n.options.GossipAddr, err)
-	}
-	n.limitListeners(s)
-	n.bound.http, n.bound.peer, n.bound.gossip = s.http.Addr().String(), s.peer.Addr().String(), s.gossip.Addr()
-	return s, n.advertiseAs(s)
-}
-
-func (n *Node) advertiseAs(s *sockets) (err error) {
-	if n.advertise.http, err = network.Advertised(n.options.AdvertiseHTTP, s.http.Addr()); err != nil {
-		return err
-	}
-	if n.advertise.peer, err = network.Advertised(n.options.AdvertisePeer, s.peer.Addr()); err != nil {
-		return err
-	}
-	if n.advertise.gossip, err = network.Advertised(n.options.AdvertiseGossip, s.gossip.Listener.Addr()); err != nil {
-		return err
-	}
-	s.gossip.Advertise, err = netip.ParseAddrPort(n.advertise.gossip)
-	return err
-}
-
-// close frees the sockets; those that were served are closed already.
-func (s *sockets) close() error {
-	var errs []error
-	for _, l := range []net.Listener{s.http, s.peer, s.admin} {
-		if l != nil {
-			errs = append(errs, unlessClosed(l.Close()))
-		}
-	}
-	if s.gossip != nil {
-		errs = append(errs, s.gossip.Shutdown())
-	}
-	return errors.Join(errs...)
-}
-
-func unlessClosed(err error) error {
-	if errors.Is(err, net.ErrClosed) {
-		return nil
-	}
-	return err
-}
-
 // makeGroup creates the task group. Its tasks outlive the context of Open: when that ends, the
 // drain begins, which still needs them.
 func (n *Node) makeGroup(ctx context.Context) {
@@ -233,12 +167,12 @@ func (n *Node) servePeers(s *sockets) error {
 		return err
 	}
 	streams := &peering.Streams{Backend: peering.Backend{Exchange: n.exchange}}
-	h = n.clusterID.RejectOthers(n.refuseForgotten(streams.Accept(h)))
+	h = n.clusterID.RejectOthers(n.newPeerGate().RefuseForgotten(streams.Accept(h)))
 	s.peer = readloop.DirectListener{Listener: s.peer}
-	if n.peerCerts != nil {
-		s.peer, h = n.peerCerts.Wrap(s.peer, DefaultHeaderTimeout), peering.RequireCertificate(h)
+	if n.credentials.Peer != nil {
+		s.peer, h = n.credentials.Peer.Wrap(s.peer, DefaultHeaderTimeout), peering.RequireCertificate(h)
 	} else {
-		h = n.client.Auth.Require(n.confirmAddress(h))
+		h = n.client.Auth.Require(peering.ConfirmAddress(h, n.advertise.peer, n.bound.peer))
 	}
 	h = n.acceptEdges(h)
 	srv := listener.Serve(s.peer, h, listener.Options{
@@ -321,9 +255,9 @@ func (n *Node) servePublic(s *sockets) error {
 			return err
 		}
 	}
-	n.exportCertificates()
-	if n.certs != nil || n.peerCerts != nil || n.options.AdminKeyFile != "" {
-		n.group.Go("files", n.reloadLoop)
+	n.credentials.Export(n.registry)
+	if n.credentials.AreUsed() {
+		n.group.Go("files", n.credentials.Watch)
 	}
 	h, err := n.publicHandler(o)
 	if err != nil {
@@ -341,8 +275,8 @@ func (n *Node) servePublic(s *sockets) error {
 		if err != nil {
 			return err
 		}
-		srv := listener.Serve(s.admin, n.profiling(operations), listener.Options{
-			Patience: n.options.Patience, MaxRequests: maxAdminConnections, Encrypted: n.certs != nil, Log: n.log, OnFailure: n.group.Fail,
+		srv := listener.Serve(s.admin, withProfiling(operations, n.guard, n.clock.Date), listener.Options{
+			Patience: n.options.Patience, MaxRequests: maxAdminConnections, Encrypted: n.credentials.Public != nil, Log: n.log, OnFailure: n.group.Fail,
 		})
 		n.cleanups.add("admin listener", srv.Stop)
 	}

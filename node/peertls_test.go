@@ -199,13 +199,13 @@ func TestACertificateIsAnIdentity(t *testing.T) {
 				}
 			}
 		}
-		before := n.peerCerts.Config.Load()
+		before := n.credentials.Peer.Config.Load()
 		overwrite(ca.node("a", other))
-		if err := n.Reload(); !errors.Is(err, ErrOtherIdentity) || n.peerCerts.Config.Load() != before {
+		if err := n.Reload(); !errors.Is(err, ErrOtherIdentity) || n.credentials.Peer.Config.Load() != before {
 			t.Errorf("another node's certificate: %v", err)
 		}
 		overwrite(ca.node("a", id))
-		if err := n.Reload(); err != nil || n.peerCerts.Config.Load() == before {
+		if err := n.Reload(); err != nil || n.credentials.Peer.Config.Load() == before {
 			t.Errorf("a renewed certificate: %v", err)
 		}
 		closeNode(t, n)

@@ -10,8 +10,8 @@ import (
 	"github.com/openclaw/clawd/internal/access"
 )
 
-// profiling adds pprof to the routes of the admin listener, for keys that may operate the node.
-func (n *Node) profiling(h http.Handler) http.Handler {
+// withProfiling adds pprof to the routes of the admin listener, for keys that may operate the node.
+func withProfiling(h http.Handler, guard *access.Guard, date func() time.Time) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
@@ -23,7 +23,7 @@ func (n *Node) profiling(h http.Handler) http.Handler {
 			h.ServeHTTP(w, r)
 			return
 		}
-		if err := api.Admits(n.guard, r, access.Operate, n.clock.Date()); err != nil {
+		if err := api.Admits(guard, r, access.Operate, date()); err != nil {
 			api.Refuse(w, err)
 			return
 		}

@@ -33,11 +33,11 @@ func (s *SidecarGateway) withSelfService(proxy, routes http.Handler, noConsole b
 }
 
 // denialAdvice tells a person whose call is denied where to look, and whom to ask.
-func (n *Node) denialAdvice(r *http.Request) (advice string) {
-	s := n.options.describeSidecar()
+func (o *Options) denialAdvice(r *http.Request) (advice string) {
+	s := o.describeSidecar()
 	if s.Console {
 		called := "http://" + r.Host
-		if n.certs != nil {
+		if o.TLS.Used() {
 			called = "https://" + r.Host
 		}
 		advice = "; see your spending at " + cmp.Or(strings.TrimRight(s.URL, "/"), called) + "/ui/"

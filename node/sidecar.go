@@ -95,9 +95,9 @@ func (s *SidecarGateway) serve(n *Node, l net.Listener) (stop func(context.Conte
 		Settings: s.Settings, API: o, Limiter: limiter,
 		Objects: n.public(), Batches: n.public(), Turns: n.public(), MaxCalls: n.gatewayBounds().Total,
 		Front:  func(proxy http.Handler) http.Handler { return s.withSelfService(proxy, n.handler, n.options.NoConsole) },
-		Advice: n.denialAdvice,
+		Advice: n.options.denialAdvice,
 		Listener: listener.Options{
-			Patience: n.options.Patience, MaxRequests: n.options.MaxConnections, Encrypted: n.certs != nil, Log: n.log, OnFailure: n.group.Fail,
+			Patience: n.options.Patience, MaxRequests: n.options.MaxConnections, Encrypted: n.credentials.Public != nil, Log: n.log, OnFailure: n.group.Fail,
 		},
 	})
 	if err != nil {

@@ -43,11 +43,11 @@ var packages = []packageRule{
 		"internal/connlimit", "internal/core/antientropy", "internal/core/bucket", "internal/core/commit", "internal/core/hold",
 		"internal/core/refill", "internal/core/replication", "internal/datadir", "internal/fastpath", "internal/feature/repair",
 		"internal/feature/replica", "internal/gcpacer", "internal/lease", "internal/listener", "internal/memlimit", "internal/network",
-		"internal/pki", "internal/processors", "internal/protocol/envoy", "internal/protocol/resp", "internal/readloop", "internal/report",
-		"internal/service", "internal/service/auditlog", "internal/service/backup", "internal/service/console", "internal/service/edgehome",
-		"internal/service/edgenode", "internal/service/owner", "internal/service/restore", "internal/service/shadow",
-		"internal/service/webhook", "internal/task", "internal/textfile", "internal/tflite", "mlrefill", "ratelimit", "rating", "sidecar",
-		"storage",
+		"internal/processors", "internal/protocol/envoy", "internal/protocol/resp", "internal/readloop", "internal/report", "internal/service",
+		"internal/service/auditlog", "internal/service/backup", "internal/service/console", "internal/service/credentials",
+		"internal/service/edgehome", "internal/service/edgenode", "internal/service/owner", "internal/service/restore",
+		"internal/service/shadow", "internal/service/webhook", "internal/task", "internal/tflite", "mlrefill", "ratelimit", "rating",
+		"sidecar", "storage",
 	}},
 	{path: "node/backup", job: "the released import path of types in `node.Options`", imports: []string{"internal/service/backup"}},
 	{path: "node/network", job: "the released import path of types in `node.Options`", imports: []string{"internal/network"}},
@@ -103,6 +103,10 @@ var packages = []packageRule{
 	}},
 	{path: "internal/cluster/collector", job: "paces the garbage collection of the replica", imports: []string{
 		"crdt", "internal/feature/replica", "internal/task",
+	}},
+	{path: "internal/service/credentials", job: "reloads the certificates and admin keys of a node", imports: []string{
+		"crdt", "internal/access", "internal/cluster/health", "internal/cluster/peering", "internal/listener", "internal/pki", "internal/task",
+		"internal/textfile",
 	}},
 	{
 		path: "internal/cluster/edge", job: "the protocol between edge nodes and their homes, without the network: reports, notices, the choice of a home",

@@ -16,7 +16,11 @@ func (s *Admin) checkReleases(d *replica.Draft) error {
 // neededRevision returns the revision that all members need for a draft, and what an earlier one would do wrong.
 func neededRevision(d *replica.Draft) (revision int, what string) {
 	for _, name := range d.Names {
-		if is := d.Later(name); is != nil && (is.SharesUpstreams() || is.Adaptive() && is.Strict()) {
+		is := d.Later(name)
+		if is == nil {
+			continue
+		}
+		if is.SharesUpstreams() || (is.Adaptive() && is.Strict()) {
 			return membership.RevisionDeciding, "could not read a policy with this share of a pool"
 		}
 	}

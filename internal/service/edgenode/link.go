@@ -161,7 +161,8 @@ func (e *Role) Run(ctx context.Context) error {
 		case <-ticks.C:
 			e.Limiter.Node.Tick(e.Now())
 			e.assess()
-			if round++; round%10 == 0 {
+			round++
+			if round%10 == 0 {
 				heap.Adjust()
 			}
 			continue
