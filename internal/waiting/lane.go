@@ -23,6 +23,8 @@ type lane struct {
 
 	host   *lane // whose quota this lane shares, or nil
 	guests int
+
+	firstPrompts cacheUse // of agents without a recent call
 }
 
 // maxLanes bounds the models of a queue. If all have calls, further models share one more lane.

@@ -268,7 +268,7 @@ func (q *Queue) settle(now int64, c *call, report *wire.Turn) {
 		c.seat.output = average(c.seat.output, output)
 		l.output = average(l.output, output)
 		l.input = average(l.input, float64(c.input))
-		c.seat.cache.add(now, c.input, report.InputTokens)
+		c.noteInput(now, report.InputTokens)
 		l.room.noteEnd(now, c)
 	}
 	q.stated.Settle(now, c.stated, used)

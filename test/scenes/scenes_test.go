@@ -129,3 +129,10 @@ func TestScenesThatFoundFaults(t *testing.T) {
 		}
 	}
 }
+
+func TestManyAgentsWithACachedPromptUseTheirQuota(t *testing.T) {
+	with, _ := draw(910161).measure(nil)
+	if with[quotaUsed] < quotaUsed.bound {
+		t.Errorf("the agents use %.3f of their quota", with[quotaUsed])
+	}
+}
