@@ -51,12 +51,17 @@ func (r *rateQuota) observe(now int64, t Traffic, most float64) (cut bool) {
 	g.isEager = !r.hasWindows
 	lastSign := g.sign
 	r.draw(now, t)
+	isStrong := t.RateLimited >= max(t.Calls/3, manyRejections)
+	accepted := t.Admitted - t.RateLimited*t.Each
+	if g.sign != lastSign && g.isEager && isStrong && accepted >= leastAccepted*t.Each {
+		g.base = min(g.base, 60*accepted/t.Seconds) // The last minute may have had a higher quota, or a saved one.
+	}
 	r.limit = r.quota.PerMinute(now) / 60
 	holdsBack := t.Saturated || t.Admitted > r.limit*t.Seconds
 	if r.limit > 0 && r.limit < most && holdsBack {
 		g.neededAt = now
 	}
-	isWeak := !g.measured && t.RateLimited < max(t.Calls/3, manyRejections)
+	isWeak := !g.measured && !isStrong
 	if isWeak {
 		r.limit *= 2 // A rate denies the calls that a queue would delay, so one weak sign is too little.
 	}

@@ -21,7 +21,7 @@ type Agent struct {
 	planned   atomic.Uint64 // float64 bits: tokens a second
 	plannedAt atomic.Int64  // time of the last change of planned
 	listed    atomic.Bool   // is in its agentSet
-	overQuota atomic.Bool   // the last plan has found the downstream's quota spent
+	spentAt   atomic.Int64  // when a plan has found the downstream's quota spent; 0 after Renew
 
 	mu          sync.Mutex
 	lastRequest int64
@@ -99,17 +99,17 @@ func (a *Agent) Policy() *ratelimit.Compiled { return &a.callerPolicy }
 // Renew applies the last plan to the limit of Policy, and to the caller's bucket.
 func (a *Agent) Renew(now int64, b *ratelimit.Bucket, v *ratelimit.View) {
 	limit := &a.callerPolicy.Limit
+	if a.spentAt.Load() != 0 {
+		// The downstream would reject a saved burst. The capacity stays, so the agent can save again.
+		empty := *limit
+		empty.Capacity = 0
+		b.Relimit(min(now, a.spentAt.Swap(0)), limit, &empty, v)
+	}
 	if rate := a.currentCallerRate(); rate != a.callerRate {
 		old := *limit
 		a.callerRate = rate
 		*limit = a.policy.Limit.WithRate(rate)
 		b.Relimit(min(now, a.plannedAt.Load()), &old, limit, v)
-	}
-	if a.overQuota.Load() && a.overQuota.Swap(false) {
-		// The downstream would reject a saved burst. The capacity stays, so the agent can save again.
-		empty := *limit
-		empty.Capacity = 0
-		b.Relimit(now, limit, &empty, v)
 	}
 }
 

@@ -105,7 +105,9 @@ func (s *standaloneAgents) estimate(a *Agent, now int64, drawn agentDraws, elsew
 	t := all.Traffic(seconds, f.size.observe(all.AdmittedTokens, all.AdmittedCalls))
 	t.MaxDelay = agentQueueDelay
 	excess := f.capacity.ExcessDelay(f.capacity.Observe(now, t), agentQueueDelay)
-	a.overQuota.Store(f.capacity.IsOverQuota() && f.capacity.Rate() < a.policy.Policy.StaticRate())
+	if f.capacity.IsOverQuota() && f.capacity.Rate() < a.policy.Policy.StaticRate() {
+		a.spentAt.Store(now)
+	}
 	// A pool drains a queue through its bucket. An agent has only its rate for that.
 	return f.capacity.Rate() * max(1-excess/maxDrain, leastWhileDraining), own
 }

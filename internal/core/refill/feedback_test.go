@@ -61,7 +61,8 @@ func TestASpentQuotaTakesTheSavedTokensOfAnAgent(t *testing.T) {
 			}
 		}
 		play(60, 200)
-		play(5, quota)
+		play(2, quota)
+		r.seconds(3, nil, policy, nil) // The agent makes no call right after the cut.
 		if got := r.ask(a, 5000); got != keepsTokens {
 			t.Errorf("under a quota of %v calls a second, a burst is admitted: %t", quota, got)
 		}
