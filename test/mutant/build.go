@@ -11,7 +11,7 @@ import (
 
 // Binaries carry all planted bugs.
 type Binaries struct {
-	From uint64 // first seed of the simulator; 0 is 1
+	From uint64 // first seed of each search; 0 = see knownSeeds
 
 	dir, root string
 	hunt      string            // the simulator

@@ -57,20 +57,27 @@ const leastControls = 200
 
 // Control runs the schedules that caught bugs again without a bug. They must pass, or the catches prove nothing.
 func (b *Binaries) Control(ctx context.Context, outcomes []Outcome) error {
-	most := make(map[string]int) // by test; "" is the simulator
+	type start struct {
+		test string // "" is the simulator
+		seed uint64
+	}
+	most := make(map[start]int)
 	for i := range outcomes {
 		if o := &outcomes[i]; o.Caught() {
-			most[o.Mutant.Test] = max(most[o.Mutant.Test], o.Report.Ran, min(o.Mutant.Budget(), leastControls))
+			s := start{o.Mutant.Test, b.firstSeed(o.Mutant)}
+			most[s] = max(most[s], o.Report.Ran, min(o.Mutant.Budget(), leastControls))
 		}
 	}
 	var errs []error
-	for test, seeds := range most {
-		r, err := b.Hunt(ctx, 0, &Mutant{Test: test, Seeds: seeds})
+	for s, seeds := range most {
+		control := *b
+		control.From = s.seed
+		r, err := control.Hunt(ctx, 0, &Mutant{Test: s.test, Seeds: seeds})
 		if err != nil {
 			errs = append(errs, err)
 		}
 		for _, c := range r.Stray {
-			errs = append(errs, fmt.Errorf("without a bug, seed %d of %s breaks %s: %s", c.Seed, arena(test), c.Invariant, c.Detail))
+			errs = append(errs, fmt.Errorf("without a bug, seed %d of %s breaks %s: %s", c.Seed, arena(s.test), c.Invariant, c.Detail))
 		}
 	}
 	return errors.Join(errs...)

@@ -32,7 +32,7 @@ func (b *Binaries) Hunt(ctx context.Context, number int, m *Mutant) (Report, err
 }
 
 func (b *Binaries) simulate(ctx context.Context, number int, m *Mutant) (Report, error) {
-	cmd := command(ctx, number, b.hunt, "-from", strconv.FormatUint(max(b.From, 1), 10), "-seeds", strconv.Itoa(m.Budget()),
+	cmd := command(ctx, number, b.hunt, "-from", strconv.FormatUint(b.firstSeed(m), 10), "-seeds", strconv.Itoa(m.Budget()),
 		"-breaks", strings.Join(m.Breaks, ","), "-compare="+strconv.FormatBool(number > 0))
 	out, err := cmd.Output()
 	if err != nil {
@@ -46,7 +46,7 @@ func (b *Binaries) simulate(ctx context.Context, number int, m *Mutant) (Report,
 func (b *Binaries) runTest(ctx context.Context, number int, m *Mutant) (Report, error) {
 	pkg, name := splitTest(m.Test)
 	args := []string{"-test.run", "^" + name + "$", "-test.failfast", "-test.parallel", "1", "-test.timeout", "0"}
-	cmd := command(ctx, number, b.tests[pkg], append(args, b.drawn(pkg, m.Budget())...)...)
+	cmd := command(ctx, number, b.tests[pkg], append(args, drawn(pkg, b.firstSeed(m), m.Budget())...)...)
 	cmd.Dir = filepath.Join(b.root, filepath.FromSlash(pkg))
 	out, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
@@ -57,22 +57,25 @@ func (b *Binaries) runTest(ctx context.Context, number int, m *Mutant) (Report, 
 		return Report{}, explain(ctx, cmd, err)
 	}
 	c := readFailure(out)
-	r := Report{Ran: max(int(c.Seed), 1)}
+	r := Report{Ran: max(int(c.Seed)-int(b.firstSeed(m))+1, 1)}
 	r.Note(c, m.Breaks)
 	return r, nil
 }
 
 // drawn has, by package, the flags that set the number of random cases and the first seed. Other packages have no random
 // tests.
-func (b *Binaries) drawn(pkg string, budget int) []string {
+func drawn(pkg string, firstSeed uint64, budget int) []string {
+	first := strconv.FormatUint(firstSeed, 10)
 	n := strconv.Itoa(budget)
 	switch pkg {
-	case "test/crash", "test/sim/strict", "test/sim/store", "test/sim/admin":
-		return []string{"-schedules", n}
+	case "test/crash":
+		return []string{"-schedules", n, "-seed", first}
+	case "test/sim/strict", "test/sim/store", "test/sim/admin":
+		return []string{"-schedules", n, "-first", first}
 	case "test/sim/whole":
-		return []string{"-seeds", n, "-first", strconv.FormatUint(max(b.From, 1), 10), "-test.failfast"}
+		return []string{"-seeds", n, "-first", first, "-test.failfast"}
 	case "internal/core/refill", "mlrefill":
-		return []string{"-rapid.checks", n, "-rapid.seed", strconv.FormatUint(max(b.From, 1), 10), "-rapid.nofailfile", "-rapid.shrinktime", "0s"}
+		return []string{"-rapid.checks", n, "-rapid.seed", first, "-rapid.nofailfile", "-rapid.shrinktime", "0s"}
 	}
 	return nil
 }

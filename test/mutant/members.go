@@ -15,7 +15,7 @@ var memberChanges = []Mutant{
 		Why:    "most of the live members suffice for the lease of a majority write",
 		Edits:  []Edit{{"internal/service/kvstore.decidedStore.Suffice", "<= 0", "<= 100"}},
 		Breaks: []string{Failed},
-		Test:   "test/sim/whole.TestAMinorityOfTwoUndoesNoLock", Seeds: 1,
+		Test:   "test/sim/whole.TestAMinorityOfTwoUndoesNoLock", Seeds: 10,
 	},
 }
 

@@ -45,14 +45,14 @@ func parse(args []string, stderr io.Writer) (o options, err error) {
 	flags := flag.NewFlagSet("mutants", flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	only := flags.String("only", "", "plant only the bugs whose name matches this regular expression")
-	flags.Uint64Var(&o.from, "from", 1, "first seed of the simulator: a bug should be caught from anywhere")
+	flags.Uint64Var(&o.from, "from", 0, "first seed, instead of the known ones: a bug should be caught from anywhere")
 	flags.IntVar(&o.workers, "workers", runtime.NumCPU(), "hunts at a time")
 	flags.BoolVar(&o.detail, "detail", false, "tell what each violation says")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
-	if o.only, err = regexp.Compile(*only); err != nil || o.workers < 1 || o.from < 1 || flags.NArg() > 0 {
-		fmt.Fprintln(stderr, "mutants: -only wants a regular expression, -workers and -from at least 1, and there are no arguments")
+	if o.only, err = regexp.Compile(*only); err != nil || o.workers < 1 || flags.NArg() > 0 {
+		fmt.Fprintln(stderr, "mutants: -only wants a regular expression, -workers at least 1, and there are no arguments")
 		return o, errUsage
 	}
 	return o, nil

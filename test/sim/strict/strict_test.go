@@ -6,11 +6,14 @@ import (
 	"testing"
 )
 
-var schedules = flag.Uint64("schedules", 200, "number of schedules")
+var (
+	schedules = flag.Uint64("schedules", 200, "number of schedules")
+	first     = flag.Uint64("first", 1, "seed of the first schedule")
+)
 
 func TestNoScheduleExceedsALimit(t *testing.T) {
 	seen := Seen{}
-	for seed := uint64(1); seed <= *schedules; seed++ {
+	for seed := *first; seed < *first+*schedules; seed++ {
 		if err := Run(seed, seen, nil); err != nil {
 			t.Fatalf("seed %d: promise: %v\nmake sim SEED=%d SIMARGS=-strict tells the story", seed, err, seed)
 		}

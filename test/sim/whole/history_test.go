@@ -258,30 +258,6 @@ func TestNewNodesGiveACutOffRegionNoMajority(t *testing.T) {
 	})
 }
 
-func TestAMinorityOfTwoUndoesNoLock(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		h := newHistory(newWorld(t, 0), rand.New(rand.NewPCG(1, 1)))
-		h.grow(h.sites[0])
-		pass(10 * time.Second)
-		h.cutOff = "us"
-		h.Isolate("us")
-		paced(10, 15*time.Second, func(i int) { // gossip drops the three nodes of us one by one
-			lock := fmt.Sprint("contested-", i)
-			for _, s := range h.sites[:3] {
-				if s.succeeds("PUT /v1/kv/"+lock+"?replicas=majority", s.Name, "If-None-Match", "*") {
-					h.mu.Lock()
-					h.values[lock] = s.Name
-					h.mu.Unlock()
-				}
-			}
-		})
-		if len(h.values) == 0 {
-			t.Error("the majority has granted no lock")
-		}
-		h.check()
-	})
-}
-
 func TestMergedClustersShareOneStrictBudget(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		h := newHistory(newWorld(t, 0), rand.New(rand.NewPCG(1, 1)))
@@ -315,4 +291,33 @@ func TestARegionThatWasReplacedDuringACutFindsTheOthers(t *testing.T) {
 		}
 		h.check()
 	})
+}
+
+// Gossip draws its own order of probes, and about one order in four gives the minority no lease.
+func TestAMinorityOfTwoUndoesNoLock(t *testing.T) {
+	for try := range *seeds {
+		t.Run(fmt.Sprint(try), func(t *testing.T) { virtual.Test(t, contestLocks) })
+	}
+}
+
+func contestLocks(t *testing.T) {
+	h := newHistory(newWorld(t, 0), rand.New(rand.NewPCG(1, 1)))
+	h.grow(h.sites[0])
+	pass(10 * time.Second)
+	h.cutOff = "us"
+	h.Isolate("us")
+	paced(10, 15*time.Second, func(i int) { // gossip drops the three nodes of us one by one
+		lock := fmt.Sprint("contested-", i)
+		for _, s := range h.sites[:3] {
+			if s.succeeds("PUT /v1/kv/"+lock+"?replicas=majority", s.Name, "If-None-Match", "*") {
+				h.mu.Lock()
+				h.values[lock] = s.Name
+				h.mu.Unlock()
+			}
+		}
+	})
+	if len(h.values) == 0 {
+		t.Error("the majority has granted no lock")
+	}
+	h.check()
 }
