@@ -5924,6 +5924,7 @@ components:
         clock_error_ms: { type: integer, format: int64, description: "The node's wall clock minus now_ms, while the node follows the time of its peers." }
         unproven_seconds: { type: integer, format: int64, description: "How far now_ms has jumped ahead within the last day." }
         clock: { type: string, description: "Only a clock that is steady is a witness for others. A doubtful one is started or jumped." }
+        writes_fail: { type: boolean, description: "The disk is full, or the last flush has failed. No leaving member then hands over to this one." }
         pulses:
           type: array
           maxItems: 300

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/task"
 )
 
@@ -28,7 +27,7 @@ func (n *Node) mergePacer() func() {
 		ctx, cancel := context.WithTimeout(context.Background(), mergePatience)
 		defer cancel()
 		for ctx.Err() == nil && n.replica.Buckets.Stats(n.now()).Dirty > mergeBacklog {
-			if n.health.IsDegraded(health.ReasonFlush) || n.health.IsDegraded(health.ReasonDisk) {
+			if n.health.WritesFail() {
 				return
 			}
 			task.Sleep(ctx, 10*time.Millisecond)

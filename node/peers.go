@@ -23,6 +23,7 @@ func (n *Node) newExchange() *peering.Exchange {
 		Client: n.client, Gaps: n.gaps, Metrics: n.metrics.Metrics, Activity: n.telemetry.Activity, Now: n.now, Started: n.started,
 		Wait: n.wait, Phase: n.health.Phase, OnForgotten: n.stopForgotten, Log: n.log,
 		OwnClock:     n.clock.Describe,
+		WritesFail:   n.health.WritesFail,
 		AwaitRoom:    n.mergePacer(),
 		PullInterval: n.options.PullInterval, FlushInterval: n.options.FlushInterval, IdleInterval: n.options.tuning.idleInterval,
 		AuditInterval: n.options.AuditInterval,

@@ -93,6 +93,8 @@ type PeerPulses struct {
 	ClockErrorMS    int64  `json:"clock_error_ms,omitempty"`   // the node's wall clock minus NowMS
 	UnprovenSeconds uint32 `json:"unproven_seconds,omitempty"` // by which NowMS has jumped ahead within the last day
 	Clock           string `json:"clock,omitempty"`            // steady, started or jumped
+
+	WritesFail bool `json:"writes_fail,omitempty"` // the disk is full, or the last flush has failed
 }
 
 // Names of the events of the stream.

@@ -188,6 +188,9 @@ func (s *Status) IsDegraded(reason Reason) bool {
 	return applies
 }
 
+// WritesFail reports whether the node keeps its changes in memory only.
+func (s *Status) WritesFail() bool { return s.IsDegraded(ReasonFlush) || s.IsDegraded(ReasonDisk) }
+
 // Degraded maps every reason to whether it applies.
 func (s *Status) Degraded() map[string]bool {
 	s.mu.Lock()

@@ -294,6 +294,7 @@ var errBucket = fmt.Errorf("%w: no such bucket", antientropy.ErrMalformed)
 func (p Backend) PeerPulses(after uint64) wire.PeerPulses {
 	list, _ := p.Activity.Since(after)
 	out := p.OwnClock()
+	out.WritesFail = p.WritesFail()
 	out.Pulses = make([]wire.Pulse, 0, len(list))
 	for i := range list {
 		figures := *list[i].Limiter

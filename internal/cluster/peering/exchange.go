@@ -47,6 +47,7 @@ type Exchange struct {
 	Started     func() error                             // nil once the fields above are set
 	Wait        func(context.Context, commit.Wait) error // returns when the wait is over
 	Phase       func() health.Phase
+	WritesFail  func() bool
 	OnForgotten func(error) // is called when a peer answers that this node was removed from the cluster
 	Restored    atomic.Bool // the store comes from a backup, and no peer has judged it yet
 	RebuildDue  atomic.Bool // this node is too old, and has a donor that does not wait for it

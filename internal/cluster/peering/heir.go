@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/antientropy"
@@ -34,8 +35,7 @@ func (x *Exchange) AwaitHeir(ctx context.Context, patience time.Duration) error 
 			return nil
 		}
 		for _, m := range staying {
-			// An old acknowledgement does not show that the member will learn of the departure.
-			if x.Replica.Peers.CanInherit(m.Node, version) && x.Client.Greet(ctx, m) == nil {
+			if x.Replica.Peers.CanInherit(m.Node, version) && x.canStore(ctx, m) {
 				return nil
 			}
 			heard = time.Now()
@@ -44,7 +44,17 @@ func (x *Exchange) AwaitHeir(ctx context.Context, patience time.Duration) error 
 			return fmt.Errorf("no other member (%s) is ready and in reach to take its data", strings.Join(others, ", "))
 		}
 	}
-	return fmt.Errorf("no other member has stored all its data within %v", patience)
+	return fmt.Errorf("no other member with free disk space has stored all its data within %v", patience)
+}
+
+// canStore asks a member about its disk. An acknowledgement does not show that the member will also
+// store the departure, and the rights that come with it.
+func (x *Exchange) canStore(ctx context.Context, m membership.Member) bool {
+	ctx, cancel := context.WithTimeout(ctx, peerDialTimeout+proofTimeout)
+	defer cancel()
+	answer, err := x.Client.samples(ctx, m, newestPulse)
+	var theirs wire.PeerPulses
+	return err == nil && decodeJSON(answer, &theirs) == nil && !theirs.WritesFail
 }
 
 // possibleHeirs returns the names of all other members, and the ready members that send data.

@@ -104,3 +104,15 @@ func TestTheHeirOfACutOffRegionDoesNotLeave(t *testing.T) {
 		}
 	})
 }
+
+func TestAMemberWithAFullDiskIsNoHeir(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		sites := newWorld(t, 0).cluster("us1", "us2")
+		pass(time.Minute) // us2 has all data of us1
+		sites[1].fillDisk(24 << 20)
+		pass(5 * time.Second)
+		sites[0].mustStay()
+		sites[1].freeDisk()
+		sites[0].mustLeave()
+	})
+}
