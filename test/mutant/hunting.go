@@ -105,11 +105,12 @@ var (
 	failedCase      = regexp.MustCompile(`\[rapid\] failed after (\d+) tests: (.*)`)
 	namedInvariant  = regexp.MustCompile(`\b([IEC]\d+|index|register|promise): `)
 	panickedProcess = regexp.MustCompile(`(?m)^(?:panic|fatal error): (.*)`)
-	failedTest      = regexp.MustCompile(`(?m)^\s*\w+_test\.go:\d+: (.*)`)
+	failedTest      = regexp.MustCompile(`(?m)^\s*\w+_test\.go:\d+: (.+)`)
 )
 
 // readFailure finds the first violation in the output of a test.
 func readFailure(out []byte) Catch {
+	const mostLines = 30
 	var c Catch
 	if f := failedSeed.FindSubmatch(out); f != nil {
 		c.Seed, _ = strconv.ParseUint(string(f[1]), 10, 64)
@@ -128,8 +129,13 @@ func readFailure(out []byte) Catch {
 	if p := panickedProcess.FindSubmatch(out); p != nil {
 		return Catch{Invariant: Panicked, Detail: string(p[1])}
 	}
-	if f := failedTest.FindSubmatch(out); f != nil {
-		return Catch{Invariant: Failed, Detail: string(f[1])}
+	var lines [][]byte
+	for _, f := range failedTest.FindAllSubmatch(out, mostLines) {
+		lines = append(lines, f[1])
+	}
+	if lines != nil {
+		// The first line may only be a part of the test's log.
+		return Catch{Invariant: Failed, Detail: string(bytes.Join(lines, []byte("\n")))}
 	}
 	return Catch{Detail: string(bytes.TrimSpace(out))}
 }
