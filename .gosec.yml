@@ -18,7 +18,7 @@ linters:
   exclusions:
     rules:
       # Tests and tools of this repository are not shipped.
-      - path: ^(internal|test|bench|deploy|docs|terraform)/
+      - path: ^(internal|test|tools|bench|deploy|docs|terraform)/
         linters: [gosec]
       # Strings that share the buffer of a connection until the response; see text.
       - path: ^api/

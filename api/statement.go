@@ -241,7 +241,7 @@ func streamStatement(w io.Writer, s statement, field *[]wire.StatementItem) erro
 	buf.Truncate(start)
 	for i := range items {
 		if i > 0 {
-			buf.WriteByte(',')
+			_ = buf.WriteByte(',') // A buffer returns no errors.
 		}
 		buf.encode(&items[i])
 		buf.Truncate(buf.Len() - len("\n"))
@@ -251,7 +251,7 @@ func streamStatement(w io.Writer, s statement, field *[]wire.StatementItem) erro
 			}
 		}
 	}
-	buf.Write(rest)
+	_, _ = buf.Write(rest)
 	_, err := buf.WriteTo(w)
 	return err
 }

@@ -71,6 +71,7 @@ func (c *cli) rotateInFile(ctx context.Context, cl *client.Client, file string, 
 	if err != nil {
 		return err
 	}
+	//nolint:gosec // the user named the file
 	if err := os.WriteFile(file, []byte(strings.ReplaceAll(string(text), old, made.Key)), 0o600); err != nil {
 		return errors.Join(fmt.Errorf("the key is replaced, but you must save it yourself: %w", err), c.showSecret(made))
 	}

@@ -98,7 +98,7 @@ func (c *cli) tryLimits(f *replayFlags) error {
 		if f.trial.policies != "" {
 			about += ", " + f.trial.policies
 		}
-		if err := os.WriteFile(f.trial.plot, []byte(t.SVG(title, about)), 0o644); err != nil {
+		if err := os.WriteFile(f.trial.plot, []byte(t.SVG(title, about)), 0o644); err != nil { //nolint:gosec // a plot has no secrets
 			return plainPath(err)
 		}
 	}

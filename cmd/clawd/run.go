@@ -181,7 +181,7 @@ func writeReport(path string, text []byte) error {
 			return err
 		}
 	}
-	return os.WriteFile(path, text, 0o666)
+	return os.WriteFile(path, text, 0o666) //nolint:gosec // the umask applies, as for a redirection in the shell
 }
 
 // keeperCommand returns the command that starts the keeper of a run. It first checks the way to a cluster.

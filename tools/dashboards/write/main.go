@@ -25,10 +25,10 @@ func run(root string) error {
 	}
 	for name, content := range files {
 		path := filepath.Join(root, name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { //nolint:gosec // files of a repository
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			return err
 		}
-		if err := os.WriteFile(path, content, 0o644); err != nil { //nolint:gosec // files of a repository
+		if err := os.WriteFile(path, content, 0o644); err != nil {
 			return err
 		}
 	}
