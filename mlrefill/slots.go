@@ -223,9 +223,7 @@ func (s *Slots) prove(b FirstByte) {
 	}
 	s.refuted = 0
 	proven := min(s.above, b.Served)
-	if !s.exact && b.isChat() {
-		proven = b.Served
-	} else if !s.exact {
+	if !s.exact {
 		proven = max(proven, b.Served-1)
 	}
 	if proven > s.proven {

@@ -46,6 +46,9 @@ func TestAChatNeedNotWaitOftenToRevealTheSlots(t *testing.T) {
 		{"one end may be chance", 0, 3, 2, 0},
 	} {
 		var s Slots
+		for range 2 { // A batch proves two slots, but no limit.
+			s.Add(FirstByte{Served: 2, Open: 2, Delay: 1, Work: 1})
+		}
 		if c.usualDelay > 0 {
 			s.Add(FirstByte{Served: 1, Open: 1, Delay: c.usualDelay, Work: 1, Light: true})
 		}
@@ -55,5 +58,15 @@ func TestAChatNeedNotWaitOftenToRevealTheSlots(t *testing.T) {
 		if s.Known() != c.want {
 			t.Errorf("%s: %d slots, want %d", c.name, s.Known(), c.want)
 		}
+	}
+}
+
+func TestOneLateEndFeignsNoSlotToAChat(t *testing.T) {
+	var s Slots
+	for _, served := range []int{5, 4, 4} {
+		s.Add(FirstByte{Served: served, Open: 17, Delay: 12, Work: 1, Light: true, FollowsEnd: true})
+	}
+	if s.Known() != 4 {
+		t.Errorf("%d slots, want 4", s.Known())
 	}
 }
