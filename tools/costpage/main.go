@@ -89,7 +89,7 @@ func run(ctx context.Context) error {
 	return marked.Rewrite(poolsFile, "adaptive", adaptiveTable(s, v))
 }
 
-// pageOf replaces the marked parts of a page and the output below each of its console commands.
+// pageOf replaces the marked parts of a page and the output below each `clawd cost`. Other commands may start a node.
 func pageOf(page string, parts map[string]string, output func(command string) (string, error)) (string, error) {
 	for name, part := range parts {
 		var err error
@@ -110,12 +110,16 @@ func pageOf(page string, parts map[string]string, output func(command string) (s
 		if !found {
 			return "", fmt.Errorf("the code block of %q is not closed", command)
 		}
+		page = after
+		if !strings.HasPrefix(command, "clawd cost") {
+			out.WriteString(open + prompt + block + end)
+			continue
+		}
 		printed, err := output(command)
 		if err != nil {
 			return "", fmt.Errorf("%s: %w", command, err)
 		}
 		out.WriteString(open + prompt + command + "\n" + shortened(old, printed) + end)
-		page = after
 	}
 }
 

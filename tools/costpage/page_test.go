@@ -49,9 +49,13 @@ func TestMillionAdmitted(t *testing.T) {
 }
 
 func TestPageOf(t *testing.T) {
-	const page = "a\n<!-- x:begin -->\nold\n<!-- x:end -->\n```console\n$ one\nold\nold\n```\nb\n```console\n$ two\nold\n…\n```\nc\n"
-	got, err := pageOf(page, map[string]string{"x": "new\n"}, func(command string) (string, error) { return command + " 1  \n" + command + " 2\n", nil })
-	want := "a\n<!-- x:begin -->\nnew\n<!-- x:end -->\n```console\n$ one\none 1\none 2\n```\nb\n```console\n$ two\ntwo 1\n…\n```\nc\n"
+	const other = "```console\n$ clawd serve\nkept\n```\n"
+	const page = "a\n<!-- x:begin -->\nold\n<!-- x:end -->\n```console\n$ clawd cost one\nold\nold\n```\nb\n```console\n$ clawd cost two\nold\n…\n```\nc\n" + other
+	got, err := pageOf(page, map[string]string{"x": "new\n"}, func(command string) (string, error) {
+		word := strings.TrimPrefix(command, "clawd cost ")
+		return word + " 1  \n" + word + " 2\n", nil
+	})
+	want := "a\n<!-- x:begin -->\nnew\n<!-- x:end -->\n```console\n$ clawd cost one\none 1\none 2\n```\nb\n```console\n$ clawd cost two\ntwo 1\n…\n```\nc\n" + other
 	if err != nil || got != want {
 		t.Errorf("%v\n%s", err, got)
 	}
