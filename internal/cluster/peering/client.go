@@ -157,6 +157,15 @@ func (c *Client) samples(ctx context.Context, m membership.Member, after uint64)
 	return readAll(body)
 }
 
+// pulse asks for the state of the peer's clock and disk, without samples.
+func (c *Client) pulse(ctx context.Context, m membership.Member) (pulse wire.PeerPulses, err error) {
+	answer, err := c.samples(ctx, m, newestPulse)
+	if err == nil {
+		err = decodeJSON(answer, &pulse)
+	}
+	return pulse, err
+}
+
 // Digest asks for the peer's sums.
 func (c *Client) Digest(ctx context.Context, m membership.Member) ([]byte, error) {
 	body, err := c.call(ctx, http.MethodGet, m, "/v1/digest", nil)

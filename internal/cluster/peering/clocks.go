@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/clock"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 )
@@ -24,10 +23,9 @@ func (x *Exchange) ReadClocks(ctx context.Context, peers []membership.Member) (r
 	for _, m := range peers {
 		wg.Go(func() {
 			began := time.Duration(x.Now().Mono)
-			answer, err := x.Client.samples(ctx, m, newestPulse)
+			theirs, err := x.Client.pulse(ctx, m)
 			took := time.Duration(x.Now().Mono) - began
-			var theirs wire.PeerPulses
-			if err != nil || took > clockPatience || decodeJSON(answer, &theirs) != nil {
+			if err != nil || took > clockPatience {
 				return
 			}
 			mu.Lock()

@@ -26,7 +26,8 @@ func (g Gate) protectSnapshot(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, signed := api.PeerOf(r.Context())
 		isPlainGet := r.URL.Path == "/v1/snapshot" && r.Header.Get("Accept") != wire.ContentTypeMerge
-		if g.Auth != nil && !signed && isPlainGet && g.Started() == nil {
+		lacksSignature := g.Auth != nil && !signed
+		if lacksSignature && isPlainGet && g.Started() == nil {
 			api.Refuse(w, fmt.Errorf("%w: only a node may read a snapshot: %w", api.ErrForbidden, ErrNotSigned))
 			return
 		}

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/antientropy"
@@ -52,9 +51,8 @@ func (x *Exchange) AwaitHeir(ctx context.Context, patience time.Duration) error 
 func (x *Exchange) canStore(ctx context.Context, m membership.Member) bool {
 	ctx, cancel := context.WithTimeout(ctx, peerDialTimeout+proofTimeout)
 	defer cancel()
-	answer, err := x.Client.samples(ctx, m, newestPulse)
-	var theirs wire.PeerPulses
-	return err == nil && decodeJSON(answer, &theirs) == nil && !theirs.WritesFail
+	theirs, err := x.Client.pulse(ctx, m)
+	return err == nil && !theirs.WritesFail
 }
 
 // possibleHeirs returns the names of all other members, and the ready members that send data.
