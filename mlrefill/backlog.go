@@ -65,7 +65,8 @@ func (b *backlog) findQueue(allowed float64) bool {
 	isFull := r.completed*last.seconds < 1.25*last.completed*r.seconds
 	// A service that hangs shows nothing of its capacity. The rule for errors covers that.
 	isDown := r.completed < downBelow*r.admitted
-	if !isSlower || !isFull || isDown || r.admitted < 1.1*r.completed {
+	queueGrows := isSlower && r.admitted >= 1.1*r.completed
+	if !queueGrows || !isFull || isDown {
 		b.signs = 0
 		return false
 	}

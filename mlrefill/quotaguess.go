@@ -235,3 +235,11 @@ func (g *guess) cut(now int64, used float64) {
 	g.base = max(g.beforeEarly, used)
 	g.strays = g.strays.plus(share{g.calls + g.rejected, g.rejected})
 }
+
+// lowerTo limits an eager guess to the rate that the service accepts now. The last minute may have had a higher quota, or a
+// saved one.
+func (g *guess) lowerTo(perMinute float64) {
+	if g.isEager {
+		g.base = min(g.base, perMinute)
+	}
+}

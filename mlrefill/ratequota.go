@@ -53,8 +53,10 @@ func (r *rateQuota) observe(now int64, t Traffic, most float64) (cut bool) {
 	r.draw(now, t)
 	isStrong := t.RateLimited >= max(t.Calls/3, manyRejections)
 	accepted := t.Admitted - t.RateLimited*t.Each
-	if g.sign != lastSign && g.isEager && isStrong && accepted >= leastAccepted*t.Each {
-		g.base = min(g.base, 60*accepted/t.Seconds) // The last minute may have had a higher quota, or a saved one.
+	hasNewSign := g.sign != lastSign
+	showsQuota := isStrong && accepted >= leastAccepted*t.Each
+	if hasNewSign && showsQuota {
+		g.lowerTo(60 * accepted / t.Seconds)
 	}
 	r.limit = r.quota.PerMinute(now) / 60
 	holdsBack := t.Saturated || t.Admitted > r.limit*t.Seconds
@@ -65,7 +67,7 @@ func (r *rateQuota) observe(now int64, t Traffic, most float64) (cut bool) {
 	if isWeak {
 		r.limit *= 2 // A rate denies the calls that a queue would delay, so one weak sign is too little.
 	}
-	cut = r.limit > 0 && g.sign != lastSign
+	cut = r.limit > 0 && hasNewSign
 	r.isSpent = cut && !isWeak
 	return cut
 }

@@ -184,7 +184,8 @@ func (s *Slots) dips(kind *firstBytes, b FirstByte) bool {
 	// Without a queue, some stream soon counts more than a third of the open calls.
 	suggestsQueue := !b.Whole && s.rounds > 4 && b.Open > 3*s.proven
 	stopsChat := s.streams[1].stops.at.count >= chatStops
-	if (isCheap || suggestsQueue || stopsChat) && kind.usual.upTo(s.proven, true).count < leastStops {
+	isWorthwhile := isCheap || suggestsQueue || stopsChat
+	if isWorthwhile && kind.usual.upTo(s.proven, true).count < leastStops {
 		s.dipped = true
 		s.rounds = 0
 		s.dipLeft = max(leastStops, s.proven/2)
