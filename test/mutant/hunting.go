@@ -56,7 +56,7 @@ func (b *Binaries) runTest(ctx context.Context, number int, m *Mutant) (Report, 
 	case ctx.Err() != nil || !errors.As(err, &exit):
 		return Report{}, explain(ctx, cmd, err)
 	}
-	c := readFailure(out)
+	c := readFailure(out, b.firstSeed(m))
 	r := Report{Ran: max(int(c.Seed)-int(b.firstSeed(m))+1, 1)}
 	r.Note(c, m.Breaks)
 	return r, nil
@@ -108,8 +108,8 @@ var (
 	failedTest      = regexp.MustCompile(`(?m)^\s*\w+_test\.go:\d+: (.+)`)
 )
 
-// readFailure finds the first violation in the output of a test.
-func readFailure(out []byte) Catch {
+// readFailure finds the first violation in the output of a test that began at firstSeed.
+func readFailure(out []byte, firstSeed uint64) Catch {
 	const mostLines = 30
 	var c Catch
 	if f := failedSeed.FindSubmatch(out); f != nil {
@@ -122,7 +122,7 @@ func readFailure(out []byte) Catch {
 	}
 	if f := failedCase.FindSubmatch(out); f != nil {
 		c.Seed, _ = strconv.ParseUint(string(f[1]), 10, 64)
-		c.Seed++ // the one after those
+		c.Seed += firstSeed // rapid reports the number of cases that passed
 		c.Invariant, c.Detail = Failed, string(f[2])
 		return c
 	}

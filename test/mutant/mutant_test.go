@@ -32,6 +32,11 @@ func TestPlantedBugsFit(t *testing.T) {
 			}
 		}
 	}
+	for name := range knownSeeds {
+		if !seen[name] {
+			t.Errorf("knownSeeds names %q, which is not a planted bug", name)
+		}
+	}
 }
 
 const victim = `package p
@@ -108,11 +113,11 @@ func TestWeaveRefusesWhatDoesNotFit(t *testing.T) {
 func TestReadFailure(t *testing.T) {
 	for text, want := range map[string]Catch{
 		"--- FAIL: TestX/7\n  world_test.go:1: seed 7: n1 as 3: I10: gone\nthe last steps:\n":      {7, "I10", "n1 as 3: I10: gone"},
-		"    x_test.go:9: [rapid] failed after 3 tests: the parts sum to 2 of 1\n    To reproduce": {4, Failed, "the parts sum to 2 of 1"},
+		"    x_test.go:9: [rapid] failed after 3 tests: the parts sum to 2 of 1\n    To reproduce": {8, Failed, "the parts sum to 2 of 1"},
 		"--- FAIL: TestX (1.3s)\n    x_test.go:24: admitted 0.9 of ideal\nFAIL\n":                  {0, Failed, "admitted 0.9 of ideal"},
 		"goroutine 1\npanic: index out of range [recovered]\n":                                     {0, Panicked, "index out of range [recovered]"},
 	} {
-		if got := readFailure([]byte(text)); got != want {
+		if got := readFailure([]byte(text), 5); got != want {
 			t.Errorf("%q: %+v, not %+v", text, got, want)
 		}
 	}
