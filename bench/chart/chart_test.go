@@ -65,3 +65,11 @@ func TestTicksReachBeyondTheGreatest(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeLabelsHaveNoExponent(t *testing.T) {
+	for value, want := range map[float64]string{1.234: "1.23", 999.7: "1000", 2000: "2000", 25_000: "25k", 3e9: "3000M"} {
+		if got := short(value); got != want {
+			t.Errorf("the label of %v is %q, want %q", value, got, want)
+		}
+	}
+}

@@ -64,8 +64,13 @@ func short(v float64) string {
 	return trim(v)
 }
 
-// trim writes three digits.
-func trim(v float64) string { return strconv.FormatFloat(v, 'g', 3, 64) }
+// trim writes three digits, or all digits before the decimal point.
+func trim(v float64) string {
+	if math.Abs(v) >= 100 {
+		return strconv.FormatFloat(v, 'f', 0, 64)
+	}
+	return strconv.FormatFloat(v, 'g', 3, 64)
+}
 
 // ticks returns at most n round values from 0 to above top.
 func ticks(top float64, n int) []float64 {

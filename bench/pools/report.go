@@ -15,6 +15,7 @@ import (
 
 // report collects the results. A fault or a broken bound fails the run.
 type report struct {
+	servers []string
 	rows    []string
 	cells   map[[2]string]string // by server and row
 	notes   []string
@@ -41,6 +42,9 @@ func (r *report) expect(holds bool, format string, args ...any) {
 }
 
 func (r *report) record(kind, row, format string, args ...any) {
+	if !slices.Contains(r.servers, kind) {
+		r.servers = append(r.servers, kind)
+	}
 	if !slices.Contains(r.rows, row) {
 		r.rows = append(r.rows, row)
 	}
@@ -61,7 +65,7 @@ func (r *report) wantThroughput(what string, ratio, aim float64) {
 // compare records the chat's time to the first token and the tokens a second, as ratios to a static limit.
 func (r *report) compare(kind string, t, limit *trial, hasGoal bool) {
 	if t == limit {
-		r.record(kind, "best static limit", "%d at once: %.0f ms; %.0f tokens/s", t.workers, t.firstToken(), t.perSecond())
+		r.record(kind, "static limit", "%d at once: %.0f ms; %.0f tokens/s", t.workers, t.firstToken(), t.perSecond())
 		return
 	}
 	wait := t.firstToken() / limit.firstToken()
@@ -78,9 +82,14 @@ func (r *report) compare(kind string, t, limit *trial, hasGoal bool) {
 
 func (r *report) table() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "| First token of the chat; tokens/s | %s | %s |\n|---|--:|--:|\n", llamaCPP, ollama)
+	fmt.Fprintf(&b, "| First token of the chat; tokens/s | %s |\n", strings.Join(r.servers, " | "))
+	fmt.Fprintf(&b, "|---|%s\n", strings.Repeat("--:|", len(r.servers)))
 	for _, row := range r.rows {
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", row, r.cells[[2]string{llamaCPP, row}], r.cells[[2]string{ollama, row}])
+		cells := []string{row}
+		for _, server := range r.servers {
+			cells = append(cells, r.cells[[2]string{server, row}])
+		}
+		fmt.Fprintf(&b, "| %s |\n", strings.Join(cells, " | "))
 	}
 	fmt.Fprintf(&b, "\n%s\n", strings.Join(r.notes, " "))
 	return b.String()
