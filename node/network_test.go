@@ -10,7 +10,7 @@ import (
 	"github.com/openclaw/clawd/internal/network"
 )
 
-// testNetwork simulates sockets for a test in virtual time. The tests about real sockets, and the benchmarks, use those of the system.
+// testNetwork is the system's network. A test in virtual time replaces it with a simulated network.
 var testNetwork network.Network = network.System{}
 
 func dialContext(ctx context.Context, _, addr string) (net.Conn, error) {

@@ -64,7 +64,7 @@ func (n *Node) newProcess() *service.Process {
 		Now: n.now, Wait: n.wait, Guard: n.guard, Telemetry: n.telemetry, Shadows: shadows, Logger: n.log, Name: n.Name,
 		AuditLog: func() *auditlog.Log { return n.auditor.File },
 		Audit:    func(e wire.AuditEntry) { n.auditor.Record(e) }, AskAuditLog: n.client.AuditLog,
-		Notify: n.webhook.Send, Degraded: n.health.Details, WritesFail: func() bool { return n.health.IsDegraded(health.ReasonFlush) },
+		Notify: n.webhook.Send, Degraded: n.health.Details, FlushFails: func() bool { return n.health.IsDegraded(health.ReasonFlush) },
 		WritesAreSlow: func() bool { return n.health.IsDegraded(health.ReasonSlow) },
 		StrictAuth:    n.options.StrictAuth, Solitary: n.options.Solitary, BecameReady: n.health.Ready(),
 		Go:          func(name string, task func(context.Context) error) { n.group.Go(name, task) },

@@ -51,7 +51,7 @@ func newServiceWith(t *testing.T, defaultPolicy ratelimit.Policy) *Service {
 		Now: now, Wait: wait, Degraded: func() []string { return nil }, Guard: access.NewGuard(access.Options{}),
 		Telemetry: telemetry.NewRecorder(telemetry.NewRegistry(prometheus.NewRegistry()), -1), Name: func() string { return "a" },
 		Logger: slog.New(slog.DiscardHandler), Notify: func(webhook.Event) {},
-		HasPeers: func() bool { return false }, WritesFail: func() bool { return false },
+		HasPeers: func() bool { return false }, FlushFails: func() bool { return false },
 	})
 	p.Guard.Load(func() {
 		r, err = replica.Open(replica.Options{

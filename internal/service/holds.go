@@ -19,7 +19,7 @@ import (
 
 // OpenHold implements api.Holds.
 func (s *Service) OpenHold(ctx context.Context, q *hold.Request, once *api.Once) (api.HoldDecision, error) {
-	if s.WritesFail() {
+	if s.FlushFails() {
 		return api.HoldDecision{}, errHoldsInMemory
 	}
 	open := s.openPlainHold

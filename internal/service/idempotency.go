@@ -43,7 +43,7 @@ func (u *underWay) end(k onceName) {
 
 // BeginOnce implements api.OnceKeeper.
 func (s *Service) BeginOnce(ctx context.Context, o *api.Once) ([]byte, error) {
-	if s.WritesFail() {
+	if s.FlushFails() {
 		return nil, fmt.Errorf("%w: cannot store the idempotency key: changes do not reach the disk", api.ErrUnavailable)
 	}
 	name := onceName{o.Tenant, o.Key}

@@ -54,10 +54,10 @@ type Options struct {
 	Solitary    bool
 	BecameReady <-chan struct{} // closed when the node is ready for the first time
 
-	// Degraded lists the reasons why the node works with restrictions, and WritesFail reports whether one of them is that its
+	// Degraded lists the reasons why the node works with restrictions, and FlushFails reports whether one of them is that its
 	// changes do not reach the disk.
 	Degraded   func() []string
-	WritesFail func() bool
+	FlushFails func() bool
 	// WritesAreSlow reports whether flushes take too long. It is required with Deciders.
 	WritesAreSlow func() bool
 
@@ -135,7 +135,7 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 	}
 	s.Store = kvstore.New(kvstore.Node{
 		Now: p.Now, Wait: p.Wait, Logger: p.Logger, Go: p.Go, BecameReady: p.BecameReady,
-		WritesFail: p.WritesFail, WritesAreSlow: p.WritesAreSlow,
+		FlushFails: p.FlushFails, WritesAreSlow: p.WritesAreSlow,
 		HasPeers: p.HasPeers, Pull: p.Pull, WantConfirmations: p.WantConfirmations, Deciders: p.Deciders,
 	}, r)
 	s.Statements = statements.New(statements.Node{Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger}, r)

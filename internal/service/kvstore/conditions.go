@@ -23,7 +23,7 @@ var errDiskFails = fmt.Errorf("%w: changes do not reach the disk of this node, s
 
 // checkDisk refuses a conditional write that would stay in memory, like a lock without an owner.
 func (s *Store) checkDisk() error {
-	if s.node.WritesFail() {
+	if s.node.FlushFails() {
 		return errDiskFails
 	}
 	return nil
@@ -82,6 +82,7 @@ func (s *Store) decideAll(ctx context.Context, tenant string, ops []api.Operatio
 	others.Wait()
 	for i := range results {
 		r := &results[i]
+		//nolint:gosec // out has an element for each operation
 		out[i] = api.Outcome{Written: api.Written{Version: r.Version, Created: r.Created}, Err: r.Failure.Err()}
 		sess.noteResult(r)
 	}

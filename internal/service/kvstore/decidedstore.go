@@ -88,7 +88,7 @@ func (d decidedStore) Position() string {
 
 // Disk implements deciding.Store.
 func (d decidedStore) Disk() (slow, fails bool) {
-	return d.s.node.WritesAreSlow(), d.s.node.WritesFail()
+	return d.s.node.WritesAreSlow(), d.s.node.FlushFails()
 }
 
 // Suffice implements deciding.Store. A lease needs only most of the live members, which a minority

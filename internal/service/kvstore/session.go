@@ -119,7 +119,7 @@ func (s *Store) coverReads(ctx context.Context, p *keyvalue.Position) error {
 
 // tryToFlush waits a short time for a flush. It fails only if ctx ends.
 func (s *Store) tryToFlush(ctx context.Context) error {
-	if s.node.WritesFail() {
+	if s.node.FlushFails() {
 		return nil
 	}
 	bounded, cancel := context.WithTimeout(ctx, positionPatience)

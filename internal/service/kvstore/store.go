@@ -25,7 +25,7 @@ type Node struct {
 	Go          func(name string, task func(context.Context) error)
 	BecameReady <-chan struct{}
 
-	WritesFail, WritesAreSlow func() bool
+	FlushFails, WritesAreSlow func() bool
 
 	HasPeers          func() bool
 	Pull              func(context.Context, crdt.NodeID) error

@@ -154,7 +154,7 @@ func (w *world) start(m *machine) {
 			return nil
 		},
 		Guard: access.NewGuard(access.Options{}), Telemetry: recorder(), Logger: slog.New(slog.DiscardHandler), Random: w.secrets,
-		Notify: func(webhook.Event) {}, Name: func() string { return m.Name }, WritesFail: func() bool { return false },
+		Notify: func(webhook.Event) {}, Name: func() string { return m.Name }, FlushFails: func() bool { return false },
 		Others: w.oldMembers,
 	})
 	process.Guard.Load(func() {

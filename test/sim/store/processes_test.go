@@ -92,7 +92,7 @@ func (n *network) serveLocked(m *machine) {
 		Go:            func(_ string, run func(context.Context) error) { n.tasks.Go(func() { _ = run(p.ctx) }) },
 		Guard:         access.NewGuard(access.Options{}),
 		Telemetry:     telemetry.NewRecorder(telemetry.NewRegistry(prometheus.NewRegistry()), -1),
-		WritesFail:    func() bool { return p.has(diskFull) },
+		FlushFails:    func() bool { return p.has(diskFull) },
 		WritesAreSlow: func() bool { return p.has(diskSlow) },
 		Wait:          p.flush, Pull: p.pull, Deciders: p, BecameReady: ready, Logger: slog.New(slog.DiscardHandler),
 	}).Load(m.ID, m.Replica, nil).Store
