@@ -1,5 +1,4 @@
-# `make lint PART=gosec` checks the shipped code, without tests and tools. Each exception has its reason here and in
-# test/abuse/README.md.
+# `make lint PART=gosec` checks the shipped code, without tests and tools. Each exception has its reason.
 version: "2"
 
 run:
@@ -18,16 +17,28 @@ linters:
   exclusions:
     rules:
       # Tests and tools of this repository are not shipped.
-      - path: ^(internal|test|tools|bench|deploy|docs|terraform)/
+      - path: ^(internal/marked|test|tools|bench|deploy|docs|terraform)/
         linters: [gosec]
       # Strings that share the buffer of a connection until the response; see text.
-      - path: ^api/
+      - path: ^(api/|internal/protocol/resp/throttle\.go$)
         text: G103
+      # A name that is stored inside its cell, and the buffers of system calls.
+      - path: ^internal/(core/bucket/cell|readloop/\w+_linux)\.go$
+        text: G103
+      # clawd run takes commands, paths and its own address from the user who calls it, and has only that user's rights.
+      - path: ^internal/cli/launch/
+        text: G204|G703|G704
+      # Other users may enter these directories and read these scripts. Files with secrets have mode 0600.
+      - path: ^internal/cli/launch/(runstate/scratch|shim/shim|shim/startup|wiring/preload)\.go$
+        text: G301|G302
+      # A strings.Builder returns no errors.
+      - path: ^internal/cli/replay/plot\.go$
+        text: G104
       # The go command of the operator displays the profile.
       - path: ^cmd/clawd/debug\.go$
         text: G204
       # Signed bytes between nodes, with a content type that browsers do not display.
-      - path: ^node/
+      - path: ^internal/cluster/peering/signedanswer\.go$
         text: G705
 
 issues:

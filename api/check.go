@@ -13,7 +13,7 @@ import (
 // The headers of a check. The gateway has to set them, because they decide who pays.
 const (
 	agentHeader  = "X-Clawd-Agent"
-	tokensHeader = "X-Clawd-Tokens" //nolint:gosec // the name of a header is no credential
+	tokensHeader = "X-Clawd-Tokens" //nolint:gosec // a header name, not a credential
 )
 
 // checkTemplate is the route of all checks in metrics and spans.

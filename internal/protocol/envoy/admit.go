@@ -40,8 +40,8 @@ func (s *Server) begin(ctx context.Context, info *tap.Info) (context.Context, er
 	if deadline, set := ctx.Deadline(); set && time.Until(deadline) <= s.CallTimeout {
 		return ctx, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.CallTimeout)
-	_ = cancel // gRPC cancels the parent when the call ends
+	ctx, cancel := context.WithTimeout(ctx, s.CallTimeout) //nolint:gosec // gRPC cancels the parent when the call ends
+	_ = cancel
 	return ctx, nil
 }
 
