@@ -133,7 +133,8 @@ async function clicks() {
     await page.getByRole('dialog').waitFor({ state: 'detached' });
     check(await page.evaluate(() => document.activeElement.tagName !== 'INPUT'), 'the focus is lost in a field');
   });
-  await step('a reader comes to the page by the skip link', page, async () => {
+  await step('a reader comes to the page by the skip link, also on a slow network', page, async () => {
+    await page.route('**/pages/overview.js', (route) => setTimeout(() => route.continue(), 4000), { times: 1 });
     await page.goto(base);
     await see(page, 'Busiest agents');
     await page.keyboard.press('Tab');

@@ -75,6 +75,9 @@ function useRetry(s) {
   }, [s]);
 }
 
+// The first page of a visit leaves the focus before the skip link. Each later page takes the focus.
+let focusesHeading = false;
+
 // Gate is the sign-in form. Only this tab stores the key.
 function Gate({ error }) {
   const [secret, set] = useState('');
@@ -84,6 +87,7 @@ function Gate({ error }) {
     e.preventDefault();
     if (!secret.trim()) return;
     setBusy(true);
+    focusesHeading = true;
     await signIn(secret);
     setBusy(false);
   };
@@ -193,15 +197,14 @@ function Content({ list, where }) {
   const allowed = page && list.includes(page);
   const [View, setView] = useState(null);
   const [error, setError] = useState(null);
-  const begun = useRef(false);
   useEffect(() => {
     if (allowed) page.load().then((m) => setView(() => m.default), setError);
   }, [page, allowed]);
   useEffect(() => {
     document.title = page ? `${page.name} · clawd` : 'clawd';
     if (!View) return;
-    if (begun.current || performance.now() > 3000) document.querySelector('main h1')?.focus();
-    begun.current = true;
+    if (focusesHeading) document.querySelector('main h1')?.focus();
+    focusesHeading = true;
     scrollTo(0, 0);
   }, [View, where.rest.join('/')]);
   if (!page) return html`<section class="card"><${Empty} icon="search" title="Page not found" action=${html`<a class="button" href="#/">First page</a>`} /></section>`;
