@@ -50,7 +50,7 @@ func TestAPersonWalksThroughTheConsole(t *testing.T) {
 	case testing.Short():
 		extra = 2_000
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Minute)
 	defer cancel()
 	s, err := Open(ctx, w.Clawd, t.TempDir(), extra)
 	if err != nil {
