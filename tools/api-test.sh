@@ -33,13 +33,11 @@ for _ in $(seq 1200); do # two minutes, and more where the machine is busy
 done
 
 # Left out: what ends the node (leave), copies the store (backup), never ends (streams), and is on another
-# listener (peers). Of the checks: that what fits the schema is accepted, since rules between members (a tier after
-# the last, a value in a get) are no schema's; and that a null is refused, which is taken as leaving the member out.
-checks=not_a_server_error,status_code_conformance,content_type_conformance,response_headers_conformance,response_schema_conformance
-checks+=,unsupported_method,allow_header_conformance,missing_required_header,ignored_auth,use_after_free
+# listener (peers).
 status=0
-"$venv/bin/schemathesis" run "$root/api/openapi.yaml" -u "http://$addr" -H "Authorization: Bearer $(grep -o 'ock_.*' admin.key)" \
-	--checks "$checks" --exclude-path /v1/cluster/leave --exclude-path /v1/backup --exclude-path /v1/backup/archive --exclude-path /v1/stream/stats --exclude-tag peers \
+"$venv/bin/schemathesis" --config-file "$root/tools/api-test.toml" run "$root/api/openapi.yaml" \
+	-u "http://$addr" -H "Authorization: Bearer $(grep -o 'ock_.*' admin.key)" \
+	--exclude-path /v1/cluster/leave --exclude-path /v1/backup --exclude-path /v1/backup/archive --exclude-path /v1/stream/stats --exclude-tag peers \
 	--request-timeout 60 --suppress-health-check all --continue-on-failure --warnings off "$@" || status=$?
 if ! kill -0 "$node" || grep -E 'panicked|level=ERROR' node.log; then
 	echo "api-test: the node ended or met an error of its own; it said:" >&2
