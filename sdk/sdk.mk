@@ -8,7 +8,7 @@ sdk-python: build ## Tests against real nodes; SDKARGS="-k outage" selects. long
 ifeq ($(FORM),long)
 	@sdk/python/scripts/pythons.sh $(SDKARGS)
 else ifeq ($(FORM),search)
-	@HYPOTHESIS_PROFILE=random sdk/python/scripts/test.sh -m hypothesis --hypothesis-seed $(FIRST_SEED)
+	@HYPOTHESIS_PROFILE=random sdk/python/scripts/test.sh -m hypothesis --hypothesis-seed $(FIRST_SEED) -o faulthandler_timeout=2400
 	@sdk/python/scripts/latest.sh $(SDKARGS)
 else
 	@sdk/python/scripts/test.sh $(SDKARGS)
