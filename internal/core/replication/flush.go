@@ -190,16 +190,12 @@ func (s *State) EndFlush(f *Flush, now crdt.Instant, err error) {
 		return
 	}
 	reuse := max(int(f.upto-f.base)*spareRowBytes, f.Batch.Bytes()) <= s.opts.SpareBytes
+	s.noteStored(f, now) // before the cells leave their lists; see unstoredPages
 	s.buckets.Flusher.EndFlush(f.Cells, reuse)
 	clear(s.receipts)
 	s.regs.EndFlush(f.Gen)
 
 	tx := s.node.Begin(now)
-	for o, v := range f.vectors {
-		if v.Seq > 0 {
-			s.durableVV[o] = v.Seq
-		}
-	}
 	s.importOpen = s.importOpen && !f.finishesImport
 	s.own.flushStart = f.rowTime
 	s.own.pushed = max(s.own.pushed, f.upto)
@@ -219,6 +215,15 @@ func (s *State) EndFlush(f *Flush, now crdt.Instant, err error) {
 	}
 	s.node.SetDurable(f.Gen)
 	s.buckets.Collector.Evict(now)
+}
+
+func (s *State) noteStored(f *Flush, now crdt.Instant) {
+	defer s.node.Begin(now).End()
+	for o, v := range f.vectors {
+		if v.Seq > 0 {
+			s.durableVV[o] = v.Seq
+		}
+	}
 }
 
 // restamp moves the stable time of the own run as far as the members allow.

@@ -154,9 +154,10 @@ func (s *State) unstoredPages(now crdt.Instant, have uint64, last bool) []*antie
 	rows := s.buckets.Flusher.UnstoredRows(from, upto, pushed, last)
 	tx = s.node.Begin(now)
 	defer tx.End()
+	hasAllRows := s.durableVV[s.node.Run] <= from // else a flush has ended meanwhile, and only the store has its rows
 	switch {
 	case s.node.Store.Tainted(): // a flush may have captured wrong rows
-	case pushed == upto:
+	case pushed == upto && hasAllRows:
 		return s.sessionOf(tx, from, rows, upto)
 	case len(rows) > 0:
 		return s.partialPages(tx, from, rows)

@@ -2,10 +2,14 @@ package replication_test
 
 import (
 	"errors"
+	"fmt"
+	"runtime"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/antientropy"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
 	. "github.com/openclaw/clawd/test/replicatest"
@@ -160,5 +164,47 @@ func TestRowsOfALostPublicationAreRepeated(t *testing.T) {
 	sendPublished(b, a)
 	if x, y := a.Consumed("in the flush"), a.Consumed("after it"); x != 1 || y != 2 {
 		t.Errorf("the peer knows of %d and %d tokens, want 1 and 2", x, y)
+	}
+}
+
+// The end of a flush moves published rows from memory to the store. An answer that finds a row in neither must not cover that row:
+// the peer would take its later push for a copy.
+func TestAPullDuringTheEndOfAFlushCoversNoMissingRow(t *testing.T) {
+	const rounds, agents = 200, 300
+	w := NewWorld(t, 2, PerHour(1000))
+	a, b := w.Nodes[0], w.Nodes[1]
+	for round := range rounds {
+		for agent := range agents {
+			b.Take(fmt.Sprint(agent), 1)
+		}
+		pages := b.Peers.Publish(w.Now).Pages
+		published := pages[len(pages)-1].Upto
+		f := b.Peers.BeginFlush(w.Now)
+		check(t, b.Node.Store.Commit(f.Batch, true))
+
+		var ending sync.WaitGroup
+		end := sync.OnceFunc(func() {
+			ending.Go(func() { b.Peers.EndFlush(f, w.Now, nil) })
+		})
+		request := a.Peers.PullRequest(w.Now)
+		have := request.Have[b.Node.Run]
+		rows := 0
+		check(t, b.Peers.AnswerPull(w.Now, request, func(p *antientropy.Page) error {
+			end()
+			if round%2 == 0 {
+				runtime.Gosched()
+			}
+			if p.Run.Origin != b.Node.Run || p.FromSeq > have {
+				return nil
+			}
+			rows += len(p.Entries)
+			if p.Upto >= published && rows < agents {
+				t.Errorf("round %d: the answer covers %d rows, but has %d", round, agents, rows)
+			}
+			return nil
+		}))
+		end()
+		ending.Wait()
+		a.Pull(b)
 	}
 }
