@@ -9,6 +9,7 @@ import (
 type Reads struct {
 	storage.Engine
 	Scans, Bytes int
+	AfterScan    func() // runs once, after the next scan
 }
 
 // CountReads starts the node again, on a disk that counts.
@@ -36,6 +37,10 @@ func (r *Reads) Get(key, buf []byte) (val []byte, found bool, err error) {
 // Scan implements storage.Reader.
 func (r *Reads) Scan(lower, upper []byte, fn func(k, v []byte) bool) error {
 	r.Scans++
+	if after := r.AfterScan; after != nil {
+		r.AfterScan = nil
+		defer after()
+	}
 	return r.Engine.Scan(lower, upper, func(k, v []byte) bool {
 		r.Bytes += len(v)
 		return fn(k, v)

@@ -63,13 +63,19 @@ func (d *Directory) IsAgent(tenant, name string) (bool, error) {
 	return len(names) > 0, err
 }
 
-// agentNames lists agents on disk and in memory.
+// agentNames lists agents on disk and in memory. It reads memory first, because a flush moves agents from there to the disk.
 func (d *Directory) agentNames(tenant, prefix, after string, limit int) ([]string, error) {
 	start := tenant + "\x00" + prefix
 	from := ""
 	if after >= prefix && after != "" {
 		from = crdt.AgentPrefix(tenant, after)
 	}
+	var unsaved []string
+	d.buckets.Cells.Unsaved(crdt.KindBucket, start, func(key string, _ crdt.Total) {
+		if name, ok := d.listed(key, after); ok {
+			unsaved = append(unsaved, name)
+		}
+	})
 	var names []string
 	err := d.store.Cells(crdt.KindBucket, start, from, func(key string, _ *storage.Cell) bool {
 		name, ok := d.listed(key, after)
@@ -81,11 +87,7 @@ func (d *Directory) agentNames(tenant, prefix, after string, limit int) ([]strin
 	if err != nil {
 		return nil, err
 	}
-	d.buckets.Cells.Unsaved(crdt.KindBucket, start, func(key string, _ crdt.Total) {
-		if name, ok := d.listed(key, after); ok {
-			names = append(names, name)
-		}
-	})
+	names = append(names, unsaved...)
 	slices.Sort(names)
 	names = slices.Compact(names)
 	return names[:min(limit, len(names))], nil

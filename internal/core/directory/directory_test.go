@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/core/replication"
+	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/ratelimit"
 	. "github.com/openclaw/clawd/test/replicatest"
 )
@@ -109,5 +110,15 @@ func TestAFullIndexOfSpendersSaysSoAndRecovers(t *testing.T) {
 	h.Take("user-today", 1)
 	if owners, complete, err := h.Directory.SpendingOwners(w.Now, "default"); !complete || !owners["user-today"] || err != nil {
 		t.Errorf("on the next day, %d owners are complete: %t, %v", len(owners), complete, err)
+	}
+}
+
+func TestAnAgentIsFoundDuringItsFirstFlush(t *testing.T) {
+	a := NewWorld(t, 1, PerHour(1000)).Nodes[0]
+	reads := a.CountReads(func(*replica.Options) {})
+	a.Take("new", 1)
+	reads.AfterScan = func() { a.Flush() }
+	if found, err := a.Directory.IsAgent("default", "new"); !found || err != nil {
+		t.Errorf("the agent is found: %v, %v", found, err)
 	}
 }
