@@ -68,8 +68,8 @@ race: export CGO_ENABLED = 1
 race: ## Tests of the concurrent packages under the race detector. long: of all packages
 	@$(GOTEST) -p 3 -parallel 4 -race $(if $(FORM),$(unit_pkgs),$(filter-out $(call under,$(SERIAL)),$(call under,$(RACE))))
 
-fuzz: ## Each fuzz target for a second. long: for FUZZTIME (60s)
-	@$(if $(short),FUZZTIME=$(or $(FUZZTIME),700ms) FUZZCACHE=none) tools/fuzz.sh
+fuzz: ## 2,000 inputs for each fuzz target. long: for FUZZTIME (60s)
+	@$(if $(short),FUZZTIME=$(or $(FUZZTIME),2000x) FUZZCACHE=none) tools/fuzz.sh
 
 DURATION ?= 60s
 sim: ## The simulators; PART=store selects a part of tools/sim.sh, and SEED=n explains one schedule. long: more seeds. search: new ones for DURATION (60s)
