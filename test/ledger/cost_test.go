@@ -51,6 +51,13 @@ func TestCostFollowsActivity(t *testing.T) {
 		}
 	}
 
+	// A restart ends the background work of the writes, and leaves the budgets only in tables on the disk.
+	restart := func() {
+		must(t, a.Stop())
+		must(t, a.Start(within(t)))
+	}
+
+	restart()
 	withoutNames := listing()
 	checks := make([]wire.BatchCheck, wire.MaxBatchChecks)
 	for range names / len(checks) {
@@ -71,8 +78,7 @@ func TestCostFollowsActivity(t *testing.T) {
 		must(t, n.Stop())
 		return cost
 	}
-	must(t, a.Stop()) // ends the background work of the writes
-	must(t, a.Start(within(t)))
+	restart()
 	added, err := s.Add("c")
 	must(t, err)
 	ofNewNode := starting(added)
