@@ -25,7 +25,8 @@ func batch(ctx context.Context, b *bench) (section, error) {
 	}
 	t := b.target("batch", "POST /v1/consume", nodes[0])
 	t.load = t.load.inBatches()
-	r, err := b.rounds(ctx, []*target{t}, max(3, b.options.rounds-2))
+	single := b.target("single", "single calls", nodes[0])
+	r, err := b.rounds(ctx, []*target{t, single}, max(3, b.options.rounds-2))
 	if err != nil {
 		return section{}, err
 	}
@@ -37,7 +38,11 @@ func batch(ctx context.Context, b *bench) (section, error) {
 	s.row("`POST /v1/consume`", fmt.Sprintf("%.2f M", median(rate)/1e6), extent(rate, 1e-6, "%.2f"), fmt.Sprintf("%.0f", r.median("batch", cpu)),
 		micros(r.median("batch", sample.p50)), micros(r.median("batch", sample.p99)))
 	s.note("Totals over all agents grew by 1000 for each batch wrk was answered.")
-	s.Goals = []goal.Goal{goal.AtLeast("decisions a second over HTTP in batches of 1000, million", median(rate)/1e6, 1.5, "%.2f")}
+	gain := float64(t.load.checks) * median(r.ratios("batch", "single", sample.perSecond))
+	s.Goals = []goal.Goal{
+		goal.AtLeast("decisions a second in batches of 1000 ÷ in single calls", gain, 24.5, "%.1f"),
+		goal.AtLeast("decisions a second over HTTP in batches of 1000, million", median(rate)/1e6, 1.5, "%.2f").AsAim(),
+	}
 	return s, nil
 }
 
