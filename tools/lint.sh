@@ -73,6 +73,7 @@ lint_javascript() {
 	tools/need.sh node=nodejs npm=npm
 	PATH=$(sdk/typescript/scripts/install.sh):$root/sdk/typescript/node_modules/.bin:$PATH
 	biome check --error-on-warnings --config-path sdk/typescript/biome.json deploy/dist/clawd.js bench/clients/*.mts test/callers/*.mjs
+	tsc -p sdk/typescript/tsconfig.build.json # bench/clients imports it
 	"${tsc[@]}" --allowJs --checkJs deploy/dist/clawd.js bench/clients/*.mts
 	cd internal/service/console
 	biome lint --diagnostic-level=warn --error-on-warnings app/js
