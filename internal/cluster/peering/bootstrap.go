@@ -72,6 +72,10 @@ func (b *Bootstrap) Run(ctx context.Context) (loaded bool, err error) {
 		}
 		switch {
 		case len(donors) > 0:
+			donors = b.Client.NearestFirst(ctx, donors)
+			if len(b.Membership.Alive()) > len(alive) {
+				continue // Gossip about one member can overtake the list of all members, which may have a nearer donor.
+			}
 			if loaded, err := b.loadFromAny(ctx, donors); loaded || err != nil {
 				return loaded, err
 			}
@@ -127,10 +131,10 @@ func (b *Bootstrap) leads(alive []membership.Member) bool {
 	return !slices.ContainsFunc(alive, func(m membership.Member) bool { return m.Node < b.Node })
 }
 
-// loadFromAny tries the nearest donors first. Each attempt loads everything from one donor,
+// loadFromAny tries the donors in order. Each attempt loads everything from one donor,
 // since the totals of an agent are valid only with the version vector of the same node.
 func (b *Bootstrap) loadFromAny(ctx context.Context, donors []membership.Member) (bool, error) {
-	for _, donor := range b.Client.NearestFirst(ctx, donors) {
+	for _, donor := range donors {
 		err := b.Load(ctx, donor)
 		if err == nil {
 			b.OnLoaded(donor)
