@@ -52,7 +52,15 @@ export const picture = (page, name, whole = true) => page.screenshot({ path: `${
 export async function accessible(page, where) {
   // The page's own policy lets no script in but its own; the test's comes over the browser's wire.
   if (!(await page.evaluate(() => Boolean(window.axe)))) await page.evaluate(await axeSource());
-  const result = await page.evaluate(() => window.axe.run(document, { resultTypes: ['violations'], rules: { region: { enabled: true } } }));
+  const result = await page.evaluate(async () => {
+    // A notice that is still fading in has no contrast yet, so axe gets the page at rest.
+    const atRest = new CSSStyleSheet();
+    atRest.replaceSync('* { animation-duration: 0s !important; transition: none !important; }');
+    document.adoptedStyleSheets = [atRest];
+    const found = await window.axe.run(document, { resultTypes: ['violations'], rules: { region: { enabled: true } } });
+    document.adoptedStyleSheets = [];
+    return found;
+  });
   const serious = result.violations.filter((v) => v.impact === 'serious' || v.impact === 'critical');
   check(serious.length === 0, `${where}: ${serious.map((v) => `${v.id}: ${v.nodes.map((n) => `${n.target.join(' ')} (${n.failureSummary?.split('\n').slice(1, 2).join('').trim()})`).join('; ')}`).join('\n')}`);
 }
