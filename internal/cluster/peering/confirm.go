@@ -83,7 +83,7 @@ func (p *peer) endConfirming(confirmed bool) {
 // may wait for their acknowledgement, and the next periodic pull from it could come too late.
 func (x *Exchange) fetchRelayed(ctx context.Context, q *antientropy.Pull) {
 	m, alive := x.Peers.Find(q.Run.Origin)
-	isUseful := alive && !x.catchingUp.Load() && x.Replica.Peers.CanRelay(x.Now(), q)
+	isUseful := alive && !x.isFetchingFrom(q.Run.Origin) && x.Replica.Peers.CanRelay(x.Now(), q)
 	if !isUseful || !x.fetchingRelayed.CompareAndSwap(false, true) {
 		return
 	}
@@ -93,6 +93,12 @@ func (x *Exchange) fetchRelayed(ctx context.Context, q *antientropy.Pull) {
 	if x.Pull(ctx, m) == nil {
 		x.storeMerged()
 	}
+}
+
+// isFetchingFrom reports whether a pull is under way that a further pull from a peer would repeat.
+func (x *Exchange) isFetchingFrom(peer crdt.Origin) bool {
+	current := x.closingGap.Load()
+	return x.catchingUp.Load() || current != nil && *current == peer
 }
 
 // storeMerged writes what this node has merged to its disk. It returns earlier if that takes too long.

@@ -75,6 +75,8 @@ type Exchange struct {
 	fetchingRelayed    atomic.Bool
 	comparing          atomic.Bool // catchUpOnDeletions is reading the snapshots of a peer
 	comparisonFailures report.LogLimiter
+
+	closingGap atomic.Pointer[crdt.Origin] // the peer from which pullGaps is pulling, or nil
 }
 
 // PullLoop pulls missing rows from a random peer at an interval, and at once from a peer
@@ -89,6 +91,7 @@ func (x *Exchange) PullLoop(ctx context.Context) error {
 			return nil
 		case <-ticker.C:
 			x.mergeEarly() // pages also expire without a peer
+			x.pullGaps(ctx)
 			x.pullRandom(ctx)
 		case m := <-x.Gaps.deletions:
 			x.catchUpOnDeletions(ctx, m)
@@ -109,9 +112,11 @@ func (x *Exchange) pullGaps(ctx context.Context) {
 	if x.catchingUp.Load() {
 		return
 	}
+	defer x.closingGap.Store(nil)
 	for _, run := range x.Gaps.runs() {
 		// The pull for one run usually closes the gaps of the others, too.
 		if m, ok := x.Peers.Find(run); x.Gaps.take(run) && ok {
+			x.closingGap.Store(&run)
 			x.LogPull(m, x.Pull(ctx, m))
 		}
 	}
@@ -121,6 +126,8 @@ func (x *Exchange) pullRandom(ctx context.Context) {
 	if x.catchingUp.Load() {
 		return
 	}
+	ctx, cancel := x.Gaps.untilGap(ctx)
+	defer cancel()
 	if m, ok := x.Peers.Random(); ok && x.Now().Mono >= x.restUntil.Load() {
 		x.LogPull(m, x.Pull(ctx, m))
 	}

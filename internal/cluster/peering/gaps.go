@@ -1,6 +1,7 @@
 package peering
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -44,6 +45,8 @@ type Gaps struct {
 	bytes int         // of early
 	since int64       // mono ns, of count
 	count int
+
+	interrupt context.CancelFunc // see untilGap; may be nil
 }
 
 type earlyPage struct {
@@ -70,6 +73,9 @@ func (g *Gaps) add(page *antientropy.Page, mono int64) {
 	}
 	g.from[run] = true
 	task.Signal(g.wake)
+	if g.interrupt != nil {
+		g.interrupt()
+	}
 	size := pageHeadBytes + replication.AheadBytes(page)
 	g.early = append(g.early, earlyPage{page, mono, size})
 	g.bytes += size
@@ -78,6 +84,19 @@ func (g *Gaps) add(page *antientropy.Page, mono int64) {
 		g.early[0] = earlyPage{}
 		g.early = g.early[1:]
 	}
+}
+
+// untilGap returns the context of a periodic pull, which a new gap cancels. The answer to that pull
+// may end before the first page that waits, and the next pull would then repeat all waiting pages.
+// A gap that is open already cancels nothing, so that periodic pulls go on beside a lasting gap.
+func (g *Gaps) untilGap(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if len(g.early) == 0 {
+		g.interrupt = cancel
+	}
+	return ctx, cancel
 }
 
 func (g *Gaps) countLocked(mono int64) {

@@ -42,6 +42,19 @@ func TestOnlyARunWhosePagesStillWaitNeedsAnotherPull(t *testing.T) {
 	}
 }
 
+func TestOnlyANewGapCancelsAPeriodicPull(t *testing.T) {
+	t.Parallel()
+	g := NewGaps(100)
+	for _, isNew := range []bool{true, false} {
+		pull, cancel := g.untilGap(t.Context())
+		g.add(pageOfRun(1), 0)
+		if isCancelled := pull.Err() != nil; isCancelled != isNew {
+			t.Errorf("the gap is new: %v; the pull is cancelled: %v", isNew, isCancelled)
+		}
+		cancel()
+	}
+}
+
 func TestEarlyPagesAreBoundedInSizeAndAge(t *testing.T) {
 	t.Parallel()
 	g := NewGaps(100)
