@@ -32,6 +32,8 @@ func (s *site) load(perSecond, agents int) {
 func delays(from, to *site, duration time.Duration) []time.Duration {
 	took := make([]time.Duration, duration/time.Second)
 	paced(1, duration, func(i int) {
+		// A sender waits for an acknowledgement once per second, so the calls sample all parts of a second.
+		pass(time.Duration(i) * 300 * time.Millisecond % time.Second)
 		began := time.Now()
 		agent := fmt.Sprint("probe-", began.UnixNano())
 		from.consume(agent, 1)
