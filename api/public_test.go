@@ -207,6 +207,8 @@ func TestPolicies(t *testing.T) {
 	if res, _ := b.do("GET /v1/policies/a%2Fb", ""); res.Header.Get("ETag") != `"v-a/b"` {
 		t.Errorf("ETag is %s", res.Header.Get("ETag"))
 	}
+	b.backend.fail = api.ErrConflict
+	b.run([]exchange{{"DELETE /v1/policies/a%2Fb", "", nil, 409, `{…`}})
 }
 
 func TestPools(t *testing.T) {
