@@ -63,11 +63,18 @@ func (k *Keeper) decide(ctx context.Context, alive []membership.Member, relate r
 	return plan
 }
 
-// Plan decides about a store that no replica has open.
+// Plan decides about a store that no replica has open. Gossip about one member can overtake the list
+// of all members, so Plan decides again if more members have become known meanwhile.
 func (k *Keeper) Plan(ctx context.Context, own *repair.History) Plan {
-	return k.decide(ctx, k.Exchange.Membership.Alive(), func(ctx context.Context, m membership.Member) (repair.Relation, error) {
-		return k.Exchange.Relate(ctx, m, own)
-	})
+	for {
+		alive := k.Exchange.Membership.Alive()
+		plan := k.decide(ctx, alive, func(ctx context.Context, m membership.Member) (repair.Relation, error) {
+			return k.Exchange.Relate(ctx, m, own)
+		})
+		if len(k.Exchange.Membership.Alive()) <= len(alive) {
+			return plan
+		}
+	}
 }
 
 // VetDonors implements peering.Bootstrap.Vet.
