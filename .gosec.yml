@@ -27,7 +27,7 @@ linters:
         text: G103
       # clawd run takes commands, paths and its own address from the user who calls it, and has only that user's rights.
       - path: ^internal/cli/launch/
-        text: G204|G703|G704
+        text: G204|G702|G703|G704
       # Other users may enter these directories and read these scripts. Files with secrets have mode 0600.
       - path: ^internal/cli/launch/(runstate/scratch|shim/shim|shim/startup|wiring/preload)\.go$
         text: G301|G302
