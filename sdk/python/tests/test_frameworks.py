@@ -5,7 +5,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import Callable
 from typing import Any
 
@@ -158,9 +157,10 @@ def test_langchain_awaiting(clawd: ClawdProcess, bucket: TokenBucket, key: str) 
 
 
 @pytest.fixture
-def crew() -> Callable[[str], Any]:
-    os.environ["CREWAI_DISABLE_TELEMETRY"] = os.environ["OTEL_SDK_DISABLED"] = "true"
-    os.environ["CREWAI_TRACING_ENABLED"] = "false"
+def crew(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], Any]:
+    monkeypatch.setenv("CREWAI_DISABLE_TELEMETRY", "true")
+    monkeypatch.setenv("OTEL_SDK_DISABLED", "true")
+    monkeypatch.setenv("CREWAI_TRACING_ENABLED", "false")
     import crewai
 
     def kickoff(role: str) -> Any:
