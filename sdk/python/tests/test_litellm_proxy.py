@@ -14,7 +14,7 @@ from typing import Any
 import httpx2
 import pytest
 
-from openclaw_rating import OpenClawClient
+from openclaw_rating import OpenClawClient, TokenBucket
 from openclaw_rating.testing import ClawdProcess, FakeUpstream, Reply
 from openclaw_rating.testing._process import _free_port
 from waiting import PATIENT, eventually
@@ -109,14 +109,9 @@ def test_calls_are_charged(path: str, body: dict[str, Any], tokens: int, proxy: 
 
 
 def test_a_denial_says_when_to_come_back(proxy: Any, node: Any, key: str) -> None:
-    def ask(tokens: int) -> Any:
-        return proxy.post(
-            "/chat/completions", json={"model": "m", "messages": MESSAGES, "user": key, "max_tokens": tokens}
-        )
-
-    assert ask(990).status_code == 200
-    eventually(lambda: charged(node, key) == 14, seconds=30)
-    denied = ask(990)
+    assert TokenBucket(node, capacity=1000, refill_rate=1, interval_seconds=3600).consume(key, 1000)
+    body = {"model": "m", "messages": MESSAGES, "user": key, "max_tokens": 4}  # with its prompt, six tokens
+    denied = proxy.post("/chat/completions", json=body)
     assert denied.status_code == 429
     assert 5 * 3600 < int(denied.headers["retry-after"]) <= 6 * 3600
 
@@ -128,12 +123,15 @@ def test_a_call_without_a_user_belongs_to_the_proxys_caller(proxy: Any, node: An
     assert proxy.post("/v1/messages", json={**body, "metadata": {}}).status_code == 200
 
 
-def test_a_stream_that_its_reader_leaves_is_charged(proxy: Any, node: Any, upstream: FakeUpstream, key: str) -> None:
+def test_a_stream_that_its_reader_leaves_is_charged(
+    clawd: ClawdProcess, proxy: Any, node: Any, upstream: FakeUpstream, key: str
+) -> None:
     upstream.reply = Reply(text=" ".join(["y" * 39] * 20_000), input_tokens=100)  # ten tokens a word
     body = {"model": "m", "messages": MESSAGES, "user": key, "max_tokens": 900, "stream": True}
     with proxy.stream("POST", "/chat/completions", json=body) as answer:
         for number, _ in enumerate(answer.iter_lines()):
             if number == 40:
                 break
-    eventually(lambda: charged(node, key) not in (0, 902), seconds=60)
+    reservations = f"{clawd.url}/v1/agents/{key}/reservations"
+    eventually(lambda: not httpx2.get(reservations, trust_env=False).json()["holds"], seconds=60)
     assert charged(node, key) > 150
