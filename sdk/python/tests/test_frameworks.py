@@ -19,7 +19,6 @@ from waiting import PATIENT, eventually
 pytestmark = [
     pytest.mark.latest,
     pytest.mark.filterwarnings("ignore::ImportWarning", "ignore::DeprecationWarning:crewai"),  # of CrewAI
-    pytest.mark.filterwarnings("ignore:The anyio.abc", "ignore:Support for google-cloud"),  # among the frameworks
 ]
 
 CAPACITY = 10_000
