@@ -28,7 +28,7 @@ from openclaw_rating import (
 )
 from openclaw_rating.integrations import wrap_anthropic, wrap_openai
 from openclaw_rating.testing import ClawdProcess, FakeUpstream, Reply
-from waiting import PATIENT, eventually, eventually_async
+from waiting import PATIENT, eventually_async, wait_until_settled
 
 MESSAGES: Any = [{"role": "user", "content": "Hi"}]
 ASK: Any = {"model": "m", "messages": MESSAGES}
@@ -60,7 +60,7 @@ def used(client: OpenClawClient, key: str) -> int:
 
 def settled(clawd: ClawdProcess, client: OpenClawClient, key: str) -> int:
     """The tokens that were used, as soon as the agent has no open hold."""
-    eventually(lambda: not httpx2.get(f"{clawd.url}/v1/agents/{key}/reservations", trust_env=False).json()["holds"])
+    wait_until_settled(clawd.url, key)
     return used(client, key)
 
 

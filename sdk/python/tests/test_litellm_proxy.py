@@ -17,7 +17,7 @@ import pytest
 from openclaw_rating import OpenClawClient, TokenBucket
 from openclaw_rating.testing import ClawdProcess, FakeUpstream, Reply
 from openclaw_rating.testing._process import _free_port
-from waiting import PATIENT, eventually
+from waiting import PATIENT, eventually, wait_until_settled
 
 pytestmark = pytest.mark.latest
 
@@ -132,6 +132,5 @@ def test_a_stream_that_its_reader_leaves_is_charged(
         for number, _ in enumerate(answer.iter_lines()):
             if number == 40:
                 break
-    reservations = f"{clawd.url}/v1/agents/{key}/reservations"
-    eventually(lambda: not httpx2.get(reservations, trust_env=False).json()["holds"], seconds=60)
+    wait_until_settled(clawd.url, key, seconds=60)
     assert charged(node, key) > 150

@@ -25,3 +25,9 @@ async def eventually_async(check: Callable[[], Awaitable[bool]], seconds: float 
     while not await check():
         assert time.monotonic() < deadline, "the condition was not met in time"
         await asyncio.sleep(0.005)
+
+
+def wait_until_settled(url: str, agent: str, seconds: float = LONG) -> None:
+    """Return as soon as the agent has no open hold on the node."""
+    reservations = f"{url}/v1/agents/{agent}/reservations"
+    eventually(lambda: not httpx2.get(reservations, trust_env=False).json()["holds"], seconds)
