@@ -91,6 +91,7 @@ func (x *Exchange) PullLoop(ctx context.Context) error {
 			return nil
 		case <-ticker.C:
 			x.mergeEarly() // pages also expire without a peer
+			// A pending tick must not overtake the gap that has just cancelled the previous pull.
 			x.pullGaps(ctx)
 			x.pullRandom(ctx)
 		case m := <-x.Gaps.deletions:
