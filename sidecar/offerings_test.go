@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -77,7 +78,11 @@ func TestABatchCostsWhatItsResultsState(t *testing.T) {
 	inBoth(t, setup{}, func(_ *testing.T, w *world) {
 		w.capAt(100, "strict")
 		var tokens int64
-		for results, cost := range map[string]int64{failed + succeeded: 10, succeeded + "\r\n" + succeeded: 20, failed + failed: 0, succeeded: 1001} {
+		for i, c := range []struct {
+			results string
+			cost    int64
+		}{{succeeded, 1001}, {failed + failed, 0}, {failed + succeeded, 10}, {succeeded + "\r\n" + succeeded, 20}} {
+			id := "B" + strconv.Itoa(i) // Results under the ID of an earlier batch would correct the estimate of that batch.
 			var ended, deleted atomic.Bool
 			w.answerWith(func(out http.ResponseWriter, r *http.Request) {
 				switch {
@@ -86,17 +91,17 @@ func TestABatchCostsWhatItsResultsState(t *testing.T) {
 				case deleted.Load():
 					out.WriteHeader(http.StatusNotFound)
 				case !ended.Load():
-					_, _ = io.WriteString(out, `{"id":"B1","processing_status":"in_progress"}`)
-				case strings.HasSuffix(r.URL.Path, "/B1/results"):
-					_, _ = io.WriteString(out, results)
+					_, _ = io.WriteString(out, `{"id":"`+id+`","processing_status":"in_progress"}`)
+				case strings.HasSuffix(r.URL.Path, "/"+id+"/results"):
+					_, _ = io.WriteString(out, c.results)
 				default:
-					_, _ = io.WriteString(out, `{"id":"B1","processing_status":"ended"}`)
+					_, _ = io.WriteString(out, `{"id":"`+id+`","processing_status":"ended"}`)
 				}
 			})
 			w.send(http.StatusOK, http.MethodPost, batches, batch)
 			ended.Store(true)
-			w.send(http.StatusOK, http.MethodDelete, batches+"/B1", "")
-			tokens += cost
+			w.send(http.StatusOK, http.MethodDelete, batches+"/"+id, "")
+			tokens += c.cost
 			w.charged("a", tokens)
 		}
 		w.owes(rating.Nano(tokens))
