@@ -198,6 +198,7 @@ func (s *State) EndStep(
 	for _, r := range theirs.Records {
 		pairs[r.Key] = pair{pairs[r.Key].ours, r}
 	}
+	latest := s.latestTime(now)
 	for _, key := range sortedKeys(pairs) {
 		p := pairs[key]
 		here := sharedTotal(&p.ours, &p.theirs, theirs.Have)
@@ -206,7 +207,7 @@ func (s *State) EndStep(
 		if equal || !st.Contains(key) {
 			continue
 		}
-		if st.Kind != crdt.KindRegister && s.buckets.Collector.Lasts(now, st.Kind, key) {
+		if st.Kind != crdt.KindRegister && s.buckets.Collector.Lasts(latest, st.Kind, key) {
 			f.Unequal = append(f.Unequal, key)
 			f.HasMore = f.HasMore || !there.Covers(here)
 			f.HasLess = f.HasLess || !here.Covers(there)
@@ -218,6 +219,17 @@ func (s *State) EndStep(
 		}
 	}
 	return f, nil
+}
+
+// latestTime returns the time by which nodes may have forgotten old totals. That time is later than
+// now if the clock went back.
+func (s *State) latestTime(now crdt.Instant) crdt.Instant {
+	tx := s.node.Begin(now)
+	defer tx.End()
+	if s.clockWentBack(tx) {
+		return s.latestFlush
+	}
+	return now
 }
 
 func rowOf(r *antientropy.Record, o crdt.Origin) crdt.Row {

@@ -9,6 +9,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/antientropy"
 	"github.com/openclaw/clawd/internal/core/replication"
+	"github.com/openclaw/clawd/internal/feature/billing"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
 	"github.com/openclaw/clawd/storage"
 	. "github.com/openclaw/clawd/test/replicatest"
@@ -120,5 +121,24 @@ func TestAClockThatGoesBackMakesNothingLookLost(t *testing.T) {
 	w.Now.Wall = began
 	if found := compare(t, b, a); found.Repaired > 0 {
 		t.Errorf("%+v", found)
+	}
+}
+
+func TestAClockThatGoesBackMakesNoForgottenTotalDiffer(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(1000))
+	a, b := w.Nodes[0], w.Nodes[1]
+	a.Bill(w.Event("old"))
+	operate(t, w, 0)
+	operate(t, w, billing.UsageLife-oneDay)
+	w.Pass(3 * oneDay)
+	w.Settle()
+	_, err := b.Collect(w.Now, 1000)
+	check(t, err)
+	w.Settle()
+	w.Now.Wall -= (40 * oneDay).Milliseconds()
+	for _, found := range []replication.Findings{compare(t, b, a), compare(t, a, b)} {
+		if found.Repaired > 0 || len(found.Unequal) > 0 {
+			t.Errorf("%d rows were repaired, and these totals differ: %q", found.Repaired, found.Unequal)
+		}
 	}
 }
