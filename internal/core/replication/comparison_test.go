@@ -28,6 +28,8 @@ func compare(t *testing.T, h, peer *Host) (all replication.Findings) {
 			check(t, err)
 			all.Repaired += found.Repaired
 			all.Unequal = append(all.Unequal, found.Unequal...)
+			all.HasMore = all.HasMore || found.HasMore
+			all.HasLess = all.HasLess || found.HasLess
 			r.After = st.Upto
 		}
 	}
@@ -124,21 +126,46 @@ func TestAClockThatGoesBackMakesNothingLookLost(t *testing.T) {
 	}
 }
 
-func TestAClockThatGoesBackMakesNoForgottenTotalDiffer(t *testing.T) {
-	w := NewWorld(t, 2, PerHour(1000))
-	a, b := w.Nodes[0], w.Nodes[1]
+// clocksGoneBack returns two nodes whose clocks went back by 40 days, just after the second node forgot a usage sum.
+func clocksGoneBack(t *testing.T) (w *World, a, b *Host) {
+	t.Helper()
+	w = NewWorld(t, 2, PerHour(1000))
+	a, b = w.Nodes[0], w.Nodes[1]
 	a.Bill(w.Event("old"))
 	operate(t, w, 0)
 	operate(t, w, billing.UsageLife-oneDay)
-	w.Pass(3 * oneDay)
-	w.Settle()
+	for range 3 * 24 {
+		w.Pass(time.Hour)
+		w.Settle()
+	}
 	_, err := b.Collect(w.Now, 1000)
 	check(t, err)
 	w.Settle()
 	w.Now.Wall -= (40 * oneDay).Milliseconds()
-	for _, found := range []replication.Findings{compare(t, b, a), compare(t, a, b)} {
-		if found.Repaired > 0 || len(found.Unequal) > 0 {
-			t.Errorf("%d rows were repaired, and these totals differ: %q", found.Repaired, found.Unequal)
+	return w, a, b
+}
+
+func TestAClockThatGoesBackMakesNoForgottenTotalDiffer(t *testing.T) {
+	w, a, b := clocksGoneBack(t)
+	for restarts := range 3 {
+		for _, found := range []replication.Findings{compare(t, b, a), compare(t, a, b)} {
+			if found.Repaired > 0 || len(found.Unequal) > 0 {
+				t.Errorf("after %d restarts, %d rows were repaired, and these totals differ: %q", restarts, found.Repaired, found.Unequal)
+			}
 		}
+		for _, n := range w.Nodes {
+			n.Crash()
+		}
+		w.Settle()
+	}
+}
+
+// After a day, the earlier time counts as the right one. The sum is then 40 days short of its end, and one node's bills lack it.
+func TestATotalThatWasForgottenTooEarlyDiffersIfTheClocksStayBack(t *testing.T) {
+	w, a, b := clocksGoneBack(t)
+	w.Pass(2 * oneDay)
+	w.Settle()
+	if found := compare(t, b, a); len(found.Unequal) == 0 || !found.HasLess || found.HasMore {
+		t.Errorf("the node that forgot the sum finds %+v", found)
 	}
 }

@@ -51,6 +51,9 @@ func (s *State) Load(tx commit.Tx) error {
 		run := s.runs.all[o]
 		if run.Node != s.self {
 			s.peerFromDisk(tx, run.Run)
+		} else if stable := vectors[o].Stable; stable > s.latestFlush.Wall {
+			// The clock may have gone back since that run. The stable time is shortly before the run's latest flush.
+			s.latestFlush = crdt.Instant{Wall: stable, Mono: tx.Now.Mono}
 		}
 		if err := s.loadIncomplete(tx, run); err != nil {
 			return err

@@ -56,7 +56,7 @@ type State struct {
 	stopwatch     func() crdt.Instant // see SetStopwatch
 	startMono     int64
 	receiptsSince int64 // see storage.Batch.PutReceiptsSince
-	// latestFlush is the flush with the latest proven time; the state lock guards it.
+	// latestFlush is the flush with the latest proven time, which Load estimates for earlier runs; the state lock guards it.
 	latestFlush crdt.Instant
 	synced      storage.SyncedViews
 	sweep       sweep // has one caller at a time
