@@ -66,6 +66,9 @@ run() { # STEP LANES
 		sed -n -E 's/.*(make sim( [A-Z]+=[a-z0-9-]+)+).*/    \1/p' "$log" | sort -u >>"$work/failed"
 	elif [ -n "$tree" ] && [ "$(tree_hash)" = "$tree" ]; then
 		cp "$log.untested" "$passed/$step"
+	elif [ -n "$tree" ]; then
+		echo "==> $command will run again, because the tree has changed:"
+		git status --short
 	fi
 	rmdir "$work/printing"
 }

@@ -71,6 +71,7 @@ func TestATierResumesOnlyOnAnUnchangedTree(t *testing.T) {
 		{"touch bin/mended", "NOT TESTED: volumes", true, 1},
 		{"touch new.go", "no step failed", true, 2},
 		{"echo >>Makefile", "no step failed", true, 3},
+		{`printf '\t@touch litter\n' >>Makefile`, "will run again, because the tree has changed:\n", true, 4},
 	} {
 		out, err := run(c.before + `; bash tools/steps.sh --resume SEED=7 "good bad:long"`)
 		if (err == nil) != c.passes || !strings.Contains(out, c.says) {
