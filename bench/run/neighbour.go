@@ -123,6 +123,7 @@ func (b *bench) noises(addr, sink, key string) []noise {
 	calls := load.Agents(fullAgents, b.agents, auth)
 	return []noise{
 		{name: "alone", label: "nothing"},
+		{name: "control", label: "nothing, measured again as a control"},
 		{name: "elsewhere", label: "the calls of the next line, to a no-op server of the same machine", addr: sink, perSecond: offered, request: calls},
 		{name: "calls", label: "`POST /v1/agents/{agent}/consume`", addr: addr, perSecond: offered, request: calls},
 		{name: "batches", label: fmt.Sprintf("`POST /v1/consume` of %d checks", noisyChecks), addr: addr, perSecond: offered / noisyChecks, request: batchOf(noisyChecks, auth)},
