@@ -12,8 +12,8 @@ endif
 
 # With the default of seven rounds, even the control without any load can exceed the bound.
 bench-neighbour: build ## Effect of a tenant at 50 times its quota on another one; fails above 20 % of p99; updates test/abuse/README.md. search: only prints
-	@$(GO) run ./bench/run -goals -only neighbour -rounds 30 $(if $(FORM),,-write) $(BENCHARGS)
 	@$(GO) test -short -run '^$$' -bench NeighbourAtEachLimit -benchtime 3x -timeout 20m $(MODULE)/test/abuse
+	@$(GO) run ./bench/run -goals -only neighbour -rounds 30 $(if $(FORM),,-write) $(BENCHARGS)
 
 bench-regions: build ## Three regions beside a central Redis and a Redis in each, 5 minutes (root); updates docs/operate/regions.md
 	@tools/need.sh redis-server=redis-server ip=iproute2
