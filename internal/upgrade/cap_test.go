@@ -10,7 +10,7 @@ import (
 )
 
 func TestACapOfAnEarlierReleaseKeepsItsTermsAndCanBeUndone(t *testing.T) {
-	forReleases(t, capKeepsItsTerms, sixthRelease, lastRelease)
+	forReleases(t, capKeepsItsTerms, sixthRelease, seventhRelease, lastRelease)
 }
 
 func capKeepsItsTerms(t *testing.T, release string) {

@@ -12,7 +12,7 @@ import (
 )
 
 func TestDataOfTheSecondReleaseOpensCompletely(t *testing.T) {
-	forReleases(t, holdsAndBillsOpen, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, lastRelease)
+	forReleases(t, holdsAndBillsOpen, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, lastRelease)
 }
 
 // A release writes each format that the second one added: holds, rights to a strict limit, detail rows, a stop, a correction and a

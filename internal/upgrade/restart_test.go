@@ -30,7 +30,7 @@ func TestWhatEachReleaseLeavesOpensWhole(t *testing.T) {
 				return n.Kill()
 			})
 		})
-	}, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, lastRelease)
+	}, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, lastRelease)
 }
 
 func leftDataOpens(t *testing.T, release string, batches int, leave func(*cluster.Node) error) {

@@ -15,7 +15,7 @@ import (
 )
 
 func TestTheStoreBesideEarlierReleases(t *testing.T) {
-	forReleases(t, storeBeside, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, lastRelease)
+	forReleases(t, storeBeside, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, lastRelease)
 }
 
 // An old node keeps the sets and expiries that it does not understand: after its upgrade, it has them without any peer.
@@ -64,7 +64,7 @@ func storeBeside(t *testing.T, release string) {
 	must(t, err)
 	must(t, resp.Body.Close())
 	wantDecided := "local"
-	if release == sixthRelease || release == lastRelease { // their nodes decide together
+	if release == sixthRelease || release == seventhRelease || release == lastRelease { // their nodes decide together
 		wantDecided = "cluster"
 	}
 	if decided := resp.Header.Get("Clawd-Decided"); resp.StatusCode/100 != 2 || decided != wantDecided {

@@ -17,7 +17,7 @@ import (
 // A release bills the usage of agents whose policies have parents. This version has the same statements, gives that usage to the teams
 // that the agents have at the upgrade, and keeps it there.
 func TestUsageOfEachReleaseStaysWithItsTeams(t *testing.T) {
-	forReleases(t, usageStaysWithItsTeams, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, lastRelease)
+	forReleases(t, usageStaysWithItsTeams, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, lastRelease)
 }
 
 func usageStaysWithItsTeams(t *testing.T, release string) {
@@ -66,7 +66,7 @@ func usageStaysWithItsTeams(t *testing.T, release string) {
 
 // The fourth release writes teams with a past: a member has moved, and a team has a new name.
 func TestTeamsOfTheFourthReleaseOpenCompletely(t *testing.T) {
-	forReleases(t, teamsOpen, fourthRelease, fifthRelease, sixthRelease, lastRelease)
+	forReleases(t, teamsOpen, fourthRelease, fifthRelease, sixthRelease, seventhRelease, lastRelease)
 }
 
 func teamsOpen(t *testing.T, release string) {

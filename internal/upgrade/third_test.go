@@ -25,7 +25,7 @@ import (
 // The third release writes each format that it added: top-ups, an amended event, scoped keys, sets, expiries and the archive of a
 // backup. This version reads them from the data directory and from the archive.
 func TestDataOfTheThirdReleaseOpensCompletely(t *testing.T) {
-	forReleases(t, topUpsAndSetsOpen, thirdRelease, fourthRelease, fifthRelease, sixthRelease, lastRelease)
+	forReleases(t, topUpsAndSetsOpen, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, lastRelease)
 }
 
 func topUpsAndSetsOpen(t *testing.T, release string) {
@@ -120,7 +120,7 @@ func runIn(t *testing.T, home string, environment []string, binary string, args 
 }
 
 func TestARunContinuesTheSpendingOfEarlierReleases(t *testing.T) {
-	forReleases(t, runContinues, thirdRelease, fourthRelease, fifthRelease, sixthRelease, lastRelease)
+	forReleases(t, runContinues, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, lastRelease)
 }
 
 func runContinues(t *testing.T, release string) {
@@ -145,7 +145,7 @@ func runContinues(t *testing.T, release string) {
 }
 
 func TestEdgeNodesAndHomesOfEarlierReleasesWorkWithThisVersion(t *testing.T) {
-	forReleases(t, edgeNodesWork, thirdRelease, fourthRelease, fifthRelease, sixthRelease, lastRelease)
+	forReleases(t, edgeNodesWork, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, lastRelease)
 }
 
 func edgeNodesWork(t *testing.T, release string) {

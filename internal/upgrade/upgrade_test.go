@@ -45,7 +45,7 @@ func dwell() time.Duration {
 }
 
 func TestRollingUpgradeUnderLoadForgetsNothing(t *testing.T) {
-	forReleases(t, upgradeUnderLoad, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, lastRelease)
+	forReleases(t, upgradeUnderLoad, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, lastRelease)
 }
 
 func upgradeUnderLoad(t *testing.T, release string) {
@@ -160,13 +160,14 @@ func (c *callers) stop() {
 
 // The variables with the binaries of the releases.
 const (
-	firstRelease  = "UPGRADE_FROM_FIRST"
-	secondRelease = "UPGRADE_FROM_SECOND"
-	thirdRelease  = "UPGRADE_FROM_THIRD"
-	fourthRelease = "UPGRADE_FROM_FOURTH"
-	fifthRelease  = "UPGRADE_FROM_FIFTH"
-	sixthRelease  = "UPGRADE_FROM_SIXTH"
-	lastRelease   = "UPGRADE_FROM_LAST"
+	firstRelease   = "UPGRADE_FROM_FIRST"
+	secondRelease  = "UPGRADE_FROM_SECOND"
+	thirdRelease   = "UPGRADE_FROM_THIRD"
+	fourthRelease  = "UPGRADE_FROM_FOURTH"
+	fifthRelease   = "UPGRADE_FROM_FIFTH"
+	sixthRelease   = "UPGRADE_FROM_SIXTH"
+	seventhRelease = "UPGRADE_FROM_SEVENTH"
+	lastRelease    = "UPGRADE_FROM_LAST"
 )
 
 // forReleases runs a test for each of some releases, side by side, since the tests mostly wait.
