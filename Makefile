@@ -50,7 +50,7 @@ TIMEOUT ?= $(if $(FORM),90m,40m)
 
 help: ## Print the main targets
 	@echo "usage: make TARGET"
-	@$(MAKE) help-all | grep -E '^  (help-all|build|install|run|demo|quick|test|ci|release-check|search|fmt|lint|bench|clean) '
+	@$(MAKE) help-all | grep -E '^  (help-all|build|install|run|demo|test|ci|release-check|search|fmt|lint|bench|clean) '
 
 help-all: ## Print all targets
 	@awk 'BEGIN { FS = ":.*## "; print "usage: make TARGET" } \
@@ -77,8 +77,9 @@ clean: ## Remove the results of builds, tests and benchmarks; keeps .tools/ and 
 
 # The tiers, as arguments of tools/steps.sh. A step is TARGET or TARGET:FORM. Quoted lanes run at the same time, and + waits for
 # them. The tests with real processes mostly wait, so they run beside those that compute.
-TEST_STEPS    := "unit" "e2e doc ledger"
-CI_STEPS      := "test" \
+TEST_STEPS    := "core-test smoke-test"
+LONG_STEPS    := "unit" "e2e doc ledger"
+CI_STEPS      := "test:long" \
 	+ "sdk-typescript sdk-python compat-test bench-test" "lint ui-test doc-redis sim" \
 	+ "race e2e-root chaos upgrade-test failover"
 RELEASE_STEPS := "mutants sim:long scenes reach bench-test:long lint:long build-test" \
@@ -93,29 +94,30 @@ PACKAGES_OF := 2026-12-31T00:00:00Z
 
 # $(call tier,STEPS,NOTES) runs the steps, and then prints the notes, whatever the result.
 tier         = status=0; tools/steps.sh $(1) || status=$$?; printf '==> NOT RUN by make $@: %s\n' $(2); exit $$status
-step_names   = $(filter-out + test,$(subst ",,$(1)))
+step_names   = $(filter-out + test:long,$(subst ",,$(1)))
+LONG_NOTE    = 'make test FORM=long: $(call step_names,$(LONG_STEPS))'
 CI_NOTE      = '.ci/run (root): $(call step_names,$(CI_STEPS))'
 RELEASE_NOTE = 'make release-check (root): $(call step_names,$(RELEASE_STEPS))'
 SEARCH_NOTE  = 'make search (root): $(call step_names,$(SEARCH_STEPS))'
 
 # The tests use a copy of the binary, which `make run` does not replace, and neither the settings nor the state of the user.
-test: build ## The first tier, for any user: unit tests, the manual, and real processes on loopback
+test: build ## The first tier, for any user: the core, the README, and a crash. long: all unit tests, the manual, and real processes on loopback
 	@rm -rf bin/tested bin/test-state
 	@cp bin/clawd bin/tested
 	@for setting in $${!CLAWD_*}; do unset "$$setting"; done; \
 	export TEST_CLAWD_BINARY="$(CURDIR)/bin/tested" XDG_STATE_HOME="$(CURDIR)/bin/test-state"; \
-	$(call tier,$(TEST_STEPS),$(CI_NOTE) $(RELEASE_NOTE) $(SEARCH_NOTE))
+	$(call tier,$(if $(FORM),$(LONG_STEPS),$(TEST_STEPS)),$(if $(FORM),,$(LONG_NOTE)) $(CI_NOTE) $(RELEASE_NOTE) $(SEARCH_NOTE))
 
-ci: ## The second tier, which .ci/run calls: make test, lint, types, simulators, race detector, SDKs, console, partitions, compatibility (root)
+ci: ## The second tier, which .ci/run calls: make test FORM=long, lint, types, simulators, race detector, SDKs, console, partitions, compatibility (root)
 	@$(GO) version
 	@$(call tier,$(CI_STEPS),$(RELEASE_NOTE) $(SEARCH_NOTE))
 
 release-check: ## The third tier, with fixed seeds and pinned versions; on an unchanged tree, it repeats only the steps that have not passed (root)
 	@export UV_EXCLUDE_NEWER=$(PACKAGES_OF) npm_config_before=$(PACKAGES_OF); \
-	$(call tier,--resume $(RELEASE_STEPS),'make test' $(CI_NOTE) $(SEARCH_NOTE))
+	$(call tier,--resume $(RELEASE_STEPS),$(LONG_NOTE) $(CI_NOTE) $(SEARCH_NOTE))
 
 search: ## Look for unknown faults, with new seeds, the newest packages and timings; prints how to repeat each finding (root)
-	@$(call tier,FIRST_SEED=$(FIRST_SEED) $(SEARCH_STEPS),'make test' $(CI_NOTE) $(RELEASE_NOTE))
+	@$(call tier,FIRST_SEED=$(FIRST_SEED) $(SEARCH_STEPS),$(LONG_NOTE) $(CI_NOTE) $(RELEASE_NOTE))
 
 include test/checks.mk sdk/sdk.mk deploy/deploy.mk bench/bench.mk tools/tools.mk
 

@@ -48,7 +48,13 @@ compat-test: ## Compare the stable Go packages, both SDKs and openapi.yaml with 
 	@tools/compat-test.sh
 
 # The compiler, the linker and the tests spend less time on garbage. The tests with real processes keep the defaults.
-unit sim quick: export GOGC ?= 300
+core-test unit sim: export GOGC ?= 300
+
+# go test prints the results in this order, so the quick packages come first.
+CORE := crdt ratelimit mlrefill storage internal/core/bucket internal/core/escrow internal/core/hold api node
+core-test: ## The part of make unit that tests the libraries, the limiter, the REST API and the node
+	@echo "compiling and testing $(words $(CORE)) packages: $(CORE)"
+	@$(GOTEST) -short -parallel 8 $(addprefix ./,$(CORE))
 
 # Many tests mostly wait, so more tests and packages run at a time than there are processors. The longest packages start first.
 # make race runs the long forms that -short leaves out.
@@ -113,6 +119,10 @@ doc-redis: ## Run the commands of the guide to Redis, which need redis-cli
 PROCESS_TEST = $(GOTEST) -count=1 $(if $(short),-short -parallel 8)
 e2e: ## Real processes on loopback: crashes, joins, runbooks. long: at full length
 	@$(PROCESS_TEST) $(call under,$(E2E))
+
+smoke-test: ## The parts of make doc and make e2e that run the commands of the README, and kill one of three real nodes
+	@tools/need.sh curl=curl
+	@$(PROCESS_TEST) -v -run '^TestKillNineUnderLoad|^TestPagesDoWhatTheyShow$$/^README' ./test/e2e ./$(DOC)
 
 # The files of test/e2e that need root have the build tag root.
 root_tests = $(shell grep -l '^//go:build root' test/e2e/*_test.go | xargs sed -n 's/^func \(Test[A-Za-z0-9]*\).*/\1/p' | paste -s -d '|' -)
@@ -199,10 +209,11 @@ prices-check: build ## Check that the table follows from its sources, and compar
 		"$$venv/bin/python" -B internal/catalog/tools/factors.py internal/catalog/factors.tsv --check && \
 		"$$venv/bin/python" -B internal/catalog/tools/compare.py bin/clawd
 
-STEP ?= test
-mac-test: ## make test with the code for other systems, and under restrictions of macOS; STEP=doc runs one step (root)
+STEP ?= test:long
+step_arguments = $(subst :, FORM=,$(STEP))
+mac-test: ## make test FORM=long with the code for other systems, and under restrictions of macOS; STEP=doc runs one step (root)
 	@tools/need.sh zsh=zsh unshare=util-linux ip=iproute2
-	@status=0; tools/mac/run.sh $(MAKE) $(STEP) || status=$$?; $(MAKE) build; exit $$status
+	@status=0; tools/mac/run.sh $(MAKE) $(step_arguments) || status=$$?; $(MAKE) build; exit $$status
 
 wine-test: ## clawd run for Windows, under Wine and without a network (root)
 	@$(NEED_AGENTS) wine=wine x86_64-w64-mingw32-ld=binutils-mingw-w64-x86-64

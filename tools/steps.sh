@@ -41,6 +41,7 @@ run() { # STEP LANES
 	local arguments=("${step%:*}" ${variable:+"$variable"})
 	[[ $step != *:* ]] || arguments+=("FORM=${step#*:}")
 	local command="make ${arguments[*]}"
+	[[ $step == *:* ]] || arguments+=(FORM=) # Otherwise, the step would inherit the form of its tier.
 	if [ -e "$passed/$step" ]; then
 		printf '%-20s %s\n' "$step" "ok in an earlier run on this tree" >>"$work/table"
 		cat "$passed/$step" >>"$work/untested"
@@ -50,6 +51,7 @@ run() { # STEP LANES
 		echo "==> $command"
 		{ time "${MAKE:-make}" "${arguments[@]}" </dev/null 2>&1 | tee "$log"; } 2>"$log.time" || result=FAILED
 	else
+		echo "==> $command has started"
 		{ time "${MAKE:-make}" "${arguments[@]}" </dev/null >"$log" 2>&1; } 2>"$log.time" || result=FAILED
 	fi
 	read -r elapsed user system <"$log.time"

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Repeats a make target while other processes keep all processors busy, and keeps the output of each failed run in bin/stress.
-#   tools/stress.sh RUNS TARGET
+#   tools/stress.sh RUNS TARGET [VARIABLE=VALUE]...
 set -euo pipefail
 
 cd "$(dirname "$0")/.."
-runs=$1 target=$2
+runs=$1
+shift
 logs=bin/stress/$(date -u +%Y%m%dT%H%M%S)-$$
 mkdir -p "$logs"
 
@@ -19,7 +20,7 @@ failures=0
 for run in $(seq "$runs"); do
 	log=$logs/$run.log
 	started=$SECONDS
-	if GOFLAGS="${GOFLAGS:-} -count=1" "${MAKE:-make}" "$target" >"$log" 2>&1; then
+	if GOFLAGS="${GOFLAGS:-} -count=1" "${MAKE:-make}" "$@" >"$log" 2>&1; then
 		echo "stress: run $run of $runs passed in $((SECONDS - started)) s"
 		rm "$log"
 	else
@@ -28,5 +29,5 @@ for run in $(seq "$runs"); do
 		grep -E '^ *(--- FAIL|FAIL|panic:)' "$log" || true
 	fi
 done
-echo "stress: $((runs - failures)) of $runs runs of make $target passed"
+echo "stress: $((runs - failures)) of $runs runs of make $* passed"
 [ "$failures" -eq 0 ] && rmdir "$logs"

@@ -2,16 +2,12 @@
 
 ##@ Develop
 
-QUICK := crdt ratelimit rating api internal/core internal/feature internal/waiting
-quick: ## The core, the service and the API without sockets, in about a minute of processor time
-	@$(GO) test -vet=off -short -tags nosockets -timeout $(TIMEOUT) $(call under,$(QUICK)) ./internal/service
-
 fmt: ## Format the Go code as make lint requires
 	@tools/lint.sh format
 
 RUNS ?= 10
-stress: build ## Repeat make test RUNS (10) times while all processors are busy, and keep the output of each failure; STEP=e2e repeats one step
-	@tools/stress.sh $(RUNS) $(STEP)
+stress: build ## Repeat make test FORM=long RUNS (10) times while all processors are busy, and keep the output of each failure; STEP=e2e repeats one step
+	@tools/stress.sh $(RUNS) $(step_arguments)
 
 # A test counts for every package that it executes, so moving a test does not change the result.
 product_pkgs = $(filter-out $(call under,test tools bench),$(all_pkgs))

@@ -33,4 +33,4 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: stable # The Makefile chooses the toolchain.
-      - run: make test
+      - run: make test FORM=long

@@ -48,4 +48,4 @@ jobs:
         with:
           go-version: stable
           check-latest: true
-      - run: make test GOTOOLCHAIN=local
+      - run: make test FORM=long GOTOOLCHAIN=local

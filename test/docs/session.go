@@ -21,7 +21,7 @@ import (
 var shell = cmp.Or(os.Getenv("TEST_SHELL"), "bash")
 
 const (
-	commandLimit  = 20 * time.Minute // a cold build is one of the commands
+	commandLimit  = 5 * time.Minute // not for commands that compile
 	readyLimit    = 2 * time.Minute
 	convergeLimit = time.Minute
 )
@@ -135,9 +135,34 @@ func (s *session) start(ctx context.Context, command string) error {
 		return err
 	}
 	s.nodes = append(s.nodes, p)
+	if compiles.MatchString(command) {
+		s.awaitBinary(ctx, p)
+	}
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
 	return p.WaitReady(ctx, "http://"+public)
+}
+
+// compiles matches the commands that run the compiler, which has no deadline: a busy machine can
+// take any time for it.
+var compiles = regexp.MustCompile(`^(\w+=\S+ )*(make|go) `)
+
+// awaitBinary waits until make has built clawd, or has ended.
+func (s *session) awaitBinary(ctx context.Context, p *process.Process) {
+	tick := time.NewTicker(100 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		if _, err := os.Stat(filepath.Join(s.dir, "bin", "clawd")); err == nil {
+			return
+		}
+		select {
+		case <-tick.C:
+		case <-p.Exited():
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // env makes the commands use the binary and the state directory of this session, not those of the person who runs the test.
@@ -167,8 +192,11 @@ func (s *session) try(ctx context.Context, command string, want []string) error 
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, commandLimit)
-	defer cancel()
+	if !compiles.MatchString(command) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, commandLimit)
+		defer cancel()
+	}
 	variable := exports.FindStringSubmatch(command)
 	if variable != nil { // each command has a shell of its own
 		command += " && printenv " + variable[1]
