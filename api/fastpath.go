@@ -28,6 +28,7 @@ import (
 type FastPath struct {
 	consumer   consumer
 	holds      holds
+	keeper     OnceKeeper
 	usage      usage
 	keys       keys
 	id         func() string
@@ -54,15 +55,15 @@ func NewFastPath(o Options) (*FastPath, error) {
 		return nil, err
 	}
 	f := newFastPath(o)
-	f.single = m.series(http.MethodPost, consumeTemplate)
-	f.batch = m.series(http.MethodPost, batchTemplate)
-	f.opening = m.series(http.MethodPost, openTemplate)
-	f.settling = m.series(http.MethodPost, settleTemplate)
-	f.rating = m.series(http.MethodPost, usageTemplate)
-	f.incrementing = m.series(http.MethodPost, incrementTemplate)
-	f.getting = m.series(http.MethodGet, keyTemplate)
-	f.putting = m.series(http.MethodPut, keyTemplate)
-	f.deleting = m.series(http.MethodDelete, keyTemplate)
+	f.single = m.fastSeries(http.MethodPost, consumeTemplate)
+	f.batch = m.fastSeries(http.MethodPost, batchTemplate)
+	f.opening = m.fastSeries(http.MethodPost, openTemplate)
+	f.settling = m.fastSeries(http.MethodPost, settleTemplate)
+	f.rating = m.fastSeries(http.MethodPost, usageTemplate)
+	f.incrementing = m.fastSeries(http.MethodPost, incrementTemplate)
+	f.getting = m.fastSeries(http.MethodGet, keyTemplate)
+	f.putting = m.fastSeries(http.MethodPut, keyTemplate)
+	f.deleting = m.fastSeries(http.MethodDelete, keyTemplate)
 	return f, nil
 }
 
@@ -70,7 +71,7 @@ func NewFastPath(o Options) (*FastPath, error) {
 func newFastPath(o Options) *FastPath {
 	return &FastPath{
 		consumer: consumer{limiter: o.Public, legacy: o.LegacyHeaders}, holds: holds{o.Public, o.LegacyHeaders},
-		usage: usage{Billing: o.Public, now: o.date}, keys: keys{o.Public},
+		usage: usage{Billing: o.Public, now: o.date}, keys: keys{o.Public}, keeper: o.Public,
 		id: o.RequestID, gate: o.Gate, loaded: o.Loaded, log: o.Logger, now: o.Now, correction: o.ClockCorrection, access: o.Access, tracing: o.tracing(),
 	}
 }
@@ -124,7 +125,7 @@ func (f *FastPath) route(ctx context.Context, req *fastpath.Request, out []byte)
 	if agent, ok := nameIn(req.Path, agents, "/consume"); ok {
 		return f.answerConsume(ctx, req, agent, out)
 	}
-	if agent, ok := nameIn(req.Path, agents, "/reservations"); ok {
+	if agent, ok := nameIn(req.Path, agents, fastpath.HoldsSuffix); ok {
 		return f.answerHold(ctx, req, agent, out, &f.opening, f.holds.answerOpening)
 	}
 	if id, ok := nameIn(req.Path, "/v1/reservations/", "/settle"); ok {
@@ -170,37 +171,6 @@ func (f *FastPath) answerBatch(ctx context.Context, req *fastpath.Request, out [
 		return out, answered
 	}
 	return f.respond(ctx, req, out, &f.batch, call.status, call.contentType, &call.decisions[call.shown], call.out), true
-}
-
-// answerHold answers a call that opens or settles a hold.
-func (f *FastPath) answerHold(
-	ctx context.Context, req *fastpath.Request, name string, out []byte, of *series, answer func(context.Context, *holdCall) error,
-) ([]byte, bool) {
-	if len(req.Query) > 0 || len(req.Body) > maxJSONBody {
-		return out, false
-	}
-	caller, err := f.admit(req)
-	if err != nil {
-		return f.refuse(ctx, req, out, of, err)
-	}
-	if caller.Scoped() && of != &f.opening && !f.knowsHold(ctx, caller, name) {
-		return out, false // the check of the scope would wait for the hold to arrive from another node
-	}
-	call := newHoldCall()
-	defer call.release()
-	call.caller, call.tenant, call.name, call.body, call.prompt = caller, tenantName(caller), name, req.Body, true
-	if err := answer(ctx, call); err != nil {
-		return f.refuse(ctx, req, out, of, err)
-	}
-	return f.respond(ctx, req, out, of, call.status, call.contentType, call.shown, call.out), true
-}
-
-// knowsHold reports whether a hold has reached this node. It does not wait.
-func (f *FastPath) knowsHold(ctx context.Context, caller *access.Caller, id string) bool {
-	ctx, cancel := context.WithCancel(ctx)
-	cancel()
-	_, err := f.holds.GetHold(ctx, tenantName(caller), id)
-	return err == nil
 }
 
 // answerUsage answers usage events that are plain JSON.
@@ -287,6 +257,7 @@ func appendTenantProblem(b []byte, quota *QuotaError, id string) []byte {
 func (f *FastPath) finish(ctx context.Context, req *fastpath.Request, of *series, status int) {
 	req.Done = f.now()
 	of.observe(status, req.Done.Sub(req.Began), false)
+	of.fast.Inc()
 	if !f.access.wants(status) {
 		return
 	}

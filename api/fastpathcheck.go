@@ -22,7 +22,7 @@ func NewFastCheck(o Options) (fastpath.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &fastChecks{FastPath: newFastPath(o), checking: m.series(http.MethodPost, checkTemplate)}, nil
+	return &fastChecks{FastPath: newFastPath(o), checking: m.fastSeries(http.MethodPost, checkTemplate)}, nil
 }
 
 // Answer implements fastpath.Handler.

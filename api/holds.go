@@ -10,6 +10,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/internal/fastpath"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
@@ -131,15 +132,7 @@ func (h holds) answerOpening(ctx context.Context, call *holdCall) error {
 		return err
 	}
 	if call.once != nil {
-		agent := q.Agent
-		call.once.Held = func(d *HoldDecision) []byte {
-			if body.Sidecar {
-				return createdAnswer(appendGranted(nil, agent, d))
-			}
-			header := http.Header{"Content-Type": typeJSON}
-			new(rateFields).set(header, &d.Decision, h.legacy)
-			return encodeAnswer(http.StatusCreated, header, appendGranted(nil, agent, d))
-		}
+		call.once.Held = func(d *HoldDecision) []byte { return h.storedGrant(call, d) }
 	}
 	var err error
 	if call.wait > 0 {
@@ -162,10 +155,16 @@ func (h holds) answerOpening(ctx context.Context, call *holdCall) error {
 	return nil
 }
 
-// createdAnswer is encodeAnswer for the hold of a sidecar, which has a key in every call and reads no header.
-func createdAnswer(body []byte) []byte {
-	b := append(make([]byte, 0, len(body)+96), "HTTP/1.1 201 Created\r\nContent-Type: application/json\r\nContent-Length: "...)
-	return append(append(strconv.AppendInt(b, int64(len(body)), 10), "\r\n\r\n"...), body...)
+// storedGrant is encodeAnswer for a granted hold, without net/http: clients send a key with each hold.
+func (h holds) storedGrant(call *holdCall, d *HoldDecision) []byte {
+	const headBytes = 256
+	body := appendGranted(call.out[len(call.out):], call.open.Agent, d) // in the space of the later response
+	b := fastpath.AppendHead(make([]byte, 0, headBytes+len(body)), http.StatusCreated, typeJSON[0])
+	if !call.opening.Sidecar { // A sidecar reads no header.
+		b = appendRateFields(b, &d.Decision, h.legacy)
+	}
+	b = strconv.AppendInt(append(b, "\r\nContent-Length: "...), int64(len(body)), 10)
+	return append(append(b, "\r\n\r\n"...), body...)
 }
 
 // openLater opens a hold that may wait for its tokens.

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -18,6 +19,9 @@ import (
 // maxOnceKey bounds an idempotency key, in bytes.
 const maxOnceKey = 255
 
+// retryPrefix begins the keys that a client makes for its own repetitions of a reservation.
+const retryPrefix = "clawd-retry:"
+
 // Once is a call with an idempotency key: it takes effect once in the cluster, however often and at however many nodes it is
 // repeated. A method that gets one stores the response together with what it changed, by one of the functions below, and sets
 // Kept. It does so only for calls that took effect: a repeated denial is decided again.
@@ -25,6 +29,8 @@ type Once struct {
 	Tenant string
 	Key    string
 	Digest [16]byte // of the request
+	// ForRetries reports a key that covers only the repetitions of one client, which end within minutes.
+	ForRetries bool
 
 	// Decided encodes the response to a consume call or a batch, Held that to a granted hold, JSON that to any other call. They
 	// are called under locks and must be quick.
@@ -33,6 +39,16 @@ type Once struct {
 	JSON    func(status int, v any) []byte
 
 	Kept bool
+	// State is for the OnceKeeper.
+	State any
+}
+
+// newOnce describes a request with a valid key.
+func newOnce(caller *access.Caller, key string, digest [16]byte) *Once {
+	return &Once{
+		Tenant: tenantName(caller), Key: onceSpace(caller) + key, Digest: digest,
+		ForRetries: strings.HasPrefix(key, retryPrefix), JSON: jsonAnswer,
+	}
 }
 
 // OnceKeeper stores the responses to calls with an idempotency key.
@@ -73,7 +89,7 @@ func once(keeper OnceKeeper, maxBody int64, h handler) handler {
 			return err
 		}
 		r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body.Bytes())), int64(body.Len())
-		o := &Once{Tenant: tenantOf(w), Key: onceSpace(callerOf(w)) + key, Digest: digestOf(r, body.Bytes()), JSON: jsonAnswer}
+		o := newOnce(callerOf(w), key, digestOf(r, body.Bytes()))
 		endTurn(w) // the call may wait for an earlier one, and the handler takes a new turn
 		was, err := keeper.BeginOnce(r.Context(), o)
 		if err != nil {
@@ -135,27 +151,34 @@ func (c *capture) Write(b []byte) (int, error) {
 // Unwrap is for callerOf.
 func (c *capture) Unwrap() http.ResponseWriter { return c.ResponseWriter }
 
-// idempotencyKey reads the header field. draft-ietf-httpapi-idempotency-key-header wants a quoted string; most clients
-// send it bare.
+const onceField = "Idempotency-Key"
+
+// idempotencyKey reads the header field.
 func idempotencyKey(h http.Header) (key string, given bool, err error) {
-	const field = "Idempotency-Key"
-	v := h[field]
+	v := h[onceField]
 	switch {
 	case len(v) == 0:
 		return "", false, nil
 	case len(v) > 1:
-		return "", true, Invalid(field, "is given more than once")
+		return "", true, Invalid(onceField, "is given more than once")
 	}
-	key = strings.TrimSpace(v[0])
+	key, err = parseOnceKey(v[0])
+	return key, true, err
+}
+
+// parseOnceKey reads the value of the field. draft-ietf-httpapi-idempotency-key-header wants a
+// quoted string; most clients send it bare.
+func parseOnceKey(value string) (string, error) {
+	key := strings.TrimSpace(value)
 	visible := key
 	if len(key) >= 2 && key[0] == '"' && key[len(key)-1] == '"' {
 		key = key[1 : len(key)-1]
 		visible = strings.ReplaceAll(key, " ", "") // a string of RFC 9651 may have spaces
 	}
 	if key == "" || len(key) > maxOnceKey || !printable(visible) {
-		return "", true, Invalid(field, "must be 1 to %d visible ASCII characters; with spaces, it must be in double quotes", maxOnceKey)
+		return "", Invalid(onceField, "must be 1 to %d visible ASCII characters; with spaces, it must be in double quotes", maxOnceKey)
 	}
-	return key, true, nil
+	return key, nil
 }
 
 // digestOf distinguishes requests that are sent with one key. It ignores ?attempt=, which only counts repetitions, and ?wait_ms=,
@@ -168,13 +191,14 @@ func digestOf(r *http.Request, body []byte) [16]byte {
 }
 
 func requestDigest(method, path, query string, body []byte) (d [16]byte) {
-	h := sha256.New()
+	text := make([]byte, 0, 512)
 	for _, part := range []string{method, path, query} {
-		_, _ = io.WriteString(h, part) // never fails
-		_, _ = h.Write([]byte{0})
+		text = append(append(text, part...), 0)
 	}
+	h := sha256.New()
+	_, _ = h.Write(text) // never fails
 	_, _ = h.Write(body)
-	copy(d[:], h.Sum(nil))
+	copy(d[:], h.Sum(text[:0]))
 	return d
 }
 
@@ -202,26 +226,42 @@ func encodeAnswer(status int, h http.Header, body []byte) []byte {
 	return b.Bytes()
 }
 
-// replay sends the stored response.
-func replay(w http.ResponseWriter, remembered []byte) error {
-	answer, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(remembered)), nil)
+// repetition is the response to a repeated call.
+type repetition struct {
+	status int
+	header http.Header
+	body   []byte
+}
+
+// repetitionOf decodes a stored response.
+func repetitionOf(stored []byte) (r repetition, err error) {
+	answer, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(stored)), nil)
 	if err != nil {
-		return fmt.Errorf("stored response: %w", err)
+		return r, fmt.Errorf("stored response: %w", err)
 	}
 	defer func() { _ = answer.Body.Close() }() // memory
-	body, err := io.ReadAll(io.LimitReader(answer.Body, maxOnceAnswer))
-	if err != nil {
-		return fmt.Errorf("stored response: %w", err)
+	if r.body, err = io.ReadAll(io.LimitReader(answer.Body, maxOnceAnswer)); err != nil {
+		return r, fmt.Errorf("stored response: %w", err)
 	}
-	h := w.Header()
+	r.status = answer.StatusCode
+	r.header = http.Header{"Idempotent-Replayed": {"true"}}
 	for _, name := range answerFields {
 		if v := answer.Header[name]; len(v) > 0 {
-			h[name] = v
+			r.header[name] = v
 		}
 	}
-	h.Set("Idempotent-Replayed", "true")
-	w.WriteHeader(answer.StatusCode)
-	_, _ = w.Write(body) // the client may have disconnected
+	return r, nil
+}
+
+// replay sends the stored response.
+func replay(w http.ResponseWriter, stored []byte) error {
+	r, err := repetitionOf(stored)
+	if err != nil {
+		return err
+	}
+	maps.Copy(w.Header(), r.header)
+	w.WriteHeader(r.status)
+	_, _ = w.Write(r.body) // the client may have disconnected
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 // metrics counts requests by route template, never by path.
 type metrics struct {
 	requests *prometheus.CounterVec
+	fast     *prometheus.CounterVec
 	duration *prometheus.HistogramVec
 	inFlight *prometheus.GaugeVec
 	panics   prometheus.Counter
@@ -25,6 +26,9 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "clawd_http_requests_total", Help: "Requests by route template, method and status code.",
 		}, []string{"route", "method", "code"}),
+		fast: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "clawd_http_fast_path_requests_total", Help: "Requests that the fast path has answered; any other request costs several times as much.",
+		}, []string{"route", "method"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "clawd_http_request_duration_seconds",
 			Help:    "Time from the request headers to the end of the response, without change streams and delayed rejections.",
@@ -41,7 +45,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		}),
 	}
 	err := errors.Join(register(reg, &m.requests), register(reg, &m.duration), register(reg, &m.inFlight),
-		register(reg, &m.panics), register(reg, &m.watchers))
+		register(reg, &m.fast), register(reg, &m.panics), register(reg, &m.watchers))
 	if err != nil {
 		return nil, fmt.Errorf("api: register metrics: %w", err)
 	}
@@ -65,6 +69,7 @@ func register[C prometheus.Collector](reg prometheus.Registerer, c *C) error {
 type series struct {
 	requests *prometheus.CounterVec
 	usual    []statusCount
+	fast     prometheus.Counter // only on the fast path
 	duration prometheus.Observer
 	inFlight prometheus.Gauge
 }
@@ -85,6 +90,12 @@ func (m *metrics) series(method, template string) series {
 	for _, status := range usualStatuses(template) {
 		s.usual = append(s.usual, statusCount{status, s.requests.WithLabelValues(strconv.Itoa(status))})
 	}
+	return s
+}
+
+func (m *metrics) fastSeries(method, template string) series {
+	s := m.series(method, template)
+	s.fast = m.fast.WithLabelValues(template, method)
 	return s
 }
 

@@ -59,7 +59,7 @@ var packages = []packageRule{
 		"internal/core/bucket", "internal/core/commit", "internal/core/control", "internal/core/directory", "internal/core/hold",
 		"internal/core/peerqueue", "internal/core/refill", "internal/core/replication", "internal/denial", "internal/feature/billing",
 		"internal/feature/keyvalue", "internal/feature/modelcall", "internal/feature/replica", "internal/service/admin",
-		"internal/service/auditlog", "internal/service/kvstore", "internal/service/shadow", "internal/service/statements",
+		"internal/service/auditlog", "internal/service/kvstore", "internal/service/packed", "internal/service/shadow", "internal/service/statements",
 		"internal/service/translate", "internal/service/webhook", "internal/sizing", "internal/task", "internal/waiting", "mlrefill",
 		"ratelimit", "rating",
 	}},
@@ -252,6 +252,7 @@ var packages = []packageRule{
 		path: "internal/service/auditlog", job: "the log of administrative changes on one node, in files of bounded size", imports: []string{"api/wire"},
 		stdlib: true,
 	},
+	{path: "internal/service/packed", job: "compresses the stored response to a reservation", imports: []string{"internal/feature/claim"}},
 	{path: "internal/service/shadow", job: "counts the calls that shadow limits would have denied"},
 	{
 		path: "internal/service/owner", job: "distinguishes the user that runs the node from other users of the machine",

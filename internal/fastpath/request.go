@@ -16,6 +16,9 @@ const (
 // KeyPath begins the only paths of the API for which other methods than POST are served here.
 const KeyPath = "/v1/kv/"
 
+// HoldsSuffix ends the only paths for which requests with an idempotency key are served here.
+const HoldsSuffix = "/reservations"
+
 // version ends the only request lines that are read here.
 const version = " HTTP/1.1"
 
@@ -70,6 +73,8 @@ type Request struct {
 	ContentType []byte
 	// After is the value of Clawd-After.
 	After []byte
+	// IdempotencyKey is the value of that field, nil when there is none. Only a reservation has one.
+	IdempotencyKey []byte
 	// Agent and Tokens are the values of X-Clawd-Agent and X-Clawd-Tokens, nil when there are none.
 	Agent, Tokens []byte
 	// FromPage is whether a web page may have caused the request: it has an Origin or Sec-Fetch-Site field.
@@ -132,6 +137,9 @@ func (p parser) parse(b []byte, req *Request) (size int, result parsed) {
 	if p.limit != nil && len(rest) < h.length && h.length > p.limit(req) {
 		return 0, foreign
 	}
+	if h.idempotencyKey != nil && !p.isReservation(req) {
+		return 0, foreign
+	}
 	needsJSON := !p.checks && req.Method != http.MethodPut && (h.length > 0 || h.typed)
 	if needsJSON && !isJSON(h.contentType) {
 		return 0, foreign
@@ -146,10 +154,16 @@ func (p parser) parse(b []byte, req *Request) (size int, result parsed) {
 	req.Forwarded, req.Traced = h.forwarded, h.traced
 	req.ContentType = h.contentType
 	req.After = h.after
+	req.IdempotencyKey = h.idempotencyKey
 	req.Agent, req.Tokens = h.agent, h.tokens
 	req.FromPage = h.fromPage
 	req.Conditional = h.conditional
 	return len(b) - len(rest) + h.length, whole
+}
+
+func (p parser) isReservation(req *Request) bool {
+	isCall := !p.checks && !bytes.HasPrefix(req.Path, []byte(KeyPath))
+	return isCall && bytes.HasSuffix(req.Path, []byte(HoldsSuffix))
 }
 
 // parseMethod returns the method of a request that may be served here.
@@ -252,7 +266,7 @@ type head struct {
 	conditional bool
 	fromPage    bool
 
-	host, authorization, id, contentType, after, agent, tokens []byte // nil = absent
+	host, authorization, id, contentType, after, agent, tokens, idempotencyKey []byte // nil = absent
 }
 
 // field takes one header field. It is false for any field that has to do with
@@ -315,7 +329,10 @@ func (h *head) field(line []byte) bool {
 		h.traced = h.traced || fold(name, "traceparent")
 	case len("Forwarded"): // also X-Real-Ip
 		h.forwarded = h.forwarded || fold(name, "forwarded") || fold(name, "x-real-ip")
-	case len("X-Forwarded-For"):
+	case len("X-Forwarded-For"): // also Idempotency-Key
+		if fold(name, "idempotency-key") {
+			return setOnce(&h.idempotencyKey, value)
+		}
 		h.forwarded = h.forwarded || fold(name, "x-forwarded-for")
 	case len("Connection"): // also Keep-Alive
 		if fold(name, "connection") {
@@ -359,8 +376,6 @@ func special(name []byte) bool {
 		return fold(name, "expect")
 	case 7:
 		return fold(name, "upgrade") || fold(name, "trailer")
-	case 15:
-		return fold(name, "idempotency-key")
 	case 16:
 		return fold(name, "content-encoding") || fold(name, "proxy-connection")
 	case 17:

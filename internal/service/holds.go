@@ -12,6 +12,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/internal/service/packed"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/internal/waiting"
 	"github.com/openclaw/clawd/ratelimit"
@@ -53,7 +54,7 @@ func (s *Service) openPlainHold(ctx context.Context, q *hold.Request, once *api.
 // decideHold asks the limits for the amounts of a request, and adds their decision to out.
 func (s *Service) decideHold(ctx context.Context, q *hold.Request, once *api.Once, out *api.HoldDecision) error {
 	out.Tokens = q.Tokens / ratelimit.Token
-	got, err := s.openHold(ctx, q, once, answerHeld(once, *out))
+	got, err := s.openHold(ctx, q, once, s.answerHeld(q, once, out))
 	if err != nil {
 		return translate.Error(err)
 	}
@@ -72,13 +73,17 @@ func grant(d *api.HoldDecision, got *replica.HoldOutcome) {
 }
 
 // answerHeld returns the function that renders the answer to remember for a call with an idempotency key.
-func answerHeld(once *api.Once, d api.HoldDecision) func(*replica.HoldOutcome) []byte {
+func (s *Service) answerHeld(q *hold.Request, once *api.Once, d *api.HoldDecision) func(*replica.HoldOutcome) []byte {
 	if once == nil {
 		return nil
 	}
-	kept := d // not d itself, which would then be allocated for calls without a key, too
+	packs := s.packsAnswer(q, once)
+	kept := *d // not d itself, which would then be allocated for calls without a key, too
 	return func(got *replica.HoldOutcome) []byte {
 		grant(&kept, got)
+		if packs {
+			return packed.Encode(once.Held(&kept))
+		}
 		return once.Held(&kept)
 	}
 }

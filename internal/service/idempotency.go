@@ -6,9 +6,12 @@ import (
 	"sync"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/internal/service/packed"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -50,13 +53,23 @@ func (s *Service) BeginOnce(ctx context.Context, o *api.Once) ([]byte, error) {
 	if !s.once.begin(name) {
 		return nil, api.ErrUnderWay
 	}
-	answer, found, err := s.replica.Calls.Recall(s.Now(), o.Tenant, o.Key, o.Digest)
-	if err != nil || found {
-		s.once.end(name)
-		s.Store.CoverReplay(ctx)
-		return answer, translate.Error(err)
+	answer, found, err := s.replica.Calls.Recall(s.Now(), translate.Once(o))
+	if err == nil && !found {
+		return nil, nil
 	}
-	return nil, nil
+	s.once.end(name)
+	s.Store.CoverReplay(ctx)
+	if err != nil {
+		return nil, translate.Error(err)
+	}
+	return packed.Decode(answer)
+}
+
+// packsAnswer reports whether the claim of a hold gets a packed answer. Release 0.8.0 answers the
+// repetition of such a call with status 500, so only short-lived claims are packed. On the stream
+// of a sidecar, that release would not even notice the format.
+func (s *Service) packsAnswer(q *hold.Request, o *api.Once) bool {
+	return o.ForRetries && q.Marks&hold.ByStandalone == 0 && s.recentRevision() >= membership.RevisionPacking
 }
 
 // EndOnce implements api.OnceKeeper.

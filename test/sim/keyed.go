@@ -24,6 +24,7 @@ type call struct {
 	tokens []int64 // of each request in it
 	atomic bool
 	tries  int
+	once   *replica.Once // with the lookup of Recall
 }
 
 func (w *world) newCall(c *chance) *call {
@@ -38,7 +39,7 @@ func (w *world) newCall(c *chance) *call {
 	return a
 }
 
-func (a *call) once(p *process) *replica.Once {
+func (a *call) newOnce(p *process) *replica.Once {
 	return &replica.Once{
 		Tenant: tenant, Key: a.bill.id, Digest: a.digest,
 		Answer: func(outs []bucket.Outcome, _ *bucket.BatchOutcome) []byte {
@@ -68,7 +69,8 @@ func (w *world) opKeyed(m *machine, _ *Op, c *chance) {
 // otherwise.
 func (w *world) recalled(p *process, a *call) (done bool) {
 	first := w.winner(p, a.bill, &p.regs, p.m.wall(w.now))
-	answer, found, err := p.rep.Calls.Recall(w.instant(p), tenant, a.bill.id, a.digest)
+	a.once = a.newOnce(p)
+	answer, found, err := p.rep.Calls.Recall(w.instant(p), a.once)
 	reused := errors.Is(err, replica.ErrKeyReused)
 	if !reused && w.failed(p, "recall", err) {
 		return true
@@ -98,7 +100,7 @@ func (w *world) consumeOnce(p *process, a *call) {
 		qs[i] = (&request{agent: keyed, n: n}).of()
 	}
 	w.noteAsked(q, k)
-	b, err := p.rep.Calls.Consume(w.instant(p), qs, a.atomic, a.once(p), outs)
+	b, err := p.rep.Calls.Consume(w.instant(p), qs, a.atomic, a.once, outs)
 	if w.failed(p, "consume once", err) {
 		return
 	}
@@ -148,7 +150,7 @@ func (w *world) refundOnce(p *process, a *call) {
 	}
 	r := q.of()
 	var given int64
-	_, _, err := p.rep.Calls.Refund(w.instant(p), &r, a.once(p), func(n int64, _ *bucket.Outcome) []byte {
+	_, _, err := p.rep.Calls.Refund(w.instant(p), &r, a.once, func(n int64, _ *bucket.Outcome) []byte {
 		given = n
 		return fmt.Appendf(nil, "%s at %s: %d", a.bill.id, p.m.name, n)
 	})
@@ -206,7 +208,7 @@ func (w *world) withdraw(p *process, a *call) {
 	name := a.claimAt(p)
 	at := w.ledger.regs.key(name.Encode())
 	was := w.ledger.regs.value(p.regs, at)
-	if err := p.rep.Calls.Withdraw(w.instant(p), a.once(p)); w.failed(p, "withdraw", err) {
+	if err := p.rep.Calls.Withdraw(w.instant(p), a.once); w.failed(p, "withdraw", err) {
 		return
 	}
 	reg, found, err := p.rep.Registers.Get(name.Encode())

@@ -41,9 +41,10 @@ const (
 	RevisionExclusions  = 2 // patterns with ! in those lists
 	RevisionDeciding    = 3 // deciding nodes: conditional writes, and pools of an upstream
 	RevisionAssignments = 4 // policies that are assigned to agents
+	RevisionPacking     = 5 // packed answers in the claims of holds
 
 	// Revision is the revision of this release.
-	Revision = RevisionAssignments
+	Revision = RevisionPacking
 )
 
 // revisionOf returns the revision of a member. Of the releases without the tag, only the last one knows teams. Its builds have its

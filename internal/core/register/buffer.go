@@ -187,6 +187,9 @@ type Absence struct {
 	flush uint64 // takes what has been staged since the lookup
 }
 
+// Proven reports that the keys did not exist at the time of the lookup.
+func (a Absence) Proven() bool { return a.keys != nil }
+
 // Absent looks for keys that probably do not exist. It reads memory first: a register that leaves memory before the disk is read
 // is on the disk by then.
 func (s *Store) Absent(keys []string) Absence {

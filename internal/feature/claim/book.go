@@ -59,6 +59,18 @@ func (b *Book) afterCatchingUp(resolve func(commit.Tx, ID) error) func(commit.Tx
 	}
 }
 
+// ifClaimed returns a function that calls resolve only if this node has a claim. Nearly all claims
+// of peers are uncontested, and one lookup shows that.
+func (b *Book) ifClaimed(resolve func(commit.Tx, ID) error) func(commit.Tx, ID) error {
+	return func(tx commit.Tx, id ID) error {
+		_, found, err := b.regs.Get(id.Key(b.node.ID).Encode())
+		if err != nil || !found {
+			return err
+		}
+		return resolve(tx, id)
+	}
+}
+
 // resolvePostponed resolves the postponed claims once this node has all that the reachable members have.
 func (b *Book) resolvePostponed(tx commit.Tx) {
 	if !b.behind || tx.Now.Mono < b.copyEnded {
@@ -86,7 +98,8 @@ func (b *Book) resolvePostponed(tx commit.Tx) {
 // Space returns a space of claims. life returns how long its claims last at most. The book calls resolve when the winner of an ID
 // may have changed; resolve then applies or reverses the effects of the own claim.
 func (b *Book) Space(id byte, life func() time.Duration, resolve func(commit.Tx, ID) error) register.Space {
-	b.lives, resolve = append(b.lives, life), b.afterCatchingUp(resolve)
+	b.lives = append(b.lives, life)
+	resolve = b.afterCatchingUp(b.ifClaimed(resolve))
 	var last ID // the last ID that the collection has met; the claims of an ID are adjacent
 	var lastNode crdt.NodeID
 	return register.Space{
@@ -222,6 +235,9 @@ func (b *Book) LookUp(id ID) Lookup {
 	l.absent = b.regs.Absent(keys)
 	return l
 }
+
+// FoundNone reports that the ID had no claim at the time of the lookup.
+func (l *Lookup) FoundNone() bool { return l.absent.Proven() }
 
 // Unclaimed reports whether it is certain that there is still no claim.
 func (b *Book) Unclaimed(tx commit.Tx, l *Lookup) bool {

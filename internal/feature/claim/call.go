@@ -16,16 +16,16 @@ const (
 	MaxAnswer  = 64 << 10                             // bytes of one answer
 )
 
-// sidecarCallLife replaces CallLife for the holds of a standalone sidecar. Its keys cover only its own retries, which end within
-// seconds, and a day of them would take as much disk as the usage events.
-const sidecarCallLife = 10 * time.Minute
+// RetryLife replaces CallLife for a hold whose key covers only the retries of one client or sidecar.
+// These end within seconds, and a day of such keys would take as much disk as the usage events.
+const RetryLife = 10 * time.Minute
 
-// Life returns for how long a node remembers the key of the call.
-func (c *Call) Life() time.Duration {
-	if c.Hold.Has(hold.ByStandalone) {
-		return sidecarCallLife
+// ForgetAt returns when the claim expires, in unix ms.
+func (c *Call) ForgetAt() int64 {
+	if c.Expires != 0 {
+		return c.Expires
 	}
-	return CallLife
+	return c.At.WallMS() + CallLife.Milliseconds()
 }
 
 // Digest distinguishes calls that use the same key.
@@ -48,7 +48,7 @@ const (
 
 // Encode returns the value of the claim's register.
 func (c *Call) Encode() []byte {
-	b := []byte{callFormat, 0}
+	b := append(make([]byte, 0, 64+len(c.Answer)), callFormat, 0)
 	if c.Hold != (hold.ID{}) {
 		b[0] = callHoldFormat
 	}

@@ -56,23 +56,31 @@ type Once struct {
 	Tenant string
 	Key    string
 	Digest claim.Digest
+	// ForRetries shortens the life of the claim, if the call opens a hold; see claim.RetryLife.
+	ForRetries bool
 	// Answer returns the answer for repetitions of a consume call, of up to claim.MaxAnswer bytes. It is called when the
 	// call takes effect.
 	Answer func([]bucket.Outcome, *bucket.BatchOutcome) []byte
+
+	lookup claim.Lookup // of Recall, so that a new key is looked up once
 }
 
 // Recall returns the answer to an earlier call with the same key, at any node.
-func (ic *Calls) Recall(now crdt.Instant, tenant, key string, digest claim.Digest) (answer []byte, found bool, err error) {
+func (ic *Calls) Recall(now crdt.Instant, once *Once) (answer []byte, found bool, err error) {
+	once.lookup = ic.claims.LookUp(claim.ForCall(once.Tenant, once.Key))
+	if once.lookup.FoundNone() {
+		return nil, false, nil
+	}
 	tx := ic.node.Begin(now)
 	defer tx.End()
-	all, _, err := claim.Find(tx, ic.claims, claim.ForCall(tenant, key), claim.DecodeCall)
+	all, _, err := claim.Find(tx, ic.claims, once.lookup.ID, claim.DecodeCall)
 	claims := claim.Unexpired(now.Wall, all)
 	if err != nil || len(claims) == 0 {
 		return nil, false, err
 	}
 	// The caller of a losing claim may have seen its answer. All nodes agree only on that of the winner.
 	first := claim.Winner(claims, ic.claims.Gone(tx))
-	if first.Digest != digest {
+	if first.Digest != once.Digest {
 		return nil, false, ErrKeyReused
 	}
 	ic.stats.replayed.Add(1)
@@ -124,11 +132,23 @@ func (ic *Calls) OpenHold(
 	if out, err = ic.holds.Open(now, q); err != nil || out.Again || !out.Decision.Allowed {
 		return out, false, err
 	}
-	if err := ic.keep(now, once, &claim.Call{Hold: out.Hold.ID, Answer: render(&out)}); err != nil {
+	call := claim.Call{Hold: out.Hold.ID, Answer: render(&out)}
+	if err := ic.keepFor(now, once, &call, lifeOfKey(now, once, &out.Hold)); err != nil {
 		_, _, undo := ic.holds.Cancel(now, q.Tenant, out.Hold.ID)
 		return out, false, errors.Join(err, undo)
 	}
 	return out, true, nil
+}
+
+// lifeOfKey returns for how long a node remembers the key that has opened a hold.
+func lifeOfKey(now crdt.Instant, once *Once, h *hold.View) time.Duration {
+	switch {
+	case h.ID.Has(hold.ByStandalone):
+		return claim.RetryLife
+	case once.ForRetries: // While a duplicate of the hold is open, the claims must be able to cancel it.
+		return max(claim.RetryLife, time.Duration(h.Expires-now.Wall)*time.Millisecond)
+	}
+	return claim.CallLife
 }
 
 // Keep remembers the answer of a call whose effects may be repeated without harm. The answer may leave after the wait.
@@ -174,13 +194,23 @@ func (ic *Calls) BeginBudget(now crdt.Instant, q *ratelimit.Request, rule *ratel
 	return ic.node.RequestFlush(), err
 }
 
-// keep writes the claim of a call. The claim of another node may have arrived during the decision; if that one wins, the
-// effects are reversed at once.
 func (ic *Calls) keep(now crdt.Instant, once *Once, c *claim.Call) error {
+	return ic.keepFor(now, once, c, claim.CallLife)
+}
+
+// keepFor writes the claim of a call. The claim of another node may have arrived during the decision; if that one wins, the
+// effects are reversed at once.
+func (ic *Calls) keepFor(now crdt.Instant, once *Once, c *claim.Call, life time.Duration) error {
 	tx := ic.node.Begin(now)
 	defer tx.End()
+	at := ic.node.Clock.Now(now.Wall)
+	c.Header = claim.Header{Node: ic.node.ID, At: at, Applied: true, Expires: at.WallMS() + life.Milliseconds()}
+	c.Digest = once.Digest
+	if ic.claims.Unclaimed(tx, &once.lookup) {
+		ic.stats.kept.Add(1)
+		return ic.claims.WriteFirst(tx, &once.lookup, c.Encode(), claim.Detail{}, c.Expires)
+	}
 	id := claim.ForCall(once.Tenant, once.Key)
-	c.Header, c.Digest = claim.Header{Node: ic.node.ID, At: ic.node.Clock.Now(now.Wall), Applied: true}, once.Digest
 	if err := ic.writeCall(tx, id, c); err != nil {
 		return err
 	}
@@ -246,7 +276,7 @@ func (ic *Calls) applyCall(tx commit.Tx, id claim.ID, c *claim.Call, apply bool)
 }
 
 func (ic *Calls) writeCall(tx commit.Tx, id claim.ID, c *claim.Call) error {
-	return ic.claims.Write(tx, id, c.Encode(), claim.Detail{}, c.At.WallMS()+c.Life().Milliseconds())
+	return ic.claims.Write(tx, id, c.Encode(), claim.Detail{}, c.ForgetAt())
 }
 
 // Commit is keyvalue.Txn.Commit for a call with a key. The writes and the claim enter one flush. If another node has executed the

@@ -10,6 +10,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/feature/claim"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/ratelimit"
@@ -18,25 +19,23 @@ import (
 
 // once consumes under a key as the node does: it asks for a former answer first.
 func once(h *Host, key string, digest byte, tokens int64) (answer string, replayed bool, err error) {
-	d := claim.Digest{digest}
-	was, found, err := h.Calls.Recall(h.World.Now, "default", key, d)
+	call := &replica.Once{Tenant: "default", Key: key, Digest: claim.Digest{digest}}
+	was, found, err := h.Calls.Recall(h.World.Now, call)
 	if err != nil || found {
 		return string(was), found, err
 	}
 	qs, outs := []ratelimit.Request{{Tenant: "default", Agent: "bot", Tokens: tokens * Token}}, make([]bucket.Outcome, 1)
-	_, err = h.Calls.Consume(h.World.Now, qs, false, &replica.Once{
-		Tenant: "default", Key: key, Digest: d,
-		Answer: func(o []bucket.Outcome, _ *bucket.BatchOutcome) []byte {
-			// Only the private gate shows at once that a flush would wait.
-			gate := (*sync.RWMutex)(reflect.ValueOf(h.Node).Elem().FieldByName("gate").Addr().UnsafePointer())
-			if gate.TryLock() {
-				gate.Unlock()
-				h.World.T.Error("a flush could begin between the tokens and the key")
-			}
-			answer = fmt.Sprint(h.ID, " left ", o[0].Decision.Remaining)
-			return []byte(answer)
-		},
-	}, outs)
+	call.Answer = func(o []bucket.Outcome, _ *bucket.BatchOutcome) []byte {
+		// Only the private gate shows at once that a flush would wait.
+		gate := (*sync.RWMutex)(reflect.ValueOf(h.Node).Elem().FieldByName("gate").Addr().UnsafePointer())
+		if gate.TryLock() {
+			gate.Unlock()
+			h.World.T.Error("a flush could begin between the tokens and the key")
+		}
+		answer = fmt.Sprint(h.ID, " left ", o[0].Decision.Remaining)
+		return []byte(answer)
+	}
+	_, err = h.Calls.Consume(h.World.Now, qs, false, call, outs)
 	return answer, false, err
 }
 
@@ -118,7 +117,7 @@ func TestWithdrawnCallsLeaveNothing(t *testing.T) {
 	}
 	w.Settle()
 	for _, h := range w.Nodes {
-		if _, found, err := h.Calls.Recall(w.Now, "default", "k", claim.Digest{1}); found || err != nil {
+		if _, found, err := h.Calls.Recall(w.Now, &replica.Once{Tenant: "default", Key: "k", Digest: claim.Digest{1}}); found || err != nil {
 			t.Errorf("%s: %v, %v", h.ID, found, err)
 		}
 	}
@@ -184,7 +183,7 @@ func TestKeysExpire(t *testing.T) {
 	w.Settle()
 	w.Pass(claim.CallLife + time.Second)
 	for _, h := range w.Nodes {
-		if _, found, err := h.Calls.Recall(w.Now, "default", "k", claim.Digest{1}); found || err != nil {
+		if _, found, err := h.Calls.Recall(w.Now, &replica.Once{Tenant: "default", Key: "k", Digest: claim.Digest{1}}); found || err != nil {
 			t.Errorf("%s: %v, %v", h.ID, found, err)
 		}
 	}
@@ -199,5 +198,57 @@ func TestKeysExpire(t *testing.T) {
 		if err != nil || left != 0 {
 			t.Errorf("%s keeps %d, %v", h.ID, left, err)
 		}
+	}
+}
+
+func openOnce(h *Host, call *replica.Once, ttl time.Duration) hold.View {
+	h.World.T.Helper()
+	q := &hold.Request{Request: ratelimit.Request{Tenant: "default", Agent: "bot", Tokens: 100 * Token}, TTL: ttl}
+	out, kept, err := h.Calls.OpenHold(h.World.Now, q, call, func(*replica.HoldOutcome) []byte { return []byte("held") })
+	if err != nil || !kept {
+		h.World.T.Fatalf("the key of the hold is kept: %v, %v", kept, err)
+	}
+	return out.Hold
+}
+
+// Both nodes open the hold, so the second one also rewrites its claim.
+func TestOnlyAKeyForRetriesIsForgottenEarly(t *testing.T) {
+	for _, c := range []struct {
+		forRetries bool
+		ttl, life  time.Duration
+	}{
+		{true, time.Minute, 10 * time.Minute},
+		{true, time.Hour, time.Hour},
+		{false, time.Minute, 24 * time.Hour},
+	} {
+		w := NewWorld(t, 2, slow(1000))
+		for _, h := range w.Nodes {
+			openOnce(h, &replica.Once{Tenant: "default", Key: "k", ForRetries: c.forRetries}, c.ttl)
+		}
+		w.Agree()
+		w.Pass(c.life - time.Minute)
+		for _, want := range []bool{true, false} {
+			for _, h := range w.Nodes {
+				if _, found, err := h.Calls.Recall(w.Now, &replica.Once{Tenant: "default", Key: "k"}); err != nil || found != want {
+					t.Errorf("%+v: %s knows the key: %v, %v; want %v", c, h.ID, found, err, want)
+				}
+			}
+			w.Pass(2 * time.Minute)
+		}
+	}
+}
+
+func TestAClaimThatArrivesAfterTheLookupStillWins(t *testing.T) {
+	w := NewWorld(t, 2, slow(1000))
+	a, b := w.Nodes[0], w.Nodes[1]
+	late := &replica.Once{Tenant: "default", Key: "k"}
+	if _, found, err := b.Calls.Recall(w.Now, late); found || err != nil {
+		t.Fatalf("a new key is known: %v, %v", found, err)
+	}
+	openOnce(a, &replica.Once{Tenant: "default", Key: "k"}, time.Minute)
+	w.Agree()
+	duplicate := openOnce(b, late, time.Minute)
+	if v, err := b.Holds.Get(w.Now, "default", duplicate.ID); err != nil || v.State != hold.Cancelled {
+		t.Errorf("the second hold is %v, %v; want it cancelled", v.State, err)
 	}
 }

@@ -194,7 +194,7 @@ func TestOneHoldForAKey(t *testing.T) {
 		if v, err := h.Holds.Get(w.Now, "default", second.ID); err != nil || v.State != hold.Cancelled {
 			t.Errorf("%s: the second hold is %v, %v", h.ID, v.State, err)
 		}
-		if answer, found, err := h.Calls.Recall(w.Now, "default", "k", claim.Digest{1}); !found || err != nil || string(answer) != first.ID.String() {
+		if answer, found, err := h.Calls.Recall(w.Now, &replica.Once{Tenant: "default", Key: "k", Digest: claim.Digest{1}}); !found || err != nil || string(answer) != first.ID.String() {
 			t.Errorf("%s answers %q %v %v", h.ID, answer, found, err)
 		}
 	}
@@ -216,7 +216,7 @@ func TestAKeyedHoldCrashesWhole(t *testing.T) {
 		}
 		a.Crash()
 		_, known := a.Holds.Get(w.Now, "default", out.Hold.ID)
-		_, found, err := a.Calls.Recall(w.Now, "default", key, claim.Digest{})
+		_, found, err := a.Calls.Recall(w.Now, &replica.Once{Tenant: "default", Key: key, Digest: claim.Digest{}})
 		if err != nil || found != flushed || (known == nil) != flushed {
 			t.Errorf("flushed %v: the key is known %v, the hold %v, %v", flushed, found, known, err)
 		}

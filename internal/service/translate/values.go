@@ -62,5 +62,10 @@ func Revision(v crdt.HLC, writer crdt.NodeID) string { return v.String() + "-" +
 
 // Once returns the idempotency key of a call as the replica takes it.
 func Once(o *api.Once) *replica.Once {
-	return &replica.Once{Tenant: o.Tenant, Key: o.Key, Digest: o.Digest}
+	once, known := o.State.(*replica.Once)
+	if !known {
+		once = &replica.Once{Tenant: o.Tenant, Key: o.Key, Digest: o.Digest, ForRetries: o.ForRetries}
+		o.State = once // All steps of the call share its lookup.
+	}
+	return once
 }

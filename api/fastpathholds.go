@@ -1,0 +1,76 @@
+package api
+
+import (
+	"context"
+
+	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/fastpath"
+)
+
+// answerHold answers a call that opens or settles a hold.
+func (f *FastPath) answerHold(
+	ctx context.Context, req *fastpath.Request, name string, out []byte, of *series, answer func(context.Context, *holdCall) error,
+) ([]byte, bool) {
+	if len(req.Query) > 0 || len(req.Body) > maxJSONBody {
+		return out, false
+	}
+	caller, err := f.admit(req)
+	if err != nil {
+		return f.refuse(ctx, req, out, of, err)
+	}
+	if caller.Scoped() && of != &f.opening && !f.knowsHold(ctx, caller, name) {
+		return out, false // the check of the scope would wait for the hold to arrive from another node
+	}
+	call := newHoldCall()
+	defer call.release()
+	call.caller, call.tenant, call.name, call.body, call.prompt = caller, tenantName(caller), name, req.Body, true
+	if req.IdempotencyKey != nil {
+		stored, err := f.beginOnce(ctx, req, call)
+		if err != nil {
+			return out, false
+		}
+		if stored != nil {
+			return f.replay(ctx, req, out, stored)
+		}
+		defer f.keeper.EndOnce(call.once) // before the general path may begin the call again
+	}
+	if err := answer(ctx, call); err != nil {
+		return f.refuse(ctx, req, out, of, err)
+	}
+	return f.respond(ctx, req, out, of, call.status, call.contentType, call.shown, call.out), true
+}
+
+// knowsHold reports whether a hold has reached this node. It does not wait.
+func (f *FastPath) knowsHold(ctx context.Context, caller *access.Caller, id string) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	cancel()
+	_, err := f.holds.GetHold(ctx, tenantName(caller), id)
+	return err == nil
+}
+
+// beginOnce is OnceKeeper.BeginOnce for a reservation. It sets call.once.
+func (f *FastPath) beginOnce(ctx context.Context, req *fastpath.Request, call *holdCall) (stored []byte, err error) {
+	if err := PermitAgent(call.caller, call.name); err != nil { // before a stored response
+		return nil, err
+	}
+	key, err := parseOnceKey(string(req.IdempotencyKey))
+	if err != nil {
+		return nil, err
+	}
+	call.once = newOnce(call.caller, key, requestDigest(req.Method, text(req.Path), "", req.Body))
+	return f.keeper.BeginOnce(ctx, call.once)
+}
+
+// replay appends the stored response to a reservation.
+func (f *FastPath) replay(ctx context.Context, req *fastpath.Request, out, stored []byte) ([]byte, bool) {
+	r, err := repetitionOf(stored)
+	if err != nil {
+		return out, false
+	}
+	f.finish(ctx, req, &f.opening, r.status)
+	out = fastpath.AppendStatus(out, r.status)
+	for name := range r.header {
+		out = append(out, "\r\n"+name+": "+r.header.Get(name)...)
+	}
+	return fastpath.AppendBody(out, req, requestID(req), r.body), true
+}
