@@ -186,10 +186,7 @@ func TestFastPathAnswersAsTheRouterDoes(t *testing.T) {
 		return head + "\r\n" + body
 	}
 	const path, batch, holds, usage = "/v1/agents/bot/consume", "/v1/consume", "/v1/agents/bot/reservations", "/v1/usage"
-	cases := []struct {
-		raw  string
-		fast bool // must be answered on the fast path
-	}{
+	cases := []pathCase{
 		{call("/v1/feedback", `{"reports":[{"agent":"bot","requests":3,"latency_ms_sum":70}]}`), false},
 		{call(path+"?wait_ms=100", ""), true},
 		{call(path+"?tokens=2&wait_ms=100", "", "Origin: http://page.example"), true},
@@ -283,18 +280,6 @@ func TestFastPathAnswersAsTheRouterDoes(t *testing.T) {
 		{call("/v1/reservations/h2/settle", ""), false},
 		{call("/v1/reservations/h2/settle?final=1", `{"tokens":4}`), false},
 		{call("/v1/reservations//settle", `{"tokens":4}`), false},
-		{call(holds, `{"tokens":5}`, "Idempotency-Key: k"), true},
-		{call(holds, `{"tokens":5}`, "Idempotency-Key: k"), true},
-		{call(holds, `{"tokens":5}`, `idempotency-key: "k"`), true},
-		{call(holds, `{"tokens":6}`, "Idempotency-Key: k"), false},
-		{call(holds+"?wait_ms=1", `{"tokens":5}`, "Idempotency-Key: k"), false},
-		{call(holds, `{"tokens":5}`, "Idempotency-Key:"), false},
-		{call(holds, `{"tokens":5}`, "Idempotency-Key: a b"), false},
-		{call(holds, `{"tokens":5}`, "Idempotency-Key: a", "Idempotency-Key: b"), false},
-		{call("/v1/agents/a%3Ab[1]/reservations", `{"tokens":5}`, "Idempotency-Key: escaped"), true},
-		{call("/v1/agents/a%3Ab[1]/reservations?wait_ms=1", `{"tokens":5}`, "Idempotency-Key: escaped"), false},
-		{call(holds, `{"tokens":-5}`, "Idempotency-Key: free"), false},
-		{call(holds, `{"tokens":5}`, "Idempotency-Key: free"), true},
 		{call(usage, `{"event_id":"e1","agent":"bot","model":"m","input_tokens":5}`), true},
 		{call(usage, `{"event_id":"e1","agent":"bot","model":"m","input_tokens":5}`), true}, // a duplicate
 		{call(usage, `{"event_id":"e2","agent":"bot","model":"m","occurred_at":"2026-01-31T12:00:00Z"}`), true},
@@ -311,6 +296,30 @@ func TestFastPathAnswersAsTheRouterDoes(t *testing.T) {
 		{call(usage+"?x=1", `{"event_id":"e4","agent":"bot","model":"m"}`), false},
 		{"POST " + usage + " HTTP/1.1\r\nHost: x\r\nContent-Type: application/cloudevents+json\r\nContent-Length: 2\r\n\r\n{}", false},
 	}
+	comparePaths(t, cases)
+	comparePaths(t, []pathCase{ // The double grants only two holds, so these need a new one.
+		{call(holds, `{"tokens":5}`, "Idempotency-Key: k"), true},
+		{call(holds, `{"tokens":5}`, "Idempotency-Key: k"), true},
+		{call(holds, `{"tokens":5}`, `idempotency-key: "k"`), true},
+		{call(holds, `{"tokens":6}`, "Idempotency-Key: k"), false},
+		{call(holds+"?wait_ms=1", `{"tokens":5}`, "Idempotency-Key: k"), false},
+		{call(holds, `{"tokens":5}`, "Idempotency-Key:"), false},
+		{call(holds, `{"tokens":5}`, "Idempotency-Key: a b"), false},
+		{call(holds, `{"tokens":5}`, "Idempotency-Key: a", "Idempotency-Key: b"), false},
+		{call("/v1/agents/a%3Ab[1]/reservations", `{"tokens":5}`, "Idempotency-Key: escaped"), true},
+		{call("/v1/agents/a%3Ab[1]/reservations?wait_ms=1", `{"tokens":5}`, "Idempotency-Key: escaped"), false},
+		{call(holds, `{"tokens":-5}`, "Idempotency-Key: free"), false},
+		{call(holds, `{"tokens":5}`, "Idempotency-Key: free"), true},
+	})
+}
+
+type pathCase struct {
+	raw  string
+	fast bool // must be answered on the fast path
+}
+
+func comparePaths(t *testing.T, cases []pathCase) {
+	t.Helper()
 	for _, legacy := range []bool{false, true} {
 		fast, general := newWay(t, true, legacy), newWay(t, false, legacy)
 		for _, c := range cases {

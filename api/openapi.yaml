@@ -3181,7 +3181,8 @@ components:
         answered with 2xx is remembered for 24 hours and given again, with `Idempotent-Replayed: true`; a denial or an
         error took nothing and is not remembered. Another request with the same key is a 422, one under way at this
         node a 409 with `Retry-After`. While two nodes cannot hear each other both may take; one takes it back later,
-        both answers stay valid. The key is of the tenant; quotes around it are not part of it.
+        both answers stay valid. The key is of the tenant; quotes around it are not part of it. The key of
+        a reservation that begins with `clawd-retry:` lasts only ten minutes, or the first lifetime of the hold if that is longer.
       schema: { type: string, minLength: 1, maxLength: 257, pattern: '^([!-~]+|"[ -~]+")$' }
     attempt:
       name: attempt

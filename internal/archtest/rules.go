@@ -252,7 +252,7 @@ var packages = []packageRule{
 		path: "internal/service/auditlog", job: "the log of administrative changes on one node, in files of bounded size", imports: []string{"api/wire"},
 		stdlib: true,
 	},
-	{path: "internal/service/packed", job: "compresses the stored response to a reservation", imports: []string{"internal/feature/claim"}},
+	{path: "internal/service/packed", job: "compresses the stored response to a reservation", stdlib: true},
 	{path: "internal/service/shadow", job: "counts the calls that shadow limits would have denied"},
 	{
 		path: "internal/service/owner", job: "distinguishes the user that runs the node from other users of the machine",

@@ -62,7 +62,7 @@ func (s *Service) BeginOnce(ctx context.Context, o *api.Once) ([]byte, error) {
 	if err != nil {
 		return nil, translate.Error(err)
 	}
-	return packed.Decode(answer)
+	return packed.Decode(answer), nil
 }
 
 // packsAnswer reports whether the claim of a hold gets a packed answer. Release 0.8.0 answers the

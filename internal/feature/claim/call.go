@@ -61,7 +61,7 @@ func (c *Call) Encode() []byte {
 	if c.Hold != (hold.ID{}) {
 		b = append(b, c.Hold[:]...)
 	}
-	return crdt.AppendString(b, string(c.Answer))
+	return crdt.AppendBytes(b, c.Answer)
 }
 
 // DecodeCall reads the register of a claim. A withdrawn call has an empty value, which is not a claim.

@@ -41,7 +41,7 @@ const chargeFormat = 1
 
 // Encode returns the value of the charge's register.
 func (c *Charge) Encode() []byte {
-	b := []byte{chargeFormat, 0}
+	b := append(make([]byte, 0, 128), chargeFormat, 0)
 	if c.Stated {
 		b[1] = 1
 	}

@@ -1,51 +1,63 @@
 package packed
 
 import (
-	"errors"
-	"fmt"
-
-	"github.com/klauspost/compress/s2"
-
-	"github.com/openclaw/clawd/internal/feature/claim"
+	"bytes"
+	"strings"
 )
 
-// packedFormat begins a packed answer, and a block of S2 follows. A plain answer is an HTTP
-// response, so it begins with a letter.
-const packedFormat = 1
+const (
+	// format begins a packed response. A plain one begins with "HTTP".
+	format = "\x01"
+	// firstCode stands for the first phrase. Only names that are not ASCII have such bytes.
+	firstCode = 0x80
+	// escape precedes a byte that would otherwise be a code or an escape.
+	escape = "\x00"
+)
 
-// usualAnswer is the dictionary of packedFormat. Stored answers refer to its bytes, so another text
-// needs another format. An answer that differs from this text only gets longer.
-const usualAnswer = "HTTP/1.1 201 Created\r\nContent-Type: application/json\r\nRatelimit: \"default\";r=0;t=60" +
-	"\r\nRatelimit-Policy: \"default\";q=1000000;w=3600;clawd-unit=\"llm-tokens\";qu=\"concurrent-requests\"" +
-	"\r\nContent-Length: 0\r\n\r\n" +
-	`{"id":"","allowed":true,"agent":"","tokens":1,"limit":1000000,"remaining":0,"retry_after_ms":0,"reset_ms":0,"limits":[` +
-	`{"policy":"","name":"","scope":"agent","unit":"requests","limit":0,"remaining":0,"retry_after_ms":0,"reset_ms":0,` +
-	`"would_allow":true,"window_ms":60000},` +
-	`{"policy":"","name":"","scope":"agent","unit":"tokens","limit":1000000,"remaining":0,"retry_after_ms":0,"reset_ms":0,` +
-	`"would_allow":true,"window_ms":2678400000,"fixed":true},` +
-	`{"policy":"","name":"","scope":"agent","unit":"money","limit":0,"fixed":true,"currency":"USD","mode":"strict"},` +
-	`{"policy":"","name":"","scope":"agent","unit":"concurrency","limit":10,"remaining":0,"retry_after_ms":0,"reset_ms":0,` +
-	`"would_allow":true,"window_ms":1000}],"binding":"","expires_at":"20Z","on_expiry":"estimate","lease_seconds":100}` + "\n" +
-	`,"call":{"model":"","money":"0.00","input_tokens":0,"output_tokens":0,"bounded":true,"max_output_tokens":0,"reads_usage":true}`
-
-var dictionary = s2.NewDict([]byte("\x00" + usualAnswer)) // The first byte is the offset of the first match.
-
-// Encode shortens the answer to a reservation, which is otherwise half of the bytes of a call.
-func Encode(answer []byte) []byte {
-	return append([]byte{packedFormat}, dictionary.Encode(nil, answer)...)
+// phrases are what all responses repeat. Stored responses refer to their positions, so any change
+// needs another format. Of two phrases with the same beginning, the longer one comes first.
+var phrases = []string{
+	"HTTP/1.1 201 Created\r\nContent-Type: application/json\r\nRatelimit: \"", `";r=`, ";t=",
+	"\r\nRatelimit-Policy: \"", `";q=`, ";w=", `;clawd-unit="llm-tokens"`, `;clawd-unit="holds"`,
+	"\r\nContent-Length: ", "\r\n\r\n{\"id\":\"", `","allowed":true,"agent":"`, `","tokens":`,
+	`,"limit":`, `,"remaining":`, `,"retry_after_ms":0,"reset_ms":`,
+	`,"limits":[{"policy":"`, `},{"policy":"`, `","name":"`, `","scope":"agent`, `","scope":"`,
+	`","unit":"requests","limit":`, `","unit":"tokens","limit":`, `","unit":"concurrency","limit":`, `","unit":"money","limit":`,
+	`,"would_allow":true,"window_ms":`, `,"would_allow":true`, `,"fixed":true`, `,"currency":"`, `,"mode":"strict"`,
+	`,"expires_at":"20`, `Z","on_expiry":"estimate"`, `,"lease_seconds":`,
+	`,"call":{"model":"`, `"money":"`, `","input_tokens":`, `,"output_tokens":`, `,"bounded":true`,
+	`,"max_output_tokens":`, `,"reads_usage":true`, "000000", "000",
 }
 
-// Decode reverses Encode, and returns a plain answer as it is.
-func Decode(stored []byte) ([]byte, error) {
-	if len(stored) == 0 || stored[0] != packedFormat {
-		return stored, nil
+var encoder, decoder = replacers()
+
+func replacers() (encoder, decoder *strings.Replacer) {
+	there := []string{escape, escape + escape}
+	back := []string{escape + escape, escape}
+	for i, phrase := range phrases {
+		code := string([]byte{firstCode + byte(i)})
+		there = append(there, phrase, code, code, escape+code)
+		back = append(back, code, phrase, escape+code, code)
 	}
-	if size, err := s2.DecodedLen(stored[1:]); err != nil || size == 0 || size > claim.MaxAnswer {
-		return nil, errors.New("stored response: invalid length")
+	return strings.NewReplacer(there...), strings.NewReplacer(back...)
+}
+
+// Encode packs a response. It returns the response itself unless packing shortens it.
+func Encode(response []byte) []byte {
+	short := bytes.NewBuffer(make([]byte, 0, len(response)/3))
+	short.WriteString(format)
+	_, _ = encoder.WriteString(short, string(response)) // to memory
+	if short.Len() >= len(response) {
+		return response
 	}
-	answer, err := dictionary.Decode(nil, stored[1:])
-	if err != nil {
-		return nil, fmt.Errorf("stored response: %w", err)
+	return short.Bytes()
+}
+
+// Decode reverses Encode, and returns a plain response as it is.
+func Decode(stored []byte) []byte {
+	short, isPacked := bytes.CutPrefix(stored, []byte(format))
+	if !isPacked {
+		return stored
 	}
-	return answer, nil
+	return []byte(decoder.Replace(string(short)))
 }

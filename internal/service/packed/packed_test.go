@@ -4,37 +4,31 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"fmt"
+	"strings"
 	"testing"
-
-	"github.com/openclaw/clawd/internal/feature/claim"
 )
 
-func TestTheDictionaryOfStoredAnswersStays(t *testing.T) {
-	const want = "1e5f0421f550a5ee"
-	if got := fmt.Sprintf("%.8x", sha256.Sum256(dictionary.Bytes())); got != want {
-		t.Errorf("the dictionary has the hash %s, want %s: another dictionary needs another format", got, want)
+func TestTheStoredFormatStays(t *testing.T) {
+	const want = "9342a86d7b6ad7a2"
+	if got := fmt.Sprintf("%.8x", sha256.Sum256([]byte(strings.Join(phrases, "|")))); got != want {
+		t.Errorf("the phrases have the hash %s, want %s: other phrases need another format", got, want)
+	}
+	const plain = "HTTP/1.1 201 Created\r\nContent-Type: application/json\r\nRatelimit: \"é\x81\";r=1000"
+	const stored = "\x01\x80é\x00\x81\x811\xa8"
+	if got := Encode([]byte(plain)); string(got) != stored {
+		t.Errorf("the response is stored as %q, want %q", got, stored)
 	}
 }
 
-func FuzzPackedAnswer(f *testing.F) {
-	f.Add([]byte(usualAnswer))
-	f.Add(Encode([]byte(usualAnswer)))
-	f.Add([]byte{packedFormat})
-	f.Add([]byte{packedFormat, 0})
-	f.Add([]byte{packedFormat, 0xff, 0xff, 0xff, 0xff, 0x07})
-	f.Fuzz(func(t *testing.T, text []byte) {
-		if len(text) == 0 || len(text) > claim.MaxAnswer {
-			return
-		}
-		if got, err := Decode(Encode(text)); err != nil || !bytes.Equal(got, text) {
-			t.Errorf("%q comes back as %q, %v", text, got, err)
-		}
-		got, err := Decode(text)
-		if text[0] != packedFormat && !bytes.Equal(got, text) {
-			t.Errorf("the plain answer %q becomes %q, %v", text, got, err)
-		}
-		if err == nil && (len(got) == 0 || len(got) > claim.MaxAnswer) {
-			t.Errorf("%q is unpacked to %d bytes", text, len(got))
+func FuzzEachResponseComesBack(f *testing.F) {
+	f.Add(strings.Join(phrases, "顧客\x00"))
+	f.Add(strings.Repeat("\x80", 200))
+	f.Add("\x00")
+	f.Fuzz(func(t *testing.T, rest string) {
+		response := []byte(phrases[0] + rest)
+		stored := Encode(response)
+		if got := Decode(stored); !bytes.Equal(got, response) || len(stored) > len(response) {
+			t.Errorf("%q is stored as %q, and comes back as %q", response, stored, got)
 		}
 	})
 }
