@@ -71,8 +71,9 @@ func (c *conn) Retry() bool {
 	return true
 }
 
-// run serves the connection until it ends or net/http has it. read are the bytes with which it has returned from there.
-func (c *conn) run(read []byte) {
+// run serves the connection until it ends or a request needs net/http. read are the bytes with which it
+// has returned from there. If the connection goes on, run calls lend with the bytes that are not answered.
+func (c *conn) run(read []byte, lend func(unread []byte)) {
 	c.b = newBuffer(0)
 	handed := false
 	defer func() {
@@ -93,11 +94,12 @@ func (c *conn) run(read []byte) {
 		return
 	}
 	handed = true
+	_ = c.SetDeadline(time.Time{})
 	if left > 0 { // The buffer holds a part of read, which need not be copied again for each of many pipelined requests.
-		c.lend(read[len(read)-left-c.b.n:])
+		lend(read[len(read)-left-c.b.n:])
 		return
 	}
-	c.lend(slices.Clone(c.b.in[:c.b.n]))
+	lend(slices.Clone(c.b.in[:c.b.n]))
 }
 
 // await prepares to wait for the rest of the request that has begun, or for the
@@ -265,6 +267,5 @@ func (c *conn) arm() {
 
 // lend passes the connection to net/http, with the bytes that were read and not answered.
 func (c *conn) lend(unread []byte) {
-	_ = c.SetDeadline(time.Time{})
 	c.server.handOver(&loan{Conn: c.Conn, server: c.server, unread: unread})
 }

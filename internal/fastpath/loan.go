@@ -10,8 +10,8 @@ import (
 )
 
 // loan is a connection while net/http has it. net/http gets the bytes of one request at a time, so that its buffer is empty after
-// the response. If the next request may be one for the fast path, net/http then reads the end of the stream, and its Close returns
-// the connection to the Server.
+// the response. If the next request may be one for the fast path, the fast path runs within the Read with which net/http awaits that
+// request, until another request needs net/http. A new goroutine for each change would spend a fifth of the time on growing its stack.
 type loan struct {
 	net.Conn
 	server *Server
@@ -22,7 +22,8 @@ type loan struct {
 	peeked  bool // net/http has the first byte of unread, too
 
 	answered atomic.Bool // net/http has finished a request, and has not read since
-	returns  atomic.Bool // Close leaves the connection open
+	returns  atomic.Bool // Close gives the connection to a goroutine of the Server
+	isFast   atomic.Bool // the fast path has the connection, and closes it after its last response
 	closed   atomic.Bool
 }
 
@@ -76,8 +77,7 @@ func (l *loan) peek(p []byte) (int, error) {
 	return copy(p, l.unread), nil
 }
 
-// awaitNext reads the beginning of the next request, with space as a buffer. It returns io.EOF if the fast path is to look at that
-// request. Any other stays with net/http, which saves a client that never uses the fast path the way there and back.
+// awaitNext waits for the beginning of the next request for net/http, with space as a buffer. It returns io.EOF if there is none.
 func (l *loan) awaitNext(space []byte) error {
 	if err := l.fill(2, space); err != nil { // more than net/http has peeked at
 		return err
@@ -87,8 +87,34 @@ func (l *loan) awaitNext(space []byte) error {
 		l.begin(framing{})
 		return nil
 	}
-	l.returns.Store(true)
-	return io.EOF
+	if l.peeked { // net/http would take that byte for the beginning of a later request
+		l.returns.Store(true)
+		return io.EOF
+	}
+	return l.serveFast()
+}
+
+// serveFast runs the fast path until a request needs net/http.
+func (l *loan) serveFast() error {
+	read := l.unread
+	l.unread = nil
+	l.isFast.Store(true)
+	if c := l.server.take(l.Conn); c != nil {
+		c.run(read, func(unread []byte) {
+			l.unread = unread
+			l.isFast.Store(false)
+		})
+	}
+	if l.isFast.Load() {
+		return io.EOF // The fast path has closed the connection.
+	}
+	if l.closed.Load() {
+		_ = l.Conn.Close()
+		return io.EOF
+	}
+	l.begin(framing{})
+	// The deadline that net/http has set for this wait is gone, and the client may stall after one byte.
+	return l.SetReadDeadline(l.server.opts.Now().Add(l.server.opts.HeadTimeout))
 }
 
 // fill reads until unread has n bytes, with space as a buffer.
@@ -115,7 +141,7 @@ func (l *loan) begin(next framing) {
 
 // Close implements net.Conn. net/http may call it twice when it shuts down.
 func (l *loan) Close() error {
-	if l.closed.Swap(true) {
+	if l.closed.Swap(true) || l.isFast.Load() {
 		return nil
 	}
 	if !l.returns.Load() {

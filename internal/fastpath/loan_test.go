@@ -3,13 +3,17 @@ package fastpath
 import (
 	"bufio"
 	"bytes"
+	"errors"
 	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"os"
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func get(path string, fields ...string) string {
@@ -135,6 +139,60 @@ func FuzzFraming(f *testing.F) {
 		}
 		if want := len(b) - r.Buffered() - rest.Len(); size != want {
 			t.Fatalf("the request has %d bytes, for net/http %d", size, want)
+		}
+	})
+}
+
+// lentAndBack returns a connection that net/http has had, and on which the fast path runs again.
+func lentAndBack(s *site) *client {
+	c := s.dial()
+	c.send(post("/general", "1"))
+	c.expect("general", "1")
+	<-s.idle // net/http no longer peeks
+	c.send(post("/fast", "2"))
+	c.expect("fast", "2")
+	return c
+}
+
+func TestChangingPathsStartsNoGoroutines(t *testing.T) {
+	eachWay(t, Options{}, func(t *testing.T, s *site) {
+		c := lentAndBack(s)
+		for range 10 {
+			c.send(post("/general", "3"))
+			c.expect("general", "3")
+			<-s.idle
+		}
+		if n := s.accepted.Load(); n != 1 {
+			t.Errorf("net/http has accepted the connection %d times, want once", n)
+		}
+	})
+}
+
+// net/http takes such a connection for an idle one, and closes it at once.
+func TestAShutdownLetsAReturnedConnectionAnswer(t *testing.T) {
+	eachWay(t, Options{}, func(t *testing.T, s *site) {
+		c := lentAndBack(s)
+		c.send(post("/fast/late", "3"))
+		if err := s.http.Shutdown(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		c.expect("fast", "3")
+		c.expectEnd()
+	})
+}
+
+func TestAReturnedConnectionEndsIfItStallsAfterOneByte(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ours, theirs := net.Pipe()
+		defer func() { _ = ours.Close() }()
+		go func() { _, _ = io.Copy(io.Discard, theirs) }()
+		o := Options{Handler: echo{}, Now: time.Now, HeadTimeout: time.Second, WriteTimeout: time.Second}
+		l := &loan{Conn: ours, server: &Server{opts: o, conns: map[*conn]struct{}{}}, unread: []byte(post("/fast", "1") + "X")}
+		if err := l.serveFast(); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := io.ReadAll(l); string(got) != "X" || !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("net/http reads %q, %v; want X and a timeout", got, err)
 		}
 	})
 }

@@ -137,7 +137,7 @@ func (p parser) parse(b []byte, req *Request) (size int, result parsed) {
 	if p.limit != nil && len(rest) < h.length && h.length > p.limit(req) {
 		return 0, foreign
 	}
-	if h.idempotencyKey != nil && !p.isReservation(req) {
+	if h.idempotencyKey != nil && !p.isPlainReservation(req) {
 		return 0, foreign
 	}
 	needsJSON := !p.checks && req.Method != http.MethodPut && (h.length > 0 || h.typed)
@@ -161,9 +161,9 @@ func (p parser) parse(b []byte, req *Request) (size int, result parsed) {
 	return len(b) - len(rest) + h.length, whole
 }
 
-func (p parser) isReservation(req *Request) bool {
+func (p parser) isPlainReservation(req *Request) bool {
 	isCall := !p.checks && !bytes.HasPrefix(req.Path, []byte(KeyPath))
-	return isCall && bytes.HasSuffix(req.Path, []byte(HoldsSuffix))
+	return isCall && len(req.Query) == 0 && bytes.HasSuffix(req.Path, []byte(HoldsSuffix))
 }
 
 // parseMethod returns the method of a request that may be served here.

@@ -164,16 +164,23 @@ func (s *Server) accept() {
 
 // serve starts to serve a connection of which some bytes may have been read.
 func (s *Server) serve(nc net.Conn, read []byte) {
+	if c := s.take(nc); c != nil {
+		go c.run(read, c.lend)
+	}
+}
+
+// take returns a connection that the caller must run. A stopped server closes it, and returns nil.
+func (s *Server) take(nc net.Conn) *conn {
 	c := &conn{Conn: nc, server: s, local: isLoopback(nc.RemoteAddr())}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopped {
 		_ = nc.Close()
-		return
+		return nil
 	}
 	s.conns[c] = struct{}{}
 	s.wg.Add(1)
-	go c.run(read)
+	return c
 }
 
 func isLoopback(a net.Addr) bool {

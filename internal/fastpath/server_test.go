@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -55,6 +56,22 @@ type site struct {
 	fast *Server
 	http *http.Server
 	done chan struct{}
+
+	accepted atomic.Int32  // by net/http
+	idle     chan struct{} // signals that net/http has finished a request
+}
+
+func (s *site) follow(c net.Conn, state http.ConnState) {
+	ConnState(c, state)
+	if state == http.StateNew {
+		s.accepted.Add(1)
+	}
+	if state == http.StateIdle {
+		select {
+		case s.idle <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // eachWay runs a test over connections whose file descriptor the fast path can
@@ -107,8 +124,8 @@ func newSite(t *testing.T, o Options, wrap func(net.Listener) net.Listener) *sit
 	// Timeouts that a test does not set are long enough for any machine.
 	setDefault(&o.HeadTimeout, patience)
 	setDefault(&o.WriteTimeout, patience)
-	s := &site{t: t, fast: Listen(l, o), done: make(chan struct{})}
-	s.http = &http.Server{ConnState: ConnState, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := &site{t: t, fast: Listen(l, o), done: make(chan struct{}), idle: make(chan struct{}, 1)}
+	s.http = &http.Server{ConnState: s.follow, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Served", "general")
 		body, _ := io.ReadAll(r.Body)
 		_, _ = w.Write(body)
@@ -359,7 +376,7 @@ func TestStopAnswersWhatHadArrived(t *testing.T) {
 			if err := s.http.Shutdown(t.Context()); err != nil {
 				t.Error(err)
 			}
-			go c.run(nil)
+			go c.run(nil, c.lend)
 			client.expect("fast", "1")
 			client.expectEnd()
 		})
