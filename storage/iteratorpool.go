@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -59,7 +60,7 @@ func (f *iteratorPool) tryKeep(it pooledIterator) bool {
 	return true
 }
 
-// invalidate closes all idle iterators. Every commit calls it before it returns.
+// invalidate closes all idle iterators.
 func (f *iteratorPool) invalidate() {
 	f.generation.Add(1)
 	f.mu.Lock()
@@ -69,4 +70,32 @@ func (f *iteratorPool) invalidate() {
 		f.idle[i] = pooledIterator{}
 	}
 	f.idle = f.idle[:0]
+}
+
+// tablePools keeps the iterators that skip the memtables. They outlive commits, because they read
+// only keys that no later commit has written; see memtableFilter. Each space of registers and each
+// kind of cell has a pool, so that an iterator mostly stays in the tables that it has opened.
+type tablePools struct {
+	pools  [32]iteratorPool
+	closed time.Time // by closeIfOld, which has one caller at a time
+}
+
+// tableIteratorLife bounds for how long such iterators keep the tables that a compaction has replaced.
+const tableIteratorLife = 100 * time.Millisecond
+
+func (t *tablePools) of(key []byte) *iteratorPool {
+	return &t.pools[int(key[len(registerSpace)])%len(t.pools)]
+}
+
+func (t *tablePools) closeIfOld() {
+	if time.Since(t.closed) >= tableIteratorLife {
+		t.closed = time.Now()
+		t.invalidate()
+	}
+}
+
+func (t *tablePools) invalidate() {
+	for i := range t.pools {
+		t.pools[i].invalidate()
+	}
 }

@@ -20,7 +20,7 @@ type pebbleEngine struct {
 	failure   *failure
 	events    *events
 	iterators iteratorPool
-	tables    iteratorPool // of iterators that skip the memtables
+	tables    tablePools // of iterators that skip the memtables
 	memtables memtableFilter
 	slow      slowRange
 	applyMu   sync.Mutex  // one batch at a time, for the filter
@@ -63,8 +63,9 @@ func (e *pebbleEngine) Get(key, buf []byte) (val []byte, found bool, err error) 
 // iteratorFor returns an iterator that has the present value of a key, and the pool to which it belongs.
 func (e *pebbleEngine) iteratorFor(key []byte) (_ *iteratorPool, it pooledIterator, err error) {
 	if commit, unchanged := e.memtables.unchangedSince(key); unchanged {
-		if it, err = e.tableIterator(); err != nil || it.commit >= commit {
-			return &e.tables, it, err
+		pool := e.tables.of(key)
+		if it, err = e.tableIterator(pool); err != nil || it.commit >= commit {
+			return pool, it, err
 		}
 		if err := it.Close(); err != nil {
 			return nil, it, err
@@ -78,8 +79,8 @@ func (e *pebbleEngine) iteratorFor(key []byte) (_ *iteratorPool, it pooledIterat
 
 // tableIterator returns an iterator that skips the memtables. Pebble promises only that it shows some earlier state of the
 // store, so the iterator itself is asked which commit that is.
-func (e *pebbleEngine) tableIterator() (it pooledIterator, err error) {
-	if it = e.tables.get(); it.Iterator != nil {
+func (e *pebbleEngine) tableIterator(pool *iteratorPool) (it pooledIterator, err error) {
+	if it = pool.get(); it.Iterator != nil {
 		return it, nil
 	}
 	if it.Iterator, err = newPointIterator(e.db, true); err != nil {
@@ -102,7 +103,8 @@ func (e *pebbleEngine) startFilter() error {
 
 // trimFilter removes the commits that have reached the tables from the filter. If a read fails, the next flush repeats this.
 func (e *pebbleEngine) trimFilter() {
-	if it, err := e.tableIterator(); err == nil && e.tables.put(it) == nil {
+	pool := e.tables.of([]byte(commitKey))
+	if it, err := e.tableIterator(pool); err == nil && pool.put(it) == nil {
 		e.memtables.trim(it.commit)
 	}
 }
@@ -221,8 +223,10 @@ func (e *pebbleEngine) apply(b *Batch, repr []byte, opts *pebble.WriteOptions) e
 	}
 	e.memtables.add(repr)
 	err := e.db.Apply(&pb, opts)
-	e.closeIterators()
+	e.iterators.invalidate()
+	e.tables.closeIfOld()
 	if e.flushed.Swap(false) {
+		e.tables.invalidate()
 		e.trimFilter()
 	}
 	if err != nil || pb.Empty() {
