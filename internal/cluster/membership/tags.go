@@ -41,7 +41,7 @@ const (
 	RevisionExclusions  = 2 // patterns with ! in those lists
 	RevisionDeciding    = 3 // deciding nodes: conditional writes, and pools of an upstream
 	RevisionAssignments = 4 // policies that are assigned to agents
-	RevisionPacking     = 5 // packed answers in the claims of holds
+	RevisionPacking     = 5 // packed answers in the claims of holds, and compressed pushes
 
 	// Revision is the revision of this release.
 	Revision = RevisionPacking

@@ -18,7 +18,7 @@ func TestWritesStopWaitingForAPeerThatDoesNotConfirm(t *testing.T) {
 	// push offers a page after a write has asked for confirmations, and reports whether the write would wait for its answer.
 	push := func(at time.Duration, confirmed bool) bool {
 		table.WantConfirmations(at.Nanoseconds())
-		p.offer(nil, at.Nanoseconds())
+		p.offer(push{}, at.Nanoseconds())
 		queued, _ := table.WantConfirmations(at.Nanoseconds())
 		<-p.outbox.queue
 		asks := p.beginConfirming()
@@ -45,7 +45,7 @@ func TestWritesStopWaitingForAPeerThatDoesNotConfirm(t *testing.T) {
 func TestAnOutboxIsBoundedInBytes(t *testing.T) {
 	o, frames := &outbox{queue: make(chan push, outboxPushes)}, make([]byte, OutboxBody)
 	for range 2 {
-		for o.offer(frames) {
+		for o.offer(push{frames: frames}) {
 		}
 		if queued := o.empty(); queued != outboxBytes/OutboxBody {
 			t.Errorf("%d large pushes were queued", queued)

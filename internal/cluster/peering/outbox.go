@@ -23,6 +23,7 @@ type outbox struct {
 // push is the framed pages of one flush or several.
 type push struct {
 	frames  []byte
+	content content
 	flushed time.Time // of the first page
 	asks    bool      // for an answer, even if none is due
 }
@@ -60,13 +61,14 @@ func newOutbox(g *task.Group, name string, d delivery) *outbox {
 }
 
 // offer queues framed pages without waiting; false means the queue is full.
-func (o *outbox) offer(frames []byte) bool {
+func (o *outbox) offer(next push) bool {
 	if o.bytes.Load() >= outboxBytes {
 		return false
 	}
+	next.flushed = time.Now()
 	select {
-	case o.queue <- push{frames: frames, flushed: time.Now()}:
-		o.bytes.Add(int64(len(frames)))
+	case o.queue <- next:
+		o.bytes.Add(int64(len(next.frames)))
 		return true
 	default:
 		return false
@@ -110,30 +112,32 @@ func (o *outbox) run(ctx context.Context, d delivery) {
 func (o *outbox) deliver(ctx context.Context, d delivery, first push) error {
 	began := time.Now()
 	if !o.isBehind {
-		err := d.send(ctx, push{frames: o.gather(o.taken(first), OutboxBody), flushed: first.flushed})
+		err := d.send(ctx, o.gather(first, OutboxBody))
 		o.isBehind = time.Since(began) >= slowPush
 		return err
 	}
-	bodies, isShorter, err := condense(o.gather(o.taken(first), backlogBytes))
+	all := o.gather(first, backlogBytes)
+	bodies, isShorter, err := condense(all.frames)
 	for i := 0; i < len(bodies) && err == nil; i++ {
-		err = d.send(ctx, push{frames: bodies[i], flushed: first.flushed, asks: isShorter && i == len(bodies)-1})
+		err = d.send(ctx, push{frames: bodies[i], content: all.content, flushed: first.flushed, asks: isShorter && i == len(bodies)-1})
 	}
 	o.isBehind = isShorter || time.Since(began) >= slowPush
 	return err
 }
 
-// gather joins queued pages until they have a number of bytes.
-func (o *outbox) gather(frames []byte, bytes int) []byte {
-	frames = slices.Clip(frames) // The queue's slices are shared by all outboxes, so the first append has to copy.
-	for len(frames) < bytes {
+// gather adds queued pages to a push until it has a number of bytes.
+func (o *outbox) gather(all push, bytes int) push {
+	all.frames = slices.Clip(o.taken(all)) // The queue's slices are shared by all outboxes, so the first append has to copy.
+	for len(all.frames) < bytes {
 		select {
 		case more := <-o.queue:
-			frames = append(frames, o.taken(more)...)
+			all.frames = append(all.frames, o.taken(more)...)
+			all.content |= more.content
 		default:
-			return frames
+			return all
 		}
 	}
-	return frames
+	return all
 }
 
 // empty deletes the queue: after a lost push, the peer would reject its pages.

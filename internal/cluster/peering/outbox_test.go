@@ -56,11 +56,11 @@ func TestAnOutboxJoinsWhatWaits(t *testing.T) {
 		g := task.NewGroup(t.Context())
 		p := &post{open: make(chan struct{})}
 		o := newOutbox(g, "push", p)
-		o.offer([]byte("1"))
+		o.offer(push{frames: []byte("1")})
 		synctest.Wait() // the first is on its way
 		shared := append(make([]byte, 0, 16), '2')
 		for _, frames := range [][]byte{shared, []byte("3"), []byte("4")} {
-			o.offer(frames)
+			o.offer(push{frames: frames})
 		}
 		close(p.open)
 		synctest.Wait()
@@ -82,7 +82,7 @@ func TestAnOutboxIsBounded(t *testing.T) {
 		o := newOutbox(g, "push", &post{open: make(chan struct{})})
 		taken := 0
 		for range 3 * outboxPushes {
-			if o.offer([]byte("x")) {
+			if o.offer(push{frames: []byte("x")}) {
 				taken++
 			}
 			synctest.Wait()
@@ -100,10 +100,10 @@ func TestAFailedPushDropsTheRestAndGoesOn(t *testing.T) {
 		g := task.NewGroup(t.Context())
 		p := &post{open: make(chan struct{}), err: errors.New("refused")}
 		o := newOutbox(g, "push", p)
-		o.offer([]byte("1"))
+		o.offer(push{frames: []byte("1")})
 		synctest.Wait()
-		o.offer([]byte("2"))
-		o.offer([]byte("3"))
+		o.offer(push{frames: []byte("2")})
+		o.offer(push{frames: []byte("3")})
 		close(p.open)
 		synctest.Wait()
 		p.mu.Lock()
@@ -112,7 +112,7 @@ func TestAFailedPushDropsTheRestAndGoesOn(t *testing.T) {
 		}
 		p.err = nil
 		p.mu.Unlock()
-		o.offer([]byte("4"))
+		o.offer(push{frames: []byte("4")})
 		time.Sleep(outboxRecover) // of the bubble's time
 		synctest.Wait()
 		if p.sent() != "[1 4]" {

@@ -134,13 +134,13 @@ func (t *Peers) isImpostorLocked(m *membership.Member, members []membership.Memb
 	})
 }
 
-// Broadcast queues framed pages for every authenticated peer.
-func (t *Peers) Broadcast(frames []byte, mono int64) {
+// broadcast queues framed pages for every authenticated peer.
+func (t *Peers) broadcast(next push, mono int64) {
 	t.Mu.RLock()
 	defer t.Mu.RUnlock()
 	for _, p := range t.Live {
 		if p.authentic.Load() {
-			p.offer(frames, mono)
+			p.offer(next, mono)
 		}
 	}
 }
@@ -151,7 +151,7 @@ func (t *Peers) Remind(frames []byte, since, mono int64) {
 	defer t.Mu.RUnlock()
 	for _, p := range t.Live {
 		if p.authentic.Load() && p.sent.Load() <= since {
-			p.offer(frames, mono)
+			p.offer(push{frames: frames}, mono)
 		}
 	}
 }
@@ -230,9 +230,9 @@ func (t *Peers) isSilent(node crdt.NodeID) bool {
 	return slices.ContainsFunc(t.silent, func(m membership.Member) bool { return m.Node == node })
 }
 
-func (p *peer) offer(frames []byte, mono int64) {
+func (p *peer) offer(next push, mono int64) {
 	p.sent.Store(mono)
-	if !p.outbox.offer(frames) {
+	if !p.outbox.offer(next) {
 		p.dropped(1)
 	}
 }
@@ -248,9 +248,11 @@ func (p *peer) dropped(pushes int) {
 // send implements delivery.
 func (p *peer) send(ctx context.Context, next push) error {
 	t, to := p.table, p.member.Load()
-	t.metrics.PushBytes.Add(float64(len(next.frames)))
 	confirm := p.beginConfirming()
 	flags := p.nextFlags(confirm, next.asks)
+	if next.compressesFor(to) {
+		flags |= flagCompressed
+	}
 	if flags&flagAsk != 0 {
 		p.delay.asked(next.flushed)
 	}
@@ -282,7 +284,9 @@ func (p *peer) push(ctx context.Context, to *membership.Member, frames []byte, f
 	t := p.table
 	if p.stream != nil {
 		timeout := t.client.timeoutOfPush(to.Node, p.stream.unanswered+len(frames))
-		if ack, answer, err = p.stream.push(frames, flags, timeout); err == nil {
+		ack, answer, err = p.stream.push(frames, flags, timeout)
+		t.metrics.PushBytes.Add(float64(len(frames) - p.stream.saved))
+		if err == nil {
 			return ack, answer, nil
 		}
 		p.close()
@@ -290,6 +294,7 @@ func (p *peer) push(ctx context.Context, to *membership.Member, frames []byte, f
 			return nil, 0, err
 		}
 	}
+	t.metrics.PushBytes.Add(float64(len(frames)))
 	body, err := t.client.Merge(ctx, *to, frames)
 	if errors.Is(err, api.ErrGap) {
 		return nil, flagGap, nil

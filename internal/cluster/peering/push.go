@@ -2,7 +2,6 @@ package peering
 
 import (
 	"context"
-	"slices"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/antientropy"
@@ -15,14 +14,42 @@ func (x *Exchange) Push(pages []*antientropy.Page) {
 		return
 	}
 	mono := x.Now().Mono
-	for _, page := range pages { // nothing waits for the acknowledgement of buckets, and peers store them late anyway
-		if slices.ContainsFunc(page.Entries, func(e crdt.Entry) bool { return e.Kind != crdt.KindBucket }) {
-			x.Peers.urgent.Store(mono)
-		}
+	content := contentOf(pages)
+	if content&hasOthers != 0 {
+		x.Peers.urgent.Store(mono)
 	}
 	for _, frames := range Frames(pages...) {
-		x.Peers.Broadcast(frames, mono)
+		x.Peers.broadcast(push{frames: frames, content: content}, mono)
 	}
+}
+
+// content says what pages have beside the rows of buckets.
+type content uint8
+
+const (
+	// hasCalls stands for usage, claims and holds. As with buckets, only their collection waits for
+	// an acknowledgement, and a write that needs replicas asks for a confirmation.
+	hasCalls content = 1 << iota
+	hasOthers
+)
+
+func contentOf(pages []*antientropy.Page) (found content) {
+	for _, page := range pages {
+		for i := range page.Entries {
+			switch e := &page.Entries[i]; {
+			case e.Kind == crdt.KindBucket:
+			case e.Kind == crdt.KindUsage, e.Kind == crdt.KindRegister && isSpaceOfCalls(e.Key[0]):
+				found |= hasCalls
+			default:
+				found |= hasOthers
+			}
+		}
+	}
+	return found
+}
+
+func isSpaceOfCalls(space byte) bool {
+	return space == crdt.SpaceClaim || space == crdt.SpaceOnce || space == crdt.SpaceHold
 }
 
 // Frames encodes pages into as few bodies as their size allows.

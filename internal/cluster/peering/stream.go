@@ -36,8 +36,9 @@ const (
 	streamMACBytes = 16
 	streamSilence  = time.Minute // after which the receiver closes it
 
-	flagAsk     = 1 // of a push: the sender waits for an acknowledgement
-	flagConfirm = 2 // of a push with flagAsk: the receiver is to write the pages to its disk first; older versions ignore it
+	flagAsk        = 1 // of a push: the sender waits for an acknowledgement
+	flagConfirm    = 2 // of a push with flagAsk: the receiver is to write the pages to its disk first; older versions ignore it
+	flagCompressed = 4 // of a push: the shortened pages are a block of S2; see compression.go
 
 	flagGap       = 1 // of an answer: there was a gap since the previous one
 	flagConfirmed = 2 // of an answer: the receiver knows flagConfirm; its acknowledgement says what its disk has
@@ -60,11 +61,13 @@ type stream struct {
 
 	repeats                 antientropy.Stream
 	message, frame, scratch []byte
+	block                   []byte // for compressing and decompressing
 
 	// Only the sender has these. A context for each push would cost more than encoding it.
 	watchdog   *time.Timer // closes the connection if a push takes too long
 	unhook     func() bool // keeps the end of the context from closing it
 	unanswered int         // bytes that may still be on their way
+	saved      int         // bytes by which compression has shortened the last push
 }
 
 // newStream derives the key of the MACs from a nonce of each end, so that no message is valid on another stream.
@@ -125,6 +128,9 @@ func (s *stream) trim() {
 	if cap(s.frame) > keep || cap(s.message) > keep {
 		s.frame, s.message = nil, nil
 	}
+	if cap(s.block) > keep {
+		s.block = nil
+	}
 }
 
 // closeWith prepares a stream for pushes. It closes the stream when ctx ends.
@@ -138,6 +144,7 @@ func (s *stream) closeWith(ctx context.Context) {
 // an error.
 func (s *stream) push(frames []byte, flags byte, timeout time.Duration) (ack *antientropy.Ack, answer byte, err error) {
 	s.unanswered += len(frames)
+	s.saved = 0
 	s.watchdog.Reset(timeout)
 	defer func() {
 		s.trim()
@@ -147,6 +154,9 @@ func (s *stream) push(frames []byte, flags byte, timeout time.Duration) (ack *an
 	}()
 	if s.message, err = s.repeats.Shorten(append(s.message[:0], flags), frames); err != nil {
 		return nil, 0, err
+	}
+	if flags&flagCompressed != 0 {
+		s.compress()
 	}
 	if err := s.write(); err != nil || flags&flagAsk == 0 {
 		return nil, 0, err
@@ -158,6 +168,17 @@ func (s *stream) push(frames []byte, flags byte, timeout time.Duration) (ack *an
 	s.unanswered = 0
 	ack, err = s.repeats.ReadAck(content)
 	return ack, answer, err
+}
+
+// expand restores the framed pages of a push in s.message.
+func (s *stream) expand(flags byte, pages []byte) (err error) {
+	if flags&flagCompressed != 0 {
+		if pages, err = s.decompress(pages); err != nil {
+			return err
+		}
+	}
+	s.message, err = s.repeats.Expand(s.message[:0], pages, api.MaxPeerBody)
+	return err
 }
 
 // openStream opens a stream to a peer, which lasts until ctx ends. errNoStream is final for that process of the peer.
@@ -236,7 +257,7 @@ func (s *Streams) serve(conn net.Conn, st *stream, peer string) error {
 		if err != nil {
 			return err
 		}
-		if st.message, err = st.repeats.Expand(st.message[:0], content, api.MaxPeerBody); err != nil {
+		if err := st.expand(flags, content); err != nil {
 			s.Backend.Metrics.rejected(err)
 			return err
 		}
