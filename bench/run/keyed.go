@@ -26,6 +26,15 @@ type keyedNode struct {
 
 // startKeyed starts a node with a check listener, and stores the policies of the benchmark.
 func (b *bench) startKeyed(ctx context.Context, encrypted bool) (*keyedNode, error) {
+	nodes, err := b.startKeyedNodes(ctx, encrypted, 1)
+	if err != nil {
+		return nil, err
+	}
+	return nodes[0], nil
+}
+
+// startKeyedNodes is startKeyed for a cluster.
+func (b *bench) startKeyedNodes(ctx context.Context, encrypted bool, count int) (nodes []*keyedNode, err error) {
 	dir := b.dir("secrets")
 	keyFile, issued := filepath.Join(dir, "admin.key"), pki.FilesOf(dir, "tls")
 	for _, args := range [][]string{
@@ -41,25 +50,30 @@ func (b *bench) startKeyed(ctx context.Context, encrypted bool) (*keyedNode, err
 	if err != nil {
 		return nil, err
 	}
-	n := &keyedNode{key: strings.TrimSpace(string(key)), authority: pki.AuthorityFiles(dir).Cert}
-	if n.checkAddr, err = process.FreeAddr(); err != nil {
-		return nil, err
+	join := ""
+	for i := range count {
+		n := &keyedNode{key: strings.TrimSpace(string(key)), authority: pki.AuthorityFiles(dir).Cert}
+		if n.checkAddr, err = process.FreeAddr(); err != nil {
+			return nil, err
+		}
+		if n.node, err = b.newNode(fmt.Sprint("n", i+1), join, b.dir("data")); err != nil {
+			return nil, err
+		}
+		n.argv = append(n.argv, "--admin-key-file", keyFile, "--check-addr", n.checkAddr)
+		if encrypted {
+			n.argv = append(n.argv, "--tls-cert-file", issued.Cert, "--tls-key-file", issued.Key)
+			n.url = strings.Replace(n.url, "http:", "https:", 1)
+		}
+		if err := n.connect(); err != nil {
+			return nil, err
+		}
+		if err := n.start(ctx); err != nil {
+			return nil, err
+		}
+		nodes = append(nodes, n)
+		join = nodes[0].gossip
 	}
-	if n.node, err = b.newNode("n1", "", b.dir("data")); err != nil {
-		return nil, err
-	}
-	n.argv = append(n.argv, "--admin-key-file", keyFile, "--check-addr", n.checkAddr)
-	if encrypted {
-		n.argv = append(n.argv, "--tls-cert-file", issued.Cert, "--tls-key-file", issued.Key)
-		n.url = strings.Replace(n.url, "http:", "https:", 1)
-	}
-	if err := n.connect(); err != nil {
-		return nil, err
-	}
-	if err := n.start(ctx); err != nil {
-		return nil, err
-	}
-	return n, n.prepare(ctx)
+	return nodes, nodes[0].prepare(ctx)
 }
 
 // connect gives the node a Go client with its default transport, which also trusts the node's authority.

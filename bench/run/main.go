@@ -38,6 +38,7 @@ type part struct {
 var parts = []part{
 	{name: "callers", about: "the CPU time of the calling process beside the usual limiters on Redis", run: callerCosts},
 	{name: "consume", about: "one call at a time: clawd beside other servers", run: consume},
+	{name: "metered", about: "a reservation and its priced settlement beside Redis, and beside the binary that -before names", run: metered},
 	{name: "ordinary", about: "mixed connections, wait_ms and checks beside a plain call, with an API key", run: ordinaryRequests},
 	{name: "clients", about: "the Go client and both SDKs with and without TLS", run: encryptedClients},
 	{name: "denials", about: "429 beside 200", run: denials},
@@ -171,7 +172,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	flags.IntVar(&o.many, "many", million, "agents of -only agents; its goals are those of a million")
 	flags.StringVar(&o.serve, "serve", "", "further `flags` of clawd serve")
 	flags.StringVar(&o.clawd, "clawd", "bin/clawd", "the clawd `binary`")
-	flags.StringVar(&o.before, "before", "", "the `binary` that the parts versions and usage compare with")
+	flags.StringVar(&o.before, "before", "", "the `binary` that the parts versions, metered and usage compare with")
 	flags.StringVar(&o.ratelimit, "ratelimit", "", "the `binary` of envoyproxy/ratelimit that the part envoy compares with")
 	flags.DurationVar(&o.soak, "soak", 30*time.Minute, "length of -only soak")
 	flags.BoolVar(&o.goals, "goals", false, "print the project's bounds and aims, and fail if a bound is broken")
