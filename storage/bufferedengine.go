@@ -45,7 +45,7 @@ var _ Engine = (*bufferedEngine)(nil)
 
 // maxBufferCommits limits the commits of a buffer. If calls wait for the disk, there are
 // hundreds of commits per second with a few rows each.
-const maxBufferCommits = 2000
+const maxBufferCommits = 10_000
 
 // newBufferedEngine adds a write buffer to an engine and restores the buffer's contents from
 // the journal.
@@ -188,14 +188,14 @@ func (e *bufferedEngine) write(b *Batch) error {
 	return nil
 }
 
-// While commits mostly replace its cells, a buffer grows to replaceGrowth times its size. If it
+// While commits often replace its cells, a buffer grows to replaceGrowth times its size. If it
 // then still has few versions of each cell, it grows as much again: draining costs the same for
 // each cell, however many versions the cell has.
 const replaceGrowth = 4
 
 func (e *bufferedEngine) isFull(buffer *writeBuffer) bool {
 	maxBytes := e.maxBytes
-	if buffer.mostlyReplaces() {
+	if buffer.oftenReplaces() {
 		maxBytes *= replaceGrowth
 		if buffer.hasFewVersions() {
 			maxBytes *= 2

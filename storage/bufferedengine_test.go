@@ -165,6 +165,10 @@ func TestWriteBufferGrowsWhileItReplaces(t *testing.T) {
 	if same < 3*fresh || same > 5*fresh {
 		t.Fatalf("buffers took up to %d bytes of the same cells, %d of new ones", same, fresh)
 	}
+	mixed := longest(func(commit, cell int) string { return fmt.Sprint(commit*(commit%2), cell) })
+	if mixed < 3*fresh {
+		t.Fatalf("buffers took up to %d bytes while every other commit repeated its cells, %d of new ones", mixed, fresh)
+	}
 	many := longest(func(commit, cell int) string { return fmt.Sprint(commit%20, cell) })
 	if many < 7*fresh || many > 9*fresh {
 		t.Fatalf("buffers took up to %d bytes of many repeated cells, %d of new ones", many, fresh)

@@ -24,7 +24,7 @@ type Options struct {
 	MemTableBytes uint64
 	// WriteBufferBytes is the size of the journal records at which a write buffer is drained to
 	// the engine. It determines half of the memory for write buffers and half of the journal
-	// that a restart reads; if commits mostly replace the same cells, four to eight times as much.
+	// that a restart reads; if commits often replace the same cells, four to eight times as much.
 	// Default: half of MemTableBytes.
 	WriteBufferBytes int
 	// Quiet spares an idle machine the timers of Pebble. The store then runs one compaction at a time,

@@ -26,9 +26,15 @@ type writeBuffer struct {
 	versions chunkedList[version]
 	sorted   cellOrder
 
-	// Number of cells and versions when the latest commit began.
-	cellsBefore, versionsBefore int
+	// The sizes when the last complete window of commits began, and when the present one did.
+	lastWindow, window bufferSize
 }
+
+type bufferSize struct{ cells, versions int }
+
+// windowVersions is the least number of versions in a window. A commit for a few waiting callers is
+// too small a sample.
+const windowVersions = 4096
 
 // version is the record of a cell as one commit wrote it.
 type version struct {
@@ -47,16 +53,23 @@ func (w *writeBuffer) hash(key []byte) uint32 { return uint32(xxh3.HashSeed(key,
 
 // beginCommit adds the journal record of a commit and returns the number of the commit.
 func (w *writeBuffer) beginCommit(record journalRecord) uint32 {
-	w.cellsBefore, w.versionsBefore = len(w.latest), w.versions.len
+	if w.versions.len-w.window.versions >= windowVersions {
+		w.lastWindow = w.window
+		w.window = bufferSize{len(w.latest), w.versions.len}
+	}
 	w.records = append(w.records, record.value)
 	w.bytes += len(record.value)
 	return uint32(len(w.records) - 1)
 }
 
-// mostlyReplaces reports whether the latest commit mostly replaced cells that the buffer
-// already had. Then a larger buffer saves the engine more writes.
-func (w *writeBuffer) mostlyReplaces() bool {
-	return 2*(len(w.latest)-w.cellsBefore) < w.versions.len-w.versionsBefore
+// oftenReplaces reports whether more than a third of the latest versions replaced cells that the
+// buffer already had. Then a larger buffer saves the engine more writes.
+func (w *writeBuffer) oftenReplaces() bool {
+	since := w.window
+	if w.versions.len-since.versions < windowVersions {
+		since = w.lastWindow
+	}
+	return 3*(len(w.latest)-since.cells) < 2*(w.versions.len-since.versions)
 }
 
 // enoughVersions is the number of versions per cell at which draining costs little compared with
