@@ -116,24 +116,18 @@ func (p Backend) decodePages(r api.PeerRequest) ([]*antientropy.Page, error) {
 }
 
 func decodeFrames(frames []byte) (pages []*antientropy.Page, err error) {
-	in := bytes.NewReader(frames)
-	for {
-		message, err := antientropy.ReadFrame(in, nil)
-		if errors.Is(err, io.EOF) {
-			if len(pages) == 0 {
-				return nil, fmt.Errorf("%w: no page", antientropy.ErrMalformed)
-			}
-			return pages, nil
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%w: %w", antientropy.ErrMalformed, err)
-		}
+	err = antientropy.EachFrame(frames, func(message []byte) error {
 		page, err := antientropy.DecodePage(message)
-		if err != nil {
-			return nil, err
-		}
 		pages = append(pages, page)
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
+	if len(pages) == 0 {
+		return nil, fmt.Errorf("%w: no page", antientropy.ErrMalformed)
+	}
+	return pages, nil
 }
 
 // peerError gives an error of the sync protocol the kind the api knows.

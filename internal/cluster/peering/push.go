@@ -2,6 +2,7 @@ package peering
 
 import (
 	"context"
+	"sync"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/antientropy"
@@ -52,11 +53,17 @@ func isSpaceOfCalls(space byte) bool {
 	return space == crdt.SpaceClaim || space == crdt.SpaceOnce || space == crdt.SpaceHold
 }
 
+// pageBuffers have the space for encoding a page, whose length stands before it.
+var pageBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
 // Frames encodes pages into as few bodies as their size allows.
 func Frames(pages ...*antientropy.Page) (bodies [][]byte) {
-	var body, page []byte
+	space := pageBuffers.Get().(*[]byte)
+	defer pageBuffers.Put(space)
+	var body []byte
 	for _, p := range pages {
-		page = p.Append(page[:0])
+		page := p.Append((*space)[:0])
+		*space = page
 		if len(body) > 0 && len(body)+len(page) > OutboxBody {
 			bodies = append(bodies, body)
 			body = nil

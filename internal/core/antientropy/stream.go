@@ -36,7 +36,7 @@ type Stream struct {
 
 // Shorten appends framed pages to b, without the parts that they repeat.
 func (s *Stream) Shorten(b, frames []byte) ([]byte, error) {
-	err := eachFrame(frames, func(page []byte) error {
+	err := EachFrame(frames, func(page []byte) error {
 		head, rest, ok := s.split(page)
 		if !ok {
 			b = AppendFrame(b, page)
@@ -54,7 +54,7 @@ func (s *Stream) Shorten(b, frames []byte) ([]byte, error) {
 
 // Expand is the reverse of Shorten. It fails if the result has more than limit bytes.
 func (s *Stream) Expand(b, frames []byte, limit int) ([]byte, error) {
-	err := eachFrame(frames, func(page []byte) error {
+	err := EachFrame(frames, func(page []byte) error {
 		if len(page) == 0 || page[0] != shortPageVersion {
 			b = AppendFrame(b, page)
 			return s.remember(page)
@@ -122,7 +122,8 @@ func (s *Stream) remember(page []byte) error {
 	return nil
 }
 
-func eachFrame(frames []byte, do func(message []byte) error) error {
+// EachFrame calls do with each message of a body, without copying it.
+func EachFrame(frames []byte, do func(message []byte) error) error {
 	for len(frames) > 0 {
 		n, width := binary.Uvarint(frames)
 		if width <= 0 || n > uint64(len(frames)-width) {

@@ -3,6 +3,7 @@ package bucket
 import (
 	"cmp"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -26,6 +27,7 @@ func (t *Table) answer(debits []debit, now crdt.Instant, q *ratelimit.Request, d
 			}
 		}
 		if !d.single() { // the decision itself is the state of a single limit
+			out.Limits = slices.Grow(out.Limits, len(debits)-i)
 			out.Limits = append(out.Limits, t.stateOf(d, now, q.Tenant, denier != nil))
 		}
 	}

@@ -105,14 +105,17 @@ func (fl *Flusher) Capture(c Changes) {
 	c.adjustSpent()
 }
 
-// Write moves the captured cells into a batch, and returns their own rows. afterSync reports that these may leave this node only
-// after the fsync.
-func (c Changes) Write(batch *storage.Batch) (rows []crdt.Entry, afterSync bool) {
-	count := 0
+// OwnRows returns the number of rows that Write appends.
+func (c Changes) OwnRows() (count int) {
 	for i := range c.captures {
 		count += len(c.captures[i].rows)
 	}
-	rows = make([]crdt.Entry, 0, count)
+	return count
+}
+
+// Write moves the captured cells into a batch, and appends their own rows. afterSync reports that these may leave this node only
+// after the fsync.
+func (c Changes) Write(batch *storage.Batch, rows []crdt.Entry) (_ []crdt.Entry, afterSync bool) {
 	for i := range c.captures {
 		k := &c.captures[i]
 		batch.Join(&k.batch)

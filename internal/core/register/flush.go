@@ -14,6 +14,7 @@ import (
 // Changes are the registers of one flush.
 type Changes struct {
 	writes []*write
+	own    int // the number of those that this node has written
 	timers timerChanges
 }
 
@@ -30,6 +31,7 @@ func (s *Store) BeginFlush(_ commit.Tx, seq uint64) (c Changes, upto uint64) {
 	slices.SortFunc(c.writes, func(x, y *write) int { return strings.Compare(x.key, y.key) })
 	for _, w := range c.writes {
 		if w.own {
+			c.own++
 			seq++
 			w.reg.Origin, w.reg.Seq = s.node.Run, seq
 		}
@@ -39,6 +41,9 @@ func (s *Store) BeginFlush(_ commit.Tx, seq uint64) (c Changes, upto uint64) {
 
 // Len returns the number of registers.
 func (c Changes) Len() int { return len(c.writes) }
+
+// OwnLen returns the number of registers in Own.
+func (c Changes) OwnLen() int { return c.own }
 
 // MostlyDeletes reports whether deletions take more than half of the bytes of the registers.
 func (c Changes) MostlyDeletes() bool {

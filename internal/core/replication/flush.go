@@ -145,14 +145,20 @@ func (s *State) stamp(tx commit.Tx) bucket.Stamp {
 // assemble makes the batch and the pages of a flush.
 func (s *State) assemble(f *Flush, now crdt.Instant) {
 	s.regs.Write(f.Registers, f.Batch)
-	rows, afterSync := f.Cells.Write(f.Batch)
-	s.writeReceipts(f)
-	for key, reg := range f.Registers.Own() {
+	var rows []crdt.Entry
+	if !f.noPeers {
+		rows = make([]crdt.Entry, 0, f.Registers.OwnLen()+f.Cells.OwnRows())
+	}
+	afterSync := false
+	for key, reg := range f.Registers.Own() { // They have the first seqs, so little is left to sort.
 		if !f.noPeers {
 			rows = append(rows, crdt.Entry{Kind: crdt.KindRegister, Key: key, Register: *reg})
 		}
 		afterSync = true // a register leaves the node only after its fsync
 	}
+	rows, rowsAfterSync := f.Cells.Write(f.Batch, rows)
+	afterSync = afterSync || rowsAfterSync
+	s.writeReceipts(f)
 	slices.SortFunc(rows, bySeq)
 	for _, o := range sortedKeys(f.vectors) {
 		v := f.vectors[o]
