@@ -24,6 +24,8 @@ var (
 	seed   = flag.Uint64("seed", 1, "chooses the order, the nodes and the moments of the failures")
 	routes = flag.String("routes", "list,balancer", "how the workers reach the nodes")
 	page   = flag.String("page", "", "write the table into this page")
+
+	earlier = flag.String("earlier", "", "a node that fails changes between this binary and the present one")
 )
 
 // slotTime is how long a dead worker may keep a slot.
@@ -41,9 +43,19 @@ func TestWhatCallersSee(t *testing.T) {
 	random := rand.New(rand.NewPCG(*seed, 0))
 	workers := w.startWorkers()
 	endLongCalls := w.beginLongCalls(workers)
+	isEarlier := map[*cluster.Node]bool{}
 	for round := range shortly(3, 1) {
 		for _, i := range random.Perm(len(nodeFailures)) {
 			victim := w.Nodes()[min(round, 1)*random.IntN(3)] // A list prefers the first node.
+			if *earlier != "" && nodeFailures[i].name != "paused" {
+				isEarlier[victim] = !isEarlier[victim]
+				binary := *nodeBinary
+				if isEarlier[victim] {
+					binary = *earlier
+				}
+				t.Logf("%s is %s, and returns with %s", victim.Name, nodeFailures[i].name, binary)
+				victim.SetBinary(binary)
+			}
 			w.failOneNode(workers, fmt.Sprint("pro:", nodeFailures[i].name, round), nodeFailures[i], victim, random)
 		}
 	}

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs the test of the callers, with the flags of a test binary: test/callers/run.sh -test.short -seed 7
 # CALLERS=previous takes the clients of the last release, and NODES=previous its nodes.
+# With NODES=mixed, each failing node returns with the other release, so the cluster rolls back and forth.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -15,6 +16,9 @@ if [ "${CALLERS:-}" = previous ]; then
 fi
 if [ "${NODES:-}" = previous ]; then
 	nodes=$(tools/previous.sh)
+elif [ "${NODES:-}" = mixed ]; then
+	earlier=$(tools/previous.sh)
+	set -- -earlier "$earlier" "$@"
 fi
 
 sdk/python/scripts/venv.sh
