@@ -138,3 +138,19 @@ func (o *outage) freeSlot(agent string, now time.Time) {
 	defer o.mu.Unlock()
 	o.limits.Settle(agent, fallback.Amounts{Slots: 1}, fallback.Amounts{}, now)
 }
+
+// replaceEstimate counts the usage of a request instead of the tokens that decide has granted. They
+// are no debt any more, because the event of the usage takes from the limits.
+func (o *outage) replaceEstimate(agent string, tokens int64, usage *HoldUsage, now time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.debts[agent] -= tokens
+	if o.debts[agent] <= 0 {
+		delete(o.debts, agent)
+	}
+	if o.mode == DecideLocally {
+		used := fallback.Amounts{Input: int64(usage.InputTokens), Output: int64(usage.OutputTokens)}
+		used.Tokens = used.Input + used.Output
+		o.limits.Settle(agent, fallback.Amounts{Tokens: tokens}, used, now)
+	}
+}

@@ -1,6 +1,9 @@
 package client
 
-import "context"
+import (
+	"context"
+	"crypto/rand"
+)
 
 type idempotencyKey struct{}
 
@@ -12,6 +15,12 @@ type idempotencyKey struct{}
 // calls ignore the key.
 func WithIdempotencyKey(ctx context.Context, key string) context.Context {
 	return context.WithValue(ctx, idempotencyKey{}, key)
+}
+
+// withRetryKey gives a reservation a key that covers only the attempts of one call. Its prefix
+// lets the nodes forget the key after ten minutes.
+func withRetryKey(ctx context.Context) context.Context {
+	return WithIdempotencyKey(ctx, "clawd-retry:"+rand.Text())
 }
 
 // idempotencyKey returns the idempotency key of a call, or "".

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 )
@@ -33,5 +34,15 @@ func TestOtherCallsIgnoreTheKey(t *testing.T) {
 	node := (&fakeNode{t: t}).then(fails(errReset))
 	if err := node.client(Options{}).Agents.Reset(WithIdempotencyKey(t.Context(), "k"), "bot"); err == nil || len(node.asked) != 1 {
 		t.Errorf("%d attempts, %v", len(node.asked), err)
+	}
+}
+
+func TestOnlyTheClientsOwnKeysAreShortLived(t *testing.T) {
+	for stated, want := range map[string]string{"": `"clawd-retry:`, "k-1": `"k-1"`} {
+		node := (&fakeNode{t: t}).then(reply(201, `{"allowed":true,"id":"h"}`))
+		_, err := node.client(Options{}).Holds.Create(WithIdempotencyKey(t.Context(), stated), "bot", HoldRequest{})
+		if got := node.asked[0].header.Get("Idempotency-Key"); err != nil || !strings.HasPrefix(got, want) {
+			t.Errorf("the key is %s, want the prefix %s: %v", got, want, err)
+		}
 	}
 }

@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -49,9 +48,10 @@ type MiddlewareOptions struct {
 	// Headers adds RateLimit and RateLimit-Policy to the responses. They name each limit of a policy
 	// that has several.
 	Headers bool
-	// Reserve makes a request take a slot of concurrency until its handler returns. If the handler
-	// creates a hold for the same agent with the request's context, that hold replaces the request's
-	// slot and tokens, and counts as no further request.
+	// Reserve makes a request take a slot of concurrency until its handler returns. Usage.Bill settles
+	// that reservation with the handler's usage. If the handler creates a hold for the same agent with
+	// the request's context, that hold replaces the request's slot and tokens, and counts as no further
+	// request.
 	Reserve bool
 	// Timeout bounds the wait for a node. After half of it, the request goes to the next node.
 	// Default: 2 s.
@@ -135,26 +135,11 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		return
 	}
 	if m.Reserve {
-		slot := m.slot(agent, d.ID, tokens)
+		slot := &requestSlot{middleware: m, agent: agent, id: d.ID, tokens: tokens}
 		defer slot.finish()
 		r = r.WithContext(context.WithValue(r.Context(), slotOf(agent), slot))
 	}
 	next.ServeHTTP(w, r)
-}
-
-// slot returns the slot of an admitted request. id is "" if no node has decided.
-func (m *middleware) slot(agent, id string, tokens int64) *requestSlot {
-	return &requestSlot{timeout: m.Timeout, end: func(ctx context.Context, used bool) (err error) {
-		switch {
-		case id == "":
-			m.outage.freeSlot(agent, time.Now())
-		case used:
-			_, err = m.client.Holds.Settle(ctx, id, tokens)
-		default:
-			_, err = m.client.Holds.Cancel(ctx, id)
-		}
-		return err
-	}}
 }
 
 func (m *middleware) decide(ctx context.Context, agent string, need fallback.Amounts) (HoldDecision, error) {
@@ -179,7 +164,7 @@ func (m *middleware) decide(ctx context.Context, agent string, need fallback.Amo
 // can count twice, which is on the safe side of a limit.
 func (m *middleware) ask(ctx context.Context, agent string, tokens int64) (HoldDecision, error) {
 	if m.Reserve { // The slot of a caller that disconnects now must still be freed.
-		ctx = WithIdempotencyKey(context.WithoutCancel(ctx), rand.Text())
+		ctx = withRetryKey(context.WithoutCancel(ctx))
 	}
 	attempt := func(deadline time.Time) (HoldDecision, error) {
 		if m.Reserve {

@@ -2,7 +2,6 @@ package client_test
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -111,17 +110,7 @@ func TestMiddlewareWithoutANode(t *testing.T) {
 func TestARequestTakesOneSlotAndCountsOnce(t *testing.T) {
 	t.Parallel()
 	c, stop := realNode(t, t.TempDir(), "127.0.0.1:0")
-	var plan client.Policy
-	err := json.Unmarshal([]byte(`{"name":"c","limits":[
-		{"name":"calls","unit":"requests","capacity":100,"refill_rate":1,"interval_seconds":86400},
-		{"name":"words","capacity":1000,"refill_rate":1,"interval_seconds":86400},
-		{"name":"parallel","unit":"concurrency","capacity":1}]}`), &plan)
-	if err == nil {
-		_, err = c.Policies.Put(t.Context(), plan)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	putPolicy(t, c, planOfThreeLimits)
 	limited := client.Middleware(c, client.MiddlewareOptions{Key: func(*http.Request) string { return "c" }, Reserve: true, Timeout: time.Minute})
 	expect := func(status int, work func(context.Context)) {
 		t.Helper()

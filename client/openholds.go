@@ -1,9 +1,7 @@
 package client
 
 import (
-	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -108,7 +106,7 @@ func (h *Holds) open(
 	ctx context.Context, agent string, in HoldRequest, send func(context.Context, string, any) (call, response, error),
 ) (d HoldDecision, err error) {
 	if key, _ := ctx.Value(idempotencyKey{}).(string); key == "" && h.t.opts.MaxRetries > 0 {
-		ctx = WithIdempotencyKey(ctx, rand.Text())
+		ctx = withRetryKey(ctx)
 	}
 	joinRequest(ctx, agent, &in)
 	renews := in.Lease || in.TTLSeconds == nil
@@ -182,10 +180,9 @@ func (h *Holds) settleOwn(ctx context.Context, id string, s Settlement) (Settled
 	if u == nil || (!errors.Is(err, ErrNotFound) && !isGone(err)) {
 		return out, err
 	}
-	billed, err := (&Usage{h.t}).Record(WithIdempotencyKey(ctx, ""), UsageEvent{
-		EventID: cmp.Or(u.EventID, id), Agent: s.Agent, Model: u.Model, Usage: u.Usage, OccurredAt: u.OccurredAt,
-		Session: u.Session, Tag: u.Tag, Cost: u.Cost, Consume: !isGone(err),
-	})
+	event := eventOf(s.Agent, id, u)
+	event.Consume = !isGone(err)
+	billed, err := (&Usage{h.t}).Record(WithIdempotencyKey(ctx, ""), event)
 	if err != nil {
 		return out, err
 	}

@@ -11,29 +11,78 @@ import (
 
 // requestSlot is the reservation that a middleware has made for a running request.
 type requestSlot struct {
-	// end returns the slot. Unless the tokens count as used, it returns them, too.
-	end      func(ctx context.Context, used bool) error
-	timeout  time.Duration
-	once     sync.Once
-	finished atomic.Bool
+	middleware *middleware
+	agent      string
+	id         string // "" if no node has decided
+	tokens     int64
+	finished   atomic.Bool
+
+	mu       sync.Mutex // held during the settlement, so that a replacement finds the slot free
+	usage    *HoldUsage
+	released bool
 }
 
 // slotOf is the key of an agent's requestSlot in a context.
 type slotOf string
 
-func (s *requestSlot) release(used bool) {
-	s.once.Do(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), s.timeout)
-		defer cancel()
-		if err := s.end(ctx, used); err != nil && !errors.Is(err, ErrPending) {
-			slog.WarnContext(ctx, "clawd cannot end the reservation of a request, so it expires", "error", err)
+// attach reports whether the settlement will carry the usage.
+func (s *requestSlot) attach(usage *HoldUsage) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.released || s.usage != nil {
+		return false
+	}
+	s.usage = usage
+	return true
+}
+
+// release ends the reservation with the attached usage, or else with the given tokens.
+func (s *requestSlot) release(tokens int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.released {
+		return
+	}
+	s.released = true
+	if s.id == "" {
+		s.releaseLocallyLocked()
+		return
+	}
+	if s.usage != nil {
+		err := s.settle(Settlement{Usage: s.usage})
+		if err == nil {
+			return
 		}
-	})
+		slog.Error("clawd cannot bill the usage of a request", "error", err)
+	}
+	if err := s.settle(Settlement{Tokens: &tokens}); err != nil {
+		s.middleware.client.t.open.remove(s.id)
+		slog.Warn("clawd cannot end the reservation of a request, so it expires", "error", err)
+	}
+}
+
+func (s *requestSlot) releaseLocallyLocked() {
+	m := s.middleware
+	m.outage.freeSlot(s.agent, time.Now())
+	if s.usage != nil {
+		m.outage.replaceEstimate(s.agent, s.tokens, s.usage, time.Now())
+		m.client.Usage.billLater(s.agent, s.usage)
+	}
+}
+
+func (s *requestSlot) settle(with Settlement) error {
+	ctx, cancel := context.WithTimeout(context.Background(), s.middleware.Timeout)
+	defer cancel()
+	_, err := s.middleware.client.Holds.SettleWith(ctx, s.id, with)
+	if errors.Is(err, ErrPending) {
+		return nil
+	}
+	return err
 }
 
 func (s *requestSlot) finish() {
 	s.finished.Store(true)
-	s.release(true)
+	s.release(s.tokens)
 }
 
 // joinRequest lets a reservation replace the one of the request that ctx belongs to. The middleware
@@ -43,7 +92,7 @@ func joinRequest(ctx context.Context, agent string, in *HoldRequest) {
 	if s == nil || s.finished.Load() {
 		return
 	}
-	s.release(false)
+	s.release(0) // A cancellation would cost the node more.
 	var amounts Amounts
 	if in.Amounts != nil {
 		amounts = *in.Amounts

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"log/slog"
@@ -21,7 +20,7 @@ type service struct{ clawd *client.Client }
 
 func newService(clawd *client.Client) http.Handler {
 	s := service{clawd}
-	limited := client.Middleware(clawd, client.MiddlewareOptions{Key: customerOf, Headers: true, Reserve: true})
+	limited := client.Middleware(clawd, client.MiddlewareOptions{Key: customerOf, Tokens: countOf, Headers: true, Reserve: true})
 	routes := http.NewServeMux()
 	routes.Handle("POST /customers/{id}/primes", limited(http.HandlerFunc(s.primes)))
 	routes.HandleFunc("GET /customers/{id}/usage", s.usage)
@@ -32,31 +31,16 @@ func newService(clawd *client.Client) http.Handler {
 // customerOf trusts the path. A real service takes the ID from the customer's credential.
 func customerOf(r *http.Request) string { return "customer:" + r.PathValue("id") }
 
-func (s service) primes(w http.ResponseWriter, r *http.Request) {
-	count, err := strconv.ParseInt(r.FormValue("count"), 10, 64)
-	if err != nil || count < 1 || count > maxCount {
-		http.Error(w, "count must be between 1 and "+strconv.Itoa(maxCount), http.StatusBadRequest)
-		return
-	}
-	reservation, err := s.clawd.Holds.Create(r.Context(), customerOf(r), client.HoldRequest{Tokens: &count})
-	if err != nil {
-		fail(w, r, err)
-		return
-	}
-	if !reservation.Allowed {
-		w.Header().Set("Retry-After", strconv.FormatInt((reservation.RetryAfterMS+999)/1000, 10))
-		http.Error(w, "You have reached the limit "+reservation.Binding+".", http.StatusTooManyRequests)
-		return
-	}
-	found := firstPrimes(int(count))
+// countOf returns how many numbers a request gets. The middleware reserves a token for each.
+func countOf(r *http.Request) int64 {
+	count, _ := strconv.ParseInt(r.FormValue("count"), 10, 64) // Without a number, the least applies.
+	return min(max(count, 1), maxCount)
+}
 
-	// The work is done, so it is billed even if the customer has disconnected.
-	usage := &client.HoldUsage{Model: "primes", Usage: rating.Usage{OutputTokens: uint64(len(found))}}
-	_, err = s.clawd.Holds.SettleWith(context.WithoutCancel(r.Context()), reservation.ID, client.Settlement{Usage: usage})
-	if err != nil && !errors.Is(err, client.ErrPending) {
-		fail(w, r, err)
-		return
-	}
+func (s service) primes(w http.ResponseWriter, r *http.Request) {
+	found := firstPrimes(int(countOf(r)))
+	usage := client.HoldUsage{Model: "primes", Usage: rating.Usage{OutputTokens: uint64(len(found))}}
+	s.clawd.Usage.Bill(r.Context(), customerOf(r), usage)
 	respond(w, found)
 }
 

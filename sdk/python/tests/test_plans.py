@@ -17,6 +17,7 @@ from openclaw_rating import (
     NotFoundError,
     OpenClawClient,
     TokenBucket,
+    TokenUsage,
     UsageEvent,
 )
 from openclaw_rating.integrations import RateLimitMiddleware, WSGIRateLimitMiddleware, wrap_openai
@@ -111,6 +112,28 @@ def test_wsgi_frees_the_slot_before_the_last_chunk(client: OpenClawClient, custo
     assert left(client, customer) == [98, 9949, 1]
     request("GET").close()
     eventually(lambda: left(client, customer) == [97, 9948, 1])
+
+
+@pytest.mark.parametrize(("models", "billed"), [(["m"], 7), (["m", "m"], 14), ([""], 0)])
+@pytest.mark.parametrize("replaces", [False, True])
+def test_a_handler_bills_its_usage(
+    client: OpenClawClient, customer: str, models: list[str], billed: int, replaces: bool
+) -> None:
+    bucket = TokenBucket(client=client)
+
+    def app(_: dict[str, Any], start_response: Any) -> Iterable[bytes]:
+        for model in models:
+            bucket.bill(customer, TokenUsage(3, 4), model=model)
+        if replaces:
+            bucket.reserve(customer, 50).settle(0)
+        start_response("200 OK", [])
+        return [b"done"]
+
+    limited = WSGIRateLimitMiddleware(app, bucket, key=lambda _: customer, tokens=20, reserve=True)
+    assert b"".join(limited({"REQUEST_METHOD": "GET"}, lambda *_: None)) == b"done"
+    eventually(client.flush)
+    assert left(client, customer) == [100 - len(models), 10_000 - 7 * len(models), 1]
+    assert sum(one["input_tokens"] + one["output_tokens"] for one in client.usage.get(customer).items) == billed
 
 
 def test_a_statement_has_all_pages() -> None:

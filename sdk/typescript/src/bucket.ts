@@ -3,8 +3,8 @@ import { RateLimitError } from "./errors.js";
 import { newKey } from "./http.js";
 import type { Bucket } from "./ledger.js";
 import { type LimitOptions, limitOf, whole } from "./limit.js";
-import { type Reservation, type ReserveOptions, reserve } from "./reservation.js";
-import type { Amounts, Decision, Limit, TokenClasses } from "./types.js";
+import { type BillOptions, bill, type Reservation, type ReserveOptions, reserve } from "./reservation.js";
+import type { Amounts, Decision, Limit, TokenClasses, TokenUsage } from "./types.js";
 import { StreamMeter, totalOf } from "./usage.js";
 import { untilGranted } from "./waiting.js";
 import { bodyOf, segment } from "./wire.js";
@@ -67,6 +67,16 @@ export class TokenBucket {
     return untilGranted(this.client.http, waitMs, (wait) =>
       reserve(this.client, this.#bucket(key), tokens, rest, wait),
     );
+  }
+
+  /**
+   * Bill finished work once, and take it from the agent's limits, without waiting for a node. Inside a request for
+   * which `limitRequests` has reserved the agent's tokens, the usage replaces them, and travels with their settlement.
+   * Any other usage counts as a request of its own.
+   */
+  bill(key: string, usage: Partial<TokenUsage>, options: BillOptions): void {
+    const none = { inputTokens: 0, outputTokens: 0, cachedInputTokens: 0, reasoningTokens: 0 };
+    bill(this.client, this.#bucket(key), { ...none, ...usage }, options);
   }
 
   /** Reserve tokens for `work`. It is charged what `use` reports, else the estimate; if it throws, what `use` reported. */

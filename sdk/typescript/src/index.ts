@@ -8,7 +8,7 @@ export {
   RateLimitError,
 } from "./errors.js";
 export type { LimitOptions } from "./limit.js";
-export { Reservation, type ReserveOptions, type SettleOptions } from "./reservation.js";
+export { type BillOptions, Reservation, type ReserveOptions, type SettleOptions } from "./reservation.js";
 export type { ClientOptions } from "./settings.js";
 export type {
   Agent,

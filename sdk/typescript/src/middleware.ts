@@ -35,9 +35,12 @@ export interface MiddlewareOptions<Request, Response> {
 }
 
 interface Slot {
+  readonly bucket: TokenBucket;
   readonly reservation: Reservation;
   ending?: Promise<void>;
   finished?: true;
+  /** The reserved tokens count as used, because the request has ended without usage. */
+  estimated?: boolean;
 }
 
 interface Storage {
@@ -57,17 +60,42 @@ function trackRequests(): Storage {
     const slot = storage.getStore()?.find((one) => one.reservation.bucket.agent === agent && !one.finished);
     return slot && release(slot, 0);
   };
+  enclosing.attach = (agent, usage, options) => {
+    const slot = storage.getStore()?.find((one) => one.reservation.bucket.agent === agent);
+    if (slot?.estimated) returnEstimate(slot);
+    if (!slot || slot.ending || slot.reservation.used !== undefined) return false;
+    slot.reservation.use(usage, options);
+    return true;
+  };
   return storage;
 }
 
 function release(slot: Slot, used: number): Promise<void> {
-  slot.ending ??= slot.reservation.settleLater(used);
+  const { reservation } = slot;
+  slot.estimated ??= used > 0 && reservation.used === undefined;
+  slot.ending ??= reservation.client.background(settle(reservation, used));
   return slot.ending;
 }
 
+/** Settle the attached usage, or else the given tokens. The slot becomes free even if the node refuses the usage. */
+async function settle(reservation: Reservation, tokens: number): Promise<void> {
+  if (reservation.used !== undefined) {
+    await reservation.settle().catch((error) => console.error(`clawd: cannot bill the usage of a request: ${error}`));
+  }
+  await reservation.settle(tokens);
+}
+
+/** A caller that disconnects ends its request before the handler knows the usage, which then counts instead. */
+function returnEstimate(slot: Slot): void {
+  const { client, bucket, tokens } = slot.reservation;
+  slot.estimated = false;
+  const refund = release(slot, tokens).then(() => slot.bucket.refund(bucket.agent, tokens));
+  client.background(client.ending(bucket.agent, refund));
+}
+
 /** The slot is free before the response ends, because the caller may send its next request at once. */
-function serve(reservation: Reservation, response: NodeResponse, next: () => void): void {
-  const slot: Slot = { reservation };
+function serve(slot: Slot, response: NodeResponse, next: () => void): void {
+  const { reservation } = slot;
   const finish = (): Promise<void> => {
     slot.finished = true;
     return release(slot, reservation.tokens);
@@ -133,7 +161,7 @@ export function limitRequests<Request, Response extends NodeResponse = NodeRespo
       const fields = headers ? rateLimitHeaders(decision) : {};
       for (const [name, value] of Object.entries(fields)) response.setHeader(name, value);
       if (!decision.allowed) return deny(response, decision);
-      return reservation ? serve(reservation, response, next) : next();
+      return reservation ? serve({ bucket, reservation }, response, next) : next();
     }, next);
   };
 }

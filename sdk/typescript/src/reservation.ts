@@ -52,8 +52,27 @@ function needOfHold(tokens: number, amounts: Amounts, call: Answer["body"]): Nee
   return { ...need, money, classes: { inputTokens, outputTokens: tokens - inputTokens } };
 }
 
-/** Set by the middleware. Inside a request of the agent, `replace` ends that request's reservation. */
-export const enclosing: { replace?: (agent: string) => Promise<void> | undefined } = {};
+export interface BillOptions {
+  readonly model: string;
+  /** A name by which statements can group the usage. */
+  readonly tag?: string;
+}
+
+/** Set by the middleware, for calls inside a request of the agent. */
+export const enclosing: {
+  /** Ends that request's reservation. */
+  replace?: (agent: string) => Promise<void> | undefined;
+  /** Returns whether that request's settlement will carry the usage. */
+  attach?: (agent: string, usage: TokenUsage, options: BillOptions) => boolean;
+} = {};
+
+/** Bill finished work, with the settlement of the running request if that is possible. */
+export function bill({ ledger }: OpenClawClient, bucket: Bucket, usage: TokenUsage, options: BillOptions): void {
+  const { agent, limit } = bucket;
+  if (enclosing.attach?.(agent, usage, options)) return;
+  if (limit && totalOf(usage)) ledger.owe(bucket, totalOf(usage)); // An event consumes only under a stored policy.
+  ledger.report(usageCall({ eventId: newKey(), agent, consume: !limit }, { ...options, ...usage }));
+}
 
 /** One attempt to reserve tokens, which may wait `waitMs` on a node. It throws its denial. */
 export async function reserve(
@@ -81,7 +100,8 @@ export async function reserve(
     method: "POST",
     path,
     body,
-    key: newKey(),
+    // The key covers only the attempts of this call. Its prefix lets the nodes forget it after ten minutes.
+    key: `clawd-retry:${newKey()}`,
     waitMs,
     frequent: true,
     newest: lease && "lease",

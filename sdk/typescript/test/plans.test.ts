@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { after, before, test } from "node:test";
 import express from "express";
 import { meteredFetch } from "../src/fetch.js";
@@ -72,6 +73,37 @@ test("a request takes one slot and counts once", async (t) => {
   assert.match(denied.headers.get("ratelimit") ?? "", /"pro\/parallel";r=0$/);
   await stream.body?.cancel();
   await eventually(async () => (await left("web"))?.[2] === 1, "the slot of a caller that has left");
+});
+
+test("a handler bills its usage, also after its caller has left", async (t) => {
+  await client.agents.assign("billed", "pro");
+  const logged = t.mock.method(console, "error", () => {});
+  const bucket = new TokenBucket(client);
+  const bill = (model = "m"): void => bucket.bill("billed", { inputTokens: 3, outputTokens: 4 }, { model });
+  const app = express();
+  app.use(limitRequests(bucket, { key: () => "billed", tokens: 20, reserve: true }));
+  app.get("/once", (_, response) => void response.send(bill()));
+  app.get("/twice", (_, response) => void response.send([bill(), bill()]));
+  app.get("/refused", (_, response) => void response.send(bill("m".repeat(5000))));
+  app.get("/late", async (_, response) => {
+    response.write("first");
+    await once(response, "close");
+    bill();
+  });
+  const server = await serve(app);
+  t.after(server.close);
+  for (const [path, bills, limits] of [
+    ["once", 1, [99, 9993, 1]],
+    ["twice", 3, [97, 9979, 1]],
+    ["refused", 3, [96, 9959, 1]],
+    ["late", 4, [94, 9952, 1]],
+  ] as const) {
+    await (await fetch(`${server.url}/${path}`)).body?.cancel();
+    await eventually(async () => (await client.usage.get("billed")).items[0]?.outputTokens === 4 * bills, path);
+    await client.flush();
+    assert.deepEqual(await left("billed"), limits, path);
+  }
+  assert.equal(logged.mock.callCount(), 1);
 });
 
 test("the pages of a statement add up exactly", async () => {

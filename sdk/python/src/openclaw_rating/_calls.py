@@ -331,12 +331,13 @@ def reserve(
         {**body, "lease": True} if lease else body,
         answers=(429,),
         missing_means="holds",
-        keyed=True,
         repeatable=True,
         older=older,
         frequent=True,
         newest="lease" if lease else "",
     )
+    # The key covers only the attempts of this call. Its prefix lets the nodes forget it after ten minutes.
+    call.key = f"clawd-retry:{token_hex(16)}"
     described = body.get("call", {})
     for added in (("reaches", "route"), ("tool_fees",)):  # by release, the latest first
         if described.keys() & added:

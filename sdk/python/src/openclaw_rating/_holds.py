@@ -25,6 +25,7 @@ from ._errors import (
 from ._flow import Pause
 from ._local import SECOND, Need, nanos
 from ._models import NEW_CLASSES, Beside, Decision, PricedCall, Settlement, TokenUsage
+from ._observe import log
 from ._slots import Slot, slot_of
 from ._turns import Turn, kind_of
 
@@ -135,10 +136,29 @@ def _join_request(core: Core, slot: Slot, beside: Beside) -> Flow[Beside]:
         # The middleware may have another client, whose connections this flow cannot use.
         if held.kind == "hold":
             slot.core.leases.end(held.id)
-            yield from cancel(core, held)
+            yield from settle_request(core, held, slot.used(0), slot.usage)
         else:
-            abandon(slot.core, held, 0)
+            abandon(slot.core, held, slot.used(0), slot.usage)
     return replace(beside, requests=beside.requests or 0)
+
+
+def settle_request(core: Core, held: Held, used: int, usage: UsageEvent | None) -> Flow[None]:
+    """Settle the reservation of a middleware. Its slot becomes free even if the node refuses the usage."""
+    try:
+        yield from settle(core, held, used, usage=usage)
+    except APIStatusError as refusal:
+        if usage is None:
+            raise
+        log.error("cannot bill the usage of a request: %s", refusal)
+        yield from settle(core, held, used)
+
+
+def bill(core: Core, key: BucketKey, tokens: int, usage: UsageEvent) -> None:
+    """Bill finished work, with the settlement of the running request if that is possible."""
+    slot = slot_of(key[0])
+    if slot is None or not slot.attach(usage):
+        charge(core, key, tokens, usage)
+        core.note_usage(key[0], tokens)
 
 
 def reserve_call(
@@ -478,7 +498,7 @@ def abandon(core: Core, held: Held, used: int | None = None, usage: UsageEvent |
     if held.kind != "hold":
         _bill(core, usage)
     call: calls.Call[Any] | None = None
-    if held.kind == "hold" and used:
+    if held.kind == "hold" and (used or usage):
         held.used = used
         _report_settlement(core, held, _settlement(held, used, None, usage), usage)
     elif held.kind == "hold":

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import TYPE_CHECKING
@@ -11,6 +12,7 @@ if TYPE_CHECKING:
 
     from ._core import Core
     from ._holds import Held
+    from ._models import UsageEvent
 
 _current: ContextVar[tuple[Slot, ...]] = ContextVar("openclaw_slots", default=())
 
@@ -22,11 +24,28 @@ class Slot:
         self.core = core
         self.agent = held.key[0]
         self.finished = False
-        self._open = {"held": held}  # `pop` is atomic, so only one thread ends the reservation.
+        self.usage: UsageEvent | None = None
+        self._held: Held | None = held
+        self._lock = threading.Lock()
+
+    def attach(self, usage: UsageEvent) -> bool:
+        """Return whether the settlement will carry the usage."""
+        with self._lock:
+            if self._held is None or self.usage is not None:
+                return False
+            self.usage = usage
+            return True
 
     def take(self) -> Held | None:
         """Return the reservation to the first caller, who must end it."""
-        return self._open.pop("held", None)
+        with self._lock:
+            held = self._held
+            self._held = None
+            return held
+
+    def used(self, otherwise: int) -> int:
+        """The tokens of the attached usage, if there is one."""
+        return otherwise if self.usage is None else self.usage.input_tokens + self.usage.output_tokens
 
     @contextmanager
     def active(self) -> Iterator[None]:

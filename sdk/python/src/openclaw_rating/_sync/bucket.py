@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Literal, ParamSpec, TypeVar
 from .. import _holds as holds
 from .._ai import event
 from .._bucket import StreamCost, amount, name_of
-from .._calls import covering, held, whole
+from .._calls import agent_of, covering, held, whole
 from .._literal import seconds
 from .._models import Beside, Decision, Estimate, InlinePolicy, Settlement, TokenUsage, UsageEvent
 from .._waiting import acquire, until_granted
@@ -171,6 +171,15 @@ class TokenBucket:
         attempt = functools.partial(holds.reserve, self._core, key, least, self.policy, ttl_seconds, beside, auto)
         flow = until_granted(self._core, wait, attempt)
         return Reservation(self.client, self._run(flow), model)
+
+    def bill(self, key: str, usage: TokenUsage, *, model: str, tag: str = "") -> None:
+        """Bill finished work once, and take it from the agent's limits. It waits for no node, and logs a refusal.
+
+        Inside a request for which a middleware has reserved the agent's tokens, the usage replaces those
+        tokens and travels with the middleware's settlement. Any other usage counts as a request of its own.
+        """
+        agent = agent_of(key)
+        holds.bill(self._core, (agent, self.policy), usage.total, replace(event(agent, model, usage), tag=tag))
 
     def _reserve_call(self, call: MeteredCall) -> Reservation:
         """Keep what the call of an integration may cost; its settlement is billed."""

@@ -36,7 +36,7 @@ def finish(slot: Slot) -> Flow[None]:
     if (held := slot.take()) is None:
         return
     try:
-        yield from holds.settle(slot.core, held, held.tokens)
+        yield from holds.settle_request(slot.core, held, slot.used(held.tokens), slot.usage)
     except OpenClawError as error:
         log.warning("cannot end the reservation of a request, so it expires: %s", error)
 
@@ -45,4 +45,4 @@ def abandon(slot: Slot) -> None:
     """Free the slot in the background, after an error or a cancellation."""
     slot.finished = True
     if (held := slot.take()) is not None:
-        holds.abandon(slot.core, held, held.tokens)
+        holds.abandon(slot.core, held, slot.used(held.tokens), slot.usage)
