@@ -14,13 +14,20 @@ import tempfile
 from pathlib import Path
 
 SDK = Path(__file__).resolve().parent
-CORE = "python/src/openclaw_rating/_core.py"
+MESSAGES = "python/src/openclaw_rating/_messages.py"
+FALLBACK = "python/src/openclaw_rating/_fallback.py"
 BODIES = "python/src/openclaw_rating/integrations/_bodies.py"
 HTTP, CLIENT, FETCH = (f"typescript/src/{name}.ts" for name in ("http", "client", "fetch"))
 BUGS = [
     # what is wrong, the file, the text that occurs in it once, what replaces it, tests
     ("a denial is retried", HTTP, "(status === 429 && body?.allowed === false)", "false", "client"),
-    ("a denial is retried", CORE, """(status != 429 or b'"allowed"' in response.content)""", "status != 429", "decide"),
+    (
+        "a denial is retried",
+        MESSAGES,
+        """(status != 429 or b'"allowed"' in response.content)""",
+        "status != 429",
+        "decide",
+    ),
     ("clients of models retry a denial", FETCH, '"x-should-retry": "false", ', "", "fetch"),
     (
         "an abandoned stream is not settled",
@@ -37,7 +44,7 @@ BUGS = [
         "clients",
     ),
     ("an outage admits everything", CLIENT, "if (!verdict.allowed) {", "if (!verdict) {", "outage"),
-    ("an outage admits everything", CORE, "if not verdict.allowed:", "if not verdict:", "decide"),
+    ("an outage admits everything", FALLBACK, "if not verdict.allowed:", "if not verdict:", "decide"),
     (
         "consumption of an outage is not reported",
         CLIENT,
@@ -45,13 +52,13 @@ BUGS = [
         "true",
         "outage",
     ),
-    ("consumption of an outage is not reported", CORE, "not self.ledger.owe(key, tokens)", "False", "decide"),
+    ("consumption of an outage is not reported", FALLBACK, "not self._ledger.owe(key, tokens)", "False", "decide"),
     ("an outage grants a strict limit", CLIENT, "if (decision.strict) insert", "if (!decision) insert", "vectors"),
-    ("an outage grants a strict limit", CORE, "if self.local.is_strict(agent):", "if not agent:", "limits"),
+    ("an outage grants a strict limit", FALLBACK, "if self.local.is_strict(agent):", "if not agent:", "limits"),
     ("a repeated call counts twice", HTTP, "if (call.key) headers", "if (!call) headers", "outage"),
     (
         "a repeated call counts twice",
-        CORE,
+        MESSAGES,
         "if call.key is not None:\n            headers",
         "if not call:\n            headers",
         "decide",

@@ -43,7 +43,7 @@ class World:
         self.woken = 0
         settings.setdefault("urls", ("http://a", "http://b"))
         self.core = Core(Settings(clock=self.clock, **settings))
-        self.core.wake = self._wake
+        self.core.nodes.wake = self._wake
 
     def _wake(self) -> None:
         self.woken += 1

@@ -199,7 +199,7 @@ def test_a_lost_increment_is_repeated_only_if_the_store_knows_its_key(contract: 
         return answer(200, {"value": 1} if request.method == "POST" else contract)
 
     world = World(respond)
-    flow = world.core.execute(calls.in_store(calls.increment("n", 1), key="k"))
+    flow = world.core.nodes.execute(calls.in_store(calls.increment("n", 1), key="k"))
     if repeated:
         assert world.run(flow) == 1
     else:

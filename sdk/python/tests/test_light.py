@@ -44,7 +44,7 @@ def outcomes(url: str, calls: list[tuple[str, int]], *, awaits: bool, timeout: o
     async def run() -> list[object]:
         async with AsyncOpenClawClient(**options) as awaiting:
             with OpenClawClient(**options) as blocking:
-                assert blocking._core.is_light(url) == _light.HAS_PARSER
+                assert blocking._core.nodes.is_light(url) == _light.HAS_PARSER
                 bucket = AsyncTokenBucket(awaiting, **SLOW) if awaits else TokenBucket(blocking, **SLOW)
                 return [await ask(bucket, *call) for call in calls]
 

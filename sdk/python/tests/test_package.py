@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import ast
+import graphlib
 import subprocess
 import sys
 import sysconfig
@@ -89,3 +91,13 @@ def test_it_installs_and_works(dist: Path, tmp_path: Path, clawd: ClawdProcess, 
         for source in Path(sysconfig.get_path("purelib")).glob(f"{name}*"):
             (Path(site) / source.name).symlink_to(source)
     run(python, "-I", "-W", "error", "-c", TRY, clawd.url, __version__, key)
+
+
+def test_the_modules_of_the_core_import_only_downwards() -> None:
+    imports: dict[str, set[str]] = {}
+    for path in (Path(__file__).parents[1] / "src" / "openclaw_rating").glob("_*.py"):
+        nodes = ast.walk(ast.parse(path.read_text("utf-8")))
+        relative = [node for node in nodes if isinstance(node, ast.ImportFrom) and node.level]
+        imports[path.stem] = {node.module or name.name for node in relative for name in node.names}
+    order = list(graphlib.TopologicalSorter(imports).static_order())  # A cycle raises an error.
+    assert order.index("_nodes") < order.index("_reports") < order.index("_core")

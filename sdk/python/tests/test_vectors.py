@@ -16,9 +16,10 @@ import pytest
 from openclaw_rating import ConfigurationError, Decision, OpenClawClient, RateLimitError, TokenBucket, usage_of
 from openclaw_rating import _calls as calls
 from openclaw_rating import _holds as holds
-from openclaw_rating._core import Core, retry_after
+from openclaw_rating._core import Core
 from openclaw_rating._literal import number, seconds
 from openclaw_rating._local import LocalBuckets, Seen, per_second
+from openclaw_rating._messages import retry_after
 from openclaw_rating._models import Beside, InlinePolicy
 from openclaw_rating._settings import Settings, _urls, secret
 from openclaw_rating._usage import generated_bytes
@@ -52,8 +53,8 @@ def test_remedies(case: dict[str, Any]) -> None:
     core = Core(Settings(("http://127.0.0.1:1",)))
     response = httpx2.Response(case["status"], headers=case.get("headers"))
     call = calls.Call("GET", "/", lambda _: None, repeatable=case["repeatable"])
-    error = core._status_error(call, response)
-    assert core._remedy(call, response, error, core.endpoints.all[0]) == case["remedy"]
+    error = core.nodes._status_error(call, response)
+    assert core.nodes._remedy(call, response, error, core.endpoints.all[0]) == case["remedy"]
 
 
 @each("durations")

@@ -16,6 +16,7 @@ from ._bound import priced
 from ._errors import ConfigurationError, UpstreamError
 from ._feedback import status_of
 from ._flow import Close, Flow, Send
+from ._held import Held
 from ._local import SECOND
 from ._models import Completion, InlinePolicy, PricedCall, TokenUsage, UsageEvent
 from ._observe import ModelCall
@@ -206,7 +207,7 @@ def _text(message: Any) -> str:
 class Meter:
     """Adds up what a call of a model costs, and tells those who want to know when it ends."""
 
-    def __init__(self, core: Core, call: Ask, held: holds.Held | None, progress: Progress) -> None:
+    def __init__(self, core: Core, call: Ask, held: Held | None, progress: Progress) -> None:
         self._core = core
         self._call = call
         self._started = core.now()

@@ -38,14 +38,14 @@ class Driver:
         self._http: Http = http_client or connect(core.settings.tls)
         self._inherited: list[Http | Light] = []
         self._reset()
-        core.follow = self.follow
-        core.wake, core.forked = self.wake, self._forked
+        core.pools.follow = self.follow
+        core.nodes.wake, core.forked = self.wake, self._forked
         core.leases.send = lambda request: self._http.send(request)
 
     def _reset(self) -> None:
         self._light = Light(self._core.settings.tls)
         if self._given is None:
-            self._core.is_light = self._light.reaches
+            self._core.nodes.is_light = self._light.reaches
         self._lock = threading.Lock()
         self._woken = threading.Event()
         self._thread: threading.Thread | None = None
@@ -170,13 +170,13 @@ class AsyncDriver:
         self._task: asyncio.Task[None] | None = None
         self._turns: dict[asyncio.Task[None], Turn] = {}
         self._closed = False
-        core.follow = self.follow
-        core.wake, core.forked = self.wake, self._leave_loop
+        core.pools.follow = self.follow
+        core.nodes.wake, core.forked = self.wake, self._leave_loop
         core.leases.send = self._send_from_thread
         self._for_thread: Http | None = None
         self._light = AsyncLight(core.settings.tls)
         if http_client is None:
-            core.is_light = lambda url: self._light.reaches(url)
+            core.nodes.is_light = lambda url: self._light.reaches(url)
 
     def _send_from_thread(self, request: httpx2.Request) -> httpx2.Response:
         if self._given is not None and self._loop is not None:

@@ -7,11 +7,11 @@ kept of money in an outage is therefore told to nobody until it is known what wa
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Literal
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
 
 from . import _calls as calls
-from ._core import need_of, never_allowed
+from ._core import never_allowed
 from ._errors import (
     AboveLimitError,
     APIConnectionError,
@@ -22,20 +22,20 @@ from ._errors import (
     NotFoundError,
     RateLimitError,
 )
+from ._fallback import need_of
 from ._flow import Pause
+from ._held import Held
 from ._local import SECOND, Need, nanos
-from ._models import NEW_CLASSES, Beside, Decision, PricedCall, Settlement, TokenUsage
+from ._models import Beside, PricedCall, Settlement, TokenUsage
 from ._observe import log
 from ._slots import Slot, slot_of
 from ._turns import Turn, kind_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from ._core import Core
     from ._flow import Flow
     from ._local import BucketKey
-    from ._models import JSON, Estimate, InlinePolicy, UsageEvent
+    from ._models import Estimate, InlinePolicy, UsageEvent
     from ._usage import Progress
 
 HOLDS = "holds"
@@ -47,54 +47,6 @@ WAIT_FOR_POOL = 5.0
 
 WAIT_FOR_HOLDS = 60
 """Seconds that a call waits if only the upper bounds of open calls keep it from a strict limit."""
-
-
-@dataclass
-class Held:
-    """One reservation.
-
-    Attributes:
-        kind: a hold of a node; or consumption that a node knows of; or that none knows of yet; or that none is told of
-            before it is settled.
-        beside: what was kept beside tokens.
-        used: the total said so far by settling in parts.
-        noted: how much of it those who watch were told of.
-        settlement: the outcome, once it is final.
-        classes: tells the classes of the tokens that were used until now, where they are known.
-        call: the call of a model that is billed when the reservation is settled.
-        priced: how the node has priced that call.
-        need: what was taken from the limits in this process beside the tokens, while no node answered.
-    """
-
-    key: BucketKey
-    tokens: int
-    decision: Decision
-    kind: Literal["hold", "node", "local", "untold"]
-    id: str | None = None
-    beside: Beside | None = None
-    used: int = 0
-    noted: int = 0
-    settlement: Settlement | None = None
-    classes: Callable[[], TokenUsage | None] | None = None
-    call: Progress | None = None
-    priced: JSON | None = None
-    need: Need | None = None
-
-    def billed(self, used: int) -> UsageEvent | None:
-        """The usage of the call, unless it has used no tokens."""
-        event = self.call.event(self.key[0]) if self.call and used else None
-        unknown: JSON = {} if self.priced else dict.fromkeys(NEW_CLASSES, 0)
-        return event and replace(event, **unknown)
-
-    def names(self) -> JSON | None:
-        """What a node that has priced the call needs to find the price of its usage."""
-        return self.call.names() if self.call and self.priced else None
-
-    def classes_of(self, used: int) -> TokenUsage | None:
-        """The classes with which to settle the tokens. An agent with a single bucket has no limit that needs them."""
-        kept = self.beside and self.beside.classes
-        found = self.classes() if self.classes else kept
-        return found if found and 0 < found.total <= used and (kept or self.decision.limits) else None
 
 
 def reserve(
@@ -114,7 +66,7 @@ def reserve(
     if estimate is not None:
         tokens = estimate.most
     if core.ledger.owed(key):
-        yield from core.pay_first(key, tokens)
+        yield from core.reports.pay_first(key, tokens)
     if not core.ledger.owed(key) and core.endpoints.usable() and not _lacks_holds(core, policy):
         held = yield from _reserve_at_node(core, key, tokens, ttl_seconds, beside, estimate, wait_ms)
         if held is not None:
@@ -174,7 +126,7 @@ def reserve_call(
             if decision is None or core.now() > deadline:
                 raise
             soon = denial.retry_after is not None and denial.retry_after <= WAIT_FOR_POOL
-            if decision.cause == "rate" and soon and kind_of(agent, call) in core.pooled:
+            if decision.cause == "rate" and soon and kind_of(agent, call) in core.pools.kinds:
                 pause = denial.retry_after or pause
             elif decision.cause != "holds" or not decision.strict:
                 raise
@@ -191,11 +143,11 @@ def _reserve_in_turn(
 ) -> Flow[Held]:
     """A call in a pool waits for its turn without a hold. The first hold of its kind tells that there is a pool."""
     held = None
-    if kind_of(agent, call) not in core.pooled:
+    if kind_of(agent, call) not in core.pools.kinds:
         held = yield from reserve(core, agent, call.most, policy, CALL_SECONDS, estimate=call)
         if not (held.priced or {}).get("pool"):
             return held
-    turn = Turn(core, agent, call, progress)
+    turn = Turn(core.pools, agent, call, progress)
     try:
         if held is not None and not (yield from turn.is_due()):
             yield from cancel(core, held)
@@ -220,7 +172,7 @@ def _end(core: Core, held: Held, used: int, money: str | None = None) -> None:
         held.need = None
         cost = (need.money or 0) * used // held.tokens if money is None else nanos(money)
         spent = Need(need.requests, 0, cost, held.classes() if held.classes else need.classes)
-        core.local.settle(held.key, (held.tokens, need), (used, spent), core.now())
+        core.fallback.local.settle(held.key, (held.tokens, need), (used, spent), core.now())
     if held.call is not None and held.call.turn is not None:
         held.call.turn.end(held.call.classes() if used else TokenUsage())
 
@@ -233,7 +185,7 @@ def _told_later(beside: Beside | None, estimate: Estimate | PricedCall | None) -
 def _need_of_call(core: Core, call: PricedCall, tokens: int) -> Need:
     """Only a node has prices. A token is assumed to cost what it did in the last hold for the model."""
     prompt = min(call.call.get("input_tokens", 0), tokens)
-    last = ("0", 1) if call.call.get("free") else core.prices.get(call.call.get("model", ""))
+    last = ("0", 1) if call.call.get("free") else core.fallback.prices.get(call.call.get("model", ""))
     money = None if last is None else nanos(last[0]) * tokens // last[1]
     return Need(slots=1, money=money, classes=TokenUsage(prompt, tokens - prompt))
 
@@ -245,7 +197,7 @@ def _reserve_here(
     started = core.now()
     need = _need_of_call(core, estimate, tokens) if isinstance(estimate, PricedCall) else need_of(beside, slots=1)
     need = need._replace(requests=need_of(beside).requests)
-    decision = core.without_node(key, tokens, told_later=True, need=need)
+    decision = core.fallback.decide(key, tokens, told_later=True, need=need)
     core.note_decision(decision, started)
     if not decision.allowed:
         raise RateLimitError.of(decision)
@@ -253,7 +205,7 @@ def _reserve_here(
 
 
 def _lacks_holds(core: Core, policy: InlinePolicy | None) -> bool:
-    return core.lacks(HOLDS) or (policy is not None and core.lacks(HOLDS_WITH_POLICY))
+    return core.nodes.lacks(HOLDS) or (policy is not None and core.nodes.lacks(HOLDS_WITH_POLICY))
 
 
 def _reserve_at_node(
@@ -272,7 +224,7 @@ def _reserve_at_node(
     call.wait_ms = wait_ms
     started = core.now()
     try:
-        answer = yield from core.execute(call, at_once=core.settings.on_unavailable != "raise")
+        answer = yield from core.nodes.execute(call, at_once=core.settings.on_unavailable != "raise")
     except FeatureUnavailableError:
         return None
     except AboveLimitError as exc:
@@ -281,15 +233,15 @@ def _reserve_at_node(
     except BadRequestError as exc:
         if policy is None or not (exc.field or "").startswith("policy"):
             raise
-        core.note_lack(HOLDS_WITH_POLICY)
+        core.nodes.note_lack(HOLDS_WITH_POLICY)
         return None
     except (APIConnectionError, InternalServerError):
         # A hold whose answer got lost ends by itself; what is granted instead is decided without a node.
         if core.settings.on_unavailable == "raise":
             raise
         return _reserve_here(core, key, max(tokens, 1), beside, estimate) if _told_later(beside, estimate) else None
-    decision = core.heard(answer.decision, agent, beside)
-    core.note_level(decision, key, answer.quota)
+    decision = core.fallback.remember(answer.decision, agent, beside)
+    core.fallback.note_level(decision, key, answer.quota)
     core.note_decision(decision, started)
     if not decision.allowed:
         raise RateLimitError.of(decision)
@@ -297,9 +249,9 @@ def _reserve_at_node(
     if answer.lease_seconds:
         core.leases.keep(held, answer.lease_seconds)
     if isinstance(estimate, PricedCall) and answer.priced and float(answer.priced.get("money", 0)):
-        if len(core.prices) >= core.settings.max_local_keys:
-            core.prices.clear()
-        core.prices[estimate.call.get("model", "")] = answer.priced["money"], max(decision.tokens, 1)
+        if len(core.fallback.prices) >= core.settings.max_local_keys:
+            core.fallback.prices.clear()
+        core.fallback.prices[estimate.call.get("model", "")] = answer.priced["money"], max(decision.tokens, 1)
     return held
 
 
@@ -360,13 +312,13 @@ def _settlement(
 def _report_settlement(core: Core, held: Held, call: calls.Call[Settlement], usage: UsageEvent | None) -> None:
     """Have a final settlement repeated until it is answered."""
     call.instead = lambda status: _count_without_hold(core, held, usage, status)
-    core.report(call)
+    core.reports.add(call)
 
 
 def _count_without_hold(core: Core, held: Held, usage: UsageEvent | None, status: int) -> None:
     """A node up to 0.7.0 refuses a settlement without its hold. The usage is then billed under the same ID."""
     if status == 404 and held.used:  # The consumption was lost together with the hold.
-        core.owe(held.key, held.used)
+        core.reports.owe(held.key, held.used)
     _bill(core, usage and replace(usage, event_id=held.id or ""))
 
 
@@ -376,7 +328,7 @@ def _settle_hold(
     call = _settlement(held, used, money, usage, final=final)
     pending = Settlement(used, state="settled" if final else "open", pending=True)
     try:
-        return (yield from core.execute(call, at_once=True))
+        return (yield from core.nodes.execute(call, at_once=True))
     except (APIConnectionError, InternalServerError, RateLimitError) as exc:
         if final:
             _report_settlement(core, held, call, usage)
@@ -400,16 +352,16 @@ def _settle_hold(
 
 def _bill(core: Core, usage: UsageEvent | None) -> None:
     """Report usage that no settlement takes along."""
-    if usage is not None and not core.lacks("usage"):
-        core.report(calls.bill(usage))
+    if usage is not None and not core.nodes.lacks("usage"):
+        core.reports.add(calls.bill(usage))
 
 
 def charge(core: Core, key: BucketKey, tokens: int, usage: UsageEvent | None) -> None:
     """Report a call for which nothing was kept. Only a stored policy has limits of money, which its usage consumes."""
-    if usage is not None and key[1] is None and not core.lacks("usage"):
+    if usage is not None and key[1] is None and not core.nodes.lacks("usage"):
         _bill(core, replace(usage, consume=True))
     else:
-        core.owe(key, tokens)
+        core.reports.owe(key, tokens)
         _bill(core, usage)
 
 
@@ -420,13 +372,13 @@ def _tell(core: Core, held: Held, used: int, money: str | None, usage: UsageEven
     if beside is not None:
         money = beside.money if money is None and usage is None else money
         beside = replace(beside, money=money, classes=held.classes_of(used))
-    if usage is not None and money is None and policy is None and not core.lacks("usage"):
+    if usage is not None and money is None and policy is None and not core.nodes.lacks("usage"):
         # The node knows the price, and takes it from the limits with the tokens.
         session = None if beside is None else beside.session
         _bill(core, replace(usage, consume=True, session=session))
     else:
         tokens = max(used, 1)
-        core.report(calls.consume(agent, tokens, policy, beside=beside), [(held.key, tokens)])
+        core.reports.add(calls.consume(agent, tokens, policy, beside=beside), [(held.key, tokens)])
         _bill(core, usage)
     return Settlement(used, max(0, held.tokens - used), max(0, used - held.tokens), pending=True, money=money)
 
@@ -435,7 +387,7 @@ def _correct(core: Core, held: Held, used: int) -> Flow[Settlement]:
     """Make consumption of the estimate consumption of what was used."""
     back = held.tokens - used
     if back < 0:
-        core.owe(held.key, -back)
+        core.reports.owe(held.key, -back)
         return Settlement(used, overrun=-back, pending=True)
     pending = held.kind == "local"
     if back and pending:
@@ -443,13 +395,13 @@ def _correct(core: Core, held: Held, used: int) -> Flow[Settlement]:
     if back:
         call = calls.refund(held.key[0], back, held.key[1])
         try:
-            yield from core.execute(call, at_once=True)
+            yield from core.nodes.execute(call, at_once=True)
         except APIConnectionError as exc:
             if not exc.maybe_done:
-                core.report(call)
+                core.reports.add(call)
             pending = True
         except InternalServerError:
-            core.report(call)
+            core.reports.add(call)
             pending = True
     return Settlement(used, returned=held.tokens - used, pending=pending)
 
@@ -470,7 +422,7 @@ def cancel(core: Core, held: Held) -> Flow[None]:
     call = calls.cancel(held.id or "")
     held.settlement = Settlement(0, held.tokens, state="cancelled")
     try:
-        yield from core.execute(call, at_once=True)
+        yield from core.nodes.execute(call, at_once=True)
     except (APIConnectionError, InternalServerError):
         _report_cancellation(core, held)
     except NotFoundError:
@@ -504,12 +456,12 @@ def abandon(core: Core, held: Held, used: int | None = None, usage: UsageEvent |
     elif held.kind == "hold":
         call = calls.cancel(held.id or "")
     elif used > held.tokens:
-        core.owe(held.key, used - held.tokens)
+        core.reports.owe(held.key, used - held.tokens)
     elif used < held.tokens and held.kind != "untold":
         back = held.tokens - used
         if held.kind == "local":
             back -= core.ledger.forgive(held.key, back)
         call = calls.refund(held.key[0], back, held.key[1]) if back else None
     if call is not None:
-        core.report(call)
+        core.reports.add(call)
     held.settlement = Settlement(used, max(0, held.tokens - used), max(0, used - held.tokens), pending=True)

@@ -20,9 +20,9 @@ from ._observe import log
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from ._core import Core
     from ._endpoints import Endpoint
-    from ._holds import Held
+    from ._held import Held
+    from ._nodes import Nodes
 
 RENEWALS = 5
 """How often a lease is renewed within its lifetime."""
@@ -55,8 +55,8 @@ class Leases:
         send: sends a request from the thread; the driver sets it.
     """
 
-    def __init__(self, core: Core) -> None:
-        self._core = core
+    def __init__(self, nodes: Nodes) -> None:
+        self._nodes = nodes
         self.send: Callable[[httpx2.Request], httpx2.Response] | None = None
         self.after_fork()
 
@@ -69,7 +69,7 @@ class Leases:
 
     def keep(self, held: Held, seconds: int) -> None:
         """Renew a hold until `end`."""
-        now = self._core.now()
+        now = self._nodes.now()
         with self._lock:
             self._leases[held.id or ""] = _Lease(weakref.ref(held), seconds, now, now)
             if self._thread is None:
@@ -98,9 +98,9 @@ class Leases:
 
     def renew_due(self) -> None:
         """One round. A node that fails is not asked again in it."""
-        endpoints = sorted(self._core.endpoints.all, key=lambda one: one.open)
+        endpoints = sorted(self._nodes.endpoints.all, key=lambda one: one.open)
         for hold_id, lease in self._leases.copy().items():
-            now = self._core.now()
+            now = self._nodes.now()
             if lease.is_abandoned(now):
                 self.end(hold_id)
             while endpoints and hold_id in self._leases and lease.is_due(now):
@@ -116,7 +116,7 @@ class Leases:
         if self.send is None:
             return False
         try:
-            response = self.send(self._core.request(call, endpoint))
+            response = self.send(self._nodes.messages.request(call, endpoint))
         except httpx2.TransportError:
             return False
         if response.status_code in (404, 409, 410):

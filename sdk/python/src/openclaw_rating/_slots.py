@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from ._core import Core
-    from ._holds import Held
+    from ._held import Held
     from ._models import UsageEvent
 
 _current: ContextVar[tuple[Slot, ...]] = ContextVar("openclaw_slots", default=())

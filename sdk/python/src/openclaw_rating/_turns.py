@@ -6,7 +6,7 @@ import math
 import weakref
 from collections.abc import Callable
 from secrets import token_hex
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from . import _calls as calls
 from ._errors import OpenClawError, RateLimitError
@@ -14,10 +14,9 @@ from ._feedback import status_of
 from ._local import SECOND
 
 if TYPE_CHECKING:
-    from ._core import Core
     from ._flow import Flow
     from ._models import JSON, PricedCall, TokenUsage
-    from ._usage import Progress
+    from ._nodes import Nodes
 
 RENEWAL = 2.0
 """Seconds after which a node expects the state of a call again."""
@@ -27,6 +26,29 @@ MOST_HEADERS = 32
 REJECTIONS = (429, 503, 529)
 
 
+class Caller(Protocol):
+    """Reads the answer of a call. The turn ends when the program drops this object."""
+
+    @property
+    def timeout(self) -> object: ...
+    @property
+    def streams(self) -> bool: ...
+
+
+class Pools:
+    """What one client knows about pools.
+
+    Attributes:
+        kinds: the kinds of model calls that are in a pool; see `kind_of`.
+        follow: sends the changes of a turn in the background; the driver sets it.
+    """
+
+    def __init__(self, nodes: Nodes) -> None:
+        self.nodes = nodes
+        self.kinds: set[tuple[str, str, str]] = set()
+        self.follow: Callable[[Turn], None] = lambda _: None
+
+
 class Turn:
     """The state of one call, which goes to a node whenever it changes.
 
@@ -34,8 +56,8 @@ class Turn:
         changed: set by the driver, which sends the changes of a running call in the background.
     """
 
-    def __init__(self, core: Core, agent: str, call: PricedCall, progress: Progress) -> None:
-        self._core = core
+    def __init__(self, pools: Pools, agent: str, call: PricedCall, progress: Caller) -> None:
+        self._pools = pools
         self._agent = agent
         self._progress = weakref.ref(progress)
         self._patience = _seconds_of(progress.timeout)
@@ -49,9 +71,9 @@ class Turn:
             "input_tokens": call.call.get("input_tokens", 0),
         }
         self.changed: Callable[[], object] = lambda: None
-        if len(core.pooled) >= MOST_KINDS:
-            core.pooled.clear()
-        core.pooled.add(self._kind)
+        if len(pools.kinds) >= MOST_KINDS:
+            pools.kinds.clear()
+        pools.kinds.add(self._kind)
 
     @property
     def ended(self) -> bool:
@@ -61,7 +83,7 @@ class Turn:
     def _send(self, wait: float = 0) -> Flow[JSON]:
         """Without a node, a call needs no turn: its hold decides about it."""
         try:
-            return (yield from self._core.execute(calls.turn(self._agent, self._state, wait), at_once=True))
+            return (yield from self._pools.nodes.execute(calls.turn(self._agent, self._state, wait), at_once=True))
         except OpenClawError:
             return {"state": "no_pool"}
 
@@ -72,17 +94,17 @@ class Turn:
 
     def wait(self) -> Flow[None]:
         """Return when the call can start."""
-        began = self._core.now()
+        began = self._pools.nodes.now()
         answer = yield from self._send(min(RENEWAL, self._patience))
         while answer["state"] == "waiting":
-            left = self._patience - (self._core.now() - began) / SECOND
+            left = self._patience - (self._pools.nodes.now() - began) / SECOND
             if left <= 0:
                 raise RateLimitError("the server is busy: the call's timeout has passed in the queue", retry_after=1)
             answer = yield from self._send(min(RENEWAL, left))
         if answer["state"] == "busy":
             raise RateLimitError(answer["detail"], retry_after=answer["retry_after_ms"] / 1000)
         if answer["state"] == "no_pool":
-            self._core.pooled.discard(self._kind)
+            self._pools.kinds.discard(self._kind)
 
     def report(self) -> Flow[bool]:
         """Send the state of a running call. False after its end."""
@@ -100,12 +122,12 @@ class Turn:
     def run(self) -> None:
         """The call starts."""
         self._change(state="running")
-        self._core.follow(self)
+        self._pools.follow(self)
 
     def leave(self) -> None:
         """The call does not take place."""
         self._change(state="ended", input_tokens=0)
-        self._core.follow(self)
+        self._pools.follow(self)
 
     def answered(self, response: Any) -> None:
         """Take in a response of the server. A rejection counts, even if the client repeats the request."""

@@ -53,13 +53,13 @@ def until_granted(core: Core, wait: bool | float | str, attempt: Callable[[int],
     started, left, longest = core.now(), patience, FIRST_WAIT
     while True:
         places = core.waiting_places
-        queued = left > 0 and not core.lacks(QUEUES) and places.acquire(blocking=False)
+        queued = left > 0 and not core.nodes.lacks(QUEUES) and places.acquire(blocking=False)
         try:
             return (yield from attempt(math.ceil(min(left, longest) * 1000) if queued else 0))
         except BadRequestError as refusal:
             if not queued or refusal.field != "wait_ms":
                 raise
-            core.note_lack(QUEUES)
+            core.nodes.note_lack(QUEUES)
             continue
         except RateLimitError as denial:
             decision = denial.decision

@@ -13,6 +13,7 @@ from .. import _holds as holds
 from .._ai import event
 from .._bucket import StreamCost, amount, name_of
 from .._calls import agent_of, covering, held, whole
+from .._held import Held
 from .._literal import seconds
 from .._models import Beside, Decision, Estimate, InlinePolicy, Settlement, TokenUsage, UsageEvent
 from .._waiting import acquire, until_granted
@@ -275,7 +276,7 @@ class Reservation:
         id: the reservation's ID, or None if no node has stored the reservation.
     """
 
-    def __init__(self, client: OpenClawClient, held: holds.Held, model: str | None = None) -> None:
+    def __init__(self, client: OpenClawClient, held: Held, model: str | None = None) -> None:
         self._core = client._core
         self._run = client._driver.run
         self._held = held

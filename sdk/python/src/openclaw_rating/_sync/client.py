@@ -134,7 +134,7 @@ class OpenClawClient:
         self.cluster = ClusterView(self)
 
     def _call(self, call: calls.Call[T]) -> T:
-        return self._driver.run(self._core.execute(call, timeout=self._timeout, max_retries=self._retries))
+        return self._driver.run(self._core.nodes.execute(call, timeout=self._timeout, max_retries=self._retries))
 
     def with_options(
         self, *, timeout: float | httpx2.Timeout | None = None, max_retries: int | None = None

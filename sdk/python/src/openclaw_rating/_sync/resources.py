@@ -267,11 +267,11 @@ class KV(_Resource):
     @property
     def position(self) -> str:
         """What this client has written and seen so far, as text for `after`."""
-        return text_of(self._client._core.session.position)
+        return text_of(self._client._core.nodes.session.position)
 
     def after(self, position: str) -> None:
         """Make later calls see everything that the client with this `position` had written or seen."""
-        self._client._core.session.advance({}, position)
+        self._client._core.nodes.session.advance({}, position)
 
     def _store(self, call: calls.Call[T], replicas: int | str | None = None, key: str | None = None) -> T:
         return self._call(calls.in_store(call, replicas, key))
@@ -407,7 +407,7 @@ class KV(_Resource):
         watch = Watch(prefix, last_id, initial=initial)
         again = False
         while True:
-            response = self._client._driver.run(core.open_stream(watch.call(), again=again))
+            response = self._client._driver.run(core.nodes.open_stream(watch.call(), again=again))
             again, cause = True, None
             try:
                 watch.begin(response, core.now())

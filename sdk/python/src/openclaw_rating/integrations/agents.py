@@ -247,5 +247,5 @@ async def claude_query(
     finally:
         hold.abandon(min(sum(steps.values()), hold.tokens))
         for usage_event in bills.values():
-            bucket.client._core.report(bill(usage_event))
+            bucket.client._core.reports.add(bill(usage_event))
         await messages.aclose()  # type: ignore[attr-defined]

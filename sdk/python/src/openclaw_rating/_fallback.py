@@ -1,0 +1,108 @@
+"""Decides while no node answers, from what the nodes said last. Safe for concurrent use."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from fractions import Fraction
+from functools import lru_cache
+
+from . import _calls as calls
+from ._ledger import Ledger
+from ._local import ONE_REQUEST, SECOND, BucketKey, Listed, LocalBuckets, Need, Seen, nanos, per_second
+from ._models import Beside, Decision, Source
+from ._nodes import Nodes
+from ._settings import DEFAULT_SHARE
+
+_QUOTA = re.compile(r";q=(\d+);w=(\d+)")
+
+
+class Fallback:
+    """What one client remembers for an outage, and grants during it."""
+
+    def __init__(self, nodes: Nodes, ledger: Ledger) -> None:
+        self._nodes = nodes
+        self._ledger = ledger
+        self.local = LocalBuckets(nodes.settings.local_share or DEFAULT_SHARE, nodes.settings.max_local_keys)
+        # What a token of each model has last cost in a hold, as the money and the tokens of that hold.
+        self.prices: dict[str, tuple[str, int]] = {}
+        self._stopped: dict[str, str] = {}  # agents, with the reason that the nodes last gave
+
+    def remember(self, decision: Decision, agent: str, beside: Beside | None) -> Decision:
+        """Remember a node's decision for an outage. A stop and a strict limit last until a node says otherwise."""
+        if decision.reason and len(self._stopped) < self._nodes.settings.max_local_keys:
+            self._stopped[agent] = decision.reason
+        elif not decision.reason and self._stopped:
+            self._stopped.pop(agent, None)
+        if decision.strict or decision.allowed:  # a denial need not list the limits
+            self.local.note_mode(agent, in_session=bool(beside and beside.session), strict=decision.strict)
+        return decision
+
+    def note_level(self, decision: Decision, key: BucketKey, quota: str) -> None:
+        """Remember for an outage what a bucket has left. `quota` is the field RateLimit-Policy of the answer."""
+        if decision.limits and "unit" in decision.limits[0]:
+            self.local.observe(key, Listed(decision.limits, self._nodes.now()))
+            return
+        if '"holds"' in quota:  # The number of open holds says nothing about tokens.
+            return
+        rate = _rate_of(quota) if key[1] is None else per_second(key[1])
+        if rate is not None:
+            self.local.observe(key, Seen(decision.remaining, decision.limit, rate, self._nodes.now()))
+
+    def decide(
+        self,
+        key: BucketKey,
+        tokens: int,
+        call: calls.Call[Decision] | None = None,
+        *,
+        told_later: bool = False,
+        need: Need = ONE_REQUEST,
+    ) -> Decision:
+        """Decide without a node. `call` is a question whose answer got lost: it is reported by asking it again.
+
+        With `told_later`, the caller reports the tokens when it knows their number.
+        """
+        agent, mode = key[0], self._nodes.settings.on_unavailable
+        if reason := self._stopped.get(agent):
+            return replace(self._denial(agent, tokens, "local"), reason=reason)
+        if self.local.is_strict(agent):
+            return replace(self._denial(agent, tokens, "local"), strict=True)
+        if mode == "deny":
+            return self._denial(agent, tokens, "deny")
+        if need.slots and self._ledger.is_full:  # The bill of the reservation would have no room.
+            return self._denial(agent, tokens, "local" if mode == "local" else "allow")
+        now = self._nodes.now()
+        limit = remaining = 0
+        if mode == "local":
+            verdict = self.local.take(key, tokens, now, need)
+            limit, remaining = verdict.limit, verdict.remaining
+            if not verdict.allowed:
+                wait = None if verdict.wait is None else verdict.wait / SECOND
+                return self._denial(agent, tokens, "local", limit, remaining, wait)
+        kept = told_later or (call is not None and self._ledger.add(call, [(key, tokens)]))
+        if not kept and not self._ledger.owe(key, tokens):  # what cannot be reported later must not be granted now
+            self.local.give(key, tokens, now, need)
+            return self._denial(agent, tokens, "local" if mode == "local" else "allow")
+        self._nodes.wake()
+        return Decision(True, agent, tokens, limit, remaining, 0.0, None, "local" if mode == "local" else "allow")
+
+    def _denial(
+        self, agent: str, tokens: int, source: Source, limit: int = 0, remaining: int = 0, wait: float | None = None
+    ) -> Decision:
+        if wait is None and (probe := self._nodes.endpoints.next_probe()) is not None:
+            wait = max(0.0, (probe - self._nodes.now()) / SECOND)
+        return Decision(False, agent, tokens, limit, remaining, wait, None, source)
+
+
+def need_of(beside: Beside | None, slots: int = 0) -> Need:
+    """What a call takes from the limits beside its tokens, while no node answers."""
+    if beside is None:
+        return Need(slots=slots)
+    return Need(1 if beside.requests is None else beside.requests, slots, nanos(beside.money or 0), beside.classes)
+
+
+@lru_cache(maxsize=1024)
+def _rate_of(quota: str) -> Fraction | None:
+    """The refill per second in a field RateLimit-Policy."""
+    found = _QUOTA.search(quota)
+    return Fraction(int(found[1]), max(1, int(found[2]))) if found else None
