@@ -20,8 +20,9 @@ const probePause = time.Second
 type addresses struct {
 	urls []string
 
-	mu     sync.Mutex
-	failed map[string]failure
+	mu      sync.Mutex
+	failed  map[string]failure
+	checked map[string]time.Time // when a caller's deadline last caused a probe
 }
 
 type failure struct {
@@ -83,6 +84,49 @@ func (t *transport) pick(tried []string) string {
 func (t *transport) probe(ctx context.Context, base string) {
 	_, err := t.exchange(ctx, call{method: http.MethodGet, path: "/readyz", base: base})
 	t.noteOutcome(base, err)
+}
+
+// ownDeadline is the key of a deadline that the client itself has set in a context.
+type ownDeadline struct{}
+
+// withOwnDeadline bounds the wait for a node. Unlike a caller's deadline, it counts against the node.
+func withOwnDeadline(ctx context.Context, deadline time.Time) (context.Context, context.CancelFunc) {
+	return context.WithDeadline(context.WithValue(ctx, ownDeadline{}, deadline), deadline)
+}
+
+// isPastCallersDeadline reads the clock, because a dial can time out before ctx.Err says so.
+func isPastCallersDeadline(ctx context.Context) bool {
+	deadline, bounded := ctx.Deadline()
+	own, _ := ctx.Value(ownDeadline{}).(time.Time)
+	return bounded && !deadline.Equal(own) && !time.Now().Before(deadline)
+}
+
+// noteAttempt is noteOutcome for a request with the context of a caller. The caller's deadline says
+// nothing about the node. But all deadlines may be shorter than the timeout, so a probe decides.
+func (t *transport) noteAttempt(ctx context.Context, base string, err error) {
+	switch {
+	case err != nil && errors.Is(ctx.Err(), context.Canceled): // err may be any cause of the caller.
+	case err != nil && isPastCallersDeadline(ctx):
+		t.checkSoon(base)
+	default:
+		t.noteOutcome(base, err)
+	}
+}
+
+// checkSoon has a node probed, at most once in a probePause.
+func (t *transport) checkSoon(base string) {
+	a := &t.addresses
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if time.Since(a.checked[base]) < probePause {
+		return
+	}
+	a.checked[base] = time.Now()
+	t.background.start(func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, probePause)
+		defer cancel()
+		t.probe(ctx, base)
+	})
 }
 
 // noteOutcome remembers what the result of a request says about the health of its node.

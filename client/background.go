@@ -111,8 +111,12 @@ func (b *background) finish(r report, again bool) {
 }
 
 // Close waits until the nodes have answered all settlements that the client still repeats, or until
-// ctx ends. It then stops renewing holds. The error says how many reports are lost.
+// ctx ends. Open holds get the rest of their five minutes, and are no longer renewed. The error says
+// how many reports are lost.
 func (c *Client) Close(ctx context.Context) error {
+	if err := c.Holds.handOver(ctx); err != nil {
+		slog.WarnContext(ctx, "clawd cannot hand over its holds", "error", err)
+	}
 	b := &c.t.background
 	b.mu.Lock()
 	drained := b.drained

@@ -100,8 +100,9 @@ func New(baseURL string, o Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &transport{opts: o.withDefaults(), ownsHTTPClient: o.HTTPClient == nil}
-	t.addresses = addresses{urls: urls, failed: make(map[string]failure)}
+	t := &transport{opts: o.withDefaults()}
+	t.ownsHTTPClient = o.HTTPClient == nil && t.opts.HTTPClient.Transport != nil
+	t.addresses = addresses{urls: urls, failed: make(map[string]failure), checked: make(map[string]time.Time)}
 	t.background.ctx, t.background.stop = context.WithCancel(context.Background())
 	return &Client{
 		Agents:   &Agents{t},
@@ -147,7 +148,11 @@ func parseBase(raw string) (string, error) {
 func (c *Client) Options() Options { return c.t.opts }
 
 func newHTTPClient() *http.Client {
-	tr := http.DefaultTransport.(*http.Transport).Clone()
+	tr, isPlain := http.DefaultTransport.(*http.Transport)
+	if !isPlain { // A tracer or a mock has replaced it, and must see each call.
+		return &http.Client{}
+	}
+	tr = tr.Clone()
 	tr.MaxIdleConns = 64
 	tr.MaxIdleConnsPerHost = 64
 	tr.HTTP2 = &http.HTTP2Config{SendPingTimeout: 15 * time.Second} // all calls share a connection, which may die silently

@@ -170,7 +170,7 @@ func (m *middleware) ask(ctx context.Context, agent string, tokens int64) (HoldD
 		if m.Reserve {
 			return m.reserve(ctx, deadline, agent, tokens)
 		}
-		bounded, cancel := context.WithDeadline(ctx, deadline)
+		bounded, cancel := withOwnDeadline(ctx, deadline)
 		defer cancel()
 		d, err := m.client.Agents.ConsumeAmounts(bounded, agent, ConsumeRequest{Tokens: &tokens, Policy: m.Limit})
 		return HoldDecision{Decision: d}, err
@@ -186,7 +186,7 @@ func (m *middleware) ask(ctx context.Context, agent string, tokens int64) (HoldD
 // reserve bounds only the request to the node, because the renewals of a hold end with its context.
 func (m *middleware) reserve(ctx context.Context, deadline time.Time, agent string, tokens int64) (HoldDecision, error) {
 	send := func(ctx context.Context, path string, in any) (call, response, error) {
-		ctx, cancel := context.WithDeadline(ctx, deadline)
+		ctx, cancel := withOwnDeadline(ctx, deadline)
 		defer cancel()
 		return m.client.t.decide(ctx, path, in)
 	}

@@ -280,3 +280,18 @@ func TestWatchAcrossRestart(t *testing.T) {
 		}
 	}
 }
+
+func TestAHoldOutlivesItsClient(t *testing.T) {
+	t.Parallel()
+	c, _ := realNode(t, t.TempDir(), "127.0.0.1:0")
+	putPolicy(t, c, planOfThreeLimits)
+	began := time.Now()
+	d, err := c.Holds.Create(t.Context(), "c", client.HoldRequest{Tokens: new(int64(1))})
+	if err := errors.Join(err, c.Close(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	h, err := c.Holds.Get(t.Context(), d.ID)
+	if lifetime := time.UnixMilli(int64(h.ExpiresAt)).Sub(began); lifetime < 299*time.Second {
+		t.Errorf("the hold lasts %v, want five minutes: %v", lifetime, err)
+	}
+}

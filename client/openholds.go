@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -35,6 +36,8 @@ type openHolds struct {
 type openHold struct {
 	agent string
 	used  int64 // reported so far
+	// usualEnd is when a lease would end with the default lifetime. It is zero for other holds.
+	usualEnd time.Time
 }
 
 // oldNodes remembers for a while that a node lacks a feature.
@@ -47,7 +50,7 @@ func (o *oldNodes) seen() bool {
 	return until != nil && time.Now().Before(*until)
 }
 
-func (o *openHolds) add(id, agent string) {
+func (o *openHolds) add(id string, h openHold) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.byID == nil {
@@ -59,7 +62,7 @@ func (o *openHolds) add(id, agent string) {
 		}
 		delete(o.byID, other)
 	}
-	o.byID[id] = openHold{agent: agent}
+	o.byID[id] = h
 }
 
 func (o *openHolds) get(id string) (openHold, bool) {
@@ -119,7 +122,11 @@ func (h *Holds) open(
 		return err
 	})
 	if err == nil && d.Allowed && !in.Sidecar {
-		h.t.open.add(d.ID, agent)
+		own := openHold{agent: agent}
+		if d.LeaseSeconds > 0 {
+			own.usualEnd = time.Now().Add(wire.DefaultHoldSeconds * time.Second)
+		}
+		h.t.open.add(d.ID, own)
 		h.keep(ctx, d.ID, time.Duration(d.LeaseSeconds)*time.Second)
 	}
 	return d, err
@@ -137,6 +144,24 @@ func (h *Holds) keep(work context.Context, id string, lifetime time.Duration) {
 		own, _ := h.t.open.get(id)
 		return h.Renew(ctx, id, own.used, lifetime)
 	})
+}
+
+// handOver gives the open leases the default lifetime, because another program may settle them.
+func (h *Holds) handOver(ctx context.Context) error {
+	o := &h.t.open
+	o.mu.Lock()
+	holds := maps.Clone(o.byID)
+	o.mu.Unlock()
+	for id, own := range holds {
+		left := time.Until(own.usualEnd)
+		if left <= 0 {
+			continue
+		}
+		if _, err := h.Renew(ctx, id, own.used, left); blamesNode(err) {
+			return fmt.Errorf("open holds end with their leases, because no node has extended them: %w", err)
+		}
+	}
+	return nil
 }
 
 // Renew keeps a hold open for another lifetime. used is the total that was reported so far. open is

@@ -48,7 +48,7 @@ func tryEachNode[T any](ctx context.Context, t *transport, c call, once bool, at
 	for {
 		c.base = t.pick(tried)
 		v, err := attempt(ctx, c)
-		t.noteOutcome(c.base, err)
+		t.noteAttempt(ctx, c.base, err)
 		isLast := len(tried)+1 == len(t.addresses.urls) || ctx.Err() != nil
 		if isLast || !isUnanswered(err) {
 			return v, err

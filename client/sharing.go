@@ -66,7 +66,7 @@ func (t *transport) consumeShared(ctx context.Context, agent string, in *Consume
 		err = b.err
 	case <-ctx.Done():
 		err = ctx.Err()
-		t.noteOutcome(b.base, err)
+		t.noteAttempt(ctx, b.base, err)
 	}
 	switch {
 	case err != nil:
