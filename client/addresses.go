@@ -86,30 +86,14 @@ func (t *transport) probe(ctx context.Context, base string) {
 	t.noteOutcome(base, err)
 }
 
-// ownDeadline is the key of a deadline that the client itself has set in a context.
-type ownDeadline struct{}
-
-// withOwnDeadline bounds the wait for a node. Unlike a caller's deadline, it counts against the node.
-func withOwnDeadline(ctx context.Context, deadline time.Time) (context.Context, context.CancelFunc) {
-	return context.WithDeadline(context.WithValue(ctx, ownDeadline{}, deadline), deadline)
-}
-
-// isPastCallersDeadline reads the clock, because a dial can time out before ctx.Err says so.
-func isPastCallersDeadline(ctx context.Context) bool {
-	deadline, bounded := ctx.Deadline()
-	own, _ := ctx.Value(ownDeadline{}).(time.Time)
-	return bounded && !deadline.Equal(own) && !time.Now().Before(deadline)
-}
-
 // noteAttempt is noteOutcome for a request with the context of a caller. The caller's deadline says
 // nothing about the node. But all deadlines may be shorter than the timeout, so a probe decides.
 func (t *transport) noteAttempt(ctx context.Context, base string, err error) {
 	switch {
-	case err != nil && errors.Is(ctx.Err(), context.Canceled): // err may be any cause of the caller.
-	case err != nil && isPastCallersDeadline(ctx):
-		t.checkSoon(base)
-	default:
+	case err == nil || ctx.Err() == nil || hasTimedOut(ctx):
 		t.noteOutcome(base, err)
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		t.checkSoon(base)
 	}
 }
 
@@ -123,7 +107,7 @@ func (t *transport) checkSoon(base string) {
 	}
 	a.checked[base] = time.Now()
 	t.background.start(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, probePause)
+		ctx, cancel := withTimeout(ctx, probePause)
 		defer cancel()
 		t.probe(ctx, base)
 	})

@@ -166,27 +166,27 @@ func (m *middleware) ask(ctx context.Context, agent string, tokens int64) (HoldD
 	if m.Reserve { // The slot of a caller that disconnects now must still be freed.
 		ctx = withRetryKey(context.WithoutCancel(ctx))
 	}
-	attempt := func(deadline time.Time) (HoldDecision, error) {
+	attempt := func(timeout time.Duration) (HoldDecision, error) {
 		if m.Reserve {
-			return m.reserve(ctx, deadline, agent, tokens)
+			return m.reserve(ctx, timeout, agent, tokens)
 		}
-		bounded, cancel := withOwnDeadline(ctx, deadline)
+		bounded, cancel := withTimeout(ctx, timeout)
 		defer cancel()
 		d, err := m.client.Agents.ConsumeAmounts(bounded, agent, ConsumeRequest{Tokens: &tokens, Policy: m.Limit})
 		return HoldDecision{Decision: d}, err
 	}
 	start := time.Now()
-	d, err := attempt(start.Add(m.Timeout / 2))
+	d, err := attempt(m.Timeout / 2)
 	if isUnanswered(err) && !errors.Is(err, ErrUnreachable) {
-		return attempt(start.Add(m.Timeout))
+		return attempt(max(m.Timeout-time.Since(start), m.Timeout/2))
 	}
 	return d, err
 }
 
 // reserve bounds only the request to the node, because the renewals of a hold end with its context.
-func (m *middleware) reserve(ctx context.Context, deadline time.Time, agent string, tokens int64) (HoldDecision, error) {
+func (m *middleware) reserve(ctx context.Context, timeout time.Duration, agent string, tokens int64) (HoldDecision, error) {
 	send := func(ctx context.Context, path string, in any) (call, response, error) {
-		ctx, cancel := withOwnDeadline(ctx, deadline)
+		ctx, cancel := withTimeout(ctx, timeout)
 		defer cancel()
 		return m.client.t.decide(ctx, path, in)
 	}

@@ -71,7 +71,7 @@ func (s *requestSlot) releaseLocallyLocked() {
 }
 
 func (s *requestSlot) settle(with Settlement) error {
-	ctx, cancel := withOwnDeadline(context.Background(), time.Now().Add(s.middleware.Timeout))
+	ctx, cancel := withTimeout(context.Background(), s.middleware.Timeout)
 	defer cancel()
 	_, err := s.middleware.client.Holds.SettleWith(ctx, s.id, with)
 	if errors.Is(err, ErrPending) {

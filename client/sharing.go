@@ -65,7 +65,7 @@ func (t *transport) consumeShared(ctx context.Context, agent string, in *Consume
 	case <-b.done:
 		err = b.err
 	case <-ctx.Done():
-		err = ctx.Err()
+		err = asTimeout(ctx, ctx.Err())
 		t.noteAttempt(ctx, b.base, err)
 	}
 	switch {

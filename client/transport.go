@@ -73,7 +73,7 @@ func (t *transport) do(ctx context.Context, c call) (response, error) {
 func (t *transport) exchange(ctx context.Context, c call) (response, error) {
 	if !c.slow {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, t.opts.Timeout+c.patience)
+		ctx, cancel = withTimeout(ctx, t.opts.Timeout+c.patience)
 		defer cancel()
 	}
 	resp, err := t.attempt(ctx, c)
@@ -83,7 +83,7 @@ func (t *transport) exchange(ctx context.Context, c call) (response, error) {
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes+1))
 	if err != nil {
-		return response{}, c.wrap(err)
+		return response{}, c.wrap(asTimeout(ctx, err))
 	}
 	if len(body) > maxAnswerBytes {
 		return response{}, fmt.Errorf("%s %s: the response exceeds %d bytes", c.method, c.path, maxAnswerBytes)
@@ -190,9 +190,9 @@ func (t *transport) send(ctx context.Context, c call, after position) (*http.Res
 	resp, err := t.opts.HTTPClient.Do(req)
 	if err != nil {
 		if notConnected(err) {
-			return nil, fmt.Errorf("%w: %w", ErrUnreachable, withoutURL(err))
+			return nil, fmt.Errorf("%w: %w", ErrUnreachable, asTimeout(ctx, withoutURL(err)))
 		}
-		return nil, c.wrap(withoutURL(err))
+		return nil, c.wrap(asTimeout(ctx, withoutURL(err)))
 	}
 	if reached := resp.Header.Get(wire.HeaderPosition); reached != "" && t.opts.KVSession != SessionOff {
 		t.session.advance(after, reached)

@@ -43,7 +43,7 @@ func (t *transport) decideWithin(ctx context.Context, path string, wait time.Dur
 		return c, response{}, err
 	}
 	c.header, c.body = withHeader(nil, "Content-Type", wire.ContentTypeJSON), body
-	ctx, cancel := withOwnDeadline(ctx, time.Now().Add(wait+t.opts.Timeout))
+	ctx, cancel := withTimeout(ctx, wait+t.opts.Timeout)
 	defer cancel()
 	r, err := t.do(ctx, c)
 	return c, r, err
