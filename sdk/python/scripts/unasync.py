@@ -20,6 +20,7 @@ RULES = [
     (r"\bawait ", ""),
     (r"\b__aenter__\b", "__enter__"),
     (r"\b__aexit__\b", "__exit__"),
+    (r"\b_drive_async\b", "_drive"),
     (r"\baclose\b", "close"),
     (r"\baiter_(lines|bytes)\b", r"iter_\1"),
     (r"\bAsync(?=[A-Z])", ""),

@@ -107,16 +107,17 @@ async def test_a_loop_that_ends_ends_what_goes_on_behind_it(key: str) -> None:
     """Also when the cancellation comes together with news: asyncio.wait_for would lose it before Python 3.12."""
     async with AsyncOpenClawClient(base_url="http://127.0.0.1:9") as client:
         await AsyncTokenBucket(client=client, capacity=10).consume(key)
-        driver = client._driver
+        state = client._driver._current()
+        assert state is not None
         await asyncio.sleep(0)
-        task = driver._task
+        task = state.rounds
         assert task is not None
 
         async def pausing() -> bool:
-            return bool(driver._woken._waiters)
+            return bool(state.woken._waiters)
 
         await eventually_async(pausing)
-        driver._woken.set()
+        state.woken.set()
         task.cancel()
         done, _ = await asyncio.wait({task}, timeout=30)
         assert done
@@ -134,16 +135,9 @@ def test_one_client_may_see_several_loops(clawd: ClawdProcess, key: str) -> None
         assert await used(client, key) == 4
         await client.close()
 
-    assert asyncio.run(_closing(client, twice()))
-    assert asyncio.run(_closing(client, twice()))
+    assert asyncio.run(twice())
+    assert asyncio.run(twice())
     asyncio.run(last())
-
-
-async def _closing(client: AsyncOpenClawClient, work: object) -> object:
-    result = await work  # type: ignore[misc]
-    client._driver._light.close()
-    await client._driver._http.aclose()  # sockets of a loop that ends are closed in it
-    return result
 
 
 @pytest.mark.parametrize(

@@ -3,23 +3,32 @@
 from __future__ import annotations
 
 import asyncio
+import gzip
 import random
+import socket
 import socketserver
 import subprocess
 import sys
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 import httpx2
 import pytest
+import uvloop
+import vcr
+from opentelemetry.instrumentation import httpx as otel_httpx
+from opentelemetry.sdk.trace import TracerProvider
+from opentelemetry.sdk.trace.export import SimpleSpanProcessor
+from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
 from openclaw_rating import AsyncOpenClawClient, AsyncTokenBucket, OpenClawClient, OpenClawError, TokenBucket, _light
 from openclaw_rating._flow import Post
+from openclaw_rating._light_async import _Awaiting
 from openclaw_rating.testing import ClawdProcess
 from waiting import PATIENT
 
@@ -71,7 +80,8 @@ def server(*answers: bytes | None) -> Iterator[tuple[str, threading.Event]]:
                 served.set()
                 self.request.recv(1)
                 return
-            self.request.sendall(answer)
+            with suppress(ConnectionError):  # The client may refuse the rest.
+                self.request.sendall(answer)
             self.request.close()
             served.set()
 
@@ -108,6 +118,17 @@ def test_the_same_calls_have_the_same_outcomes(
         pytest.param(HEAD + b"\r\n" + BODY, ALLOWED, id="until the end"),
         pytest.param(b"HTTP/1.1 103 Early Hints\r\n\r\n" + WHOLE, ALLOWED, id="interim"),
         pytest.param(b"HTTP/1.1 403 No\r\nContent-Length: 0\r\n\r\n", "PermissionDeniedError", id="refusal"),
+        pytest.param(HEAD + b"Content-Encoding: gzip\r\n\r\n" + gzip.compress(BODY), ALLOWED, id="compressed"),
+        pytest.param(
+            HEAD + b"Content-Encoding: gzip\r\n" * 2 + b"\r\n" + gzip.compress(gzip.compress(BODY)),
+            ALLOWED,
+            id="repeated field",
+        ),
+        pytest.param(WHOLE + WHOLE.replace(b":8,", b":7,"), ALLOWED, id="two responses"),
+        pytest.param(WHOLE + b"rubbish", ALLOWED, id="bytes after the end"),
+        pytest.param(b"HTTP/1.0 403 No\r\n\r\n", "PermissionDeniedError", id="no body and no length"),
+        pytest.param(b"HTTP/1.1 307 Go\r\nLocation: /b\r\nContent-Length: 0\r\n\r\n", "APIStatusError", id="redirect"),
+        pytest.param(HEAD + b"A: " + b"a" * 300_000 + b"\r\n\r\n" + BODY, "APIConnectionError", id="huge head"),
         pytest.param(WHOLE[:-5], "APIConnectionError", id="cut"),
         pytest.param(b"", "APIConnectionError", id="closed"),
         pytest.param(b"SSH-2.0\r\n\r\n", "APIConnectionError", id="no HTTP"),
@@ -147,7 +168,7 @@ async def test_each_call_on_a_connection_has_its_own_timeout(first: float, secon
     def post(seconds: float) -> Post:
         return Post("http://node", b"", httpx2.Timeout(seconds), 0)
 
-    connection = _light._Awaiting()
+    connection = _Awaiting()
     connection.transport = Mock()
     answered = connection.exchange(post(first))
     connection.get_buffer(-1)[: len(WHOLE)] = WHOLE
@@ -158,6 +179,93 @@ async def test_each_call_on_a_connection_has_its_own_timeout(first: float, secon
     with pytest.raises(httpx2.ReadTimeout):
         await asyncio.wait_for(connection.exchange(post(second)), 60)
     assert time.monotonic() - began > 0.9 * second
+
+
+@pytest.mark.usefixtures("_each_way")
+@pytest.mark.parametrize("awaits", [False, True])
+def test_a_silent_address_of_a_name_costs_no_call(monkeypatch: pytest.MonkeyPatch, awaits: bool) -> None:
+    resolve = socket.getaddrinfo
+
+    def two_addresses(host: str | bytes, *rest: Any, **options: Any) -> list[Any]:
+        hosts = ["127.0.0.2", "127.0.0.1"] if host in ("localhost", b"localhost") else [host]
+        return [found for one in hosts for found in resolve(one, *rest, **options)]
+
+    monkeypatch.setattr(socket, "getaddrinfo", two_addresses)
+    with server(WHOLE) as (url, _), ExitStack() as sockets:
+        silent = "127.0.0.2", _light.target_of(url).port
+        sockets.enter_context(socket.create_server(silent, backlog=0))
+        sockets.enter_context(socket.create_connection(silent))  # The queue is now full, so Linux drops packets.
+        timeout = httpx2.Timeout(60, connect=20 if awaits else 1)
+        assert outcomes(url.replace("127.0.0.1", "localhost"), [("a", 1)], awaits=awaits, timeout=timeout) == [ALLOWED]
+
+
+async def test_a_cancellation_ends_a_call_at_every_step(clawd: ClawdProcess, key: str) -> None:
+    for steps in range(20):
+        async with AsyncOpenClawClient(base_url=clawd.url, timeout=PATIENT) as client:
+            call = asyncio.create_task(AsyncTokenBucket(client).consume(key))
+            for _ in range(steps):
+                await asyncio.sleep(0)
+            was_running = call.cancel()
+            await asyncio.wait([call])
+            assert call.cancelled() == was_running, steps
+
+
+@pytest.mark.usefixtures("_each_way")
+@pytest.mark.parametrize("run", [asyncio.run, uvloop.run], ids=["asyncio", "uvloop"])
+def test_a_connection_that_closes_while_the_loop_is_blocked_costs_no_call(run: Any) -> None:
+    async def twice(url: str, served: threading.Event) -> None:
+        async with AsyncOpenClawClient(base_url=url, timeout=PATIENT, on_unavailable="raise", max_retries=0) as client:
+            assert await AsyncTokenBucket(client).consume("a")
+            assert served.wait(60)
+            assert await AsyncTokenBucket(client).consume("a")
+
+    with server(WHOLE, WHOLE) as (url, served):
+        run(twice(url, served))
+
+
+@pytest.mark.parametrize("run", [asyncio.run, uvloop.run], ids=["asyncio", "uvloop"])
+def test_a_blocked_loop_is_no_failure_of_the_node(clawd: ClawdProcess, key: str, run: Any) -> None:
+    async def stall() -> None:
+        async with AsyncOpenClawClient(base_url=clawd.url, timeout=2, on_unavailable="raise", max_retries=0) as client:
+            calls = []
+            for _ in range(20):  # The pause meets each call at another step.
+                calls.append(asyncio.create_task(AsyncTokenBucket(client, **SLOW).try_consume(key)))
+                await asyncio.sleep(0)
+            asyncio.get_running_loop().call_soon(time.sleep, 2.1)
+            assert sorted(one.remaining for one in await asyncio.gather(*calls)) == list(range(80, 100))
+
+    run(stall())
+
+
+async def test_tracers_and_mocks_see_frequent_calls(
+    clawd: ClawdProcess, bucket: TokenBucket, key: str, tmp_path: Path
+) -> None:
+    async def call_both() -> None:
+        async with AsyncOpenClawClient(base_url=clawd.url, timeout=PATIENT) as awaiting:
+            assert await AsyncTokenBucket(awaiting).consume(key)
+        assert bucket.consume(key)
+
+    await call_both()
+    with vcr.use_cassette(tmp_path / "calls.yaml") as cassette:
+        await call_both()
+        assert len(cassette) == 2
+
+    original = httpx2.HTTPTransport.handle_request
+    with patch.object(httpx2.HTTPTransport, "handle_request", autospec=True, side_effect=original) as mock:
+        assert bucket.consume(key)
+        mock.assert_called_once()
+
+    spans = InMemorySpanExporter()
+    provider = TracerProvider()
+    provider.add_span_processor(SimpleSpanProcessor(spans))
+    tracer = otel_httpx.HTTPX2ClientInstrumentor()  # type: ignore[no-untyped-call]
+    tracer.instrument(tracer_provider=provider)
+    try:
+        await call_both()
+    finally:
+        tracer.uninstrument()
+    assert len(spans.get_finished_spans()) == 2
+    assert bucket._core.nodes.is_light(clawd.url)
 
 
 GREENLETS = """

@@ -269,7 +269,7 @@ def test_a_child_born_in_an_outage_recovers_by_itself(node: ClawdProcess, key: s
         assert bucket.consume(key)
         node.kill()
         assert bucket.try_consume(key).source == "local"
-        client._driver.close()  # no thread while forking
+        client.close()  # no thread while forking
         read, write = os.pipe()
         decided, decides = os.pipe()
         child = os.fork()

@@ -24,6 +24,7 @@ from openclaw_rating import (
     TokenBucket,
 )
 from openclaw_rating.testing import ClawdProcess
+from test_lifetime import sources_after_a_late_patch
 from waiting import PATIENT
 
 
@@ -134,6 +135,22 @@ async def test_awaiting_too(secured: Secured, key: str, monkeypatch: pytest.Monk
     monkeypatch.setenv("SSL_CERT_FILE", str(secured.authority))
     async with AsyncOpenClawClient(base_url=secured.url, timeout=PATIENT) as client:
         assert (await AsyncTokenBucket(client=client, capacity=10).try_consume(key)).source == "node"
+
+
+@pytest.mark.parametrize("variable", ["SSL_CERT_FILE", "OPENCLAW_CA_FILE"])
+def test_gevent_patches_ssl_after_the_fork(secured: Secured, variable: str) -> None:
+    assert sources_after_a_late_patch(OPENCLAW_URL=secured.url, **{variable: str(secured.authority)}) == ["node"]
+
+
+@pytest.mark.parametrize(("name", "source"), [("localhost", "node"), ("other.localhost", "local")])
+async def test_the_certificate_must_have_the_name_and_not_its_address(
+    secured: Secured, key: str, monkeypatch: pytest.MonkeyPatch, name: str, source: str
+) -> None:
+    resolve = socket.getaddrinfo
+    monkeypatch.setattr(socket, "getaddrinfo", lambda _, *rest, **options: resolve("127.0.0.1", *rest, **options))
+    url = secured.url.replace("127.0.0.1", name)
+    async with AsyncOpenClawClient(base_url=url, timeout=PATIENT, ca_file=str(secured.authority)) as client:
+        assert (await AsyncTokenBucket(client, capacity=10).try_consume(key)).source == source
 
 
 def test_nobody_vouches(secured: Secured, key: str) -> None:

@@ -43,8 +43,9 @@ if TYPE_CHECKING:
 
 
 REFRESH_SHARE = 300 * SECOND
-FLUSH_STEP, FLUSH_STEPS = 0.005, 1000
-DRAIN_STEP = 0.05
+FLUSH_STEP = 0.005
+FLUSH_WAIT = 5.0
+"""The most seconds to wait for a request that runs in the background."""
 MAX_WAITING = 64
 """Calls of one client that wait on nodes. Each occupies a connection, and other calls need connections, too."""
 
@@ -211,33 +212,18 @@ class Core:
         nodes = sum(one.state in ("ready", "joining", "failed") for one in cluster.members)
         self.fallback.local.set_share(min(DEFAULT_SHARE, Fraction(1, max(1, nodes))))
 
-    def flush(self) -> Flow[bool]:
+    def flush(self, wait: float = FLUSH_WAIT) -> Flow[bool]:
         """Report everything that is owed, as far as a node can be reached. True when nothing is left."""
         if self.endpoints.usable():
             with suppress(APIConnectionError):
                 yield from self.reports.send_due(None)
             yield from self.report_feedback()
         # What the background is at just now is waited for: it ends with an answer or a timeout.
-        for _ in range(FLUSH_STEPS):
+        for _ in range(int(wait / FLUSH_STEP)):
             if not self.ledger.under_way:
                 break
             yield Pause(FLUSH_STEP)
         return not self.ledger
-
-    def drain(self, seconds: float) -> Flow[None]:
-        """Flush, and wait until the nodes have answered all bills, or until the time is over."""
-        yield from self.flush()
-        for _ in range(int(seconds / DRAIN_STEP)):
-            if not self.ledger.bills:
-                break
-            self.nodes.wake()
-            yield Pause(DRAIN_STEP)
-        else:
-            if self.ledger.bills:
-                log.error("%d calls are not billed: no node has answered within %g s", self.ledger.bills, seconds)
-            return
-        if self.ledger:
-            yield from self.flush()
 
     def note_model_call(self, call: ModelCall, *, pooled: bool = False, status: int | None = None) -> None:
         """Feedback and observers for a call of a model that ended. A pool learns from the call's turn instead."""

@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING
 import httpx2
 
 from . import _calls as calls
+from ._errors import APIStatusError, OpenClawError
+from ._flow import Flow
 from ._local import SECOND
 from ._observe import log
 
@@ -31,6 +33,7 @@ USUAL_SECONDS = 300
 LONGEST_SECONDS = 3600
 """After this long, the program has probably forgotten its reservation."""
 ROUND_SECONDS = 1.0
+ENDED = (404, 409, 410)
 
 
 @dataclass(slots=True)
@@ -39,6 +42,11 @@ class _Lease:
     seconds: int
     opened: int
     renewed: int
+
+    @property
+    def used(self) -> int:
+        held = self.held()
+        return 0 if held is None else held.used
 
     def is_due(self, now: int) -> bool:
         return now - self.renewed >= self.seconds * SECOND // RENEWALS
@@ -72,18 +80,28 @@ class Leases:
         now = self._nodes.now()
         with self._lock:
             self._leases[held.id or ""] = _Lease(weakref.ref(held), seconds, now, now)
-            if self._thread is None:
-                self._thread = threading.Thread(target=self._rounds, name="openclaw-rating-leases", daemon=True)
-                self._thread.start()
+            if self._thread is not None:
+                return
+            thread = threading.Thread(target=self._rounds, name="openclaw-rating-leases", daemon=True)
+            self._thread = thread
+        thread.start()  # With gevent, a start under a lock could block all greenlets.
 
     def end(self, hold_id: str | None) -> None:
         """Stop the renewals of a hold."""
         self._leases.pop(hold_id or "", None)
 
-    def close(self) -> None:
-        """Stop all renewals. The thread ends after its present request."""
+    def hand_over(self) -> Flow[None]:
+        """Stop all renewals, and give the holds their usual lifetime, because another program may settle them."""
         self._closed.set()
+        leases = self._leases.copy()
         self._leases.clear()
+        for hold_id, lease in leases.items():
+            seconds = max(lease.seconds, USUAL_SECONDS - (self._nodes.now() - lease.opened) // SECOND)
+            try:
+                yield from self._nodes.execute(calls.renew(hold_id, lease.used, seconds), at_once=True, max_retries=0)
+            except OpenClawError as error:
+                if not isinstance(error, APIStatusError) or error.status_code not in ENDED:
+                    log.warning("the reservation %s ends within %d s: %s", hold_id, lease.seconds, error)
 
     def _rounds(self) -> None:
         while not self._closed.wait(ROUND_SECONDS):
@@ -111,14 +129,13 @@ class Leases:
 
     def _renew(self, hold_id: str, lease: _Lease, endpoint: Endpoint) -> bool:
         """Returns whether the node has answered."""
-        held = lease.held()
-        call = calls.renew(hold_id, 0 if held is None else held.used, lease.seconds)
+        call = calls.renew(hold_id, lease.used, lease.seconds)
         if self.send is None:
             return False
         try:
             response = self.send(self._nodes.messages.request(call, endpoint))
         except httpx2.TransportError:
             return False
-        if response.status_code in (404, 409, 410):
+        if response.status_code in ENDED:
             self.end(hold_id)
         return response.status_code < 500 or b'"code":"postponed"' in response.content

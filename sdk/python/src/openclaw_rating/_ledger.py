@@ -60,10 +60,10 @@ class Ledger:
         return bool(self._under_way)
 
     @property
-    def bills(self) -> int:
-        """The number of settlements and usage events that no node has answered."""
+    def bills(self) -> list[Call[Any]]:
+        """The settlements and usage events that no node has answered."""
         with self._lock:
-            return sum(report.call.is_bill for report in (*self._calls, *self._under_way))
+            return [report.call for report in (*self._calls, *self._under_way) if report.call.is_bill]
 
     @property
     def is_full(self) -> bool:

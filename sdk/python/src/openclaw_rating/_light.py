@@ -7,8 +7,7 @@ httptools is missing, if they need a proxy, or if a tracer or a mock has replace
 
 from __future__ import annotations
 
-import asyncio
-import math
+import inspect
 import select
 import socket
 import ssl
@@ -17,6 +16,7 @@ import time
 from collections import defaultdict, deque
 from functools import cached_property, lru_cache
 from importlib.util import find_spec
+from pathlib import Path
 from types import FunctionType
 from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
 from urllib.request import getproxies
@@ -26,6 +26,7 @@ import httpx2
 
 from ._http import IDLE_SECONDS, MAX_CONNECTIONS, is_loopback
 
+MAX_HEAD_BYTES = 100 * 1024  # as in httpx2
 HAS_PARSER = find_spec("httptools") is not None  # Some systems have no wheel of it.
 
 if TYPE_CHECKING or HAS_PARSER:
@@ -62,47 +63,68 @@ class Reply(NamedTuple):
     content: bytes
 
 
-class _Connection:
+def _decoded(reply: Reply) -> Reply:
+    """A proxy may compress an answer."""
+    coding = {"content-encoding": reply.headers.pop("content-encoding")}
+    return reply._replace(content=httpx2.Response(reply.status_code, headers=coding, content=reply.content).content)
+
+
+class Connection:
     """The responses on one socket. httptools calls the methods whose names begin with `on_`."""
 
     def __init__(self) -> None:
-        self._parser = httptools.HttpResponseParser(self)
         self._headers: dict[str, str] = {}
         self._body: list[bytes] = []
+        self.on_body = self._body.append
+        self._parser = httptools.HttpResponseParser(self)
+        self._head_bytes: int | None = 0  # None after a complete head
         self._reply: Reply | None = None
         self.descriptor = -1
         self.reusable = False
         self.idle_since = 0.0
 
     def on_header(self, name: bytes, value: bytes) -> None:
-        self._headers[name.decode().lower()] = value.decode("latin-1")
-
-    def on_body(self, part: bytes) -> None:
-        self._body.append(part)
+        field = name.decode().lower()
+        text = value.decode("latin-1")
+        self._headers[field] = f"{self._headers[field]}, {text}" if field in self._headers else text
 
     def on_message_complete(self) -> None:
         status = self._parser.get_status_code()
-        if status >= 200:
+        if self._reply is not None:
+            self.reusable = False  # No call has asked for a second response.
+        elif status >= 200:
             self._reply = Reply(status, self._headers, b"".join(self._body))
             # After an error of a node, a balancer may lead a new connection to another one.
             self.reusable = status < 500 and self._parser.should_keep_alive()
         self._headers = {}
-        self._body = []
+        self._body.clear()
+        self._head_bytes = 0
+
+    def on_headers_complete(self) -> None:
+        self._head_bytes = None
 
     def feed(self, data: bytes) -> Reply | None:
         """Take received bytes, or none at the end of the stream. Returns the response once it is complete."""
         try:
             self._parser.feed_data(data)
         except (httptools.HttpParserError, httptools.HttpParserUpgrade) as exc:
-            raise httpx2.RemoteProtocolError(str(exc)) from exc
+            self.reusable = False
+            if self._reply is None:
+                raise httpx2.RemoteProtocolError(str(exc)) from exc
         if not data:
-            if not self._body or self._headers.keys() & {"content-length", "transfer-encoding"}:
+            if self._head_bytes is not None or self._headers.keys() & {"content-length", "transfer-encoding"}:
                 raise httpx2.RemoteProtocolError("the server disconnected without a complete response")
             self.on_message_complete()
             self.reusable = False
         reply = self._reply
         self._reply = None
-        return reply
+        if reply is not None:
+            return _decoded(reply) if "content-encoding" in reply.headers else reply
+        if self._head_bytes is not None:
+            self._head_bytes += len(data)
+            if self._head_bytes > MAX_HEAD_BYTES:
+                raise httpx2.RemoteProtocolError("the head of the response is too long")
+        return None
 
     def is_usable(self) -> bool:
         """Whether an idle connection is still open. Its socket is readable only if the server has closed it."""
@@ -122,14 +144,16 @@ class _Connection:
         raise NotImplementedError
 
 
-C = TypeVar("C", bound=_Connection)
+C = TypeVar("C", bound=Connection)
 
 
 def _is_original(method: object) -> bool:
-    return type(method) is FunctionType and method.__globals__["__name__"].startswith(("httpx2.", "httpcore2."))
+    """Whether a method is a plain function in a file of the library. Anything else leaves the calls to httpx2."""
+    folders = {Path(inspect.getfile(library)).parent for library in (httpx2, httpcore2)}
+    return type(method) is FunctionType and not folders.isdisjoint(Path(inspect.getfile(method)).parents)
 
 
-class _Pool(Generic[C]):
+class Pool(Generic[C]):
     """The idle connections of one client. A deque needs no lock."""
 
     def __init__(self, tls: ssl.SSLContext | None) -> None:
@@ -137,23 +161,24 @@ class _Pool(Generic[C]):
         self._proxied = bool(getproxies())
         self._idle: defaultdict[str, deque[C]] = defaultdict(deque)
         self._closed = False
-        self._originals: tuple[object, object] = None, None
+        self._methods: tuple[object, object] = None, None
+        self._is_patched = False
 
     @cached_property
     def _tls(self) -> ssl.SSLContext:
-        return self._given_tls or httpx2.create_ssl_context()
+        tls = self._given_tls or httpx2.create_ssl_context()
+        tls.set_alpn_protocols(["http/1.1"])
+        return tls
 
     def reaches(self, url: str) -> bool:
         """Whether the calls to a base URL can do without httpx2."""
         if not HAS_PARSER or (self._proxied and not is_loopback(target_of(url).host)):
             return False
         outer, inner = self._replaceable()
-        if outer is self._originals[0] and inner is self._originals[1]:
-            return True
-        if not (_is_original(outer) and _is_original(inner)):
-            return False
-        self._originals = outer, inner
-        return True
+        if outer is not self._methods[0] or inner is not self._methods[1]:
+            self._is_patched = not (_is_original(outer) and _is_original(inner))
+            self._methods = outer, inner
+        return not self._is_patched
 
     def _replaceable(self) -> tuple[object, object]:
         """The methods that tracers and mocks replace."""
@@ -192,11 +217,12 @@ class _Pool(Generic[C]):
             self._drop_idle(url)
 
 
-def _read_seconds(post: Post) -> float | None:
+def read_seconds(post: Post) -> float | None:
+    """How long the answer may take."""
     return None if post.timeout.read is None else post.timeout.read + post.waits
 
 
-class _Blocking(_Connection):
+class _Blocking(Connection):
     def __init__(self, connected: socket.socket) -> None:
         super().__init__()
         self._socket = connected
@@ -204,7 +230,7 @@ class _Blocking(_Connection):
 
     def exchange(self, post: Post) -> Reply:
         connected = self._socket
-        seconds = _read_seconds(post)
+        seconds = read_seconds(post)
         reply = None
         try:
             if connected.gettimeout() != seconds:
@@ -222,7 +248,7 @@ class _Blocking(_Connection):
         self._socket.close()
 
 
-class Light(_Pool[_Blocking]):
+class Light(Pool[_Blocking]):
     """Light connections that block. Safe for concurrent use."""
 
     def __init__(self, tls: ssl.SSLContext | None) -> None:
@@ -259,121 +285,3 @@ class Light(_Pool[_Blocking]):
         except OSError as exc:
             raise httpx2.ConnectError(str(exc)) from exc
         return _Blocking(connected)
-
-
-class _Awaiting(_Connection, asyncio.BufferedProtocol):
-    transport: asyncio.Transport
-
-    def __init__(self) -> None:
-        super().__init__()
-        self._buffer = memoryview(bytearray(4096))
-        self._waiter: asyncio.Future[Reply] | None = None
-        self._lost = False
-        self._loop = asyncio.get_running_loop()
-        self._deadline = math.inf
-        self._alarm: asyncio.TimerHandle | None = None
-        self._alarm_at = math.inf
-
-    def exchange(self, post: Post) -> asyncio.Future[Reply]:
-        if self._lost:
-            raise httpx2.ReadError("the server has closed the connection")
-        self._waiter = self._loop.create_future()
-        seconds = _read_seconds(post)
-        self._deadline = math.inf if seconds is None else self._loop.time() + seconds
-        # A timer for each call is expensive. So the alarm of an earlier call stays, and moves on when it rings.
-        if self._deadline < self._alarm_at:
-            self._set_alarm(self._deadline)
-        self.transport.write(post.message)
-        return self._waiter
-
-    def _set_alarm(self, at: float) -> None:
-        if self._alarm is not None:
-            self._alarm.cancel()
-        self._alarm = None if at == math.inf else self._loop.call_at(at, self._ring)
-        self._alarm_at = at
-
-    def _ring(self) -> None:
-        if self._waiter is None or self._waiter.done():
-            self._set_alarm(math.inf)
-        elif self._deadline > self._alarm_at:
-            self._set_alarm(self._deadline)
-        else:
-            self._finish(httpx2.ReadTimeout("timed out"))
-
-    def get_buffer(self, sizehint: int) -> memoryview:
-        return self._buffer
-
-    def buffer_updated(self, nbytes: int) -> None:
-        try:
-            self._finish(self.feed(self._buffer[:nbytes].tobytes()))
-        except httpx2.TransportError as exc:
-            self._finish(exc)
-
-    def connection_lost(self, exc: Exception | None) -> None:
-        self._lost = True
-        self._set_alarm(math.inf)
-        if exc is None:
-            self.buffer_updated(0)
-        else:
-            self._finish(httpx2.ReadError(str(exc)))
-        self.reusable = False
-
-    def _finish(self, outcome: Reply | Exception | None) -> None:
-        if self._waiter is None or self._waiter.done():
-            self.reusable = False  # No call has asked for these bytes.
-        elif isinstance(outcome, Exception):
-            self._waiter.set_exception(outcome)
-        elif outcome is not None:
-            self._waiter.set_result(outcome)
-
-    def is_usable(self) -> bool:
-        return not self.transport.is_closing() and super().is_usable()
-
-    def close(self) -> None:
-        if not self._lost:
-            self.transport.abort()
-
-
-class AsyncLight(_Pool[_Awaiting]):
-    """Light connections of one event loop."""
-
-    def __init__(self, tls: ssl.SSLContext | None) -> None:
-        super().__init__(tls)
-        self._places = asyncio.Semaphore(MAX_CONNECTIONS)
-
-    def _replaceable(self) -> tuple[object, object]:
-        pool = httpcore2.AsyncConnectionPool
-        return httpx2.AsyncHTTPTransport.handle_async_request, pool.handle_async_request
-
-    async def post(self, post: Post) -> Reply:
-        """Send a message, and read its answer."""
-        place = self._places.acquire()
-        try:
-            await (asyncio.wait_for(place, post.timeout.pool) if self._places.locked() else place)
-        except asyncio.TimeoutError as exc:
-            raise httpx2.PoolTimeout("all connections are in use") from exc
-        try:
-            connection = self._take(post.url) or await self._connect(target_of(post.url), post.timeout.connect)
-            try:
-                reply = await connection.exchange(post)
-            except BaseException as exc:
-                self._fail(post.url, connection, exc)
-                raise
-            self._keep(post.url, connection)
-            return reply
-        finally:
-            self._places.release()
-
-    async def _connect(self, target: Target, seconds: float | None) -> _Awaiting:
-        tls = self._tls if target.tls else None
-        opening = asyncio.get_running_loop().create_connection(_Awaiting, target.host, target.port, ssl=tls)
-        try:
-            transport, connection = await asyncio.wait_for(opening, seconds)
-        except asyncio.TimeoutError as exc:
-            raise httpx2.ConnectTimeout("timed out") from exc
-        except OSError as exc:
-            raise httpx2.ConnectError(str(exc)) from exc
-        connection.transport = transport
-        if not transport.is_closing():
-            connection.descriptor = transport.get_extra_info("socket").fileno()
-        return connection

@@ -49,6 +49,13 @@ class Settings:
     tls: ssl.SSLContext | None = None  # None: the system's authorities, and no certificate of our own
     clock: Callable[[], int] = time.monotonic_ns
     kv_session: KVSession = "fallback"
+    close_wait: float = 30.0
+    tls_files: tuple[str | None, str | None, str | None] = None, None, None
+
+    def current_tls(self) -> ssl.SSLContext | None:
+        """The context for TLS. It is made anew if gevent has replaced its class, because it would block."""
+        is_outdated = self.tls is not None and type(self.tls) is not ssl.SSLContext
+        return _tls(*self.tls_files) if is_outdated else self.tls
 
     def __reduce__(self) -> tuple[Any, ...]:
         """What is pickled: everything but secrets, and what belongs to this process."""
@@ -83,6 +90,7 @@ def settings(
     client_key_file: str | None,
     clock: Callable[[], int] | None,
     kv_session: KVSession = "fallback",
+    close_wait: float = 30.0,
 ) -> Settings:
     """Check what was given, and fill in the rest."""
     max_retries = number("max_retries", max_retries, whole=True)
@@ -95,6 +103,9 @@ def settings(
         raise ValueError(f"on_unavailable must be local, deny, allow or raise, not {on_unavailable!r}")
     if kv_session not in ("fallback", "strict", "off"):
         raise ValueError(f"kv_session must be fallback, strict or off, not {kv_session!r}")
+    close_wait = float(seconds("close_wait", close_wait))
+    if not close_wait >= 0:
+        raise ValueError(f"close_wait must not be negative, not {close_wait}")
     if max_local_keys < 1:
         raise ValueError(f"max_local_keys must be at least 1, not {max_local_keys}")
     ai_url, ai_key = _upstream(ai_base_url, ai_api_key)
@@ -114,6 +125,8 @@ def settings(
         tls=_tls(ca_file, client_cert_file, client_key_file),
         clock=clock or time.monotonic_ns,
         kv_session=kv_session,
+        close_wait=close_wait,
+        tls_files=(ca_file, client_cert_file, client_key_file),
     )
 
 

@@ -9,8 +9,9 @@ import httpx2
 
 from .. import _ai as ai
 from .. import _holds as holds
+from .._closing import Deadline, finish
 from .._core import Core
-from .._drive import AsyncDriver
+from .._drive_async import AsyncDriver
 from .._errors import UpstreamError
 from .._models import Completion
 from .._settings import KVSession, LocalShare, OnUnavailable, settings
@@ -51,6 +52,7 @@ class AsyncOpenClawClient:
             twice.
         kv_session: calls of `kv` see the effects of this client's earlier calls on other nodes. If a node cannot get
             those within 1 s, `fallback` repeats the call without the guarantee, and `strict` raises. `off` never waits.
+        close_wait: the seconds for which `close`, or the end of a `with` block, waits for unreachable nodes.
         agent: the default agent of `invoke_ai`. Default: `OPENCLAW_AGENT`.
         ai_base_url: the URL of an OpenAI-compatible API for `invoke_ai`. Default:
             `OPENCLAW_AI_URL`, or else `OPENAI_BASE_URL`.
@@ -88,6 +90,7 @@ class AsyncOpenClawClient:
         max_local_keys: int = 10_000,
         exactly_once: bool = False,
         kv_session: KVSession = "fallback",
+        close_wait: float = 30.0,
         agent: str | None = None,
         ai_base_url: str | None = None,
         ai_api_key: str | None = None,
@@ -117,9 +120,10 @@ class AsyncOpenClawClient:
                 client_key_file,
                 clock,
                 kv_session,
+                close_wait,
             )
         )
-        self._driver = AsyncDriver(self._core, http_client)
+        self._driver = AsyncDriver.attach(self._core, http_client)
         self._timeout: httpx2.Timeout | None = None
         self._retries: int | None = None
         self._attach()
@@ -273,6 +277,11 @@ class AsyncOpenClawClient:
         return self._core.ledger.total
 
     @property
+    def unbilled(self) -> int:
+        """The settlements and usage events that wait for a node. After `close`, they are lost."""
+        return len(self._core.ledger.bills)
+
+    @property
     def degraded(self) -> bool:
         """Whether all nodes are unreachable, so that `on_unavailable` applies."""
         return not self._core.endpoints.usable()
@@ -283,15 +292,16 @@ class AsyncOpenClawClient:
         """Send all pending reports now. Return False if some remain."""
         return await self._driver.run(self._core.flush())
 
-    async def close(self, wait: float = 30.0) -> None:
-        """Send the pending reports, and close the connections.
+    async def close(self, wait: float | None = None) -> None:
+        """Send the pending reports, and close the connections. Settlements that no node has accepted are logged.
 
         Args:
-            wait: the most seconds to wait until a node has accepted all settlements. Lost ones are logged.
+            wait: replaces the client's `close_wait`.
         """
+        deadline = Deadline(self._core.settings.close_wait if wait is None else wait)
         if not self._driver.closed:
-            await self._driver.run(self._core.drain(wait))
-        await self._driver.close()
+            await self._driver.run(finish(self._core, deadline))
+        await self._driver.close(deadline)
 
     async def __aenter__(self) -> AsyncOpenClawClient:
         return self

@@ -10,6 +10,7 @@ import httpx2
 
 from .. import _ai as ai
 from .. import _holds as holds
+from .._closing import Deadline, finish
 from .._core import Core
 from .._drive import Driver
 from .._errors import UpstreamError
@@ -52,6 +53,7 @@ class OpenClawClient:
             twice.
         kv_session: calls of `kv` see the effects of this client's earlier calls on other nodes. If a node cannot get
             those within 1 s, `fallback` repeats the call without the guarantee, and `strict` raises. `off` never waits.
+        close_wait: the seconds for which `close`, or the end of a `with` block, waits for unreachable nodes.
         agent: the default agent of `invoke_ai`. Default: `OPENCLAW_AGENT`.
         ai_base_url: the URL of an OpenAI-compatible API for `invoke_ai`. Default:
             `OPENCLAW_AI_URL`, or else `OPENAI_BASE_URL`.
@@ -89,6 +91,7 @@ class OpenClawClient:
         max_local_keys: int = 10_000,
         exactly_once: bool = False,
         kv_session: KVSession = "fallback",
+        close_wait: float = 30.0,
         agent: str | None = None,
         ai_base_url: str | None = None,
         ai_api_key: str | None = None,
@@ -118,9 +121,10 @@ class OpenClawClient:
                 client_key_file,
                 clock,
                 kv_session,
+                close_wait,
             )
         )
-        self._driver = Driver(self._core, http_client)
+        self._driver = Driver.attach(self._core, http_client)
         self._timeout: httpx2.Timeout | None = None
         self._retries: int | None = None
         self._attach()
@@ -274,6 +278,11 @@ class OpenClawClient:
         return self._core.ledger.total
 
     @property
+    def unbilled(self) -> int:
+        """The settlements and usage events that wait for a node. After `close`, they are lost."""
+        return len(self._core.ledger.bills)
+
+    @property
     def degraded(self) -> bool:
         """Whether all nodes are unreachable, so that `on_unavailable` applies."""
         return not self._core.endpoints.usable()
@@ -284,15 +293,16 @@ class OpenClawClient:
         """Send all pending reports now. Return False if some remain."""
         return self._driver.run(self._core.flush())
 
-    def close(self, wait: float = 30.0) -> None:
-        """Send the pending reports, and close the connections.
+    def close(self, wait: float | None = None) -> None:
+        """Send the pending reports, and close the connections. Settlements that no node has accepted are logged.
 
         Args:
-            wait: the most seconds to wait until a node has accepted all settlements. Lost ones are logged.
+            wait: replaces the client's `close_wait`.
         """
+        deadline = Deadline(self._core.settings.close_wait if wait is None else wait)
         if not self._driver.closed:
-            self._driver.run(self._core.drain(wait))
-        self._driver.close()
+            self._driver.run(finish(self._core, deadline))
+        self._driver.close(deadline)
 
     def __enter__(self) -> OpenClawClient:
         return self
