@@ -38,6 +38,8 @@ const REFRESH_SHARE = 300_000;
 /** A background round that shows no sign of life for so long was ended by the platform. */
 const ROUND_LOST = 15_000;
 const DRAIN_STEP = 10;
+/** After its deadline, `close` goes on until no call has succeeded for so long. */
+const LEAST_PATIENCE = 500;
 /** Follows the name of an agent, which cannot contain it. */
 const IN_SESSION = "\0";
 
@@ -56,6 +58,9 @@ export class OpenClawClient {
   /** Agents whose calls met a strict limit. Only calls in a session meet the limits of sessions, so they have their own entry. */
   readonly #strict = new Map<string, true>();
   readonly #waitUntil: ((work: Promise<unknown>) => void) | undefined;
+  readonly #closeWaitMs: number;
+  /** @internal The holds that are renewed. */
+  readonly leases = new Set<{ handOver(): Promise<void> }>();
   #shareDue: number | undefined;
   #roundAt = -Infinity;
   #interrupt = (): void => {};
@@ -80,6 +85,7 @@ export class OpenClawClient {
     this.#mode = mode;
     this.#exactlyOnce = options.exactlyOnce;
     this.#waitUntil = options.waitUntil;
+    this.#closeWaitMs = options.closeWaitMs ?? 30_000;
     if (share === "auto") this.#shareDue = 0;
   }
 
@@ -91,6 +97,11 @@ export class OpenClawClient {
   /** Tokens consumed without a node that are not reported yet. */
   get unreported(): number {
     return this.#ledger.total;
+  }
+
+  /** Settlements and usage events that wait for a node. After `close`, they are lost. */
+  get unbilled(): number {
+    return this.#ledger.bills.size;
   }
 
   /**
@@ -188,19 +199,39 @@ export class OpenClawClient {
   }
 
   /**
-   * Report what can be reported, and stop the background work.
-   * @param waitMs The longest wait until a node has accepted all settlements. Lost ones are logged.
+   * Report what can be reported, and stop the background work. Settlements that no node has accepted are logged.
+   * @param waitMs Replaces the option `closeWaitMs`.
    */
-  async close(waitMs = 30_000): Promise<void> {
-    await this.flush();
+  async close(waitMs = this.#closeWaitMs): Promise<void> {
+    let timer: ReturnType<typeof setInterval> | undefined;
     const deadline = Date.now() + waitMs;
-    while (this.#ledger.bills && !this.#closed && Date.now() < deadline) {
-      await sleep(DRAIN_STEP);
-      await this.flush();
-    }
-    if (this.#ledger.bills) console.error(`clawd: ${this.#ledger.bills} calls are not billed: no node has answered`);
+    const silence = new Promise<void>((resolve) => {
+      let successes = this.#http.successes;
+      timer = setInterval(() => {
+        if (Date.now() >= deadline && successes === this.#http.successes) resolve();
+        successes = this.#http.successes;
+      }, LEAST_PATIENCE);
+    });
+    await Promise.race([this.#deliver(deadline), silence]).finally(() => clearInterval(timer));
     this.#closed = true;
     this.#interrupt();
+    const lost = [...this.#ledger.bills].map(({ path, body }) => `\nPOST ${path} ${JSON.stringify(body)}`).join("");
+    if (lost)
+      console.error(
+        `clawd: ${this.unbilled} calls are not billed: no node has answered. Repeating them is safe:${lost}`,
+      );
+    if (this.leases.size) console.error(`clawd: ${this.leases.size} reservations end early: no node has answered`);
+  }
+
+  async #deliver(deadline: number): Promise<void> {
+    for (;;) {
+      const before = this.unbilled;
+      await this.flush();
+      const isStuck = Date.now() >= deadline && this.unbilled >= before;
+      if (!this.unbilled || this.#closed || isStuck) break;
+      await sleep(DRAIN_STEP);
+    }
+    for (const lease of this.leases) await lease.handOver();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

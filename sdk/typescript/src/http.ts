@@ -1,6 +1,7 @@
 import { dispatch, dispatcherOfFetch, parsed } from "./dispatch.js";
 import { APIConnectionError, APIStatusError, ConfigurationError } from "./errors.js";
 import { type ClientOptions, secret, urls } from "./settings.js";
+import { startTimeout } from "./timeout.js";
 
 /** One call of the REST API. However often it is sent, it keeps its idempotency key. */
 export interface Call {
@@ -82,7 +83,10 @@ export function sleep(ms: number, background = false): Promise<void> {
 
 /** Do work that a signal cancels after so long. On Fastly, which has no signals, the work goes on, but nobody waits. */
 function inTime<T>(ms: number, work: (signal?: AbortSignal) => Promise<T>): Promise<T> {
-  if (typeof AbortSignal !== "undefined") return work(AbortSignal.timeout(ms));
+  if (typeof AbortSignal !== "undefined") {
+    const controller = new AbortController();
+    return work(controller.signal).finally(startTimeout(ms, (error) => controller.abort(error)));
+  }
   const late = sleep(ms).then(() => Promise.reject(new Error(`no answer after ${ms} ms`)));
   return Promise.race([work(), late]);
 }
@@ -148,6 +152,8 @@ export class Http {
   #oldUntil = 0;
   /** Until when the nodes are believed not to let calls wait. */
   noQueuesUntil = 0;
+  /** How many calls have succeeded. */
+  successes = 0;
   /** Called when a node needs to be probed. */
   wake: () => void = () => {};
 
@@ -230,6 +236,7 @@ export class Http {
       // A 429 may also come from a limit on API calls, which decides nothing about the bucket.
       if (status < 300 || (status === 429 && body?.allowed === false)) {
         this.#healthy(endpoint);
+        this.successes++;
         return answer;
       }
       const wait = retryAfterMs(headers);
@@ -304,6 +311,7 @@ export class Http {
       const dispatcher = call.frequent && this.dispatcher;
       if (dispatcher) {
         headers["user-agent"] = "node"; // as in `fetch`: some firewalls demand the header
+        headers["accept-encoding"] = "identity"; // Only `fetch` can decompress.
         const { origin, prefix } = endpoint;
         const request = { origin, path: prefix + path, method: call.method, headers, body: init.body };
         return await dispatch(dispatcher, request, timeoutMs);

@@ -25,12 +25,14 @@ export class Lease {
   ) {
     this.#owner = globalThis.WeakRef && new WeakRef(owner);
     this.#opened = client.http.now();
+    client.leases.add(this);
     this.#schedule();
   }
 
   end(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
+    this.client.leases.delete(this);
   }
 
   #schedule(ms = (this.seconds * 1000) / RENEWALS): void {
@@ -38,21 +40,29 @@ export class Lease {
     (this.#timer as { unref?: () => void }).unref?.();
   }
 
+  /** Give the hold its usual lifetime, because another program may settle it. */
+  async handOver(): Promise<void> {
+    const left = Math.ceil((this.#opened + USUAL_MS - this.client.http.now()) / 1000);
+    if (await this.#extend(Math.max(this.seconds, left))) this.end();
+  }
+
   async #renew(): Promise<void> {
-    const { client, id, seconds } = this;
+    const { client } = this;
     const isDropped = this.#owner && !this.#owner.deref();
-    if (client.closed || client.http.now() - this.#opened > (isDropped ? USUAL_MS : LONGEST_MS)) return;
+    if (client.closed || client.http.now() - this.#opened > (isDropped ? USUAL_MS : LONGEST_MS)) return this.end();
+    const isExtended = await this.#extend(this.seconds);
+    if (this.#timer !== undefined) this.#schedule(isExtended ? undefined : RETRY_MS);
+  }
+
+  async #extend(seconds: number): Promise<boolean> {
     const body = { tokens: this.reported, final: false, ttl_seconds: seconds };
-    let pause: number | undefined;
+    const call = { method: "POST", path: `/v1/reservations/${this.id}/settle`, body, repeatable: true };
     try {
-      await client.http.execute(
-        { method: "POST", path: `/v1/reservations/${id}/settle`, body, repeatable: true },
-        true,
-      );
+      await this.client.http.execute(call, true);
+      return true;
     } catch (error) {
-      if (error instanceof APIStatusError && [404, 409, 410].includes(error.status)) return;
-      pause = RETRY_MS;
+      if (error instanceof APIStatusError && [404, 409, 410].includes(error.status)) this.end();
+      return false;
     }
-    if (this.#timer !== undefined) this.#schedule(pause);
   }
 }

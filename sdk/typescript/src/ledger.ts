@@ -46,7 +46,7 @@ export class Ledger {
   #inFlight = 0;
   #closedUntil = 0;
   /** Settlements and usage events that no node has answered. */
-  bills = 0;
+  readonly bills = new Set<Call>();
   /** Tokens that no node accepted. */
   dropped = 0;
 
@@ -94,7 +94,7 @@ export class Ledger {
   report(call: Call, parts: Report["parts"] = []): boolean {
     if (this.#calls.length >= this.maxKeys * (call.isBill ? 2 : 1)) return false;
     this.#calls.push({ call, parts });
-    if (call.isBill) this.bills++;
+    if (call.isBill) this.bills.add(call);
     this.http.wake();
     return true;
   }
@@ -121,12 +121,12 @@ export class Ledger {
       this.#inFlight = sum(report);
       try {
         this.#reported(report, await this.http.execute(report.call, true, 0));
+        this.bills.delete(report.call);
       } catch (error) {
         this.#failed(report, error);
         if (error instanceof APIConnectionError) return;
       } finally {
         this.#inFlight = 0;
-        if (report.call.isBill) this.bills--;
       }
     }
   }
@@ -172,11 +172,12 @@ export class Ledger {
       if (error instanceof APIConnectionError && error.maybeDone && call.path.endsWith("/refund")) return;
       // As the last one, a call that waits for another node blocks no other call.
       this.#calls.splice(isPostponed(error) ? Infinity : 0, 0, report);
-      if (call.isBill) this.bills++;
       if (status) this.#closedUntil = this.http.now() + 1000;
       return;
     }
-    if (status === 404 || status === 410) call.instead?.(status);
+    this.bills.delete(call);
+    if (call.instead && (status === 404 || status === 410)) call.instead(status);
+    else if (call.isBill) console.error(`clawd: a call is not billed: ${error}`);
     // More than the capacity, for example: smaller amounts may pass.
     if (status === 400 && parts.length && sum(report) > parts.length) {
       for (const part of parts) this.#owed(part, part.tokens, 0, Math.ceil(part.tokens / 2));

@@ -298,12 +298,17 @@ export class Reservation {
 
   /** Make a call about the hold, or the `later` one when a node can be reached again. */
   async #send(call: Call, later = call): Promise<{ charged: number } | "lost" | undefined> {
+    const { http, ledger } = this.client;
+    if (call.isBill) ledger.bills.add(call);
     try {
-      return (await this.client.http.execute(call, true)).body;
+      const { body } = await http.execute(call, true);
+      ledger.bills.delete(call);
+      return body;
     } catch (error) {
+      ledger.bills.delete(call);
       const status = error instanceof APIStatusError ? error.status : 0;
       if (unavailable(error) || (status === 429 && call.isBill)) {
-        this.client.ledger.report(later);
+        ledger.report(later);
         return undefined;
       }
       if (status !== 404 && status !== 410) throw error;

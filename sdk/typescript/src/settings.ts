@@ -18,6 +18,8 @@ export interface ClientOptions {
   readonly maxLocalKeys?: number | undefined;
   /** Calls of `consume` count once even if an answer is lost and they are repeated. */
   readonly exactlyOnce?: boolean | undefined;
+  /** How long `close`, or the end of `await using`, waits for unreachable nodes. Default: 30,000. */
+  readonly closeWaitMs?: number | undefined;
   readonly fetch?: typeof fetch | undefined;
   /** Keeps a Worker alive for work that goes on after its response: `(p) => ctx.waitUntil(p)`. */
   readonly waitUntil?: ((work: Promise<unknown>) => void) | undefined;

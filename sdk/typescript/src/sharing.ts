@@ -1,3 +1,4 @@
+import { isUnobserved } from "./dispatch.js";
 import { APIStatusError } from "./errors.js";
 import { type Answer, FORGET_MISSING, type Http, mayHaveCounted } from "./http.js";
 
@@ -22,7 +23,8 @@ export class Sharing {
   /** Resolves with a decision, or with nothing if the call had no effect and must be sent alone. */
   decide(check: Waiting["check"]): Promise<Answer["body"]> | undefined {
     const isRefused = this.#refusedUntil > 0 && this.#refusedUntil > this.http.now();
-    if (isRefused || !afterThisTurn || this.#deferred.has(check.agent) || !this.http.dispatcher) return undefined;
+    if (isRefused || !afterThisTurn || this.#deferred.has(check.agent)) return undefined;
+    if (!isUnobserved(this.http.dispatcher)) return undefined;
     return new Promise((resolve, reject) => {
       if (this.#waiting.push({ check, resolve, reject }) === 1) afterThisTurn(() => this.#sendAll());
     });

@@ -58,6 +58,7 @@ test("shared calls have the outcomes of single calls, also beside bad ones", asy
   t.after(front.close);
   const results = ways.map(async (way, index) => {
     const client = new OpenClawClient({ ...options, ...way, baseUrl: front.url });
+    await outcomeOf(client, "first", 1); // Calls are shared once a real server has answered.
     const outcomes = [];
     for (const odd of ["\u00e9", "e\u0301", "a b/c?d#e%", "x".repeat(2000), "a\r\nb", "\u00e9"]) {
       const calls = [1, 7, 40, 101].map((tokens) => outcomeOf(client, `${index}:${tokens}`, tokens));

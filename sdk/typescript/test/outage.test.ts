@@ -114,3 +114,27 @@ test("an outage grants nothing of a strict limit, and of others a share of what 
   await bucket.reserve("a", 50);
   await client.close();
 });
+
+test("a silent node does not keep a client from closing, and the lost bill can be repeated", async (t) => {
+  const logged = t.mock.method(console, "error", () => {});
+  const silent = await serve(() => {});
+  t.after(silent.close);
+  const client = new OpenClawClient({ baseUrl: silent.url, timeoutMs: 3_600_000, closeWaitMs: 100 });
+  new TokenBucket(client).bill("a", { outputTokens: 4 }, { model: "m" });
+  await client[Symbol.asyncDispose]();
+  assert.equal(client.unbilled, 1);
+  const [, path, body = ""] = /^POST (\S+) (.*)$/m.exec(String(logged.mock.calls[0]?.arguments[0])) ?? [];
+  await fetch(node.url + path, { method: "POST", headers: { "content-type": "application/json" }, body });
+  const reader = new OpenClawClient({ baseUrl: node.url, timeoutMs: 60_000 });
+  assert.equal((await reader.usage.get("a")).items[0]?.outputTokens, 4);
+});
+
+test("a reservation outlives its client", async () => {
+  const client = new OpenClawClient({ baseUrl: node.url, timeoutMs: 60_000 });
+  await client.policies.put("job", { limits: [{ name: "parallel", unit: "concurrency", capacity: 1 }] });
+  const began = Date.now();
+  const { id } = await new TokenBucket(client).reserve("job", 1);
+  await client.close();
+  const { expiresAt } = await client.request<{ expiresAt: string }>("GET", `/v1/reservations/${id}`);
+  assert.ok(Date.parse(expiresAt) >= began + 299_000, expiresAt);
+});

@@ -1,0 +1,13 @@
+/** A timeout consists of so many timers in a row. A paused process uses up only one, so its pause is no node's failure. */
+const STEPS = 4;
+
+/** Call `giveUp` after so long. The returned function prevents that. */
+export function startTimeout(ms: number, giveUp: (error: Error) => void): () => void {
+  let left = STEPS;
+  const ring = (): void => {
+    if (--left) timer = setTimeout(ring, ms / STEPS);
+    else giveUp(new DOMException("The operation was aborted due to timeout", "TimeoutError"));
+  };
+  let timer = setTimeout(ring, ms / STEPS);
+  return () => clearTimeout(timer);
+}
