@@ -48,7 +48,7 @@ var callerScenes = []struct {
 	{"one at a time, TLS", callerLoad{"consume", fullAgents, 1, 3000}, true, nil},
 	{"one at a time, three limits", callerLoad{"consume", threeLimits, 1, 3000}, false, nil},
 	{"50 at once, three limits", callerLoad{"consume", threeLimits, 50, 6000}, false, nil},
-	{"reservation and settlement", callerLoad{"reserve", threeLimits, 1, 1000}, false, map[string]float64{"Python": 0.5, "Node.js": 0.5}},
+	{"reservation and settlement", callerLoad{"reserve", threeLimits, 1, 1000}, false, nil},
 }
 
 // callerServers are a node and a Redis, both with TLS or both without.
@@ -65,8 +65,12 @@ func callerCosts(ctx context.Context, b *bench) (s section, err error) {
 		return s, err
 	}
 	goCaller := filepath.Join(b.work, "caller")
-	if out, err := exec.CommandContext(ctx, "go", "build", "-C", "bench/baseline", "-o", goCaller, "./caller").CombinedOutput(); err != nil {
-		return s, fmt.Errorf("build the caller: %w\n%s", err, out)
+	releasedGoCaller := goCaller + "-released"
+	for source, program := range map[string]string{".": goCaller, tools.previous: releasedGoCaller} {
+		build := exec.CommandContext(ctx, "go", "build", "-C", filepath.Join(source, "bench/baseline"), "-o", program, "./caller")
+		if out, err := build.CombinedOutput(); err != nil {
+			return s, fmt.Errorf("build the caller: %w\n%s", err, out)
+		}
 	}
 	servers := map[bool]callerServers{}
 	for _, encrypted := range []bool{false, true} {
@@ -75,36 +79,41 @@ func callerCosts(ctx context.Context, b *bench) (s section, err error) {
 		}
 	}
 	s.Setup = fmt.Sprintf("Each client has its defaults, and calls one node with an API key for 100 agents. The baseline is one limit on Redis: "+
-		"`limits` with hiredis, rate-limiter-flexible with ioredis, or redis_rate. For a reservation in an SDK, it is the SDK of the last release. "+
+		"`limits` with hiredis, rate-limiter-flexible with ioredis, or redis_rate. "+
 		"Python uses asyncio for 50 calls at once. The figures are µs for one call, and the medians of %d alternating rounds.", b.options.rounds)
-	s.head("calls", "CPU of the caller", "of the baseline", "ratio", "CPU of the node", "of the baseline's server", "latency", "latency of the baseline")
+	s.head("calls", "CPU of the caller", "of the baseline", "ratio", "CPU of the node", "of the baseline's server", "latency", "latency of the baseline",
+		"CPU ÷ the last release")
 	for _, language := range []struct {
-		name string
-		argv []string
+		name     string
+		argv     []string
+		released string // the program that runs the client of the last release
 	}{
-		{"Python", []string{tools.python, "bench/clients/caller.py"}},
-		{"Node.js", []string{tools.node, "bench/clients/caller.mts", tools.packages}},
-		{"Go", []string{goCaller}},
+		{"Python", []string{tools.python, "bench/clients/caller.py"}, tools.python},
+		{"Node.js", []string{tools.node, "bench/clients/caller.mts", tools.packages}, tools.node},
+		{"Go", []string{goCaller}, releasedGoCaller},
 	} {
+		var growths []float64
 		for _, scene := range callerScenes {
 			ours := callerSide{argv: language.argv, source: ".", load: scene.load, callerServers: servers[scene.encrypted]}
 			theirs := ours
-			if scene.load.Call == "reserve" && language.name != "Go" {
-				theirs.source = tools.previous
-			} else {
-				theirs.load.Call = "redis"
-			}
+			theirs.load.Call = "redis"
+			released := ours
+			released.source = tools.previous
+			released.argv = append([]string{language.released}, language.argv[1:]...)
 			label := language.name + ", " + scene.label
-			if err := b.alternate(ctx, &ours, &theirs); err != nil {
+			if err := b.alternate(ctx, &ours, &released, &theirs); err != nil {
 				return s, fmt.Errorf("%s: %w", label, err)
 			}
 			ratio := ratios(ours.cpu, theirs.cpu)
-			s.row(label, wholeMedian(ours.cpu), wholeMedian(theirs.cpu), spread(ratio), wholeMedian(ours.server), wholeMedian(theirs.server),
-				wholeMedian(ours.latency), wholeMedian(theirs.latency))
+			growth := ratios(ours.cpu, released.cpu)
+			s.row(label, wholeMedian(ours.cpu), wholeMedian(theirs.cpu), spread(ratio),
+				wholeMedian(ours.server), wholeMedian(theirs.server), wholeMedian(ours.latency), wholeMedian(theirs.latency), spread(growth))
+			growths = append(growths, growth...)
 			if most, has := scene.goals[language.name]; has {
 				s.Goals = append(s.Goals, goal.AtMost(label+": CPU of the caller ÷ baseline", median(ratio), most, "%.2f"))
 			}
 		}
+		s.Goals = append(s.Goals, goal.AtMost(language.name+", all calls: CPU of the caller ÷ the last release", median(growths), 1.05, "%.2f"))
 	}
 	return s, nil
 }
