@@ -23,6 +23,9 @@ sdk-platforms: build ## The TypeScript SDK with npm 11 and 12, OpenClaw, workerd
 	@sdk/typescript/scripts/guides.sh openclaw run workerd
 	@sdk/typescript/scripts/platforms.sh
 
+servers-test: build ## One service under gunicorn, uvicorn, Flask, Celery and Next.js, while nodes fail (root)
+	@SERVERS=1 test/callers/run.sh -test.short
+
 sdk-fastly: build ## The example for Fastly Compute, with Fastly's compiler and local runtime, which the first run builds (cargo)
 	@tools/need.sh node=nodejs npm=npm
 	@sdk/typescript/scripts/fastly.sh

@@ -63,9 +63,9 @@ func TestWhatCallersSee(t *testing.T) {
 	w.killWorkers(w.startWorkers())
 	endLongCalls()
 	w.stopWorkers(workers)
-	t.Log("\n" + w.table.String())
+	t.Log("\n" + w.table.format(kinds))
 	if *page != "" && !t.Failed() {
-		w.must(marked.Rewrite(*page, "callers", w.table.String()))
+		w.must(marked.Rewrite(*page, "callers", w.table.format(kinds)))
 	}
 }
 

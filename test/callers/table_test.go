@@ -30,7 +30,7 @@ func (t *table) add(row string, k *worker, got, of uint64) {
 	t.cells[key] = [2]uint64{t.cells[key][0] + got, t.cells[key][1] + of}
 }
 
-func (t *table) String() string {
+func (t *table) format(kinds []kind) string {
 	var b strings.Builder
 	b.WriteString("| Scene |")
 	for _, k := range kinds {

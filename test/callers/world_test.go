@@ -167,6 +167,19 @@ func (w *world) putPlan(name, requests string) {
 
 // start starts a server, and waits until it listens.
 func (w *world) start(addr string, argv ...string) *process.Process {
+	p := w.launch(argv...)
+	w.must(w.until(func(ctx context.Context) error {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	}))
+	return p
+}
+
+// launch starts a program, which ends with the test.
+func (w *world) launch(argv ...string) *process.Process {
 	p, err := process.Start(process.Command{Argv: argv, Log: filepath.Join(w.t.TempDir(), "log")})
 	w.must(err)
 	w.t.Cleanup(func() {
@@ -175,13 +188,6 @@ func (w *world) start(addr string, argv ...string) *process.Process {
 			w.t.Logf("%v said:\n%.1500s", argv, p.Log())
 		}
 	})
-	w.must(w.until(func(ctx context.Context) error {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-		if err != nil {
-			return err
-		}
-		return conn.Close()
-	}))
 	return p
 }
 
