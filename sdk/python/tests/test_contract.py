@@ -49,6 +49,7 @@ def test_a_thread_renews_a_slot(clawd: ClawdProcess, key: str) -> None:
     ):
         client.policies.put("leased", match=key, limits=[{"name": "parallel", "unit": "concurrency", "capacity": 1}])
         with TokenBucket(client).reserve(key, 1):
+            assert sent[-1].headers["Idempotency-Key"].startswith('"clawd-retry:')
             sent.clear()
             clock.advance(20)
             eventually(lambda: bool(sent))

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import re
+from collections.abc import Callable, Iterable
 from typing import Any
 
 import httpx2
@@ -25,16 +26,16 @@ from openclaw_rating.testing import ClawdProcess, FakeUpstream
 from waiting import PATIENT, eventually, eventually_async
 
 SLOW = {"refill_rate": 1, "interval_seconds": 86400}
+LIMITS: list[dict[str, Any]] = [
+    {"name": "calls", "unit": "requests", "capacity": 100, **SLOW},
+    {"name": "words", "capacity": 10_000, **SLOW},
+    {"name": "parallel", "unit": "concurrency", "capacity": 1},
+]
 
 
 @pytest.fixture
 def customer(client: OpenClawClient, key: str) -> str:
-    limits: list[dict[str, Any]] = [
-        {"name": "calls", "unit": "requests", "capacity": 100, **SLOW},
-        {"name": "words", "capacity": 10_000, **SLOW},
-        {"name": "parallel", "unit": "concurrency", "capacity": 1},
-    ]
-    client.policies.put("plan-pro", limits=limits)
+    client.policies.put("plan-pro", limits=LIMITS)
     client.agents.assign(key, "plan-pro")
     return key
 
@@ -134,6 +135,43 @@ def test_a_handler_bills_its_usage(
     eventually(client.flush)
     assert left(client, customer) == [100 - len(models), 10_000 - 7 * len(models), 1]
     assert sum(one["input_tokens"] + one["output_tokens"] for one in client.usage.get(customer).items) == billed
+
+
+async def test_ordinary_calls_take_the_fast_path() -> None:
+    def fast_requests() -> int:
+        counts = re.findall(r"(?m)^clawd_http_fast_path_requests_total.* (\d+)$", http.get("/metrics").text)
+        return sum(map(int, counts))
+
+    def metered() -> None:
+        bucket.reserve("c", 20).settle(usage=TokenUsage(3, 4), model="m")
+
+    def serve(work: Callable[[], None]) -> None:
+        def app(*_: object) -> Iterable[bytes]:
+            work()
+            return []
+
+        limited = WSGIRateLimitMiddleware(app, bucket, key=lambda _: "c", reserve=True)
+        list(limited({}, lambda *_: None))
+
+    with (
+        ClawdProcess() as node,
+        httpx2.Client(base_url=node.url, timeout=PATIENT) as http,
+        OpenClawClient(base_url=node.url, timeout=PATIENT) as client,
+    ):
+        client.policies.put("c", limits=LIMITS)
+        bucket = TokenBucket(client)
+        bucket.consume("c")
+        assert fast_requests() == 1
+        metered()
+        assert fast_requests() == 3
+        serve(lambda: bucket.bill("c", TokenUsage(3, 4), model="m"))
+        assert fast_requests() == 5
+        serve(metered)
+        assert fast_requests() == 9
+        async with AsyncOpenClawClient(base_url=node.url, timeout=PATIENT) as awaiting:
+            await AsyncTokenBucket(awaiting).consume("c")
+            await (await AsyncTokenBucket(awaiting).reserve("c", 20)).settle()
+        assert fast_requests() == 12
 
 
 def test_a_statement_has_all_pages() -> None:

@@ -6,7 +6,7 @@ import { meteredFetch } from "../src/fetch.js";
 import { OpenClawClient, TokenBucket } from "../src/index.js";
 import { limitRequests } from "../src/middleware.js";
 import { wholeStatement } from "../src/statement.js";
-import { ClawdNode, eventually, serve } from "./support.js";
+import { ClawdNode, eventually, proxy, serve } from "./support.js";
 
 let node: ClawdNode;
 let client: OpenClawClient;
@@ -104,6 +104,41 @@ test("a handler bills its usage, also after its caller has left", async (t) => {
     assert.deepEqual(await left("billed"), limits, path);
   }
   assert.equal(logged.mock.callCount(), 1);
+});
+
+test("ordinary calls take the fast path", async (t) => {
+  await client.agents.assign("fast", "pro");
+  const bucket = new TokenBucket(client);
+  const usage = { inputTokens: 3, outputTokens: 4, cachedInputTokens: 0, reasoningTokens: 0 };
+  const metered = async (): Promise<unknown> => (await bucket.reserve("fast", 20)).settle(usage, { model: "m" });
+  const app = express();
+  app.use(limitRequests(bucket, { key: () => "fast", reserve: true }));
+  app.get("/billed", (_, response) => void response.send(bucket.bill("fast", usage, { model: "m" })));
+  app.get("/replaced", async (_, response) => void response.send(await metered()));
+  const server = await serve(app);
+  t.after(server.close);
+  const total = async (): Promise<number> => {
+    const metrics = await client.request<string>("GET", "/metrics");
+    const series = [...metrics.matchAll(/^clawd_http_fast_path_requests_total.* (\d+)$/gm)];
+    return series.reduce((sum, [, count]) => sum + Number(count), 0);
+  };
+  const fastRequests = async (work: () => Promise<unknown>): Promise<number> => {
+    const earlier = await total();
+    await work();
+    return (await total()) - earlier;
+  };
+  assert.equal(await fastRequests(() => bucket.consume("fast")), 1);
+  assert.equal(await fastRequests(metered), 2);
+  assert.equal(await fastRequests(() => fetch(`${server.url}/billed`)), 2);
+  assert.equal(await fastRequests(() => fetch(`${server.url}/replaced`)), 4);
+});
+
+test("the key of a reservation is short-lived", async (t) => {
+  const keys: unknown[] = [];
+  const front = await proxy(node.url, ({ headers }) => keys.push(headers["idempotency-key"]) > 0);
+  t.after(front.close);
+  await new TokenBucket(new OpenClawClient({ baseUrl: front.url, timeoutMs: 60_000 })).reserve("keyed", 1);
+  assert.match(String(keys), /^"clawd-retry:\w+"$/);
 });
 
 test("the pages of a statement add up exactly", async () => {
