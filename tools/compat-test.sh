@@ -45,8 +45,8 @@ compare_typescript() {
 	"$sdk/node_modules/.bin/tsc" -p "$work/tsconfig.build.json" --emitDeclarationOnly --stripInternal --outDir "$work/old" >&2
 	"$sdk/node_modules/.bin/tsc" -p "$sdk/tsconfig.build.json" --emitDeclarationOnly --stripInternal --outDir "$work/new" >&2
 	find "$work/old" "$work/new" -name '*.d.ts' -exec sed -i -E '/^ +(#private;|private )/d' {} +
-	# A program passes a client of the installed version, so a new method is no break. The export of the class is still compared.
-	sed -i -E '/^import /s|"\./client\.js"|"../new/client.js"|' "$work"/old/*.d.ts
+	# A program passes a client or a bucket of the installed version, so a new method is no break. The export of the class is still compared.
+	sed -i -E '/^import /s,"\./(client|bucket)\.js","../new/\1.js",' "$work"/old/*.d.ts
 	for entry in $(node -p 'Object.values(require(process.argv[1]).exports).map(e => e.types.slice(7, -5)).join(" ")' "$work/package.json"); do
 		names=$(perl -0ne 'print "$1," while /^export (?:type )?\{(.*?)\}/gms; print "$1," while /^export (?:interface|type) (\w+)/gm' \
 			"$work/old/$entry.d.ts" | sed -E 's/\btype //g' | tr -d ' \n' | tr -s , | sed 's/^,//')
