@@ -101,7 +101,7 @@ export class OpenClawClient {
 
   /** Settlements and usage events that wait for a node. After `close`, they are lost. */
   get unbilled(): number {
-    return this.#ledger.bills.size;
+    return this.#ledger.bills.size + this.#ledger.settling.length;
   }
 
   /**
@@ -215,7 +215,9 @@ export class OpenClawClient {
     await Promise.race([this.#deliver(deadline), silence]).finally(() => clearInterval(timer));
     this.#closed = true;
     this.#interrupt();
-    const lost = [...this.#ledger.bills].map(({ path, body }) => `\nPOST ${path} ${JSON.stringify(body)}`).join("");
+    const lost = [...this.#ledger.bills, ...this.#ledger.settling]
+      .map(({ path, body }) => `\nPOST ${path} ${JSON.stringify(body)}`)
+      .join("");
     if (lost)
       console.error(
         `clawd: ${this.unbilled} calls are not billed: no node has answered. Repeating them is safe:${lost}`,

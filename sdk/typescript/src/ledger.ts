@@ -47,6 +47,8 @@ export class Ledger {
   #closedUntil = 0;
   /** Settlements and usage events that no node has answered. */
   readonly bills = new Set<Call>();
+  /** Settlements at their first attempt. Each metered call passes here, and a set would cost it more. */
+  readonly settling: Call[] = [];
   /** Tokens that no node accepted. */
   dropped = 0;
 

@@ -299,13 +299,10 @@ export class Reservation {
   /** Make a call about the hold, or the `later` one when a node can be reached again. */
   async #send(call: Call, later = call): Promise<{ charged: number } | "lost" | undefined> {
     const { http, ledger } = this.client;
-    if (call.isBill) ledger.bills.add(call);
+    if (call.isBill) ledger.settling.push(call);
     try {
-      const { body } = await http.execute(call, true);
-      ledger.bills.delete(call);
-      return body;
+      return (await http.execute(call, true)).body;
     } catch (error) {
-      ledger.bills.delete(call);
       const status = error instanceof APIStatusError ? error.status : 0;
       if (unavailable(error) || (status === 429 && call.isBill)) {
         ledger.report(later);
@@ -314,6 +311,8 @@ export class Reservation {
       if (status !== 404 && status !== 410) throw error;
       call.instead?.(status);
       return "lost";
+    } finally {
+      if (call.isBill) ledger.settling.splice(ledger.settling.indexOf(call), 1);
     }
   }
 }
