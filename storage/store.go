@@ -23,6 +23,9 @@ type Store struct {
 	onWritten func()
 
 	freed atomic.Int64 // bytes of all values that became tombstones since the store was opened
+
+	deletionRoom atomic.Int64 // bytes that CommitDeletions may still write
+	deletions    atomic.Int64 // its commits
 }
 
 // New returns a Store on an engine, which the Store then owns. It rejects data of a newer
@@ -97,6 +100,25 @@ func (s *Store) CommitSmaller(b *Batch) error {
 	}
 	return s.apply(b, false)
 }
+
+// CommitDeletions is CommitSmaller within the room of AllowDeletions. A deletion takes space until
+// its key is compacted, so many of them could exhaust a full disk.
+func (s *Store) CommitDeletions(b *Batch) (fits bool, err error) {
+	if b.Len() == 0 {
+		return true, nil
+	}
+	if s.deletionRoom.Add(-int64(b.Bytes())) < 0 {
+		return false, nil
+	}
+	defer s.deletions.Add(1)
+	return true, s.CommitSmaller(b)
+}
+
+// AllowDeletions sets the bytes that CommitDeletions may write from now on.
+func (s *Store) AllowDeletions(bytes int64) { s.deletionRoom.Store(bytes) }
+
+// Deletions counts the batches that CommitDeletions has written.
+func (s *Store) Deletions() int64 { return s.deletions.Load() }
 
 // NoteFreed counts the bytes of a value that the next commit replaces by a tombstone.
 func (s *Store) NoteFreed(bytes int) { s.freed.Add(int64(bytes)) }

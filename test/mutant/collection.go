@@ -69,7 +69,7 @@ var collection = []Mutant{
 	{
 		Name:   "tombstoneearly",
 		Why:    "a tombstone goes when it is old, though a member has yet to hear of the deletion",
-		Edits:  []Edit{{"internal/core/register.(*Store).finishStep", " || !members.AllHave(tx, f.reg.Origin, f.reg.Seq)", ""}},
+		Edits:  []Edit{{"internal/core/register.(*Store).finishStep", " || s.awaitsMember(tx, &f, members)", ""}},
 		Breaks: []string{"I3", "I6"},
 		Seeds:  20000,
 	},
@@ -89,7 +89,7 @@ var collection = []Mutant{
 	{
 		Name:   "walkfixedpace",
 		Why:    "the walk over claims has a fixed pace, so the store grows while events arrive faster",
-		Edits:  []Edit{{"internal/core/register.(*Store).Collect", "w.owed > 0 || s.dropped-droppedBefore > muchGarbage", "droppedBefore < 0"}},
+		Edits:  []Edit{{"internal/core/register.(*Store).Collect", "w.owed < walkBatch", "w.owed >= 0"}},
 		Breaks: []string{Failed},
 		Test:   "internal/core/register.TestExpiredClaimsLeaveAsFastAsEventsArrive", Seeds: 1,
 	},

@@ -34,7 +34,7 @@ func cellsPerRound(age time.Duration) int {
 	return cellsPerFastRound
 }
 
-// Collector collects the garbage of one replica. All fields are required.
+// Collector collects the garbage of one replica. All exported fields are required.
 type Collector struct {
 	Replica  *replica.Replica
 	Interval time.Duration // of the rounds
@@ -43,6 +43,9 @@ type Collector struct {
 	FollowJumps func()
 	Now         func() crdt.Instant
 	Log         *slog.Logger
+
+	abandoned uint64 // register.Stats.Abandoned at the last warning
+	warnAgain int64  // mono ns
 }
 
 // Run deletes idle rows, the rows of ended runs, and old registers. It pauses after each pass over all cells.
@@ -70,11 +73,25 @@ func (c *Collector) Run(ctx context.Context) error {
 		if err := errors.Join(cells, registers); err != nil {
 			c.Log.Warn("cannot collect garbage; will retry", "error", err)
 		}
+		c.warnOfAbandoned()
 	}
 	// The first round finds the space that the last process has freed but not given back.
 	task.Sleep(ctx, c.Interval/4)
 	round()
 	return task.Every(ctx, c.Interval, round)
+}
+
+// warnOfAbandoned logs, at most once an hour, that claims have not waited for an absent member.
+func (c *Collector) warnOfAbandoned() {
+	abandoned := c.Replica.Registers.Stats().Abandoned
+	now := c.Now().Mono
+	if abandoned == c.abandoned || now < c.warnAgain {
+		return
+	}
+	c.Log.Warn("the disk is nearly full, so the node deletes expired calls that an absent member lacks; "+
+		"a call that was repeated on that member can stay billed twice", "records", abandoned-c.abandoned)
+	c.abandoned = abandoned
+	c.warnAgain = now + time.Hour.Nanoseconds()
 }
 
 // inSteps repeats a step of background work while it reports more. Pauses limit the work to a tenth of

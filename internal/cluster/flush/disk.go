@@ -62,7 +62,7 @@ func (d *Disk) Run(ctx context.Context, store *storage.Store) error {
 	d.check(store)
 	var next int64      // when to reclaim again, mono ns
 	var nextRange int64 // when to compact a slow range again, mono ns
-	var attempted, reclaimed int64
+	var attempted, reclaimed, deletions int64
 	return task.Every(ctx, d.Interval, func() {
 		d.check(store)
 		if d.Now().Mono >= nextRange && !store.Low() {
@@ -70,11 +70,13 @@ func (d *Disk) Run(ctx context.Context, store *storage.Store) error {
 		}
 		flushed := d.flushed.Load()
 		isDue := (store.Full() || worthReclaiming(flushed-reclaimed, store)) && d.Now().Mono >= next
-		isUrgent := store.Full() && flushed-attempted >= leastReclaim
+		hasGarbage := flushed-attempted >= leastReclaim || store.Deletions() > deletions
+		isUrgent := store.Full() && hasGarbage
 		if !isDue && !isUrgent {
 			return
 		}
 		attempted = flushed
+		deletions = store.Deletions()
 		// Values may have expired whose space the store has not given back yet.
 		err := store.Reclaim(ctx)
 		if err == nil {
@@ -116,6 +118,7 @@ func (d *Disk) check(store *storage.Store) {
 	case storage.DiskCritical:
 		critical = share + "; changes are kept in memory only"
 	}
+	store.AllowDeletions((int64(state.Free) - compactionRoom) / copiesOfBatch)
 	store.SetLow(state.Level == storage.DiskLow)
 	store.SetFull(state.Level == storage.DiskCritical)
 	d.Health.Note(health.ReasonDisk, low)

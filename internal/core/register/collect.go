@@ -2,20 +2,27 @@ package register
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/storage"
 )
 
 // Walks over the keys find the registers that can be deleted. Claims and holds end as fast as
-// clients create them. A walk therefore keeps pace in two ways: it examines at least as many registers as were written, and it
-// continues while it finds much garbage, as Redis does for expired keys.
+// clients create them. A walk therefore keeps pace in two ways: it examines at least as many registers as were written, and
+// further ones for each that it deletes.
 const (
 	walkBatch    = 250  // registers per step; the state lock is held while its garbage is deleted
 	walkPerRound = 1000 // registers that each walk examines in a round, beyond those that were written
 	maxWalkSteps = 4000 // per round, so that a large backlog does not delay the other walks
-	// muchGarbage is the number of deletions per step above which a walk continues.
+	// muchGarbage is the number of deletions per step above which tombstones end sooner.
 	muchGarbage = walkBatch / 4
+	// walkPerDrop is the number of registers that each deletion adds to a walk. Under steady traffic,
+	// the disk then has one expired claim for every 2 × walkPerDrop live ones.
+	walkPerDrop = 4
+	// walkPerDropIfLow applies on a nearly full disk, where space is worth more than processor time.
+	walkPerDropIfLow = 32
 )
 
 // walkCost is the number of registers for which one counts, so that walks are bounded in bytes, too.
@@ -119,18 +126,26 @@ func (s *Store) Collect(now crdt.Instant, members Members) (more bool, err error
 		return false, err
 	}
 	w := st.walk
-	w.owed = max(w.owed-walkBatch, 0)
+	w.owed = max(w.owed-walkBatch, 0) + s.walkAfter(s.dropped-droppedBefore)
 	if st.ended {
 		w.owed = 0
 		s.endCensus(tx, w)
 	}
 	// Deletions wait in memory for a flush. They must leave room for writes, also if the disk is full.
-	busy := w.owed > 0 || s.dropped-droppedBefore > muchGarbage
+	lacksRoom := !st.bypassedFlush && s.Crowded()
 	w.steps--
-	if !busy || st.ended || s.room(s.opts.WaitingBytes/4) != nil {
+	if w.owed < walkBatch || lacksRoom {
 		w.steps = 0
 	}
 	return s.nextWalk(tx) != nil, nil
+}
+
+// walkAfter returns the number of registers that some deletions add to their walk.
+func (s *Store) walkAfter(drops int) int {
+	if s.node.Store.Low() {
+		return drops * walkPerDropIfLow
+	}
+	return drops * walkPerDrop
 }
 
 // beginRound starts all walks.
@@ -155,6 +170,8 @@ type step struct {
 	outdated []foundRegister
 	young    []foundRegister         // tombstones that Space.Ending may end
 	actions  []func(commit.Tx) error // the results of Space.Examine
+
+	bypassedFlush bool // see deleteWithoutFlush
 }
 
 type foundRegister struct {
@@ -217,14 +234,12 @@ func (s *Store) examine(st *step, key string, reg crdt.Register) {
 
 // finishStep acts on what a step has found.
 func (s *Store) finishStep(tx commit.Tx, st *step, members Members) error {
-	for _, f := range st.outdated {
+	st.outdated = slices.DeleteFunc(st.outdated, func(f foundRegister) bool {
 		k, err := crdt.ParseRegisterKey(f.key)
-		if err != nil || !s.spaceOf(f.key).Collect(tx, k, f.reg) || !members.AllHave(tx, f.reg.Origin, f.reg.Seq) {
-			continue
-		}
-		if _, err := s.dropFound(tx, st, &f); err != nil {
-			return err
-		}
+		return err != nil || s.awaitsMember(tx, &f, members) || !s.spaceOf(f.key).Collect(tx, k, f.reg)
+	})
+	if err := s.dropOutdated(tx, st); err != nil {
+		return err
 	}
 	if err := s.endEarly(tx, st, members); err != nil {
 		return err
@@ -235,6 +250,63 @@ func (s *Store) finishStep(tx commit.Tx, st *step, members Members) error {
 		}
 	}
 	return nil
+}
+
+// awaitsMember reports whether an outdated register has to stay for a member that lacks it.
+func (s *Store) awaitsMember(tx commit.Tx, f *foundRegister, members Members) bool {
+	if members.AllHave(tx, f.reg.Origin, f.reg.Seq) {
+		return false
+	}
+	neededUntil := s.spaceOf(f.key).NeededUntil
+	switch {
+	case neededUntil == nil:
+		return true
+	case neededUntil(f.key, f.reg) < s.provenFor(tx.Now, &f.reg):
+		return false
+	case s.node.Store.Low(): // a full disk would refuse every reservation
+		s.abandoned.Add(1)
+		return false
+	}
+	return true
+}
+
+func (s *Store) dropOutdated(tx commit.Tx, st *step) error {
+	if space := s.spaces[st.walk.space]; space != nil && space.NeededUntil != nil && s.node.Store.Full() {
+		return s.deleteWithoutFlush(tx, st)
+	}
+	for i := range st.outdated {
+		if _, err := s.dropFound(tx, st, &st.outdated[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// deleteWithoutFlush deletes the outdated registers of a step from a full disk. A flush would also
+// have all changes since the disk filled, and under traffic those never fit.
+func (s *Store) deleteWithoutFlush(_ commit.Tx, st *step) error {
+	var batch storage.Batch
+	drops := 0
+	for _, f := range st.outdated {
+		if s.buffer.has(f.key) {
+			continue
+		}
+		have, found, err := s.Get(f.key)
+		if err != nil {
+			return err
+		}
+		if found && have.Equal(f.reg) {
+			batch.DeleteRegister(f.key)
+			batch.DeleteIndex(f.reg.Origin, f.reg.Seq)
+			drops++
+		}
+	}
+	fits, err := s.node.Store.CommitDeletions(&batch)
+	if fits && err == nil {
+		s.dropped += drops
+		st.bypassedFlush = true
+	}
+	return err
 }
 
 // endEarly deletes the tombstones of a step that their owners no longer need.

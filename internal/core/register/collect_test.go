@@ -7,13 +7,20 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/register"
+	"github.com/openclaw/clawd/internal/feature/replica"
 	. "github.com/openclaw/clawd/test/replicatest"
 )
 
 // storedIn counts the registers of a space on the disk.
-func storedIn(h *Host, space byte) (n int) {
+func storedIn(h *Host, space byte) int {
 	h.World.T.Helper()
 	h.Flush()
+	return onDisk(h, space)
+}
+
+// onDisk is storedIn without a flush.
+func onDisk(h *Host, space byte) (n int) {
+	h.World.T.Helper()
 	if err := h.Node.Store.Registers(string(space), "", func(string, crdt.Register) bool { n++; return true }); err != nil {
 		h.World.T.Fatal(err)
 	}
@@ -66,5 +73,76 @@ func TestWalkPausesWithoutGarbage(t *testing.T) {
 	collectRound(a)
 	if steps, most := collectRound(a), a.Registers.Walks()+register.WalkPerRound/register.WalkBatch; steps > most {
 		t.Errorf("%d steps in a round without writes, want at most %d", steps, most)
+	}
+}
+
+func TestExpiredClaimsWaitOneMoreLifetimeForAnAbsentMember(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(100))
+	a, b := w.Nodes[0], w.Nodes[1]
+	w.Settle()
+	billMany(a, "event", 10)
+	w.Pass(95 * time.Hour)
+	collectRound(a)
+	if n := storedIn(a, crdt.SpaceClaim); n != 10 {
+		t.Fatalf("%d of 10 claims wait for the member that may have repeated them", n)
+	}
+	w.Pass(2 * time.Hour)
+	collectRound(a)
+	if n := storedIn(a, crdt.SpaceClaim); n != 0 || a.Registers.Stats().Abandoned != 0 {
+		t.Errorf("%d claims remain after two lifetimes, and %d left too early", n, a.Registers.Stats().Abandoned)
+	}
+	w.Settle()
+	if got, want := b.Used(), a.Used(); got != want || got.InputTokens == 0 {
+		t.Errorf("the member returns to a bill of %+v, want %+v", got, want)
+	}
+}
+
+func TestClaimsDoNotWaitForAMemberOnANearlyFullDisk(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(100))
+	a := w.Nodes[0]
+	w.Settle()
+	billMany(a, "expired", 10)
+	w.Pass(49 * time.Hour)
+	billMany(a, "live", 3)
+	a.Node.Store.SetLow(true)
+
+	w.Now.Unproven = 2 * 3600
+	collectRound(a)
+	if n := storedIn(a, crdt.SpaceClaim); n != 13 {
+		t.Fatalf("%d of 13 claims remain after a jump of the clock", n)
+	}
+	w.Now.Unproven = 0
+	collectRound(a)
+	if n, early := storedIn(a, crdt.SpaceClaim), a.Registers.Stats().Abandoned; n != 3 || early != 10 {
+		t.Errorf("%d claims remain and %d left early, want 3 and 10", n, early)
+	}
+}
+
+// A tenth of the claims has expired, and new events crowd the memory, so that no flush would fit.
+func TestExpiredClaimsLeaveAFullDiskWithoutAFlush(t *testing.T) {
+	const expired, live = 500, 4500
+	w := NewWorld(t, 1, PerHour(100))
+	a := w.Nodes[0]
+	a.Configure(func(o *replica.Options) { o.WaitingBytes = 4 << 20 })
+	billMany(a, "expired", expired)
+	w.Pass(24 * time.Hour)
+	billMany(a, "live", live)
+	store := a.Node.Store
+	store.SetFull(true)
+	for i := 0; !a.Registers.Crowded(); i++ {
+		a.Bill(w.Event("waiting" + strconv.Itoa(i)))
+	}
+	collectRound(a)
+	w.Pass(25 * time.Hour)
+
+	collectRound(a)
+	if n := onDisk(a, crdt.SpaceClaim); n != expired+live {
+		t.Fatalf("%d claims remain on a disk without room for deletions, want all", n)
+	}
+	store.AllowDeletions(1 << 20)
+	collectRound(a)
+	collectRound(a)
+	if n := onDisk(a, crdt.SpaceClaim); n != live {
+		t.Errorf("%d claims remain, want %d", n, live)
 	}
 }

@@ -40,6 +40,9 @@ type Space struct {
 	// Collect decides whether to delete a register that was deleted or has expired long enough ago, once every member has it.
 	// Without it, such registers stay.
 	Collect func(tx commit.Tx, key crdt.RegisterKey, reg crdt.Register) (drop bool)
+	// NeededUntil returns the wall time up to which an expired register waits for a member that lacks
+	// it. On a nearly full disk, it does not wait. The space must be ShortLived, and not Cached.
+	NeededUntil func(key string, reg crdt.Register) int64
 	// Ending decides when tombstones end, in place of Collect and Options.Tombstones.
 	Ending Ending
 	// Round is called when a round of collection begins.
@@ -98,7 +101,8 @@ type Store struct {
 	jumped       atomic.Int64 // see NoteJump
 
 	written, unreadable        atomic.Uint64
-	tombstones, tombstoneBytes atomic.Int64 // see Stats
+	abandoned                  atomic.Uint64 // see Stats
+	tombstones, tombstoneBytes atomic.Int64  // see Stats
 }
 
 // New returns a store without spaces.
@@ -473,6 +477,7 @@ func (s *Store) NoteUnreadable() { s.unreadable.Add(1) }
 type Stats struct {
 	Written    uint64 // or merged with new content
 	Unreadable uint64 // by this version
+	Abandoned  uint64 // given up before Space.NeededUntil, because the disk was nearly full
 	// Tombstones and TombstoneBytes are what the last complete walks of collection have left on the disk.
 	Tombstones, TombstoneBytes int64
 }
@@ -481,5 +486,6 @@ type Stats struct {
 func (s *Store) Stats() Stats {
 	return Stats{
 		Written: s.written.Load(), Unreadable: s.unreadable.Load(), Tombstones: s.tombstones.Load(), TombstoneBytes: s.tombstoneBytes.Load(),
+		Abandoned: s.abandoned.Load(),
 	}
 }

@@ -129,6 +129,8 @@ func (b *Book) Space(id byte, life func() time.Duration, resolve func(commit.Tx,
 			return func(tx commit.Tx) error { return errors.Join(b.spreadOrphans(tx, id), resolve(tx, id)) }
 		},
 		Collect: func(tx commit.Tx, key crdt.RegisterKey, _ crdt.Register) bool { return !b.decides(tx, key) },
+
+		NeededUntil: func(key string, reg crdt.Register) int64 { return neededUntil(key, &reg, life) },
 	}
 }
 
