@@ -20,7 +20,7 @@ type Patience struct {
 	Header time.Duration
 	// Body is the time limit for the body of a request. Default 30 s.
 	Body time.Duration
-	// Answer is the time limit for writing a response, or each part of a stream. Default 30 s.
+	// Answer is the time limit for writing a response from its first byte, or each part of a stream. Default 30 s.
 	Answer time.Duration
 	// Idle is how long a connection may wait for its next request. Default 2 min.
 	Idle time.Duration
@@ -153,16 +153,19 @@ func (p Patience) impose(h http.Handler, most int) http.Handler {
 			return
 		}
 		c := http.NewResponseController(w)
-		now := time.Now()
 		if r.ContentLength != 0 {
-			_ = c.SetReadDeadline(now.Add(p.Body)) // only the writers of tests have no deadlines
+			_ = c.SetReadDeadline(time.Now().Add(p.Body)) // only the writers of tests have no deadlines
 		}
-		_ = c.SetWriteDeadline(now.Add(p.Answer))
+		if r.ProtoMajor == 1 && len(r.Header["Expect"]) > 0 {
+			_ = c.SetWriteDeadline(time.Now().Add(p.Answer)) // net/http writes "100 Continue" itself
+		}
 		if r.ProtoMajor == 1 && len(r.TransferEncoding) > 0 {
 			// Close the connection after a chunked body, against request smuggling: a proxy may have used a
 			// Content-Length that net/http has silently dropped.
 			w.Header().Set("Connection", "close")
 		}
-		h.ServeHTTP(w, r)
+		timed := &timedWriter{ResponseWriter: w, limit: p.Answer}
+		h.ServeHTTP(timed, r)
+		timed.begin() // net/http answers for a handler that has written nothing
 	})
 }
