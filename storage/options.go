@@ -15,7 +15,7 @@ type Options struct {
 	// Logger receives warnings and errors of the store, and Pebble's own messages at debug
 	// level. Default: discard.
 	Logger *slog.Logger
-	// CacheBytes is the size of the block cache, which is outside the Go heap. Default: 32 MiB.
+	// CacheBytes is the size of the block cache, which is outside the Go heap only with cgo. Default: 32 MiB.
 	// If many agents are inactive, use about a quarter of the memory limit.
 	CacheBytes int64
 	// MemTableBytes is the size of a memtable, and thereby of the log that a restart reads.

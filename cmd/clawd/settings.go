@@ -14,6 +14,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/literal"
+	"github.com/openclaw/clawd/internal/memlimit"
 	"github.com/openclaw/clawd/internal/textfile"
 	"github.com/openclaw/clawd/node"
 )
@@ -58,7 +59,8 @@ type settings struct {
 func (s *settings) register(f *pflag.FlagSet) {
 	d := node.Options{}.WithDefaults()
 	s.policy = policyValue{d.DefaultPolicy}
-	s.cache, s.headroom = sizeValue(d.CacheBytes), sizeValue(d.HeapHeadroom)
+	s.cache = sizeValue(d.CacheBytes + memlimit.ExtraCacheBytes(memlimit.Bytes()))
+	s.headroom = sizeValue(d.HeapHeadroom)
 	s.maxHeld, s.maxHeader = sizeValue(d.MaxHeldBytes), sizeValue(d.Patience.HeaderBytes)
 
 	f.StringVar(&s.configFile, "config", textfile.Getenv("CLAWD_CONFIG"),

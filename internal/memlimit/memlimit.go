@@ -141,10 +141,27 @@ func (b Bounds) KeyCacheBytes(limit int64) int64 {
 	return min(b.WaitingBytes/3+max(limit-others, 0)/4, most)
 }
 
+// ExtraCacheBytes returns what a node that has the process to itself adds to its block cache: an
+// eighth of the memory beyond 2 GiB. Each metered call reads the Bloom filters of two days of calls.
+func ExtraCacheBytes(limit int64) int64 {
+	const others, most = 2 << 30, 1 << 30
+	return min(max(limit-others, 0)/8, most) >> 20 << 20
+}
+
 // LimitHeap makes the garbage collector keep the process below its limit, unless GOMEMLIMIT is set. A quarter, and at most
 // 512 MiB, stays free for the program's code and the kernel's buffers.
 func LimitHeap() {
 	if limit := Bytes(); limit > 0 && os.Getenv("GOMEMLIMIT") == "" && debug.SetMemoryLimit(-1) == math.MaxInt64 {
-		debug.SetMemoryLimit(limit - min(limit/4, maxReserve))
+		debug.SetMemoryLimit(limit - min(limit/4, maxReserve) - cacheBesideHeap(limit))
 	}
+}
+
+// cacheBesideHeap returns the part of ExtraCacheBytes that Go's limit does not cover. Without cgo, as
+// in all releases, Pebble keeps its cache on the heap.
+func cacheBesideHeap(limit int64) int64 {
+	build, ok := debug.ReadBuildInfo()
+	if ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "1"}) {
+		return ExtraCacheBytes(limit)
+	}
+	return 0
 }

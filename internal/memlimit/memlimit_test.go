@@ -75,3 +75,11 @@ func TestOpenHoldsLeaveRoomForTheAgents(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCacheGrowsWithTheMemory(t *testing.T) {
+	for limitMiB, wantMiB := range map[int64]int64{0: 0, 512: 0, 2048: 0, 3835: 223, 4096: 256, 65536: 1024} {
+		if got := ExtraCacheBytes(limitMiB << 20); got != wantMiB<<20 {
+			t.Errorf("the cache gets %d bytes more of %d MiB, want %d MiB", got, limitMiB, wantMiB)
+		}
+	}
+}
