@@ -76,6 +76,8 @@ type StatementQuery struct {
 	Limit          int
 	// Items is the page of a statement that is not grouped by agent.
 	Items ItemPage
+	// MaxAgents, unless it is 0, bounds the agents that a summary reads; see ErrManyAgents.
+	MaxAgents int
 }
 
 // Dimensions returns the parts of GroupBy.

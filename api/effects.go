@@ -46,7 +46,7 @@ func newEffectReporter(teams Teams, now func() time.Time) *effectReporter {
 // around calls write, which makes a change. If write succeeds, the response states the effects of the change, unless the client
 // does without them.
 func (e *effectReporter) around(w http.ResponseWriter, r *http.Request, change wire.Change, write func() error) error {
-	if prefersNoEffects(r.Header) {
+	if prefers(r.Header, wire.PreferNoEffects) {
 		return write()
 	}
 	effects := e.find(r.Context(), ChangeCall{Tenant: tenantOf(w), By: callerOf(w), DryRun: true}, change)
@@ -59,14 +59,14 @@ func (e *effectReporter) around(w http.ResponseWriter, r *http.Request, change w
 	return nil
 }
 
-// prefersNoEffects reports whether wire.PreferNoEffects is among the preferences of a request. Each may have parameters, white space
+// prefers reports whether wanted is among the preferences of a request. Each may have parameters, white space
 // around its equals sign, and a quoted value.
-func prefersNoEffects(h http.Header) bool {
+func prefers(h http.Header, wanted string) bool {
 	for _, line := range h.Values("Prefer") {
 		for preference := range strings.SplitSeq(line, ",") {
 			preference, _, _ = strings.Cut(preference, ";")
 			name, value, _ := strings.Cut(preference, "=")
-			if strings.ToLower(strings.TrimSpace(name))+"="+strings.Trim(value, " \t\"") == wire.PreferNoEffects {
+			if strings.ToLower(strings.TrimSpace(name))+"="+strings.Trim(value, " \t\"") == wanted {
 				return true
 			}
 		}

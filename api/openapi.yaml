@@ -896,6 +896,11 @@ paths:
       operationId: getEffects
       tags: [teams]
       summary: Say what a change would do in money, and change nothing.
+      parameters:
+        - name: Prefer
+          in: header
+          description: With `effects=brief`, the node reads usage for at most a second. An effect of the kind `not_shown` replaces those that need longer.
+          schema: { type: string }
       requestBody:
         required: true
         content:
@@ -1537,12 +1542,18 @@ paths:
           in: query
           description: The length of each ranking.
           schema: { type: integer, minimum: 1, maximum: 100, default: 10 }
+        - name: Prefer
+          in: header
+          description: With `agents=few`, the node adds up the usage of at most 10,000 agents.
+          schema: { type: string }
       responses:
         "200":
           description: The summary.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/UsageSummary" }
+        "204":
+          description: The request has `agents=few`, and more agents have usage.
         "400": { $ref: "#/components/responses/Invalid" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Denied" }

@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"mime"
@@ -78,6 +79,7 @@ func (u usage) exportPages(w http.ResponseWriter, r *http.Request, ask Statement
 		if isGone || page.Next == "" {
 			break
 		}
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Time{}) // HTTP/2 would end the stream while the node computes
 		ask.After = page.Next
 		page, err = u.tenantPage(w, r, ask)
 	}
@@ -106,6 +108,15 @@ const (
 	maxRanked     = 100
 )
 
+// With preferFewAgents in its header Prefer, a caller does without the summary of more than fewAgents.
+const (
+	preferFewAgents = "agents=few"
+	fewAgents       = 10_000
+)
+
+// ErrManyAgents reports that more agents have usage than StatementQuery.MaxAgents.
+var ErrManyAgents = errors.New("the tenant has too many agents for a quick summary")
+
 // summary answers GET /v1/usage/summary.
 func (u usage) summary(w http.ResponseWriter, r *http.Request) error {
 	q, err := query(r, "from", "to", "zone", "team", "provider", "limit")
@@ -121,9 +132,16 @@ func (u usage) summary(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	ask.Limit = int(limit)
+	if prefers(r.Header, preferFewAgents) {
+		ask.MaxAgents = fewAgents
+	}
 	ctx, release := detached(r.Context()) // reading a month may take long
 	defer release()
 	s, err := u.UsageSummary(ctx, ask)
+	if errors.Is(err, ErrManyAgents) {
+		w.WriteHeader(http.StatusNoContent)
+		return nil
+	}
 	return respond(w, http.StatusOK, s, err)
 }
 

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
@@ -48,6 +49,8 @@ type ChangeCall struct {
 	By     *access.Caller
 	// DryRun returns the effects and the errors of the change, and changes nothing.
 	DryRun bool
+	// Patience, unless it is 0, bounds the time in which a dry run reads usage; see wire.PreferBriefEffects.
+	Patience time.Duration
 	// Condition is about the policy of the team or the member. It can only ask whether that policy exists.
 	Condition Condition
 }
@@ -267,7 +270,11 @@ func (t teams) change(dryRun bool) handler {
 		default:
 			auditAs(w, changedNames(&in), fmt.Sprintf("%d renamed, %d put, %d deleted", len(in.Rename), len(in.Put), len(in.Delete)))
 		}
-		done, err := t.Change(r.Context(), ChangeCall{Tenant: tenantOf(w), By: callerOf(w), DryRun: dryRun}, in)
+		call := ChangeCall{Tenant: tenantOf(w), By: callerOf(w), DryRun: dryRun}
+		if dryRun && prefers(r.Header, wire.PreferBriefEffects) {
+			call.Patience = effectsPatience
+		}
+		done, err := t.Change(r.Context(), call, in)
 		return t.respond(w, r, done, err)
 	}
 }

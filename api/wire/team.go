@@ -28,6 +28,10 @@ const HeaderEffects = "Clawd-Effects"
 // wait while the node finds the effects.
 const PreferNoEffects = "effects=none"
 
+// PreferBriefEffects is the value of the header Prefer with which POST /v1/effects reads usage for at
+// most a second. The effects that need more time are replaced by one of the kind EffectNotShown.
+const PreferBriefEffects = "effects=brief"
+
 // Reset makes the budgets of an agent or a team forget what was spent in their period.
 type Reset struct {
 	Owner string `json:"owner"`
@@ -55,7 +59,7 @@ const (
 	EffectNone         = "no_effect" // the order does not change the calls that it seems to be about
 	EffectNoBudget     = "no_budget"
 	EffectKeyStays     = "key_stays"
-	EffectNotShown     = "not_shown" // only in HeaderEffects: the change has further effects, or may have
+	EffectNotShown     = "not_shown" // in HeaderEffects, or with PreferBriefEffects: the change has further effects, or may have
 )
 
 // Effect is a consequence of a change that the person who pays should know.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/buildinfo"
+	"github.com/openclaw/clawd/internal/progress"
 	"github.com/openclaw/clawd/internal/textfile"
 )
 
@@ -32,6 +33,8 @@ type cli struct {
 	tls       tlsFlags
 	timeout   time.Duration
 	format    format
+
+	readsLong, wantsAllEffects bool // see prepareLongRead
 
 	started     bool   // the command itself has started; earlier errors are usage errors
 	commandPath string // for "Run '… --help'"
@@ -76,6 +79,7 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 				return usageError{err}
 			}
 			c.started = true
+			c.prepareLongRead(cmd)
 			return nil
 		},
 		DisableFlagsInUseLine: true,
@@ -129,6 +133,7 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 		addAliases(cmd)
 		readQuantities(cmd.Flags())
 	})
+	showLongTimeouts(root)
 	return root
 }
 
@@ -250,6 +255,9 @@ func (c *cli) connect(addr string, o client.Options) (*client.Client, error) {
 	o.Timeout = c.timeout
 	if o.HTTPClient, err = c.tls.client(); err != nil {
 		return nil, usageError{err}
+	}
+	if c.readsLong && isTerminal(c.stderr) {
+		o.HTTPClient.Transport = waitingTransport{o.HTTPClient.Transport, progress.New(c.stderr)}
 	}
 	o.UserAgent = "clawd/" + buildinfo.Get().Version
 	// A script that records a trace passes it in the environment.

@@ -38,7 +38,9 @@ type remedyFunc func(*client.Effect) string
 func (c *cli) showEffects(effects []client.Effect, remedy remedyFunc) {
 	for i := range effects {
 		line := effects[i].Text
-		if remedy != nil {
+		if effects[i].Kind == wire.EffectNotShown {
+			line += " --dry-run waits for it."
+		} else if remedy != nil {
 			line += " " + remedy(&effects[i])
 		}
 		fmt.Fprintln(c.stderr, harmless(strings.TrimSpace(line)))
@@ -52,7 +54,7 @@ func (c *cli) showEffect(e client.Effect) {
 	}
 }
 
-// confirmEffects prints effects, and asks in a terminal if one of them lifts a limit or raises a bill.
+// confirmEffects prints effects, and asks in a terminal if one of them lifts a limit, raises a bill, or is unknown.
 func (c *cli) confirmEffects(effects []client.Effect, flags changeFlags, remedy remedyFunc) error {
 	c.showEffects(effects, remedy)
 	if !c.asks(flags) || !slices.ContainsFunc(effects, needsConsent) {
@@ -70,14 +72,24 @@ func (c *cli) askConsent() error {
 	return nil
 }
 
-func needsConsent(e client.Effect) bool { return e.Lifts || e.Kind == wire.EffectBillRises }
+func needsConsent(e client.Effect) bool {
+	return e.Lifts || e.Kind == wire.EffectBillRises || e.Kind == wire.EffectNotShown
+}
+
+// findEffects asks for the effects of a change.
+func (c *cli) findEffects(ctx context.Context, cl *client.Client, change client.Change) (client.Changed, error) {
+	if c.wantsAllEffects {
+		return cl.Policies.Effects(ctx, change)
+	}
+	return cl.Policies.BriefEffects(ctx, change)
+}
 
 // announce confirms the effects of a change that a released command is about to make, and returns them.
 //
 // The command must keep working with a node of an earlier release, and with a key that may not ask for effects. It also reports an invalid
 // change itself, in its own words. So only a conflict, or a node that does not answer, ends the command here.
 func (c *cli) announce(ctx context.Context, cl *client.Client, change client.Change, flags changeFlags, remedy remedyFunc) ([]client.Effect, error) {
-	found, err := cl.Policies.Effects(ctx, change)
+	found, err := c.findEffects(ctx, cl, change)
 	switch {
 	case err == nil:
 		return found.Effects, c.confirmEffects(found.Effects, flags, remedy)
@@ -110,7 +122,7 @@ func (c *cli) showPriceEffects(ctx context.Context, cl *client.Client, changes [
 	if len(all.Prices) == 0 {
 		return
 	}
-	found, err := cl.Policies.Effects(ctx, all)
+	found, err := c.findEffects(ctx, cl, all)
 	if err != nil && !errors.Is(err, client.ErrNotFound) { // nodes of earlier releases lack the route
 		fmt.Fprintf(c.stderr, "note: the effects on bills are unknown: %s\n", harmless(err.Error()))
 	}

@@ -134,47 +134,68 @@ func (c *lineCache) tenant(name string, today uint32) *tenantLines {
 }
 
 // EachAgent calls fn with every agent of a tenant that has usage, in the order of their names, until fn returns an error.
-func (b *Ledger) EachAgent(now crdt.Instant, tenant string, fn func(agent string) error) error {
-	agents, listed, err := b.cachedAgents(now, tenant)
-	for after := ""; err == nil; after = agents[len(agents)-1] {
+// It lists the agents in pages, so that such an error also ends the listing.
+func (b *Ledger) EachAgent(now crdt.Instant, tenant string, fn func(agent string) error) (err error) {
+	c := &b.lines
+	t := c.tenant(tenant, rating.DayOf(now.Wall))
+	agents, listed := c.sortedAgents(t)
+	for after := ""; ; after = agents[len(agents)-1] {
 		if !listed {
-			agents, err = b.UsageAgents(tenant, after, agentsPerRead)
+			if agents, err = b.UsageAgents(tenant, after, agentsPerRead); err != nil {
+				return err
+			}
+			c.addAgents(tenant, t, agents)
 		}
-		for i := 0; err == nil && i < len(agents); i++ {
-			err = fn(agents[i])
+		for _, agent := range agents {
+			if err := fn(agent); err != nil {
+				return err
+			}
 		}
 		if listed || len(agents) < agentsPerRead {
-			break
+			return nil
 		}
 	}
-	return err
 }
 
 const agentsPerRead = 1000
 
-// cachedAgents returns the sorted agents of a tenant, if all of them fit into the cache.
-func (b *Ledger) cachedAgents(now crdt.Instant, tenant string) (agents []string, listed bool, err error) {
+// HasMoreAgents reports whether more than n agents of a tenant have usage. Usually, only the first call reads the disk.
+func (b *Ledger) HasMoreAgents(now crdt.Instant, tenant string, n int) (bool, error) {
 	c := &b.lines
 	t := c.tenant(tenant, rating.DayOf(now.Wall))
 	c.mu.Lock()
-	unknown := !t.listed && !t.overflowed
+	known, knowsAll := len(t.agents), t.listed && !t.overflowed
 	c.mu.Unlock()
-	if unknown {
-		if agents, err = b.UsageAgents(tenant, "", maxCacheBytes/entryBytes); err != nil { // More agents would never fit.
-			return nil, false, err
-		}
+	if known > n || knowsAll {
+		return known > n, nil
 	}
+	agents, err := b.UsageAgents(tenant, "", n+1)
 	for _, agent := range agents {
 		c.changed(tenant, agent, never)
 	}
+	return len(agents) > n, err
+}
+
+// addAgents takes the next page of a listing that began with the first agent.
+func (c *lineCache) addAgents(tenant string, t *tenantLines, page []string) {
+	for _, agent := range page {
+		c.changed(tenant, agent, never)
+	}
 	c.mu.Lock()
-	agents, listed, t.listed = nil, !t.overflowed, true
+	defer c.mu.Unlock()
+	t.listed = t.listed || len(page) < agentsPerRead
+}
+
+// sortedAgents returns the agents of a tenant, if the cache has all of them.
+func (c *lineCache) sortedAgents(t *tenantLines) (agents []string, listed bool) {
+	c.mu.Lock()
+	listed = t.listed && !t.overflowed
 	if listed {
 		agents = slices.AppendSeq(make([]string, 0, len(t.agents)), maps.Keys(t.agents))
 	}
 	c.mu.Unlock()
 	slices.Sort(agents)
-	return agents, listed, nil
+	return agents, listed
 }
 
 // readCached is readLines through the cache.

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -24,7 +25,10 @@ func (s *Admin) Change(ctx context.Context, c api.ChangeCall, in wire.Change) (w
 		return s.reset(ctx, c, in.Reset)
 	}
 	if len(in.Prices)+len(in.CorrectedPrices) > 0 { // the API accepts them only in a dry run
-		effects, err := s.priceEffects(ctx, c.Tenant, &in)
+		effects, err := withPatience(ctx, c, func(ctx context.Context) ([]wire.Effect, error) { return s.priceEffects(ctx, c.Tenant, &in) })
+		if errors.Is(err, errOutOfPatience) {
+			return wire.Changed{Effects: []wire.Effect{notShown("the effect on bills")}}, nil
+		}
 		return wire.Changed{Effects: effects}, translate.Error(err)
 	}
 	return s.change(ctx, c, in, derivation{})
@@ -53,7 +57,7 @@ func (s *Admin) change(ctx context.Context, c api.ChangeCall, in wire.Change, fr
 		}
 		return s.checkDraft(d, keys)
 	}
-	found, err := s.preview(ctx, c.Tenant, edit, in.CountUsage, check)
+	found, err := s.preview(ctx, c, edit, check)
 	if err != nil {
 		return wire.Changed{}, translate.Error(err)
 	}
@@ -106,11 +110,30 @@ func (s *Admin) recount(ctx context.Context, call api.ChangeCall) (out wire.Chan
 	return out, s.node.Durably(ctx, wait, err)
 }
 
-// preview returns the comparison for an edit that passes a check.
-func (s *Admin) preview(
-	ctx context.Context, tenant string, edit replica.Edit, countUsage bool, check func(*replica.Draft) error,
-) (*comparison, error) {
-	end, err := s.statements.TakeTurn(ctx, tenant)
+// preview returns the comparison for an edit that passes a check. Only an edit that may begin a
+// budget reads bills, and so waits for the statements of its tenant.
+func (s *Admin) preview(ctx context.Context, call api.ChangeCall, edit replica.Edit, check func(*replica.Draft) error) (*comparison, error) {
+	brief, err := s.previewWithoutBills(ctx, call.Tenant, edit, check)
+	if err != nil || !brief.mayBeginBudgets() {
+		return brief, err
+	}
+	whole, err := withPatience(ctx, call, func(ctx context.Context) (*comparison, error) {
+		end, err := s.statements.TakeTurn(ctx, call.Tenant)
+		if err != nil {
+			return nil, err
+		}
+		defer end()
+		return s.compare(ctx, brief.draft, true)
+	})
+	if errors.Is(err, errOutOfPatience) {
+		brief.effects = append(brief.effects, notShown("the spending that a new budget ignores"))
+		return brief, nil
+	}
+	return whole, err
+}
+
+func (s *Admin) previewWithoutBills(ctx context.Context, tenant string, edit replica.Edit, check func(*replica.Draft) error) (*comparison, error) {
+	end, err := s.statements.TakeShortTurn(ctx, tenant)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +145,7 @@ func (s *Admin) preview(
 	if err := check(d); err != nil {
 		return nil, err
 	}
-	return s.compare(ctx, d, countUsage)
+	return s.compare(ctx, d, false)
 }
 
 func unchangedSince(basis *policy.Set, d *replica.Draft) error {

@@ -38,10 +38,10 @@ type newBudget struct {
 	billed rating.Nano
 }
 
-// compare returns the comparison for a draft that is not applied yet.
-func (s *Admin) compare(ctx context.Context, d *replica.Draft, countUsage bool) (*comparison, error) {
+// compare returns the comparison for a draft that is not applied yet. Without readsBills, it lacks the new budgets.
+func (s *Admin) compare(ctx context.Context, d *replica.Draft, readsBills bool) (*comparison, error) {
 	c := &comparison{
-		spending: s.spendingOf(d.Tenant), draft: d, before: d.Before.Table(d.Tenant), after: d.After.Table(d.Tenant), countUsage: countUsage,
+		spending: s.spendingOf(d.Tenant), draft: d, before: d.Before.Table(d.Tenant), after: d.After.Table(d.Tenant), countUsage: d.CountsUsage,
 	}
 	c.Table = c.after
 	for _, name := range d.Names {
@@ -58,8 +58,10 @@ func (s *Admin) compare(ctx context.Context, d *replica.Draft, countUsage bool) 
 		if is == nil {
 			continue
 		}
-		if err := c.findNewBudgets(ctx, is); err != nil {
-			return nil, err
+		if readsBills {
+			if err := c.findNewBudgets(ctx, is); err != nil {
+				return nil, err
+			}
 		}
 		c.findIdlePatterns(was, is)
 		c.findHiddenRaise(was, is)
@@ -237,17 +239,42 @@ func includesPattern(patterns []string, inner string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool { return glob.Includes(p, inner) })
 }
 
+// billedBudgets returns the budgets of a policy itself that can begin with a bill.
+func billedBudgets(table *ratelimit.Table, name string) []*ratelimit.Rule {
+	compiled := table.Named(name)
+	if compiled == nil {
+		return nil
+	}
+	rules := compiled.Plan.Rules
+	if table.IsParent(name) {
+		rules = table.PlanBelow(name).Rules
+	}
+	return slices.DeleteFunc(slices.Clone(rules), func(r *ratelimit.Rule) bool { return r.Policy != name || !statements.FollowsDays(r) })
+}
+
+// mayBeginBudgets reports whether findNewBudgets can find anything: the draft has a budget that is
+// new, or that may get other agents.
+func (c *comparison) mayBeginBudgets() bool {
+	hasBudget, movesAgents := false, false
+	for _, name := range c.draft.Names {
+		was, is := c.draft.Earlier(name), c.draft.Later(name)
+		staysInPlace := was != nil && is != nil && was.Match == is.Match && was.Parent == is.Parent
+		movesAgents = movesAgents || !staysInPlace
+		earlier := billedBudgets(c.before, name)
+		for _, rule := range billedBudgets(c.after, name) {
+			hasBudget = true
+			if same := successorOf(rule, earlier); same == nil || same.Budget.Every() != rule.Budget.Every() {
+				return true
+			}
+		}
+	}
+	return hasBudget && movesAgents
+}
+
 // findNewBudgets finds the budgets of a policy that do not go on with an earlier sum.
 func (c *comparison) findNewBudgets(ctx context.Context, p *ratelimit.Policy) error {
-	rules := c.after.Named(p.Name).Plan.Rules
-	if c.after.IsParent(p.Name) {
-		rules = c.after.PlanBelow(p.Name).Rules
-	}
-	for _, rule := range rules {
-		if rule.Policy != p.Name || !statements.FollowsDays(rule) {
-			continue
-		}
-		owners, err := c.newOwners(p, rule)
+	for _, rule := range billedBudgets(c.after, p.Name) {
+		owners, err := c.newOwners(ctx, p, rule)
 		if err != nil {
 			return err
 		}
@@ -259,7 +286,7 @@ func (c *comparison) findNewBudgets(ctx context.Context, p *ratelimit.Policy) er
 }
 
 // newOwners returns the group or the agents for which a budget of a policy, or its period, is new.
-func (c *comparison) newOwners(p *ratelimit.Policy, rule *ratelimit.Rule) (owners []string, err error) {
+func (c *comparison) newOwners(ctx context.Context, p *ratelimit.Policy, rule *ratelimit.Rule) (owners []string, err error) {
 	counted := func(owner string) bool {
 		was := c.earlierBudget(owner, rule)
 		return was != nil && was.Budget.Every() == rule.Budget.Every()
@@ -272,7 +299,7 @@ func (c *comparison) newOwners(p *ratelimit.Policy, rule *ratelimit.Rule) (owner
 	}
 	agents := []string{cmp.Or(p.Match, p.Name)}
 	if glob.IsPattern(p.Match) || c.after.IsParent(p.Name) {
-		if agents, err = c.Agents(); err != nil {
+		if agents, err = c.Agents(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -303,13 +330,13 @@ func (c *comparison) earlierBudget(owner string, rule *ratelimit.Rule) *ratelimi
 
 // spentInPeriod returns what a new budget has to count: the bill of its period, and what its earlier
 // form has counted without a bill, such as open calls. The day of such spending is unknown.
-func (c *comparison) spentInPeriod(owner string, rule *ratelimit.Rule) (rating.Nano, error) {
-	spent, err := c.BilledInPeriod(owner, rule)
+func (c *comparison) spentInPeriod(ctx context.Context, owner string, rule *ratelimit.Rule) (rating.Nano, error) {
+	spent, err := c.BilledInPeriod(ctx, owner, rule)
 	was := c.earlierBudget(owner, rule)
 	if err != nil || was == nil || !statements.FollowsDays(was) {
 		return spent, err
 	}
-	billed, err := c.BilledInPeriod(owner, was)
+	billed, err := c.BilledInPeriod(ctx, owner, was)
 	if err != nil {
 		return 0, err
 	}
@@ -322,8 +349,8 @@ func (c *comparison) addNewBudget(ctx context.Context, name string, rule *rateli
 	var missing rating.Nano
 	var spenders []string
 	for _, owner := range owners {
-		billed, err := c.spentInPeriod(owner, rule)
-		if err = cmp.Or(err, ctx.Err()); err != nil {
+		billed, err := c.spentInPeriod(ctx, owner, rule)
+		if err != nil {
 			return err
 		}
 		if billed == 0 {

@@ -1,6 +1,8 @@
 package statements
 
 import (
+	"cmp"
+	"context"
 	"slices"
 	"time"
 
@@ -36,13 +38,14 @@ func (s *Statements) SpendingOf(tenant string) *Spending {
 }
 
 // Agents lists the agents with usage.
-func (sp *Spending) Agents() ([]string, error) {
-	err := sp.listAgents()
+func (sp *Spending) Agents(ctx context.Context) ([]string, error) {
+	err := sp.listAgents(ctx.Err)
 	return sp.all, err
 }
 
-// listAgents finds the agents with usage, and the groups in which that usage counts.
-func (sp *Spending) listAgents() error {
+// listAgents finds the agents with usage, and the groups in which that usage counts. It ends when
+// ended returns an error.
+func (sp *Spending) listAgents(ended func() error) error {
 	if sp.groups != nil {
 		return nil
 	}
@@ -62,15 +65,15 @@ func (sp *Spending) listAgents() error {
 				}
 			}
 		}
-		return nil
+		return ended()
 	})
 }
 
 // eachLine calls fn with the lines of some days that count in a rule. owner is an agent, or the policy of a group.
-func (sp *Spending) eachLine(owner string, rule *ratelimit.Rule, days billing.StatementRange, fn func(*rating.Rated)) error {
+func (sp *Spending) eachLine(owner string, rule *ratelimit.Rule, days billing.StatementRange, ended func() error, fn func(*rating.Rated)) error {
 	agents := []billedAgent{{name: owner}}
 	if rule.Scope == ratelimit.ScopeGroup {
-		if err := sp.listAgents(); err != nil {
+		if err := sp.listAgents(ended); err != nil {
 			return err
 		}
 		agents = sp.groups[owner]
@@ -85,7 +88,7 @@ func (sp *Spending) eachLine(owner string, rule *ratelimit.Rule, days billing.St
 			}
 			return nil
 		})
-		if err != nil {
+		if err = cmp.Or(err, ended()); err != nil {
 			return err
 		}
 	}
@@ -100,14 +103,16 @@ func FollowsDays(rule *ratelimit.Rule) bool {
 
 // BilledInPeriod returns what the owner of a budget that FollowsDays was billed on the days of the running period. A period that begins
 // in the course of a day has all of that day.
-func (sp *Spending) BilledInPeriod(owner string, rule *ratelimit.Rule) (billed rating.Nano, err error) {
+func (sp *Spending) BilledInPeriod(ctx context.Context, owner string, rule *ratelimit.Rule) (billed rating.Nano, err error) {
 	wall, zone := sp.now().Wall, rule.Budget.Zone()
 	days := billing.StatementRange{
 		From: rating.DayIn(rule.Budget.PeriodAt(wall).Start, zone), To: rating.DayIn(wall, zone), Breakdown: rating.Breakdown{Zone: zone},
 	}
-	err = sp.eachLine(owner, rule, days, func(r *rating.Rated) { billed.Add(r.Charge.Total) })
+	err = sp.eachLine(owner, rule, days, ctx.Err, func(r *rating.Rated) { billed.Add(r.Charge.Total) })
 	return billed, err
 }
+
+func neverEnded() error { return nil }
 
 // forecastDays is the number of whole days, before today, from which a forecast takes its rate after late usage.
 const forecastDays = 7
@@ -126,7 +131,7 @@ func (sp *Spending) CorrectForecast(agent string, l *ratelimit.LimitState) error
 	week := max(first, today-forecastDays)
 	var inPeriod, inWeek, inRecentDays rating.Nano
 	days := billing.StatementRange{From: first, To: today, Breakdown: rating.Breakdown{Zone: time.UTC}}
-	err := sp.eachLine(translate.Owner(agent, l.Rule), l.Rule, days, func(r *rating.Rated) {
+	err := sp.eachLine(translate.Owner(agent, l.Rule), l.Rule, days, neverEnded, func(r *rating.Rated) {
 		inPeriod.Add(r.Charge.Total)
 		if r.Day >= week {
 			inWeek.Add(r.Charge.Total)

@@ -39,3 +39,8 @@ func New(n Node, r *replica.Replica) *Statements {
 func (s *Statements) TakeTurn(ctx context.Context, tenant string) (end func(), err error) {
 	return s.turns.take(ctx, tenant)
 }
+
+// TakeShortTurn is TakeTurn for work that usually lasts milliseconds. It waits for no long statement.
+func (s *Statements) TakeShortTurn(ctx context.Context, tenant string) (end func(), err error) {
+	return s.turns.takeShort(ctx, tenant)
+}

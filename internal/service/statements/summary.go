@@ -23,6 +23,9 @@ func (s *Statements) UsageSummary(ctx context.Context, q api.StatementQuery) (wi
 	if err != nil {
 		return wire.UsageSummary{}, err
 	}
+	if err := s.checkAgents(ctx, &q); err != nil {
+		return wire.UsageSummary{}, err
+	}
 	end, err := s.turns.take(ctx, q.Tenant)
 	if err != nil {
 		return wire.UsageSummary{}, err
@@ -63,6 +66,23 @@ func (s *Statements) UsageSummary(ctx context.Context, q api.StatementQuery) (wi
 	sum.Parents, sum.Agents = parents.result(length, days), agents.result(length, days)
 	sum.Models, sum.Unpriced = models.result(length, days), unpriced.result(length, days)
 	return sum, translate.Error(err)
+}
+
+// checkAgents enforces StatementQuery.MaxAgents.
+func (s *Statements) checkAgents(ctx context.Context, q *api.StatementQuery) error {
+	if q.MaxAgents == 0 {
+		return nil
+	}
+	end, err := s.turns.takeShort(ctx, q.Tenant)
+	if err != nil {
+		return err
+	}
+	defer end()
+	hasMore, err := s.replica.Billing.HasMoreAgents(s.node.Now(), q.Tenant, q.MaxAgents)
+	if hasMore {
+		return api.ErrManyAgents
+	}
+	return translate.Error(err)
 }
 
 // ranking sums usage by name.
