@@ -3,7 +3,7 @@ import { html, useState } from './dom.js';
 import { can, scoped, session } from './session.js';
 import { useLoad } from './load.js';
 import { call, get, query } from './api.js';
-import { Badge, Card, Dialog, Field, Icon, Level, Meter, Notice, Table, tell } from './parts.js';
+import { Age, Badge, Card, Dialog, Field, Icon, Level, Meter, Notice, Table, tell } from './parts.js';
 import { parsed } from './checks.js';
 import { count, date, decimal, money, nanos } from './format.js';
 
@@ -113,10 +113,10 @@ function TopUp({ b, close, done }) {
 
 // Budgets is the card with the budgets of an agent or of a policy, those nearest to their end first. It is absent without any.
 export function Budgets({ agent, policy, version }) {
-  const load = useLoad((signal) => get(`/v1/budgets${query({ agent, policy, sort: 'nearest', limit: 20 })}`, { signal }), [agent, policy, version], { every: agent ? 2000 : 10000 });
+  const load = useLoad((signal) => get(`/v1/budgets${query({ agent, policy, sort: 'nearest', limit: 20 })}`, { signal }), [agent, policy, version], { every: agent ? 2000 : 10000, scans: !agent });
   if (load.error && !load.data) return html`<${Notice} tone="warn" title="The budgets cannot be loaded">${load.error.message}<//>`;
   if (!load.data?.budgets.length) return null;
-  return html`<${Card} flush title="Budgets" hint=${load.data.next && 'the 20 that are nearest to their end'}>
+  return html`<${Card} flush title="Budgets" hint=${load.data.next && 'the 20 that are nearest to their end'} actions=${html`<${Age} of=${load} />`}>
     <${BudgetTable} budgets=${load.data.budgets} changed=${load.reload} /><//>`;
 }
 

@@ -1,10 +1,15 @@
 // Loading of page data: refreshed while the page is visible, and discarded when the request changes.
 import { useEffect, useRef, useState } from './dom.js';
 
+const nothing = { data: null, error: null, loading: true, asOf: 0 };
+
+// A scan reads all agents. The pause after it is this many times as long, so that it takes 2 % of a processor.
+const pausePerScan = 50;
+
 // useLoad calls ask(signal) when deps change and, with every, periodically. It returns {data, error, loading, reload}; data
-// with an error are outdated.
-export function useLoad(ask, deps, { every = 0 } = {}) {
-  const [result, set] = useState({ data: null, error: null, loading: true });
+// with an error are outdated. If ask scans, and that delays the next call, asOf is the time of the data.
+export function useLoad(ask, deps, { every = 0, scans = false } = {}) {
+  const [result, set] = useState(nothing);
   const [turn, again] = useState(0);
   const asked = useRef(deps);
   useEffect(() => {
@@ -12,21 +17,23 @@ export function useLoad(ask, deps, { every = 0 } = {}) {
     let timer;
     const changed = asked.current.some((d, i) => d !== deps[i]);
     asked.current = deps;
-    if (changed) set({ data: null, error: null, loading: true });
+    if (changed) set(nothing);
     const round = async () => {
       if (document.hidden) {
         timer = setTimeout(round, Math.max(every, 1000));
         return;
       }
+      const began = performance.now();
+      const pause = () => Math.max(every, scans ? pausePerScan * (performance.now() - began) : 0);
       try {
         const data = await ask(control.signal);
         if (control.signal.aborted) return;
-        set({ data, error: null, loading: false });
+        set({ data, error: null, loading: false, asOf: pause() > every ? Date.now() : 0 });
       } catch (error) {
         if (control.signal.aborted) return;
         set((r) => ({ ...r, error, loading: false }));
       }
-      if (every) timer = setTimeout(round, every);
+      if (every) timer = setTimeout(round, pause());
     };
     round();
     return () => { control.abort(); clearTimeout(timer); };

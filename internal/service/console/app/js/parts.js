@@ -1,7 +1,7 @@
 // Components shared by all pages.
 import { Fragment, html, store, useEffect, useRef, useState, useStore } from './dom.js';
 import { Icon } from './icons.js';
-import { count } from './format.js';
+import { clock, count } from './format.js';
 
 export { Icon };
 
@@ -88,10 +88,23 @@ export function Fault({ error, retry }) {
 // Loaded shows the result of useLoad: a placeholder, an error, or the data, with a notice if they are outdated.
 export function Loaded({ of, lines, children }) {
   if (of.data !== null) {
-    return html`<${Fragment}>${of.error && html`<${Notice} tone="warn" title="Outdated">${of.error.message}<//>`}${children(of.data)}<//>`;
+    return html`<${Fragment}>${of.error && html`<${Notice} tone="warn" title="Outdated">${of.error.message}<//>`}<${Age} of=${of} />${children(of.data)}<//>`;
   }
   if (of.error) return html`<${Fault} error=${of.error} retry=${of.reload} />`;
   return html`<${Loading} lines=${lines} />`;
+}
+
+// Age says when the data of useLoad were read, if the page refreshes them rarely.
+export function Age({ of, what = 'Figures' }) {
+  const [outdated, setOutdated] = useState(0);
+  if (!of.asOf) return null;
+  const isBusy = outdated === of.asOf && !of.error;
+  const refresh = () => {
+    setOutdated(of.asOf);
+    of.reload();
+  };
+  return html`<p class="soft">${what} as of ${clock(of.asOf)}${' '}
+    <button class="button small" disabled=${isBusy} onClick=${refresh}>${isBusy ? 'Refreshing…' : 'Refresh'}</button></p>`;
 }
 
 // Table draws rows of cells. A column is {name, cell(row), num, hide, width, sorted}.

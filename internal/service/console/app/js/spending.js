@@ -1,7 +1,7 @@
 // What a tenant has spent: the parts that the overview, the spending page and the statements share.
 import { html, useState } from './dom.js';
 import { useLoad } from './load.js';
-import { all, get, path, query } from './api.js';
+import { get, path, query } from './api.js';
 import { scoped, session } from './session.js';
 import { Icon, Notice, Tile, tell } from './parts.js';
 import { csv, download } from './csv.js';
@@ -24,22 +24,34 @@ export function dayAddress(day, filter, chosen = []) {
 }
 
 // useSummary loads the spending of a period, by default this month. The node reads all usage of the period each time.
-export const useSummary = ({ from, to, zone, team, provider } = {}) => useLoad(
-  (signal) => get(`/v1/usage/summary${query({ from, to, zone, team, provider, limit: mostLayers })}`, { signal }), [from, to, zone, team, provider], { every: 60000 });
+// With ifFew, the data of a tenant with very many agents stay null.
+export function useSummary({ from, to, zone, team, provider, ifFew } = {}) {
+  const address = `/v1/usage/summary${query({ from, to, zone, team, provider, limit: mostLayers })}`;
+  const headers = ifFew ? { Prefer: 'agents=few' } : {};
+  return useLoad((signal) => get(address, { signal, headers }), [address, ifFew], { every: 60000, scans: true });
+}
 
 // useNearestBudgets loads the budgets of which the largest part is used.
-export const useNearestBudgets = (limit) => useLoad((signal) => get(`/v1/budgets${query({ sort: 'nearest', limit })}`, { signal }), [], { every: 30000 });
+export const useNearestBudgets = (limit) => useLoad(
+  (signal) => get(`/v1/budgets${query({ sort: 'nearest', limit })}`, { signal }), [], { every: 30000, scans: true });
 
-// useSpentColumn returns a column with what each agent has spent this month, or null if no agent has. A level may be that of a team.
+// useSpentColumn returns a column with what each agent has spent this month, or null if no agent has usage.
 export function useSpentColumn() {
-  const load = useLoad(async (signal) => {
-    if (scoped(session.get().who)) return null;
-    const { currency, agents } = await get('/v1/usage/summary?limit=1', { signal });
-    return agents.count ? { currency, items: new Map((await all('/v1/usage', 'items', signal)).map((i) => [i.agent, i])) } : null;
-  }, []);
-  if (!load.data) return null;
-  const { currency, items } = load.data;
-  return { name: 'Spent this month', num: true, cell: (a) => (items.has(a.agent) ? amountOf(items.get(a.agent), currency, 2) : html`<span class="soft">–</span>`) };
+  const { data: first } = useLoad(async (signal) => (scoped(session.get().who) ? null : get('/v1/usage?limit=1', { signal })), []);
+  if (!first?.next && !first?.items.length) return null;
+  return { name: 'Spent this month', num: true, cell: (a) => html`<${Spent} agent=${a.agent} />` };
+}
+
+// Spent reads the statement of one agent, unless its row only scrolls past.
+function Spent({ agent }) {
+  const { data: s, error } = useLoad(async (signal) => {
+    await new Promise((resolve) => { setTimeout(resolve, 100); });
+    return get(`${statementPath(agent)}?group_by=provider`, { signal });
+  }, [agent]);
+  if (error) return html`<span class="lacking" title=${error.message}>unknown</span>`;
+  if (!s?.items.length) return html`<span class="soft">${s ? '–' : '…'}</span>`;
+  const hasPrice = s.items.some((i) => i.amount !== undefined);
+  return amountOf({ amount: hasPrice ? s.total : undefined, incomplete: s.unpriced, excessive: s.excessive }, s.currency, 2);
 }
 
 // amountOf writes the amount of an item, and says if it lacks something.

@@ -8,7 +8,7 @@ import { download } from './csv.js';
 import { ChangeDialog } from './effects.js';
 
 // useTeams loads all teams, without their members.
-export const useTeams = (every = 0) => useLoad((signal) => all('/v1/teams', 'teams', signal), [], { every });
+export const useTeams = (every = 0) => useLoad((signal) => all('/v1/teams', 'teams', signal), [], { every, scans: every > 0 });
 
 const Text = ({ label, help, value, set, ...input }) => html`<${Field} label=${label} help=${help}>${(a) => html`
   <input ...${a} ...${input} type="text" spellcheck="false" autocomplete="off" value=${value} onInput=${(e) => set(e.target.value)} />`}<//>`;

@@ -6,7 +6,7 @@ import { useLoad } from '../load.js';
 import { get } from '../api.js';
 import { Chart } from '../chart.js';
 import { DemandChart } from '../demand.js';
-import { Badge, Card, Empty, Loaded, Loading, Notice, Page, Segments, Table, Tile, Tiles } from '../parts.js';
+import { Age, Badge, Card, Empty, Loaded, Loading, Notice, Page, Segments, Table, Tile, Tiles } from '../parts.js';
 import { AgentLevel } from '../budgets.js';
 import { count, millis, percent, rate, span } from '../format.js';
 import { Providers } from '../providers.js';
@@ -27,16 +27,25 @@ export default function Overview() {
 
 // Money is absent until the tenant has usage.
 function Money() {
-  const load = useSummary();
+  const [isRequested, request] = useState(false);
+  const load = useSummary({ ifFew: !isRequested });
+  if (load.data) return load.data.agents.count ? html`<${MoneyTiles} load=${load} />` : null;
+  if (load.error) return html`<${Notice} tone="warn" title="The spending is not available">${load.error.message}<//>`;
+  if (isRequested) return html`<${Notice} title="The node is adding up the bills of all agents" />`;
+  return !load.loading && html`<${Notice} title="More than 10,000 agents have a bill"
+    action=${html`<button class="button small" onClick=${() => request(true)}>Show spending</button>`}>Adding them up can take the node a few minutes.<//>`;
+}
+
+function MoneyTiles({ load }) {
   const s = load.data;
-  const budget = useNearestBudgets(1).data?.budgets[0];
-  if (load.error && !s) return html`<${Notice} tone="warn" title="The spending is not available">${load.error.message}<//>`;
-  if (!s?.agents.count) return null;
+  const budgets = useNearestBudgets(1);
+  const budget = budgets.data?.budgets[0];
   const [first] = s.agents.items;
   return html`<${Tiles}><${MonthTiles} s=${s} />
     <${Tile} name="Highest spender" value=${amountOf(first, s.currency)} note=${html`<a class="name clip" href="#/spending">${first.name}</a>`} />
     ${budget && html`<${Tile} name="Nearest budget" value=${percent(budget.used_fraction)} unit="used" tone=${budget.exhausted ? 'bad' : budget.exhausted_at && 'warn'}
-      note=${html`<a class="name clip" href="#/spending">${budget.owner}</a>`} />`}<//>`;
+      note=${html`<a class="name clip" href="#/spending">${budget.owner}</a>`} />`}<//>
+    <${Age} of=${load} what="Spending" />${budget && html`<${Age} of=${budgets} what="Budgets" />`}`;
 }
 
 function Figures({ l }) {

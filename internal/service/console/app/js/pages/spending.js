@@ -3,7 +3,7 @@ import { html, useState } from '../dom.js';
 import { get, query } from '../api.js';
 import { useLoad } from '../load.js';
 import { useTeams } from '../teamforms.js';
-import { Card, Empty, Loaded, Notice, Page, Segments, Table, Tile, Tiles } from '../parts.js';
+import { Age, Card, Empty, Loaded, Notice, Page, Segments, Table, Tile, Tiles } from '../parts.js';
 import { count, percent, placesOf, plural } from '../format.js';
 import { DownloadCSV, Lacks, MonthTiles, Total, addDays, amountOf, dayName, dimensionNames, monthEnd, todayIn, useNearestBudgets, useSummary } from '../spending.js';
 import { BudgetTable } from '../budgets.js';
@@ -81,7 +81,8 @@ function Summary({ s, filter, running, by, choose, budgets }) {
 function NearestBudgets({ load }) {
   if (load.error && !load.data) return html`<${Notice} tone="warn" title="The budgets cannot be loaded">${load.error.message}<//>`;
   if (!load.data?.budgets.length) return null;
-  return html`<${Card} flush title="Budgets nearest to their end" hint="in their running period"><${BudgetTable} budgets=${load.data.budgets} /><//>`;
+  return html`<${Card} flush title="Budgets nearest to their end" hint="in their running period" actions=${html`<${Age} of=${load} />`}>
+    <${BudgetTable} budgets=${load.data.budgets} /><//>`;
 }
 
 function Ranking({ s, filter, by }) {

@@ -41,7 +41,7 @@ function OwnTeam() {
 // Broken lists the members and keys whose calls are denied after simultaneous changes on two nodes,
 // and the members without a budget.
 function Broken() {
-  const load = useLoad((signal) => get('/v1/teams?limit=1', { signal }), [], { every: 30000 });
+  const load = useLoad((signal) => get('/v1/teams?limit=1', { signal }), [], { every: 30000, scans: true });
   const free = load.data?.without_budget || [];
   const broken = (load.data?.broken_references || []).map((b) => html`
     <${Notice} tone="bad" title=${`The calls of ${b.name} are denied`}>${`Cause: ${b.cause}. Repair: `}<code>${b.repair}</code><//>`);
@@ -80,7 +80,7 @@ function List() {
 }
 
 function Team({ name, wanted }) {
-  const load = useLoad((signal) => get(path`/v1/teams/${name}`, { signal }), [name], { every: 30000 });
+  const load = useLoad((signal) => get(path`/v1/teams/${name}`, { signal }), [name], { every: 30000, scans: true });
   const [open, setOpen] = useState(null); // {View, ...its properties}
   const [issued, setIssued] = useState(null);
   const team = load.data;
