@@ -155,7 +155,7 @@ func (s *Store) Reclaim(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, space := range []string{largeSpace, registerSpace, cellSpace, indexSpace, timerSpace} {
+	for _, space := range []string{largeSpace, registerSpace, cellSpace, indexSpace, timerSpace, journalSpace} {
 		if err := r.reclaim(ctx, []byte(space), prefixEnd([]byte(space))); err != nil {
 			return err
 		}

@@ -38,6 +38,16 @@ func (cl *Collector) Load() error {
 // EndWalk states that Forget has seen each stored cell since the last call.
 func (cl *Collector) EndWalk() { cl.cells.inlineOnDisk.endWalk() }
 
+// IsResident reports whether a cell is in memory, where it may have rows that the store lacks.
+func (cl *Collector) IsResident(kind crdt.Kind, key string) bool {
+	var space [keySpace]byte
+	name := appendCellKey(space[:0], kind, key)
+	sh, hash := cl.cells.locate(name)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	return sh.find(hash, name) != nil
+}
+
 // DropRows deletes the rows of one cell for which drop is true. Most cells have nothing to delete, so it loads a cell only if due
 // is true for one of its rows. Rows need no tombstones, because the version vector covers late copies.
 func (cl *Collector) DropRows(now crdt.Instant, kind crdt.Kind, key string, due, drop func(crdt.Origin, *crdt.Row) bool) error {

@@ -62,16 +62,18 @@ func (c *cellPass) step(budget int) error {
 	at := &c.s.sweep
 	kind := crdt.RowKinds[at.kind]
 	var keys []string
-	err := c.s.node.Store.Cells(kind, "", at.from, func(key string, _ *storage.Cell) bool {
+	var hasRows []bool
+	err := c.s.node.Store.Cells(kind, "", at.from, func(key string, stored *storage.Cell) bool {
 		keys = append(keys, key)
+		hasRows = append(hasRows, len(stored.Slots) > 0)
 		return len(keys) < budget
 	})
 	if err != nil {
 		return err
 	}
-	for _, key := range keys {
+	for i, key := range keys {
 		c.stats.Looked++
-		if err := c.collect(kind, key); err != nil {
+		if err := c.collect(kind, key, hasRows[i]); err != nil {
 			return err
 		}
 	}
@@ -109,9 +111,12 @@ func (s *sweep) advance(last string, due map[crdt.Origin]bool) (ended bool) {
 }
 
 // collect deletes the due rows of one cell.
-func (c *cellPass) collect(kind crdt.Kind, key string) error {
+func (c *cellPass) collect(kind crdt.Kind, key string, hasStoredRows bool) error {
 	if err := c.s.buckets.Collector.Forget(c.now, kind, key); err != nil {
 		return err
+	}
+	if !hasStoredRows && !c.s.buckets.Collector.IsResident(kind, key) {
+		return nil // nearly all cells of an old store, which need not be read again
 	}
 	ahead, err := c.dropRows(kind, key)
 	if err == nil && ahead {
