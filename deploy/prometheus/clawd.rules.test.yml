@@ -171,6 +171,23 @@ tests:
         eval_time: 4h
         exp_samples:
           - {labels: '{}', value: 3}
+  - name: a disk that loses 5 % a day alerts three days before it is full, and a steady or a new one does not
+    interval: 5m
+    input_series:
+      - {series: 'clawd_disk_free_bytes{instance="growing"}', values: '1440-1x320'}
+      - {series: 'clawd_disk_free_bytes{instance="steady"}', values: '800x320'}
+      - {series: 'clawd_disk_free_bytes{instance="new"}', values: '5760-7x320'}
+      - {series: 'clawd_disk_size_bytes{instance="growing"}', values: '5760x320'}
+      - {series: 'clawd_disk_size_bytes{instance="steady"}', values: '5760x320'}
+      - {series: 'clawd_disk_size_bytes{instance="new"}', values: '5760x320'}
+    promql_expr_test:
+      - expr: 'ALERTS'
+        eval_time: 23h
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 25h
+        exp_samples:
+          - {labels: '{alertname="ClawdDiskFillingUp",instance="growing"}', value: 1}
   - name: a backup is old if no node knows a recent one
     interval: 1m
     input_series:

@@ -97,12 +97,12 @@ groups:
           description: 'A forgotten node had this part of the running budgets, or a stopped member has kept it.'
           runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdrightslost
       - alert: ClawdDiskFillingUp
-        expr: 'clawd_disk_free_bytes / clawd_disk_size_bytes < 0.10'
+        expr: 'clawd_disk_free_bytes / clawd_disk_size_bytes < 0.10 or (clawd_disk_free_bytes / clawd_disk_size_bytes < 0.25 and predict_linear(clawd_disk_free_bytes[1d], 3 * 86400) < 0.05 * clawd_disk_size_bytes)'
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: 'The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} left'
-          description: 'At 5 % the node stops writing and keeps changes in memory.'
+          description: 'The disk is nearly full, or will be within three days. At 5 % the node stops writing and refuses reservations.'
           runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawddiskfillingup
       - alert: ClawdDiskFull
         expr: 'clawd_disk_free_bytes / clawd_disk_size_bytes < 0.05 or (clawd_disk_free_bytes / clawd_disk_size_bytes and on (job, instance) clawd_node_degraded{reason="disk_space"} == 1)'
