@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/openclaw/clawd/internal/memlimit"
 	"github.com/openclaw/clawd/node"
 	"github.com/openclaw/clawd/sidecar"
 )
@@ -27,9 +28,10 @@ func parse(t *testing.T, args ...string) node.Options {
 	return o
 }
 
-// Without flags, the options equal the defaults of package node.
+// Without flags, the options equal the defaults of package node, but for a larger cache.
 func TestDefaultsMatchNodePackage(t *testing.T) {
 	want := node.Options{}.WithDefaults()
+	want.CacheBytes += memlimit.ExtraCacheBytes(memlimit.Bytes())
 	want.Logger, want.Registry, want.Now, want.Network = nil, nil, nil, nil
 	want.Gateways.Sidecar.Settings = sidecar.Settings{ // package node knows no providers
 		Models: []string{"openai=https://api.openai.com", "anthropic=https://api.anthropic.com"}, Agent: sidecar.DefaultAgent, DefaultOutput: sidecar.DefaultOutput,

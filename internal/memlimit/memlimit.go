@@ -141,11 +141,11 @@ func (b Bounds) KeyCacheBytes(limit int64) int64 {
 	return min(b.WaitingBytes/3+max(limit-others, 0)/4, most)
 }
 
-// ExtraCacheBytes returns what a node that has the process to itself adds to its block cache: an
-// eighth of the memory beyond 2 GiB. Each metered call reads the Bloom filters of two days of calls.
+// ExtraCacheBytes returns what a node that has the process to itself adds to its block cache: a
+// fifth of the memory beyond 2 GiB. A t3.medium then keeps the Bloom filters of the calls on its default disk.
 func ExtraCacheBytes(limit int64) int64 {
 	const others, most = 2 << 30, 1 << 30
-	return min(max(limit-others, 0)/8, most) >> 20 << 20
+	return min(max(limit-others, 0)/5, most) >> 20 << 20
 }
 
 // LimitHeap makes the garbage collector keep the process below its limit, unless GOMEMLIMIT is set. A quarter, and at most
