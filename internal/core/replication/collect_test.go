@@ -6,6 +6,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
+	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/storage"
 	. "github.com/openclaw/clawd/test/replicatest"
 )
@@ -185,5 +186,33 @@ func TestANodeNoticesThatARowContinuesOneThatItHasCollected(t *testing.T) {
 	a.Push(b, page)
 	if b.Buckets.Stats(w.Now).Recounted != 1 {
 		t.Errorf("after a row of the collected generation: %+v", b.Buckets.Stats(w.Now))
+	}
+}
+
+func TestTheWalkReadsOldBillsOnce(t *testing.T) {
+	w := NewWorld(t, 1, PerHour(100))
+	a := w.Nodes[0]
+	walk := func() {
+		if stats, err := a.Peers.CollectCells(w.Now, 1000); err != nil || !stats.Finished || stats.Looked == 0 {
+			t.Fatalf("the walk has ended with %+v, %v", stats, err)
+		}
+	}
+	a.Bill(w.Event("old"))
+	for range 4 { // until the sums have no rows
+		a.Flush()
+		w.Pass(24 * time.Hour)
+		a.Flush()
+		walk()
+	}
+	a.Flush()
+	reads := a.CountReads(func(*replica.Options) {})
+	reads.Bytes = 0
+	if err := a.Node.Store.Cells(crdt.KindUsage, "", "", func(string, *storage.Cell) bool { return true }); err != nil {
+		t.Fatal(err)
+	}
+	once := reads.Bytes
+	walk()
+	if read := reads.Bytes - once; read != once {
+		t.Errorf("the walk has read %d bytes of bills that have %d", read, once)
 	}
 }
