@@ -55,7 +55,7 @@ const said = (c) => [`${count(c.input_tokens || 0)} in`, `${count(c.output_token
 
 // Conflicts are events that two partitioned nodes accepted with different contents.
 function Conflicts() {
-  const load = useLoad(conflicts, [], { every: 60000 });
+  const load = useLoad(conflicts, [], { every: 60000, scans: true });
   const { found = [], more } = load.data || {};
   if (!found.length) return null;
   const rows = found.flatMap((e) => e.claims.map((c, i) => ({ ...c, event: e.event, first: i === 0 })));
