@@ -25,8 +25,12 @@ The command calls no service and measures nothing. It uses AWS's list prices for
 us-east-1 and measured CPU times; flags override both. Each node merges the rows
 of all others, so the command refuses a load that no cluster can carry.`,
 		Example: `  clawd cost --rps 10000 --surge 30000
+  clawd cost --metered-calls 400 --agents 20000
   clawd cost --rps 29 --zones 1 --price 0.0416 -o json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !cmd.Flags().Changed("rps") && !cmd.Flags().Changed("metered-calls") {
+				return usagef("the load is missing: give --rps or --metered-calls")
+			}
 			if !cmd.Flags().Changed("surge") {
 				l.Surge = l.RPS
 			}
@@ -44,12 +48,14 @@ of all others, so the command refuses a load that no cluster can carry.`,
 		},
 	})
 	f := cmd.Flags()
-	f.Float64Var(&l.RPS, "rps", 0, "average decisions per second (required)")
+	f.Float64Var(&l.RPS, "rps", 0, "average decisions per second (required without --metered-calls)")
 	f.Float64Var(&l.Surge, "surge", 0, "decisions per second at peak load (default: --rps)")
 	f.Float64Var(&l.SurgeHours, "surge-hours", l.SurgeHours, "hours of peak load per day")
 	f.Float64Var(&l.ModelCalls, "model-calls", 0, "average model calls per second through sidecars, in addition to the decisions")
+	f.Float64Var(&l.MeteredCalls, "metered-calls", 0, "average reservations per second that are settled with usage, in addition to the decisions")
+	f.BoolVar(&l.OwnKeys, "own-keys", false, "the metered calls have idempotency keys that last a day")
 	f.IntVar(&l.Zones, "zones", l.Zones, "number of availability zones; with several, one can fail at peak load")
-	f.Float64Var(&l.Agents, "agents", l.Agents, "number of simultaneously active agents")
+	f.Float64Var(&l.Agents, "agents", l.Agents, "number of active agents; with calls, count an agent once for each model that it uses")
 	f.Float64Var(&l.DiskGB, "disk-gb", l.DiskGB, "disk size per node")
 	f.Float64Var(&l.Headroom, "headroom", l.Headroom, "fraction of CPU capacity to keep free at peak load")
 	f.Float64Var(&l.CPUMicros, "cpu-us", l.CPUMicros,
@@ -57,7 +63,6 @@ of all others, so the command refuses a load that no cluster can carry.`,
 	f.Float64Var(&l.RequestBytes, "request-bytes", l.RequestBytes, "bytes of a request and its response on the network")
 	f.Float64Var(&l.RowBytes, "row-bytes", l.RowBytes, "bytes of a changed row on the network to a peer")
 	f.Float64Var(&p.Instance, "price", p.Instance, "price of an instance per hour, in dollars")
-	_ = cmd.MarkFlagRequired("rps")
 	return cmd
 }
 
@@ -68,8 +73,9 @@ func (c *cli) showBill(b cost.Bill) error {
 			round(b.NodeCapacity), round(b.BaselineRPS))
 		fmt.Fprintf(w, "CPU usage: %s on average, %s at peak load without the largest zone\n\n", percent(b.Utilisation), percent(b.SurgeLoad))
 		if calls := b.Calls; calls != nil {
-			fmt.Fprintf(w, "model calls fill %.1f GiB of each disk, and their holds %s MB of memory; --disk-gb lasts for %s calls/s\n\n",
-				calls.DiskGB, round(calls.MemoryMB), round(calls.Fit))
+			fmt.Fprintf(w, "calls fill %.1f GiB of each disk, including %.1f GiB of bills, and %s MB of memory\n",
+				calls.DiskGB, calls.BillsGB, round(calls.MemoryMB))
+			fmt.Fprintf(w, "they need disks of %s GiB; --disk-gb lasts for %s calls/s\n\n", round(calls.NeededGB), round(calls.Fit))
 		}
 		bill := newTable("ITEM", "$/DAY", "$/MONTH", "")
 		for _, l := range b.Lines {

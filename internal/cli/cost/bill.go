@@ -19,7 +19,7 @@ type Bill struct {
 	BaselineRPS  float64 `json:"node_baseline_rps"`     // permanently, within CPU credits
 	Utilisation  float64 `json:"mean_cpu_utilisation"`  // average of all CPUs, 0..1
 	SurgeLoad    float64 `json:"surge_cpu_utilisation"` // without the largest zone
-	Mean         float64 `json:"mean_rps"`
+	Mean         float64 `json:"mean_rps"`              // a metered call has one decision
 	Calls        *Calls  `json:"model_calls,omitempty"`
 	Lines        []Line  `json:"lines"`
 	PerDay       float64 `json:"per_day"`
@@ -44,22 +44,22 @@ func Estimate(l Load, p Prices) (b Bill, err error) {
 		return Bill{}, err
 	}
 	n, left := float64(b.Instances), remaining(b.Instances, l.Zones)
-	b.Mean = l.Mean()
+	b.Mean = l.Mean() + l.MeteredCalls
 	b.NodeCapacity = l.capacity(left, 1-l.Headroom) / left
 	b.BaselineRPS = l.capacity(n, Baseline) / n
-	b.Utilisation = l.processors(n, b.Mean) / (n * VCPUs)
+	b.Utilisation = l.processors(n, l.Mean()) / (n * VCPUs)
 	b.SurgeLoad = l.processors(left, l.Surge) / (left * VCPUs)
 
-	rows := l.rows(n, b.Mean)
+	rows := l.rows(n, l.Mean())
 	peers := n * float64(l.Zones-1) / float64(l.Zones) // number of peers of a node in other zones
-	syncGB := rows * l.RowBytes * peers * 3600 * hoursDay / bytesGB
-	callGB := b.Mean * l.RequestBytes * 3600 * hoursDay / bytesGB
+	syncGB := (rows*l.RowBytes + l.replicatedCallBytes()) * peers * 3600 * hoursDay / bytesGB
+	callGB := (l.Mean()*l.RequestBytes + l.allCalls()*callBytes) * 3600 * hoursDay / bytesGB
 	diskGB, diskNote := l.disk()
 	b.Calls = l.calls()
 	b.Lines = []Line{
 		{"instances", n * p.Instance * hoursDay, "t3.medium, on demand"},
 		{
-			"CPU above the baseline", credits(l.processors(n, b.Mean), n) * p.CPUCredits * hoursDay,
+			"CPU above the baseline", credits(l.processors(n, l.Mean()), n) * p.CPUCredits * hoursDay,
 			"unlimited credits: daily average above 20 % of each vCPU",
 		},
 		{"disks", n * diskGB * p.DiskGBMonth * hoursDay / hoursMonth, diskNote},

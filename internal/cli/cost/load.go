@@ -23,9 +23,12 @@ type Load struct {
 	SurgeHours float64 // hours of peak load per day
 	ModelCalls float64 // calls through sidecars per second, averaged over two days
 	Zones      int
-	Agents     float64 // simultaneously active agents
+	Agents     float64 // active agents, each with a bill if there are calls
 	DiskGB     float64 // disk size per node
 	Headroom   float64 // fraction of CPU capacity to keep free at peak load, 0..1
+
+	MeteredCalls float64 // reservations with a billed settlement per second, averaged over two days
+	OwnKeys      bool    // the program states their idempotency keys
 
 	CPUMicros    float64
 	RequestBytes float64
@@ -63,7 +66,10 @@ func (l Load) Validate() error {
 			errs = append(errs, fmt.Errorf("%s is %v, want %v to %v", name, v, low, high))
 		}
 	}
-	within("rps", l.RPS, 0.001, 1e8)
+	if l.RPS != 0 || l.MeteredCalls < 0.001 {
+		within("rps", l.RPS, 0.001, 1e8)
+	}
+	within("metered-calls", l.MeteredCalls, 0, 1e8)
 	within("surge", l.Surge, l.RPS, 1e8)
 	within("surge-hours", l.SurgeHours, 0, 24)
 	within("model-calls", l.ModelCalls, 0, 1e8)
@@ -97,17 +103,22 @@ func (l Load) processors(n, rps float64) float64 {
 	m := Measure()
 	rows := l.rows(n, rps)
 	messages := further * (n + smallest - 1) * math.Min(1/FlushSeconds, rows/n)
-	return (rps*l.CPUMicros + further*rows*m.MergeMicros + messages*m.MessageMicros + n*l.ModelCalls*callMicros) / 1e6
+	return (rps*l.CPUMicros + further*rows*m.MergeMicros + messages*m.MessageMicros + n*l.callMicros()) / 1e6
 }
 
 // capacity returns the decisions per second at which n nodes use a fraction of their vCPUs.
 func (l Load) capacity(n, fraction float64) float64 {
-	low, high := 0.0, n*VCPUs*fraction/l.CPUMicros*1e6
+	high := n * VCPUs * fraction / l.CPUMicros * 1e6
 	if l.processors(n, high) <= high*l.CPUMicros/1e6 {
 		return high // the smallest cluster
 	}
+	return highest(high, func(rps float64) bool { return l.processors(n, rps) <= n*VCPUs*fraction })
+}
+
+// highest returns the largest value up to high that fits, or 0. All smaller values must fit, too.
+func highest(high float64, fits func(float64) bool) (low float64) {
 	for range 60 {
-		if middle := (low + high) / 2; l.processors(n, middle) <= n*VCPUs*fraction {
+		if middle := (low + high) / 2; fits(middle) {
 			low = middle
 		} else {
 			high = middle
