@@ -15,6 +15,9 @@ bench-neighbour: build ## Effect of a tenant at 50 times its quota on another on
 	@$(GO) test -short -run '^$$' -bench NeighbourAtEachLimit -benchtime 3x -timeout 20m $(MODULE)/test/abuse
 	@$(GO) run ./bench/run -goals -only neighbour -rounds 30 $(if $(FORM),,-write) $(BENCHARGS)
 
+bench-aged: build ## Calls, commands and the estimate of the disk, on a store with 400 days of bills, 30 minutes; BENCHARGS="-only NAME" selects
+	@$(GO) run ./bench/aged $(BENCHARGS)
+
 bench-regions: build ## Three regions beside a central Redis and a Redis in each, 5 minutes (root); updates docs/operate/regions.md
 	@tools/need.sh redis-server=redis-server ip=iproute2
 	@$(GO) run ./bench/regions $(or $(BENCHARGS),-write docs/operate/regions.md)
