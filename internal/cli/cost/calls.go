@@ -6,14 +6,15 @@ import (
 	"time"
 )
 
-// What a call costs beside its disk. The figures of a metered call come from the part metered of bench/run.
+// What a call costs beside its disk. The traffic includes the headers of TCP/IP, and was counted on the
+// loopback interface for 1,200 calls under a plan of three limits.
 const (
-	// modelMicros and meteredMicros are the CPU time of a call on each of three nodes.
-	modelMicros, meteredMicros = 144, 144
+	// callMicros is the CPU time of a hold and its settlement on each busy node.
+	callMicros = 144
 	// callBytes are a reservation, its settlement and both responses on the network.
-	callBytes = 2000
+	callBytes = 2900
 	// replicatedBytes are what a node sends to each peer for a call, and ownKeyReplicatedBytes what Load.OwnKeys adds.
-	replicatedBytes, ownKeyReplicatedBytes = 1400, 750
+	replicatedBytes, ownKeyReplicatedBytes = 840, 260
 
 	// holdBytes are the memory of an ended hold, until a node has maxHolds of them.
 	holdBytes, maxHolds            = 340, 1_000_000
@@ -52,9 +53,6 @@ func (l Load) disk() (gb float64, note string) {
 	return l.DiskGB, "gp3"
 }
 
-// callMicros returns the CPU time that the calls of one second take on each node.
-func (l Load) callMicros() float64 { return l.ModelCalls*modelMicros + l.MeteredCalls*meteredMicros }
-
 // replicatedCallBytes returns what a peer receives for the calls of one second.
 func (l Load) replicatedCallBytes() float64 {
 	bytes := l.allCalls() * replicatedBytes
@@ -66,7 +64,7 @@ func (l Load) replicatedCallBytes() float64 {
 
 // checkCalls returns an error if the calls alone use up a node. Further nodes do not help, because each stores all calls.
 func (l Load) checkCalls() error {
-	if clusters := l.callMicros() / (VCPUs * (1 - l.Headroom) * 1e6); clusters >= 1 {
+	if clusters := l.allCalls() * callMicros / (VCPUs * (1 - l.Headroom) * 1e6); clusters >= 1 {
 		return fmt.Errorf("no cluster of t3.medium instances can carry %.0f calls per second, because each node stores all of them; "+
 			"the limit is about %.0f: divide the agents among at least %.0f clusters, or use larger instances",
 			l.allCalls(), l.allCalls()/clusters, math.Floor(clusters)+1)

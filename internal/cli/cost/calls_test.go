@@ -1,8 +1,10 @@
 package cost
 
 import (
+	"errors"
 	"math"
 	"testing"
+	"time"
 )
 
 func TestModelCallsNeedDiskMemoryAndProcessors(t *testing.T) {
@@ -19,11 +21,49 @@ func TestModelCallsNeedDiskMemoryAndProcessors(t *testing.T) {
 	if none.Calls != nil || few.Lines[disks] != none.Lines[disks] || few.Utilisation <= none.Utilisation {
 		t.Errorf("100 calls per second: %+v", few)
 	}
-	// 2,000 calls per second fill 2,000 × (145 B × 48 h + 730 B × 10 min) = 47.5 GiB, so each disk grows from 20 to 53 GiB.
-	if math.Abs(many.Calls.DiskGB-47.5) > 0.1 || many.Calls.MemoryMB != 340 || many.Lines[disks].PerDay < 2.6*none.Lines[disks].PerDay {
+	// 2,000 calls per second leave 2,000 × (155 B × 48 h + 730 B × 10 min) × 1.125 × 1.11 = 63.3 GiB beside their bills.
+	if math.Abs(many.Calls.DiskGB-many.Calls.BillsGB-fixedGiB-63.3) > 0.1 || many.Calls.MemoryMB != 340 || many.Lines[disks].PerDay < 3.6*none.Lines[disks].PerDay {
 		t.Errorf("2,000 calls per second: %+v, %+v", many.Calls, many.Lines[disks])
 	}
 	if _, err := Estimate(Load{RPS: 100, ModelCalls: 10_000}, ListPrices()); err == nil {
 		t.Error("a cluster carries more calls than one node can store")
+	}
+}
+
+func TestMeteredCallsNeedBillsKeysAndTraffic(t *testing.T) {
+	estimate := func(l Load) Bill {
+		t.Helper()
+		b, err := Estimate(l, ListPrices())
+		if err := errors.Join(err, l.WithDefaults().Validate()); err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
+	usual := estimate(Load{MeteredCalls: 50, Agents: 20_000})
+	if wide := estimate(Load{MeteredCalls: 50, Agents: 200_000}); usual.Calls.NeededGB > 10 || wide.Calls.NeededGB <= 20 {
+		t.Errorf("20,000 customers need %+v, and 200,000 need %+v", usual.Calls, wide.Calls)
+	}
+	const requests, replication = 4, 5
+	keyed := estimate(Load{MeteredCalls: 50, Agents: 20_000, OwnKeys: true})
+	if usual.Lines[requests].PerDay == 0 || keyed.Lines[replication].PerDay <= usual.Lines[replication].PerDay {
+		t.Errorf("the traffic costs %+v, and with own keys %+v", usual.Lines, keyed.Lines)
+	}
+	if keyed.Calls.Fit >= usual.Calls.Fit {
+		t.Errorf("keys that last a day take no disk: %+v", keyed.Calls)
+	}
+	for more, want := range []float64{20, 21} {
+		if c := estimate(Load{MeteredCalls: usual.Calls.Fit + float64(more), Agents: 20_000}).Calls; c.NeededGB != want {
+			t.Errorf("%v calls per second fit on 20 GiB, but %v need %v", usual.Calls.Fit, c.PerSecond, c.NeededGB)
+		}
+	}
+}
+
+func TestABusyAgentHas37DetailsADay(t *testing.T) {
+	var day time.Duration
+	for _, part := range dayParts {
+		day += time.Duration(part.count) * part.length
+	}
+	if sums, details := (Load{Agents: 1}).sumsPerDay(1); sums != 1 || details != 37 || day != 24*time.Hour {
+		t.Errorf("%v sums and %v details in %v", sums, details, day)
 	}
 }
