@@ -21,7 +21,7 @@ func TestTheLowestLimitCounts(t *testing.T) {
 		{"more than the machine has", "0::/\n", map[string]string{v2 + "memory.max": "99999999999\n"}, machine},
 		{"version 1", "5:cpu:/x\n4:memory:/a\n0::/\n", map[string]string{v1 + "a/memory.limit_in_bytes": "1000\n"}, 1000},
 		{"version 1 with the path of the host", "4:memory:/docker/a\n", map[string]string{v1 + "memory.limit_in_bytes": "1000\n"}, 1000},
-		{"version 1 without a limit", "4:memory:/\n", map[string]string{v1 + "memory.limit_in_bytes": "9357372036854771712\n"}, machine},
+		{"version 1 without a limit", "4:memory:/\n", map[string]string{v1 + "memory.limit_in_bytes": "9223372036854771712\n"}, machine},
 	} {
 		root := fstest.MapFS{"proc/meminfo": {Data: []byte("MemTotal:        8388608 kB\n")}, "proc/self/cgroup": {Data: []byte(c.groups)}}
 		for name, text := range c.files {
@@ -77,7 +77,7 @@ func TestOpenHoldsLeaveRoomForTheAgents(t *testing.T) {
 }
 
 func TestTheCacheGrowsWithTheMemory(t *testing.T) {
-	for limitMiB, wantMiB := range map[int64]int64{0: 0, 512: 0, 2048: 0, 3835: 223, 4096: 409, 65536: 1024} {
+	for limitMiB, wantMiB := range map[int64]int64{0: 0, 512: 0, 2048: 0, 3835: 357, 4096: 409, 65536: 1024} {
 		if got := ExtraCacheBytes(limitMiB << 20); got != wantMiB<<20 {
 			t.Errorf("the cache gets %d bytes more of %d MiB, want %d MiB", got, limitMiB, wantMiB)
 		}
