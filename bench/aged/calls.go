@@ -74,11 +74,13 @@ func (b *bench) compareCalls(ctx context.Context) error {
 	if _, err := offer(ctx, servers, load.customers, b.seconds/2); err != nil { // until the memtables have their usual size
 		return err
 	}
+	began := time.Now()
 	used, err := offer(ctx, servers, load.customers, b.seconds)
 	if err != nil {
 		return err
 	}
-	b.head("Store", "CPU time of a call", "÷ empty")
+	rate := mainWorkload.perSecond * float64(b.seconds) / time.Since(began).Seconds() // lower on a busy machine
+	b.head("Store", fmt.Sprintf("CPU time of a call, at %.0f a second", rate), "÷ empty")
 	for i, c := range cases {
 		b.row(c.name, used[i].Round(time.Microsecond), ratio(used[i], used[0]))
 	}

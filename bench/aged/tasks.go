@@ -29,6 +29,7 @@ func page(name string, requests ...string) job { return job{name: "console: " + 
 var jobs = []job{
 	{name: "20 seconds without requests", after: 20 * time.Second},
 	page("first page", "/v1/usage/summary?limit=8 agents=few", "/v1/agents?top=50"),
+	page("first page, again", "/v1/usage/summary?limit=8 agents=few", "/v1/agents?top=50"),
 	page("agents", "/v1/usage?limit=1", "/v1/agents?limit=200", "/v1/agents/customer:100001/usage?group_by=provider"),
 	page("one agent", "/v1/agents/customer:100001/explain", "/v1/budgets?agent=customer:100001&sort=nearest&limit=20",
 		"/v1/agents/customer:100001/reservations", "/v1/agents/customer:100001/usage?group_by=day"),
@@ -43,8 +44,8 @@ var jobs = []job{
 	command("policy list"),
 	command("policy get pro"),
 	command("budget list"),
-	command("price set new --input-per-million 1 --output-per-million 2"),
 	{name: "edit the plan's rate, and 20 seconds", steps: []string{"apply -f plan.json"}, after: 20 * time.Second},
+	command("price set new --input-per-million 1 --output-per-million 2"),
 	page("nearest budgets", "/v1/budgets?sort=nearest&limit=5"),
 	page("spending", "/v1/usage/summary?limit=8", "/v1/usage?group_by=provider"),
 	command("usage"),
