@@ -29,6 +29,7 @@ of all others, so the command refuses a load that no cluster can carry.`,
   clawd cost --rps 29 --zones 1 --price 0.0416 -o json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.Flags().Changed("rps") && !cmd.Flags().Changed("metered-calls") {
+				c.started = false // as for a required flag, the error points to the help
 				return usagef("the load is missing: give --rps or --metered-calls")
 			}
 			if !cmd.Flags().Changed("surge") {
