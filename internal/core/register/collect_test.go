@@ -11,17 +11,17 @@ import (
 	. "github.com/openclaw/clawd/test/replicatest"
 )
 
-// storedIn counts the registers of a space on the disk.
-func storedIn(h *Host, space byte) int {
+// storedClaims counts the claims of events on the disk.
+func storedClaims(h *Host) int {
 	h.World.T.Helper()
 	h.Flush()
-	return onDisk(h, space)
+	return claimsOnDisk(h)
 }
 
-// onDisk is storedIn without a flush.
-func onDisk(h *Host, space byte) (n int) {
+// claimsOnDisk is storedClaims without a flush.
+func claimsOnDisk(h *Host) (n int) {
 	h.World.T.Helper()
-	if err := h.Node.Store.Registers(string(space), "", func(string, crdt.Register) bool { n++; return true }); err != nil {
+	if err := h.Node.Store.Registers(string(crdt.SpaceClaim), "", func(string, crdt.Register) bool { n++; return true }); err != nil {
 		h.World.T.Fatal(err)
 	}
 	return n
@@ -54,14 +54,14 @@ func TestExpiredClaimsLeaveAsFastAsEventsArrive(t *testing.T) {
 		billMany(a, strconv.Itoa(round)+"-", perRound)
 		w.Pass(48 * time.Hour / liveRounds)
 		collectRound(a)
-		if n, most := storedIn(a, crdt.SpaceClaim), 2*liveRounds*perRound; n > most {
+		if n, most := storedClaims(a), 2*liveRounds*perRound; n > most {
 			t.Fatalf("%d claims after round %d, want at most %d", n, round, most)
 		}
 	}
 	w.Pass(49 * time.Hour)
 	collectRound(a)
 	collectRound(a)
-	if n := storedIn(a, crdt.SpaceClaim); n != 0 {
+	if n := storedClaims(a); n != 0 {
 		t.Errorf("%d claims remain after the last event", n)
 	}
 }
@@ -83,12 +83,12 @@ func TestExpiredClaimsWaitOneMoreLifetimeForAnAbsentMember(t *testing.T) {
 	billMany(a, "event", 10)
 	w.Pass(95 * time.Hour)
 	collectRound(a)
-	if n := storedIn(a, crdt.SpaceClaim); n != 10 {
+	if n := storedClaims(a); n != 10 {
 		t.Fatalf("%d of 10 claims wait for the member that may have repeated them", n)
 	}
 	w.Pass(2 * time.Hour)
 	collectRound(a)
-	if n := storedIn(a, crdt.SpaceClaim); n != 0 || a.Registers.Stats().Abandoned != 0 {
+	if n := storedClaims(a); n != 0 || a.Registers.Stats().Abandoned != 0 {
 		t.Errorf("%d claims remain after two lifetimes, and %d left too early", n, a.Registers.Stats().Abandoned)
 	}
 	w.Settle()
@@ -108,12 +108,12 @@ func TestClaimsDoNotWaitForAMemberOnANearlyFullDisk(t *testing.T) {
 
 	w.Now.Unproven = 2 * 3600
 	collectRound(a)
-	if n := storedIn(a, crdt.SpaceClaim); n != 13 {
+	if n := storedClaims(a); n != 13 {
 		t.Fatalf("%d of 13 claims remain after a jump of the clock", n)
 	}
 	w.Now.Unproven = 0
 	collectRound(a)
-	if n, early := storedIn(a, crdt.SpaceClaim), a.Registers.Stats().Abandoned; n != 3 || early != 10 {
+	if n, early := storedClaims(a), a.Registers.Stats().Abandoned; n != 3 || early != 10 {
 		t.Errorf("%d claims remain and %d left early, want 3 and 10", n, early)
 	}
 }
@@ -136,13 +136,13 @@ func TestExpiredClaimsLeaveAFullDiskWithoutAFlush(t *testing.T) {
 	w.Pass(25 * time.Hour)
 
 	collectRound(a)
-	if n := onDisk(a, crdt.SpaceClaim); n != expired+live {
+	if n := claimsOnDisk(a); n != expired+live {
 		t.Fatalf("%d claims remain on a disk without room for deletions, want all", n)
 	}
 	store.AllowDeletions(1 << 20)
 	collectRound(a)
 	collectRound(a)
-	if n := onDisk(a, crdt.SpaceClaim); n != live {
+	if n := claimsOnDisk(a); n != live {
 		t.Errorf("%d claims remain, want %d", n, live)
 	}
 }
