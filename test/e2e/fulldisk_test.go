@@ -6,89 +6,108 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"sync/atomic"
+	"strings"
 	"testing"
-	"time"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/node"
-	"github.com/openclaw/clawd/rating"
 	"github.com/openclaw/clawd/storage"
 	"github.com/openclaw/clawd/test/cluster"
-	"github.com/openclaw/clawd/test/netns"
 )
 
-// The node runs in this process, because the test sets its clock. With SmallStore, its disk is full
-// below 34 MiB of free space, and recovers above 41 MiB.
-func TestADiskThatCallsHaveFilledRecoversUnderTraffic(t *testing.T) {
+// withDocuments returns a node on a disk of 1 GiB, with documents of 1 MB.
+func withDocuments(t *testing.T, documents int) *cluster.Node {
+	t.Helper()
+	_, nodes := startedOnMountPoints(t, "a")
+	n := nodes[0]
+	for i := range documents {
+		must(t, putDocument(t.Context(), n, fmt.Sprintf("documents/%03d", i)))
+	}
+	must(t, n.Stop()) // so that no log is left to free
+	must(t, n.Start(within(t, patience)))
+	return n
+}
+
+func putDocument(ctx context.Context, n *cluster.Node, key string) error {
+	value := make([]byte, 1_000_000)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // it never fails
+	_, err := n.Client.KV.Put(ctx, key, value, client.PutOptions{})
+	return err
+}
+
+func freeMiB(t *testing.T, n *cluster.Node) int {
+	t.Helper()
+	free, err := storage.FreeBytes(n.DataDir())
+	must(t, err)
+	return int(free >> 20)
+}
+
+// fillUpTo lets another file take all but some space.
+func fillUpTo(t *testing.T, n *cluster.Node, mib int) {
+	t.Helper()
+	other, err := os.OpenFile(filepath.Join(n.DataDir(), "other"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	must(t, err)
+	for zeros := make([]byte, 1<<20); freeMiB(t, n) > mib; {
+		_, err := other.Write(zeros)
+		must(t, err)
+	}
+	must(t, other.Close())
+}
+
+func writeLittle(ctx context.Context, n *cluster.Node) error {
+	_, err := n.Client.KV.Put(ctx, "probe", []byte("1"), client.PutOptions{})
+	return err
+}
+
+// The two tests take turns, because each has 1 GiB of memory as its disk.
+func TestFreeingSpaceNeedsLittleSpace(t *testing.T) {
 	t.Parallel()
-	const size, free = 200 << 20, 52 << 20
-	disk, err := netns.NewDisk(size)
-	must(t, err)
-	defer disk.Close()
-	must(t, os.WriteFile(filepath.Join(disk.Path(), "other"), make([]byte, size-free), 0o600))
-
-	ctx := within(t, 10*time.Minute)
-	var passed atomic.Int64
-	const anyPort = "127.0.0.1:0"
-	n, err := node.Open(ctx, node.Options{
-		DataDir: filepath.Join(disk.Path(), "data"), HTTPAddr: anyPort, PeerAddr: anyPort, GossipAddr: anyPort, SmallStore: true,
-		Now: func() time.Time { return time.Now().Add(time.Duration(passed.Load())) },
-	})
-	must(t, err)
-	defer func() { must(t, n.Close(ctx)) }()
-	c, err := client.New(n.HTTPAddr(), client.Options{MaxRetries: -1, Timeout: time.Minute})
-	must(t, err)
-	reserve := func(ctx context.Context) error {
-		_, err := c.Holds.Create(ctx, "customer", client.HoldRequest{Tokens: new(int64(1))})
-		return err
-	}
-	var sent, billed uint64
-	report := func(count int) error {
-		events := make([]client.UsageEvent, count)
-		for i := range events {
-			sent++
-			events[i] = client.UsageEvent{EventID: fmt.Sprint(sent), Agent: "customer", Model: "m", Usage: rating.Usage{InputTokens: 1}}
-		}
-		_, err := c.Usage.RecordAll(ctx, events)
-		if err == nil {
-			billed += uint64(count)
-		}
-		return err
-	}
-	must(t, cluster.Until(ctx, reserve))
-
-	// A compaction alone frees some space. The disk is full for good if it stays so for three checks.
-	stored := time.Now()
-	must(t, cluster.Until(ctx, func(context.Context) error {
-		if report(1) == nil {
-			for report(1000) == nil {
-				stored = time.Now()
+	t.Run("85 percent full", func(t *testing.T) {
+		documents := shortly(700, 400)
+		n := withDocuments(t, documents)
+		fillUpTo(t, n, 153)
+		for i := range documents {
+			if i%5 < 2 {
+				must(t, n.Client.KV.Delete(t.Context(), fmt.Sprintf("documents/%03d", i), ""))
 			}
-			passed.Add(int64(2 * time.Minute)) // ends the pause between compactions
 		}
-		if time.Since(stored) < 15*time.Second {
-			return errors.New("the disk may have room")
+		must(t, cluster.Until(within(t, patience), func(ctx context.Context) error {
+			must(t, writeLittle(ctx, n))
+			if free := freeMiB(t, n); free < 153+documents/5 {
+				return fmt.Errorf("%d MiB are free", free)
+			}
+			return nil
+		}))
+		if strings.Contains(n.Log(), "no space left") {
+			t.Error(n.Log())
 		}
-		return nil
-	}))
-	if err := reserve(ctx); !errors.Is(err, client.ErrUnavailable) {
-		t.Fatalf("a reservation on the full disk ends with %v", err)
-	}
-
-	passed.Add(int64(49 * time.Hour))
-	must(t, cluster.Until(ctx, func(ctx context.Context) error {
-		left, err := storage.FreeBytes(disk.Path())
-		if err = errors.Join(err, report(10), reserve(ctx)); err != nil {
-			return fmt.Errorf("%d MiB are free: %w", left>>20, err)
+	})
+	t.Run("full", func(t *testing.T) {
+		n := withDocuments(t, 150)
+		must(t, n.Kill())
+		must(t, os.RemoveAll(filepath.Join(n.DataDir(), "store", "BALLAST")))
+		fillUpTo(t, n, 0)
+		if err := n.Start(within(t, patience)); err == nil || !strings.Contains(n.Log(), "no space left to open") {
+			t.Fatalf("a start without any space: %v", err)
 		}
-		return nil
-	}))
-	bill, err := c.Usage.Statement(ctx, "customer", client.StatementOptions{From: time.Now().AddDate(0, 0, -1), GroupBy: "model"})
-	must(t, err)
-	if got := bill.Items[0].InputTokens; got < billed || got > sent {
-		t.Errorf("the bill has %d calls; %d were sent, and %d confirmed", got, sent, billed)
-	}
+		must(t, os.Remove(filepath.Join(n.DataDir(), "other")))
+		fillUpTo(t, n, 64)
+		must(t, n.Start(within(t, patience)))
+		must(t, cluster.Until(within(t, patience), func(ctx context.Context) error {
+			if writeLittle(ctx, n) == nil {
+				return errors.New("the node still writes")
+			}
+			return nil
+		}))
+		for i := range 60 { // these must not keep the deletion from fitting
+			if err := putDocument(t.Context(), n, fmt.Sprint("refused/", i)); !errors.Is(err, client.ErrUnavailable) {
+				t.Fatalf("a write to a full disk: %v", err)
+			}
+		}
+		_, err := n.Client.KV.DeletePrefix(t.Context(), "documents/")
+		must(t, err)
+		must(t, cluster.Until(within(t, patience), func(ctx context.Context) error { return writeLittle(ctx, n) }))
+	})
 }
