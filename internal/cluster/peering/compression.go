@@ -3,7 +3,7 @@ package peering
 import (
 	"fmt"
 
-	"github.com/klauspost/compress/s2"
+	"github.com/minio/minlz"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/cluster/membership"
@@ -19,19 +19,22 @@ func (p *push) compressesFor(to *membership.Member) bool {
 }
 
 // compress replaces the pages in s.message, which follow its flags.
-func (s *stream) compress() {
+func (s *stream) compress() (err error) {
 	pages := s.message[1:]
-	s.block = s2.Encode(s.block[:cap(s.block)], pages)
+	if s.block, err = minlz.Encode(s.block[:cap(s.block)], pages, minlz.LevelFastest); err != nil {
+		return err // The pages exceed what a peer accepts.
+	}
 	s.saved = len(pages) - len(s.block)
 	s.message = append(s.message[:1], s.block...)
+	return nil
 }
 
 // decompress returns pages that are valid until its next call.
 func (s *stream) decompress(block []byte) (_ []byte, err error) {
-	if size, err := s2.DecodedLen(block); err == nil && size > api.MaxPeerBody {
+	if size, err := minlz.DecodedLen(block); err == nil && size > api.MaxPeerBody {
 		return nil, fmt.Errorf("%w: pages of more than %d bytes", antientropy.ErrMalformed, api.MaxPeerBody)
 	}
-	if s.block, err = s2.Decode(s.block[:cap(s.block)], block); err != nil {
+	if s.block, err = minlz.Decode(s.block[:cap(s.block)], block); err != nil {
 		return nil, fmt.Errorf("%w: %w", antientropy.ErrMalformed, err)
 	}
 	return s.block, nil

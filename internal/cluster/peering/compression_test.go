@@ -40,14 +40,13 @@ func TestOnlyCallsTravelCompressedAndOnlyToPeersThatKnowIt(t *testing.T) {
 
 func FuzzCompressedPush(f *testing.F) {
 	f.Add(bytes.Repeat([]byte("customer:42"), 100))
-	f.Add(binary.AppendUvarint(nil, api.MaxPeerBody+1))
+	f.Add(binary.AppendUvarint([]byte{0}, api.MaxPeerBody+1))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, pages []byte) {
 		var conn recording
 		sender := newStream(&conn, nil, nil, false, "")
 		sender.message = append([]byte{flagCompressed}, pages...)
-		sender.compress()
-		errWrite := sender.write()
+		errWrite := errors.Join(sender.compress(), sender.write())
 		receiver := newStream(nil, bufio.NewReader(bytes.NewReader(conn.writes[0])), nil, true, "")
 		_, block, errRead := receiver.read()
 		got, err := receiver.decompress(block)

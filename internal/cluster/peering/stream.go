@@ -38,7 +38,7 @@ const (
 
 	flagAsk        = 1 // of a push: the sender waits for an acknowledgement
 	flagConfirm    = 2 // of a push with flagAsk: the receiver is to write the pages to its disk first; older versions ignore it
-	flagCompressed = 4 // of a push: the shortened pages are a block of S2; see compression.go
+	flagCompressed = 4 // of a push: the shortened pages are a block of MinLZ; see compression.go
 
 	flagGap       = 1 // of an answer: there was a gap since the previous one
 	flagConfirmed = 2 // of an answer: the receiver knows flagConfirm; its acknowledgement says what its disk has
@@ -156,7 +156,9 @@ func (s *stream) push(frames []byte, flags byte, timeout time.Duration) (ack *an
 		return nil, 0, err
 	}
 	if flags&flagCompressed != 0 {
-		s.compress()
+		if err := s.compress(); err != nil {
+			return nil, 0, err
+		}
 	}
 	if err := s.write(); err != nil || flags&flagAsk == 0 {
 		return nil, 0, err
