@@ -57,7 +57,6 @@ func OpenPebble(dir string, o Options) (*Store, error) {
 		failure:  &failure{onFatal: o.OnFatal},
 		events:   new(events),
 	}
-	e.lastFilters.cacheBytes = uint64(o.CacheBytes)
 	old, err := e.open(o)
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())

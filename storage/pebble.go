@@ -19,24 +19,15 @@ type pebbleEngine struct {
 	readOnly  bool
 	failure   *failure
 	events    *events
+	iterators iteratorPool
+	tables    tablePools // of iterators that skip the memtables
 	memtables memtableFilter
 	slow      slowRange
 	applyMu   sync.Mutex  // one batch at a time, for the filter
 	flushed   atomic.Bool // Pebble has flushed since the filter was trimmed
 	retaining atomic.Bool // idle iterators may retain memtables that Pebble has flushed
 	closed    atomic.Bool
-
-	lastFilters          lastFilters
-	filtered, unfiltered lookupPools // by whether they use lastFilters
 }
-
-// lookupPools has the idle iterators for single keys.
-type lookupPools struct {
-	all    iteratorPool
-	tables tablePools // of iterators that skip the memtables
-}
-
-func (e *pebbleEngine) pools() [2]*lookupPools { return [...]*lookupPools{&e.filtered, &e.unfiltered} }
 
 var _ Engine = (*pebbleEngine)(nil)
 
@@ -71,32 +62,28 @@ func (e *pebbleEngine) Get(key, buf []byte) (val []byte, found bool, err error) 
 
 // iteratorFor returns an iterator that has the present value of a key, and the pool to which it belongs.
 func (e *pebbleEngine) iteratorFor(key []byte) (_ *iteratorPool, it pooledIterator, err error) {
-	pools, isFiltered := &e.filtered, e.lastFilters.serve(key)
-	if !isFiltered {
-		pools = &e.unfiltered
-	}
 	if commit, unchanged := e.memtables.unchangedSince(key); unchanged {
-		pool := pools.tables.of(key)
-		if it, err = e.tableIterator(pool, isFiltered); err != nil || it.commit >= commit {
+		pool := e.tables.of(key)
+		if it, err = e.tableIterator(pool); err != nil || it.commit >= commit {
 			return pool, it, err
 		}
 		if err := it.Close(); err != nil {
 			return nil, it, err
 		}
 	}
-	if it = pools.all.get(); it.Iterator == nil {
-		it.Iterator, err = newPointIterator(e.db, false, isFiltered)
+	if it = e.iterators.get(); it.Iterator == nil {
+		it.Iterator, err = newPointIterator(e.db, false)
 	}
-	return &pools.all, it, err
+	return &e.iterators, it, err
 }
 
 // tableIterator returns an iterator that skips the memtables. Pebble promises only that it shows some earlier state of the
 // store, so the iterator itself is asked which commit that is.
-func (e *pebbleEngine) tableIterator(pool *iteratorPool, isFiltered bool) (it pooledIterator, err error) {
+func (e *pebbleEngine) tableIterator(pool *iteratorPool) (it pooledIterator, err error) {
 	if it = pool.get(); it.Iterator != nil {
 		return it, nil
 	}
-	if it.Iterator, err = newPointIterator(e.db, true, isFiltered); err != nil {
+	if it.Iterator, err = newPointIterator(e.db, true); err != nil {
 		return it, err
 	}
 	value, _, err := getExact(it.Iterator, []byte(commitKey), nil)
@@ -111,24 +98,21 @@ func (e *pebbleEngine) tableIterator(pool *iteratorPool, isFiltered bool) (it po
 func (e *pebbleEngine) startFilter() error {
 	value, _, err := e.Get([]byte(commitKey), nil)
 	e.memtables.start(commitNumber(value))
-	e.lastFilters.review(e.db)
 	return err
 }
 
 // trimFilter removes the commits that have reached the tables from the filter. If a read fails, the next flush repeats this.
 func (e *pebbleEngine) trimFilter() {
-	pool := e.filtered.tables.of([]byte(commitKey))
-	if it, err := e.tableIterator(pool, true); err == nil && pool.put(it) == nil {
+	pool := e.tables.of([]byte(commitKey))
+	if it, err := e.tableIterator(pool); err == nil && pool.put(it) == nil {
 		e.memtables.trim(it.commit)
 	}
 }
 
 // closeIterators closes the idle iterators, which read an earlier state and retain its files.
 func (e *pebbleEngine) closeIterators() {
-	for _, pools := range e.pools() {
-		pools.all.invalidate()
-		pools.tables.invalidate()
-	}
+	e.iterators.invalidate()
+	e.tables.invalidate()
 }
 
 // flushEnded is called by Pebble, with its lock held, when memtables have become tables. No result depends on it.
@@ -142,11 +126,11 @@ func (e *pebbleEngine) Scan(lower, upper []byte, fn func(k, v []byte) bool) erro
 	return e.scan(e.db, lower, upper, fn)
 }
 
-// newPointIterator creates an iterator for single keys. Unlike Pebble's Get, it can use the Bloom
+// newPointIterator creates an iterator for single keys. Unlike Pebble's Get, it uses the Bloom
 // filters of the last level, which has most keys. Without them, a lookup of a missing key, such
 // as the idempotency key of a new event, would read an index and a data block.
-func newPointIterator(r pebble.Reader, onlyTables, useLastFilters bool) (*pebble.Iterator, error) {
-	return r.NewIter(&pebble.IterOptions{UseL6Filters: useLastFilters, OnlyReadGuaranteedDurable: onlyTables})
+func newPointIterator(r pebble.Reader, onlyTables bool) (*pebble.Iterator, error) {
+	return r.NewIter(&pebble.IterOptions{UseL6Filters: true, OnlyReadGuaranteedDurable: onlyTables})
 }
 
 // getExact appends the value of a key to buf, which it returns unchanged if the key is missing.
@@ -239,14 +223,11 @@ func (e *pebbleEngine) apply(b *Batch, repr []byte, opts *pebble.WriteOptions) e
 	}
 	e.memtables.add(repr)
 	err := e.db.Apply(&pb, opts)
-	for _, pools := range e.pools() {
-		pools.all.invalidate()
-		pools.tables.closeIfOld()
-	}
+	e.iterators.invalidate()
+	e.tables.closeIfOld()
 	if e.flushed.Swap(false) {
-		e.closeIterators()
+		e.tables.invalidate()
 		e.trimFilter()
-		e.lastFilters.review(e.db)
 	}
 	if err != nil || pb.Empty() {
 		b.releaseBuffer() // Pebble retains a large batch until it is flushed
@@ -301,27 +282,23 @@ func (e *pebbleEngine) flush() error {
 }
 
 type pebbleSnapshot struct {
-	engine               *pebbleEngine
-	snap                 *pebble.Snapshot
-	filtered, unfiltered iteratorPool
+	engine    *pebbleEngine
+	snap      *pebble.Snapshot
+	iterators iteratorPool
 }
 
 func (s *pebbleSnapshot) Get(key, buf []byte) (val []byte, found bool, err error) {
 	if err := s.engine.usable(); err != nil {
 		return buf, false, err
 	}
-	pool, isFiltered := &s.filtered, s.engine.lastFilters.serve(key)
-	if !isFiltered {
-		pool = &s.unfiltered
-	}
-	it := pool.get()
+	it := s.iterators.get()
 	if it.Iterator == nil {
-		if it.Iterator, err = newPointIterator(s.snap, false, isFiltered); err != nil {
+		if it.Iterator, err = newPointIterator(s.snap, false); err != nil {
 			return buf, false, s.engine.readError(err)
 		}
 	}
 	val, found, err = getExact(it.Iterator, key, buf)
-	if err = firstError(err, pool.put(it)); err != nil {
+	if err = firstError(err, s.iterators.put(it)); err != nil {
 		return buf, false, s.engine.readError(err)
 	}
 	return val, found, nil
@@ -332,7 +309,6 @@ func (s *pebbleSnapshot) Scan(lower, upper []byte, fn func(k, v []byte) bool) er
 }
 
 func (s *pebbleSnapshot) Close() error {
-	s.filtered.invalidate()
-	s.unfiltered.invalidate()
+	s.iterators.invalidate()
 	return s.snap.Close()
 }
