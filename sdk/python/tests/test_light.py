@@ -223,16 +223,18 @@ def test_a_connection_that_closes_while_the_loop_is_blocked_costs_no_call(run: A
         run(twice(url, served))
 
 
+@pytest.mark.usefixtures("_each_way")
 @pytest.mark.parametrize("run", [asyncio.run, uvloop.run], ids=["asyncio", "uvloop"])
-def test_a_blocked_loop_is_no_failure_of_the_node(clawd: ClawdProcess, key: str, run: Any) -> None:
+@pytest.mark.parametrize("count", [5, 20])
+def test_a_blocked_loop_is_no_failure_of_the_node(clawd: ClawdProcess, key: str, run: Any, count: int) -> None:
     async def stall() -> None:
         async with AsyncOpenClawClient(base_url=clawd.url, timeout=2, on_unavailable="raise", max_retries=0) as client:
             calls = []
-            for _ in range(20):  # The pause meets each call at another step.
+            for _ in range(count):  # The pause meets each call at another step.
                 calls.append(asyncio.create_task(AsyncTokenBucket(client, **SLOW).try_consume(key)))
                 await asyncio.sleep(0)
             asyncio.get_running_loop().call_soon(time.sleep, 2.1)
-            assert sorted(one.remaining for one in await asyncio.gather(*calls)) == list(range(80, 100))
+            assert sorted(one.remaining for one in await asyncio.gather(*calls)) == list(range(100 - count, 100))
 
     run(stall())
 

@@ -10,7 +10,7 @@ import asyncio
 import ssl
 import threading
 from collections.abc import AsyncGenerator
-from contextlib import suppress
+from contextlib import closing, suppress
 from contextvars import Context
 from typing import TypeVar
 
@@ -23,6 +23,7 @@ from ._flow import Answer, Close, Flow, Pause, Post, Send
 from ._http import IDLE_SECONDS, AsyncHttp, connect_async
 from ._light_async import AsyncLight
 from ._observe import log
+from ._racing import StallWatch
 from ._turns import RENEWAL, Turn
 
 T = TypeVar("T")
@@ -47,11 +48,23 @@ class _Connections:
         self.light.close_unusable()
         self._timer = asyncio.get_running_loop().call_later(IDLE_SECONDS, self._sweep, context=Context())
 
-    def http(self) -> AsyncHttp:
+    def _http(self) -> AsyncHttp:
         if self._given is not None:
             return self._given
         self._own = self._own or connect_async(self._tls)
         return self._own
+
+    async def send(self, effect: Send) -> httpx2.Response:
+        """Send a request with httpx2. If a blocked loop has used up the time to connect, it connects again."""
+        seconds = effect.request.extensions.get("timeout", {}).get("connect")
+        if seconds is not None:
+            with closing(StallWatch(seconds)) as watch:
+                try:
+                    return await self._http().send(effect.request, stream=effect.stream)
+                except httpx2.ConnectTimeout:
+                    if not watch.has_stalled():
+                        raise
+        return await self._http().send(effect.request, stream=effect.stream)
 
     async def close(self) -> None:
         self.closed = True
@@ -157,7 +170,7 @@ class AsyncDriver:
                     if type(effect) is Post:
                         outcome = await connections.light.post(effect)
                     elif type(effect) is Send:
-                        outcome = await connections.http().send(effect.request, stream=effect.stream)
+                        outcome = await connections.send(effect)
                     elif type(effect) is Pause:
                         await asyncio.sleep(effect.seconds)
                     elif type(effect) is Close:

@@ -45,6 +45,27 @@ async def within(seconds: float | None, work: Awaitable[T], release: Callable[[T
         raise
 
 
+class StallWatch:
+    """Tells whether the loop was blocked during most of a timeout that a library enforces."""
+
+    def __init__(self, seconds: float) -> None:
+        self._loop = asyncio.get_running_loop()
+        self._last_step = self._loop.time() + seconds - seconds / STEPS
+        self._rang_at: float | None = None
+        self._alarm = self._loop.call_later(seconds / STEPS, self._ring)
+
+    def _ring(self) -> None:
+        self._rang_at = self._loop.time()
+
+    def has_stalled(self) -> bool:
+        """Whether the alarm of the first step has been delayed until the last one."""
+        return (self._rang_at or self._loop.time()) > self._last_step
+
+    def close(self) -> None:
+        """Cancel the alarm."""
+        self._alarm.cancel()
+
+
 async def _addresses_of(host: str, port: int) -> list[str]:
     """IPv4 and IPv6 take turns, because one of them may be broken."""
     with suppress(ValueError):
