@@ -10,7 +10,7 @@ func TestTheRevisionsOfEarlierReleasesFollowFromTheirVersions(t *testing.T) {
 			t.Errorf("%s has revision %d, expected %d", version, got, want)
 		}
 	}
-	if got := revisionOf(Tags{Version: "v0.3.0+dev"}.Encode()); got != RevisionAssignments {
+	if got := revisionOf(Tags{Version: "v0.3.0+dev"}.Encode()); got != RevisionPacking {
 		t.Errorf("this release has revision %d", got)
 	}
 }
