@@ -7,6 +7,9 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+
+	"github.com/openclaw/clawd/crdt"
 )
 
 // A compaction keeps its inputs until it has written all its outputs. So the engine compacts a
@@ -29,11 +32,42 @@ func (e *pebbleEngine) reclaim(ctx context.Context, lower, upper []byte) error {
 			return err
 		}
 		err = e.db.Compact(ctx, lower, end, false)
+		if err == nil {
+			err = e.compressMovedClaims(ctx, lower, end)
+		}
 		e.closeIterators() // idle iterators keep the old tables until the next commit
 		if err != nil {
 			return err
 		}
 		lower = after(bytes.Clone(end))
+	}
+	return nil
+}
+
+// compressMovedClaims rewrites the uncompressed tables of claims in a compacted range. Pebble moves a
+// table that overlaps no other to the last level as it is, where it takes three times the space.
+func (e *pebbleEngine) compressMovedClaims(ctx context.Context, lower, upper []byte) error {
+	if !bytes.HasPrefix(lower, []byte(registerSpace)) {
+		return nil
+	}
+	levels, err := e.db.SSTables(pebble.WithKeyRangeFilter(lower, upper), pebble.WithProperties())
+	if err != nil {
+		return err
+	}
+	last := levels[len(levels)-1]
+	for i := range last {
+		first := last[i].Smallest.UserKey
+		if !hasSpace(first, registerSpace+string(crdt.SpaceClaim)) || last[i].Properties.CompressionName != sstable.NoCompression.Name {
+			continue
+		}
+		// The deletion makes a new table overlap this one. No name has the byte 0xff, so it deletes nothing.
+		unused := append(bytes.Clone(first), 0xff)
+		if err := e.db.Delete(unused, pebble.NoSync); err != nil {
+			return err
+		}
+		if err := e.db.Compact(ctx, first, after(unused), false); err != nil {
+			return err
+		}
 	}
 	return nil
 }
