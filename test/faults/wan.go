@@ -26,6 +26,7 @@ type WAN struct {
 	mu        sync.Mutex
 	random    *rand.Rand
 	regions   map[netip.Addr]string
+	unplugged map[netip.Addr]bool
 	ways      map[[2]string]*way
 	listeners map[netip.AddrPort]*port[net.Conn]
 	sockets   map[netip.AddrPort]*port[datagram]
@@ -46,6 +47,7 @@ func NewWAN(seed uint64) *WAN {
 	return &WAN{
 		random:    rand.New(rand.NewPCG(seed, 0)),
 		regions:   make(map[netip.Addr]string),
+		unplugged: make(map[netip.Addr]bool),
 		ways:      make(map[[2]string]*way),
 		listeners: make(map[netip.AddrPort]*port[net.Conn]),
 		sockets:   make(map[netip.AddrPort]*port[datagram]),
@@ -116,7 +118,7 @@ func (w *WAN) send(from, to netip.Addr, bytes int) passage {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	way := w.wayLocked(w.regions[from], w.regions[to])
-	if way.isCut {
+	if way.isCut || w.unplugged[from] || w.unplugged[to] {
 		return passage{isCut: true, isLost: true}
 	}
 	bytes += headerBytes

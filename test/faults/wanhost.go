@@ -31,6 +31,13 @@ func (w *WAN) Host(region string) *WANHost {
 	return &WANHost{IP: ip, wan: w}
 }
 
+// Unplug loses all further packets between the machine and others.
+func (h *WANHost) Unplug() {
+	h.wan.mu.Lock()
+	defer h.wan.mu.Unlock()
+	h.wan.unplugged[h.IP] = true
+}
+
 // Loopback returns a machine in memory that reaches only itself.
 func Loopback() *WANHost {
 	return &WANHost{IP: netip.AddrFrom4([4]byte{127, 0, 0, 1}), wan: NewWAN(0)}

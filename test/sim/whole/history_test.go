@@ -26,22 +26,32 @@ const (
 type history struct {
 	*world
 	chance *rand.Rand
-	sites  []*site
+	sites  []*site // the running ones
+	absent
+	features
+	locks  lockLog
 	named  int
 	cutOff string // a region, or ""
 	full   *site  // whose disk is full, or nil
 	rounds int
 
-	mu     sync.Mutex
-	values map[string]string // confirmed writes; "" = a confirmed deletion
-	spent  map[string]int    // by agent
+	mu       sync.Mutex
+	lastLock string            // that a client got
+	values   map[string]string // confirmed writes; "" = a confirmed deletion
+	spent    map[string]int    // by agent
+}
+
+// newPlainHistory has three nodes, and no policy.
+func newPlainHistory(w *world, chance *rand.Rand) *history {
+	h := &history{world: w, chance: chance, values: make(map[string]string), spent: make(map[string]int)}
+	h.sites = w.cluster(h.name("us"), h.name("eu"), h.name("ap"))
+	h.sites[0].must("PUT /v1/kv/first?replicas=all", "1")
+	return h
 }
 
 func newHistory(w *world, chance *rand.Rand) *history {
-	h := &history{world: w, chance: chance, values: make(map[string]string), spent: make(map[string]int)}
-	h.sites = w.cluster(h.name("us"), h.name("eu"), h.name("ap"))
-	h.sites[0].must("PUT /v1/policies/bots", strictPolicy)
-	pass(5 * time.Second)
+	h := newPlainHistory(w, chance)
+	h.beginBudget(h.sites[0])
 	return h
 }
 
@@ -92,15 +102,24 @@ func (h *history) free() {
 // grow adds two neighbours to a node.
 func (h *history) grow(s *site) {
 	for range min(2, maxSites-len(h.sites)) {
-		added := h.site(h.name(s.Name[:2]), s)
-		h.t.Log("add", added.Name)
-		h.sites = append(h.sites, added.start())
+		h.add(s)
 	}
+}
+
+// add starts a blank neighbour of a node.
+func (h *history) add(s *site) {
+	added := h.site(h.name(s.Name[:2]), s)
+	h.t.Log("add", added.Name)
+	h.enter(added.start())
+}
+
+func (h *history) remove(s *site) {
+	h.sites = slices.DeleteFunc(h.sites, func(other *site) bool { return other == s })
 }
 
 // leave destroys the disk of a node that has left, as the runbook allows.
 func (h *history) leave(s *site) {
-	if len(h.sites) <= 2 {
+	if len(h.sites) <= 2 || len(h.sites) == 3 && len(h.stopped) > 0 { // see scaleIn
 		return
 	}
 	status, answer := s.call(leave, "")
@@ -118,7 +137,8 @@ func (h *history) leave(s *site) {
 	if h.full == s {
 		h.t.Fatalf("%s has left, although it could not store its changes", s.Name)
 	}
-	h.sites = slices.DeleteFunc(h.sites, func(other *site) bool { return other == s })
+	h.remove(s)
+	h.noteChange()
 }
 
 func (h *history) restart(s *site) {
@@ -129,10 +149,14 @@ func (h *history) restart(s *site) {
 
 // merge joins another cluster that has the same strict policy.
 func (h *history) merge(s *site) {
-	if len(h.sites) == maxSites {
+	if len(h.sites) >= maxSites {
 		return
 	}
 	h.heal()
+	if len(h.lost)+len(h.stranded) > 0 || !h.hasBudget {
+		h.repair(s)
+		h.beginBudget(s)
+	}
 	other := h.site(h.name(pick(h.chance, regions...))).start()
 	h.t.Log("merge", other.Name)
 	other.must("PUT /v1/policies/bots", strictPolicy)
@@ -148,22 +172,30 @@ func (h *history) merge(s *site) {
 func (h *history) serve() (winners []string, spent int) {
 	h.rounds++
 	agent, lock := fmt.Sprint("bot-", h.rounds), fmt.Sprint("lock-", h.rounds)
+	lastLock := h.lastLock
 	var clients sync.WaitGroup
 	for _, s := range h.sites {
 		clients.Go(func() {
-			hasLock := s.succeeds("PUT /v1/kv/"+lock+"?replicas=majority", s.Name, "If-None-Match", "*")
+			hasLock := h.locks.take(s, lock)
+			if lastLock != "" {
+				h.locks.read(s, lastLock)
+				h.locks.take(s, lastLock)
+			}
 			admitted := 0
-			for admitted <= strictBudget && s.consume(agent, 20) {
+			for h.hasBudget && admitted <= strictBudget && s.consume(agent, 20) {
 				admitted += 20
 			}
 			key := fmt.Sprint(s.Name, "-", h.rounds)
 			isWritten := s.succeeds("PUT /v1/kv/"+key, key)
 			h.mu.Lock()
 			defer h.mu.Unlock()
-			h.spent[agent] += admitted
+			if admitted > 0 {
+				h.spent[agent] += admitted
+			}
 			if hasLock {
 				winners = append(winners, s.Name)
 				h.values[lock] = s.Name
+				h.lastLock = lock
 			}
 			if isWritten {
 				h.values[key] = key
@@ -171,17 +203,19 @@ func (h *history) serve() (winners []string, spent int) {
 		})
 	}
 	clients.Wait()
-	if len(winners) > 1 || h.spent[agent] > strictBudget {
-		h.t.Fatalf("%v have one lock, and an agent got %d of a strict %d", winners, h.spent[agent], strictBudget)
+	h.locks.check(h.t)
+	if h.spent[agent] > strictBudget {
+		h.t.Fatalf("an agent got %d of a strict %d", h.spent[agent], strictBudget)
 	}
 	return winners, h.spent[agent]
 }
 
-// check heals the network. The cluster must then work, and each node must have the whole ledger.
+// check repairs all faults. The cluster must then work, and each node must have the whole ledger.
 func (h *history) check() {
-	h.free()
-	h.heal()
+	h.repair(h.sites[0])
 	pass(20 * time.Second)
+	h.beginBudget(h.sites[0])
+	h.demandService()
 	if winners, spent := h.serve(); len(winners) != 1 || spent < strictBudget/2 {
 		h.t.Errorf("in the healed cluster, %v have one lock, and an agent got %d of a strict %d", winners, spent, strictBudget)
 	}
@@ -224,15 +258,21 @@ func (h *history) explainFailure() {
 
 func TestGeneratedChangesOfMembersKeepTheLedger(t *testing.T) {
 	forSeeds(t, func(w *world, chance *rand.Rand) {
-		h := newHistory(w, chance)
+		h := newPlainHistory(w, chance)
 		defer h.explainFailure()
+		steps := []func(*site){h.cut, h.cut, h.grow, h.leave, h.restart, h.merge, h.fill}
+		scaling := []func(*site){h.grow, h.scaleIn, h.scaleIn, h.scaleOut, h.lose, h.repair, h.coldStart}
+		steps = pick(chance, steps, scaling, slices.Concat(steps, scaling))
+		beginnings := []func(*site){h.beginBudget, h.beginPool, h.beginTeam, h.beginSlots}
 		var at *site
 		for range 5 {
 			if !slices.Contains(h.sites, at) || chance.IntN(3) == 0 { // an operator mostly stays with one troubled region
 				at = pick(chance, h.sites...)
 			}
-			pick(chance, h.cut, h.cut, h.grow, h.leave, h.restart, h.merge, h.fill)(at)
+			pick(chance, beginnings...)(at)
+			pick(chance, steps...)(at)
 			h.serve()
+			h.demandService()
 		}
 		h.check()
 	})

@@ -42,6 +42,8 @@ func newWorld(t *testing.T, rate int) *world {
 type site struct {
 	node.Options
 	t      *testing.T
+	host   *faults.WANHost
+	key    string // the API key of its callers, or ""
 	http   *http.Client
 	cancel context.CancelFunc
 	exited chan struct{}
@@ -52,7 +54,7 @@ type site struct {
 func (w *world) site(name string, join ...*site) *site {
 	host := w.Host(name[:2])
 	ip := host.IP.String()
-	s := &site{t: w.t, Options: node.Options{
+	s := &site{t: w.t, host: host, Options: node.Options{
 		Name: name, DataDir: w.t.TempDir(), Network: host, SmallStore: true, NoConsole: true,
 		HTTPAddr: ip + ":8080", PeerAddr: ip + ":8081", GossipAddr: ip + ":7946",
 		Insecure: true, PeerSecret: bytes.Repeat([]byte("test"), 8),
@@ -92,6 +94,11 @@ func (w *world) meet(sites ...*site) {
 // start returns when the node is ready.
 func (s *site) start() *site {
 	s.t.Helper()
+	s.launch()
+	return s.awaitReady()
+}
+
+func (s *site) launch() {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	s.cancel = cancel
 	s.exited = make(chan struct{})
@@ -99,6 +106,10 @@ func (s *site) start() *site {
 		defer close(s.exited)
 		s.err = node.Run(ctx, s.Options)
 	}()
+}
+
+func (s *site) awaitReady() *site {
+	s.t.Helper()
 	within(s.t, 2*time.Minute, s.Name+" is ready", func() bool {
 		if !s.runs() {
 			s.t.Fatalf("%s has not started: %v", s.Name, s.err)
@@ -124,6 +135,12 @@ func (s *site) stop() {
 	s.http.CloseIdleConnections()
 }
 
+// destroy ends a machine without a word to its peers.
+func (s *site) destroy() {
+	s.host.Unplug()
+	s.stop()
+}
+
 // call sends a request such as "GET /readyz", with pairs of header names and values. The status is
 // 0 if the node does not answer.
 func (s *site) call(request, body string, header ...string) (status int, answer string) {
@@ -133,6 +150,9 @@ func (s *site) call(request, body string, header ...string) (status int, answer 
 		return 0, err.Error()
 	}
 	r.Header.Set("Content-Type", "application/json")
+	if s.key != "" {
+		r.Header.Set("Authorization", "Bearer "+s.key)
+	}
 	for pair := range slices.Chunk(header, 2) {
 		r.Header.Set(pair[0], pair[1])
 	}
@@ -187,6 +207,14 @@ func (s *site) problem(reason string) string {
 		}
 	}
 	return ""
+}
+
+// awaitProblem waits until the status gives a reason with all these words.
+func (s *site) awaitProblem(reason string, words ...string) {
+	s.t.Helper()
+	for _, word := range words {
+		within(s.t, time.Minute, s.Name+" reports "+word, func() bool { return strings.Contains(s.problem(reason), word) })
+	}
 }
 
 func (s *site) consume(agent string, tokens int) (allowed bool) {
