@@ -33,7 +33,8 @@ func (f *Flusher) mayFreeSpace(freed, mono int64) bool {
 	return freed > f.Disk.flushed.Load() && mono >= due
 }
 
-// fitsReserve reports whether a flush may be written to a full disk.
+// fitsReserve reports whether a flush may be written to a full disk. If not, it frees what the
+// deletions of that flush can free without it.
 func (f *Flusher) fitsReserve(changes *replication.Flush, freed int64) bool {
 	size := int64(changes.Batch.Bytes())
 	free, err := storage.FreeBytes(f.Disk.Dir)
@@ -42,6 +43,9 @@ func (f *Flusher) fitsReserve(changes *replication.Flush, freed int64) bool {
 	preparesThat := changes.Registers.MostlyDeletes() && left >= tombstoneRoom
 	if err == nil && (freesMore || preparesThat) {
 		return true
+	}
+	if err := f.Replica.Peers.FreeDeleted(changes); err != nil {
+		f.Log.Warn("the store could not free deleted values", "error", err)
 	}
 	began := changes.Began.Mono
 	f.reserve = reserve{refused: freed, retryAt: began + 20*(f.Now().Mono-began)} // each attempt repeats the work

@@ -33,6 +33,8 @@ type write struct {
 	fresh bool
 	// former is that place, if it is known.
 	former place
+	// isFreed reports that FreeDeleted has nothing left to do for this tombstone.
+	isFreed bool
 }
 
 // place is where the index by sequence and the timers list a register. The zero value is none.
@@ -138,6 +140,15 @@ func (s *Store) RoomToGrow() error {
 // RoomToMerge is RoomToWrite for the registers of a peer. Its bound is twice as high, since other nodes have answered for these
 // registers already. The sender keeps a refused page, and resumes by the version vector.
 func (s *Store) RoomToMerge() error { return s.room(2 * s.opts.WaitingBytes) }
+
+// RoomToShrink is RoomToWrite for a change that frees space. The registers of peers must not take
+// all room from the remedy for a full disk.
+func (s *Store) RoomToShrink() error {
+	if !s.node.Store.Full() {
+		return s.RoomToWrite()
+	}
+	return s.room(2*s.opts.WaitingBytes + s.opts.WaitingBytes/4)
+}
 
 // Crowded reports whether the buffer is a quarter full. Callers that need not wait for the disk wait then, so that none is refused.
 func (s *Store) Crowded() bool { return s.room(s.opts.WaitingBytes/4) != nil }

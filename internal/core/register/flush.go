@@ -131,6 +131,31 @@ func (s *Store) leaveIndex(batch *storage.Batch, w *write) (stays bool) {
 	return false
 }
 
+// FreeDeleted removes the large values that the tombstones of a flush replace, although the flush
+// does not fit on the full disk. Their heads stay. After a crash, the node fetches such a value
+// again, so isOnPeers must be true for its head.
+func (s *Store) FreeDeleted(c Changes, isOnPeers func(*crdt.Register) bool) error {
+	for _, w := range c.writes {
+		if !w.reg.Deleted || w.drop || w.isFreed {
+			continue
+		}
+		head, found, err := s.node.Store.Head(w.key)
+		if err != nil {
+			return err
+		}
+		w.isFreed = !found || !storage.IsLarge(w.key, &head)
+		if w.isFreed || !isOnPeers(&head) {
+			continue
+		}
+		var smaller storage.Batch
+		smaller.DeleteLargeValue(w.key)
+		if w.isFreed, err = s.node.Store.CommitDeletions(&smaller); err != nil || !w.isFreed {
+			return err
+		}
+	}
+	return nil
+}
+
 // EndFlush ends a flush that is durable.
 func (s *Store) EndFlush(generation uint64) {
 	s.cursors.include(s.flushingTimers)

@@ -188,6 +188,17 @@ func (s *State) assemble(f *Flush, now crdt.Instant) {
 	}
 }
 
+// FreeDeleted gives back the space of deleted values, for a flush that the changes of peers have
+// made too large for a full disk. Call it before EndFlush.
+func (s *State) FreeDeleted(f *Flush) error {
+	return s.regs.FreeDeleted(f.Registers, func(head *crdt.Register) bool {
+		tx := s.node.Read()
+		defer tx.End()
+		has := func(n crdt.NodeID) bool { return s.Acknowledged(tx, n, head.Origin, head.Seq) }
+		return slices.ContainsFunc(s.Serving(tx), has)
+	})
+}
+
 // EndFlush ends f after its batch was committed with sync. If the commit failed, everything in it becomes part of the next flush.
 func (s *State) EndFlush(f *Flush, now crdt.Instant, err error) {
 	s.synced.Thaw(f.Gen)

@@ -33,7 +33,11 @@ func registerBytes(name string, reg *crdt.Register) int64 {
 
 // admit checks the write backlog and the tenant's quotas for a change by which the stored bytes grow.
 func (t *Txn) admit(growth int64) error {
-	if err := t.store.regs.RoomToWrite(); err != nil {
+	room := t.store.regs.RoomToWrite
+	if growth < 0 {
+		room = t.store.regs.RoomToShrink
+	}
+	if err := room(); err != nil {
 		return err
 	}
 	return t.checkQuotas(growth)
