@@ -13,7 +13,12 @@ import (
 // It is then outside: it has no part, and later rosters do not need its announcement. If it returns, it is like a new member.
 
 // SetReachable sets the members that respond, this node among them.
-func (r *Rosters) SetReachable(nodes []uint64) { r.reachable = nodes }
+func (r *Rosters) SetReachable(nodes []uint64) {
+	if !slices.Equal(nodes, r.reachable) && r.own.pending() != nil {
+		r.changes++ // of borrowed places
+	}
+	r.reachable = nodes
+}
 
 func (r *Rosters) reaches(node uint64) bool {
 	return r.reachable == nil || slices.Contains(r.reachable, node)

@@ -117,22 +117,29 @@ func (p *Places) mostExcess(seed uint64) int64 {
 
 // placement is how the nodes divide the limits of concurrency.
 type placement struct {
-	places  *Roster // nil while the nodes change it
-	crowded []uint16
-	excess  map[uint64]int64   // of the other nodes, by seed
-	leases  map[uint64][]Lease // of the other nodes, by seed
-	leasing []uint64           // their nodes
+	places    *Roster  // nil while the nodes change it
+	borrowers []uint64 // see borrow.go
+	crowded   []uint16
+	excess    map[uint64]int64   // of the other nodes, by seed
+	leases    map[uint64][]Lease // of the other nodes, by seed
+	leasing   []uint64           // their nodes
 }
 
 // places returns the roster by which all nodes open holds, and what they have stated.
 func (r *Rosters) places() (p placement) {
-	x := r.own.find(r.own.Places.Roster)
-	if r.closed || r.frozen || x == nil || r.savedPlaces.Roster != x.Version || len(r.unplaced(x)) > 0 {
+	x := r.lentRoster()
+	borrowers := r.borrowers()
+	if x != nil {
+		borrowers = append(borrowers, r.own.Node)
+	} else if r.savedPlaces.Roster == r.own.Places.Roster {
+		x = r.own.find(r.own.Places.Roster)
+	}
+	if r.closed || r.frozen || x == nil || len(r.unplaced(x)) > 0 {
 		return p
 	}
 	p = placement{
 		places: &Roster{Version: x.Version, Nodes: x.Nodes}, crowded: slices.Clone(r.savedPlaces.closes()),
-		excess: make(map[uint64]int64), leases: make(map[uint64][]Lease),
+		excess: make(map[uint64]int64), leases: make(map[uint64][]Lease), borrowers: borrowers,
 	}
 	for i := range r.peers {
 		s := &r.peers[i]
@@ -192,10 +199,10 @@ func (s *Shares) Places(size int64, seed uint64) (part int64, roster uint64) {
 	return s.places.part(s.self, size, ratelimit.Token, seed).amount - s.excess[seed], s.places.Version
 }
 
-// HasPlaces reports whether the open holds of a node occupy its own places. Those of a former member
-// must count on every node.
+// HasPlaces reports whether the open holds of a node occupy its own or borrowed places. Those of a
+// former member must count on every node.
 func (s *Shares) HasPlaces(node uint64) bool {
-	return s.places != nil && slices.Contains(s.places.Nodes, node)
+	return s.places != nil && (s.places.lists(node) || slices.Contains(s.borrowers, node))
 }
 
 // Excess returns the excess of the other nodes under a limit, which Places has subtracted.

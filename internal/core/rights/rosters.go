@@ -271,6 +271,16 @@ func (r *Rosters) SetMembers(now int64, members, gone []uint64) bool {
 	return r.agree(now)
 }
 
+// Involves reports whether a node has published a statement, or is in a roster of any statement.
+func (r *Rosters) Involves(node uint64) bool {
+	for s := range r.statements {
+		if s.Node == node || slices.ContainsFunc(s.Rosters, func(x Roster) bool { return x.lists(node) }) {
+			return true
+		}
+	}
+	return false
+}
+
 func (r *Rosters) changed() {
 	r.own.Epoch++
 	r.changes++

@@ -45,6 +45,7 @@ const (
 	openHoldsNotStated             // a node uses a new roster without stating that it has more holds than its part
 	transfersOutliveRoster         // places that were transferred under one roster count under the next
 	carryStaysInPeriod             // rights that roll over also remain in their period
+	borrowedHoldsNotStated         // a new member uses its first roster without stating the holds on borrowed places
 	mistakes
 )
 
@@ -295,6 +296,18 @@ func (w *simWorld) begin(seed uint64, m mistake) {
 		w.statements = append(w.statements, p.disk.statement.clone())
 		w.start(p)
 	}
+	if w.places && seed%2 == 0 && n > 1 {
+		w.beginBorrowing()
+	}
+}
+
+// propose lets a node create the next roster, if that is due.
+func (w *simWorld) propose(p *simNode) {
+	if next, due := p.rosters.Next(w.lastGone, simReach*int64(w.n(2))); due && (!next.First || len(w.rosters) == 0) {
+		w.version++
+		next.Version = w.version
+		w.rosters = append(w.rosters, next)
+	}
 }
 
 func (w *simWorld) join() {
@@ -466,11 +479,7 @@ func (w *simWorld) fault(p *simNode) {
 			w.start(c)
 		}
 	default:
-		if next, due := p.rosters.Next(w.lastGone, simReach*int64(w.n(2))); due && (!next.First || len(w.rosters) == 0) {
-			w.version++
-			next.Version = w.version
-			w.rosters = append(w.rosters, next)
-		}
+		w.propose(p)
 	}
 }
 

@@ -48,11 +48,45 @@ func (w *simWorld) statePlaces(p *simNode) {
 		return
 	}
 	p.rosters.StatePlaces(func() []Occupied {
-		if len(p.stocks) == 0 || w.mistake == openHoldsNotStated {
+		hidesLoans := w.mistake == borrowedHoldsNotStated && p.rosters.own.placeless() && p.rosters.own.Places.Roster == 1
+		if len(p.stocks) == 0 || w.mistake == openHoldsNotStated || hidesLoans {
 			return nil
 		}
 		return []Occupied{{Seed: simSeed, Open: p.stocks[0].Used, Size: simSize}}
 	})
+}
+
+// beginBorrowing lets a node join or return while another one is down.
+func (w *simWorld) beginBorrowing() {
+	first, last := w.nodes[0], w.nodes[len(w.nodes)-1]
+	change := func() {
+		w.settle()
+		w.propose(first)
+		w.settle()
+		w.settle()
+	}
+	if len(w.nodes) > 2 && w.oneIn(2) {
+		last.rosters.own.Leaving = last.rosters.Version()
+		last.rosters.changed()
+		change()
+		last.rosters.own.Leaving = 0
+		last.rosters.changed()
+	} else {
+		w.join()
+	}
+	w.nodes[1].running = false
+	change()
+	borrower := w.nodes[len(w.nodes)-1]
+	for _, lender := range w.nodes {
+		if lender.running && lender != borrower {
+			w.give(lender, &simMessage{from: borrower.id, period: w.presentStock(borrower), need: int64(w.n(7)) * simToken})
+			w.flush(lender)
+		}
+	}
+	w.answerAll()
+	if w.oneIn(2) {
+		w.drain(borrower)
+	}
 }
 
 // endHold ends a hold of a node, whose client may never have received the answer.

@@ -152,6 +152,7 @@ type holder struct {
 	node                   uint64
 	seats                  Seats
 	stopped, outside, gone bool
+	borrows                bool // it runs, and may open holds on borrowed places
 	earlier                bool // it runs a version of clawd that knows no wills
 }
 
@@ -160,6 +161,7 @@ func (r *Rosters) holders() (list []holder) {
 	for i := range r.peers {
 		s := &r.peers[i]
 		h := holder{node: s.Node, stopped: s.Stopped, outside: s.outside() != nil, gone: slices.Contains(r.gone, s.Node), earlier: s.Term == 0}
+		h.borrows = s.joins() && !s.Stopped
 		if s.Division >= r.own.Division {
 			h.seats = s.allSeats()
 		}
@@ -204,7 +206,9 @@ func (s *Shares) Stopped() (nodes []uint64) {
 
 // Keeps reports whether another node has places for its holds, and extends them when it is asked to.
 func (s *Shares) Keeps(node uint64) bool {
-	return slices.ContainsFunc(s.holders, func(h holder) bool { return h.node == node && !h.outside && !h.gone && !h.earlier })
+	return slices.ContainsFunc(s.holders, func(h holder) bool {
+		return h.node == node && (!h.outside || h.borrows) && !h.gone && !h.earlier
+	})
 }
 
 // Lost returns the part of the running budgets, from 0 to 1, that nodes had which are gone without a will.

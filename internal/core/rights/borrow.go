@@ -1,0 +1,55 @@
+package rights
+
+import "slices"
+
+// While a member is down, no new roster becomes agreed, so a node that joins gets no places of its
+// own. It borrows them instead: it uses the roster of its peers, with a part of zero.
+//
+// The next division of places must wait until the borrower has stated its open holds, or a place
+// would have two owners. Each release waits for the nodes of every roster that it has heard of; see
+// unplaced. So a node borrows only if a lender has announced a pending roster that lists the node.
+
+// pending returns the first roster that the node has adopted and does not know as agreed, or nil.
+func (s *Statement) pending() *Roster {
+	in := s.inUse()
+	if at := slices.IndexFunc(in, func(x Roster) bool { return !x.Agreed }); at >= 0 {
+		return &in[at]
+	}
+	return nil
+}
+
+// joins reports whether a node has adopted a roster that will give it a part.
+func (s *Statement) joins() bool {
+	return slices.ContainsFunc(s.inUse(), func(x Roster) bool { return !x.Agreed && x.lists(s.Node) })
+}
+
+// lentRoster returns the roster under which this node may borrow, or nil. The lender must be in
+// reach, because the others could otherwise forget it without ever hearing of the pending roster.
+func (r *Rosters) lentRoster() *Roster {
+	if !r.own.joins() {
+		return nil
+	}
+	for i := range r.peers {
+		lender := &r.peers[i]
+		next := lender.pending()
+		if next == nil || !next.lists(r.own.Node) || !r.reaches(lender.Node) || slices.Contains(r.gone, lender.Node) {
+			continue
+		}
+		x := &lender.inUse()[0]
+		isInUse := x.Version == lender.Places.Roster && x.Version >= r.own.Places.Roster
+		if isInUse && x.lists(lender.Node) && !x.lists(r.own.Node) {
+			return x
+		}
+	}
+	return nil
+}
+
+// borrowers returns the other nodes whose open holds, unless they are leases, occupy borrowed places.
+func (r *Rosters) borrowers() (nodes []uint64) {
+	for i := range r.peers {
+		if s := &r.peers[i]; s.joins() && !slices.Contains(r.gone, s.Node) {
+			nodes = append(nodes, s.Node)
+		}
+	}
+	return nodes
+}
