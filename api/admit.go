@@ -25,10 +25,11 @@ var ErrUnauthorized = errors.New("a valid API key is needed: Authorization: Bear
 
 var (
 	errNoKeyYet = fmt.Errorf("%w; none exists yet, make the first on the node's own machine: clawd key create --role admin", ErrUnauthorized)
-	errUnsure   = fmt.Errorf("%w: this node is out of contact, so that it may not know of a revocation (strict-auth)", ErrUnavailable)
-	errLoading  = fmt.Errorf("%w: this node is still loading the cluster's keys", ErrUnavailable)
-	errCross    = fmt.Errorf("%w: a page of another origin may not do this as long as there are no API keys", ErrForbidden)
-	errProxied  = fmt.Errorf("%w; none exists yet, and a proxy forwarded this request from another machine: "+
+	errUnsure   = fmt.Errorf("%w: this node is out of contact, so that it may not know of a revocation (strict-auth); "+
+		"if members are lost, run 'clawd members forget' with a key from this node's --admin-key-file", ErrUnavailable)
+	errLoading = fmt.Errorf("%w: this node is still loading the cluster's keys", ErrUnavailable)
+	errCross   = fmt.Errorf("%w: a page of another origin may not do this as long as there are no API keys", ErrForbidden)
+	errProxied = fmt.Errorf("%w; none exists yet, and a proxy forwarded this request from another machine: "+
 		"create the first key on the node's machine (clawd key create --role admin), or serve callers without keys (--insecure)", ErrUnauthorized)
 )
 
@@ -51,7 +52,7 @@ func (e *QuotaError) Unwrap() error { return ErrQuota }
 // administers the default tenant.
 func (s *server) admit(rec *recorder, r *http.Request, rt *route) error {
 	if s.Gate != nil && rt.grant.right != access.Open {
-		caller, err := identify(s.Gate, r, s.date())
+		caller, err := identify(rt.grant.gate(s.Gate), r, s.date())
 		if err != nil {
 			return err
 		}
@@ -137,7 +138,7 @@ func refusalOf(v access.Verdict) error {
 	switch v {
 	case access.Admitted:
 		return nil
-	case access.Unsure:
+	case access.Unsure, access.Rescuer:
 		return errUnsure
 	case access.Loading:
 		return errLoading

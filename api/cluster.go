@@ -47,10 +47,10 @@ type cluster struct{ Cluster }
 
 func (c cluster) routes() []route {
 	return []route{
-		{http.MethodGet, "/v1/cluster", needs(access.View).scoped(noTenantData), forwarded | whileLoading, c.get},
+		{http.MethodGet, "/v1/cluster", needs(access.View).scoped(noTenantData).forRescue(), forwarded | whileLoading, c.get},
 		{http.MethodPost, "/v1/cluster/join", needs(access.Operate), membersOnly | whileLoading, c.join},
 		{http.MethodPost, "/v1/cluster/leave", needs(access.Operate), membersOnly, c.leave},
-		{http.MethodPost, "/v1/cluster/forget", needs(access.Operate), forwarded, c.forget},
+		{http.MethodPost, "/v1/cluster/forget", needs(access.Operate).forRescue(), forwarded, c.forget},
 		{http.MethodGet, "/v1/cluster/gossip-keys", needs(access.Operate), forwarded | whileLoading, c.gossipKeys},
 		{http.MethodPost, "/v1/cluster/gossip-keys", needs(access.Operate), forwarded | whileLoading, c.rotateGossipKey},
 		{http.MethodPost, "/v1/backup", needs(access.Operate), membersOnly, c.backUp},

@@ -66,7 +66,10 @@ func (g *Gateway) Identify(key []byte, local bool, now time.Time) (*access.Calle
 		return nil, nil
 	}
 	caller, verdict := g.gate.Identify(key, local, corrected(now, g.correction).UnixMilli())
-	return caller, refusalOf(verdict)
+	if err := refusalOf(verdict); err != nil {
+		return nil, err
+	}
+	return caller, nil
 }
 
 // Admit authorises one request of a caller, and counts it against the rate of the tenant. It returns the tenant.

@@ -16,6 +16,7 @@ type grant struct {
 	leads   bool
 	holder  bool
 	gateway bool
+	rescue  bool
 }
 
 // needs admits the keys that have a right and no scope, at the address of the API.
@@ -43,6 +44,30 @@ func (g grant) orHolder() grant {
 func (g grant) atGateway() grant {
 	g.gateway = true
 	return g
+}
+
+// forRescue also serves the route to an access.Rescuer, who needs it to regain a majority.
+func (g grant) forRescue() grant {
+	g.rescue = true
+	return g
+}
+
+// gate returns the gate through which the callers of the route pass.
+func (g *grant) gate(ordinary Gate) Gate {
+	if g.rescue {
+		return rescueGate{ordinary}
+	}
+	return ordinary
+}
+
+type rescueGate struct{ Gate }
+
+func (g rescueGate) Identify(token []byte, local bool, now int64) (*access.Caller, access.Verdict) {
+	caller, verdict := g.Gate.Identify(token, local, now)
+	if verdict == access.Rescuer {
+		verdict = access.Admitted
+	}
+	return caller, verdict
 }
 
 func (g *grant) admitsAsLead(c *access.Caller) bool { return g.leads && c.IsLead() }

@@ -62,6 +62,7 @@ const (
 	Unsure           // strict mode: this node may have missed a revocation
 	Closed           // no key exists yet, and the caller is on another machine
 	Loading          // this node has not loaded the keys yet
+	Rescuer          // Unsure, for a caller that no peer can revoke: it may list and forget members
 )
 
 // Options configures a guard.
@@ -111,9 +112,10 @@ type table struct {
 
 // entry is a valid key.
 type entry struct {
-	caller Caller
-	hash   [sha256.Size]byte
-	until  int64 // unix ms, 0 = no expiry
+	caller   Caller
+	hash     [sha256.Size]byte
+	until    int64 // unix ms, 0 = no expiry
+	isStatic bool  // from a file of this node
 	// verified is the secret whose hash matched, so that later requests need no hash.
 	verified atomic.Pointer[[secretLen]byte]
 }
@@ -176,6 +178,9 @@ func (g *Guard) Identify(token []byte, local bool, now int64) (*Caller, Verdict)
 		return nil, Unknown
 	}
 	if g.opts.Strict && g.outOfContact.Load() {
+		if e.isStatic {
+			return &e.caller, Rescuer
+		}
 		return nil, Unsure
 	}
 	return &e.caller, Admitted
@@ -342,7 +347,7 @@ func (g *Guard) admit(id string) {
 			caller: Caller{
 				Key: id, Name: name, Role: r.Role, Tenant: g.tenant(r.Tenant), rights: r.rights(), reach: r.Scope.compile(), guard: g,
 			},
-			hash: hash, until: f.until(),
+			hash: hash, until: f.until(), isStatic: ok,
 		}
 	}
 }
