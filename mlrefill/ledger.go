@@ -74,19 +74,20 @@ const maxChapters = 16
 // waited for; otherwise a dead member would keep new pools closed.
 //
 // The founders of a later ledger must be the founders of the previous one and all members its
-// creator knows, except the nodes that are gone.
+// creator knows, except the nodes that are gone or excused; see [Ledger.IsExcused].
 type Ledger struct {
-	self        uint64
-	epoch       uint64
-	open        []openLedger         // ascending versions
-	statements  map[uint64]Statement // latest of each peer
-	gone        map[uint64]bool      // nodes that have left permanently
-	members     []uint64             // members
-	unreachable []uint64             // members that cannot be reached
-	demand      Demand
-	capacity    float64
-	completed   float64
-	stopped     bool
+	self         uint64
+	epoch        uint64
+	open         []openLedger         // ascending versions
+	statements   map[uint64]Statement // latest of each peer
+	gone         map[uint64]bool      // nodes that have left permanently
+	members      []uint64             // members
+	unreachable  []uint64             // members that cannot be reached
+	stoppedPeers []uint64             // members that have stopped in order
+	demand       Demand
+	capacity     float64
+	completed    float64
+	stopped      bool
 }
 
 type openLedger struct {
@@ -116,16 +117,19 @@ func (l *Ledger) Adopt(c Chapter) bool {
 }
 
 func (l *Ledger) begin(c Chapter) {
-	v := openLedger{version: c.Version, first: c.First, shares: NewShares(l.self, c.Founders)}
-	for node, g := range c.Given {
-		v.shares.own.Given[node] = g
-	}
+	l.open = append(l.open, openLedger{version: c.Version, first: c.First, shares: l.replay(c)})
+}
+
+// replay returns the shares that follow from this node's grants in c, and from the peers' statements.
+func (l *Ledger) replay(c Chapter) *Shares {
+	shares := NewShares(l.self, c.Founders)
+	maps.Copy(shares.own.Given, c.Given)
 	for _, id := range slices.Sorted(maps.Keys(l.statements)) {
 		if e, ok := entryOf(l.statements[id], c.Version); ok {
-			v.shares.Observe(e)
+			shares.Observe(e)
 		}
 	}
-	l.open = append(l.open, v)
+	return shares
 }
 
 func entryOf(s Statement, version uint64) (Entry, bool) {
@@ -207,6 +211,37 @@ func (l *Ledger) SetMembers(known, away []uint64) {
 	l.closeOld()
 }
 
+// SetStopped sets the members that have stopped in order.
+func (l *Ledger) SetStopped(nodes []uint64) {
+	l.stoppedPeers = slices.Clone(nodes)
+	l.closeOld()
+}
+
+// IsExcused reports whether a member has stopped, and holds nothing in any ledger that it could use
+// after its return. A new ledger need not wait for such a member.
+func (l *Ledger) IsExcused(node uint64) bool {
+	if !slices.Contains(l.stoppedPeers, node) {
+		return false
+	}
+	usable := slices.Clone(l.statements[node].Chapters)
+	for i := range l.open {
+		if n := len(usable); n == 0 || l.open[i].version > usable[n-1].Version {
+			usable = append(usable, l.open[i].chapter())
+		}
+	}
+	return !slices.ContainsFunc(usable, func(c Chapter) bool { return l.sharesOf(c).held(node) > 0 })
+}
+
+// sharesOf returns what this node knows of a ledger, which need not be open here.
+func (l *Ledger) sharesOf(c Chapter) *Shares {
+	for _, v := range l.open {
+		if v.version == c.Version {
+			return v.shares
+		}
+	}
+	return l.replay(Chapter{Version: c.Version, Founders: c.Founders})
+}
+
 // unopened reports whether this node has not used the pool yet.
 func (l *Ledger) unopened() bool { return len(l.open) > 0 && l.open[0].version == 0 }
 
@@ -230,7 +265,7 @@ func (l *Ledger) closeOld() {
 		switch {
 		case id == l.self || l.gone[id]:
 		case !known && newest.first && l.unopened() && slices.Contains(l.unreachable, id):
-		case s.chapter(newest.version) == nil:
+		case s.chapter(newest.version) == nil && !l.IsExcused(id):
 			return
 		}
 	}

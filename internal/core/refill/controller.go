@@ -62,6 +62,8 @@ type Members struct {
 	Nodes []uint64
 	// Ready are the reachable members, including this one.
 	Ready []uint64
+	// Stopped are the members that have stopped in order.
+	Stopped []uint64
 	// Gone are the nodes that have left or been forgotten.
 	Gone []uint64
 	// Minority reports that this node reaches less than half of the members.
@@ -71,6 +73,9 @@ type Members struct {
 }
 
 func (m *Members) count() int { return max(len(m.Nodes), 1) }
+
+// serving counts the members that run or have crashed.
+func (m *Members) serving() int { return max(len(m.Nodes)-len(m.Stopped), 1) }
 
 // New returns a controller without pools whose only member is this node.
 func New(o Options) *Controller {

@@ -145,8 +145,8 @@ func (p *Pool) Correct(now, more int64) {
 func (p *Pool) feedbackLocked(now int64, elapsed float64) {
 	f := &p.feedback
 	m := p.c.members.Load()
-	if p.queueMembers != m.count() {
-		p.queueMembers = m.count()
+	if p.queueMembers != m.serving() {
+		p.queueMembers = m.serving()
 		p.queueFactors = mlrefill.NewQueueFactor(p.queueMembers)
 		p.queueFactor = p.queueFactors.Value()
 	}

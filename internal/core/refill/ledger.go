@@ -158,6 +158,7 @@ func (p *Pool) beginLocked() (Beginning, bool) {
 			founders = append(founders, id)
 		}
 	}
+	founders = slices.DeleteFunc(founders, p.ledger.IsExcused)
 	slices.Sort(founders)
 	return Beginning{Founders: founders, First: unbegun && !p.ledger.HasStatements()}, true
 }
@@ -185,6 +186,12 @@ func (c *Controller) Begin(tenant, name string) (Write, bool) {
 	if c.HasLedger(tenant, name) {
 		return Write{}, false
 	}
-	value, err := EncodeBeginning(Beginning{Founders: c.members.Load().Nodes, First: true})
+	// An absent member could not pass its part on. It gets one like a new member when it is back.
+	m := c.members.Load()
+	isAbsent := func(id uint64) bool {
+		return slices.Contains(m.Stopped, id) || !m.Minority && !slices.Contains(m.Ready, id)
+	}
+	founders := slices.DeleteFunc(slices.Clone(m.Nodes), isAbsent)
+	value, err := EncodeBeginning(Beginning{Founders: founders, First: true})
 	return Write{WriteLedger, tenant, name, value}, err == nil
 }

@@ -155,7 +155,7 @@ func (p *Pool) resizeLocked(now int64, rate float64, use mlrefill.Occupancy) {
 func (p *Pool) adoptLocked(now int64) {
 	m := p.c.members.Load()
 	p.agreed = p.agreedCapacityLocked(now)
-	part := p.ledger.Part(p.agreed, m.Minority, m.count())
+	part := p.ledger.Part(p.agreed, m.Minority, m.serving())
 	if part < p.agreed {
 		// Keeps rounding errors from lifting the sum of the parts above the capacity. The whole
 		// pool stays exact, or its bucket would lack a millionth of the last token of a burst.
@@ -231,7 +231,7 @@ func (p *Pool) waitLocked(now, n int64, tier mlrefill.Tier) time.Duration {
 		return 0
 	}
 	wait := p.part.expectedWait(now, n, tier)
-	equal := p.capacity.Rate() / float64(p.c.members.Load().count())
+	equal := p.capacity.Rate() / float64(p.c.members.Load().serving())
 	if p.rate >= equal {
 		return wait
 	}
@@ -303,6 +303,7 @@ func (p *Pool) setMembersLocked(m *Members, now int64) {
 		away = slices.DeleteFunc(slices.Clone(m.Nodes), func(id uint64) bool { return slices.Contains(m.Ready, id) })
 	}
 	p.ledger.SetGone(m.Gone)
+	p.ledger.SetStopped(m.Stopped)
 	p.ledger.SetMembers(m.Nodes, away)
 	p.setPeersLocked(m, now)
 	p.adoptLocked(now)

@@ -20,7 +20,7 @@ func (p *Pool) setPeersLocked(m *Members, now int64) {
 	}
 	others := slices.DeleteFunc(slices.Clone(m.Ready), func(id uint64) bool { return id == p.c.opts.Self })
 	p.part.roundTrip = m.RoundTrip
-	p.part.SetPeers(now, others, len(others) == m.count()-1)
+	p.part.SetPeers(now, others, len(others) >= m.serving()-1)
 }
 
 // Collect runs a transfer as soon as the previous one of the pool has ended. ask sends the questions
