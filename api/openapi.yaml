@@ -5815,6 +5815,7 @@ components:
               home: { type: string, description: "Name of the full node that it reports to." }
               staleness_ms: { type: integer, format: int64, minimum: 0, description: "Since its last message to this node." }
         strict: { $ref: "#/components/schemas/StrictState" }
+        tolerated_failures: { type: integer, format: int64, description: "Further members that may fail before majority writes do. Negative while they fail; absent while the node loads." }
     StrictState:
       type: object
       description: Parts of the strict limits, from 0 to 1, that no node can use. Absent without strict limits.
@@ -5843,6 +5844,8 @@ components:
         lag_rows: { type: integer, format: int64, minimum: 0, description: "Rows of ours it has not acknowledged." }
         round_trip_ms: { type: integer, format: int64, minimum: 0, description: "Round-trip time from this node. Only live peers have it." }
         delay_ms: { type: integer, format: int64, minimum: 0, description: "Time from a flush of this node until the member has its changes. Only live peers have it." }
+        standing: { type: string, enum: [serving, stopped, removed], description: "A serving member runs or has failed. A stopped one has shut down cleanly, and may return. A removed one has left or was forgotten." }
+        votes: { type: boolean, description: "Whether the member counts for majority reads and writes." }
     PulseHistory:
       type: object
       required: [node, pulses]

@@ -20,6 +20,13 @@ const (
 	StateLeft    = wire.StateLeft
 )
 
+// Standings of a Member.
+const (
+	StandingServing = wire.StandingServing
+	StandingStopped = wire.StandingStopped
+	StandingRemoved = wire.StandingRemoved
+)
+
 // Results of a HealthCheck, and of a HealthInfo as a whole.
 const (
 	HealthOK       = wire.HealthOK

@@ -9,6 +9,13 @@ const (
 	StateLeft    = "left"
 )
 
+// Standings of a member.
+const (
+	StandingServing = "serving" // it runs, or has failed
+	StandingStopped = "stopped" // it has shut down cleanly, and may return with its data
+	StandingRemoved = "removed" // it has left for good, or was forgotten
+)
+
 // Cluster answers GET /v1/cluster: the members that this node knows, including itself.
 type Cluster struct {
 	Name    string   `json:"name"`
@@ -20,6 +27,9 @@ type Cluster struct {
 	UnpricedUsage uint64 `json:"unpriced_usage,omitempty"`
 	// Strict is nil without strict limits.
 	Strict *StrictState `json:"strict,omitempty"`
+	// ToleratedFailures is how many further members may fail before majority writes do. It is
+	// negative while they fail, and nil on a loading node and up to 0.8.0.
+	ToleratedFailures *int `json:"tolerated_failures,omitempty"`
 }
 
 // StrictState shows which parts of the strict limits no node can use. Parts are from 0 to 1.
@@ -51,6 +61,10 @@ type Member struct {
 	// that node until the member has its changes. Both are nil unless the member is a live peer.
 	RoundTripMS *int64 `json:"round_trip_ms,omitempty"`
 	DelayMS     *int64 `json:"delay_ms,omitempty"`
+	// Standing says how the member counts, and Votes whether it counts for majority reads and writes.
+	// Both are unset while the responding node does not know, and up to 0.8.0.
+	Standing string `json:"standing,omitempty"`
+	Votes    *bool  `json:"votes,omitempty"`
 }
 
 // Edge is an edge node, as a full node sees it.

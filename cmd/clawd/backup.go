@@ -195,7 +195,7 @@ newest archive there. An incomplete, damaged or old backup changes nothing.
 
 Then start the node. It returns to its cluster and fetches newer data from its
 peers. If all nodes are lost, pass --new-cluster, and start the other nodes with
-empty data directories.`,
+empty data directories. BACKUP may then also be the store of a stopped node.`,
 		Example: `  clawd restore /var/lib/clawd-backups/2026-11-22 --data-dir ./clawd-data
   clawd restore s3://example-backups/clawd --data-dir /var/lib/clawd --new-cluster`,
 		Args: cobra.ExactArgs(1),

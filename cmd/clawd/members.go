@@ -37,6 +37,7 @@ func (c *cli) membersListCommand(use string) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			defer c.noteTolerance(info)
 			return c.showPage(info, memberTable(info), "")
 		}),
 	})
@@ -49,7 +50,7 @@ var stateColours = map[string]colour{
 // memberTable marks the called node with a star. It is the first row; an earlier node may have
 // had the same name.
 func memberTable(info client.ClusterInfo) *table {
-	t := newTable("name", "state", "node", "http", "peer", "staleness", "skew", "lag rows", "version", "round trip", "delay")
+	t := newTable("name", "state", "node", "http", "peer", "staleness", "skew", "lag rows", "version", "round trip", "delay", "standing")
 	for i, m := range info.Members {
 		name := m.Name
 		if i == 0 && name == info.Self {
@@ -59,10 +60,29 @@ func memberTable(info client.ClusterInfo) *table {
 			text(name), tinted(m.State, stateColours[m.State]), text(m.Node),
 			text(cmp.Or(m.HTTPAddr, "-")), text(cmp.Or(m.PeerAddr, "-")),
 			num(durationText(m.StalenessMS)), num(durationText(m.ClockSkewMS)), num(itoa(m.LagRows)), text(cmp.Or(m.Version, "-")),
-			num(measuredText(m.RoundTripMS)), num(measuredText(m.DelayMS)),
+			num(measuredText(m.RoundTripMS)), num(measuredText(m.DelayMS)), text(standingText(m)),
 		)
 	}
 	return t
+}
+
+// standingText shows a serving member with a vote as "voting".
+func standingText(m client.Member) string {
+	if m.Votes != nil && *m.Votes {
+		return "voting"
+	}
+	return cmp.Or(m.Standing, "-")
+}
+
+// noteTolerance writes to the standard error, because scripts count the lines of the table.
+func (c *cli) noteTolerance(info client.ClusterInfo) {
+	switch n := info.ToleratedFailures; {
+	case n == nil || len(info.Members) == 1:
+	case *n < 0:
+		fmt.Fprintln(c.stderr, "note: majority reads and writes fail: start or forget the absent members")
+	default:
+		fmt.Fprintf(c.stderr, "note: further failures that majority reads and writes tolerate: %d\n", *n)
+	}
 }
 
 func measuredText(ms *int64) string {

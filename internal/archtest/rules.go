@@ -94,7 +94,7 @@ var packages = []packageRule{
 	}},
 	{path: "internal/service/edgehome", job: "answers the reports of edge nodes", imports: []string{
 		"api", "crdt", "internal/cluster/edge", "internal/cluster/edge/tunnel", "internal/cluster/health", "internal/cluster/membership",
-		"internal/cluster/peering", "internal/cluster/telemetry", "internal/core/replication", "internal/feature/replica", "internal/report",
+		"internal/cluster/peering", "internal/cluster/telemetry", "internal/feature/replica", "internal/report",
 		"internal/service", "internal/task",
 	}},
 	{path: "internal/cluster/rightskeeper", job: "drives the division of strict limits on a running node", imports: []string{
@@ -160,7 +160,7 @@ var packages = []packageRule{
 	{path: "internal/task", job: "goroutines with an owner, and waiting", stdlib: true},
 	{path: "internal/cluster/telemetry", job: "records what a node does: metrics, activity samples, busiest agents, denials, traces", imports: []string{
 		"internal/denial",
-		"internal/access", "api", "api/wire", "crdt", "internal/buildinfo", "internal/cluster/health", "internal/core/refill", "internal/feature/replica", "ratelimit", "rating", "storage",
+		"internal/access", "api", "api/wire", "crdt", "internal/buildinfo", "internal/cluster/health", "internal/core/refill", "internal/core/replication", "internal/feature/replica", "ratelimit", "rating", "storage",
 	}},
 	{
 		path: "internal/core/policy", job: "finds the policy of a bucket among those of all tenants", imports: []string{"crdt", "ratelimit", "internal/glob"}, pure: true,

@@ -29,17 +29,25 @@ func (p *Process) Cluster(context.Context) (wire.Cluster, error) {
 	if s := p.service.Load(); s != nil {
 		c.UnpricedUsage = s.replica.Stats(s.Now()).Billing.Unpriced
 		c.Strict = s.strictState()
-		for _, info := range s.replica.Peers.Members(s.Now()) {
-			if !info.Self {
-				c.Members = append(c.Members, s.memberOf(&info, seen))
-				delete(seen, info.Node)
-			}
+		census := s.replica.Peers.Members(s.Now())
+		c.ToleratedFailures = new(census.Tolerated())
+		setStanding(&c.Members[0], &census[0])
+		for _, info := range census[1:] {
+			m := s.memberOf(&info, seen)
+			setStanding(&m, &info)
+			c.Members = append(c.Members, m)
+			delete(seen, info.Node)
 		}
 	}
 	for _, m := range slices.SortedFunc(maps.Values(seen), byName) { // known only from gossip so far
 		c.Members = append(c.Members, p.memberOf(&replication.MemberInfo{Node: m.Node, Name: m.Name, Run: m.Run}, seen))
 	}
 	return c, nil
+}
+
+func setStanding(m *wire.Member, info *replication.MemberInfo) {
+	m.Standing = info.Standing.String()
+	m.Votes = new(info.Votes())
 }
 
 func byName(a, b membership.Member) int { return cmp.Compare(a.Name, b.Name) }
@@ -50,7 +58,7 @@ func (p *Process) memberOf(info *replication.MemberInfo, seen map[crdt.NodeID]me
 		StalenessMS: info.Staleness.Milliseconds(), ClockSkewMS: info.ClockSkew.Milliseconds(),
 		LagRows: int64(min(info.Lag, 1<<53)),
 	}
-	if info.Stopped { // gossip forgets a member that has left when this node restarts
+	if info.Standing == replication.Stopped { // gossip forgets a member that has left when this node restarts
 		m.State = wire.StateLeft
 	}
 	if seen, ok := seen[info.Node]; ok {
@@ -177,7 +185,7 @@ func (s *Service) forgettable(m *replication.MemberInfo) int {
 		return forgetRecent
 	case m.Self, m.State == replication.PeerAlive:
 		return forgetAlive
-	case m.State == replication.PeerLeft:
+	case m.State == replication.PeerLeft, !m.Serves():
 		return forgetStopped
 	}
 	return forgetFailed

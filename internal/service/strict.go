@@ -59,7 +59,7 @@ func (s *Service) missingAgreement(missing []crdt.NodeID) error {
 		names[id] = id.String()
 	}
 	for _, m := range s.replica.Peers.Members(s.Now()) {
-		isSilent := len(missing) == 0 && !m.Self && (m.Stopped || !s.Recent(&m))
+		isSilent := len(missing) == 0 && !m.Self && m.Serves() && !s.Recent(&m)
 		if isSilent || names[m.Node] != "" {
 			names[m.Node] = cmp.Or(m.Name, m.Node.String())
 		}

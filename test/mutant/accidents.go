@@ -62,7 +62,7 @@ var accidents = []Mutant{
 	{
 		Name:   "minoritycollects",
 		Why:    "a node that is cut off stops waiting for the others",
-		Edits:  []Edit{{"internal/core/replication.(*State).runDue", "overdue && s.withMostServing(tx)", "overdue"}},
+		Edits:  []Edit{{"internal/core/replication.(*State).runDue", "overdue && s.Census(tx).mayStopWaiting()", "overdue"}},
 		Breaks: []string{Failed},
 		Test:   "internal/core/replication.TestAClusterThatWasOffForAYearKeepsAllData", Seeds: 1,
 	},

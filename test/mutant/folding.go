@@ -43,7 +43,7 @@ var folding = []Mutant{
 	{
 		Name:   "sharekept",
 		Why:    "the share of a failed peer is never released",
-		Edits:  []Edit{{"internal/core/replication.(*memberTable).releaseShares", "p.facts.Release(now.Mono)\n", "\n"}},
+		Edits:  []Edit{{"internal/core/replication.(*State).releaseShares", "p.facts.Release(now.Mono)\n", "\n"}},
 		Breaks: []string{"I15"},
 	},
 	{

@@ -134,7 +134,7 @@ func (h *ClusterHealth) probe(ctx context.Context, infos []replication.MemberInf
 const natAdvice = "a node behind NAT needs advertise_gossip and advertise_peer"
 
 // describeFailed names the members that have failed, and those that share a name.
-func (h *ClusterHealth) describeFailed(infos []replication.MemberInfo) string {
+func (h *ClusterHealth) describeFailed(infos replication.Census) string {
 	var failed, serving, oneWay []string
 	names := make(map[string]int)
 	for i := range infos {
@@ -145,7 +145,7 @@ func (h *ClusterHealth) describeFailed(infos []replication.MemberInfo) string {
 	for i := range infos {
 		m := &infos[i]
 		switch {
-		case m.Self || m.Gone != "" || m.State == replication.PeerLeft || m.Stopped && m.State != replication.PeerAlive:
+		case m.Self || m.Gone != "" || m.State == replication.PeerLeft || !m.Serves() && m.State != replication.PeerAlive:
 		case m.State == replication.PeerAlive && !h.Refuses(m.Run):
 		case h.HeardRecently(m) && m.State != replication.PeerAlive && names[m.Name] == 1:
 			oneWay = append(oneWay, m.Name)
@@ -161,13 +161,14 @@ func (h *ClusterHealth) describeFailed(infos []replication.MemberInfo) string {
 	if len(failed) > 0 {
 		parts = append(parts, fmt.Sprintf("no answer from %s; a node that is lost for good must be removed with 'clawd members forget'",
 			strings.Join(failed, ", ")))
-		if infos[0].Newcomer {
-			parts = append(parts, "this new node counts for no majority until it has reached most of the earlier members")
-		}
 		if h.Replica.Buckets.Policies().Strict {
 			parts = append(parts, "nobody can spend a failed node's part of each strict budget until that node returns")
+			if !h.Replica.Buckets.Shares().HasPlaces(uint64(infos[0].Node)) {
+				parts = append(parts, "until it returns or is forgotten, this node denies calls under strict concurrency")
+			}
 		}
 	}
+	parts = append(parts, describeVotes(infos)...)
 	if len(oneWay) > 0 {
 		parts = append(parts, fmt.Sprintf("data of %s arrive, but gossip gets no answer: open the gossip port and the peer port in both directions; "+natAdvice,
 			strings.Join(oneWay, ", ")))
@@ -177,6 +178,29 @@ func (h *ClusterHealth) describeFailed(infos []replication.MemberInfo) string {
 			strings.Join(serving, ", ")))
 	}
 	return strings.Join(parts, "; ")
+}
+
+// describeVotes says what absent voters mean for reads and writes with replicas=majority.
+func describeVotes(census replication.Census) (parts []string) {
+	var absent []string
+	for _, m := range census.AbsentVoters() {
+		absent = append(absent, cmp.Or(m.Name, m.Node.String()))
+	}
+	if len(absent) == 0 {
+		return nil
+	}
+	slices.Sort(absent)
+	names := strings.Join(absent, ", ")
+	if !census[0].Votes() {
+		parts = append(parts, "this node has no vote until it has caught up with enough of "+names)
+	}
+	switch tolerated := census.Tolerated(); {
+	case tolerated < 0:
+		parts = append(parts, "there is no majority for reads and writes: start or forget "+names)
+	case tolerated == 0:
+		parts = append(parts, "one more failure stops majority reads and writes, because these absent members still vote: "+names)
+	}
+	return parts
 }
 
 // HeardRecently reports whether a member has sent data recently. If gossip does not list it, another member

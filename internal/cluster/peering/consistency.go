@@ -55,7 +55,7 @@ func (c *Consistency) Age() time.Duration {
 	tx := c.Replica.Node.Read()
 	defer tx.End()
 	now := c.Now().Mono
-	if c.Replica.Peers.Census(tx).Serving == 1 {
+	if c.Replica.Peers.Census(tx).Serving() == 1 {
 		c.compared.Store(now)
 	}
 	return time.Duration(now - c.compared.Load())

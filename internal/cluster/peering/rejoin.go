@@ -24,10 +24,10 @@ func (x *Exchange) Rejoin(ctx context.Context, wait time.Duration) error {
 	return x.announce(ctx, flush)
 }
 
-// SeekVote catches a newcomer up with the live members, so that in a healthy cluster, a ready node
+// SeekVote catches a node without a vote up with the live members, so that in a healthy cluster, a ready node
 // has its vote. Otherwise, the node gets the vote when it reaches most of the voters.
 func (x *Exchange) SeekVote(ctx context.Context, wait time.Duration) {
-	if !x.Replica.Peers.IsNewcomer() {
+	if !x.Replica.Peers.AwaitsVote() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)

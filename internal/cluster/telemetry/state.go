@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,6 +13,7 @@ import (
 	"github.com/openclaw/clawd/internal/buildinfo"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/core/refill"
+	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
@@ -81,6 +83,7 @@ type number struct {
 type scrape struct {
 	replica    replica.Stats
 	rights     replica.RightsStats
+	members    replication.Census
 	store      storage.Metrics
 	overshoot  int64 // µtok
 	memoryOnly bool  // the last flush failed
@@ -98,11 +101,28 @@ func newStateCollector(s *State) *stateCollector {
 	peer := []string{"peer"}
 	return &stateCollector{
 		state:     s,
-		numbers:   append(replicaNumbers(), storeNumbers()...),
+		numbers:   slices.Concat(replicaNumbers(), memberNumbers(), storeNumbers()),
 		degraded:  prometheus.NewDesc("clawd_node_degraded", "1 while the node is degraded for this reason.", []string{"reason"}, nil),
 		lag:       prometheus.NewDesc("clawd_peer_lag_rows", "Changes of this node that the peer has not acknowledged.", peer, nil),
 		staleness: prometheus.NewDesc("clawd_peer_staleness_seconds", "Time since the last complete update from the peer.", peer, nil),
 		skew:      prometheus.NewDesc("clawd_peer_clock_skew_seconds", "The peer's clock minus this node's.", peer, nil),
+	}
+}
+
+func memberNumbers() []number {
+	return []number{
+		gaugeOf("clawd_cluster_voters", "Members that count for majority writes, failed ones included.", func(s *scrape) float64 {
+			all, _ := s.members.Voters()
+			return float64(all)
+		}),
+		gaugeOf("clawd_cluster_stopped_members", "Members that have shut down cleanly, and may return.", func(s *scrape) float64 {
+			return float64(s.members.Members() - s.members.Serving())
+		}),
+		gaugeOf("clawd_cluster_removed_members", "Listed nodes that have left or were forgotten.", func(s *scrape) float64 {
+			return float64(len(s.members) - s.members.Members())
+		}),
+		gaugeOf("clawd_cluster_tolerated_failures", "Further members that may fail before majority writes do; negative while they fail.",
+			func(s *scrape) float64 { return float64(s.members.Tolerated()) }),
 	}
 }
 
@@ -263,7 +283,7 @@ func (c *stateCollector) Collect(ch chan<- prometheus.Metric) {
 	bound, _ := c.state.overshoot(now)
 	s := scrape{
 		replica: c.state.Replica.Stats(now), rights: c.state.Replica.Rights.Stats(now), store: c.state.Store.Metrics(), overshoot: bound,
-		memoryOnly: c.state.Health.IsDegraded(health.ReasonFlush),
+		memoryOnly: c.state.Health.IsDegraded(health.ReasonFlush), members: c.state.Replica.Peers.Members(now),
 	}
 	for _, x := range c.numbers {
 		ch <- prometheus.MustNewConstMetric(x.desc, x.kind, x.value(&s))
@@ -271,12 +291,12 @@ func (c *stateCollector) Collect(ch chan<- prometheus.Metric) {
 	for reason, applies := range c.state.Health.Degraded() {
 		ch <- prometheus.MustNewConstMetric(c.degraded, prometheus.GaugeValue, oneIf(applies), reason)
 	}
-	c.collectPeers(ch, now)
+	c.collectPeers(ch, s.members)
 }
 
-func (c *stateCollector) collectPeers(ch chan<- prometheus.Metric, now crdt.Instant) {
+func (c *stateCollector) collectPeers(ch chan<- prometheus.Metric, members replication.Census) {
 	named := make(map[string]bool)
-	for _, m := range c.state.Replica.Peers.Members(now) {
+	for _, m := range members {
 		name := strings.ToValidUTF8(m.Name, "?")
 		if m.Self || m.Gone != "" || named[name] {
 			continue

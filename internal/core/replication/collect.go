@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -218,7 +217,7 @@ func (s *State) runDue(tx commit.Tx, run *knownRun, members []crdt.NodeID) bool 
 		return true
 	case tx.Now.Mono < quiet, age < s.opts.Idle.Milliseconds():
 		return false
-	case overdue && s.withMostServing(tx):
+	case overdue && s.Census(tx).mayStopWaiting():
 		return true
 	}
 	// The members need not have Final, which is what the node that sealed the run had: that
@@ -228,16 +227,6 @@ func (s *State) runDue(tx commit.Tx, run *knownRun, members []crdt.NodeID) bool 
 	// in memory only acknowledges as much as a member that has nothing.
 	have := s.recv.Vector(o).Seq
 	return have != 0 && s.durableVV[o] == have && run.incomplete == 0 && s.acks.Agree(o, have, members, quiet)
-}
-
-// withMostServing reports whether most serving members are alive. Only that side of a partition
-// stops waiting for the others, so that the other side can hand its rows over when it returns.
-func (s *State) withMostServing(tx commit.Tx) bool {
-	var q Quorum
-	for _, n := range slices.DeleteFunc(append(s.Serving(tx), s.self), s.isNewcomer) {
-		q.Add(n, n == s.self || s.peers[n].state == PeerAlive)
-	}
-	return q.Majority()
 }
 
 // purgeRuns ends collected runs whose rows are deleted: the index and the vector go. The

@@ -188,64 +188,24 @@ func (s *State) WrittenOnCopy(_ commit.Tx, reg *crdt.Register) bool {
 	return reg.Version > s.runs.of(s.node.Run).Started
 }
 
-// MemberInfo is one member as this node sees it.
-type MemberInfo struct {
-	Node      crdt.NodeID
-	Name      string
-	Run       crdt.Origin
-	Self      bool
-	State     PeerState
-	Gone      string // "left" or "forgotten" if it is a former member
-	Stopped   bool   // it has stopped in order, and has no vote
-	Newcomer  bool   // it has no vote yet
-	Heard     bool   // since this process began
-	Staleness time.Duration
-	ClockSkew time.Duration
-	Lag       uint64 // own rows it has not acknowledged
-	Released  bool   // its share of the buckets was released
-}
-
-// Members lists all members and former members, this node first.
-func (s *State) Members(now crdt.Instant) []MemberInfo {
-	tx := s.node.Begin(now)
-	defer tx.End()
-	return s.members(tx)
-}
-
-func (s *State) members(tx commit.Tx) []MemberInfo {
-	list := []MemberInfo{{Node: s.self, Name: s.opts.Name, Run: s.node.Run, Self: true, State: PeerAlive, Gone: s.former.reason(s.self)}}
-	list[0].Newcomer = s.isNewcomer(s.self)
-	list[0].Stopped = s.voteless(s.self)
-	for _, n := range sortedKeys(s.peers) {
-		p := s.peers[n]
-		m := MemberInfo{
-			Node: n, Name: p.name, Run: p.run, State: p.state, Gone: s.former.reason(n), Stopped: s.voteless(n), Newcomer: s.isNewcomer(n),
-			ClockSkew: time.Duration(p.skew) * time.Millisecond, Released: p.facts.Released.Load() != held,
-		}
-		heard := p.facts.Heard.Load()
-		m.Heard, m.Staleness = heard > 0, time.Duration(tx.Now.Mono-max(heard, 0))
-		if acked := s.acks.Of(n, s.node.Run); acked < s.own.pushed {
-			m.Lag = s.own.pushed - acked
-		}
-		list = append(list, m)
-	}
-	return list
-}
-
 // RefillMembers are the members with which the refill controller shares pools.
 func (s *State) RefillMembers(now crdt.Instant) refill.Members {
-	defer s.node.Begin(now).End()
-	m := refill.Members{Nodes: []uint64{uint64(s.self)}, Ready: []uint64{uint64(s.self)}, Minority: !s.majority(now, now.Mono-heardLately)}
-	for _, id := range sortedKeys(s.peers) {
-		p := s.peers[id]
-		switch {
-		case s.former.has(id):
-			m.Gone = append(m.Gone, uint64(id))
+	census := s.Members(now)
+	m := refill.Members{Minority: !census.mayTakeShares(heardLately)}
+	for i := range census {
+		info := &census[i]
+		id := uint64(info.Node)
+		if info.Standing == Former && !info.Self {
+			m.Gone = append(m.Gone, id)
 			continue
-		case p.state == PeerAlive:
-			m.Ready = append(m.Ready, uint64(id))
 		}
-		m.Nodes = append(m.Nodes, uint64(id))
+		m.Nodes = append(m.Nodes, id)
+		if info.State == PeerAlive {
+			m.Ready = append(m.Ready, id)
+		}
+		if info.Standing == Stopped {
+			m.Stopped = append(m.Stopped, id)
+		}
 	}
 	return m
 }
@@ -260,7 +220,7 @@ func (s *State) PresentRuns(commit.Tx) map[uint64]uint64 {
 }
 
 // heardLately is the maximum age of a peer's last page at which the peer counts as seen.
-const heardLately = int64(10 * time.Second)
+const heardLately = 10 * time.Second
 
 // Others returns the other members in the order of their IDs: serving and stopped ones. Collection waits for all of them.
 func (s *State) Others(commit.Tx) []crdt.NodeID { return s.otherMembers() }

@@ -145,46 +145,24 @@ func (t *memberTable) otherMembers() []crdt.NodeID {
 	return nodes
 }
 
-// quorumMemory is how long a peer that was alive counts for the majority.
-const quorumMemory = 24 * time.Hour
-
-// majority reports whether a node is on the side that may release the share of a peer that
-// failed at an instant: it is in contact with the majority of the members that were alive
-// within the last day. Only a peer that was heard since then counts as reached: when a
-// partition begins, the peers of the other side are found to have failed one after the
-// other, and each would vouch for the failure of those before it.
-func (t *memberTable) majority(now crdt.Instant, failedAt int64) bool {
-	var q Quorum
-	if !t.isNewcomer(t.self) {
-		q.Add(t.self, true)
-	}
-	for _, p := range t.peers {
-		lately := p.lastAlive != 0 && now.Wall-p.lastAlive <= quorumMemory.Milliseconds()
-		votes := !t.former.has(p.node) && !t.voteless(p.node) && !t.isNewcomer(p.node)
-		if lately && p.state != PeerLeft && votes {
-			q.Add(p.node, p.state == PeerAlive && p.facts.Heard.Load() > failedAt)
-		}
-	}
-	return q.Majority()
-}
-
 // releaseShares releases the shares of peers that failed some time ago, on the side that
 // has the majority, and returns how many.
-func (t *memberTable) releaseShares(now crdt.Instant, after time.Duration) (released uint64) {
-	for _, p := range t.peers {
+func (s *State) releaseShares(tx commit.Tx, after time.Duration) (released uint64) {
+	now := tx.Now
+	for _, p := range s.peers {
 		if p.state == PeerAlive {
 			p.lastAlive = now.Wall
 		}
 	}
-	for _, p := range t.peers {
+	for _, p := range s.peers {
 		failed := p.state == PeerFailed || p.state == PeerUnknown
 		due := failed && p.facts.Released.Load() == held && now.Mono-p.failedAt >= after.Nanoseconds()
-		if due && t.majority(now, p.failedAt) {
+		if due && s.Census(tx).mayTakeShares(time.Duration(now.Mono-p.failedAt)) {
 			p.facts.Release(now.Mono)
 			released++
 		}
 	}
-	t.countMembers()
+	s.countMembers()
 	return released
 }
 

@@ -38,26 +38,26 @@ func TestReachesMajority(t *testing.T) {
 	near := replication.MemberInfo{Node: 3, State: replication.PeerAlive, Staleness: time.Second}
 	far := replication.MemberInfo{Node: 4, State: replication.PeerAlive, Staleness: time.Minute}
 	dead := replication.MemberInfo{Node: 1, State: replication.PeerFailed}
-	gone := replication.MemberInfo{Node: 1, State: replication.PeerFailed, Gone: "left"}
-	stopped := replication.MemberInfo{Node: 5, State: replication.PeerLeft, Stopped: true}
-	returned := replication.MemberInfo{Node: 6, Self: true, Stopped: true}
-	returnedToo := replication.MemberInfo{Node: 7, State: replication.PeerAlive, Stopped: true}
+	gone := replication.MemberInfo{Node: 1, State: replication.PeerFailed, Standing: replication.Former}
+	stopped := replication.MemberInfo{Node: 5, State: replication.PeerLeft, Abstains: true}
+	returned := replication.MemberInfo{Node: 6, Self: true, Abstains: true}
+	returnedToo := replication.MemberInfo{Node: 7, State: replication.PeerAlive, Abstains: true}
 	for _, c := range []struct {
 		why  string
-		list []replication.MemberInfo
+		list replication.Census
 		want bool
 	}{
-		{"alone", []replication.MemberInfo{self}, true},
-		{"the other half has the smallest id", []replication.MemberInfo{self, dead}, false},
-		{"this half has it", []replication.MemberInfo{self, far}, true},
-		{"two of three", []replication.MemberInfo{self, near, far}, true},
-		{"one of three", []replication.MemberInfo{self, far, dead}, false},
-		{"who left does not count", []replication.MemberInfo{self, gone}, true},
-		{"who stopped in order does not count", []replication.MemberInfo{self, near, far, stopped, stopped, stopped}, true},
-		{"nor after its return", []replication.MemberInfo{returned, returnedToo, returnedToo, returnedToo, dead, far, near}, false},
-		{"all stopped at once", []replication.MemberInfo{returned, returnedToo, stopped}, true},
+		{"alone", replication.Census{self}, true},
+		{"the other half has the smallest id", replication.Census{self, dead}, false},
+		{"this half has it", replication.Census{self, far}, true},
+		{"two of three", replication.Census{self, near, far}, true},
+		{"one of three", replication.Census{self, far, dead}, false},
+		{"who left does not count", replication.Census{self, gone}, true},
+		{"who stopped in order does not count", replication.Census{self, near, far, stopped, stopped, stopped}, true},
+		{"nor after its return", replication.Census{returned, returnedToo, returnedToo, returnedToo, dead, far, near}, false},
+		{"all stopped at once", replication.Census{returned, returnedToo, stopped}, true},
 	} {
-		if got := replication.ReachesMajority(c.list, 3*time.Second); got != c.want {
+		if got := c.list.ReachesMajority(3 * time.Second); got != c.want {
 			t.Errorf("%s: %v", c.why, got)
 		}
 	}
@@ -70,24 +70,24 @@ func TestAStoppedMemberVotesAgainAfterItHasReachedTheOthers(t *testing.T) {
 	}
 	w.Settle()
 	first, second := w.Nodes[0], w.Nodes[1]
-	if _, err := first.Peers.Stop(w.Now); err != nil || !first.Peers.Members(w.Now)[0].Stopped {
+	if _, err := first.Peers.Stop(w.Now); err != nil || !first.Peers.Members(w.Now)[0].Abstains {
 		t.Fatalf("the fourth member keeps its vote: %v", err)
 	}
 	w.Settle()
-	if _, err := second.Peers.Stop(w.Now); err != nil || second.Peers.Members(w.Now)[0].Stopped {
+	if _, err := second.Peers.Stop(w.Now); err != nil || second.Peers.Members(w.Now)[0].Abstains {
 		t.Errorf("the third member gives up its vote: %v", err)
 	}
 	first.Crash()
 	first.SeePeers()
 	first.Tick(w.Now)
-	if !first.Peers.Members(w.Now)[0].Stopped {
+	if !first.Peers.Members(w.Now)[0].Abstains {
 		t.Error("the member votes before it has heard from the others")
 	}
 	w.Pass(time.Second)
 	w.Settle()
 	first.Tick(w.Now)
 	w.Settle()
-	if second.Peers.Members(w.Now)[1].Stopped {
+	if second.Peers.Members(w.Now)[1].Abstains {
 		t.Error("the member does not get its vote back")
 	}
 }

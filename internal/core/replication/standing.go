@@ -28,20 +28,23 @@ const (
 	Former
 )
 
+// String returns the name that operators see.
+func (s Standing) String() string { return [...]string{"serving", "stopped", "removed"}[s] }
+
 // A member writes two registers about its own stop. Each is deleted when the member is back.
 const (
 	// awaySuffix follows the node ID in the name of the register that a member writes with its last flush.
 	awaySuffix = ".away"
-	// stoppedSuffix does the same for the register that exists while a member has no vote. Earlier versions know only this one.
+	// stoppedSuffix does the same for the register that exists while a member abstains. Earlier versions know only this one.
 	stoppedSuffix = ".stopped"
 )
 
 // stopRecord has the registers that one member writes about itself.
 type stopRecord struct {
-	away, voteless stopFlag
-	isNew          bool  // see newcomer.go
-	returnedAt     int64 // mono ns when this node learned that the member is back; 0 = longer ago than gossipDelay
-	overdue        bool  // the member has run for returnPatience since it wrote the registers
+	away, abstains stopFlag
+	waitsAs        string // why the member waits for its vote, or ""; see votes.go
+	returnedAt     int64  // mono ns when this node learned that the member is back; 0 = longer ago than gossipDelay
+	overdue        bool   // the member has run for returnPatience since it wrote the registers
 }
 
 type stopFlag struct {
@@ -49,10 +52,10 @@ type stopFlag struct {
 	version crdt.HLC
 }
 
-// last returns the register that describes the last stop or return. An earlier version sets only voteless.
+// last returns the register that describes the last stop or return. An earlier version sets only abstains.
 func (r stopRecord) last() stopFlag {
-	if r.voteless.set && r.voteless.version > r.away.version {
-		return r.voteless
+	if r.abstains.set && r.abstains.version > r.away.version {
+		return r.abstains
 	}
 	return r.away
 }
@@ -76,9 +79,12 @@ func (s *State) followStop(tx commit.Tx, name string, reg *crdt.Register) bool {
 			record.returnedAt = tx.Now.Mono
 		}
 	case newSuffix:
-		record.isNew = flag.set
+		record.waitsAs = ""
+		if flag.set {
+			record.waitsAs = string(reg.Value)
+		}
 	case stoppedSuffix:
-		record.voteless = flag
+		record.abstains = flag
 	default:
 		return false
 	}
@@ -122,59 +128,8 @@ func (s *State) Serving(tx commit.Tx) []crdt.NodeID {
 	return slices.DeleteFunc(s.otherMembers(), func(n crdt.NodeID) bool { return s.Standing(tx, n) != Serving })
 }
 
-// Census counts the members for a write that waits for copies. Each number includes this node.
-type Census struct {
-	Members   int // serving or stopped
-	Serving   int
-	Reachable int // serving, and alive
-	// Of the serving and the reachable members, these have no vote yet.
-	Newcomers, ReachableNewcomers int
-}
-
-// minCopies makes a confirmed write survive the loss of any one disk, however many members have stopped.
-const minCopies = 2
-
-// Majority returns the number of copies that replicas=majority needs.
-func (c Census) Majority() int { return max(c.Votes(), min(c.Members, minCopies)) }
-
-// Votes returns how many of those copies must be on voters.
-func (c Census) Votes() int { return (c.Serving-c.Newcomers)/2 + 1 }
-
-// All returns the number of copies that replicas=all needs.
-func (c Census) All() int { return max(c.Serving, c.Majority()) }
-
 // gossipDelay is how long gossip may still list a member as left after the member has said that it is back.
 const gossipDelay = 3 * time.Second
-
-// Census returns the present numbers.
-func (s *State) Census(tx commit.Tx) Census {
-	c := Census{Members: 1, Serving: 1, Reachable: 1}
-	if s.isNewcomer(s.self) {
-		c.Newcomers = 1
-		c.ReachableNewcomers = 1
-	}
-	for n, p := range s.peers {
-		standing := s.Standing(tx, n)
-		if standing != Former {
-			c.Members++
-		}
-		if standing != Serving {
-			continue
-		}
-		c.Serving++
-		newcomers := 0
-		if s.isNewcomer(n) {
-			newcomers = 1
-		}
-		c.Newcomers += newcomers
-		justReturned := p.state == PeerLeft && s.stops[n].returnedAt != 0
-		if p.state == PeerAlive || justReturned {
-			c.Reachable++
-			c.ReachableNewcomers += newcomers
-		}
-	}
-	return c
-}
 
 // Lost reports whether changes of a run up to a seq can never arrive: their node was forgotten, and this node lacks them although it
 // has all that the serving members had at an instant, in mono ns, or later.
@@ -194,22 +149,27 @@ func (s *State) Stop(now crdt.Instant) (stated bool, err error) {
 	tx := s.node.Begin(now)
 	defer tx.End()
 	s.stopping = true
-	if s.former.has(s.self) || s.Census(tx).Reachable == 1 {
+	if s.former.has(s.self) || s.Census(tx).Reachable() == 1 {
 		return false, nil
 	}
-	if err := s.giveUpVote(tx); err != nil {
+	if err := s.abstain(tx); err != nil {
 		return false, err
 	}
 	return true, s.regs.Put(tx, stopKey(s.self, awaySuffix), crdt.Register{Value: []byte("away")}, 0)
 }
 
-// Resume states that this node is back after a stop in order. The wait is for that flush, and is none if there was no such stop. The
-// caller has tried to catch up with a peer.
+// Resume states that this node is back after a stop in order, and waits for its vote. The wait is for
+// that flush, and is none if there was no such stop. The caller has tried to catch up with a peer.
 func (s *State) Resume(now crdt.Instant) (wait commit.Wait, err error) {
 	tx := s.node.Begin(now)
 	defer tx.End()
 	if s.stopping || s.Standing(tx, s.self) != Stopped {
 		return wait, nil
+	}
+	if !s.awaitsVote() {
+		if err := s.regs.Put(tx, stopKey(s.self, newSuffix), crdt.Register{Value: []byte(waitsAsReturned)}, 0); err != nil {
+			return wait, err
+		}
 	}
 	if err := s.regs.Put(tx, stopKey(s.self, awaySuffix), crdt.Register{Deleted: true}, 0); err != nil {
 		return wait, err

@@ -18,7 +18,10 @@ func TestAConfirmedWriteHasTwoCopiesInEveryCluster(t *testing.T) {
 	for _, c := range []struct{ members, serving, majority, all int }{
 		{1, 1, 1, 1}, {2, 1, 2, 2}, {3, 1, 2, 2}, {3, 2, 2, 2}, {3, 3, 2, 3}, {6, 3, 2, 3}, {5, 5, 3, 5},
 	} {
-		got := replication.Census{Members: c.members, Serving: c.serving}
+		got := make(replication.Census, c.members)
+		for i := c.serving; i < c.members; i++ {
+			got[i].Standing = replication.Stopped
+		}
 		if got.Majority() != c.majority || got.All() != c.all {
 			t.Errorf("%+v: majority %d, all %d", c, got.Majority(), got.All())
 		}
@@ -39,7 +42,7 @@ func stoppedOneOfThree(t *testing.T) (w *replicatest.World, stopped, other *repl
 	stopped.Take("a", 1)
 	other.SeePeers()
 	w.Settle()
-	if c := census(other); c.Members != 3 || c.Serving != 2 {
+	if c := census(other); c.Members() != 3 || c.Serving() != 2 {
 		t.Fatalf("before the member has caught up: %+v", c)
 	}
 	return w, stopped, other
@@ -52,7 +55,7 @@ func TestAStoppedMemberCountsAgainWhenItResumes(t *testing.T) {
 	}
 	w.Settle()
 	other.Crash()
-	if c := census(other); c.Serving != 3 {
+	if c := census(other); c.Serving() != 3 {
 		t.Errorf("after the return: %+v", c)
 	}
 }
@@ -61,7 +64,7 @@ func TestADowngradedMemberCountsAgainWithoutResuming(t *testing.T) {
 	w, _, other := stoppedOneOfThree(t)
 	w.Pass(2 * time.Minute)
 	other.Tick(w.Now)
-	if c := census(other); c.Serving != 3 {
+	if c := census(other); c.Serving() != 3 {
 		t.Errorf("two minutes after the start: %+v", c)
 	}
 }

@@ -118,10 +118,10 @@ func (s *State) call(tx commit.Tx, hook func(*Hooks) func(commit.Tx)) {
 func (s *State) Tick(now crdt.Instant) {
 	tx := s.node.Begin(now)
 	defer tx.End()
-	s.stats.releases.Add(s.releaseShares(now, s.opts.ReleaseAfter))
+	s.stats.releases.Add(s.releaseShares(tx, s.opts.ReleaseAfter))
 	s.restamp(tx)
 	s.resolveDoubts(tx)
-	s.resumeVote(tx)
+	s.endAbstention(tx)
 	s.admit(tx)
 	s.ageStops(tx)
 	s.call(tx, func(h *Hooks) func(commit.Tx) { return h.Tick })

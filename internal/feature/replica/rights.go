@@ -216,7 +216,10 @@ const fromStep = int64(15 * time.Minute / time.Millisecond)
 func (rk *Rights) followMembers(tx commit.Tx, m *refill.Members) {
 	rk.rosters.SetReachable(m.Ready)
 	rk.rosters.SetRuns(rk.peers.PresentRuns(tx))
-	rk.rosters.SetMembers(tx.Now.Mono, m.Nodes, rk.formerNodes(tx))
+	// A member that stopped before the first roster has no rights, and joins like a new one.
+	hasNoRights := func(id uint64) bool { return slices.Contains(m.Stopped, id) && !rk.rosters.Involves(id) }
+	members := slices.DeleteFunc(slices.Clone(m.Nodes), hasNoRights)
+	rk.rosters.SetMembers(tx.Now.Mono, members, rk.formerNodes(tx))
 }
 
 // advance takes all steps that depend on this node alone, and writes its statement with their results.

@@ -24,7 +24,7 @@ func (s *Admin) AccessLoop(ctx context.Context) error {
 	inContact := false // since the last collection, so that the node knows who was resumed
 	update := func() {
 		members := s.replica.Peers.Members(s.node.Now())
-		hasMajority := replication.ReachesMajority(members, maxSilence)
+		hasMajority := members.ReachesMajority(maxSilence)
 		inContact = inContact && hasMajority
 		s.node.Guard.Doubt(s.node.StrictAuth && !hasMajority)
 		for _, t := range s.node.Guard.Tenants() {

@@ -24,7 +24,6 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
-	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/report"
 	"github.com/openclaw/clawd/internal/service"
@@ -147,7 +146,7 @@ func (h *Home) clusterView(node *Loaded) *clusterView {
 	}
 	v := &clusterView{
 		at: now.Mono, members: []edge.Address{node.Self},
-		minority: !replication.ReachesMajority(node.Replica.Peers.Members(now), edge.MaxSilence),
+		minority: !node.Replica.Peers.Members(now).ReachesMajority(edge.MaxSilence),
 	}
 	for _, m := range node.Peers.Alive() {
 		v.members = append(v.members, edge.Address{Node: m.Node, Name: m.Name, Peer: m.Peer})

@@ -101,7 +101,7 @@ func (d decidedStore) Suffice(grantors []decider.Member, w *deciding.Write) bool
 	hasGranted := func(n crdt.NodeID) bool {
 		return slices.ContainsFunc(grantors, func(m decider.Member) bool { return crdt.NodeID(m.Node) == n })
 	}
-	return d.s.missingVotes(hasGranted) <= 0
+	return d.s.census().MissingVotes(hasGranted) <= 0
 }
 
 // Begin implements deciding.Store.

@@ -30,14 +30,14 @@ func neededReplicas(want api.Replicas, c replication.Census) int {
 func (s *Store) CheckReplicas(want api.Replicas) error {
 	c := s.census()
 	switch need := neededReplicas(want, c); {
-	case need > c.Members:
-		return api.Invalid("replicas", "is %d, but the number of members is %d", need, c.Members)
-	case need > c.Serving:
+	case need > c.Members():
+		return api.Invalid("replicas", "is %d, but the number of members is %d", need, c.Members())
+	case need > c.Serving():
 		return fmt.Errorf("%w: the write needs %d replicas, but %d of %d members have stopped, so nothing was written: "+
-			"start a member, or remove the stopped ones with 'clawd members forget'", api.ErrUnavailable, need, c.Members-c.Serving, c.Members)
-	case need > c.Reachable:
+			"start a member, or remove the stopped ones with 'clawd members forget'", api.ErrUnavailable, need, c.Members()-c.Serving(), c.Members())
+	case need > c.Reachable():
 		return fmt.Errorf("%w: the write needs %d replicas, but only %d of %d members are alive, so nothing was written: "+
-			"try another node, or ask for fewer replicas", api.ErrUnavailable, need, c.Reachable, c.Serving)
+			"try another node, or ask for fewer replicas", api.ErrUnavailable, need, c.Reachable(), c.Serving())
 	case want == api.ReplicasMajority:
 		return checkVoters(c)
 	}
@@ -45,42 +45,27 @@ func (s *Store) CheckReplicas(want api.Replicas) error {
 }
 
 func checkVoters(c replication.Census) error {
-	if alive := c.Reachable - c.ReachableNewcomers; alive < c.Votes() {
-		return fmt.Errorf("%w: a majority needs %d of the earlier members, but only %d are alive, and new members do not count until "+
-			"they have reached that majority: try another node, or remove lost members with 'clawd members forget'",
+	if _, alive := c.Voters(); alive < c.Votes() {
+		return fmt.Errorf("%w: a majority needs %d of the earlier members, but only %d are alive, and new or returning members "+
+			"do not count until they have reached that majority: try another node, or remove lost members with 'clawd members forget'",
 			api.ErrUnavailable, c.Votes(), alive)
 	}
 	return nil
-}
-
-// missingVotes returns how many more voters a majority needs, beside this node and the peers that
-// have something.
-func (s *Store) missingVotes(has func(crdt.NodeID) bool) int {
-	peers := s.replica.Peers
-	tx := s.replica.Node.Read()
-	defer tx.End()
-	missing := peers.Census(tx).Votes()
-	for _, n := range append(peers.Serving(tx), s.replica.Node.ID) {
-		if peers.Votes(tx, n) && (n == s.replica.Node.ID || has(n)) {
-			missing--
-		}
-	}
-	return missing
 }
 
 // FetchMajority implements api.MajorityReader. Any two majorities have a member in common.
 func (s *Store) FetchMajority(ctx context.Context) error {
 	c := s.census()
 	need := c.Majority()
-	if need > c.Reachable {
+	if need > c.Reachable() {
 		return fmt.Errorf("%w: the read needs %d nodes, but only %d of %d members are alive: try another node",
-			api.ErrUnavailable, need, c.Reachable, c.Members)
+			api.ErrUnavailable, need, c.Reachable(), c.Members())
 	}
 	if err := checkVoters(c); err != nil {
 		return err
 	}
 	suffice := func(fetched []crdt.NodeID) bool {
-		return len(fetched)+1 >= need && s.missingVotes(func(n crdt.NodeID) bool { return slices.Contains(fetched, n) }) <= 0
+		return len(fetched)+1 >= need && s.census().MissingVotes(func(n crdt.NodeID) bool { return slices.Contains(fetched, n) }) <= 0
 	}
 	ctx, cancel := context.WithTimeout(ctx, replicaPatience)
 	defer cancel()

@@ -172,7 +172,7 @@ func (s *Store) awaitCopies(ctx context.Context, sess *session, want api.Replica
 		members, lacking := s.replica.KV.Lacking(p)
 		have, need = members-len(lacking), neededReplicas(want, s.census())
 		if want == api.ReplicasMajority {
-			have = min(have, need-s.missingVotes(func(n crdt.NodeID) bool { return !slices.Contains(lacking, n) }))
+			have = min(have, need-s.census().MissingVotes(func(n crdt.NodeID) bool { return !slices.Contains(lacking, n) }))
 		}
 		return lacking, need - have
 	})

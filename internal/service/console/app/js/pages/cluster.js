@@ -35,6 +35,18 @@ export default function Cluster() {
   <//>`;
 }
 
+function toleranceOf(failures) {
+  if (failures === undefined) return 'including this node';
+  if (failures < 0) return 'majority writes fail';
+  return `majority writes tolerate ${plural(failures, 'more failure')}`;
+}
+
+// standingOf says how a member counts for majorities.
+function standingOf(m) {
+  if (m.standing !== 'serving') return m.standing;
+  return m.votes ? 'voting' : 'no vote yet';
+}
+
 function View({ c, forget, checks }) {
   const live = c.members.filter((m) => m.state !== 'left');
   const others = live.filter((m) => m.node !== selfOf(c));
@@ -44,11 +56,11 @@ function View({ c, forget, checks }) {
   const home = c.members[0]?.name;
   return html`
     ${home && home !== c.self && html`<${Notice} title=${`${c.self} is an edge node`}>${`The members are those that its home, ${home}, sees.`}<//>`}
-    ${silent.length > 0 && html`<${Notice} tone=${reached * 2 > live.length ? 'warn' : 'bad'} title=${`${silent.map((m) => m.name).join(', ')} ${silent.length === 1 ? 'does' : 'do'} not respond`}>
+    ${silent.length > 0 && html`<${Notice} tone=${c.tolerated_failures < 0 ? 'bad' : 'warn'} title=${`${silent.map((m) => m.name).join(', ')} ${silent.length === 1 ? 'does' : 'do'} not respond`}>
       ${`This node reaches ${reached} of ${live.length} members, including itself. It continues to respond.`}<//>`}
     <${Tiles}>
       <${Tile} name="Cluster" value=${c.name} note=${plural(live.length, 'member') + (c.edges ? `, ${plural(c.edges.length, 'edge node')}` : '')} />
-      <${Tile} name="Reachable" value=${`${reached} of ${live.length}`} tone=${silent.length ? 'warn' : ''} note="including this node" />
+      <${Tile} name="Reachable" value=${`${reached} of ${live.length}`} tone=${silent.length ? 'warn' : ''} note=${toleranceOf(c.tolerated_failures)} />
       <${Tile} name="Staleness" value=${others.length ? span(worst((m) => m.staleness_ms)) : '–'} note="longest time without an update" />
       <${Tile} name="Unacknowledged" value=${count(worst((m) => m.lag_rows))} unit="rows" note="maximum of all members" />
       <${Tile} name="Clock difference" value=${others.length ? span(worst((m) => m.clock_skew_ms)) : '–'} note="maximum, to this node" />
@@ -124,7 +136,7 @@ function Members({ c, forget }) {
   if (!c.members.length) return html`<${Empty} title="No members" />`;
   return html`<${Table} caption="Members of the cluster" rows=${c.members} rowKey=${(m) => m.node + m.run} columns=${[
     { name: 'Member', cell: (m) => html`<strong>${m.name}</strong> ${m.node === selfOf(c) && html`<${Badge} tone="accent">${m.name === c.self ? 'this node' : 'home'}<//>`}<code class="soft hide-narrow block">${m.node}</code>` },
-    { name: 'State', cell: (m) => html`<${Badge} tone=${stateTone[m.state]}>${m.state}<//>` },
+    { name: 'State', cell: (m) => html`<${Badge} tone=${stateTone[m.state]}>${m.state}<//><small class="soft block">${standingOf(m)}</small>` },
     { name: 'Last update', num: true, cell: (m) => (m.node === selfOf(c) ? '–' : span(m.staleness_ms)) },
     { name: 'Lag', num: true, hide: true, cell: (m) => (m.node === selfOf(c) ? '–' : plural(m.lag_rows, 'row')) },
     { name: 'Clock', num: true, hide: true, cell: (m) => (m.node === selfOf(c) ? '–' : `${m.clock_skew_ms > 0 ? '+' : ''}${span(m.clock_skew_ms)}`) },

@@ -1,0 +1,233 @@
+package replication
+
+import (
+	"slices"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
+)
+
+// Census lists members as one node sees them, that node first. It is the one place that says who
+// counts. There are three majorities, because their purposes differ:
+//
+//   - The store, the admission of voters, and collection count the members that vote. A stopped
+//     member does not, or the store would wait for replaced nodes. Only collection breaks a tie.
+//   - Revocation keeps minVoters members, even stopped ones.
+//   - Shares also ignore a member after a day of absence, so that the survivors regain its capacity.
+type Census []MemberInfo
+
+// MemberInfo is one member as this node sees it.
+type MemberInfo struct {
+	Node     crdt.NodeID
+	Name     string
+	Run      crdt.Origin
+	Self     bool
+	State    PeerState
+	Standing Standing
+	Gone     string // "left" or "forgotten" if it is a former member
+
+	Newcomer bool // it has never had a vote
+	Returned bool // it is back from a stop, and waits for its vote
+	Abstains bool // since a stop, it does not count for revocation and shares
+
+	Heard     bool // since this process began
+	Staleness time.Duration
+	ClockSkew time.Duration
+	Lag       uint64 // own rows it has not acknowledged
+	Released  bool   // its share of the buckets was released
+
+	isStranger   bool // none of its changes have arrived, so it may be a newcomer
+	justReturned bool // gossip still lists it as left
+	wasAlive     bool // within quorumMemory
+}
+
+// Serves reports whether the member runs or has crashed.
+func (m *MemberInfo) Serves() bool { return m.Standing == Serving }
+
+// Votes reports whether the member counts for the majorities of the store.
+func (m *MemberInfo) Votes() bool { return m.Serves() && !m.Newcomer && !m.Returned }
+
+// IsReachable reports whether the member serves, and is alive according to gossip.
+func (m *MemberInfo) IsReachable() bool {
+	return m.Serves() && (m.State == PeerAlive || m.justReturned)
+}
+
+// Members lists all members and former members.
+func (s *State) Members(now crdt.Instant) Census {
+	tx := s.node.Begin(now)
+	defer tx.End()
+	return s.censusOf(tx, sortedKeys(s.peers))
+}
+
+// Census lists the members without the former ones.
+func (s *State) Census(tx commit.Tx) Census { return s.censusOf(tx, s.otherMembers()) }
+
+func (s *State) censusOf(tx commit.Tx, peers []crdt.NodeID) Census {
+	self := s.recordedInfo(tx, s.self)
+	self.Name = s.opts.Name
+	self.Run = s.node.Run
+	self.Self = true
+	self.State = PeerAlive
+	self.wasAlive = true
+	if self.Standing == Stopped { // a node answers calls before it has said that it is back
+		self.Standing = Serving
+		self.Returned = self.Returned || !s.stopping
+	}
+	c := append(make(Census, 0, 1+len(peers)), self)
+	for _, n := range peers {
+		c = append(c, s.peerInfo(tx, s.peers[n]))
+	}
+	return c
+}
+
+// recordedInfo returns what the registers say about a member.
+func (s *State) recordedInfo(tx commit.Tx, n crdt.NodeID) MemberInfo {
+	record := s.stops[n]
+	return MemberInfo{
+		Node: n, Standing: s.Standing(tx, n), Gone: s.former.reason(n),
+		Newcomer: record.waitsAs == waitsAsNew, Returned: record.waitsAs == waitsAsReturned, Abstains: record.abstains.set,
+	}
+}
+
+func (s *State) peerInfo(tx commit.Tx, p *peer) MemberInfo {
+	m := s.recordedInfo(tx, p.node)
+	m.Name = p.name
+	m.Run = p.run
+	m.State = p.state
+	m.ClockSkew = time.Duration(p.skew) * time.Millisecond
+	m.Released = p.facts.Released.Load() != held
+	heard := p.facts.Heard.Load()
+	m.Heard = heard > 0
+	m.Staleness = time.Duration(tx.Now.Mono - max(heard, 0))
+	if acked := s.acks.Of(p.node, s.node.Run); acked < s.own.pushed {
+		m.Lag = s.own.pushed - acked
+	}
+	if !p.isIntroduced {
+		_, isCaughtUp := s.CaughtUp(tx, p.node)
+		m.isStranger = !isCaughtUp
+	}
+	m.justReturned = p.state == PeerLeft && s.stops[p.node].returnedAt != 0
+	m.wasAlive = p.lastAlive != 0 && tx.Now.Wall-p.lastAlive <= quorumMemory.Milliseconds()
+	return m
+}
+
+// poll counts the members that take part, and how many of them are reached.
+func (c Census) poll(takesPart, isReached func(*MemberInfo) bool) (q Quorum) {
+	for i := range c {
+		if m := &c[i]; m.Standing != Former && takesPart(m) {
+			q.Add(m.Node, isReached(m))
+		}
+	}
+	return q
+}
+
+func anyMember(*MemberInfo) bool { return true }
+
+func (c Census) count(counts func(*MemberInfo) bool) int { return c.poll(counts, anyMember).members }
+
+// Members counts the serving and the stopped members.
+func (c Census) Members() int { return c.count(anyMember) }
+
+// Serving counts the members that run or have crashed.
+func (c Census) Serving() int { return c.count((*MemberInfo).Serves) }
+
+// Reachable counts the serving members that are alive.
+func (c Census) Reachable() int { return c.count((*MemberInfo).IsReachable) }
+
+// Voters counts the members that vote, and those of them that are alive.
+func (c Census) Voters() (all, alive int) {
+	q := c.poll((*MemberInfo).Votes, (*MemberInfo).IsReachable)
+	return q.members, q.reached
+}
+
+// minCopies makes a confirmed write survive the loss of any one disk, however many members have stopped.
+const minCopies = 2
+
+// Majority returns the number of copies that replicas=majority needs.
+func (c Census) Majority() int { return max(c.Votes(), min(c.Members(), minCopies)) }
+
+// Votes returns how many of those copies must be on voters.
+func (c Census) Votes() int { return c.count((*MemberInfo).Votes)/2 + 1 }
+
+// All returns the number of copies that replicas=all needs.
+func (c Census) All() int { return max(c.Serving(), c.Majority()) }
+
+// MissingVotes returns how many more voters a majority needs, beside this node and the peers that
+// have something.
+func (c Census) MissingVotes(has func(crdt.NodeID) bool) int {
+	return c.Votes() - c.count(func(m *MemberInfo) bool { return m.Votes() && !m.isStranger && (m.Self || has(m.Node)) })
+}
+
+// Tolerated returns how many further members may fail before majority writes do. It is negative
+// while they fail.
+func (c Census) Tolerated() int {
+	_, alive := c.Voters()
+	return min(alive-c.Votes(), c.Reachable()-c.Majority())
+}
+
+// admits reports whether this node has caught up with enough members to know every confirmed write.
+func (c Census) admits(isCaughtUp func(*MemberInfo) bool) bool {
+	voters := c.poll((*MemberInfo).Votes, isCaughtUp)
+	if voters.members == 0 || voters.most() {
+		return true
+	}
+	// No voter has confirmed a write alone, so any two of three nodes can start after a full stop.
+	// A blank node cannot have the second copy.
+	hadData := func(m *MemberInfo) bool { return m.Serves() && !m.Newcomer }
+	serving := c.poll(hadData, isCaughtUp)
+	return hadData(&c[0]) && voters.reached == voters.members-1 && serving.most()
+}
+
+// mayStopWaiting reports whether collection may pass over overdue members. Only one side of a
+// partition does, so that the other side can hand its rows over when it returns.
+func (c Census) mayStopWaiting() bool {
+	q := c.poll((*MemberInfo).Votes, (*MemberInfo).IsReachable)
+	return q.Majority()
+}
+
+// minVoters members keep counting for revocation when they stop, so that no majority depends on the
+// return of one particular node. If several stop at once and fewer remain, a majority of all
+// members is enough, too.
+const minVoters = 3
+
+func guardsKeys(m *MemberInfo) bool { return !m.Newcomer && !m.Abstains }
+
+func heardWithin(maxSilence time.Duration) func(*MemberInfo) bool {
+	return func(m *MemberInfo) bool { return m.Self || m.State == PeerAlive && m.Staleness <= maxSilence }
+}
+
+// ReachesMajority reports whether this node and the members that it heard from recently are a
+// majority for revocation. The node that revokes a key also reaches one. So both have a member in
+// common, or are on the same side of a partition, where a push delivers the revocation.
+func (c Census) ReachesMajority(maxSilence time.Duration) bool {
+	voters := c.poll(guardsKeys, heardWithin(maxSilence))
+	all := c.poll(func(m *MemberInfo) bool { return !m.Newcomer }, heardWithin(maxSilence))
+	return voters.Majority() || voters.members < minVoters && all.Majority()
+}
+
+// mayAbstain reports whether revocation can do without this node.
+func (c Census) mayAbstain() bool {
+	voters := c.poll(guardsKeys, heardWithin(voteSilence))
+	return voters.members > minVoters && voters.Majority()
+}
+
+// quorumMemory is how long a peer that was alive counts for the majority of shares.
+const quorumMemory = 24 * time.Hour
+
+// mayTakeShares reports whether this node is on the side that may release the share of a peer that
+// failed some time ago. Only a peer that was heard since then counts as reached: when a partition
+// begins, the peers of the other side are found to have failed one after the other, and each would
+// vouch for the failure of those before it.
+func (c Census) mayTakeShares(sinceFailure time.Duration) bool {
+	takesPart := func(m *MemberInfo) bool {
+		return m.wasAlive && m.State != PeerLeft && !m.Newcomer && (m.Self || !m.Abstains)
+	}
+	q := c.poll(takesPart, heardWithin(sinceFailure-time.Nanosecond))
+	return q.Majority()
+}
+
+// AbsentVoters returns the voters that are not reachable.
+func (c Census) AbsentVoters() Census {
+	return slices.DeleteFunc(slices.Clone(c), func(m MemberInfo) bool { return !m.Votes() || m.IsReachable() })
+}

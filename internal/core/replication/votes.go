@@ -1,0 +1,93 @@
+package replication
+
+import (
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
+)
+
+// A new or returning member serves at once, but has no vote, and its copies count for no majority.
+// Otherwise, such nodes beside a member that is cut off would form a second majority. The member
+// says so in a register, which it deletes when it has caught up with enough voters. A member without
+// that register is a voter, so members of earlier releases keep their votes.
+
+// newSuffix follows the node ID in the name of that register.
+const newSuffix = ".new"
+
+// The values of that register. 0.8.0 takes both for the first.
+const (
+	waitsAsNew      = "new"
+	waitsAsReturned = "back"
+)
+
+// voteSilence is the maximum age of a peer's last page at which the peer counts for a change of votes.
+const voteSilence = 3 * time.Second
+
+func (s *State) awaitsVote() bool { return s.stops[s.self].waitsAs != "" }
+
+// Enrol makes this node a newcomer, unless it has run before. Call it before the first flush.
+func (s *State) Enrol(now crdt.Instant) error {
+	tx := s.node.Begin(now)
+	defer tx.End()
+	for origin, run := range s.runs.all {
+		if run.Node == s.self && origin != s.node.Run {
+			return nil
+		}
+	}
+	s.node.RequestFlush()
+	return s.regs.Put(tx, stopKey(s.self, newSuffix), crdt.Register{Value: []byte(waitsAsNew)}, 0)
+}
+
+// AwaitsVote reports whether this node waits for its vote.
+func (s *State) AwaitsVote() bool {
+	defer s.node.Read().End()
+	return s.awaitsVote()
+}
+
+// Admit gives this node its vote with the next flush, if that is due. Each tick does so, too.
+func (s *State) Admit(now crdt.Instant) {
+	tx := s.node.Begin(now)
+	defer tx.End()
+	s.admit(tx)
+}
+
+func (s *State) admit(tx commit.Tx) {
+	if !s.awaitsVote() || s.stopping {
+		return
+	}
+	isCaughtUp := func(m *MemberInfo) bool {
+		at, isKnown := s.CaughtUp(tx, m.Node)
+		return m.Self || isKnown && tx.Now.Mono-at <= voteSilence.Nanoseconds()
+	}
+	if !s.Census(tx).admits(isCaughtUp) {
+		return
+	}
+	s.node.RequestFull()                                                            // what the voters had is on the disk before any peer learns of the vote
+	_ = s.regs.Put(tx, stopKey(s.self, newSuffix), crdt.Register{Deleted: true}, 0) // the next tick tries again
+}
+
+// abstain takes a node that stops in order out of the majority for revocation. If the node returns,
+// it counts again only after it has reached a majority of the others, which know all revocations.
+func (s *State) abstain(tx commit.Tx) error {
+	if c := s.Census(tx); c[0].Abstains || !c.mayAbstain() {
+		return nil
+	}
+	return s.regs.Put(tx, stopKey(s.self, stoppedSuffix), crdt.Register{Value: []byte("stopped")}, 0)
+}
+
+// endAbstention undoes abstain for a node that has returned.
+func (s *State) endAbstention(tx commit.Tx) {
+	if !s.stops[s.self].abstains.set || s.stopping {
+		return
+	}
+	members := s.Census(tx)
+	for i := range members {
+		if !members[i].Heard { // the staleness of such a member is only the age of this process
+			members[i].State = PeerUnknown
+		}
+	}
+	if members.ReachesMajority(voteSilence) {
+		_ = s.regs.Put(tx, stopKey(s.self, stoppedSuffix), crdt.Register{Deleted: true}, 0) // the next tick tries again
+	}
+}
