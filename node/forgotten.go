@@ -8,6 +8,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/datadir"
+	"github.com/openclaw/clawd/internal/shell"
 )
 
 // ErrForgotten reports that the node was removed from the cluster (clawd members forget, or
@@ -47,7 +48,9 @@ func setForgottenAside(o Options, certified crdt.NodeID) error {
 		return fmt.Errorf("%s: %w; it needs a new certificate, since this one names the old node: ca issue", o.PeerTLS.Cert, ErrForgotten)
 	}
 	if len(o.Join) == 0 {
-		return fmt.Errorf("%s: %w; it needs a peer to join (--join)", o.DataDir, ErrForgotten)
+		return fmt.Errorf("%s: %w; it needs a peer to join (--join); if it was the last member, keep its data with "+
+			"'clawd restore %s --data-dir %s --replace --new-cluster'",
+			o.DataDir, ErrForgotten, shell.Quote(datadir.Store(o.DataDir)), shell.Quote(o.DataDir))
 	}
 	aside, err := datadir.SetAside(o.DataDir, o.Now())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

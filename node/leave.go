@@ -48,6 +48,11 @@ func (n *Node) depart(ctx context.Context) error {
 		n.rights.LeaveRoster(ctx, false)
 		return fmt.Errorf("this node remains a member, because %w: start it on the same data, and repeat 'clawd members leave'", err)
 	}
+	if n.replica.Peers.Members(n.now()).Members() == 1 {
+		n.log.Warn("this node is the last member, so it only stops: its data remain, and it can start again", "data_dir", n.options.DataDir)
+		n.leaving.Store(false)
+		return nil
+	}
 	n.rights.LeaveRoster(ctx, true)
 	n.rights.HandOver(true)
 	flush, err := n.replica.Peers.Leave(n.now())

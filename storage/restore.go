@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -34,6 +36,41 @@ func restore(fsys vfs.FS, backupDir, dataDir string, progress func(float64)) (Ba
 			return got, err
 		})
 	})
+}
+
+// IsStore reports whether a directory has the files of a store. A backup has them one level down.
+func IsStore(dir string) bool {
+	found, err := pebble.Peek(dir, vfs.Default)
+	return err == nil && found.Exists
+}
+
+// CopyClosed is Restore for a store that no process has open. The result lists only the files.
+func CopyClosed(storeDir, dataDir string) (m BackupManifest, err error) {
+	o := Options{ReadOnly: true}.withDefaults()
+	lock, err := lockDir(storeDir, o)
+	if err != nil {
+		return m, err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	entries, err := os.ReadDir(storeDir)
+	if err != nil {
+		return m, err
+	}
+	err = fillWhole(o.FS, dataDir, func(part string) error {
+		for _, entry := range entries {
+			if entry.IsDir() || entry.Name() == "LOCK" { // closing that file would release the lock
+				continue
+			}
+			file, err := copyFile(o.FS, o.FS.PathJoin(storeDir, entry.Name()), o.FS.PathJoin(part, entry.Name()))
+			if err != nil {
+				return err
+			}
+			file.Name = entry.Name()
+			m.Files = append(m.Files, file)
+		}
+		return nil
+	})
+	return m, err
 }
 
 // fillWhole lets fill write the files of dir, which must be empty or missing, to a directory beside it. Then it renames that.

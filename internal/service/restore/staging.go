@@ -123,7 +123,7 @@ func copyBackup(ctx context.Context, o *Options, to string) (m storage.BackupMan
 	archive := o.Archive
 	if archive == nil {
 		if info, err := os.Stat(o.Source); err == nil && info.IsDir() {
-			return storage.Restore(o.Source, to, o.Progress)
+			return copyDirectory(o, to)
 		}
 		content, err := backup.Open(ctx, o.Source)
 		if err != nil {
@@ -136,6 +136,21 @@ func copyBackup(ctx context.Context, o *Options, to string) (m storage.BackupMan
 		return m, fmt.Errorf("%s: %w", o.Source, err)
 	}
 	return m, nil
+}
+
+// copyDirectory also takes a closed store or its data directory, such as that of a last node which
+// an earlier release has removed from its cluster.
+func copyDirectory(o *Options, to string) (m storage.BackupManifest, err error) {
+	for _, dir := range []string{o.Source, datadir.Store(o.Source)} {
+		if !storage.IsStore(dir) {
+			continue
+		}
+		if !o.NewCluster {
+			return m, fmt.Errorf("%s is a store and no backup: pass --new-cluster to begin a new cluster with its data", dir)
+		}
+		return storage.CopyClosed(dir, to)
+	}
+	return storage.Restore(o.Source, to, o.Progress)
 }
 
 // acceptBackup checks that the store in dir opens and is recent enough, and prepares it for a new cluster if that is wanted.
