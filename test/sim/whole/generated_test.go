@@ -28,7 +28,7 @@ func forSeeds(t *testing.T, test func(*world, *rand.Rand)) {
 		seed := *firstSeed + i
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
-				w := &world{faults.NewWAN(seed), t}
+				w := &world{WAN: faults.NewWAN(seed), t: t}
 				chance := rand.New(rand.NewPCG(seed, 1))
 				for i, region := range regions {
 					w.Connect(region, regions[(i+1)%len(regions)], faults.Link{

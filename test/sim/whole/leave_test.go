@@ -44,6 +44,9 @@ func TestACutOffNodeDoesNotLeave(t *testing.T) {
 			t.Errorf("the cluster has %d of 20 tokens", got)
 		}
 		us.mustLeave() // it is alone now
+		if got := us.start().consumed("ada"); got != 20 {
+			t.Errorf("after its leave, the last node has %d of 20 tokens", got)
+		}
 	})
 }
 

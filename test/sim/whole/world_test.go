@@ -26,12 +26,13 @@ const weakRate = 75_000
 // world has the regions us, eu and ap.
 type world struct {
 	*faults.WAN
-	t *testing.T
+	t         *testing.T
+	configure func(*site) // adapts each new machine; may be nil
 }
 
 // newWorld connects the regions with 1 % loss, and with a rate unless that is 0.
 func newWorld(t *testing.T, rate int) *world {
-	w := &world{faults.NewWAN(1), t}
+	w := &world{WAN: faults.NewWAN(1), t: t}
 	w.Connect("us", "eu", faults.Link{RoundTrip: 80 * time.Millisecond, Loss: 0.01, Rate: rate})
 	w.Connect("us", "ap", faults.Link{RoundTrip: 160 * time.Millisecond, Loss: 0.01, Rate: rate})
 	w.Connect("eu", "ap", faults.Link{RoundTrip: 250 * time.Millisecond, Loss: 0.01, Rate: rate})
@@ -69,6 +70,9 @@ func (w *world) site(name string, join ...*site) *site {
 		DialContext:         func(ctx context.Context, _, addr string) (net.Conn, error) { return host.Dial(ctx, addr) },
 		MaxIdleConnsPerHost: 64,
 	}}
+	if w.configure != nil {
+		w.configure(s)
+	}
 	w.t.Cleanup(s.stop)
 	return s
 }
@@ -173,21 +177,31 @@ func (s *site) succeeds(request, body string, header ...string) bool {
 	return status/100 == 2
 }
 
-func (s *site) must(request, body string) string {
+func (s *site) must(request, body string, header ...string) string {
 	s.t.Helper()
-	status, answer := s.call(request, body)
+	status, answer := s.call(request, body, header...)
 	if status/100 != 2 {
 		s.t.Fatalf("%s: %s: %d %s", s.Name, request, status, answer)
 	}
 	return answer
 }
 
-func get[T any](s *site, path string) (value T) {
-	s.t.Helper()
-	if err := json.Unmarshal([]byte(s.must("GET "+path, "")), &value); err != nil {
-		s.t.Fatal(err)
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
+}
+
+func decode[T any](s *site, answer string) (value T) {
+	s.t.Helper()
+	check(s.t, json.Unmarshal([]byte(answer), &value))
 	return value
+}
+
+func get[T any](s *site, path string) T {
+	s.t.Helper()
+	return decode[T](s, s.must("GET "+path, ""))
 }
 
 func (s *site) member(name string) wire.Member {
