@@ -299,7 +299,9 @@ func (rk *Rights) Prepare(now crdt.Instant) (ready bool, missing []crdt.NodeID, 
 		missing = append(missing, crdt.NodeID(id))
 	}
 	s := rk.buckets.Shares()
-	return rk.rosters.Agreed() && s.Horizon() > now.Wall, missing, nil
+	// A node that joins while a member is down knows no agreed roster, but an existing limit proves one.
+	isDivided := rk.rosters.Agreed() || rk.rosters.Begun() && rk.buckets.Policies().Strict
+	return isDivided && s.Horizon() > now.Wall, missing, nil
 }
 
 // HasRights reports whether a node has ever taken part in the division of strict limits, according to a

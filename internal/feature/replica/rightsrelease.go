@@ -133,5 +133,6 @@ func (rk *Rights) Leaving() bool {
 func (rk *Rights) Joining() bool {
 	defer rk.node.Read().End()
 	inherits := rk.rosters.ExpectsGift() || rk.expectsWill(uint64(rk.node.ID))
-	return rk.rosters.Frozen() && rk.caughtUp || rk.rosters.Joining() || inherits
+	awaitsDisk := len(rk.unsaved) > 0 // a horizon and places count only once they are stored
+	return rk.rosters.Frozen() && rk.caughtUp || rk.rosters.Joining() || inherits || awaitsDisk
 }

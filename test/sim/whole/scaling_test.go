@@ -199,6 +199,15 @@ func TestAReplacementGrantsSlotsWhileAMemberIsDown(t *testing.T) {
 	})
 }
 
+func TestANewNodeAcceptsAStrictLimitWhileAMemberIsDown(t *testing.T) {
+	scene(t, func(h *history) {
+		h.beginBudget(h.sites[0])
+		h.lose(h.sites[2])
+		h.add(h.sites[0])
+		h.beginTeam(h.sites[3])
+	})
+}
+
 func TestANodeThatRestartsDuringACrashGrantsSlots(t *testing.T) {
 	scene(t, func(h *history) {
 		h.beginSlots(h.sites[0])
