@@ -8,7 +8,6 @@ import (
 
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/peering"
-	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/test/virtual"
 )
 
@@ -60,7 +59,7 @@ func TestStrangersDoNotLockOut(t *testing.T) {
 			return len(a.peers.Live) == 2
 		})
 		members := a.replica.Peers.Members(a.now())
-		if !replication.ReachesMajority(members, 0) {
+		if !members.ReachesMajority(0) {
 			t.Error("two strangers lock the node out")
 		}
 		if len(members) != 1 {

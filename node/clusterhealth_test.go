@@ -44,7 +44,7 @@ func stateOfMember(t *testing.T, n *Node, node string) string {
 	return ""
 }
 
-// ended closes a node as a crash would, without notifying the others.
+// ended closes a node without leaving gossip.
 func ended(t *testing.T, n *Node) {
 	t.Helper()
 	n.membership.Yield()
@@ -53,12 +53,22 @@ func ended(t *testing.T, n *Node) {
 
 func TestAFailedMemberIsReportedUntilItIsForgotten(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		nodes := trio(t)
-		a, b, c := nodes[0], nodes[1], nodes[2]
+		a := open(t, peered(t, "a"))
+		b := open(t, peered(t, "b", a))
+		c, err := Open(t.Context(), peered(t, "c", a))
+		if err != nil {
+			t.Fatal(err)
+		}
+		nodes := []*Node{a, b, c}
+		waitReady(t, nodes...)
+		meet(t, nodes...)
+		consume(t, c, "x", 1)
+		agree(t, nodes...)
 		for _, n := range nodes {
 			eventually(t, n.Name()+" is well", func() bool { return checkOf(t, n, health.ReasonMembers).Status == wire.HealthOK })
 		}
-		ended(t, c)
+		c.membership.Yield()
+		crash(t, c)
 		for _, n := range []*Node{a, b} {
 			eventually(t, n.Name()+" reports c", func() bool {
 				got := checkOf(t, n, health.ReasonMembers)
