@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,6 +33,9 @@ const (
 	stepPatience = 20 * time.Second
 	// freshAnswer is the age up to which an answer may cause repairs. A tombstone lasts longer.
 	freshAnswer = 4 * time.Second
+	// billSteps bounds the steps over bills in one check, to about ten million sums. A year of bills
+	// would otherwise keep a quarter of a processor busy for most of each hour.
+	billSteps = 3000
 )
 
 var errSlowAnswer = errors.New("the peer answers too slowly")
@@ -45,6 +49,8 @@ type Consistency struct {
 
 	suspects []antientropy.Range // each is one key
 	compared atomic.Int64        // mono ns of the last complete comparison
+
+	bills cursor
 
 	lostValues report.LogLimiter
 }
@@ -115,19 +121,44 @@ func (c *Consistency) checkAndLog(ctx context.Context, m membership.Member) (don
 	return err == nil
 }
 
-// Check compares all keys with one peer. Pauses limit it to a quarter of a processor.
+// cursor is the key after which a walk continues; "" is the beginning.
+type cursor string
+
+// advance takes steps until the walk ends, but at most the given number. A step returns its last
+// key, or "" at the end.
+func (c *cursor) advance(steps int, step func(after string) (upto string, err error)) error {
+	for range steps {
+		upto, err := step(string(*c))
+		if err != nil {
+			return err
+		}
+		*c = cursor(upto)
+		if upto == "" {
+			break
+		}
+	}
+	return nil
+}
+
+// Check compares all keys with one peer, but of very many bills only the next part. Pauses limit it
+// to a quarter of a processor.
 func (c *Consistency) Check(ctx context.Context, m membership.Member) error {
 	floor := c.Replica.Peers.Stored()
 	for _, r := range c.Replica.Peers.Ranges() {
-		for more := true; more; more = r.After != "" {
+		at, steps := new(cursor), math.MaxInt
+		if r.Kind == crdt.KindUsage {
+			at, steps = &c.bills, billSteps
+		}
+		err := at.advance(steps, func(after string) (string, error) {
+			r.After = after
 			found, upto, err := c.step(ctx, m, r, floor)
-			if err != nil {
-				return err
-			}
 			for _, key := range found.Unequal {
 				c.suspect(antientropy.Range{Kind: r.Kind, Prefix: key, Upto: key})
 			}
-			r.After = upto
+			return upto, err
+		})
+		if err != nil {
+			return err
 		}
 	}
 	c.Metrics.Audits.Inc()

@@ -56,7 +56,7 @@ func NewMetrics(r *telemetry.Registry) *Metrics {
 		PullBytes:   r.Counter("clawd_pull_bytes_total", "Bytes received by pulls."),
 		Gaps:        r.Counter("clawd_merge_gaps_total", "Pushed pages rejected because earlier rows are missing."),
 		Rejects:     r.Counters("clawd_merge_rejected_total", "Rejected messages of peers, by reason.", "reason", reasons...),
-		Audits:      r.Counter("clawd_audit_rounds_total", "Consistency checks that have compared all keys with a peer."),
+		Audits:      r.Counter("clawd_audit_rounds_total", "Completed consistency checks."),
 		AuditErrors: r.Counter("clawd_audit_errors_total", "Consistency checks that failed."),
 		AuditRepaired: r.Counter("clawd_audit_repaired_rows_total",
 			"Rows that a consistency check found missing and repaired. Must stay 0."),
