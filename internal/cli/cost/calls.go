@@ -9,8 +9,10 @@ import (
 // What a call costs beside its disk. The traffic includes the headers of TCP/IP, and was counted on the
 // loopback interface for 1,200 calls under a plan of three limits.
 const (
-	// callMicros is the CPU time of a hold and its settlement on each busy node.
-	callMicros = 144
+	// callMicros is the CPU time of a hold and its settlement on each of three busy nodes. Up to
+	// sharingRate calls a second, few calls share a flush and a push, so each adds loneCallMicros.
+	// The figures follow the part metered of bench/run.
+	callMicros, loneCallMicros, sharingRate = 325, 410, 500
 	// callBytes are a reservation, its settlement and both responses on the network.
 	callBytes = 2900
 	// replicatedBytes are what a node sends to each peer for a call, and ownKeyReplicatedBytes what Load.OwnKeys adds.
@@ -62,12 +64,19 @@ func (l Load) replicatedCallBytes() float64 {
 	return bytes
 }
 
+// callProcessors returns how many vCPUs of each node some calls per second take.
+func callProcessors(calls float64) float64 {
+	return (calls*callMicros + min(calls, sharingRate)*loneCallMicros) / 1e6
+}
+
 // checkCalls returns an error if the calls alone use up a node. Further nodes do not help, because each stores all calls.
 func (l Load) checkCalls() error {
-	if clusters := l.allCalls() * callMicros / (VCPUs * (1 - l.Headroom) * 1e6); clusters >= 1 {
+	fits := func(calls float64) bool { return callProcessors(calls) < VCPUs*(1-l.Headroom) }
+	if !fits(l.allCalls()) {
+		most := highest(l.allCalls(), fits)
 		return fmt.Errorf("no cluster of t3.medium instances can carry %.0f calls per second, because each node stores all of them; "+
 			"the limit is about %.0f: divide the agents among at least %.0f clusters, or use larger instances",
-			l.allCalls(), l.allCalls()/clusters, math.Floor(clusters)+1)
+			l.allCalls(), most, math.Floor(l.allCalls()/most)+1)
 	}
 	return nil
 }

@@ -67,3 +67,10 @@ func TestABusyAgentHas37DetailsADay(t *testing.T) {
 		t.Errorf("%v sums and %v details in %v", sums, details, day)
 	}
 }
+
+func TestCallsTakeTheMeasuredProcessorTime(t *testing.T) {
+	const measured = 500 * 2209e-6 // the processors of three nodes at 500 calls a second
+	if got := (Load{MeteredCalls: 500, Zones: 3}).processors(3, 0); math.Abs(got-measured) > 0.01 {
+		t.Errorf("the estimate is %.2f processors, and the benchmark took %.2f", got, measured)
+	}
+}

@@ -103,7 +103,7 @@ func (l Load) processors(n, rps float64) float64 {
 	m := Measure()
 	rows := l.rows(n, rps)
 	messages := further * (n + smallest - 1) * math.Min(1/FlushSeconds, rows/n)
-	return (rps*l.CPUMicros + further*rows*m.MergeMicros + messages*m.MessageMicros + n*l.allCalls()*callMicros) / 1e6
+	return (rps*l.CPUMicros+further*rows*m.MergeMicros+messages*m.MessageMicros)/1e6 + n*callProcessors(l.allCalls())
 }
 
 // capacity returns the decisions per second at which n nodes use a fraction of their vCPUs.
