@@ -114,7 +114,7 @@ const (
 	fewAgents       = 10_000
 )
 
-// ErrManyAgents reports that more agents have usage than StatementQuery.MaxAgents.
+// ErrManyAgents reports that more agents have usage or an assignment than StatementQuery.MaxAgents.
 var ErrManyAgents = errors.New("the tenant has too many agents for a quick summary")
 
 // summary answers GET /v1/usage/summary.

@@ -73,6 +73,10 @@ func (s *Statements) checkAgents(ctx context.Context, q *api.StatementQuery) err
 	if q.MaxAgents == 0 {
 		return nil
 	}
+	// Counting the agents with usage takes one seek for each.
+	if assigned, _ := s.replica.Buckets.Policies().Assignments(q.Tenant).Size(); assigned > q.MaxAgents {
+		return api.ErrManyAgents
+	}
 	end, err := s.turns.takeShort(ctx, q.Tenant)
 	if err != nil {
 		return err
