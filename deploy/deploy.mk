@@ -1,7 +1,7 @@
 # Targets for deploy/ and terraform/; included by the Makefile.
 
-NFPM_VERSION := v2.45.0 # later ones need modules that the Go proxy does not have
-NFPM = $$(tools/tool.sh nfpm github.com/goreleaser/nfpm/v2/cmd/nfpm $(strip $(NFPM_VERSION)))
+NFPM_VERSION := v2.45.0
+NFPM = $$(tools/tool.sh nfpm github.com/goreleaser/nfpm/v2/cmd/nfpm $(NFPM_VERSION))
 HELM = $$(tools/conda-tool.sh helm kubernetes-helm 4.2.0)
 pack = $(GO) run ./tools/release $(1) -go "$$(command -v $(GO))" -version '$(VERSION)' -ldflags '$(LDFLAGS)'
 
@@ -41,6 +41,9 @@ package-test: export PACKAGE_ARCHS ?= $(if $(short),$(shell dpkg --print-archite
 package-test: build package ## Install, start, upgrade and remove the packages, and crash a node under systemd (root). long: both architectures
 	@tools/systemd-test.sh bin/clawd
 	@nfpm=$(NFPM); tools/package-test.sh "$$nfpm"
+
+image-test: build ## Build the image with Buildah, and run it as the manual says (root)
+	@tools/image-test.sh
 
 deploy-test: ## Lint and render the Helm chart; check the compose file, the sidecar's examples and the bill of materials
 	@helm=$(HELM); tools/deploy-test.sh "$$helm"

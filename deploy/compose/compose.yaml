@@ -1,4 +1,4 @@
-# Three nodes, Prometheus and Grafana on one machine: make build && docker compose -f deploy/compose/compose.yaml up --build
+# Three nodes, Prometheus and Grafana on one machine: GOOS=linux make build && docker compose -f deploy/compose/compose.yaml up --build
 # Only loopback reaches it: http://localhost:8080, :8180 and :8280 are the nodes, :9090 Prometheus, :3000 Grafana.
 name: clawd
 

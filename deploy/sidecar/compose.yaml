@@ -1,4 +1,4 @@
-# An agent whose model calls pass through a node: make build && AGENT_IMAGE=… docker compose -f deploy/sidecar/compose.yaml up --build
+# An agent whose model calls pass through a node: GOOS=linux make build && AGENT_IMAGE=… docker compose -f deploy/sidecar/compose.yaml up --build
 # The agent reaches only the sidecar: the API and the peer port are on the loopback address of the node's container, and the agent's network has no
 # route to the providers. To manage limits: docker compose exec clawd clawd policy list
 name: clawd-sidecar
