@@ -5,74 +5,52 @@ import (
 	"strings"
 )
 
-// figure names a cell in the table of a part or, without a column, the result of one of its goals.
-type figure struct{ part, row, column string }
-
-// headlines lists the sentences of the README, with the figures that they contain.
-var headlines = []struct {
-	says    string
-	figures []figure
-}{
-	{
-		"A decision costs a Python service **%s µs** of processor time, and the node %s µs. With `limits`, the service pays %s µs, and Redis %s µs.",
-		callerFigures("Python, one at a time"),
-	},
-	{
-		"With 50 calls at once, it costs a Node.js service **%s µs**, and the node %s µs. With rate-limiter-flexible, the figures are %s and %s µs.",
-		callerFigures("Node.js, 50 at once"),
-	},
-	{
-		"Under full load, the node's own part of a request is **%s µs**. A service that keeps its buckets in Redis takes %s µs.",
-		[]figure{{"consume", "clawd", "CPU µs/request"}, {"consume", "net/http + Redis with Lua", "CPU µs/request"}},
-	},
-	{
-		"One Redis that clients call directly is cheaper than a cluster: it takes %s µs for a call, and three nodes take %s µs.",
-		[]figure{{"accuracy", "1000000000; CPU µs per call", "one Redis"}, {"accuracy", "1000000000; CPU µs per call", "clawd, default"}},
-	},
-	{"In batches, a node makes **%s** decisions a second.", []figure{{"batch", "`POST /v1/consume`", "decisions/s"}}},
-	{
-		"The other nodes know of a decision within **%s ms** (p99).",
-		[]figure{{part: "sync", row: "visible on the peers at 10,000 updated agents/s, p99 ms"}},
-	},
-	{
-		"A million agents take **%s MB** of memory, and their node restarts in %s s.",
-		[]figure{{part: "agents", row: "resident memory with 1,000,000 agents, MB"}, {part: "agents", row: "restart with 1,000,000 agents, s"}},
-	},
+// headline is a row of the README's table: the CPU time of clawd, divided by that of a baseline.
+type headline struct {
+	what, baseline string
+	part           string
+	ratio          func(section) string // "" if it was not measured
 }
 
-func callerFigures(row string) (list []figure) {
-	for _, column := range []string{"CPU of the caller", "CPU of the node", "of the baseline", "of the baseline's server"} {
-		list = append(list, figure{"callers", row, column})
-	}
-	return list
+// headlines has the cases that clawd loses beside those that it wins.
+var headlines = []headline{
+	{"The node, for `consume`", "an HTTP service with its buckets in Redis", "consume", ratioOf("CPU time of a call")},
+	{"The node, for a metered call", "Redis with Lua scripts", "metered", cellOf("Redis, one node", "clawd ÷ this")},
+	{"Three nodes, for a metered call", "Redis with two replicas", "metered", cellOf("Redis, three nodes", "clawd ÷ this")},
+	{"The node, for `SET` with `async`", "Redis with `everysec`", "store", ratioOf("CPU time of `SET` with `async`")},
+	ofCaller("Python, one at a time", "`limits` on Redis"),
+	ofCaller("Go, one at a time", "redis_rate"),
+	ofCaller("Node.js, one at a time", "rate-limiter-flexible on Redis"),
+	ofCaller("Node.js, 50 at once", "the same"),
+	ofCaller("Node.js, 50 at once, three limits", "the same, with one limit"),
 }
 
-// in returns the figure, or "" if it was not measured.
-func (f figure) in(known map[string]section) string {
-	s := known[f.part]
-	if f.column != "" {
-		return s.cell(f.row, f.column)
-	}
-	for _, g := range s.Goals {
-		if g.What == f.row {
-			return g.Got
+func ofCaller(row, baseline string) headline {
+	return headline{"A caller in " + row, baseline, "callers", cellOf(row, "ratio")}
+}
+
+func cellOf(row, column string) func(section) string {
+	return func(s section) string { return s.cell(row, column) }
+}
+
+func ratioOf(measured string) func(section) string {
+	return func(s section) string {
+		for _, r := range s.Ratios {
+			if r.Measured == measured {
+				return r.String()
+			}
 		}
+		return ""
 	}
-	return ""
 }
 
 // headlinesOf formats the headlines whose figures were measured.
 func headlinesOf(known map[string]section) string {
 	var b strings.Builder
+	b.WriteString("| CPU time of | Divided by | Ratio (range of the rounds) |\n|---|---|--:|\n")
 	for _, h := range headlines {
-		var values []any
-		for _, f := range h.figures {
-			if value := f.in(known); value != "" {
-				values = append(values, value)
-			}
-		}
-		if len(values) == len(h.figures) {
-			fmt.Fprintf(&b, "- "+h.says+"\n", values...)
+		if ratio := h.ratio(known[h.part]); ratio != "" {
+			fmt.Fprintf(&b, "| %s | %s | %s |\n", h.what, h.baseline, ratio)
 		}
 	}
 	return b.String()

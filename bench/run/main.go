@@ -43,7 +43,7 @@ var parts = []part{
 	{name: "clients", about: "the Go client and both SDKs with and without TLS", run: encryptedClients},
 	{name: "denials", about: "429 beside 200", run: denials},
 	{name: "kinds", about: "four limits and adaptive rates beside a plain call", run: callKinds},
-	{name: "watched", about: "a call while a console is open and Prometheus scrapes", run: monitored},
+	{name: "watched", about: "a call while a console is open and Prometheus scrapes", run: monitored, printed: true},
 	{name: "batch", about: "1000 checks a request", run: batch},
 	{name: "check", about: "the check endpoint beside a service with Redis", run: checkEndpoint},
 	{name: "envoy", about: "the rate limit service beside the envoyproxy/ratelimit that -ratelimit names", run: envoyService},
@@ -64,7 +64,7 @@ var parts = []part{
 	{name: "plans", about: "200,000 assigned customers beside the same policy by pattern", run: plans, apart: true, printed: true},
 	{name: "clusters", about: "three nodes beside three of the binary that -before names", run: clusterVersions, apart: true, printed: true},
 	{name: "accuracy", about: "small and large limits beside Gubernator and Redis (root)", run: accuracy, apart: true},
-	{name: "sizes", about: "each operation at ten times the keys, the value size and the deleted keys", run: sizes},
+	{name: "sizes", about: "each operation at ten times the keys, the value size and the deleted keys", run: sizes, printed: true},
 	{name: "addresses", about: "a million addresses: their cost, and the disk after they are forgotten; 20 minutes", run: addresses, apart: true},
 	{name: "soak", about: "steady load for long: what grows", run: soak, apart: true},
 }

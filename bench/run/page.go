@@ -22,6 +22,9 @@ func publish(o options, done []section, progress io.Writer) error {
 		return err
 	}
 	for _, s := range done {
+		if slices.ContainsFunc(parts, func(p part) bool { return p.name == s.Name && p.printed }) {
+			continue
+		}
 		known[s.Name] = s
 		for file, svg := range s.Plots {
 			if err := os.WriteFile(filepath.Join(o.plots, file), []byte(svg), 0o644); err != nil {

@@ -32,9 +32,9 @@ func TestOnlyWhatWasMeasuredIsRewritten(t *testing.T) {
 	if err := os.WriteFile(o.readme, []byte("# Us\n<!-- bench:headlines:begin -->\nold\n<!-- bench:headlines:end -->\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	first := section{Name: "batch", Setup: "how", Goals: []goal.Goal{goal.AtLeast("speed", 2, 1, "%.1f")}}
-	first.head("call", "decisions/s")
-	first.row("`POST /v1/consume`", "2.50 M")
+	first := section{Name: "callers", Setup: "how", Goals: []goal.Goal{goal.AtLeast("speed", 2, 1, "%.1f")}}
+	first.head("calls", "ratio")
+	first.row("Go, one at a time", "2.50")
 	first.draw("batch.svg", "a plot", "<svg/>")
 	second := section{Name: "crash", Setup: "when", Goals: []goal.Goal{goal.AtMost("loss", 2, 1, "%.1f")}}
 	for _, s := range []section{first, second} { // as two runs; the second keeps the results of the first
@@ -48,20 +48,20 @@ func TestOnlyWhatWasMeasuredIsRewritten(t *testing.T) {
 	}
 	page := string(text)
 	for _, want := range []string{
-		"# Title", "kept", "old consume", "| 2.50 M |",
+		"# Title", "kept", "old consume", "| 2.50 |",
 		"![a plot](../docs/plots/batch.svg)", "-only crash",
 	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("missing %q in\n%s", want, page)
 		}
 	}
-	if strings.Contains(page, "old batch") || strings.Contains(page, "old crash") {
+	if strings.Contains(page, "old callers") || strings.Contains(page, "old crash") {
 		t.Errorf("a measured part was kept:\n%s", page)
 	}
 	if strings.Contains(page, "missed") {
 		t.Errorf("the page has goals:\n%s", page)
 	}
-	if readme, err := os.ReadFile(o.readme); err != nil || !strings.Contains(string(readme), "**2.50 M** decisions") || strings.Contains(string(readme), "old") {
+	if readme, err := os.ReadFile(o.readme); err != nil || !strings.Contains(string(readme), "| redis_rate | 2.50 |") || strings.Contains(string(readme), "old") {
 		t.Errorf("the README: %s, %v", readme, err)
 	}
 	if svg, err := os.ReadFile(filepath.Join(o.plots, "batch.svg")); err != nil || string(svg) != "<svg/>" {
@@ -136,7 +136,8 @@ func TestTheReadmeStatesTheMeasuredFigures(t *testing.T) {
 	if want := headlinesOf(known); told != want {
 		t.Errorf("the README says\n%s\nmeasured was\n%s", told, want)
 	}
-	if n := strings.Count(told, "\n"); n != len(headlines) {
+	const head = 2
+	if n := strings.Count(told, "\n") - head; n != len(headlines) {
 		t.Errorf("%d of %d figures are measured by that name", n, len(headlines))
 	}
 }
