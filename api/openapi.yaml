@@ -1553,7 +1553,7 @@ paths:
             application/json:
               schema: { $ref: "#/components/schemas/UsageSummary" }
         "204":
-          description: The request has `agents=few`, and more agents have usage.
+          description: The request has `agents=few`, and more agents have usage or an assignment.
         "400": { $ref: "#/components/responses/Invalid" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Denied" }
@@ -5358,7 +5358,7 @@ components:
         refunded: { type: integer, format: int64, minimum: 0 }
         retry_after_ms: { type: integer, format: int64, minimum: 0, description: "Until one token, or the requested number, can be consumed." }
         reset_ms: { type: integer, format: int64, minimum: 0 }
-        overshoot_bound: { type: integer, format: int64, minimum: 0, description: "Tokens that peers may have admitted unseen by this node." }
+        overshoot_bound: { type: integer, format: int64, minimum: 0, description: "Estimate of the tokens that peers have not reported yet, from their recent rates. A burst can exceed it." }
         staleness_ms: { type: integer, format: int64, minimum: 0, description: "Age of the oldest view of a peer that matters." }
         origins:
           type: array
@@ -5888,7 +5888,7 @@ components:
         denied_tokens: { type: number }
         p50_ms: { type: number, description: "Time to answer a consume call; absent without calls." }
         p99_ms: { type: number }
-        overshoot_bound: { type: integer, format: int64, description: "Tokens peers may have admitted unseen: the most of the busiest agents." }
+        overshoot_bound: { type: integer, format: int64, description: "Estimate of the tokens that peers have not reported yet: the largest among the busiest agents." }
         overshoot_debt: { type: integer, format: int64, description: "Tokens by which the deepest of their buckets is below zero." }
         hot_agents: { type: integer, format: int64, description: "Buckets and counters in memory." }
         merged_rows: { type: number, description: "News from peers a second." }

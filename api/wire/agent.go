@@ -14,7 +14,7 @@ type Agent struct {
 	Refunded       uint64   `json:"refunded"`
 	RetryAfterMS   int64    `json:"retry_after_ms"` // until one token, or the requested number, can be consumed
 	ResetMS        int64    `json:"reset_ms"`
-	OvershootBound int64    `json:"overshoot_bound"` // tokens that peers may have admitted without the knowledge of this node
+	OvershootBound int64    `json:"overshoot_bound"` // an estimate of the tokens that peers have not reported yet, and no maximum
 	StalenessMS    int64    `json:"staleness_ms"`    // time since the last update from an active peer, at most
 	Origins        []Origin `json:"origins"`
 	Buckets        []Bucket `json:"buckets"`

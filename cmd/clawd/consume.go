@@ -220,7 +220,7 @@ func (c *cli) explainAgent(a client.Agent, asked int64) error {
 		{"full in", durationText(a.ResetMS)},
 		{"refill", fmt.Sprintf("%.6g tokens/s (%s)", a.Refill.TokensPerSecond, a.Refill.Source)},
 		{"consumed", fmt.Sprintf("%d, refunded %d (lifetime)", a.Consumed, a.Refunded)},
-		{"overshoot", fmt.Sprintf("at most %d tokens, view is %s old", a.OvershootBound, durationText(a.StalenessMS))},
+		{"overshoot", fmt.Sprintf("an estimated %d unreported tokens, view is %s old", a.OvershootBound, durationText(a.StalenessMS))},
 	}
 	for _, f := range facts {
 		if refills := a.Refill.TokensPerSecond > 0; refills || f.name != "refill" && f.name != "overshoot" {

@@ -376,7 +376,7 @@ func viewText(a *wire.Agent) string {
 	}
 	text := fmt.Sprintf("These numbers include the consumption on %d node%s.", nodes, plural(nodes))
 	if a.OvershootBound > 0 {
-		text += fmt.Sprintf(" The last report of another node is %s old, so the other nodes may have allowed up to %s more.",
+		text += fmt.Sprintf(" The last report of another node is %s old, so the other nodes have allowed an estimated %s more.",
 			spanText(a.StalenessMS), tokensText(a.OvershootBound))
 	}
 	return text

@@ -16,7 +16,7 @@ func cluster() Dashboard {
 					Asks: ask("clawd_replica_staleness_seconds{@}", "{{instance}}"),
 				},
 				{
-					Title: "Overshoot bound", About: "Maximum number of tokens that peers may have admitted for one agent without this node knowing.",
+					Title: "Estimated unreported tokens", About: "Estimate of the tokens of one agent that peers have not reported yet.",
 					Kind: Series, Unit: "short",
 					Asks: ask("clawd_replica_overshoot_bound_tokens{@}", "{{instance}}"),
 				},

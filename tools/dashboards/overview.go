@@ -36,7 +36,7 @@ func overview() Dashboard {
 					Asks: ask("sum(max by (instance) (clawd_node_degraded{@}))", ""),
 				},
 				{
-					Title: "Overshoot bound", About: "Maximum number of tokens that peers may have admitted for one agent without this node knowing, " +
+					Title: "Estimated unreported tokens", About: "Estimate of the tokens of one agent that peers have not reported yet, " +
 						"over the busiest agents.", Kind: Stat, Unit: "short", Width: 4,
 					Asks: ask("max(clawd_replica_overshoot_bound_tokens{@})", ""),
 				},

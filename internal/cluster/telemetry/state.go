@@ -137,7 +137,7 @@ func replicaNumbers() []number {
 		gaugeOf("clawd_replica_staleness_seconds", "Maximum time since the last update from an active peer.", func(s *scrape) float64 {
 			return s.replica.Buckets.Staleness.Seconds()
 		}),
-		gaugeOf("clawd_replica_overshoot_bound_tokens", "Maximum number of tokens that peers may have admitted without this node knowing, "+
+		gaugeOf("clawd_replica_overshoot_bound_tokens", "Estimate of the tokens that peers have not reported yet, "+
 			"for the busiest agents.", func(s *scrape) float64 { return float64(s.overshoot) / ratelimit.Token }),
 		gaugeOf("clawd_durability_degraded", "1 while changes are stored in memory only.", func(s *scrape) float64 {
 			return oneIf(s.memoryOnly)
@@ -312,8 +312,8 @@ func (c *stateCollector) collectPeers(ch chan<- prometheus.Metric, members repli
 // calculated. It grows with the consumption of an agent, so the greatest is among them.
 const overshootAgents = 10
 
-// overshoot returns the greatest values among the busiest agents, in µtok: the bound
-// of what peers may have admitted unseen, and the debt of a bucket, which is overshoot
+// overshoot returns the greatest values among the busiest agents, in µtok: the estimate
+// of what peers have admitted unseen, and the debt of a bucket, which is overshoot
 // that has become known.
 func (s *State) overshoot(now crdt.Instant) (bound, debt int64) {
 	for _, a := range s.Recorder.TopAgents.Best(overshootAgents) {

@@ -32,7 +32,7 @@ type View struct {
 	Decision  ratelimit.Decision // level and times; Allowed is about the tokens asked for
 	Level     int64              // µtok, negative in debt
 	Total     crdt.Total
-	Overshoot int64 // µtok that peers may have consumed unseen, at most
+	Overshoot int64 // an estimate of the µtok that peers have not reported yet
 	Staleness time.Duration
 	Rows      []RowView
 	used      int64 // unix ms of the last known call; 0 = never
@@ -172,7 +172,7 @@ func (t *Table) lastUse(c *cell, resident bool, rows []RowView, now crdt.Instant
 	return at
 }
 
-// Overshoot returns, in µtok, the most that peers may have consumed without this node's
+// Overshoot returns, in µtok, an estimate of what peers have consumed without this node's
 // knowledge, and the present debt that such consumption has caused. If an agent has several
 // buckets in memory, each is the maximum. It reads nothing from disk, so it may be called
 // often.

@@ -418,8 +418,7 @@ class Agent:
     Attributes:
         level: whole tokens in the bucket; negative in debt.
         consumed: lifetime total over all nodes.
-        overshoot_bound: the most tokens that other nodes may have granted without this node's
-            knowledge.
+        overshoot_bound: an estimate of the tokens that other nodes have not reported yet.
         staleness: the age in seconds of the oldest relevant update from another node.
         would_allow: whether the `tokens` of the request are available; None if the request had
             none.

@@ -123,7 +123,7 @@ function Level({ a }) {
     <${Facts} of=${[
       (a.reset_ms > 0 || level >= limit) && ['Full in', a.reset_ms ? span(a.reset_ms) : 'now'],
       ['Next call in', a.retry_after_ms ? span(a.retry_after_ms) : 'now'],
-      refilling(a) && ['Maximum overshoot', plural(a.overshoot_bound, 'token')],
+      refilling(a) && ['Estimated unreported', plural(a.overshoot_bound, 'token')],
       ['Staleness', span(a.staleness_ms)],
       ['Billed this month', html`<${Cost} agent=${a.agent} />`],
       ['Total consumed', plural(a.consumed, 'token')],

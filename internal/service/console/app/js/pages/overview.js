@@ -32,7 +32,7 @@ function Money() {
   if (load.data) return load.data.agents.count ? html`<${MoneyTiles} load=${load} />` : null;
   if (load.error) return html`<${Notice} tone="warn" title="The spending is not available">${load.error.message}<//>`;
   if (isRequested) return html`<${Notice} title="The node is adding up the bills of all agents" />`;
-  return !load.loading && html`<${Notice} title="More than 10,000 agents have a bill"
+  return !load.loading && html`<${Notice} title="More than 10,000 agents have a bill or a plan"
     action=${html`<button class="button small" onClick=${() => request(true)}>Show spending</button>`}>Adding them up can take the node a few minutes.<//>`;
 }
 
@@ -71,7 +71,7 @@ function Figures({ l }) {
       <${Tile} name="Decisions, last 10 s" value=${rate(decisions)} unit="/s" note=${`${rate(mean((p) => p.allowed_tokens))} tokens/s allowed`} />
       <${Tile} name="Denied, last 10 s" value=${percent(share)} note=${`${rate(mean((p) => p.denied))} per second`} />
       <${Tile} name="Latency, p99" value=${millis(latest(l.pulses, (p) => p.p99_ms))} note=${`median here: ${millis(latest(l.pulses, (p) => p.p50_ms))}`} />
-      <${Tile} name="Maximum overshoot" value=${count(last.overshoot_bound)} unit=${count(last.overshoot_bound) === '1' ? 'token' : 'tokens'} note=${last.overshoot_debt ? `largest debt: ${count(last.overshoot_debt)}` : 'no debt'} />
+      <${Tile} name="Estimated unreported" value=${count(last.overshoot_bound)} unit=${count(last.overshoot_bound) === '1' ? 'token' : 'tokens'} note=${last.overshoot_debt ? `largest debt: ${count(last.overshoot_debt)}` : 'no debt'} />
       <${Peers} p=${l.last} />
     <//>
     <div class="grid">
@@ -84,8 +84,8 @@ function Figures({ l }) {
           { name: 'p99', colour: 4, values: pick(l.pulses, (p) => p.p99_ms) },
           { name: 'p50', colour: 3, values: pick(l.pulses, (p) => p.p50_ms) }]} /><//>
       ${hasPeers && html`<${Card} wide="w6" title="Overshoot" hint="tokens, of the busiest agents">
-        <${Chart} label="Overshoot and its bound in tokens" times=${times} say=${count} series=${[
-          { name: 'Maximum overshoot', colour: 5, fill: true, values: pick(l.pulses, (p) => p.overshoot_bound) },
+        <${Chart} label="Estimated unreported tokens, and debt" times=${times} say=${count} series=${[
+          { name: 'Estimated unreported', colour: 5, fill: true, values: pick(l.pulses, (p) => p.overshoot_bound) },
           { name: 'Debt', colour: 3, width: 2, values: pick(l.pulses, (p) => p.overshoot_debt) }]} /><//>
       <${Card} wide="w6" title="Staleness" hint="time since the last update from a peer">
         <${Chart} label="Time since the last update from a peer" times=${times} say=${span} floor=${1000} series=${[
