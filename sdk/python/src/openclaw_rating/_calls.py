@@ -633,6 +633,10 @@ def feedback(reports: Sequence[m.JSON]) -> Call[None]:
     return _post("/v1/feedback", _nothing, {"reports": list(reports)}, missing_means="feedback", older=older)
 
 
+def report_to_pool(report: m.JSON) -> Call[None]:
+    return replace(feedback([report]), missing_means=None)  # Here, 404 means that the pool is missing.
+
+
 # --- cluster ----------------------------------------------------------------------------------------------------------
 
 

@@ -15,7 +15,7 @@ from .._drive_async import AsyncDriver
 from .._errors import UpstreamError
 from .._models import Completion
 from .._settings import KVSession, LocalShare, OnUnavailable, settings
-from .resources import AsyncAgents, AsyncClusterView, AsyncKV, AsyncPolicies, AsyncPrices, AsyncUsage
+from .resources import AsyncAgents, AsyncClusterView, AsyncKV, AsyncPolicies, AsyncPools, AsyncPrices, AsyncUsage
 
 if TYPE_CHECKING:
     from types import TracebackType
@@ -75,6 +75,7 @@ class AsyncOpenClawClient:
         kv: the key-value store.
         usage: usage events and statements.
         prices: what models cost.
+        pools: reports about downstream services.
         cluster: the members.
     """
 
@@ -134,6 +135,7 @@ class AsyncOpenClawClient:
         self.kv = AsyncKV(self)
         self.usage = AsyncUsage(self)
         self.prices = AsyncPrices(self)
+        self.pools = AsyncPools(self)
         self.cluster = AsyncClusterView(self)
 
     async def _call(self, call: calls.Call[T]) -> T:

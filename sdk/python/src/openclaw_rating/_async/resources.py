@@ -564,6 +564,43 @@ class AsyncPrices(_AsyncResource):
         return await self._call(calls.list_prices(prefix, after, limit))
 
 
+class AsyncPools(_AsyncResource):
+    """Capacities of downstream services, which agents share."""
+
+    async def report(
+        self,
+        pool: str,
+        *,
+        requests: int,
+        errors: int = 0,
+        rate_limited: int = 0,
+        latency_ms_sum: float = 0,
+        window_seconds: float = 0,
+    ) -> None:
+        """Tell a pool how the calls of its service went since the last report. One report a second is enough.
+
+        Args:
+            pool: the name of the pool.
+            requests: the calls that have ended, including the failed ones.
+            errors: the calls that the service has failed or rejected.
+            rate_limited: the errors that a quota has caused, such as those with status 429.
+            latency_ms_sum: the sum of the latencies of all calls; 0 if they are unknown.
+            window_seconds: how long you have observed; 0 if that is unknown.
+
+        Raises:
+            NotFoundError: the pool does not exist.
+        """
+        report = {
+            "pool": pool,
+            "requests": requests,
+            "errors": errors,
+            "rate_limited": rate_limited,
+            "latency_ms_sum": latency_ms_sum,
+            "window_seconds": window_seconds,
+        }
+        await self._call(calls.report_to_pool(report))
+
+
 class AsyncClusterView(_AsyncResource):
     """The members of the cluster, and operations on them."""
 

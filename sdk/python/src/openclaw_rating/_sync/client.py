@@ -16,7 +16,7 @@ from .._drive import Driver
 from .._errors import UpstreamError
 from .._models import Completion
 from .._settings import KVSession, LocalShare, OnUnavailable, settings
-from .resources import KV, Agents, ClusterView, Policies, Prices, Usage
+from .resources import KV, Agents, ClusterView, Policies, Pools, Prices, Usage
 
 if TYPE_CHECKING:
     from types import TracebackType
@@ -76,6 +76,7 @@ class OpenClawClient:
         kv: the key-value store.
         usage: usage events and statements.
         prices: what models cost.
+        pools: reports about downstream services.
         cluster: the members.
     """
 
@@ -135,6 +136,7 @@ class OpenClawClient:
         self.kv = KV(self)
         self.usage = Usage(self)
         self.prices = Prices(self)
+        self.pools = Pools(self)
         self.cluster = ClusterView(self)
 
     def _call(self, call: calls.Call[T]) -> T:
