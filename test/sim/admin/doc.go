@@ -12,4 +12,8 @@
 // The team and the price of a call are certain only if its node had heard of the earlier moves of the member and of the earlier prices.
 // The team is also open if it was ever deleted, if a move raced with the member's removal, or if a node that had not heard of a move
 // confirmed the member in its earlier team. Such calls may appear under any team, and at any price that has existed.
+//
+// Two further tests are about customers, on three nodes that restart in turn. One compares an
+// assigned customer with one whose pattern has the same terms. The other compares a year of
+// subscriptions with a plain ledger.
 package admin

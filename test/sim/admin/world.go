@@ -150,6 +150,7 @@ func (w *world) start(m *machine) {
 	process := service.NewProcess(service.Options{
 		Now: func() crdt.Instant { return w.Instant(m) },
 		Wait: func(context.Context, commit.Wait) error {
+			w.TransferRights(m)
 			w.Flush(m)
 			return nil
 		},

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/test/sim/rig"
 )
@@ -101,13 +99,7 @@ func (w *world) runOrderly() {
 		case w.agents[0] == heldAgent && w.OneIn(2):
 			w.loseAndRedivide(m)
 		default:
-			w.leaveRoster(true, 20, m)
-			w.handOver(m, true)
-			_, err := m.Peers.Leave(w.Instant(m))
-			w.Must(err)
-			w.Flush(m)
-			w.depart(m)
-			w.gone = append(w.gone, m.ID)
+			w.retire(m)
 		}
 		w.converge()
 		w.reviveKeepers()
@@ -123,6 +115,17 @@ func (w *world) runOrderly() {
 	w.useUp()
 	w.Seen["orderly schedule"]++
 	w.checkUsed()
+}
+
+// retire is clawd members leave.
+func (w *world) retire(m *machine) {
+	w.leaveRoster(true, 20, m)
+	w.handOver(m, true)
+	_, err := m.Peers.Leave(w.Instant(m))
+	w.Must(err)
+	w.Flush(m)
+	w.depart(m)
+	w.gone = append(w.gone, m.ID)
 }
 
 // reviveKeepers follows the advice of the status: it starts the members that have kept their rights.
@@ -262,28 +265,9 @@ func (w *world) consume(m *machine, tokens int64) bool {
 
 // complete is consume for any call.
 func (w *world) complete(c *call) bool {
-	m := c.at
-	var nodes []crdt.NodeID
-	for _, o := range w.Machines {
-		if m.Reaches(o) {
-			nodes = append(nodes, o.ID)
-		}
-	}
-	for answered := false; !answered; w.Flush(m) {
+	for answered := false; !answered; w.Flush(c.at) {
 		answered = w.advance(c)
-		for _, g := range m.Buckets.Requests.Transfers() {
-			m.Buckets.EndTransfer(w.Instant(m), g, g.Collect(nodes, func(round []escrow.Question) { w.answer(m, round) }))
-		}
+		w.TransferRights(c.at)
 	}
 	return c.out.Decision.Allowed
-}
-
-func (w *world) answer(m *machine, round []escrow.Question) {
-	for i := range round {
-		q, o := &round[i], w.Machines[round[i].Node-1]
-		answer, _, err := o.Buckets.GiveRights(w.Instant(o), m.ID, &q.Ask)
-		w.Must(err)
-		w.Flush(o)
-		q.Answer, q.Answered = answer, true
-	}
 }

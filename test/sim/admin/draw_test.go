@@ -1,0 +1,114 @@
+package admin
+
+import (
+	"reflect"
+	"time"
+
+	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/test/sim/rig"
+)
+
+// dice draws policies.
+type dice struct{ rig.World }
+
+func anyOf[T any](d *dice, of ...T) T { return rig.Pick(&d.World, of...) }
+
+// maybe mostly returns the zero value.
+func maybe[T any](d *dice, of ...T) (value T) {
+	if d.OneIn(4) {
+		return anyOf(d, of...)
+	}
+	return value
+}
+
+// plan draws a valid policy with the given limits. Its amounts divide ownAmount.
+func (d *dice) plan(parent string, limits []ratelimit.LimitSpec) ratelimit.Policy {
+	kind := anyOf(d, "none", "rate", "rate", "budget")
+	for {
+		p := ratelimit.Policy{
+			Name: "pro", Parent: parent, Limits: limits,
+			Durability: maybe(d, ratelimit.Reserve, ratelimit.Sync), Floor: maybe(d, new(int64(3))), AllowInline: maybe(d, new(true)),
+			ForgetIdle: d.OneIn(4), Minority: maybe(d, ratelimit.MinorityHold),
+			Guarantee: maybe(d, new(ratelimit.Whole(1))), Weight: maybe(d, ratelimit.Whole(2)),
+			MaxHolds: maybe[int64](d, 1, 2), OnExpiry: maybe(d, ratelimit.ExpiryCancel), AllowedModels: maybe(d, []string{"chat"}),
+		}
+		if kind != "none" {
+			p.Capacity = anyOf[int64](d, 20, 60)
+			p.Terms = d.terms(kind == "budget")
+		}
+		if kind == "rate" {
+			p.RefillRate, p.IntervalSeconds = ratelimit.Whole(10), ratelimit.Whole(10)
+			p.Pool = maybe(d, "api")
+			p.MinRate, p.MaxRate = maybe(d, ratelimit.Whole(1)), maybe(d, ratelimit.Whole(2))
+		}
+		p.Envoy = maybe(d, &ratelimit.EnvoyTerms{
+			Always: ratelimit.AlwaysAllow, Replaces: []string{freePlan}, FixedWindow: d.OneIn(2), Alias: "other:*", Imported: true, Name: "n",
+		})
+		if p.Validate() == nil {
+			return p
+		}
+	}
+}
+
+func (d *dice) limit(name string) ratelimit.LimitSpec {
+	unit := anyOf(d, ratelimit.Money, ratelimit.Money, ratelimit.Money, ratelimit.Tokens, ratelimit.Tokens,
+		ratelimit.Requests, ratelimit.InputTokens, ratelimit.Concurrency)
+	for {
+		kind := anyOf(d, "rate", "budget", "budget", "budget", "prepaid", "slots")
+		s := ratelimit.LimitSpec{
+			Name: name, Unit: unit, Scope: maybe(d, ratelimit.ScopeAgent, ratelimit.ScopeSession, ratelimit.ScopeGroup),
+			Capacity: ratelimit.WholeQuantity(anyOf[int64](d, 20, 40, 60)), Prepaid: kind == "prepaid", Terms: d.terms(kind == "budget"),
+			Weights:     maybe(d, ratelimit.Weights{Input: new(ratelimit.Whole(2)), Cached: new(ratelimit.Whole(1)), Output: new(ratelimit.Whole(3))}),
+			UnknownCost: maybe(d, ratelimit.UnknownCostAssume), Models: maybe(d, []string{"chat"}),
+		}
+		if kind == "rate" {
+			s.RefillRate, s.IntervalSeconds = ratelimit.WholeQuantity(10), ratelimit.Whole(3600)
+		}
+		if (ratelimit.Policy{Limits: []ratelimit.LimitSpec{s}}).Validate() == nil {
+			return s
+		}
+	}
+}
+
+func (d *dice) terms(isBudget bool) ratelimit.Terms {
+	t := ratelimit.Terms{
+		WarnAt: maybe(d, []ratelimit.Decimal{ratelimit.Whole(1) / 2}), Shadow: d.OneIn(8), Mode: maybe(d, ratelimit.ModeStrict),
+		OnExhaustion: maybe(d, ratelimit.ExhaustionFlag, ratelimit.ExhaustionThrottle),
+	}
+	if t.OnExhaustion == ratelimit.ExhaustionThrottle {
+		t.ThrottleRate = ratelimit.WholeQuantity(2)
+	}
+	if isBudget {
+		t.Window = d.window()
+		t.Rollover = maybe(d, ratelimit.WholeQuantity(30))
+	}
+	return t
+}
+
+func (d *dice) window() *ratelimit.Window {
+	unit := anyOf(d, ratelimit.Hourly, ratelimit.Daily, ratelimit.Weekly, ratelimit.Monthly, ratelimit.Monthly)
+	for {
+		anchor := ratelimit.WindowAnchor{Day: maybe(d, 10, 31), Weekday: maybe(d, 3), Hour: maybe(d, 6), Minute: maybe(d, 30)}
+		if w := (&ratelimit.Window{Unit: unit, Zone: maybe(d, "Asia/Tokyo"), Anchor: anchor}); w.Validate() == nil {
+			return w
+		}
+	}
+}
+
+// noteFields enters each field that users can write into isSet, with true once it has had a value.
+func noteFields(isSet map[string]bool, path string, v reflect.Value) {
+	isSet[path] = isSet[path] || !v.IsZero()
+	v = reflect.Indirect(v)
+	switch {
+	case v.Kind() == reflect.Slice:
+		for i := range v.Len() {
+			noteFields(isSet, path, v.Index(i))
+		}
+	case v.Kind() == reflect.Struct && v.Type() != reflect.TypeFor[time.Time]():
+		for field, value := range v.Fields() {
+			if field.Tag.Get("json") != "-" {
+				noteFields(isSet, v.Type().Name()+"."+field.Name, value)
+			}
+		}
+	}
+}
