@@ -131,7 +131,7 @@ func (ho *Handover) GiveBudgets(tx commit.Tx, w *rights.Will) (balances []rights
 			continue
 		}
 		err := ho.editStock(tx.Now, key, func(c *cell, s *escrow.Account) {
-			b := s.GiveSeats(c.terms(), w.Seats)
+			b := s.GiveSeats(c.terms(), ho.binder.shares.Load(), w.Seats)
 			b.Bucket = []byte(key)
 			balances = append(balances, b)
 		})
@@ -153,7 +153,7 @@ func (ho *Handover) InheritBudgets(tx commit.Tx, seats rights.Seats, balances []
 	}
 	for i, b := range balances {
 		err := ho.editStock(tx.Now, keys[i], func(c *cell, s *escrow.Account) {
-			s.Inherit(c.terms(), seats, b)
+			s.Inherit(c.terms(), ho.binder.shares.Load(), seats, b)
 		})
 		if err != nil {
 			return err

@@ -71,17 +71,11 @@ func (s *Account) FollowDivision(t Terms, shares *rights.Shares) {
 	}
 }
 
-// divideBudget sets this node's part. If the budget was eventual for a while, all nodes reduce their rights
-// by the same fraction, so that together they have what is left.
+// divideBudget sets this node's part.
 func (s *Account) divideBudget(t Terms) {
 	s.FollowDivision(t, s.shares)
-	size := t.budgetSize()
-	s.part = s.shares.Budget(s.start, size-s.before, s.unit, s.seed)
-	if !s.paused || s.part == rights.Closed {
-		return
-	}
-	s.paused = false
-	if left := s.Left(0); left > 0 && t.Spent > s.pausedAt {
-		s.stock.Used += left - MulDiv(left, max(size-t.Spent, 0), size-s.pausedAt)
+	s.part = s.shares.Budget(s.start, t.budgetSize()-s.before, s.unit, s.seed)
+	if s.paused && s.part != rights.Closed {
+		s.resume(t)
 	}
 }

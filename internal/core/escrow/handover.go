@@ -7,8 +7,10 @@ import (
 // Cede empties a budget for a will, and returns its balance. The rights for held stay spent.
 func (s *Account) Cede(t Terms, w *rights.Will, earlier *rights.Shares, held int64) rights.Balance {
 	b := s.stock.Cede(held)
+	b.Basis = s.basis(t)
 	if !t.Policy.Strict {
-		b.Beyond -= s.before
+		_, most := s.reduction(w.Seats, s.before)
+		b.Beyond -= most
 		return b
 	}
 	// What was consumed before the budget became strict reduces the part.
@@ -17,28 +19,73 @@ func (s *Account) Cede(t Terms, w *rights.Will, earlier *rights.Shares, held int
 	return b
 }
 
-// GiveSeats is Cede for a gift of some seats, which the account's shares no longer contain.
-func (s *Account) GiveSeats(t Terms, seats rights.Seats) rights.Balance {
-	if !t.Policy.Strict {
-		// The size of the budget is unknown, so both nodes count what this node has spent and carried over.
-		return rights.Balance{Beyond: min(s.stock.Left(0), 0) - s.before - s.stock.Carried, Carried: s.stock.Carried}
-	}
-	size := t.budgetSize()
+// GiveSeats is Cede for a gift of some seats. kept are the node's shares without them.
+func (s *Account) GiveSeats(t Terms, kept *rights.Shares, seats rights.Seats) (b rights.Balance) {
 	split := func(amount int64) rights.Split {
-		return rights.Split{Kept: s.shares.Part(s.start, amount, s.unit, s.seed), Given: s.portion(seats, amount)}
+		return rights.Split{Kept: kept.Part(s.start, amount, s.unit, s.seed), Given: s.portion(seats, amount)}
 	}
-	b := s.stock.Divide(split(size-s.before), split(t.Policy.Rule.Budget.Rollover()), s.unit)
-	b.Beyond -= s.portion(seats, size)
+	if t.Policy.Strict {
+		size := t.budgetSize()
+		b = s.stock.Divide(split(size-s.before), split(t.Policy.Rule.Budget.Rollover()), s.unit)
+		b.Beyond -= s.portion(seats, size)
+	} else {
+		b = s.dividePaused(split)
+		_, most := s.reduction(seats, s.before)
+		b.Beyond -= most
+	}
+	b.Basis = s.basis(t)
 	return b
 }
 
-// Inherit adds the result of another node's Cede or GiveSeats.
-func (s *Account) Inherit(t Terms, seats rights.Seats, b rights.Balance) {
-	if t.Policy.Strict { // The balance already lacks what the shares will subtract from the seats.
+func (s *Account) basis(t Terms) *rights.Basis {
+	basis := &rights.Basis{Before: s.before, Unit: s.unit}
+	if !t.Policy.Strict {
+		basis.Paused = true
+		basis.PausedAt = s.pausedAt
+	}
+	return basis
+}
+
+// Inherit adds the result of another node's Cede or GiveSeats. had are the shares without the seats.
+func (s *Account) Inherit(t Terms, had *rights.Shares, seats rights.Seats, b rights.Balance) {
+	if b.Basis != nil && had.Part(s.start, hugeBudget, 1, s.seed) == 0 {
+		s.adopt(t, b.Basis)
+	}
+	// The balance lacks the seats' portion of what the other node has subtracted from the budget. From
+	// now on, the shares subtract s.before instead.
+	var subtracted int64
+	if b.Basis != nil && b.Basis.Paused {
+		subtracted = b.Basis.Before
+		_, most := s.reduction(seats, subtracted)
+		b.Beyond += most
+	}
+	switch {
+	case t.Policy.Strict:
 		size := t.budgetSize()
-		b.Beyond += s.portion(seats, size) - s.portion(seats, size-s.before)
+		b.Beyond += s.portion(seats, size-subtracted) - s.portion(seats, size-s.before)
+	case s.before >= subtracted:
+		least, _ := s.reduction(seats, s.before-subtracted)
+		b.Beyond += least
+	default:
+		_, most := s.reduction(seats, subtracted-s.before)
+		b.Beyond -= most
 	}
 	s.stock.Inherit(b)
+}
+
+// adopt makes a node without seats divide a budget as their giver has. Nothing is rounded between
+// nodes with the same basis.
+func (s *Account) adopt(t Terms, basis *rights.Basis) {
+	s.before = basis.Before
+	if t.Policy.Strict {
+		return
+	}
+	if basis.Unit > 0 {
+		s.unit = basis.Unit
+	}
+	if basis.Paused {
+		s.pausedAt = basis.PausedAt
+	}
 }
 
 // Shortfall returns the tokens that were missing in the capacity that this node has just released.

@@ -25,6 +25,7 @@ const (
 	strictUpRoster = usedMark - 9 // with the next one, the rights.Uptime of the level
 	strictUpAge    = usedMark - 10
 	strictDivision = usedMark - 11
+	strictUnit     = usedMark - 12 // of a budget of money, which may lose its policy
 )
 
 func isStrictMark(m storage.Mark) bool { return m.Node == strictMark }
@@ -56,6 +57,9 @@ func (s *Account) Write(k *storage.Checkpoint, self crdt.NodeID, mono int64) {
 		mark(strictUsed, s.stock.Used)
 		if s.roster != 0 {
 			mark(strictDivision, int64(s.roster))
+		}
+		if s.unit != ratelimit.Token {
+			mark(strictUnit, s.unit)
 		}
 		if s.before != 0 {
 			mark(strictBefore, s.before)
@@ -93,6 +97,8 @@ func (s *Account) readStock(marks []storage.Mark) (stored rights.Uptime) {
 			s.kind, s.stock.Used = Periodic, value
 		case number == strictDivision:
 			s.roster = uint64(value)
+		case number == strictUnit:
+			s.unit = max(value, 1)
 		case number == strictBefore:
 			s.before = value
 		case number == strictPaused:
@@ -122,7 +128,7 @@ func Unused(k *storage.Checkpoint, self crdt.NodeID) []storage.Mark {
 	}
 	marks := []storage.Mark{{Node: strictMark, Mark: uint64(self)}, {Node: strictUsed}}
 	for _, m := range k.Marks[at:] {
-		if m.Node == strictDivision || m.Node == strictBefore || m.Node == strictPaused {
+		if slices.Contains([]crdt.NodeID{strictDivision, strictBefore, strictPaused, strictUnit}, m.Node) {
 			marks = append(marks, m)
 		}
 	}

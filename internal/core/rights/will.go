@@ -301,6 +301,16 @@ type Balance struct {
 	Beyond  int64  `json:"beyond,omitempty"`  // what the node had left, minus Carried and the part of its seats
 	Carried int64  `json:"carried,omitempty"` // see [Stock]
 	Used    int64  `json:"used,omitempty"`    // what a refund may return; Beyond already lacks it
+	// Basis is nil in the balances of releases up to 0.8.0.
+	Basis *Basis `json:"basis,omitempty"`
+}
+
+// Basis is how the node of a balance has divided its budget.
+type Basis struct {
+	Before   int64 `json:"before,omitempty"` // consumed without rights; the seats divide the rest
+	Unit     int64 `json:"unit,omitempty"`
+	Paused   bool  `json:"paused,omitempty"` // the budget was not strict, so its size was unknown
+	PausedAt int64 `json:"paused_at,omitempty"`
 }
 
 // Acceptance states that a node is the one heir of a will.

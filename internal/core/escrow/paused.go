@@ -1,0 +1,73 @@
+package escrow
+
+import (
+	"github.com/openclaw/clawd/internal/core/rights"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// A paused budget has no strict policy, so a node must hand it over without knowing its size.
+
+// hugeBudget is larger than any budget with its top-ups.
+const hugeBudget = 1 << 62
+
+// dividePaused takes out of the stock what goes with a gift. split divides any amount.
+func (s *Account) dividePaused(split func(int64) rights.Split) rights.Balance {
+	left := s.stock.Left(0)
+	given := s.givenOf(left, split) - s.givenOf(-left, split)
+	carried := s.givenOf(s.stock.Carried, split)
+	s.stock.Inherit(rights.Balance{Beyond: carried - given, Carried: -carried})
+	return rights.Balance{Beyond: given - carried, Carried: carried}
+}
+
+// givenOf splits an amount as the seats would split the smallest budget that covers it. No part
+// shrinks when a budget grows, so the real budget covers the piece of each node, too.
+func (s *Account) givenOf(amount int64, split func(int64) rights.Split) int64 {
+	if amount <= 0 {
+		return 0
+	}
+	low, high := int64(0), hugeBudget/s.unit
+	for low < high {
+		middle := low + (high-low)/2
+		if parts := split(middle * s.unit); parts.Kept >= amount-parts.Given {
+			high = middle
+		} else {
+			low = middle + 1
+		}
+	}
+	return min(split(low*s.unit).Given, amount)
+}
+
+// reduction bounds how much seats lose when a budget of any size and unit shrinks by an amount.
+func (s *Account) reduction(seats rights.Seats, amount int64) (least, most int64) {
+	for i, seat := range seats {
+		if seat.Of <= 0 || !seats[i:i+1].Cover(s.start) {
+			continue
+		}
+		round := int64(seat.Of) * ratelimit.Token // one token for each seat
+		each := amount / round * ratelimit.Token
+		least += each
+		most += each
+		if amount%round != 0 {
+			most += ratelimit.Token
+		}
+		if amount%ratelimit.Token != 0 { // one seat has the fraction of a token
+			least -= ratelimit.Token
+		}
+	}
+	return least, most
+}
+
+// resume takes from the rights what was consumed while the budget was not strict.
+func (s *Account) resume(t Terms) {
+	s.paused = false
+	size, left := t.budgetSize(), s.Left(0)
+	switch {
+	case t.Policy.Rule.Budget.Rolls():
+		// The whole remainder depends on earlier periods, so each node pays for its seats.
+		s.stock.Used += s.shares.Part(s.start, max(t.Spent-s.pausedAt, 0), s.unit, s.seed)
+	case left <= 0:
+	case t.Spent > s.pausedAt, s.before > size:
+		// All nodes reduce their rights by the same fraction, so that together they have what is left.
+		s.stock.Used += left - MulDiv(left, max(size-t.Spent, 0), size-s.pausedAt)
+	}
+}
