@@ -82,9 +82,15 @@ const maxNamedPool = 128
 func (p Policy) validateAdaptive() error {
 	const greatest = Decimal(maxMicro)
 	static := p.StaticRate()
+	refills := p.Capacity > 0 && p.Window == nil
 	switch {
-	case p.Adaptive() && (p.Capacity == 0 || p.Window != nil):
-		return fieldError("pool", "min_rate and max_rate go with a capacity that refills; a pool with an upstream needs only weight or guarantee")
+	case p.Pool != "" && !refills:
+		return fieldError("pool", "needs a rate of the policy itself: add capacity, refill_rate and interval_seconds beside its limits; "+
+			"a pool with an upstream applies without this field")
+	case p.MinRate != 0 && !refills:
+		return fieldError("min_rate", "needs a capacity that refills")
+	case p.MaxRate != 0 && !refills:
+		return fieldError("max_rate", "needs a capacity that refills")
 	case len(p.Pool) > maxNamedPool || !withoutControls(p.Pool):
 		return fieldError("pool", "must be a name of at most %d bytes without control characters", maxNamedPool)
 	case p.Guarantee != nil && (*p.Guarantee < 0 || *p.Guarantee > greatest):

@@ -3,6 +3,7 @@ package ratelimit
 import (
 	"cmp"
 	"maps"
+	"math"
 	"math/big"
 	"reflect"
 	"slices"
@@ -158,18 +159,39 @@ func (p Policy) withLimits(limits []LimitSpec) Policy {
 	p.Limits = limits[:last]
 	p.Terms = limits[last].Terms
 	p.RefillRate = Decimal(scaled(int64(p.RefillRate), tokens, p.Capacity))
+	if p.MaxRate != 0 && tokens != p.Capacity {
+		grown := min(scaled(int64(p.MaxRate), tokens, p.Capacity), maxMicro)
+		p.MaxRate = max(Decimal(grown), p.leastMaxRate())
+	}
 	p.SetCapacity(tokens)
 	return p
+}
+
+// leastMaxRate returns the smallest valid MaxRate. A stated guarantee does not follow an agent's
+// amount, because a larger one would take from other agents.
+func (p *Policy) leastMaxRate() Decimal {
+	least := p.MinRate
+	if p.Guarantee != nil {
+		least = max(least, *p.Guarantee)
+	}
+	if p.Pool == "" {
+		least = max(least, Decimal(min(math.Ceil(p.StaticRate()*decimalOne), maxMicro)))
+	}
+	return least
+}
+
+func maxBudgetOf(unit Unit) Quantity {
+	if unit == Money {
+		return maxMoneyBudget * quantityOne
+	}
+	return WholeQuantity(MaxBudget)
 }
 
 // resize gives one of allLimits another capacity, unless the policy would be invalid. A rate grows
 // with its capacity, so that 600 a minute become 1,200 a minute.
 func (p *Policy) resize(limits []LimitSpec, i int, amount Quantity) error {
 	s, was := &limits[i], limits[i]
-	most := WholeQuantity(MaxBudget)
-	if s.Unit == Money {
-		most = maxMoneyBudget * quantityOne
-	}
+	most := maxBudgetOf(s.Unit)
 	isFraction := s.Unit != Money && !amount.Whole()
 	if amount < 0 || amount > most || isFraction {
 		return fieldError("capacity", "must be between 0 and %v%s", most, s.wholeText())

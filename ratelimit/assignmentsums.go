@@ -1,6 +1,7 @@
 package ratelimit
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -14,11 +15,16 @@ type Sum struct {
 	Continued
 	// Since replaces Terms.Since, in unix ms: periods before the assignment carry nothing over.
 	Since int64 `json:"since,omitempty"`
+	// Past replaces Terms.Past.
+	Past PastPeriods `json:"past,omitzero"`
+	// Credit is the starting amount that a prepaid limit has had under an earlier policy.
+	Credit Override `json:"credit,omitzero"`
 }
 
 func (s Sum) isValid() bool {
 	hasPeriod := Window{Unit: s.Unit}.Validate() == nil
-	return validLimitName(s.Key) && (s.End == 0 && s.Start == 0 || hasPeriod)
+	isPlausible := s.Credit.Amount <= maxBudgetOf(s.Credit.Unit)
+	return isPlausible && validLimitName(s.Key) && (s.End == 0 && s.Start == 0 || hasPeriod)
 }
 
 func sumOf(s *LimitSpec) Sum {
@@ -27,6 +33,9 @@ func sumOf(s *LimitSpec) Sum {
 	if !s.Since.IsZero() {
 		sum.Since = s.Since.UnixMilli()
 	}
+	if s.Past != nil {
+		sum.Past = *s.Past
+	}
 	return sum
 }
 
@@ -34,6 +43,12 @@ func (s *LimitSpec) setSum(sum Sum) {
 	s.Continued = sum.Continued
 	if sum.Since != 0 {
 		s.Since = time.UnixMilli(sum.Since).UTC()
+	}
+	if sum.Past != (PastPeriods{}) {
+		s.Past = new(sum.Past)
+	}
+	if s.Prepaid && s.Unit == sum.Credit.Unit {
+		s.Capacity = max(s.Capacity, sum.Credit.Amount)
 	}
 }
 
@@ -87,12 +102,15 @@ func (s *LimitSpec) takeFreeKey(taken map[string]bool) {
 }
 
 // Continue makes a new assignment of p go on with the sums of before, the policy as it has applied
-// to the agent so far. parked are the budgets of the assignment that it replaces.
-func (a *Assignment) Continue(p, before *Policy, parked []Parked, now time.Time) {
+// to the agent so far. replaced is the agent's present assignment, or nil.
+func (a *Assignment) Continue(p, before *Policy, replaced *Assignment, now time.Time) {
+	if replaced == nil {
+		replaced = new(Assignment)
+	}
 	lacksSum := func(s LimitSpec) bool { return !s.hasOwnSum() }
 	limits := slices.DeleteFunc(a.limitsIn(p), lacksSum)
 	had := slices.DeleteFunc(before.allLimits(), lacksSum)
-	for _, budget := range parked {
+	for _, budget := range replaced.Parked {
 		if budget.Until > now.UnixMilli() {
 			budget.Limit.setSum(budget.Sum)
 			had = append(had, budget.Limit)
@@ -100,14 +118,14 @@ func (a *Assignment) Continue(p, before *Policy, parked []Parked, now time.Time)
 	}
 	usual := slices.Clone(limits)
 	earlier := pair(limits, had, acrossPolicies)
-	continueSums(limits, earlier, had, now)
+	a.continueSums(limits, earlier, had, replaced.MonthStart, now)
 
 	a.Sums = make(map[string]Sum)
 	for i := range limits {
-		if !a.Ended {
-			limits[i].beginRollover(earlier[i], now)
-		}
-		if sum := sumOf(&limits[i]); sum != sumOf(&usual[i]) {
+		limits[i].continueRollover(earlier[i], now)
+		sum := sumOf(&limits[i])
+		sum.Credit = a.keptCredit(&usual[i], earlier[i], replaced)
+		if sum != sumOf(&usual[i]) {
 			a.Sums[usual[i].key()] = sum
 		}
 	}
@@ -118,6 +136,21 @@ func (a *Assignment) Continue(p, before *Policy, parked []Parked, now time.Time)
 			a.Parked = append(a.Parked, park(&had[j], now))
 		}
 	}
+}
+
+// keptCredit returns the starting amount of the earlier limit if a prepaid limit has a smaller one.
+// The agent may have spent that amount, and would otherwise repay it from its purchases. Stating an
+// own amount, or withdrawing it under the same policy, is meant to change the balance.
+func (a *Assignment) keptCredit(s, earlier *LimitSpec, replaced *Assignment) Override {
+	if !s.Prepaid || earlier == nil || earlier.Capacity <= s.Capacity {
+		return Override{}
+	}
+	_, hasOwn := a.overrideOf(s)
+	_, hadOwn := replaced.overrideOf(s)
+	if hasOwn || hadOwn && replaced.Policy == a.Policy {
+		return Override{}
+	}
+	return Override{s.Unit, earlier.Capacity}
 }
 
 // acrossPolicies are the ways to pair the limits of two policies, the closest first.
@@ -131,7 +164,7 @@ var acrossPolicies = []func(s, e *LimitSpec) bool{
 
 // continueSums gives each limit the sum of its earlier one. A limit without one gets a key under
 // which no limit of had has counted, and its element of earlier is nil afterwards.
-func continueSums(limits []LimitSpec, earlier []*LimitSpec, had []LimitSpec, now time.Time) {
+func (a *Assignment) continueSums(limits []LimitSpec, earlier []*LimitSpec, had []LimitSpec, formerDay int, now time.Time) {
 	taken := make(map[string]bool)
 	// A parked month and a day can have one key. The month keeps it, because it has more to lose.
 	for i, e := range earlier {
@@ -143,7 +176,7 @@ func continueSums(limits []LimitSpec, earlier []*LimitSpec, had []LimitSpec, now
 		}
 		if earlier[i] != nil {
 			limits[i].Continued = Continued{} // A period that the policy continues is not this agent's.
-			limits[i].Continued = continuePeriod(&limits[i], e, now)
+			limits[i].Continued = a.periodAfterChange(&limits[i], e, formerDay, now)
 			limits[i].Continued.Key = e.key()
 		}
 	}
@@ -151,9 +184,13 @@ func continueSums(limits []LimitSpec, earlier []*LimitSpec, had []LimitSpec, now
 		taken[had[i].key()] = true
 	}
 	for i, e := range earlier {
-		if e == nil {
-			limits[i].takeFreeKey(taken)
+		if e != nil {
+			continue
 		}
+		if a.MonthStart != 0 && hasOwnMonth(limits[i]) {
+			limits[i].Continued = Continued{Key: limits[i].Continued.Key}
+		}
+		limits[i].takeFreeKey(taken)
 	}
 }
 
@@ -164,23 +201,18 @@ func (s *LimitSpec) hasShorterWindow(e *LimitSpec) bool {
 	return slices.Index(unitOrder, s.Window.Unit) < slices.Index(unitOrder, e.Window.Unit)
 }
 
-// beginRollover keeps the periods under another policy from carrying this limit's amount over.
-func (s *LimitSpec) beginRollover(earlier *LimitSpec, now time.Time) {
-	switch {
-	case s.Rollover == 0:
-	case earlier != nil && !earlier.Since.IsZero():
-		s.Since = earlier.Since
-	default:
-		start, _ := newBudget(s).bounds(now.UnixMilli())
-		s.Since = time.UnixMilli(start)
-	}
-}
-
 func park(s *LimitSpec, now time.Time) Parked {
-	_, end := newBudget(s).bounds(now.UnixMilli())
+	start, end := newBudget(s).bounds(now.UnixMilli())
 	kind := LimitSpec{Name: s.Name, Unit: s.Unit, Scope: s.Scope, Prepaid: s.Prepaid, Models: s.Models}
 	kind.Window = s.Window
-	return Parked{Limit: kind, Sum: sumOf(s), Until: end}
+	sum := sumOf(s)
+	if s.Prepaid {
+		sum.Credit = Override{s.Unit, s.Capacity}
+	}
+	if sum.Past = s.pastAt(start, now); sum.Past == (PastPeriods{}) {
+		sum.Since = 0
+	}
+	return Parked{Limit: kind, Sum: sum, Until: end}
 }
 
 // AfterEdit returns the assignment that keeps the agent's running periods when an edit of its policy
@@ -189,16 +221,47 @@ func (a *Assignment) AfterEdit(was, is *Policy, now time.Time) *Assignment {
 	if len(a.Sums) == 0 && a.MonthStart == 0 || !changesWindow(was, is) {
 		return nil
 	}
-	next := &Assignment{Policy: a.Policy, Ended: a.Ended, Amounts: a.Amounts, MonthStart: a.MonthStart}
-	next.Continue(is, new(a.Apply(was)), a.Parked, now)
+	next := &Assignment{Policy: a.Policy, Ended: a.Ended, Amounts: a.Amounts, MonthStart: a.MonthStart, Parked: a.Parked}
+	next.Sums = make(map[string]Sum)
+	maps.Copy(next.Sums, a.Sums)
+	had, limits := a.limitsIn(was), a.limitsIn(is)
+	a.applySums(had)
+	a.applySums(limits)
+	for i, usual := range is.allLimits() {
+		s := &limits[i]
+		j := slices.IndexFunc(had, func(e LimitSpec) bool { return e.key() == s.key() })
+		if j < 0 || !s.hasOwnSum() {
+			continue
+		}
+		sum := a.Sums[usual.key()]
+		s.Continued, s.Past = Continued{}, nil
+		sum.Continued = continuePeriod(s, &had[j], now)
+		sum.Key = had[j].key()
+		switch {
+		case hasOtherWindow(s, &had[j]): // As for all agents of the policy, nothing carries over.
+			sum.Past, sum.Since = PastPeriods{}, 0
+			if s.Rollover > 0 {
+				sum.Since = now.UnixMilli()
+			}
+		case s.Rollover > 0:
+			sum.Since = sumOf(&had[j]).Since
+		}
+		next.Sums[usual.key()] = sum
+		if sum == sumOf(&usual) {
+			delete(next.Sums, usual.key())
+		}
+	}
 	return next
+}
+
+func hasOtherWindow(s, e *LimitSpec) bool {
+	return s.Window != nil && e.Window != nil && *s.Window != *e.Window
 }
 
 func changesWindow(was, is *Policy) bool {
 	for _, s := range is.allLimits() {
 		for _, e := range was.allLimits() {
-			areBudgets := s.Window != nil && e.Window != nil
-			if areBudgets && s.key() == e.key() && *s.Window != *e.Window {
+			if s.key() == e.key() && hasOtherWindow(&s, &e) {
 				return true
 			}
 		}

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestNoAssignmentOrEditBeginsANewSum(t *testing.T) {
+func TestOnlyANewBillingDayBeginsANewSum(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		draw := func(name string) *Policy {
 			s := LimitSpec{Name: rapid.SampledFrom([]string{"a", "b"}).Draw(t, "limit"), Capacity: WholeQuantity(10)}
@@ -27,9 +27,11 @@ func TestNoAssignmentOrEditBeginsANewSum(t *testing.T) {
 			now = now.Add(time.Duration(rapid.IntRange(0, 300).Draw(t, "hours")) * time.Hour)
 			key, start := running()
 			name := rapid.SampledFrom([]string{"free", "pro"}).Draw(t, "plan")
+			renews := false
 			if rapid.Bool().Draw(t, "assigns") {
 				next := &Assignment{Policy: name, MonthStart: rapid.SampledFrom([]int{0, 17, 31}).Draw(t, "day")}
-				next.Continue(plans[name], new(a.Apply(plans[a.Policy])), a.Parked, now)
+				next.Continue(plans[name], new(a.Apply(plans[a.Policy])), a, now)
+				renews = next.MonthStart != 0 && next.MonthStart != a.MonthStart
 				a = next
 			} else {
 				edited := draw(name)
@@ -39,7 +41,10 @@ func TestNoAssignmentOrEditBeginsANewSum(t *testing.T) {
 				}
 				plans[name] = edited
 			}
-			if newKey, newStart := running(); newKey != key || newStart != start {
+			newKey, newStart := running()
+			isRecent := newStart > start && now.UnixMilli()-newStart <= 2*dayMS+time.Hour.Milliseconds()
+			isExpected := newStart == start || renews && isRecent
+			if newKey != key || !isExpected {
 				t.Fatalf("at %v, the sum %s from %v became %s from %v", now, key, time.UnixMilli(start), newKey, time.UnixMilli(newStart))
 			}
 		}

@@ -19,6 +19,8 @@ type Budget struct {
 	continued Continued
 	rollover  int64 // µ
 	since     int64 // periods before it carry nothing over
+	past      *PastPeriods
+	unit      Unit // of the amounts in past
 	now       atomic.Pointer[Period]
 	lookedUp  atomic.Pointer[Period] // the last result of PeriodAt
 }
@@ -61,6 +63,7 @@ func newBudget(s *LimitSpec) *Budget {
 		zone = time.UTC // the node that stored the policy knew the zone; if this machine does not, UTC is better than no limit
 	}
 	b := &Budget{calendar: s.Window.Calendar(zone), continued: s.Continued, rollover: s.Unit.Amount(s.Rollover)}
+	b.past, b.unit = s.Past, s.Unit
 	if !s.Since.IsZero() {
 		b.since = s.Since.UnixMilli()
 	}
@@ -133,14 +136,21 @@ func (b *Budget) newPeriod(wallMS int64) *Period {
 		return p
 	}
 	for at := p.Start; p.Carry < MaxCarry; p.Carry++ {
-		before, until := b.bounds(at - 1)
-		// The sums of an earlier window have other keys. Under the keys of this one they would look unused.
-		if until <= b.since || before < 0 || before < b.continued.Start || b.UnitAt(before) != b.Unit() {
+		before, carries := b.periodBefore(at)
+		if !carries {
 			break
 		}
 		p.Before[p.Carry], at = before, before
 	}
 	return p
+}
+
+// periodBefore returns the start of the period before an instant, and whether it may carry anything over.
+func (b *Budget) periodBefore(wallMS int64) (start int64, carries bool) {
+	start, end := b.bounds(wallMS - 1)
+	// The sums of an earlier window have other keys. Under the keys of this one they would look unused.
+	hasKnownKey := b.past.at(start) != nil || start >= max(b.continued.Start, 0)
+	return start, hasKnownKey && end > b.since && b.UnitAt(start) == b.Unit()
 }
 
 // bounds returns the start and the end of the period of an instant. A continued sum shortens the periods next to it.
@@ -151,6 +161,9 @@ func (b *Budget) bounds(wallMS int64) (start, end int64) {
 		return prepaidStart, prepaidEnd
 	case c.Start <= wallMS && wallMS < c.End:
 		return c.Start, c.End
+	}
+	if p := b.past.at(wallMS); p != nil {
+		return p.Start, p.End
 	}
 	from, to := b.calendar.Period(time.UnixMilli(wallMS))
 	start, end = from.UnixMilli(), to.UnixMilli()
@@ -172,7 +185,12 @@ func (b *Budget) Left(limit int64, p *Period, spent int64, before *[MaxCarry]int
 
 func (b *Budget) carry(limit int64, p *Period, before *[MaxCarry]int64) (carry int64) {
 	for i := p.Carry - 1; i >= 0; i-- {
-		carry = min(max(limit+carry-before[i], 0), b.rollover)
+		size, most := limit, b.rollover
+		if was := b.past.at(p.Before[i]); was != nil { // never more, because strict rights follow the present size
+			size = min(size, b.unit.Amount(was.Capacity))
+			most = min(most, b.unit.Amount(was.Rollover))
+		}
+		carry = min(max(size+carry-before[i], 0), most)
 	}
 	return carry
 }

@@ -75,6 +75,8 @@ type Terms struct {
 	Mode string `json:"mode,omitempty"`
 	// Continued belongs to the node, which sets it when it stores an edited limit.
 	Continued Continued `json:"-"`
+	// Past belongs to the node, which sets it for an agent that has changed its policy.
+	Past *PastPeriods `json:"-"`
 }
 
 // strict reports whether a limit of the policy is strict.

@@ -47,7 +47,9 @@ func (t *Table) rollOver(sh *shard, c *cell, now crdt.Instant) error {
 		for j, earlier := range cells[i+1:] {
 			before[j] = earlier.spent()
 		}
-		carry := rule.Budget.Left(rule.Size, &ratelimit.Period{Carry: len(cells) - 1 - i}, rule.Size, &before)
+		receiving := ratelimit.Period{Carry: len(cells) - 1 - i}
+		copy(receiving.Before[:], period.Before[i:])
+		carry := rule.Budget.Left(rule.Size, &receiving, rule.Size, &before)
 		t.carry(sh, cells[i+1], cells[i], carry, now)
 	}
 	return err

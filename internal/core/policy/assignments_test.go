@@ -29,7 +29,7 @@ func FuzzAssignment(f *testing.F) {
 			}
 		}
 		next := &ratelimit.Assignment{Policy: "pro", MonthStart: 2}
-		next.Continue(&set.Table("t").Named("pro").Policy, &c.Policy, all.Of("a").Parked, now)
+		next.Continue(&set.Table("t").Named("pro").Policy, &c.Policy, all.Of("a"), now)
 		if encoded, err := json.Marshal(next); err != nil || !all.Follow("a", &crdt.Register{Value: encoded}) {
 			t.Fatalf("%s is unreadable: %v", encoded, err)
 		}

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -104,8 +103,7 @@ func draftAssignment(now crdt.Instant, set *policy.Set, tenant string, in *Assig
 	out.After = out.Before
 	if !statesTheSame(out.Before, next) {
 		applied, _ := table.LookupWith(in.Agent, out.Before)
-		parked := cmp.Or(out.Before, next).Parked
-		next.Continue(&target.Policy, &applied.Policy, parked, time.UnixMilli(now.Wall))
+		next.Continue(&target.Policy, &applied.Policy, out.Before, time.UnixMilli(now.Wall))
 		out.After = next
 	}
 	out.reg, err = registerOf(out.After)
