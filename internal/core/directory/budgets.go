@@ -82,7 +82,7 @@ func (d *Directory) namedOwners(tenant string) (isAgent map[string]bool) {
 	isAgent = map[string]bool{table.Default().Policy.Name: false}
 	for i := range policies {
 		p := &policies[i]
-		isAgent[p.Name] = p.Match == "" && !table.IsParent(p.Name) && set.Assignments(tenant).Count(p) == 0
+		isAgent[p.Name] = set.IsAgentsOwn(tenant, p)
 	}
 	for _, key := range d.buckets.TopUps.Buckets(tenant) {
 		if agent, ok := d.listed(key, ""); ok {

@@ -57,6 +57,16 @@ func (s *Set) Assignments(tenant string) *Assignments {
 	return all.(*Assignments)
 }
 
+// ServesMany reports whether a policy is for any number of agents: by a pattern, or by assignments.
+func (s *Set) ServesMany(tenant string, p *ratelimit.Policy) bool {
+	return glob.IsPattern(p.Match) || s.Assignments(tenant).Count(p) > 0
+}
+
+// IsAgentsOwn reports whether a policy is only for the agent of its name.
+func (s *Set) IsAgentsOwn(tenant string, p *ratelimit.Policy) bool {
+	return p.Match == "" && !s.Table(tenant).IsParent(p.Name) && !s.ServesMany(tenant, p)
+}
+
 // WithAmountsOf returns the set whose MinCapacity covers an assignment, which may be nil.
 func (s *Set) WithAmountsOf(a *ratelimit.Assignment) *Set {
 	if a == nil {

@@ -12,7 +12,6 @@ import (
 	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/core/register"
 	"github.com/openclaw/clawd/internal/errkind"
-	"github.com/openclaw/clawd/internal/glob"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -59,7 +58,7 @@ func (d *Draft) movedAgents(all *policy.Assignments) (agents map[string]*ratelim
 			if p == nil {
 				continue
 			}
-			if glob.IsPattern(p.Match) || p.Envoy != nil || all.Count(p) > 0 {
+			if d.Before.ServesMany(d.Tenant, p) || p.Envoy != nil {
 				return nil, false
 			}
 			agent := cmp.Or(p.Match, p.Name)
@@ -71,11 +70,16 @@ func (d *Draft) movedAgents(all *policy.Assignments) (agents map[string]*ratelim
 
 // continueAssignments rewrites the assignments whose own periods an edit of a window would end.
 // Like a repair of a policy, such a write loses against every later assignment.
-func (cfg *Config) continueAssignments(tx commit.Tx, d *Draft) error {
+func (cfg *Config) continueAssignments(tx commit.Tx, d *Draft) (err error) {
 	all := d.Before.Assignments(d.Tenant)
-	continued, err := d.continuedTerms(all, time.UnixMilli(tx.Now.Wall))
-	if err != nil || len(continued) == 0 {
-		return err
+	continued := make(map[*ratelimit.Assignment]crdt.Register)
+	for a, next := range d.ContinuedTerms(tx.Now) {
+		if continued[a], err = registerOf(next); err != nil {
+			return err
+		}
+	}
+	if len(continued) == 0 {
+		return nil
 	}
 	var agents []string
 	for agent, a := range all.All() {
@@ -99,26 +103,23 @@ func (cfg *Config) continueAssignments(tx commit.Tx, d *Draft) error {
 	return nil
 }
 
-func (d *Draft) continuedTerms(all *policy.Assignments, now time.Time) (map[*ratelimit.Assignment]crdt.Register, error) {
+// ContinuedTerms returns the assignments that the edit rewrites, each with its new form.
+func (d *Draft) ContinuedTerms(now crdt.Instant) map[*ratelimit.Assignment]*ratelimit.Assignment {
 	edited := make(map[string]*ratelimit.Policy) // by GroupName
 	for _, name := range d.Names {
 		if is := d.Later(name); is != nil {
 			edited[is.GroupName()] = is
 		}
 	}
-	continued := make(map[*ratelimit.Assignment]crdt.Register)
-	for _, a := range all.Terms() {
+	continued := make(map[*ratelimit.Assignment]*ratelimit.Assignment)
+	for _, a := range d.Before.Assignments(d.Tenant).Terms() {
 		was, is := d.Before.Table(d.Tenant).ByGroup(a.Policy), edited[a.Policy]
 		if was == nil || is == nil {
 			continue
 		}
-		if next := a.AfterEdit(&was.Policy, is, now); next != nil {
-			reg, err := registerOf(next)
-			if err != nil {
-				return nil, err
-			}
-			continued[a] = reg
+		if next := a.AfterEdit(&was.Policy, is, time.UnixMilli(now.Wall)); next != nil {
+			continued[a] = next
 		}
 	}
-	return continued, nil
+	return continued
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/errkind"
-	"github.com/openclaw/clawd/internal/glob"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -148,7 +147,7 @@ func (d *draft) restartPeriods(p, before *ratelimit.Policy) {
 	for i := range p.Limits {
 		l := &p.Limits[i]
 		isShared := l.Scope == ratelimit.ScopeGroup || l.Scope == "" && isParent
-		isOfOneAgent := !isParent && !glob.IsPattern(p.Match) && l.Scope != ratelimit.ScopeSession
+		isOfOneAgent := !isParent && !d.Before.ServesMany(d.Tenant, p) && l.Scope != ratelimit.ScopeSession
 		hadOtherPeriod := func(e ratelimit.LimitSpec) bool {
 			return cmp.Or(e.Continued.Key, e.Name) == cmp.Or(l.Continued.Key, l.Name) && followsDays(&e) && e.Window.Unit != l.Window.Unit
 		}

@@ -167,7 +167,8 @@ func (s *Admin) collectBudgetsOf(page *budgetPage, name string) error {
 func (s *Admin) isAgent(tenant, name string) (bool, error) {
 	set := s.replica.Buckets.Policies()
 	p, _, found := set.Policy(tenant, name)
-	if table := set.Table(tenant); !found || !table.IsParent(name) && (p.Match == "" || len(table.Shared(name)) == 0) {
+	isGroup := set.Table(tenant).IsParent(name) || len(set.Table(tenant).Shared(name)) > 0
+	if !found || !isGroup || set.IsAgentsOwn(tenant, &p) {
 		return true, nil
 	}
 	return s.replica.Directory.IsAgent(tenant, name)
@@ -227,7 +228,7 @@ func (sp *spending) budget(owner string, rule *ratelimit.Rule) (wire.Budget, err
 func (s *Admin) TeamBudgets(tenant, name string) (list []wire.Budget, err error) {
 	set := s.replica.Buckets.Policies()
 	table := set.Table(tenant)
-	if p, _, _ := set.Policy(tenant, name); p.Match == "" && !table.IsParent(name) {
+	if p, _, _ := set.Policy(tenant, name); set.IsAgentsOwn(tenant, &p) && !table.IsParent(name) {
 		return nil, nil
 	}
 	for _, rule := range table.Shared(name) {

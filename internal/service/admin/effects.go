@@ -25,6 +25,7 @@ type comparison struct {
 	countUsage    bool
 	recounts      bool            // there is no draft, and each budget counts as new
 	known         map[string]bool // by pattern: whether it matches a known model
+	continued     map[*ratelimit.Assignment]*ratelimit.Assignment
 
 	effects []wire.Effect
 	// newBudgets are the budgets that the change begins, and whose owners were billed more than those budgets have counted.
@@ -75,6 +76,20 @@ func (c *comparison) add(e wire.Effect, format string, args ...any) {
 	c.effects = append(c.effects, e)
 }
 
+func (c *comparison) servesMany(p *ratelimit.Policy) bool {
+	return c.replica.Buckets.Policies().ServesMany(c.Tenant, p)
+}
+
+// rulesAfter returns the limits of an agent after the change, with its own amounts and periods.
+func (c *comparison) rulesAfter(agent string) []*ratelimit.Rule {
+	if c.continued == nil && c.draft != nil {
+		c.continued = c.draft.ContinuedTerms(c.node.Now())
+	}
+	a := c.replica.Buckets.Policies().Assignments(c.Tenant).Of(agent)
+	applied, _ := c.after.LookupWith(agent, cmp.Or(c.continued[a], a))
+	return applied.Plan.Rules
+}
+
 // view is what applies to the agents of a policy on one side of a change.
 type view struct {
 	teams      []string
@@ -107,7 +122,7 @@ func (c *comparison) comparePolicy(name string, p *ratelimit.Policy) error {
 	if formerName := c.draft.NameBefore(name); c.before.IsParent(formerName) {
 		was, is = viewOfTeam(c.before, formerName), viewOfTeam(c.after, name)
 	}
-	if glob.IsPattern(p.Match) {
+	if c.servesMany(p) {
 		agent = "" // the spending of one agent says nothing about the others
 	}
 	var left []string
@@ -286,27 +301,29 @@ func (c *comparison) findNewBudgets(ctx context.Context, p *ratelimit.Policy) er
 }
 
 // newOwners returns the group or the agents for which a budget of a policy, or its period, is new.
-func (c *comparison) newOwners(ctx context.Context, p *ratelimit.Policy, rule *ratelimit.Rule) (owners []string, err error) {
-	counted := func(owner string) bool {
+func (c *comparison) newOwners(ctx context.Context, p *ratelimit.Policy, rule *ratelimit.Rule) (owners []newBudget, err error) {
+	counted := func(owner string, rule *ratelimit.Rule) bool {
 		was := c.earlierBudget(owner, rule)
 		return was != nil && was.Budget.Every() == rule.Budget.Every()
 	}
 	if rule.Scope == ratelimit.ScopeGroup {
-		if counted(p.Name) {
+		if counted(p.Name, rule) {
 			return nil, nil
 		}
-		return []string{p.Name}, nil
+		return []newBudget{{owner: p.Name, rule: rule}}, nil
 	}
 	agents := []string{cmp.Or(p.Match, p.Name)}
-	if glob.IsPattern(p.Match) || c.after.IsParent(p.Name) {
+	if c.servesMany(p) || c.after.IsParent(p.Name) {
 		if agents, err = c.Agents(ctx); err != nil {
 			return nil, err
 		}
 	}
 	for _, agent := range agents {
-		is, _ := c.after.Lookup(agent)
-		if slices.Contains(is.Plan.Rules, rule) && !counted(agent) {
-			owners = append(owners, agent)
+		for _, own := range c.rulesAfter(agent) {
+			isSameLimit := own.Policy == rule.Policy && own.Name == rule.Name && own.Scope == rule.Scope
+			if isSameLimit && !counted(agent, own) {
+				owners = append(owners, newBudget{owner: agent, rule: own})
+			}
 		}
 	}
 	return owners, nil
@@ -345,25 +362,25 @@ func (c *comparison) spentInPeriod(ctx context.Context, owner string, rule *rate
 	return spent, err
 }
 
-func (c *comparison) addNewBudget(ctx context.Context, name string, rule *ratelimit.Rule, owners []string) error {
+func (c *comparison) addNewBudget(ctx context.Context, name string, rule *ratelimit.Rule, owners []newBudget) error {
 	var missing rating.Nano
 	var spenders []string
-	for _, owner := range owners {
-		billed, err := c.spentInPeriod(ctx, owner, rule)
+	for _, b := range owners {
+		billed, err := c.spentInPeriod(ctx, b.owner, b.rule)
 		if err != nil {
 			return err
 		}
 		if billed == 0 {
 			continue
 		}
-		used, _, err := c.measure(owner, rule) // a budget that was deleted in this period goes on with its sum
+		used, _, err := c.measure(b.owner, b.rule) // a budget that was deleted in this period goes on with its sum
 		if err != nil {
 			return err
 		}
 		if billed > rating.Nano(used) {
 			missing.Add(billed - rating.Nano(used))
-			spenders = append(spenders, owner)
-			c.newBudgets = append(c.newBudgets, newBudget{owner, rule, billed})
+			spenders = append(spenders, b.owner)
+			c.newBudgets = append(c.newBudgets, newBudget{b.owner, b.rule, billed})
 		}
 	}
 	if missing == 0 {

@@ -75,7 +75,7 @@ func (s *Admin) StillDenied(tenant, agent string) wire.Effect {
 
 // findHiddenRaise adds an effect if a budget rises while something else denies the calls.
 func (c *comparison) findHiddenRaise(was, is *ratelimit.Policy) {
-	if was == nil || glob.IsPattern(is.Match) {
+	if was == nil || c.servesMany(is) {
 		return
 	}
 	owner := callingName(is)
@@ -181,6 +181,8 @@ func (s *Admin) EffectOfStop(tenant, name string) wire.Effect {
 		c := table.Named(p.Name)
 		switch {
 		case c == nil:
+		case p.Name == name && p.Match == "" && !table.IsParent(name) && set.ServesMany(tenant, &p):
+			return effectf(wire.EffectNone, name, "This stops only agents that call as %s, and not those that are assigned to that policy.", name)
 		case !table.IsParent(p.Name) && (slices.Contains(c.Plan.Chain[1:], name) || glob.Match(name, callingName(&p))):
 			members++
 		case p.Name == name, strings.EqualFold(p.Name, name), strings.HasPrefix(strings.ToLower(p.Name), strings.ToLower(name)+"@"),
