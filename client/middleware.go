@@ -40,6 +40,9 @@ type MiddlewareOptions struct {
 	Key func(*http.Request) string
 	// Tokens is the cost of a request. Default: 1.
 	Tokens func(*http.Request) int64
+	// Session names the session of a request with any text, such as its user, for limits with the
+	// scope "session". The handler finds it with RequestSession.
+	Session func(*http.Request) string
 	// Limit applies unless a stored policy matches the agent. Default: the policy of the node.
 	Limit *InlinePolicy
 	// ForgetIdle puts "forget-idle:" before each key, so that the nodes forget an idle agent whose
@@ -118,6 +121,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		key = ratelimit.ForgetIdlePrefix + key
 	}
 	agent := wire.FitAgent(key)
+	r = m.withSession(r)
 	need := fallback.Amounts{Tokens: tokens, Requests: 1}
 	if m.Reserve {
 		need.Slots = 1
@@ -140,6 +144,17 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		r = r.WithContext(context.WithValue(r.Context(), slotOf(agent), slot))
 	}
 	next.ServeHTTP(w, r)
+}
+
+func (m *middleware) withSession(r *http.Request) *http.Request {
+	if m.Session == nil {
+		return r
+	}
+	session := fitSession(m.Session(r))
+	if session == "" {
+		return r
+	}
+	return r.WithContext(context.WithValue(r.Context(), requestSessionKey{}, session))
 }
 
 func (m *middleware) decide(ctx context.Context, agent string, need fallback.Amounts) (HoldDecision, error) {
@@ -172,7 +187,7 @@ func (m *middleware) ask(ctx context.Context, agent string, tokens int64) (HoldD
 		}
 		bounded, cancel := withTimeout(ctx, timeout)
 		defer cancel()
-		d, err := m.client.Agents.ConsumeAmounts(bounded, agent, ConsumeRequest{Tokens: &tokens, Policy: m.Limit})
+		d, err := m.client.Agents.ConsumeAmounts(bounded, agent, ConsumeRequest{Tokens: &tokens, Policy: m.Limit, Session: RequestSession(ctx)})
 		return HoldDecision{Decision: d}, err
 	}
 	start := time.Now()
@@ -190,7 +205,7 @@ func (m *middleware) reserve(ctx context.Context, timeout time.Duration, agent s
 		defer cancel()
 		return m.client.t.decide(ctx, path, in)
 	}
-	return m.client.Holds.open(ctx, agent, HoldRequest{Tokens: &tokens, Policy: m.Limit}, send)
+	return m.client.Holds.open(ctx, agent, HoldRequest{Tokens: &tokens, Policy: m.Limit, Session: RequestSession(ctx)}, send)
 }
 
 func secondsAbove(ms int64) int64 { return (ms + 999) / 1000 }

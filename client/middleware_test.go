@@ -18,10 +18,16 @@ type visitor func(key string) *httptest.ResponseRecorder
 // fiveADay returns a visitor of a handler that has this limit.
 func fiveADay(c *client.Client, mode client.Unavailable) visitor {
 	handler := client.Middleware(c, client.MiddlewareOptions{
-		Key:     func(r *http.Request) string { return r.Header.Get("User") },
+		Key:     userOf,
 		Limit:   &client.InlinePolicy{Capacity: 5, RefillRate: ratelimit.Whole(5), IntervalSeconds: ratelimit.Whole(86400)},
 		Headers: true, Timeout: time.Minute, OnUnavailable: mode,
 	})(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	return visitorOf(handler)
+}
+
+func userOf(r *http.Request) string { return r.Header.Get("User") }
+
+func visitorOf(handler http.Handler) visitor {
 	return func(key string) *httptest.ResponseRecorder {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil)
 		r.Header.Set("User", key)
@@ -148,4 +154,23 @@ func TestARequestTakesOneSlotAndCountsOnce(t *testing.T) {
 	stop()
 	expect(http.StatusOK, parallel)
 	expect(http.StatusOK, parallel)
+}
+
+func TestMiddlewareLimitsEachSession(t *testing.T) {
+	t.Parallel()
+	c, _ := realNode(t, t.TempDir(), "127.0.0.1:0")
+	putPolicy(t, c, `{"name":"team","match":"team:*","limits":[
+		{"name":"user","scope":"session","unit":"requests","capacity":2,"refill_rate":1,"interval_seconds":86400}]}`)
+	for agent, reserve := range map[string]bool{"team:plain": false, "team:reserving": true} {
+		var seen string
+		visit := visitorOf(client.Middleware(c, client.MiddlewareOptions{
+			Key:     func(*http.Request) string { return agent },
+			Session: userOf, Reserve: reserve, Timeout: time.Minute,
+		})(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { seen = client.RequestSession(r.Context()) })))
+		for user, want := range map[string]string{"u1": "u1", "u2": "u2", strings.Repeat("x", 65): "9537c5fd"} {
+			if got := visit.passesOfTen(user); got != 2 || !strings.HasPrefix(seen, want) {
+				t.Errorf("%s: %d requests passed in the session %q, want 2 in %q", agent, got, seen, want)
+			}
+		}
+	}
 }

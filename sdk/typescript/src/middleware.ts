@@ -3,6 +3,7 @@ import type { TokenBucket } from "./bucket.js";
 import { ConfigurationError, RateLimitError } from "./errors.js";
 import { rateLimitHeaders, secondsAbove } from "./headers.js";
 import { fitName } from "./names.js";
+import { requestSession } from "./requestsession.js";
 import { enclosing, type Reservation } from "./reservation.js";
 import type { Decision } from "./types.js";
 
@@ -32,6 +33,15 @@ export interface MiddlewareOptions<Request, Response> {
    * agent replaces the request's slot and tokens, and counts as no further request.
    */
   readonly reserve?: boolean;
+  /** Returns the session of a request, such as its user, for limits with `scope: session`. */
+  readonly session?: (request: Request, response: Response) => string | undefined | Promise<string | undefined>;
+}
+
+/** What the middleware has found out about a request. A request without an agent has no decision. */
+interface Admission {
+  readonly decision?: Decision;
+  readonly reservation?: Reservation;
+  readonly session?: string | undefined;
 }
 
 interface Slot {
@@ -43,19 +53,42 @@ interface Slot {
   estimated?: boolean;
 }
 
-interface Storage {
-  getStore(): readonly Slot[] | undefined;
-  run(slots: readonly Slot[], work: () => void): void;
+interface Storage<T> {
+  getStore(): T | undefined;
+  run(value: T, work: () => void): void;
 }
 
-let running: Storage | undefined;
+const MAX_SESSION_BYTES = 64;
+
+let running: Storage<readonly Slot[]> | undefined;
+let sessions: Storage<string> | undefined;
 
 /** The package imports no module of Node.js, so that it can be bundled for other platforms. */
-function trackRequests(): Storage {
-  type Process = { getBuiltinModule?(name: string): { AsyncLocalStorage: new () => Storage } };
+function newStorage<T>(option: string): Storage<T> {
+  type Process = { getBuiltinModule?(name: string): { AsyncLocalStorage: new () => Storage<T> } };
   const hooks = (globalThis as { process?: Process }).process?.getBuiltinModule?.("node:async_hooks");
-  if (!hooks) throw new ConfigurationError("the option reserve needs Node.js 20.16 or later");
-  const storage = new hooks.AsyncLocalStorage();
+  if (!hooks) throw new ConfigurationError(`the option ${option} needs Node.js 20.16 or later`);
+  return new hooks.AsyncLocalStorage();
+}
+
+function trackSessions(): Storage<string> {
+  const storage = newStorage<string>("session");
+  requestSession.current = () => storage.getStore();
+  return storage;
+}
+
+/** Replace a session that a node would refuse with its hash. */
+async function fitSession(key: string | undefined): Promise<string | undefined> {
+  const name = String(key ?? "");
+  if (!name) return undefined;
+  const bytes = new TextEncoder().encode(name);
+  if (bytes.length <= MAX_SESSION_BYTES && (await fitName(name)) === name) return name;
+  const hash = new Uint8Array(await crypto.subtle.digest("SHA-256", bytes));
+  return Array.from(hash, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+function trackRequests(): Storage<readonly Slot[]> {
+  const storage = newStorage<readonly Slot[]>("reserve");
   enclosing.replace = (agent) => {
     const slot = storage.getStore()?.find((one) => one.reservation.bucket.agent === agent && !one.finished);
     return slot && release(slot, 0);
@@ -134,34 +167,38 @@ function deny(response: NodeResponse, { retryAfterMs, binding }: Decision): void
 /** Limits requests. A denied request gets status 429 and `Retry-After`, and an error goes to `next`. */
 export function limitRequests<Request, Response extends NodeResponse = NodeResponse>(
   bucket: TokenBucket,
-  { key, tokens = 1, headers, reserve }: MiddlewareOptions<Request, Response>,
+  { key, tokens = 1, headers, reserve, session: sessionOf }: MiddlewareOptions<Request, Response>,
 ): (request: Request, response: Response, next: (error?: unknown) => void) => void {
   if (reserve) running ??= trackRequests();
+  if (sessionOf) sessions ??= trackSessions();
 
-  async function decide(request: Request, response: Response): Promise<[Decision?, Reservation?]> {
+  async function decide(request: Request, response: Response): Promise<Admission> {
     const name = await key(request, response);
-    if (name === undefined) return [];
+    if (name === undefined) return {};
     const agent = await fitName(name);
     const cost = typeof tokens === "number" ? tokens : tokens(request);
-    if (!reserve) return [await bucket.tryConsume(agent, cost)];
+    const session = sessionOf && (await fitSession(await sessionOf(request, response)));
+    const amounts = session ? { session } : {};
+    if (!reserve) return { decision: await bucket.tryConsume(agent, cost, amounts), session };
     try {
-      const reservation = await bucket.reserve(agent, cost);
-      return [reservation.decision, reservation];
+      const reservation = await bucket.reserve(agent, cost, amounts);
+      return { decision: reservation.decision, reservation, session };
     } catch (error) {
-      if (error instanceof RateLimitError) return [error.decision];
+      if (error instanceof RateLimitError) return { decision: error.decision };
       throw error;
     }
   }
 
   return (request, response, next) => {
-    decide(request, response).then(([decision, reservation]) => {
+    decide(request, response).then(({ decision, reservation, session }) => {
       // Another middleware, such as a timeout, may have answered meanwhile.
       if (response.headersSent) return void reservation?.settleLater(0);
       if (!decision) return next();
       const fields = headers ? rateLimitHeaders(decision) : {};
       for (const [name, value] of Object.entries(fields)) response.setHeader(name, value);
       if (!decision.allowed) return deny(response, decision);
-      return reservation ? serve({ bucket, reservation }, response, next) : next();
+      const proceed = session ? () => sessions?.run(session, next) : next;
+      return reservation ? serve({ bucket, reservation }, response, proceed) : proceed();
     }, next);
   };
 }

@@ -1,16 +1,23 @@
-"""Begins and ends the reservation of a web request, for ASGI and WSGI alike."""
+"""Admits a web request, and returns what it has taken, for ASGI and WSGI alike."""
 
 from __future__ import annotations
 
+import hashlib
 import logging
+from contextlib import contextmanager, nullcontext
 from typing import TYPE_CHECKING
 
 from .. import _holds as holds
-from .._calls import whole
+from .._calls import name_of, whole
 from .._errors import OpenClawError, RateLimitError
+from .._models import Beside
+from .._request_session import in_session
 from .._slots import Slot
+from ._names import fit_name
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from .._async.bucket import AsyncTokenBucket
     from .._flow import Flow
     from .._models import Decision
@@ -18,31 +25,73 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("openclaw_rating")
 
-
-def admit(bucket: TokenBucket | AsyncTokenBucket, agent: str, tokens: int) -> Flow[tuple[Decision, Slot | None]]:
-    """Reserve for a request. A denied request has no slot."""
-    try:
-        held = yield from holds.reserve(bucket._core, agent, whole(tokens), bucket.policy)
-    except RateLimitError as denial:
-        if denial.decision is None:
-            raise
-        return denial.decision, None
-    return held.decision, Slot(bucket._core, held)
+_MAX_SESSION_BYTES = 64
 
 
-def finish(slot: Slot) -> Flow[None]:
-    """Free the slot. A failure must not spoil a response that is already computed."""
-    slot.finished = True
-    if (held := slot.take()) is None:
-        return
-    try:
-        yield from holds.settle_request(slot.core, held, slot.used(held.tokens), slot.usage)
-    except OpenClawError as error:
-        log.warning("cannot end the reservation of a request, so it expires: %s", error)
+def fit_session(key: str | None) -> str | None:
+    """Replace a session that a node would refuse with its hash."""
+    if key is None or key == "":
+        return None
+    name = name_of(key)
+    encoded = name.encode(errors="surrogatepass")
+    is_valid = len(encoded) <= _MAX_SESSION_BYTES and fit_name(name) == name
+    return name if is_valid else hashlib.sha256(encoded).hexdigest()
 
 
-def abandon(slot: Slot) -> None:
-    """Free the slot in the background, after an error or a cancellation."""
-    slot.finished = True
-    if (held := slot.take()) is not None:
-        holds.abandon(slot.core, held, slot.used(held.tokens), slot.usage)
+class Admission:
+    """One request under a middleware.
+
+    Attributes:
+        slot: the reservation of the request, if it has one.
+    """
+
+    def __init__(self, bucket: TokenBucket | AsyncTokenBucket, agent: str, tokens: int, session: str | None) -> None:
+        self._bucket = bucket
+        self.agent = agent
+        self.tokens = whole(tokens)
+        self.session = fit_session(session)
+        self.slot: Slot | None = None
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether the middleware has nothing to do after the decision."""
+        return self.slot is None and self.session is None
+
+    def reserve(self) -> Flow[Decision]:
+        """Reserve for the request. A denied request has no slot."""
+        core = self._bucket._core
+        beside = Beside.of(None, None, self.session)
+        try:
+            held = yield from holds.reserve(core, self.agent, self.tokens, self._bucket.policy, beside=beside)
+        except RateLimitError as denial:
+            if denial.decision is None:
+                raise
+            return denial.decision
+        self.slot = Slot(core, held)
+        return held.decision
+
+    @contextmanager
+    def active(self) -> Iterator[None]:
+        """Make the calls in a block belong to the request."""
+        with in_session(self.session), self.slot.active() if self.slot else nullcontext():
+            yield
+
+    def finish(self) -> Flow[None]:
+        """Free the slot. A failure must not spoil a response that is already computed."""
+        if (slot := self.slot) is None:
+            return
+        slot.finished = True
+        if (held := slot.take()) is None:
+            return
+        try:
+            yield from holds.settle_request(slot.core, held, slot.used(held.tokens), slot.usage)
+        except OpenClawError as error:
+            log.warning("cannot end the reservation of a request, so it expires: %s", error)
+
+    def abandon(self) -> None:
+        """Free the slot in the background, after an error or a cancellation."""
+        if (slot := self.slot) is None:
+            return
+        slot.finished = True
+        if (held := slot.take()) is not None:
+            holds.abandon(slot.core, held, slot.used(held.tokens), slot.usage)

@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, MutableMapping
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from .._sync.bucket import TokenBucket
-from ._admission import abandon, admit, finish
+from ._admission import Admission
 from ._http import BodyLength, denial, rate_limit_headers
 from ._names import fit_name
 
@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from .._async.bucket import AsyncTokenBucket
     from .._flow import Flow
     from .._models import Decision
-    from .._slots import Slot
 
 __all__ = ["RateLimitMiddleware"]
 
@@ -45,6 +44,8 @@ class RateLimitMiddleware:
         forget_idle: put `forget-idle:` before each key, so that the nodes forget an idle key whose bucket is full.
         reserve: take a slot of concurrency until the response ends. A reservation or metered call
             for the same agent replaces the request's slot and tokens, and counts as no further request.
+        session: returns the session of a scope, such as its user, for limits with `scope: session`. It can be a
+            coroutine function.
     """
 
     def __init__(
@@ -57,51 +58,52 @@ class RateLimitMiddleware:
         headers: bool = False,
         forget_idle: bool = False,
         reserve: bool = False,
+        session: Callable[[Scope], str | Awaitable[str | None] | None] | None = None,
     ) -> None:
         self._app, self._bucket, self._key, self._tokens = app, bucket, key, tokens
         self._headers = headers
         self._forget_idle = forget_idle
         self._reserve = reserve
+        self._session = session
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer one request."""
         if scope["type"] != "http":
             await self._app(scope, receive, send)
             return
-        found = self._key(scope)
-        key = await found if inspect.isawaitable(found) else found
+        key = await _result_of(self._key(scope))
         if key is None:
             await self._app(scope, receive, send)
             return
         tokens = self._tokens(scope) if callable(self._tokens) else self._tokens
-        decision, slot = await self._decide(fit_name(key, self._forget_idle), tokens)
+        session = await _result_of(self._session(scope)) if self._session else None
+        admission = Admission(self._bucket, fit_name(key, self._forget_idle), tokens, session)
+        decision = await self._decide(admission)
         scope.setdefault("state", {})["openclaw_decision"] = decision
         if self._headers:
             send = _with_headers(send, rate_limit_headers(decision))
-        if slot is not None:
-            await self._serve(slot, scope, receive, send)
-            return
         if decision.allowed:
-            await self._app(scope, receive, send)
+            await self._serve(admission, scope, receive, send)
             return
         headers, body = denial(decision)
         await send({"type": "http.response.start", "status": 429, "headers": _encoded(headers)})
         await send({"type": "http.response.body", "body": body})
 
-    async def _decide(self, agent: str, tokens: int) -> tuple[Decision, Slot | None]:
+    async def _decide(self, admission: Admission) -> Decision:
         if self._reserve:
-            return await self._admit(agent, tokens)
+            return await self._admit(admission)
+        arguments = admission.agent, admission.tokens
         if isinstance(self._bucket, TokenBucket):
-            return await asyncio.to_thread(self._bucket.try_consume, agent, tokens), None
-        return await self._bucket.try_consume(agent, tokens), None
+            return await asyncio.to_thread(self._bucket.try_consume, *arguments, session=admission.session)
+        return await self._bucket.try_consume(*arguments, session=admission.session)
 
-    async def _admit(self, agent: str, tokens: int) -> tuple[Decision, Slot | None]:
+    async def _admit(self, admission: Admission) -> Decision:
         """The node may grant a slot after the request was cancelled, and nobody else would free it."""
-        task = asyncio.ensure_future(self._run(admit(self._bucket, agent, tokens)))
+        task = asyncio.ensure_future(self._run(admission.reserve()))
         try:
             return await asyncio.shield(task)
         except asyncio.CancelledError:
-            task.add_done_callback(_abandon_result)
+            task.add_done_callback(lambda _: admission.abandon())
             raise
 
     async def _run(self, flow: Flow[T]) -> T:
@@ -109,8 +111,11 @@ class RateLimitMiddleware:
             return await asyncio.to_thread(self._bucket._run, flow)
         return await self._bucket._run(flow)
 
-    async def _serve(self, slot: Slot, scope: Scope, receive: Receive, send: Send) -> None:
+    async def _serve(self, admission: Admission, scope: Scope, receive: Receive, send: Send) -> None:
         """The slot is free before the response ends, because the caller may send its next request at once."""
+        if admission.is_plain:
+            await self._app(scope, receive, send)
+            return
         body = BodyLength()
 
         async def finishing(message: MutableMapping[str, Any]) -> None:
@@ -120,20 +125,18 @@ class RateLimitMiddleware:
                 body.begin(scope["method"], message["status"], headers)
             is_last = message["type"] != "http.response.start" and not message.get("more_body")
             if body.ends_with(message.get("body", b"")) or is_last:
-                await self._run(finish(slot))
+                await self._run(admission.finish())
             await send(message)
 
         try:
-            with slot.active():
-                await self._app(scope, receive, finishing)
+            with admission.active():
+                await self._app(scope, receive, finishing if admission.slot else send)
         finally:
-            abandon(slot)
+            admission.abandon()
 
 
-def _abandon_result(task: asyncio.Future[tuple[Decision, Slot | None]]) -> None:
-    has_result = not task.cancelled() and task.exception() is None
-    if has_result and (slot := task.result()[1]):
-        abandon(slot)
+async def _result_of(found: str | Awaitable[str | None] | None) -> str | None:
+    return await found if inspect.isawaitable(found) else found
 
 
 def _encoded(headers: list[tuple[str, str]]) -> list[tuple[bytes, bytes]]:

@@ -8,12 +8,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
-from ._admission import abandon, admit, finish
+from ._admission import Admission
 from ._http import BodyLength, denial, rate_limit_headers
 from ._names import fit_name
 
 if TYPE_CHECKING:
-    from .._slots import Slot
     from .._sync.bucket import TokenBucket
 
 __all__ = ["WSGIRateLimitMiddleware"]
@@ -36,6 +35,7 @@ class WSGIRateLimitMiddleware:
         forget_idle: put `forget-idle:` before each key, so that the nodes forget an idle key whose bucket is full.
         reserve: take a slot of concurrency until the response ends. A reservation or metered call
             for the same agent replaces the request's slot and tokens, and counts as no further request.
+        session: returns the session of an environment, such as its user, for limits with `scope: session`.
     """
 
     def __init__(
@@ -48,11 +48,13 @@ class WSGIRateLimitMiddleware:
         headers: bool = False,
         forget_idle: bool = False,
         reserve: bool = False,
+        session: Callable[[Environ], str | None] | None = None,
     ) -> None:
         self._app, self._bucket, self._key, self._tokens = app, bucket, key, tokens
         self._headers = headers
         self._forget_idle = forget_idle
         self._reserve = reserve
+        self._session = session
 
     def __call__(self, environ: Environ, start_response: Callable[..., Any]) -> Iterable[bytes]:
         """Answer one request."""
@@ -61,16 +63,16 @@ class WSGIRateLimitMiddleware:
             return self._app(environ, start_response)
         tokens = self._tokens(environ) if callable(self._tokens) else self._tokens
         agent = fit_name(key, self._forget_idle)
-        slot = None
+        admission = Admission(self._bucket, agent, tokens, self._session(environ) if self._session else None)
         if self._reserve:
-            decision, slot = self._bucket._run(admit(self._bucket, agent, tokens))
+            decision = self._bucket._run(admission.reserve())
         else:
-            decision = self._bucket.try_consume(agent, tokens)
+            decision = self._bucket.try_consume(agent, tokens, session=admission.session)
         environ["openclaw.decision"] = decision
         if self._headers:
             start_response = _with_headers(start_response, rate_limit_headers(decision))
-        if slot is not None:
-            return _ReservedResponse(self._bucket, slot, self._app, environ, start_response)
+        if decision.allowed and not admission.is_plain:
+            return _AdmittedResponse(self._bucket, admission, self._app, environ, start_response)
         if decision.allowed:
             return self._app(environ, start_response)
         headers, body = denial(decision)
@@ -78,14 +80,14 @@ class WSGIRateLimitMiddleware:
         return [body]
 
 
-class _ReservedResponse:
+class _AdmittedResponse:
     """Frees the slot before the response ends, because the caller may send its next request at once."""
 
     def __init__(
-        self, bucket: TokenBucket, slot: Slot, app: App, environ: Environ, start_response: Callable[..., Any]
+        self, bucket: TokenBucket, admission: Admission, app: App, environ: Environ, start_response: Callable[..., Any]
     ) -> None:
         self._bucket = bucket
-        self._slot = slot
+        self._admission = admission
         self._length = BodyLength()
 
         def starting(status: str, headers: list[tuple[str, str]], *exc_info: Any, **options: Any) -> Any:
@@ -93,27 +95,27 @@ class _ReservedResponse:
             return start_response(status, headers, *exc_info, **options)
 
         try:
-            with slot.active():
+            with admission.active():
                 self._body = app(environ, starting)
                 self._chunks = iter(self._body)
         except BaseException:
-            abandon(slot)
+            admission.abandon()
             raise
 
     def __iter__(self) -> Iterator[bytes]:
         return self
 
     def __next__(self) -> bytes:
-        with self._slot.active():
+        with self._admission.active():
             chunk = next(self._chunks, None)
         if chunk is None or self._length.ends_with(chunk):
-            self._bucket._run(finish(self._slot))
+            self._bucket._run(self._admission.finish())
         if chunk is None:
             raise StopIteration
         return chunk
 
     def close(self) -> None:
-        abandon(self._slot)
+        self._admission.abandon()
         if close := getattr(self._body, "close", None):
             close()
 
