@@ -80,7 +80,8 @@ func (b *Holds) holdGroups(tenant, agent string) (groups []string) {
 			groups = append(groups, hold.Owner(tenant, rule.Group))
 		}
 	}
-	return groups
+	slices.Sort(groups)
+	return slices.Compact(groups) // two limits of one policy count the same holds
 }
 
 // hasPlaces reports whether an agent has a strict limit of concurrency under the present policies.
