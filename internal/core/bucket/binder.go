@@ -113,7 +113,7 @@ func (bn *binder) bindRights(c *cell, now crdt.Instant) {
 			bn.strictOf(c, now)
 		}
 	case s != nil:
-		s.Pause(c.spent())
+		s.Pause(c.terms())
 	}
 }
 

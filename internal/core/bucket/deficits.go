@@ -134,6 +134,10 @@ func (t *Table) SpendHoldRights(now crdt.Instant, key string, diff, since int64)
 	return t.editor.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
 		t.editor.bindIfDueLocked(sh, c, now)
 		isWithheld := t.WithholdsRests() && since <= t.strict.withheld.Load()
+		if s := c.strict(); s != nil && s.Dormant() && !isWithheld {
+			s.GiveBack(now.Mono, -diff)
+			return true
+		}
 		if c.policy.Strict && (!isWithheld || t.binder.strictOf(c, now).Kind() != escrow.Periodic) {
 			t.adjustRights(now, c, -c.returnable(now, since, -diff))
 		}

@@ -11,6 +11,7 @@ type budgetRights struct {
 
 	paused   bool  // the budget is not strict at present
 	pausedAt int64 // consumed until then
+	dormant  bool  // no limit has counted here since, so all open holds have spent rights
 
 	carryFlush uint64 // the flush that has the last move of rights from the period before
 }
@@ -20,15 +21,18 @@ func OpenPaused(key string, t Terms) *Account {
 	s := empty(key, t.Policy)
 	s.kind = Periodic
 	s.before = t.Spent
-	s.Pause(t.Spent)
+	s.paused = true
+	s.pausedAt = t.Spent
 	return s
 }
 
 // Pause notes the consumption at which a budget has ceased to be strict.
-func (s *Account) Pause(spent int64) {
+func (s *Account) Pause(t Terms) {
+	hasLimit := t.Policy.Rule != nil
+	s.dormant = s.kind == Periodic && !hasLimit && (s.dormant || !s.paused)
 	if s.kind == Periodic && !s.paused {
 		s.paused = true
-		s.pausedAt = spent
+		s.pausedAt = t.Spent
 	}
 }
 

@@ -57,9 +57,14 @@ func (s *Account) reduction(seats rights.Seats, amount int64) (least, most int64
 	return least, most
 }
 
+// Dormant reports whether the budget has had no limit since it was strict. The rest of a hold then
+// returns to the rights, as it would have before.
+func (s *Account) Dormant() bool { return s.dormant }
+
 // resume takes from the rights what was consumed while the budget was not strict.
 func (s *Account) resume(t Terms) {
 	s.paused = false
+	s.dormant = false
 	size, left := t.budgetSize(), s.Left(0)
 	switch {
 	case t.Policy.Rule.Budget.Rolls():

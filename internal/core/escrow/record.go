@@ -26,6 +26,7 @@ const (
 	strictUpAge    = usedMark - 10
 	strictDivision = usedMark - 11
 	strictUnit     = usedMark - 12 // of a budget of money, which may lose its policy
+	strictDormant  = usedMark - 13
 )
 
 func isStrictMark(m storage.Mark) bool { return m.Node == strictMark }
@@ -67,6 +68,9 @@ func (s *Account) Write(k *storage.Checkpoint, self crdt.NodeID, mono int64) {
 		if s.paused {
 			mark(strictPaused, s.pausedAt)
 		}
+		if s.dormant {
+			mark(strictDormant, 1)
+		}
 		if s.stock.Carried != 0 {
 			mark(strictCarried, s.stock.Carried)
 		}
@@ -103,6 +107,8 @@ func (s *Account) readStock(marks []storage.Mark) (stored rights.Uptime) {
 			s.before = value
 		case number == strictPaused:
 			s.paused, s.pausedAt = true, value
+		case number == strictDormant:
+			s.dormant = true
 		case number == strictCarried:
 			s.stock.Carried = value
 		case number == strictRoster:

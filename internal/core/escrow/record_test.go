@@ -17,6 +17,10 @@ func TestStrictRecordFormat(t *testing.T) {
 	if budget.kind != Periodic || budget.budgetRights != (budgetRights{before: 2, paused: true, pausedAt: 3}) || budget.stock.Carried != 4 || budget.Left(0) != 23 {
 		t.Errorf("a budget is read as %+v", budget)
 	}
+	budget.readStock([]storage.Mark{{Node: last - 12, Mark: 1}, {Node: last - 13, Mark: 1}})
+	if budget.unit != 1 || !budget.dormant {
+		t.Errorf("a dormant budget of money is read as %+v", budget)
+	}
 	places.readStock([]storage.Mark{{Node: last - 8, Mark: 7}})
 	if places.kind != Concurrent || places.roster != 7 {
 		t.Errorf("a limit of concurrency is read as %+v", places)
