@@ -147,10 +147,10 @@ func (b *Budget) newPeriod(wallMS int64) *Period {
 
 // periodBefore returns the start of the period before an instant, and whether it may carry anything over.
 func (b *Budget) periodBefore(wallMS int64) (start int64, carries bool) {
-	start, end := b.bounds(wallMS - 1)
+	start, _ = b.bounds(wallMS - 1)
 	// The sums of an earlier window have other keys. Under the keys of this one they would look unused.
 	hasKnownKey := b.past.at(start) != nil || start >= max(b.continued.Start, 0)
-	return start, hasKnownKey && end > b.since && b.UnitAt(start) == b.Unit()
+	return start, hasKnownKey && wallMS > b.since && b.UnitAt(start) == b.Unit()
 }
 
 // bounds returns the start and the end of the period of an instant. A continued sum shortens the periods next to it.

@@ -117,7 +117,8 @@ func TestAnOwnMonthAndAmountOutlastEditsOfThePlan(t *testing.T) {
 	sell(t, tokenBudget("a", 100, "month"), tokenBudget("b", 500, "month"), func(u seller) {
 		u.use(90)
 		u.after(14, "10")
-		u.move(`{"policy":"pro","month_start":15,"limits":{"b":700}}`, "610")
+		u.move(`{"policy":"pro","month_start":15,"limits":{"b":700}}`, "700") // The billing day begins a full month.
+		u.use(90)
 		u.after(30, "610")
 		u.after(1, "700") // 15 February
 		u.use(200)

@@ -88,7 +88,7 @@ func (s *shop) agree(rounds int) {
 
 func (s *shop) wait(d time.Duration) {
 	s.Now += d.Milliseconds()
-	s.agree(3)
+	s.agree(2)
 }
 
 // restartAll stops each node as SIGTERM does, and starts it again.
@@ -107,10 +107,10 @@ func (s *shop) restartAll() {
 			s.PullAll(peer)
 		}
 		s.Crash(m)
-		s.agree(4)
+		s.agree(3)
 		s.start(m)
 		m.Buckets.Requests.Enable()
-		s.agree(10)
+		s.agree(8)
 	}
 	s.Seen["rolling restart"]++
 }

@@ -22,7 +22,7 @@ import (
 // other, the plan's pattern matches, and the plan itself has the customer's own terms.
 func TestNoScheduleTellsAnAssignmentFromAPattern(t *testing.T) {
 	isDrawn := make(map[string]bool)
-	isComplete := eachSeed(t, 4, func(seed uint64, story io.Writer) {
+	isComplete := eachSeed(t, 5, func(seed uint64, story io.Writer) {
 		w := &twins{
 			dice:     &dice{rig.World{Rand: rand.New(rand.NewPCG(seed, 0x7715))}},
 			assigned: openShop(seed, Seen{}, story), matched: openShop(seed, Seen{}, nil), isDrawn: isDrawn,

@@ -20,7 +20,7 @@ import (
 // plain ledger says, and the bills of its periods have each call once.
 func TestNoScheduleDeniesWhatACustomerHasPaidFor(t *testing.T) {
 	seen := Seen{}
-	isComplete := eachSeed(t, 10, func(seed uint64, story io.Writer) {
+	isComplete := eachSeed(t, 25, func(seed uint64, story io.Writer) {
 		y := &year{shop: openShop(seed, seen, story), plans: make(map[string]offer)}
 		y.run()
 	})
@@ -58,6 +58,8 @@ type year struct {
 	*shop
 	zone  *time.Location
 	plans map[string]offer
+	// mixesModes is set if a budget may be strict under only some plans.
+	mixesModes bool
 
 	billingDay     int
 	months         []*month
@@ -70,18 +72,21 @@ func (y *year) run() {
 	y.zone, err = time.LoadLocation(pick(y.world, "UTC", "Asia/Tokyo", "America/Denver"))
 	y.Must(err)
 	y.wait(time.Duration(y.Rand.IntN(60)) * day)
+	y.mixesModes = y.OneIn(4)
 	y.putPlans()
 	now := y.now().In(y.zone)
 	start := time.Date(now.Year(), now.Month(), 1, 0, 0, 0, 0, y.zone)
 	y.months = []*month{{offer: y.plans[freePlan], start: start, end: y.renewalAfter(start)}}
 	y.welcome = y.plans[freePlan].welcome
+	y.Must(y.node(0).Statements.SetUsageClosing(context.Background(), tenant, wire.UsageClosing{Days: 3}))
+	y.wait(2 * day) // A period that ends before its plan exists would carry nothing over.
 	for end := now.AddDate(1, 0, 0); y.now().Before(end); {
 		// Each step begins early in an hour, so that no period ends during it.
 		hours := time.Duration(1+y.Rand.IntN(pick(y.world, 2, 48, 600))) * time.Hour
 		y.wait(y.now().Truncate(time.Hour).Add(hours + time.Minute).Sub(y.now()))
 		y.renew()
 		pick(y.world, y.changePlan, y.changePlan, y.chat, y.chat, y.draw, y.buy, y.reportLate)()
-		if y.OneIn(25) {
+		if y.OneIn(30) {
 			y.restartAll()
 		}
 		y.checkBudgets()
@@ -94,6 +99,9 @@ func (y *year) putPlans() {
 	monthMode, creditMode := pick(w, "", ratelimit.ModeStrict), pick(w, "", ratelimit.ModeStrict)
 	for i, name := range []string{freePlan, "pro", "max"} {
 		o := offer{name: name, allowance: []int64{100, 1000, 10_000}[i], hasCredit: !y.OneIn(3)}
+		if y.mixesModes {
+			monthMode, creditMode = pick(w, "", ratelimit.ModeStrict), pick(w, "", ratelimit.ModeStrict)
+		}
 		o.rollover = o.allowance * pick[int64](w, 0, 0, 1, 2, 6) / 2
 		p := ratelimit.Policy{Name: name, Limits: []ratelimit.LimitSpec{{
 			Name: pick(w, "monthly", name), Capacity: ratelimit.WholeQuantity(o.allowance), Models: []string{"chat"},
@@ -195,9 +203,9 @@ func (y *year) buy() {
 	}
 }
 
-// reportLate bills a call of some hours ago, which may belong to the period before.
+// reportLate bills a call of more than a day ago, which may belong to the period before.
 func (y *year) reportLate() {
-	at := y.now().Add(-3 * time.Hour)
+	at := y.now().Add(-30 * time.Hour)
 	for _, m := range y.months[1:] {
 		if !at.Before(m.start) && at.Before(m.end) {
 			y.Seen["late usage"]++
@@ -210,8 +218,12 @@ func (y *year) reportLate() {
 
 // spend uses a part of a balance, or all of it.
 func (y *year) spend(model, balance string, left int64) (spent int64) {
-	if left > 0 {
-		spent = pick(y.world, left, 1+y.Rand.Int64N(left), 1+left/10)
+	usable := left
+	if y.mixesModes { // Each node rounds its rights down when a budget becomes strict again.
+		usable--
+	}
+	if usable > 0 {
+		spent = pick(y.world, usable, 1+y.Rand.Int64N(usable), 1+usable/10)
 		if !y.isServed(model, spent, 6) {
 			y.fail("paid", "at %v, the customer is denied %d of its %s of %d", y.now(), spent, balance, left)
 		}

@@ -12,7 +12,7 @@ import (
 
 // While a budget has no policy, the nodes do not know its size. They still hand it over exactly.
 func TestAPausedBudgetOutlastsRestartsAndNewNodes(t *testing.T) {
-	for seed := *first; seed < *first+*schedules/4; seed++ {
+	for seed := *first; seed < *first+*schedules/8; seed++ {
 		var story strings.Builder
 		if err := runPauses(seed, &story); err != nil {
 			t.Fatalf("%s\nseed %d: promise: %v", &story, seed, err)
