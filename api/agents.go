@@ -59,6 +59,7 @@ func (a agents) routes(k OnceKeeper) []route {
 		{http.MethodDelete, "/v1/agents/{agent}", needs(access.Manage).scoped(agentInPath), synced, a.delete},
 		{http.MethodGet, "/v1/budgets", needs(access.Read).scoped(byHandler).atGateway(), synced, a.listBudgets},
 		{http.MethodPost, "/v1/budgets/top-ups", needs(access.Manage).scoped(byHandler), synced, a.topUp},
+		{http.MethodPost, "/v1/budgets/redivide", needs(access.Operate), forwarded, a.redivide},
 	}
 }
 

@@ -94,6 +94,13 @@ func appendLimit(b []byte, s *ratelimit.LimitState) []byte {
 	if r.Strict {
 		b = append(b, `,"mode":"`+ratelimit.ModeStrict+`"`...)
 	}
+	if r.CountsModelCalls() {
+		b = append(b, `,"models":[`...)
+		for _, pattern := range r.Models {
+			b = append(appendString(b, pattern), ',')
+		}
+		b[len(b)-1] = ']'
+	}
 	if r.Shadow {
 		b = append(b, `,"shadow":true`...)
 	}
@@ -115,6 +122,9 @@ func appendLimit(b []byte, s *ratelimit.LimitState) []byte {
 	} else if len(s.Elsewhere) > 0 {
 		b = append(b, `,"reason":"`+wire.ReasonRightsElsewhere+`","elsewhere":`...)
 		b = appendJSON(b, holders(r, s.Elsewhere))
+	}
+	if s.Locked {
+		b = appendString(append(b, `,"remedy":`...), wire.LockedRemedy)
 	}
 	return append(b, '}')
 }
@@ -141,8 +151,8 @@ func appendDenial(b []byte, status int, q *ratelimit.Request, d *Decision) []byt
 func appendQuotaProblem(b []byte, status int, q *ratelimit.Request, d *Decision) []byte {
 	b = append(b, `{"type":"`+wire.ProblemQuotaExceeded+`","title":"Quota exceeded","status":`...)
 	b = strconv.AppendInt(b, int64(status), 10)
-	if d.Reason != "" {
-		b = appendString(append(b, `,"detail":`...), stoppedDetail(d))
+	if detail := specialDetail(d); detail != "" {
+		b = appendString(append(b, `,"detail":`...), detail)
 		b = appendString(append(b, `,"violated-policies":[`...), policyName(d))
 		return append(b, ']')
 	}
@@ -171,6 +181,22 @@ func appendQuotaProblem(b []byte, status int, q *ratelimit.Request, d *Decision)
 	b = append(b, ` left","violated-policies":[`...)
 	b = appendString(b, policyName(d))
 	return append(b, ']')
+}
+
+// specialDetail describes a denial that the remainder of a limit does not explain, or returns "".
+func specialDetail(d *Decision) string {
+	switch {
+	case d.Reason != "":
+		return stoppedDetail(d)
+	case d.Pool != "":
+		return "the pool " + d.Pool + " has no room for the call"
+	}
+	for i := range d.Limits {
+		if l := &d.Limits[i]; l.Locked && l.Rule == d.Binding {
+			return d.Unit.Share(d.Remaining, d.Capacity, d.Currency) + " left, but " + wire.LockedRemedy
+		}
+	}
+	return ""
 }
 
 // appendBatch appends a wire.BatchResponse, or with a status other than 200 a wire.BatchDenial.
@@ -227,6 +253,12 @@ func LimitStates(states []ratelimit.LimitState) []wire.LimitState {
 		})
 		if r.Strict {
 			out[i].Mode = ratelimit.ModeStrict
+		}
+		if r.CountsModelCalls() {
+			out[i].Models = r.Models
+		}
+		if s.Locked {
+			out[i].Remedy = wire.LockedRemedy
 		}
 		if s.NoRights {
 			out[i].Reason = wire.ReasonNoRights

@@ -19,6 +19,8 @@ type Assignments interface {
 	Assignment(ctx context.Context, tenant, agent string) (wire.Assignment, error)
 	// ListAssignments returns the assignments by agent. A policy other than "" selects its own.
 	ListAssignments(ctx context.Context, p Page, policy string) (list []wire.Assignment, more bool, err error)
+	// CountAssigned returns the policies that are assigned to agents, by name.
+	CountAssigned(tenant string) []wire.AssignedCount
 	// Assign replaces the assignments of different agents, all or none. An empty policy ends one.
 	// Errors: a *ItemError of ErrInvalid or ErrConflict, ErrConflict, ErrUnavailable.
 	Assign(ctx context.Context, c ChangeCall, list []wire.Assignment) ([]wire.Assigned, error)
@@ -208,8 +210,12 @@ func (a assignments) list(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	list, more, err := a.ListAssignments(r.Context(), which, r.URL.Query().Get("policy"))
+	policy := r.URL.Query().Get("policy")
+	list, more, err := a.ListAssignments(r.Context(), which, policy)
 	out := wire.AssignmentList{Assignments: orEmpty(list)}
+	if policy == "" && which.Prefix == "" && which.After == "" {
+		out.Counts = a.CountAssigned(which.Tenant)
+	}
 	if more {
 		out.Next = list[len(list)-1].Agent
 	}

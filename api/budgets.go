@@ -17,6 +17,8 @@ type Budgets interface {
 	// TopUp adds an amount to a budget once for each ID in a space, and returns when that is on disk. Errors: ErrInvalid, ErrNotFound,
 	// ErrConflict, ErrUnprocessable (the ID belongs to another top-up).
 	TopUp(ctx context.Context, tenant, space string, in wire.TopUpRequest) (wire.TopUp, error)
+	// Redivide divides the rest of the strict budgets of all tenants again. Errors: ErrConflict.
+	Redivide(ctx context.Context) (wire.Redivided, error)
 }
 
 // BudgetQuery selects budgets. Empty filters select all.
@@ -123,4 +125,17 @@ func describeTopUp(done *wire.TopUp) string {
 		return fmt.Sprintf("topped up %s: balance from %s to %s", b.Owner, b.TextWithout(b.Left, done.Amount), b.Text(b.Left))
 	}
 	return fmt.Sprintf("topped up %s: limit from %s to %s, for this %s only", b.Owner, b.TextWithout(b.Limit, done.Amount), b.Text(b.Limit), b.Period)
+}
+
+// redivide answers POST /v1/budgets/redivide.
+func (a agents) redivide(w http.ResponseWriter, r *http.Request) error {
+	in, err := readRequest[wire.RedivideRequest](w, r, maxJSONBody)
+	if err != nil {
+		return err
+	}
+	if !in.AcceptRisk {
+		return Invalid("accept_risk", "must be true: what a lost node has admitted without telling a peer can be spent again")
+	}
+	done, err := a.Redivide(r.Context())
+	return respond(w, http.StatusOK, done, err)
 }

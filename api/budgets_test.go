@@ -33,9 +33,13 @@ func TestBudgets(t *testing.T) {
 		{"GET /v1/budgets?sort=size", "", nil, 400, bad + `"sort must be name or nearest",…`},
 		{"GET /v1/budgets?unit=euros", "", nil, 400, bad + `"unit must be…`},
 		{topUps, `{"id":"a","owner":"research","amount":"50"}`, nil, 201, `{"id":"a","amount":"50",…`},
+		{"POST /v1/budgets/redivide", `{"accept_risk":true}`, nil, 200, `{"pending":false}`},
+		{"POST /v1/budgets/redivide", `{}`, nil, 400, bad + `"accept_risk must be true…`},
 		{topUps, `{"id":"again","owner":"research","amount":50}`, nil, 200, `{"id":"again",…`},
 		{topUps, `{"owner":"research","amount":"50"}`, nil, 400, bad + `"id is missing…`},
 		{topUps, `{"id":"a","amount":"50"}`, nil, 400, bad + `"owner …`},
 		{topUps, `{"id":"a","owner":"research","scope":"session","amount":"50"}`, nil, 400, bad + `"scope must be agent or group",…`},
 	})
 }
+
+func (*double) Redivide(context.Context) (wire.Redivided, error) { return wire.Redivided{}, nil }

@@ -191,6 +191,7 @@ func TestContractSchemas(t *testing.T) {
 		"HoldEstimate": wire.HoldEstimate{}, "Hold": wire.Hold{}, "HoldList": wire.HoldList{}, "SettleRequest": wire.SettleRequest{},
 		"ModelCall": wire.ModelCall{}, "HeldCall": wire.HeldCall{}, "HoldUsage": wire.HoldUsage{}, "SettleResponse": wire.SettleResponse{},
 		"Agent": wire.Agent{}, "Origin": wire.Origin{}, "Bucket": wire.Bucket{}, "Refill": wire.Refill{},
+		"RedivideRequest": wire.RedivideRequest{}, "Redivided": wire.Redivided{}, "AssignedCount": wire.AssignedCount{},
 		"Explanation": wire.Explanation{}, "PolicyMatch": wire.PolicyMatch{}, "LastDenial": wire.LastDenial{},
 		"Budget": wire.Budget{}, "BudgetList": wire.BudgetList{}, "TopUpRequest": wire.TopUpRequest{}, "TopUp": wire.TopUp{},
 		"Team":       wire.Team{},

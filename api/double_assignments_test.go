@@ -40,3 +40,5 @@ func (d *double) Assign(_ context.Context, _ api.ChangeCall, list []wire.Assignm
 	}
 	return results, err
 }
+
+func (*double) CountAssigned(string) []wire.AssignedCount { return nil }

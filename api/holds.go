@@ -204,6 +204,10 @@ func readHoldRequest(q *hold.Request, body *wire.HoldRequest) (err error) {
 	if err := readHoldAmounts(q, body.Amounts); err != nil {
 		return err
 	}
+	if body.ModelRequests < 0 || body.ModelRequests > wire.MaxRequests {
+		return Invalid("model_requests", "must be between 0 and %d", wire.MaxRequests)
+	}
+	q.ModelCalls = body.ModelRequests * ratelimit.Token
 	if body.Sidecar {
 		q.Marks = hold.ByStandalone
 	}

@@ -127,6 +127,8 @@ func scanHold(body []byte, out *wire.HoldRequest) bool {
 			return out.Call == nil && s.modelCall(&out.Call)
 		case "sidecar":
 			return s.flag(&out.Sidecar)
+		case "model_requests":
+			return s.positive(&out.ModelRequests)
 		case "lease":
 			return s.flag(&out.Lease)
 		case "session":

@@ -668,6 +668,34 @@ paths:
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/budgets/redivide:
+    post:
+      operationId: redivideBudgets
+      tags: [cluster]
+      summary: Divide the rest of all tenants' strict budgets among the nodes again.
+      description: This frees a balance to which no node has the rights. All members must run.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/RedivideRequest" }
+            examples:
+              accepted: { value: { accept_risk: true } }
+      responses:
+        "200":
+          description: The node has asked for a new division.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Redivided" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /v1/teams:
     get:
       operationId: listTeams
@@ -1426,6 +1454,8 @@ paths:
           in: query
           description: Last day, included; at most 400 days from the first. Today when absent.
           schema: { $ref: "#/components/schemas/Day" }
+        - $ref: "#/components/parameters/period_start"
+        - $ref: "#/components/parameters/period_end"
         - name: group_by
           in: query
           description: "One dimension, or two with a comma, as in `team,provider`. With `agent`, `limit` counts agents."
@@ -1532,6 +1562,8 @@ paths:
           in: query
           description: Last day, included; at most 400 days from the first. Today when absent.
           schema: { $ref: "#/components/schemas/Day" }
+        - $ref: "#/components/parameters/period_start"
+        - $ref: "#/components/parameters/period_end"
         - $ref: "#/components/parameters/of_team"
         - $ref: "#/components/parameters/of_provider"
         - name: zone
@@ -1730,6 +1762,8 @@ paths:
           in: query
           description: Last day, included; at most 400 days from the first. Today when absent.
           schema: { $ref: "#/components/schemas/Day" }
+        - $ref: "#/components/parameters/period_start"
+        - $ref: "#/components/parameters/period_end"
         - name: group_by
           in: query
           description: One dimension, or two with a comma. The default is an item for each model and day.
@@ -3116,6 +3150,16 @@ components:
       in: query
       description: Returns the effects and the errors of the change, and changes nothing.
       schema: { type: boolean }
+    period_start:
+      name: period_start
+      in: query
+      description: The start of a budget's period. With `period_end`, it replaces `from` and `to`. It must be midnight in `zone`.
+      schema: { type: string, format: date-time }
+    period_end:
+      name: period_end
+      in: query
+      description: The end of that period, which is excluded. It must be midnight in `zone`.
+      schema: { type: string, format: date-time }
     of_team:
       name: team
       in: query
@@ -4079,9 +4123,7 @@ components:
         window: { $ref: "#/components/schemas/Window" }
         rollover:
           allOf: [{ $ref: "#/components/schemas/LimitAmount" }]
-          description: |
-            The largest unused amount that a budget carries over into the next period. The unused amounts of the last three periods
-            add up, to at most this amount. The field requires a `window`.
+          description: As `rollover` of a policy, for this limit only.
         since:
           type: string
           format: date-time
@@ -4092,16 +4134,11 @@ components:
           type: array
           maxItems: 4
           items: { type: number, exclusiveMinimum: 0, maximum: 1 }
-          description: |
-            The fractions of the limit at which the node warns, in ascending order, such as 0.8. A warning appears in the field
-            `warned` of responses. Once per period, it also appears as a key under `clawd/warnings/` on the change stream.
+          description: As `warn_at` of a policy, for this limit only.
         on_exhaustion:
           type: string
           enum: ["", deny, throttle, allow_and_flag]
-          description: |
-            What happens to calls once the limit is exhausted. With `deny`, the default, the node denies them. With `throttle`,
-            calls still pass at the rate `throttle_rate`, and count as debt. With `allow_and_flag`, all calls pass and count as
-            debt, and the response has the field `flagged`.
+          description: As `on_exhaustion` of a policy, for this limit only.
         throttle_rate:
           allOf: [{ $ref: "#/components/schemas/LimitAmount" }]
           description: |
@@ -4115,12 +4152,7 @@ components:
           type: string
           enum: [eventual, strict]
           default: eventual
-          description: |
-            With `strict`, the nodes divide the limit among themselves, so that together they admit no more than the limit, even
-            during a partition or after a crash. A node admits a call only from its own part, called its rights. If the remaining
-            rights are on nodes that it cannot reach, it denies the call with the reason `rights_elsewhere`. If you set this field
-            on a policy, it applies to all limits of the policy. You cannot combine `strict` with `shadow`, `on_exhaustion`, pools,
-            adaptive rates or `allow_inline`.
+          description: As `mode` of a policy, for this limit only.
     Window:
       type: object
       additionalProperties: false
@@ -4191,6 +4223,7 @@ components:
           description: |
             Why a strict limit denied the call although it may not be exhausted. `rights_elsewhere`: other nodes have the rights.
             `no_rights`: this node may not use the limit, because its data directory was copied or restored, or the members are changing.
+        remedy: { type: string, description: "What to do if a strict budget has enough left, but no node has the rights to it." }
         elsewhere:
           type: array
           description: The nodes that may have the rights that the call lacks.
@@ -4822,6 +4855,12 @@ components:
         input_tokens: { type: integer, format: int64, minimum: 0, maximum: 9007199254, description: "Known before the call; held whole." }
         max_tokens: { type: integer, format: int64, minimum: 1, maximum: 9007199254, description: "What the answer can have at most." }
         ttl_seconds: { type: integer, format: int64, minimum: 1, maximum: 86400, default: 300 }
+        model_requests:
+          type: integer
+          format: int64
+          minimum: 0
+          maximum: 1000000
+          description: The least that the hold counts in limits of requests that have `models`, even if `amounts.requests` is 0.
         lease: { type: boolean, description: "The caller renews the hold if the response has `lease_seconds`." }
         on_expiry:
           type: string
@@ -5439,6 +5478,17 @@ components:
           type: array
           items: { $ref: "#/components/schemas/Budget" }
         next: { $ref: "#/components/schemas/Next" }
+    RedivideRequest:
+      type: object
+      additionalProperties: false
+      required: [accept_risk]
+      properties:
+        accept_risk: { type: boolean, enum: [true], description: "What a lost node has admitted without telling a peer can be spent again." }
+    Redivided:
+      type: object
+      required: [pending]
+      properties:
+        pending: { type: boolean, description: "The members have not agreed on the new division yet." }
     TopUpRequest:
       type: object
       additionalProperties: false
@@ -5518,6 +5568,16 @@ components:
       properties:
         assignments: { type: array, items: { $ref: "#/components/schemas/Assignment" } }
         next: { type: string }
+        counts:
+          type: array
+          description: Each assigned policy of the tenant. Only the first page of a list without filters has this field.
+          items: { $ref: "#/components/schemas/AssignedCount" }
+    AssignedCount:
+      type: object
+      required: [policy, agents]
+      properties:
+        policy: { type: string }
+        agents: { type: integer, minimum: 1 }
     AssignedList:
       type: object
       required: [results]
@@ -5603,7 +5663,8 @@ components:
         age_ms: { type: integer, format: int64, minimum: 0 }
         tokens: { type: integer, format: int64, minimum: 0, description: "Asked for." }
         remaining: { type: integer, format: int64, minimum: 0, description: "That were left." }
-        policy: { type: string, description: "That denied; empty for an inline one." }
+        policy: { type: string, description: "The limit that denied, such as `pro/monthly`." }
+        pool: { type: string, description: "The pool that had no room, if the limits allowed the call." }
         retry_after_ms: { type: integer, format: int64, minimum: 0, description: "The wait that the denied caller received." }
         count: { type: integer, format: int64, minimum: 1, description: "Denials since this node remembers the agent." }
         cause:

@@ -119,7 +119,7 @@ var ErrManyAgents = errors.New("the tenant has too many agents for a quick summa
 
 // summary answers GET /v1/usage/summary.
 func (u usage) summary(w http.ResponseWriter, r *http.Request) error {
-	q, err := query(r, "from", "to", "zone", "team", "provider", "limit")
+	q, err := query(r, "from", "to", "period_start", "period_end", "zone", "team", "provider", "limit")
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (u usage) summary(w http.ResponseWriter, r *http.Request) error {
 
 // query reads the parameters of a statement. groups are the valid dimensions, the default first.
 func (u usage) query(w http.ResponseWriter, r *http.Request, groups ...string) (ask StatementQuery, err error) {
-	q, err := query(r, "from", "to", "zone", "team", "provider", "group_by", "after", "limit")
+	q, err := query(r, "from", "to", "period_start", "period_end", "zone", "team", "provider", "group_by", "after", "limit")
 	if err != nil {
 		return ask, err
 	}
@@ -191,8 +191,32 @@ func (u usage) period(w http.ResponseWriter, q url.Values) (ask StatementQuery, 
 		}
 		today = time.UnixMilli(rating.DayStart(rating.DayIn(today.UnixMilli(), ask.Zone)))
 	}
-	ask.From, ask.To, err = days(q, today)
+	if q.Has("period_start") || q.Has("period_end") {
+		ask.From, ask.To, err = daysOfPeriod(q, cmp.Or(ask.Zone, time.UTC))
+	} else {
+		ask.From, ask.To, err = days(q, today)
+	}
 	return ask, err
+}
+
+// daysOfPeriod reads the parameters period_start and period_end.
+func daysOfPeriod(q url.Values, zone *time.Location) (from, to time.Time, err error) {
+	if q.Has("from") || q.Has("to") {
+		return from, to, Invalid("period_start", "and period_end replace from and to: use only one pair")
+	}
+	var bounds [2]time.Time
+	for i, name := range []string{"period_start", "period_end"} {
+		if bounds[i], err = literal.Instant(q.Get(name)); err != nil || bounds[i].Year() <= 1970 {
+			return from, to, Invalid(name, "must be a time such as 2026-01-17T00:00:00Z, as a budget reports it")
+		}
+	}
+	if from, to, err = literal.DaysOfPeriod(bounds[0], bounds[1], zone); err != nil {
+		return from, to, Invalid("period_start", "and period_end cannot be billed: %v", err)
+	}
+	if to.Sub(from) >= maxStatementDays*24*time.Hour {
+		return from, to, Invalid("period_end", "must be within %d days of period_start", maxStatementDays)
+	}
+	return from, to, nil
 }
 
 // permittedTeam keeps the statements of a lead within the team.

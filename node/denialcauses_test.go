@@ -2,12 +2,15 @@ package node
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/test/faults"
 	"github.com/openclaw/clawd/test/virtual"
 )
@@ -28,14 +31,37 @@ func lastCause(t *testing.T, n *Node, agent string) string {
 	return x.LastDenial.Cause
 }
 
+func whyOf(t *testing.T, n *Node, agent string) string {
+	t.Helper()
+	_, x := call[wire.Explanation](t, http.MethodGet, n.HTTPAddr(), "/v1/agents/"+agent+"/explain", nil)
+	return strings.Join(x.Why, " ")
+}
+
+// detailOf consumes tokens, and returns the message of a denial.
+func detailOf(t *testing.T, n *Node, agent string, tokens int64) string {
+	t.Helper()
+	_, p := call[wire.Problem](t, http.MethodPost, n.HTTPAddr(), "/v1/agents/"+agent+"/consume", wire.ConsumeRequest{Tokens: &tokens})
+	return p.Detail
+}
+
 func TestDenialsByPoolsHaveTheirCause(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		n := openReady(t, peered(t, "a"))
 		putJSON(t, n, "/v1/pools/rate", `{"capacity_per_second":1}`)
 		putJSON(t, n, "/v1/policies/bot", `{"capacity":1000000,"refill_rate":1,"interval_seconds":1,"pool":"rate"}`)
+		if why := whyOf(t, n, "bot"); strings.Contains(why, "does not exist") {
+			t.Errorf("the explanation of an unused agent misses its pool: %s", why)
+		}
 		eventually(t, "the pool denies", func() bool { return !consume(t, n, "bot", 10) })
 		if cause := lastCause(t, n, "bot"); cause != "pool" {
 			t.Errorf("a pool denies with the cause %q", cause)
+		}
+		putJSON(t, n, "/v1/policies/plan", `{"capacity":1000000,"refill_rate":1,"interval_seconds":1,"pool":"rate","warn_at":[0.5]}`)
+		for _, agent := range []string{"bot", "plan"} {
+			eventually(t, "a denial names the pool", func() bool { return strings.Contains(detailOf(t, n, agent, 10), "the pool rate has no room") })
+			if why := whyOf(t, n, agent); !strings.Contains(why, `the pool "rate" had no room`) {
+				t.Errorf("the explanation of %s lacks the pool: %s", agent, why)
+			}
 		}
 
 		putJSON(t, n, "/v1/pools/gpu", `{"upstream":"q","max_calls":1,"max_queue_delay_ms":1}`)
@@ -71,6 +97,39 @@ func TestADenialForLackOfRightsHasItsCause(t *testing.T) {
 		}
 		if cause := lastCause(t, b, "bot"); cause != "rights" {
 			t.Errorf("the cause is %q", cause)
+		}
+		if detail := detailOf(t, b, "bot", 99); strings.Contains(detail, "redivide") {
+			t.Errorf("the denial recommends a new division during a partition: %s", detail)
+		}
+	})
+}
+
+func TestADenialForLockedCreditNamesTheCommandThatFreesIt(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		nodes := trio(t)
+		a := nodes[0]
+		putJSON(t, a, "/v1/policies/bot", `{"limits":[{"name":"credit","capacity":20,"mode":"strict","prepaid":true}]}`)
+		agree(t, nodes...)
+		eventually(t, "a call passes", func() bool { return consume(t, a, "bot", 5) })
+		// Release 0.8.0 has lost rights like this.
+		applied, _ := a.replica.Buckets.Policies().Table(api.DefaultTenant).Lookup("bot")
+		q := &ratelimit.Request{Tenant: api.DefaultTenant, Agent: "bot"}
+		credit, err := a.replica.Buckets.Uncounted(a.public().Now(), q, applied.Plan.Rules[0])
+		if err := errors.Join(err, a.replica.Buckets.SpendRights(a.public().Now(), credit.Bucket, 15*ratelimit.Token)); err != nil {
+			t.Fatal(err)
+		}
+		const command = "clawd budget redivide --accept-risk"
+		eventually(t, "the denial names the command", func() bool { return strings.Contains(detailOf(t, a, "bot", 15), command) })
+		if why := whyOf(t, a, "bot"); !strings.Contains(why, command) {
+			t.Errorf("the explanation lacks the command: %s", why)
+		}
+		status, done := call[wire.Redivided](t, http.MethodPost, a.HTTPAddr(), "/v1/budgets/redivide", wire.RedivideRequest{AcceptRisk: true})
+		if status != http.StatusOK {
+			t.Fatalf("the new division is answered with %d %+v", status, done)
+		}
+		eventually(t, "the credit is usable", func() bool { return consume(t, a, "bot", 15) })
+		if detail := detailOf(t, a, "bot", 1); detail != "1 tokens asked, 0 of 20 left" {
+			t.Errorf("spent credit denies with %q", detail)
 		}
 	})
 }

@@ -82,6 +82,7 @@ var matrix = map[string]attempt{
 	"GET /v1/assignments":                  {"/v1/assignments", "", readers, wholeTenant},
 	"POST /v1/assignments":                 {"/v1/assignments", `{"assignments":[{"agent":"planned","policy":""}]}`, managers, wholeTenant},
 	"GET /v1/budgets":                      {"/v1/budgets", "", selfReaders, filtered},
+	"POST /v1/budgets/redivide":            {"/v1/budgets/redivide", `{}`, operators, wholeTenant},
 	"POST /v1/budgets/top-ups":             {"/v1/budgets/top-ups", `{"id":"mine","owner":"shared","amount":1}`, managers, named},
 	"GET /v1/policies":                     {"/v1/policies", "", readers, wholeTenant},
 	"GET /v1/policies/{name}":              {"/v1/policies/shared", "", readers, wholeTenant},

@@ -17,6 +17,7 @@ type Decision struct {
 	RetryAfter time.Duration // until Tokens are available; 0 if allowed
 	Reset      time.Duration // until the bucket is full
 	Window     time.Duration // time from empty to full
+	Pool       string        // that had no room, with CausePool
 	Reason     string        // why an operator stopped the agent; empty if a limit decided
 
 	// With several limits, the decision describes the denying limit with the longest wait, or else the limit with the
@@ -60,6 +61,8 @@ type LimitState struct {
 	NoRights bool
 	// LacksRights: the strict limit denied because this node has too few rights, whatever is left of it.
 	LacksRights bool
+	// Locked: the strict budget has enough left, but all nodes have answered that they lack the rights.
+	Locked bool
 	// Held is how much of the limit open holds take. Only a limit that denies or has warnings has it, and not in a consume call.
 	Held int64
 	// Rights are the rights of each node to a strict limit, this node first. Only explanations have them.

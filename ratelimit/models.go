@@ -31,3 +31,6 @@ func (r *Rule) AppliesTo(q *Request) bool {
 	matches := func(model string) bool { return modelname.Matches(r.Models, q.Provider, model) }
 	return matches(q.ModelName) || matches(q.PricedAs) || slices.ContainsFunc(strings.Fields(q.Reaches), matches)
 }
+
+// CountsModelCalls reports whether the rule limits the requests for certain models.
+func (r *Rule) CountsModelCalls() bool { return r.Unit == Requests && len(r.Models) > 0 }

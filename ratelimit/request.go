@@ -18,6 +18,9 @@ type Request struct {
 	// What the call consumes, in the smallest amounts that limits know, see Unit.Scale: µtok, millionths of calls and of
 	// holds, 10⁻⁹ of a unit of money.
 	Tokens, Calls, Money, Holds int64
+	// ModelCalls is the least that the call counts in limits of requests for certain models. It is
+	// for a call whose request was counted before its model was known.
+	ModelCalls int64
 	// Classes are parts of Tokens.
 	Classes Classes
 
@@ -60,6 +63,14 @@ func (q *Request) Amount(u Unit, f *Factors) int64 {
 		return q.Money
 	}
 	return q.Holds
+}
+
+// AmountOf is what the call consumes of a limit that applies to it.
+func (q *Request) AmountOf(r *Rule) int64 {
+	if r.CountsModelCalls() {
+		return max(q.Calls, q.ModelCalls)
+	}
+	return q.Amount(r.Unit, r.Factors)
 }
 
 // Effect is what a call changed of one bucket.

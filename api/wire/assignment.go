@@ -71,6 +71,14 @@ func (a *Assigned) String() string {
 type AssignmentList struct {
 	Assignments []Assignment `json:"assignments"`
 	Next        string       `json:"next,omitempty"`
+	// Counts has each assigned policy of the tenant, on the first page of a list without filters.
+	Counts []AssignedCount `json:"counts,omitzero"`
+}
+
+// AssignedCount is the number of agents that are assigned to a policy.
+type AssignedCount struct {
+	Policy string `json:"policy"`
+	Agents int    `json:"agents"`
 }
 
 // AssignedList answers POST /v1/assignments, in the order of the request.

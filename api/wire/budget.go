@@ -114,3 +114,19 @@ func (u LevelUnit) Texts(level, limit int64) (levelText, limitText string) {
 	}
 	return levelText, amountText(u.Unit, limitText, "")
 }
+
+// RedivideRequest is the body of POST /v1/budgets/redivide.
+type RedivideRequest struct {
+	// AcceptRisk must be true: what a lost node has admitted without telling a peer can be spent again.
+	AcceptRisk bool `json:"accept_risk"`
+}
+
+// Redivided answers POST /v1/budgets/redivide.
+type Redivided struct {
+	// Pending reports that the members have not agreed on the new division yet.
+	Pending bool `json:"pending"`
+}
+
+// LockedRemedy is for a strict budget that has more left than its nodes have rights to. Spending
+// that is still on its way looks the same, so only an operator can decide.
+const LockedRemedy = "no node has the rights to the rest; if that lasts, 'clawd budget redivide --accept-risk' frees it"

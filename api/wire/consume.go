@@ -134,7 +134,7 @@ type LimitState struct {
 	// and warnings have it.
 	ExhaustedAt Time `json:"exhausted_at,omitzero"`
 	// Period is that of a budget, as in Budget, and ToppedUp the sum of its top-ups. Models are the patterns of a limit for certain models.
-	// Only views of agents and warnings have these, too.
+	// Only views of agents and warnings have these, too. A decision has the Models of a limit of requests.
 	Period   string   `json:"period,omitempty"`
 	ToppedUp string   `json:"topped_up,omitempty"`
 	Models   []string `json:"models,omitempty"`
@@ -150,6 +150,8 @@ type LimitState struct {
 	// nodes that may have the rights.
 	Reason    string         `json:"reason,omitempty"`
 	Elsewhere []RightsHolder `json:"elsewhere,omitempty"`
+	// Remedy is set if a strict budget has enough left, but no node has the rights to it.
+	Remedy string `json:"remedy,omitempty"`
 	// Rights are the rights of each node to a strict limit, the responding node first. Only explanations have them.
 	Rights []RightsHolder `json:"rights,omitempty"`
 }

@@ -30,11 +30,13 @@ type LastDenial struct {
 	AgeMS        int64  `json:"age_ms"`
 	Tokens       int64  `json:"tokens"`    // requested
 	Remaining    int64  `json:"remaining"` // remaining at that time
-	Policy       string `json:"policy"`    // the policy that denied
+	Policy       string `json:"policy"`    // the limit that denied, as in Decision.Binding
 	RetryAfterMS int64  `json:"retry_after_ms"`
 	// Cause names the rule that denied, such as "budget". Detail is the message that the caller got, if any.
 	Cause  string `json:"cause,omitempty"`
 	Detail string `json:"detail,omitempty"`
+	// Pool is set if the limits allowed the call, and this pool had no room.
+	Pool string `json:"pool,omitempty"`
 	// Count is the number of denials that the node remembers.
 	Count uint64 `json:"count"`
 	// Passes is whether the same request would pass now, and PassesInMS when it would, without other consumption. Both are

@@ -30,6 +30,9 @@ type HoldRequest struct {
 	MaxTokens   int64  `json:"max_tokens,omitempty"`
 	// Call describes a call of a model. The node prices it, and holds tokens, token classes and money.
 	Call *ModelCall `json:"call,omitempty"`
+	// ModelRequests is the least that the hold counts in limits of requests for certain models. It is for
+	// a call whose request was counted before its model was known. Nodes up to 0.8.0 refuse it.
+	ModelRequests int64 `json:"model_requests,omitempty"`
 	// Sidecar reports that a sidecar opens the hold for an agent, whose own key must not end it.
 	Sidecar bool `json:"sidecar,omitempty"`
 	// TTLSeconds is the time until the hold expires; DefaultHoldSeconds if absent.

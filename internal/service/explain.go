@@ -114,14 +114,14 @@ func (s *Service) lastDenial(tenant, agent string, d *telemetry.Denial) (*wire.L
 		At: translate.Time(d.Wall), AgeMS: max(0, now.Mono-d.Mono) / int64(time.Millisecond),
 		Tokens: d.Tokens / ratelimit.Token, Remaining: d.Remaining / d.Unit.Scale(),
 		Policy: d.Policy, RetryAfterMS: millisUp(d.RetryAfter), Count: d.Count,
-		Cause: denial.Rows[d.Cause].Name, Detail: d.Detail,
+		Cause: denial.Rows[d.Cause].Name, Detail: d.Detail, Pool: d.Pool,
 	}
 	if !denial.Rows[d.Cause].Replayable || s.replica.Buckets.Stops.Of(tenant, agent) != nil {
 		return out, nil
 	}
 	again := ratelimit.Request{
 		Tenant: tenant, Agent: agent, Session: d.Session, ModelName: d.Model, Provider: d.Provider,
-		Tokens: d.Tokens, Calls: d.Calls, Money: d.Money, Classes: d.Classes,
+		Tokens: d.Tokens, Calls: d.Calls, ModelCalls: d.ModelCalls, Money: d.Money, Classes: d.Classes,
 	}
 	if d.Unit == ratelimit.Concurrency {
 		again.Holds = ratelimit.Token
@@ -171,7 +171,8 @@ func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, seen *telemetry
 	if adaptsWithoutPool && a.Refill.Source != "owner" && !isLowered {
 		out = append(out, adaptationText(a.Refill.Forecast)...)
 	}
-	if name := a.Policy.Pool; name != "" && a.Refill.Pool == "" && a.PolicySource != ratelimit.SourceInline {
+	lacksPool := a.Refill.Pool == "" && s.ratePool(q.Tenant, q.Agent) == nil // an unused agent has no refill yet
+	if name := a.Policy.Pool; name != "" && lacksPool && a.PolicySource != ratelimit.SourceInline {
 		out = append(out, fmt.Sprintf("The policy names the pool %q, which does not exist as a rate. Until it does, the agent only has its own rate.",
 			name))
 	}
@@ -198,6 +199,8 @@ func limitsVerdict(a *wire.Agent, call string) string {
 	l := &a.Limits[at]
 	denies := fmt.Sprintf("Limit %q denies %s now: it has %s left.", a.Binding, call, l.LeftText())
 	switch {
+	case l.Remedy != "":
+		return denies + " But " + l.Remedy + "."
 	case l.Period == wire.PeriodNone && l.Reason == "":
 		return denies + " The call can pass after a top-up."
 	case l.Limit == 0:
@@ -253,9 +256,11 @@ func callText(tokens, money int64, currency string) string {
 
 func denialText(x *wire.Explanation, seen *telemetry.Denial, currency string) string {
 	d := x.LastDenial
-	text := fmt.Sprintf("The last denial on this node was %s ago: %s, with %s left.", spanText(d.AgeMS),
-		callText(seen.Tokens, seen.Money, currency),
-		seen.Unit.Text(seen.Remaining, currency))
+	cause := fmt.Sprintf("with %s left in the limit %q", seen.Unit.Text(seen.Remaining, currency), d.Policy)
+	if d.Pool != "" {
+		cause = fmt.Sprintf("for which the pool %q had no room", d.Pool)
+	}
+	text := fmt.Sprintf("The last denial on this node was %s ago: %s, %s.", spanText(d.AgeMS), callText(seen.Tokens, seen.Money, currency), cause)
 	if d.Detail != "" {
 		text = fmt.Sprintf("The last denial on this node was %s ago, with the cause %s: %s.", spanText(d.AgeMS), d.Cause, d.Detail)
 	}
@@ -263,9 +268,11 @@ func denialText(x *wire.Explanation, seen *telemetry.Denial, currency string) st
 	case !denial.Rows[seen.Cause].Replayable, x.State.Stopped != nil, d.Passes == nil && d.Detail != "":
 		return text
 	case d.Passes == nil:
-		return text + fmt.Sprintf(" The limit %q denied it, and the latest call had another limit.", d.Policy)
+		return text + " The latest call had another limit."
 	case *d.Passes:
 		return text + " The same call would pass now."
+	case seen.Cause == ratelimit.CauseRights:
+		return text + " This node lacked the rights to it."
 	case slices.ContainsFunc(x.State.Limits, func(l wire.LimitState) bool { return labelOf(&l) == d.Policy && l.Period == wire.PeriodNone }):
 		return text + " It needs a top-up."
 	case *d.PassesInMS >= millisUp(ratelimit.Never):

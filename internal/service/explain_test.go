@@ -41,7 +41,7 @@ func TestAnExplanationSaysWhatDecides(t *testing.T) {
 	}
 	words := strings.Join(x.Why, "\n")
 	for _, want := range []string{
-		"A call for 4 tokens would be denied now: the bucket has 1 of 10 tokens.", "ago: a call for 4 tokens, with 1 token left.",
+		"A call for 4 tokens would be denied now: the bucket has 1 of 10 tokens.", "ago: a call for 4 tokens, with 1 token left in the limit \"bots\".",
 		`The policy "bots" applies, because its pattern "bot:*" matches. It is the most specific of 2`, "the consumption on 1 node.",
 	} {
 		if !strings.Contains(words, want) {

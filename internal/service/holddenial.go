@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/denial"
 	"github.com/openclaw/clawd/internal/shell"
@@ -22,14 +23,13 @@ const topUpPause = time.Hour
 // explainDenial adds a message to the denial of a hold. needs returns the least that the call can take of a limit.
 func (s *Service) explainDenial(q *hold.Request, d *api.HoldDecision, needs func(*ratelimit.Rule) int64) {
 	d.Call = nil
-	pool := s.ratePool(q.Tenant, q.Agent)
 	switch cause := d.Decision.Cause; {
 	case cause == ratelimit.CauseStopped:
 		d.Detail = q.Agent + " is stopped: " + d.Reason
 	case cause == ratelimit.CauseMaxHolds:
 		d.Detail = fmt.Sprintf("%s has %d open calls, and may not have more", q.Agent, d.Open)
-	case cause == ratelimit.CausePool && q.Call != nil && pool != nil:
-		d.Detail = busyText(pool, d.RetryAfter)
+	case cause == ratelimit.CausePool:
+		d.Detail = busyText(d.Pool, d.RetryAfter)
 	default:
 		s.explainLimits(q, d, needs)
 	}
@@ -111,6 +111,8 @@ func (s *Service) denialText(q *hold.Request, cause ratelimit.Cause, l *ratelimi
 		return fmt.Sprintf("%s may not make calls: limit %s is 0", q.Agent, r.Label)
 	case cause == ratelimit.CauseHolds:
 		return fmt.Sprintf("%s has to wait for open calls, which hold %s: %s", q.Agent, text(l.Held), state)
+	case cause == ratelimit.CauseRights && l.Locked:
+		return state + ", but " + wire.LockedRemedy
 	case cause == ratelimit.CauseRights:
 		return fmt.Sprintf("the call needs %s of limit %s, which another node holds and has not handed over: try again, or see %s",
 			text(need), r.Label, shell.Command("clawd explain", q.Agent))

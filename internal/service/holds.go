@@ -46,7 +46,7 @@ func (s *Service) openPlainHold(ctx context.Context, q *hold.Request, once *api.
 		return out, err
 	}
 	if !out.Allowed && q.Marks != 0 {
-		s.explainDenial(q, &out, func(r *ratelimit.Rule) int64 { return q.Amount(r.Unit, r.Factors) })
+		s.explainDenial(q, &out, q.AmountOf)
 	}
 	return out, nil
 }

@@ -64,7 +64,7 @@ func (s *Service) openPooledHold(ctx context.Context, q *hold.Request, once *api
 	}
 	order, shares := s.orderOf(q.Tenant, q.Agent, pool)
 	if !order.Enter(s.Now().Mono, shares) && s.replica.Buckets.Stops.Of(q.Tenant, q.Agent) == nil {
-		out, err := s.refuse(ctx, q, ratelimit.CauseQueue, busyText(pool, waiting.OrderPoll))
+		out, err := s.refuse(ctx, q, ratelimit.CauseQueue, busyText(pool.Name(), waiting.OrderPoll))
 		out.RetryAfter = waiting.OrderPoll
 		return out, err
 	}
@@ -80,8 +80,8 @@ func (s *Service) openPooledHold(ctx context.Context, q *hold.Request, once *api
 	return out, err
 }
 
-func busyText(pool *refill.Pool, wait time.Duration) string {
-	return fmt.Sprintf("the server is busy: the pool %s has no room for the call; try again in %s", pool.Name(), waitText(wait))
+func busyText(pool string, wait time.Duration) string {
+	return fmt.Sprintf("the server is busy: the pool %s has no room for the call; try again in %s", pool, waitText(wait))
 }
 
 // poolDraw is an open hold that has drawn from a pool.

@@ -42,6 +42,7 @@ type Denial struct {
 	Wall, Mono int64  // as in replica.Instant
 
 	Tokens, Calls, Money     int64 // requested
+	ModelCalls               int64
 	Classes                  ratelimit.Classes
 	Model, Provider, Session string // as the call named them
 
@@ -51,7 +52,8 @@ type Denial struct {
 	Unit       ratelimit.Unit // of the limit that denied
 	RetryAfter time.Duration
 	Policy     string
-	Inline     bool // the limit came with the call
+	Pool       string // that had no room
+	Inline     bool   // the limit came with the call
 
 	IgnoredLimits uint64          // calls whose inline limit was not applied
 	IgnoredLimit  ratelimit.Limit // of the last of them

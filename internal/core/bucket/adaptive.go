@@ -39,6 +39,7 @@ func (t *Table) decideAdaptive(c *cell, now crdt.Instant, q *ratelimit.Request, 
 		*d = c.bucket.Describe(now.Mono, c.policy, view, q.Tokens, false)
 		if d.Remaining >= q.Tokens {
 			d.Cause = ratelimit.CausePool
+			d.Pool = a.Pool().Name()
 		}
 	}
 	narrow(d, r.Room, r.Wait)
@@ -112,7 +113,7 @@ func drawPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view *rat
 			return nil
 		}
 		denier, d.verdict, d.wait = d, denied, max(ceilMillis(r.Wait), time.Millisecond)
-		d.byPool = true
+		d.fullPool = pool
 		break
 	}
 	dropTickets(q)

@@ -51,6 +51,9 @@ func (t *Table) answer(debits []debit, now crdt.Instant, q *ratelimit.Request, d
 	}
 	out.Cause = denier.cause()
 	out.RetryAfter = denier.wait
+	if denier.fullPool != nil {
+		out.Pool = denier.fullPool.Name()
+	}
 	if !denier.single() {
 		out.Binding = denier.rule
 	}
@@ -59,7 +62,7 @@ func (t *Table) answer(debits []debit, now crdt.Instant, q *ratelimit.Request, d
 // cause returns why a debit is denied.
 func (d *debit) cause() ratelimit.Cause {
 	switch {
-	case d.byPool:
+	case d.fullPool != nil:
 		return ratelimit.CausePool
 	case d.rule.Closed():
 		return ratelimit.CauseTooLarge
@@ -116,6 +119,8 @@ func (t *Table) stateOf(d *debit, now crdt.Instant, tenant string, isDenied bool
 	if d.rights != nil {
 		if s.NoRights = d.rights.Closed(); !s.NoRights {
 			s.Elsewhere = d.rights.Elsewhere()
+			isNowhere := len(s.Elsewhere) == 0 && d.rights.Exhausted(now.Mono)
+			s.Locked = isNowhere && d.rule.Budget != nil && !d.awaitsFlush
 		}
 	}
 	if len(d.rule.WarnAt) > 0 && d.c != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/internal/core/policy"
+	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -49,11 +50,11 @@ type debit struct {
 	excess   *cell                     // the bucket of the throttle that lets the debit pass
 	transfer *escrow.Transfer          // what other nodes give for the debit, of a strict limit
 	rights   *escrow.Account           // of this node, to a strict limit
+	fullPool *refill.Pool              // denies the debit, although the bucket allows it
 
 	size, left   int64
 	held         int64 // in open holds, of what is not left
 	verdict      verdict
-	byPool       bool          // the bucket allows the debit, and its pool denies it
 	awaitsFlush  bool          // this node has the rights, but not yet on disk
 	idle         bool          // the limit is for other models, and is only shown
 	spared       bool          // nothing was taken; see ratelimit.Rule.Simulated
@@ -223,7 +224,7 @@ func (t *Table) appendDebits(
 		}
 		switch {
 		case rule.AppliesTo(q):
-			debits = append(debits, debit{sh: sh, c: own, rule: rule, amount: q.Amount(rule.Unit, rule.Factors), unclassified: rule.MayCount(q)})
+			debits = append(debits, debit{sh: sh, c: own, rule: rule, amount: q.AmountOf(rule), unclassified: rule.MayCount(q)})
 		case m&allLimits != 0:
 			debits = append(debits, debit{sh: sh, c: own, rule: rule, idle: true})
 		default:

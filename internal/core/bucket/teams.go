@@ -55,7 +55,7 @@ func (t *Table) ChargeInTeams(tx commit.Tx, q *ratelimit.Request, teams []string
 // effectOn returns what a request takes of the bucket of a rule. It changes nothing.
 func (t *Table) effectOn(now crdt.Instant, q *ratelimit.Request, rule *ratelimit.Rule) (e ratelimit.Effect, err error) {
 	err = t.withLimit(now, q, &debit{rule: rule, peeks: true}, func(d *debit) {
-		e = ratelimit.Effect{Bucket: d.c.key(), Tokens: q.Amount(rule.Unit, rule.Factors), Unit: rule.Unit, Factors: rule.Factors}
+		e = ratelimit.Effect{Bucket: d.c.key(), Tokens: q.AmountOf(rule), Unit: rule.Unit, Factors: rule.Factors}
 	})
 	return e, err
 }

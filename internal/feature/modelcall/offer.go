@@ -49,7 +49,7 @@ func (o *Offer) Apply(r *ratelimit.Request) {
 // Amount returns what a request takes of a limit with the offer.
 func (o *Offer) Amount(r ratelimit.Request, rule *ratelimit.Rule) int64 {
 	o.Apply(&r)
-	return r.Amount(rule.Unit, rule.Factors)
+	return r.AmountOf(rule)
 }
 
 func (q *Quote) offer(most int64, left rating.Nano) Offer {

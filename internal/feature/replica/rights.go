@@ -376,6 +376,12 @@ func (rk *Rights) Redivide(now crdt.Instant) (division uint64) {
 	return rk.rosters.Redivide()
 }
 
+// CanRedivide reports whether all members have their rights, and no new division is on its way.
+func (rk *Rights) CanRedivide(now crdt.Instant) bool {
+	defer rk.node.Begin(now).End()
+	return rk.rosters.CanRedivide()
+}
+
 // Divided reports whether this node uses a division, or a later one.
 func (rk *Rights) Divided(division uint64) bool {
 	number, ok := rk.buckets.Shares().Division()

@@ -64,6 +64,18 @@ func (s *Admin) ListAssignments(_ context.Context, page api.Page, policy string)
 	return list[:min(len(list), page.Limit)], len(list) > page.Limit, translate.Error(err)
 }
 
+// CountAssigned implements api.Assignments.
+func (s *Admin) CountAssigned(tenant string) []wire.AssignedCount {
+	counts := []wire.AssignedCount{} // without the field, a caller could not tell none from unknown
+	set := s.replica.Buckets.Policies()
+	for _, p := range set.Policies(tenant) {
+		if agents := set.Assignments(tenant).Count(&p); agents > 0 {
+			counts = append(counts, wire.AssignedCount{Policy: p.Name, Agents: agents})
+		}
+	}
+	return counts
+}
+
 // Assign implements api.Assignments.
 func (s *Admin) Assign(ctx context.Context, c api.ChangeCall, list []wire.Assignment) ([]wire.Assigned, error) {
 	options := replica.AssignOptions{DryRun: c.DryRun, Check: s.keepsKeyLimits(c.Tenant)}

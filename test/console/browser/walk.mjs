@@ -291,6 +291,9 @@ async function assignments() {
     await picture(page, 'assignment', false);
     await page.getByRole('button', { name: 'Save assignment' }).click();
     await see(page, 'monthly: 900; months begin on day 15');
+    await go(page, 'policies', 'Policies');
+    await page.getByLabel('Search policies by prefix').fill('pro-plan');
+    await see(page, '1 assigned');
     await go(page, 'policies/pro-plan', 'pro-plan');
     await page.getByRole('region', { name: 'Assigned agents' }).getByRole('link', { name: '<b>customer' }).click();
     await choose('');

@@ -158,7 +158,7 @@ function Denial({ x }) {
       d.cause && ['Cause', html`<code>${d.cause}</code>`],
       d.detail && ['Message', d.detail],
       ['Requested', `${plural(d.tokens, 'token')}${x.state.limits || d.detail ? '' : `, ${count(d.remaining)} were available`}`],
-      !d.detail && ['Denied by', html`<code>${d.policy || 'default'}</code>`],
+      !d.detail && ['Denied by', d.pool ? html`the pool <code>${d.pool}</code>` : html`<code>${d.policy || 'default'}</code>`],
       d.cause !== 'model' && ['Retry-After', span(d.retry_after_ms)],
       ['Denials', plural(d.count, 'time')],
       now && ['Now', now]]} />`;

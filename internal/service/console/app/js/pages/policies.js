@@ -5,6 +5,8 @@ import { get, query } from '../api.js';
 import { Badge, Card, Empty, Icon, Notice, Page, Search } from '../parts.js';
 import { VirtualTable, usePages } from '../virtual.js';
 import { AssignedAgents } from '../assignments.js';
+import { useLoad } from '../load.js';
+import { count } from '../format.js';
 import { Editor } from '../editor.js';
 import { Effects } from '../effects.js';
 import { faults, number, whole } from '../checks.js';
@@ -103,7 +105,21 @@ export default function Policies({ rest }) {
   return html`<${List} />`;
 }
 
+// agentsOf says to whom a policy applies. assigned has the numbers of customers by plan, if they are known.
+function agentsOf(p, assigned) {
+  const customers = assigned?.get(p.name);
+  const pattern = p.match && html`<code>${p.match}</code>`;
+  if (customers) return html`<span class="two-lines">${pattern} ${count(customers)} assigned</span>`;
+  return pattern || html`<span class="soft">${assigned ? 'exact name' : '–'}</span>`;
+}
+
+async function countAssigned(signal) {
+  const { counts } = await get('/v1/assignments?limit=1', { signal });
+  return counts && new Map(counts.map((one) => [one.policy, one.agents]));
+}
+
 function List() {
+  const assigned = useLoad(countAssigned, []);
   const [prefix, setPrefix] = useState('');
   const currency = useCurrency();
   const pages = usePages(async (after, signal) => {
@@ -115,7 +131,7 @@ function List() {
     <div class="toolbar"><${Search} label="Search policies by prefix" placeholder="Prefix…" value=${prefix} search=${setPrefix} /></div>
     <${Card} flush><${VirtualTable} caption="Policies" of=${pages} what="policies" rowKey=${(p) => p.name} columns=${[
       { name: 'Policy', width: '22%', narrow: '46%', cell: (p) => html`<a class="name clip two-lines" href=${`#/policies/${encodeURIComponent(p.name)}`}>${p.name}</a>` },
-      { name: 'Pattern', hide: true, width: '15%', cell: (p) => (p.match ? html`<code>${p.match}</code>` : html`<span class="soft">exact name</span>`) },
+      { name: 'Agents', hide: true, width: '15%', cell: (p) => agentsOf(p, assigned.data) },
       { name: 'Limits', cell: (p) => html`<span class="two-lines">${summary(p, currency)} ${shadowOf(p)}</span>` },
       { name: 'Parent', hide: true, width: '14%', cell: (p) => (p.parent ? html`<a class="name" href=${`#/policies/${encodeURIComponent(p.parent)}`}>${p.parent}</a>` : html`<span class="soft">–</span>`) },
       { name: 'Pool', hide: true, width: '5.5rem', cell: (p) => (p.pool ? html`<a href=${`#/pools/${encodeURIComponent(p.pool)}`}>${p.pool}</a>` : html`<span class="soft">–</span>`) },

@@ -1,0 +1,37 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/task"
+)
+
+// Redivide implements api.Budgets.
+func (s *Service) Redivide(ctx context.Context) (wire.Redivided, error) {
+	if !s.replica.Buckets.Policies().Strict {
+		return wire.Redivided{}, fmt.Errorf("%w: no policy has a strict limit, so there is nothing to divide", api.ErrConflict)
+	}
+	// The request would reach the peers later, even if the disk refused it now.
+	if err := s.Durably(ctx, s.replica.Node.RequestFlush(), nil); err != nil {
+		return wire.Redivided{}, err
+	}
+	rights := s.replica.Rights
+	var division uint64
+	if rights.CanRedivide(s.Now()) {
+		division = rights.Redivide(s.Now())
+	}
+	if division == 0 {
+		return wire.Redivided{}, fmt.Errorf("%w: a new division needs all members with their rights, and the last one must have ended: "+
+			"start or forget the members that clawd members shows as away, and repeat the command", api.ErrConflict)
+	}
+	ctx, cancel := context.WithTimeout(ctx, strictPatience)
+	defer cancel()
+	for !rights.Divided(division) && ctx.Err() == nil {
+		task.Sleep(ctx, 20*time.Millisecond)
+	}
+	return wire.Redivided{Pending: !rights.Divided(division)}, nil
+}
