@@ -17,8 +17,9 @@ import (
 // to the default logger.
 func (u *Usage) Bill(ctx context.Context, agent string, usage HoldUsage) {
 	agent = wire.FitAgent(agent)
+	usage.Session = cmp.Or(usage.Session, RequestSession(ctx))
 	slot, _ := ctx.Value(slotOf(agent)).(*requestSlot)
-	if slot == nil || !slot.attach(&usage) {
+	if slot == nil || !slot.attach(&usage, RequestSession(ctx)) {
 		u.billLater(agent, &usage)
 	}
 }

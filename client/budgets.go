@@ -15,6 +15,7 @@ import (
 type (
 	Budget       = wire.Budget
 	BudgetList   = wire.BudgetList
+	Redivided    = wire.Redivided
 	TopUp        = wire.TopUp
 	TopUpRequest = wire.TopUpRequest
 )
@@ -85,4 +86,11 @@ func (b *Budgets) TopUp(ctx context.Context, in TopUpRequest) (TopUp, error) {
 	}
 	var out TopUp
 	return out, b.t.json(ctx, c, in, &out)
+}
+
+// Redivide divides the rest of the strict budgets of all tenants again, which frees locked rights.
+// What a lost node has admitted without telling a peer can then be spent a second time.
+func (b *Budgets) Redivide(ctx context.Context) (Redivided, error) {
+	var out Redivided
+	return out, b.t.json(ctx, call{method: http.MethodPost, path: "/v1/budgets/redivide"}, wire.RedivideRequest{AcceptRisk: true}, &out)
 }

@@ -23,12 +23,15 @@ type outage struct {
 	limits    fallback.Limits
 	usual     wire.Decision // describes the limits of an agent that no node has decided about
 	usualAt   time.Time
-	debts     map[string]int64 // tokens that no node knows of
+	debts     map[debtor]int64 // tokens that no node knows of
 	nextProbe time.Time        // zero unless there is an outage
 }
 
+// debtor has a session, because a limit for each session refuses a payment without one.
+type debtor struct{ agent, session string }
+
 func newOutage(c *Client, mode Unavailable, limit *InlinePolicy) *outage {
-	o := &outage{client: c, mode: mode, limit: limit, usualAt: time.Now(), debts: make(map[string]int64)}
+	o := &outage{client: c, mode: mode, limit: limit, usualAt: time.Now(), debts: make(map[debtor]int64)}
 	if limit != nil && limit.RefillRate > 0 {
 		seconds := float64(limit.Capacity) * float64(limit.IntervalSeconds) / float64(limit.RefillRate)
 		o.usual = wire.Decision{Limit: limit.Capacity, ResetMS: int64(seconds * 1000)}
@@ -64,20 +67,20 @@ func (o *outage) learn(agent string, d *Decision, now time.Time) {
 		o.usualAt = now
 	}
 	o.limits.Observe(agent, &d.Decision, now)
-	for debtor, tokens := range o.debts {
-		o.client.t.background.add(o.payment(debtor, tokens))
-		delete(o.debts, debtor)
+	for who, tokens := range o.debts {
+		o.client.t.background.add(o.payment(who, tokens))
+		delete(o.debts, who)
 	}
 }
 
 // payment consumes as much of a debt as the limits have left.
-func (o *outage) payment(agent string, debt int64) report {
+func (o *outage) payment(who debtor, debt int64) report {
 	part := debt
 	key := rand.Text()
 	return func(ctx context.Context) error {
 		for part > 0 {
-			in := ConsumeRequest{Tokens: &part, Policy: o.limit, Amounts: &Amounts{Requests: new(int64(0))}}
-			d, err := o.client.Agents.ConsumeAmounts(WithIdempotencyKey(ctx, key), agent, in)
+			in := ConsumeRequest{Tokens: &part, Policy: o.limit, Session: who.session, Amounts: &Amounts{Requests: new(int64(0))}}
+			d, err := o.client.Agents.ConsumeAmounts(WithIdempotencyKey(ctx, key), who.agent, in)
 			switch {
 			case d.Allowed:
 				debt -= part
@@ -108,7 +111,8 @@ func unused(d *wire.Decision) *wire.Decision {
 	return &wire.Decision{Limits: limits}
 }
 
-func (o *outage) decide(agent string, need fallback.Amounts, now time.Time) (d Decision) {
+func (o *outage) decide(who debtor, need fallback.Amounts, now time.Time) (d Decision) {
+	agent := who.agent
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if !o.limits.Knows(agent) {
@@ -123,8 +127,8 @@ func (o *outage) decide(agent string, need fallback.Amounts, now time.Time) (d D
 	}
 	if !d.Allowed {
 		d.RetryAfterMS = probePause.Milliseconds()
-	} else if o.debts[agent] > 0 || len(o.debts) < fallback.MaxAgents {
-		o.debts[agent] += need.Tokens
+	} else if o.debts[who] > 0 || len(o.debts) < fallback.MaxAgents {
+		o.debts[who] += need.Tokens
 	}
 	return d
 }
@@ -141,16 +145,16 @@ func (o *outage) freeSlot(agent string, now time.Time) {
 
 // replaceEstimate counts the usage of a request instead of the tokens that decide has granted. They
 // are no debt any more, because the event of the usage takes from the limits.
-func (o *outage) replaceEstimate(agent string, tokens int64, usage *HoldUsage, now time.Time) {
+func (o *outage) replaceEstimate(who debtor, tokens int64, usage *HoldUsage, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.debts[agent] -= tokens
-	if o.debts[agent] <= 0 {
-		delete(o.debts, agent)
+	o.debts[who] -= tokens
+	if o.debts[who] <= 0 {
+		delete(o.debts, who)
 	}
 	if o.mode == DecideLocally {
 		used := fallback.Amounts{Input: int64(usage.InputTokens), Output: int64(usage.OutputTokens)}
 		used.Tokens = used.Input + used.Output
-		o.limits.Settle(agent, fallback.Amounts{Tokens: tokens}, used, now)
+		o.limits.Settle(who.agent, fallback.Amounts{Tokens: tokens}, used, now)
 	}
 }

@@ -101,6 +101,10 @@ func (h *Holds) SettleWith(ctx context.Context, id string, s Settlement) (Settle
 		return h.sendSettlement(ctx, id, s)
 	}
 	s.Agent = cmp.Or(s.Agent, own.agent)
+	if s.Usage != nil && own.session != "" {
+		s.Usage = new(*s.Usage)
+		s.Usage.Session = cmp.Or(s.Usage.Session, own.session)
+	}
 	out, err := h.settleOwn(ctx, id, s)
 	return out, h.finish(id, s, err)
 }

@@ -159,7 +159,7 @@ func (m *middleware) withSession(r *http.Request) *http.Request {
 
 func (m *middleware) decide(ctx context.Context, agent string, need fallback.Amounts) (HoldDecision, error) {
 	if !m.outage.mayAsk(time.Now()) {
-		return HoldDecision{Decision: m.outage.decide(agent, need, time.Now())}, nil
+		return HoldDecision{Decision: m.outage.decide(debtor{agent, RequestSession(ctx)}, need, time.Now())}, nil
 	}
 	d, err := m.ask(ctx, agent, need.Tokens)
 	switch refusal, answered := errors.AsType[*Error](err); {
@@ -170,7 +170,7 @@ func (m *middleware) decide(ctx context.Context, agent string, need fallback.Amo
 	case !isUnanswered(err), ctx.Err() != nil, m.OnUnavailable == Fail:
 	default:
 		m.outage.begin(time.Now())
-		return HoldDecision{Decision: m.outage.decide(agent, need, time.Now())}, nil
+		return HoldDecision{Decision: m.outage.decide(debtor{agent, RequestSession(ctx)}, need, time.Now())}, nil
 	}
 	return d, err
 }

@@ -26,16 +26,18 @@ const (
 
 // openHolds are the holds that a client has opened, and has not ended yet.
 type openHolds struct {
-	leases lease.Set
-	old    oldNodes // know neither leases nor the agent of a settlement
+	leases            lease.Set
+	old               oldNodes // know neither leases nor the agent of a settlement
+	lackModelRequests oldNodes
 
 	mu   sync.Mutex
 	byID map[string]openHold
 }
 
 type openHold struct {
-	agent string
-	used  int64 // reported so far
+	agent   string
+	session string // if the hold was opened in the session of a request
+	used    int64  // reported so far
 	// usualEnd is when a lease would end with the default lifetime. It is zero for other holds.
 	usualEnd time.Time
 }
@@ -88,16 +90,16 @@ func (o *openHolds) remove(id string) {
 	delete(o.byID, id)
 }
 
-// withMember sends a request with a member that nodes up to 0.7.0 do not know, or without it.
-func (o *openHolds) withMember(member string, send func(with bool) error) error {
-	with := !o.old.seen()
+// withMember sends a request with a member that old nodes do not know, or without it.
+func (o *oldNodes) withMember(member string, send func(with bool) error) error {
+	with := !o.seen()
 	err := send(with)
 	refusal, answered := errors.AsType[*Error](err)
 	switch {
 	case !answered:
 		return err
 	case with && refusal.Problem.Detail == member+" is not a known field":
-		o.old.note()
+		o.note()
 	case refusal.Status != http.StatusUnprocessableEntity: // Else the key may belong to the other form.
 		return err
 	}
@@ -113,16 +115,30 @@ func (h *Holds) open(
 	}
 	joinRequest(ctx, agent, &in)
 	renews := in.Lease || in.TTLSeconds == nil
-	err = h.t.open.withMember("lease", func(with bool) error {
-		in.Lease = renews && with
+	modelRequests := in.ModelRequests
+	attempt := func(with bool) error {
+		in.ModelRequests = 0
+		if with {
+			in.ModelRequests = modelRequests
+		}
 		c, ans, err := send(ctx, agentPath(agent, "/reservations"), in)
 		if err == nil {
 			d, err = ans.holdDecision(c)
 		}
 		return err
+	}
+	err = h.t.open.old.withMember("lease", func(with bool) error {
+		in.Lease = renews && with
+		if modelRequests == 0 {
+			return attempt(false)
+		}
+		return h.t.open.lackModelRequests.withMember("model_requests", attempt)
 	})
 	if err == nil && d.Allowed && !in.Sidecar {
 		own := openHold{agent: agent}
+		if RequestSession(ctx) != "" {
+			own.session = in.Session
+		}
 		if d.LeaseSeconds > 0 {
 			own.usualEnd = time.Now().Add(wire.DefaultHoldSeconds * time.Second)
 		}
@@ -187,7 +203,7 @@ func (h *Holds) sendSettlement(ctx context.Context, id string, s Settlement) (ou
 		err = h.t.json(ctx, c, s, &out)
 		return out, err
 	}
-	err = h.t.open.withMember("agent", func(with bool) error {
+	err = h.t.open.old.withMember("agent", func(with bool) error {
 		body := s
 		if !with {
 			body.Agent = ""

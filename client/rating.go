@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -10,6 +12,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/literal"
 )
 
 // The types of package wire, under the names that callers use.
@@ -98,11 +101,33 @@ type StatementOptions struct {
 	Zone     string // such as Asia/Tokyo; default: UTC
 	// Team and Provider select the usage of one team, with the teams below it, and of one provider.
 	Team, Provider string
+	// PeriodStart and PeriodEnd replace From and To with the bounds of a budget's period. The end is
+	// excluded, so adjacent periods have no day in common. Both must be midnights in Zone.
+	PeriodStart, PeriodEnd time.Time
 }
 
-func (o *StatementOptions) query() url.Values {
+// days returns From and To. It translates a period, which nodes up to 0.8.0 do not know.
+func (o *StatementOptions) days() (from, to time.Time, err error) {
+	if o.PeriodStart.IsZero() && o.PeriodEnd.IsZero() {
+		return o.From, o.To, nil
+	}
+	if !o.From.IsZero() || !o.To.IsZero() {
+		return from, to, errors.New("a period replaces the first and the last day: state only one pair")
+	}
+	zone, err := time.LoadLocation(o.Zone)
+	if err != nil {
+		return from, to, err
+	}
+	return literal.DaysOfPeriod(o.PeriodStart, o.PeriodEnd, zone)
+}
+
+func (u *Usage) read(ctx context.Context, path string, o *StatementOptions, out any) error {
+	from, to, err := o.days()
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
 	q := url.Values{}
-	for name, day := range map[string]time.Time{"from": o.From, "to": o.To} {
+	for name, day := range map[string]time.Time{"from": from, "to": to} {
 		if !day.IsZero() {
 			q.Set(name, day.Format(time.DateOnly))
 		}
@@ -115,20 +140,20 @@ func (o *StatementOptions) query() url.Values {
 	if o.Limit > 0 {
 		q.Set("limit", strconv.Itoa(o.Limit))
 	}
-	return q
+	return u.t.json(ctx, call{method: http.MethodGet, path: path, query: q}, nil, out)
 }
 
 // Statement returns the usage and cost of an agent from the node's view.
 func (u *Usage) Statement(ctx context.Context, agent string, o StatementOptions) (Statement, error) {
 	var out Statement
-	return out, u.t.json(ctx, call{method: http.MethodGet, path: "/v1/agents/" + segment(agent) + "/usage", query: o.query()}, nil, &out)
+	return out, u.read(ctx, "/v1/agents/"+segment(agent)+"/usage", &o, &out)
 }
 
 // OfTenant returns the usage of the tenant. A page ends after Limit agents, or else after 20,000,
 // and then has Next. For an export, use WholeTenant.
 func (u *Usage) OfTenant(ctx context.Context, o StatementOptions) (TenantStatement, error) {
 	var out TenantStatement
-	return out, u.t.json(ctx, call{method: http.MethodGet, path: "/v1/usage", query: o.query()}, nil, &out)
+	return out, u.read(ctx, "/v1/usage", &o, &out)
 }
 
 // WholeTenant is OfTenant with the items of all pages.
@@ -160,7 +185,7 @@ func (u *Usage) WholeTenant(ctx context.Context, o StatementOptions) (whole Tena
 // Limit is the length of each ranking; GroupBy and After must be empty.
 func (u *Usage) Summary(ctx context.Context, o StatementOptions) (UsageSummary, error) {
 	var out UsageSummary
-	return out, u.t.json(ctx, call{method: http.MethodGet, path: "/v1/usage/summary", query: o.query()}, nil, &out)
+	return out, u.read(ctx, "/v1/usage/summary", &o, &out)
 }
 
 // Conflicts returns events that nodes accepted with different contents, or that two nodes

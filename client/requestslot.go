@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -19,6 +20,7 @@ type requestSlot struct {
 
 	mu       sync.Mutex // held during the settlement, so that a replacement finds the slot free
 	usage    *HoldUsage
+	session  string // of the request, once it has usage
 	released bool
 }
 
@@ -26,13 +28,14 @@ type requestSlot struct {
 type slotOf string
 
 // attach reports whether the settlement will carry the usage.
-func (s *requestSlot) attach(usage *HoldUsage) bool {
+func (s *requestSlot) attach(usage *HoldUsage, session string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.released || s.usage != nil {
 		return false
 	}
 	s.usage = usage
+	s.session = session
 	return true
 }
 
@@ -65,7 +68,7 @@ func (s *requestSlot) releaseLocallyLocked() {
 	m := s.middleware
 	m.outage.freeSlot(s.agent, time.Now())
 	if s.usage != nil {
-		m.outage.replaceEstimate(s.agent, s.tokens, s.usage, time.Now())
+		m.outage.replaceEstimate(debtor{s.agent, s.session}, s.tokens, s.usage, time.Now())
 		m.client.Usage.billLater(s.agent, s.usage)
 	}
 }
@@ -86,8 +89,9 @@ func (s *requestSlot) finish() {
 }
 
 // joinRequest lets a reservation replace the one of the request that ctx belongs to. The middleware
-// has already counted that request.
+// has already counted that request, but not for any model.
 func joinRequest(ctx context.Context, agent string, in *HoldRequest) {
+	in.Session = cmp.Or(in.Session, RequestSession(ctx))
 	s, _ := ctx.Value(slotOf(agent)).(*requestSlot)
 	if s == nil || s.finished.Load() {
 		return
@@ -99,6 +103,9 @@ func joinRequest(ctx context.Context, agent string, in *HoldRequest) {
 	}
 	if amounts.Requests == nil {
 		amounts.Requests = new(int64(0))
+		if in.Call != nil || in.Model != "" {
+			in.ModelRequests = cmp.Or(in.ModelRequests, 1)
+		}
 	}
 	in.Amounts = &amounts
 }

@@ -17,7 +17,11 @@ const (
 // allow it. It returns "" for all other decisions.
 func (d Decision) LackOfRights() string {
 	for i := range d.Limits {
-		switch l := &d.Limits[i]; l.Reason {
+		l := &d.Limits[i]
+		if l.Remedy != "" {
+			return fmt.Sprintf("limit %s/%s is locked: %s", l.Policy, l.Name, l.Remedy)
+		}
+		switch l.Reason {
 		case ReasonNoRights:
 			return fmt.Sprintf("the node has no rights to limit %s/%s", l.Policy, l.Name)
 		case ReasonRightsElsewhere:

@@ -24,7 +24,7 @@ func (c *cli) budgetCommand() *cobra.Command {
 		Use:     "budget",
 		Aliases: []string{"budgets"},
 		Short:   "List, top up and reset the budgets of agents and teams",
-	}, c.budgetListCommand(), c.budgetTopUpCommand(), c.budgetResetCommand(), c.budgetRecountCommand())
+	}, c.budgetListCommand(), c.budgetTopUpCommand(), c.budgetResetCommand(), c.budgetRecountCommand(), c.budgetRedivideCommand())
 }
 
 func (c *cli) budgetListCommand() *cobra.Command {
@@ -233,4 +233,31 @@ func (c *cli) resetCommand() *cobra.Command {
 		}
 		return c.showResult(map[string]any{"agent": name, "reset": true}, "reset  %s", printable(name))
 	})
+}
+
+func (c *cli) budgetRedivideCommand() *cobra.Command {
+	const risk = "what a lost node has admitted without telling a peer can be spent again"
+	var acceptRisk bool
+	cmd := c.nodeCommand(&cobra.Command{
+		Use:   "redivide",
+		Short: "Free strict budgets that show a balance, but deny calls",
+		Long: `Divide the rest of all tenants' strict budgets among the nodes again. All members
+must run. Strict budgets deny calls until the members agree.`,
+		Args: cobra.NoArgs,
+		RunE: c.withClient(func(ctx context.Context, cl *client.Client, _ []string) error {
+			if !acceptRisk {
+				return usagef("add --accept-risk: after a new division, %s", risk)
+			}
+			done, err := cl.Budgets.Redivide(ctx)
+			if err != nil {
+				return err
+			}
+			if done.Pending {
+				return c.showResult(done, "the members have not yet agreed on the new division: see clawd status")
+			}
+			return c.showResult(done, "divided the strict budgets again")
+		}),
+	})
+	cmd.Flags().BoolVar(&acceptRisk, "accept-risk", false, "accept that "+risk)
+	return cmd
 }

@@ -73,6 +73,8 @@ func (c *cli) usageCommand() *cobra.Command {
 	output.Value, output.Usage = statementFormat{&c.format}, "output format: table, json (one document) or csv"
 	cmd.Flags().StringVar(&from, "from", "", "first day: a date, today or yesterday (default: the first of the month)")
 	cmd.Flags().StringVar(&to, "to", "", "last day, included (default: today)")
+	cmd.Flags().Func("period-start", "`time` at which a budget's period begins, instead of --from", instantInto(&o.PeriodStart))
+	cmd.Flags().Func("period-end", "`time` at which it ends, excluded", instantInto(&o.PeriodEnd))
 	cmd.Flags().StringVar(&by, "group-by", "",
 		"team, provider, model, day, session, tag, or without AGENT also agent; or two, as in day,model")
 	cmd.Flags().StringVar(&o.Team, "team", "", "show only the usage that occurred in this `team`, or in one below it")
@@ -80,6 +82,13 @@ func (c *cli) usageCommand() *cobra.Command {
 	cmd.Flags().StringVar(&o.Zone, "zone", "", "time zone of the days, such as Europe/Berlin (default: UTC, or the zone of a budget of clawd run)")
 	cmd.AddCommand(c.usageImportCommand(), c.usageVoidCommand(), c.usageAmendCommand(), c.usageClosingCommand(), c.usageDetailsCommand())
 	return cmd
+}
+
+func instantInto(t *time.Time) func(string) error {
+	return func(text string) (err error) {
+		*t, err = literal.Instant(text)
+		return err
+	}
 }
 
 // isTeam reports whether a name is that of a team. With an earlier release, or a key that may not read teams, no name is.
