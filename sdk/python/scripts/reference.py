@@ -14,7 +14,7 @@ import griffe
 ROOT = Path(__file__).resolve().parent.parent
 PAGE = ROOT / "docs" / "reference.md"
 MODULES = ["", "metrics", "otel", "locks", "integrations", "testing"]
-RESOURCES = ["Agents", "Policies", "KV", "Usage", "Prices", "Pools", "ClusterView"]
+RESOURCES = ["Agents", "Budgets", "Policies", "KV", "Usage", "Prices", "Pools", "ClusterView"]
 INTRO = """# API reference
 
 `scripts/reference.py` generates this page from the docstrings. The classes `AsyncOpenClawClient`, `AsyncTokenBucket`

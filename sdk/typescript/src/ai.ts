@@ -7,11 +7,11 @@ import type {
 } from "@ai-sdk/provider";
 import { usageOf } from "./answer.js";
 import type { TokenBucket } from "./bucket.js";
-import { type CallOptions, ModelCall } from "./call.js";
+import { type CallOptions, type Labels, ModelCall } from "./call.js";
 import { totalOf } from "./usage.js";
 import { renamed, snake } from "./wire.js";
 
-export interface MiddlewareOptions extends CallOptions {
+export interface MiddlewareOptions extends CallOptions, Labels<LanguageModelV4CallOptions> {
   /** Whose tokens a call costs. */
   readonly agent: string;
 }
@@ -39,6 +39,7 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
       ...own,
     };
     const call = new ModelCall(request, "", { ...options, provider: options.provider ?? provider });
+    call.label(options, params);
     await call.reserve(bucket, options.agent, stream, params.abortSignal);
     return call;
   };

@@ -62,7 +62,8 @@ function classesOf(usage: Json): TokenUsage | undefined {
   const inputTokens = (stated ?? total ?? 0) + (usage.prompt_tokens ? 0 : read + written);
   // Some providers count reasoning in the total, and not in the output.
   const outputTokens = Math.max(generated ?? 0, (total ?? 0) - inputTokens);
-  const [ofInput, ofOutput] = [partsOf(inputTokens), partsOf(outputTokens)];
+  const ofInput = partsOf(inputTokens);
+  const ofOutput = partsOf(outputTokens);
   const cachedInputTokens = ofInput(
     input?.cached_tokens || read || usage.prompt_cache_hit_tokens || usage.cached_tokens,
   );

@@ -28,9 +28,13 @@ export type Length = readonly [seconds: number, counted: boolean];
 export type Unit = "images" | "seconds" | "characters" | "searches";
 
 // A token covers at least one byte of text. These bounds are for the tokens that a provider adds to a request.
-const [TEMPLATE, TOOLS, DEFINED_TOOL] = [256, 1024, 8192];
-const [IMAGE, GENERATED_IMAGE] = [16_384, 32_768];
-const [MOST_CHOICES, MOST_TOKENS] = [1_000_000, 2 ** 31];
+const TEMPLATE = 256;
+const TOOLS = 1024;
+const DEFINED_TOOL = 8192;
+const IMAGE = 16_384;
+const GENERATED_IMAGE = 32_768;
+const MOST_CHOICES = 1_000_000;
+const MOST_TOKENS = 2 ** 31;
 /** In an estimate, an image or a recording counts as about a thousand tokens, however long its encoding is. */
 const ATTACHMENT = 4000;
 /** The estimate for a response in the background without a maximum. No wrapper sees its usage. */

@@ -4,13 +4,15 @@ import type { TokenBucket } from "./bucket.js";
 import type { OpenClawClient } from "./client.js";
 import { RateLimitError } from "./errors.js";
 import { sleep } from "./http.js";
+import { insert } from "./local.js";
 import type { Reservation } from "./reservation.js";
 import { Turn } from "./turn.js";
 import type { TokenUsage } from "./types.js";
 import { BYTES_PER_TOKEN, generatedBytes, type Json, size, totalOf } from "./usage.js";
-import { bodyOf, renamed, snake } from "./wire.js";
+import { renamed, snake } from "./wire.js";
 
 const DEFAULT_OUTPUT = 512;
+const MAX_TAG_BYTES = 64;
 /** The lifetime of a hold, which is long enough for a slow answer. */
 const CALL_SECONDS = 3600;
 /** How long a call waits if only the upper bounds of open calls keep it from a strict limit. */
@@ -28,8 +30,18 @@ export interface CallOptions {
   readonly provider?: string | undefined;
 }
 
+type Label<Request> = string | ((request: Request) => string | undefined) | undefined;
+
+/** Each label is a text, or a function of the call. */
+export interface Labels<Request> {
+  /** For limits with `scope: session`. Default: the session that `limitRequests` has found for the running request. */
+  readonly session?: Label<Request>;
+  /** A name by which statements can group the usage, of at most 64 bytes. */
+  readonly tag?: Label<Request>;
+}
+
 /** The kinds of calls that were in a pool. A wrong entry costs one request. */
-const pooled = new Set<string>();
+const pooled = new Map<string, true>();
 const MOST_POOLED = 10_000;
 /** The longest pause after which a call in a pool asks for a rate again. */
 const WAIT_FOR_POOL_MS = 5000;
@@ -46,7 +58,8 @@ export class ModelCall {
   // These count if the answer states no usage.
   readonly #input: number;
   readonly #output: number;
-  #storedPolicy = false;
+  #session: string | undefined;
+  #tag: string | undefined;
   // From the answer:
   #usage: TokenUsage | undefined;
   /** Generated since the output was stated. */
@@ -80,6 +93,16 @@ export class ModelCall {
     this.#input = Math.max(1, bound.inputTokens);
   }
 
+  /** Set the session and the tag, before the reservation. */
+  label<Request>({ session, tag }: Labels<Request>, request: Request): void {
+    this.#session = typeof session === "string" ? session : session?.(request);
+    this.#tag = typeof tag === "string" ? tag : tag?.(request);
+    // A node sees a tag only after the call, and would then refuse the whole bill.
+    if (this.#tag && (size(this.#tag) > MAX_TAG_BYTES || /\p{Cc}/u.test(this.#tag))) {
+      throw new RangeError("a tag must be text of at most 64 bytes");
+    }
+  }
+
   /**
    * A call in a pool waits for its turn without a hold. The first hold of its kind tells that there is a pool.
    * @throws RateLimitError if the call may not take place.
@@ -90,8 +113,7 @@ export class ModelCall {
     if (!pooled.has(kind)) {
       await this.#hold(bucket, agent);
       if (!this.reservation?.call?.pool) return;
-      if (pooled.size > MOST_POOLED) pooled.clear();
-      pooled.add(kind);
+      insert(pooled, kind, true, MOST_POOLED);
     }
     const turn = new Turn(bucket.client, agent, { upstream, model, stream, input_tokens: this.#input });
     this.turn = turn;
@@ -110,19 +132,18 @@ export class ModelCall {
   }
 
   async #hold(bucket: TokenBucket, agent: string): Promise<void> {
-    const { client, limit } = bucket;
-    const common = { ...bodyOf(undefined, limit, {}), ttl_seconds: CALL_SECONDS };
+    const { client } = bucket;
     // Older nodes do not price calls. With the smallest amount, they deny a call once its budget of money is spent.
-    const older = { ...common, tokens: this.estimate, amounts: { money: "0.000000001" } };
+    const older = { ttl_seconds: CALL_SECONDS, amounts: { money: "0.000000001" } };
     const call: Json = renamed(this.#bound, snake);
     const deadline = client.http.now() + WAIT_FOR_HOLDS_MS;
     let earlier = settlements.get(client);
     for (let pause = 10; !this.reservation; pause = Math.min(2 * pause, 1000)) {
       // Nodes of versions 0.4 and 0.3 reject these members, but price the rest.
       const newest = ["reaches", "route", "tool_fees"].find((name) => call[name]);
-      const request = { body: { ...common, call }, older: !newest && older };
+      const request = { body: { ttl_seconds: CALL_SECONDS, tokens: undefined, call }, older: !newest && older };
       try {
-        this.reservation = await bucket.reserve(agent, this.estimate, { request });
+        this.reservation = await bucket.reserve(agent, this.estimate, { request, session: this.#session });
       } catch (error) {
         if (newest && (error as Json).status === 400) {
           call[newest] = undefined;
@@ -134,14 +155,13 @@ export class ModelCall {
           earlier = await earlier.then(() => undefined);
           continue;
         }
-        const { cause = "rate", detail, strict, retryAfterMs = WAIT_FOR_POOL_MS } = error.decision;
-        if (detail && !/rate|stopped|rights/.test(cause)) error.message = detail;
+        const { cause = "rate", detail, rightsElsewhere, strict, retryAfterMs = WAIT_FOR_POOL_MS } = error.decision;
+        if (detail && !/rate|stopped/.test(cause) && !rightsElsewhere) error.message = detail;
         const soon = this.turn && cause === "rate" && retryAfterMs < WAIT_FOR_POOL_MS;
         if (!(soon || (cause === "holds" && strict)) || client.http.now() > deadline) throw error;
         await sleep(soon ? retryAfterMs : pause);
       }
     }
-    this.#storedPolicy = !limit;
   }
 
   /** The preferences with which a router chooses no host with higher prices than are held; undefined if it needs none. */
@@ -185,7 +205,7 @@ export class ModelCall {
   }
 
   /** The best estimate of the output that the answer does not account for. A bound is never a bill. */
-  #unstated(complete: boolean, bounded: boolean): number {
+  #unstated(complete: boolean, bounded: boolean | undefined): number {
     const generated = Math.ceil(this.#bytes / BYTES_PER_TOKEN);
     if (this.#failed || !complete || this.#usage) return generated;
     if (generated) return this.#bound.maxOutputTokens ? Math.min(generated, this.#output) : generated;
@@ -203,7 +223,7 @@ export class ModelCall {
     if (this.#failed && !this.#usage && !this.#bytes) return this.cancel();
     const { provider, free, serviceTier } = this.#bound;
     const { units, outputClass, exactUnits, hiddenTool } = this.#request;
-    const bounded = Boolean(reservation.call?.bounded || reservation.call?.allowance);
+    const bounded = reservation.call?.bounded || reservation.call?.allowance;
     const usage: Json = {
       outputTokens: 0,
       reasoningTokens: 0,
@@ -230,7 +250,8 @@ export class ModelCall {
     const members = reservation.call && { provider, free, answer_model: this.#model, ...read };
     // A node that does not price calls does not know these classes either.
     if (!members) usage.cacheWrite1hTokens = usage.imageInputTokens = usage.imageOutputTokens = undefined;
-    if (model) reservation.use(usage, { model, members, consume: this.#storedPolicy || undefined });
+    if (model)
+      reservation.use(usage, { model, tag: this.#tag, members, consume: !reservation.bucket.limit || undefined });
     const { client } = reservation;
     const all = Promise.all([settlements.get(client), reservation.settleLater(totalOf(usage), usage)]).then(() => {
       if (settlements.get(client) === all) settlements.delete(client);

@@ -51,7 +51,8 @@ export class OpenClawClient {
   readonly #sharing: Sharing;
   /** The settlements and cancellations that are on their way, with their agents. */
   readonly #ending = new Map<Promise<unknown>, string>();
-  readonly #mode: OnUnavailable;
+  /** @internal */
+  readonly mode: OnUnavailable;
   readonly #exactlyOnce: boolean | undefined;
   /** Why agents are stopped, as the nodes last said. */
   readonly #stopped = new Map<string, string>();
@@ -65,7 +66,8 @@ export class OpenClawClient {
   #roundAt = -Infinity;
   #interrupt = (): void => {};
   #release: (() => void) | undefined;
-  #closed = false;
+  /** @internal */
+  closed = false;
 
   constructor(options: ClientOptions = {}) {
     const mode = options.onUnavailable ?? "local";
@@ -82,7 +84,7 @@ export class OpenClawClient {
     this.#local = new LocalBuckets(share === "auto" ? DEFAULT_SHARE : share, maxKeys);
     this.#ledger = new Ledger(this.#http, maxKeys);
     this.#sharing = new Sharing(this.#http);
-    this.#mode = mode;
+    this.mode = mode;
     this.#exactlyOnce = options.exactlyOnce;
     this.#waitUntil = options.waitUntil;
     this.#closeWaitMs = options.closeWaitMs ?? 30_000;
@@ -213,7 +215,7 @@ export class OpenClawClient {
       }, LEAST_PATIENCE);
     });
     await Promise.race([this.#deliver(deadline), silence]).finally(() => clearInterval(timer));
-    this.#closed = true;
+    this.closed = true;
     this.#interrupt();
     const lost = [...this.#ledger.bills, ...this.#ledger.settling]
       .map(({ path, body }) => `\nPOST ${path} ${JSON.stringify(body)}`)
@@ -230,7 +232,7 @@ export class OpenClawClient {
       const before = this.unbilled;
       await this.flush();
       const isStuck = Date.now() >= deadline && this.unbilled >= before;
-      if (!this.unbilled || this.#closed || isStuck) break;
+      if (!this.unbilled || this.closed || isStuck) break;
       await sleep(DRAIN_STEP);
     }
     for (const lease of this.leases) await lease.handOver();
@@ -255,7 +257,7 @@ export class OpenClawClient {
       const wait = this.#ledger.waitFor(bucket);
       if (wait && this.#http.usable) return denied(agent, tokens, "local", { retryAfterMs: wait });
     }
-    const fallsBack = this.#mode !== "raise";
+    const fallsBack = this.mode !== "raise";
     let wasLost = false;
     for (;;) {
       try {
@@ -288,8 +290,8 @@ export class OpenClawClient {
     if (this.#strict.has(name) || this.#strict.has(name + IN_SESSION)) {
       return denied(agent, tokens, "local", { strict: true, retryAfterMs: this.#untilProbe() });
     }
-    if (this.#mode === "deny") return denied(agent, tokens, "deny", { retryAfterMs: this.#untilProbe() });
-    const source = this.#mode === "allow" ? "allow" : "local";
+    if (this.mode === "deny") return denied(agent, tokens, "deny", { retryAfterMs: this.#untilProbe() });
+    const source = this.mode === "allow" ? "allow" : "local";
     let [left, remaining] = [0, 0];
     if (source === "local") {
       const verdict = this.#local.take(keyOf(bucket), limit, tokens, this.#http.now(), need);
@@ -308,12 +310,7 @@ export class OpenClawClient {
 
   /** @internal */
   giveBack(bucket: Bucket, tokens: number, need?: Need, sign?: number): void {
-    if (this.#mode === "local") this.#local.give(keyOf(bucket), bucket.limit, tokens, this.#http.now(), need, sign);
-  }
-
-  /** @internal */
-  get mode(): OnUnavailable {
-    return this.#mode;
+    if (this.mode === "local") this.#local.give(keyOf(bucket), bucket.limit, tokens, this.#http.now(), need, sign);
   }
 
   /** @internal */
@@ -324,11 +321,6 @@ export class OpenClawClient {
   /** @internal */
   get ledger(): Ledger {
     return this.#ledger;
-  }
-
-  /** @internal */
-  get closed(): boolean {
-    return this.#closed;
   }
 
   /** @internal Let `flush` and `close` wait for the end of a reservation. */
@@ -387,7 +379,7 @@ export class OpenClawClient {
 
   #wake(): void {
     this.#interrupt();
-    if (this.#closed) return;
+    if (this.closed) return;
     const idle = this.#http.now() - this.#roundAt >= ROUND_LOST;
     if (idle) this.#release = undefined;
     if (this.#pending && !this.#release) {
@@ -420,7 +412,7 @@ export class OpenClawClient {
         if (!this.#pending) this.#rest();
         const due = [this.#http.nextProbe, this.#http.usable ? this.#ledger.nextDue : undefined];
         const next = Math.min(...due.map((at) => at ?? Infinity));
-        if (this.#closed || next === Infinity) return;
+        if (this.closed || next === Infinity) return;
         const interrupted = new Promise<void>((resolve) => {
           this.#interrupt = resolve;
         });

@@ -1,12 +1,12 @@
 import type { Length } from "./bound.js";
 import type { TokenBucket } from "./bucket.js";
-import { type CallOptions, ModelCall } from "./call.js";
+import { type CallOptions, type Labels, ModelCall } from "./call.js";
 import { APIStatusError, RateLimitError } from "./errors.js";
 import { encoder } from "./usage.js";
 
 export { usageOf } from "./answer.js";
 
-export interface MeteredFetchOptions extends CallOptions {
+export interface MeteredFetchOptions extends CallOptions, Labels<MeteredRequest> {
   /** Whose tokens a request costs: a key, or a function of the request. */
   readonly agent: string | ((request: MeteredRequest) => string);
   /** Makes the requests. Default: the global `fetch`. */
@@ -66,6 +66,7 @@ export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions):
     const provider = options.provider ?? new URL(url).hostname;
     const recording = body.file instanceof Blob ? options.recordingLength?.(await body.file.arrayBuffer()) : undefined;
     const call = new ModelCall(body, path, { ...options, provider }, recording);
+    call.label(options, { url, headers, body });
 
     // A stream of completions reports its usage only on request. Mistral's models reject the option, also on Azure, and so
     // do Azure's data sources.
@@ -78,7 +79,8 @@ export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions):
       await call.reserve(bucket, agent, streams, (request ?? init)?.signal);
     } catch (error) {
       // The clients would report a thrown error as a lost connection, and try again.
-      if (isRefusedModel(error) && !options.onDenied)
+      const isRefusedModel = error instanceof APIStatusError && error.status === 403 && error.field === "model";
+      if (isRefusedModel && !options.onDenied)
         return refusal(403, { type: "permission_error", message: error.message });
       if (!(error instanceof RateLimitError)) throw error;
       return options.onDenied?.(error) ?? denial(error, headers.has("anthropic-version"));
@@ -139,11 +141,6 @@ function withUsage(answer: Record<string, unknown>): object {
   return done === false ? { ...answer, delta: message ?? response } : answer;
 }
 
-/** Whether an allow list lacks the model of a call. */
-function isRefusedModel(error: unknown): error is APIStatusError {
-  return error instanceof APIStatusError && error.status === 403 && error.field === "model";
-}
-
 function denial({ message, retryAfterMs }: RateLimitError, anthropic: boolean): Response {
   const error = { type: anthropic ? "rate_limit_error" : "tokens", code: "rate_limit_exceeded", message };
   if (retryAfterMs === undefined) return refusal(429, error);
@@ -165,20 +162,19 @@ function metered(body: ReadableStream<Uint8Array>, meter: BodyMeter): ReadableSt
     {
       async pull(controller) {
         for (;;) {
-          let passed: Uint8Array;
           try {
             const { done, value } = await reader.read();
-            passed = done ? meter.end() : meter.add(value);
+            const passed = done ? meter.end() : meter.add(value);
             if (passed.length) controller.enqueue(passed);
             if (done) {
               meter.settle();
               return controller.close();
             }
+            if (passed.length) return;
           } catch (error) {
             meter.settle();
             return controller.error(error);
           }
-          if (passed.length) return;
         }
       },
       cancel(reason) {

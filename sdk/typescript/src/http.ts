@@ -11,9 +11,9 @@ export interface Call {
   readonly body?: unknown;
   /** The body for a node that does not know a member which this package added by itself. */
   readonly older?: unknown;
-  /** A member of the body that nodes up to 0.7.0 do not know. */
-  readonly newest?: string | undefined;
-  /** Counts a settlement in another way, if such a node lacks its hold. */
+  /** The members of the body that older nodes do not know, and can do without. */
+  readonly newest?: readonly string[];
+  /** Counts a settlement in another way, if a node up to 0.7.0 lacks its hold. */
   readonly instead?: (status: number) => void;
   /** Closing the client waits for the answer. */
   readonly isBill?: boolean;
@@ -148,8 +148,8 @@ export class Http {
   readonly #timeout: number;
   readonly #retries: number;
   readonly #fetch: typeof fetch | undefined;
-  /** Until when the nodes are believed to be of version 0.7.0 or earlier. */
-  #oldUntil = 0;
+  /** Until when the nodes are believed not to know a member of a body. */
+  readonly #unknownUntil: Record<string, number> = {};
   /** Until when the nodes are believed not to let calls wait. */
   noQueuesUntil = 0;
   /** How many calls have succeeded. */
@@ -218,7 +218,7 @@ export class Http {
       }
       let answer: Answer;
       try {
-        answer = await (call.newest ? this.#sendKnownForm(endpoint, call) : this.#send(endpoint, call));
+        answer = await this.#sendKnownForm(endpoint, call);
         if (call.older && answer.status === 400) answer = await this.#send(endpoint, { ...call, body: call.older });
       } catch (cause) {
         if (!(cause instanceof APIConnectionError)) throw cause;
@@ -283,15 +283,16 @@ export class Http {
     return abandoned;
   }
 
-  /** Send a call with its newest member, or without it to a node that does not know the member. */
-  async #sendKnownForm(endpoint: Endpoint, call: Call): Promise<Answer> {
-    const old = { ...call, body: { ...(call.body as object), [call.newest as string]: undefined } };
-    const [first, second] = this.#oldUntil > this.now() ? [old, call] : [call, old];
-    const answer = await this.#send(endpoint, first);
-    const isUnknown = answer.body?.detail === `${call.newest} is not a known field`;
-    if (isUnknown) this.#oldUntil = this.now() + FORGET_MISSING;
+  /** Send a call without those of its newest members that the node does not know. */
+  async #sendKnownForm(endpoint: Endpoint, call: Call, [member, ...others] = call.newest ?? []): Promise<Answer> {
+    if (!member) return this.#send(endpoint, call);
+    const old = { ...call, body: { ...(call.body as object), [member]: undefined } };
+    const omits = (this.#unknownUntil[member] ?? 0) > this.now();
+    const answer = await this.#sendKnownForm(endpoint, omits ? old : call, others);
+    const isUnknown = answer.body?.detail === `${member} is not a known field`;
+    if (isUnknown) this.#unknownUntil[member] = this.now() + FORGET_MISSING;
     // After 422, the key may belong to the other form.
-    return isUnknown || answer.status === 422 ? this.#send(endpoint, second) : answer;
+    return isUnknown || answer.status === 422 ? this.#sendKnownForm(endpoint, omits ? call : old, others) : answer;
   }
 
   async #send(endpoint: Endpoint, call: Call): Promise<Answer> {

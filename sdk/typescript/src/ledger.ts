@@ -1,6 +1,7 @@
 import { APIConnectionError, APIStatusError } from "./errors.js";
 import { type Answer, type Call, type Http, isPostponed, newKey } from "./http.js";
 import type { Limit } from "./types.js";
+import { renamed, snake } from "./wire.js";
 
 /** A bucket on the nodes: an agent, and the limit that the caller brings along. */
 export interface Bucket {
@@ -13,10 +14,6 @@ export function keyOf({ agent, limit }: Bucket): string {
   const key = `${limit ? `${limit.capacity}/${limit.refillRate}/${limit.intervalSeconds}\0` : ""}${agent}`;
   return key.normalize?.("NFC") ?? key;
 }
-
-/** A limit as a request states it. */
-const policyOf = (limit: Limit | undefined): object | undefined =>
-  limit && { capacity: limit.capacity, refill_rate: limit.refillRate, interval_seconds: limit.intervalSeconds };
 
 interface Debt extends Bucket {
   tokens: number;
@@ -146,7 +143,7 @@ export class Ledger {
       if (parts.length === MAX_CHECKS) break;
     }
     if (!parts.length) return undefined;
-    const checks = parts.map(({ agent, tokens, limit }) => ({ agent, tokens, policy: policyOf(limit) }));
+    const checks = parts.map(({ agent, tokens, limit }) => ({ agent, tokens, policy: renamed(limit, snake) }));
     return { call: { method: "POST", path: "/v1/consume", body: { checks }, key: newKey() }, parts };
   }
 

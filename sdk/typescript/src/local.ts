@@ -24,6 +24,8 @@ interface Listed {
 /** What a call takes beside its tokens. Money is in millionths, and NaN if the cost is unknown. */
 export interface Need {
   readonly requests?: number;
+  /** Only nodes match models, so a call of any model counts. */
+  readonly modelRequests?: number | undefined;
   readonly concurrency?: number;
   readonly money?: number;
   readonly classes?: TokenClasses | undefined;
@@ -33,6 +35,7 @@ export interface Need {
 function amountOf({ state }: Seen, tokens: number, need: Need): number {
   const unit = state?.unit ?? "tokens";
   if (unit === "tokens") return tokens;
+  if (unit === "requests" && state?.models) return need.modelRequests ?? 0;
   if (unit === "requests" || unit === "concurrency" || unit === "money") return Math.ceil(need[unit] ?? 0);
   const other = unit === "output_tokens" ? need.classes?.inputTokens : need.classes?.outputTokens;
   return Math.max(0, tokens - (other ?? 0));

@@ -5,6 +5,7 @@ import { Lease } from "./lease.js";
 import type { Bucket } from "./ledger.js";
 import { whole } from "./limit.js";
 import { insert, type Need } from "./local.js";
+import { requestSession } from "./requestsession.js";
 import type { Amounts, Decision, Settlement, TokenClasses, TokenUsage } from "./types.js";
 import { totalOf } from "./usage.js";
 import { bodyOf, denied, needOf, renamed, segment, snake, tooMuch, unavailable, windowOf } from "./wire.js";
@@ -18,8 +19,8 @@ export interface ReserveOptions extends Amounts {
   readonly onExpiry?: "estimate" | "cancel";
   /** Have the node estimate the tokens from earlier calls of a model; `tokens` is then 0. */
   readonly estimate?: { readonly model: string; readonly inputTokens: number; readonly maxTokens: number };
-  /** @internal Other bodies for the request of the hold. */
-  readonly request?: Pick<Call, "body" | "older">;
+  /** @internal Further members for the request of the hold. */
+  readonly request?: { readonly body: object; readonly older: object | false };
 }
 
 export interface SettleOptions {
@@ -30,7 +31,7 @@ export interface SettleOptions {
   /** Needed with `usage`. */
   readonly model?: string;
   /** With `usage`: a name by which statements can group it. */
-  readonly tag?: string;
+  readonly tag?: string | undefined;
   /** The classes of the used tokens, which are not billed. Default: those of `usage`. */
   readonly classes?: TokenClasses | undefined;
   /** @internal Further members of the settlement. */
@@ -71,7 +72,12 @@ export function bill({ ledger }: OpenClawClient, bucket: Bucket, usage: TokenUsa
   const { agent, limit } = bucket;
   if (enclosing.attach?.(agent, usage, options)) return;
   if (limit && totalOf(usage)) ledger.owe(bucket, totalOf(usage)); // An event consumes only under a stored policy.
-  ledger.report(usageCall({ eventId: newKey(), agent, consume: !limit }, { ...options, ...usage }));
+  ledger.report(
+    usageCall(
+      { eventId: newKey(), agent, consume: !limit, session: requestSession.current?.() },
+      { ...options, ...usage },
+    ),
+  );
 }
 
 /** One attempt to reserve tokens, which may wait `waitMs` on a node. It throws its denial. */
@@ -83,28 +89,32 @@ export async function reserve(
   waitMs?: number,
 ): Promise<Reservation> {
   const { agent, limit } = bucket;
-  const { ttlSeconds, onExpiry, estimate, request, ...stated } = options;
+  const { ttlSeconds, onExpiry, estimate, request, ...amounts } = options;
+  amounts.session ??= requestSession.current?.();
+  const modelRequests = (estimate ?? request) && (amounts.requests ?? 1);
   const replacing = enclosing.replace?.(agent);
-  if (replacing) await replacing;
-  const amounts = replacing ? { ...stated, requests: stated.requests ?? 0 } : stated;
+  if (replacing) {
+    await replacing;
+    amounts.requests ??= 0; // The middleware has counted the request, but not for any model.
+  }
   const most = estimate ? estimate.inputTokens + estimate.maxTokens : Math.max(tokens, totalOf(amounts.classes));
   whole("tokens", most, options.money === undefined ? 1 : 0);
   const auto = estimate && { estimate: "auto", ...estimate };
-  const plain = { ...bodyOf(auto ? undefined : most || undefined, limit, amounts), ttlSeconds, onExpiry, ...auto };
+  const stated = { ...bodyOf(auto ? undefined : most || undefined, limit, amounts), ttlSeconds, onExpiry, ...auto };
+  const plain = renamed(stated, snake) as object;
   const lease = ttlSeconds === undefined || undefined; // A lifetime that the program states stays.
-  const body: Answer["body"] = { ...((request?.body ?? renamed(plain, snake)) as object), lease };
-  if (replacing) body.amounts ??= { requests: 0 };
+  const body: Answer["body"] = { ...plain, ...request?.body, lease, model_requests: replacing && modelRequests };
   const path = `/v1/agents/${segment(agent)}/reservations`;
   const call = {
-    ...request,
     method: "POST",
     path,
     body,
+    older: request?.older && { ...plain, ...request.older },
     // The key covers only the attempts of this call. Its prefix lets the nodes forget it after ten minutes.
     key: `clawd-retry:${newKey()}`,
     waitMs,
     frequent: true,
-    newest: lease && "lease",
+    newest: ["lease", "model_requests"],
   };
   let need: Need | undefined;
   let decision: Decision;
@@ -120,7 +130,7 @@ export async function reserve(
     if (tooMuch(error)) throw new RateLimitError(denied(agent, most, "node"));
     if (client.mode === "raise" || !unavailable(error)) throw error;
     // Nothing is reported before the actual cost is known.
-    need = needOfHold(most, amounts, body.call);
+    need = { ...needOfHold(most, amounts, body.call), modelRequests };
     decision = client.decideHere(bucket, Math.max(most, 1), () => !client.ledger.full, need);
   }
   if (!decision.allowed) throw new RateLimitError(decision);
@@ -236,14 +246,14 @@ export class Reservation {
     const money = stated === undefined ? ((need.money ?? 0) * used) / this.tokens : Number(stated) * 1e6;
     const classes = this.#options.classes ?? this.#options.usage ?? need.classes;
     this.client.giveBack(this.bucket, used, { money, classes }, -1);
-    this.client.giveBack(this.bucket, this.tokens, { ...need, requests: 0 });
+    this.client.giveBack(this.bucket, this.tokens, { ...need, requests: 0, modelRequests: 0 });
   }
 
   /** A final settlement names its agent, so that any node can count it without the hold. */
   #settlement(members: object): Call {
     const path = `/v1/reservations/${this.id}/settle`;
     const body = { ...members, agent: this.bucket.agent };
-    return { method: "POST", path, body, newest: "agent", repeatable: true, frequent: true };
+    return { method: "POST", path, body, newest: ["agent"], repeatable: true, frequent: true };
   }
 
   async #settle(used: number): Promise<Settlement> {

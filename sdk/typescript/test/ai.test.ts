@@ -70,3 +70,16 @@ test("a denial is not retried", async () => {
   assert.equal(mock.calls, 0);
   assert.equal(attempts, 1);
 });
+
+test("a denied stream has its error before its first step", async () => {
+  const respond = async (maxOutputTokens: number): Promise<Response> => {
+    const result = streamText({ model: limited("peeks"), prompt: "Hello", maxOutputTokens, onError: () => {} });
+    for await (const part of result.fullStream) {
+      if (part.type === "error") throw part.error;
+      if (part.type === "start-step") return result.toTextStreamResponse();
+    }
+    throw new Error("the stream has no step");
+  };
+  assert.equal(await (await respond(100)).text(), "12345678".repeat(4));
+  await assert.rejects(respond(20_000), RateLimitError);
+});

@@ -40,8 +40,8 @@ class Call(Generic[T]):
         previous: the same for nodes of versions 0.4 and 0.3, which are tried first.
         store: the call belongs to the session with the key-value store.
         frequent: the call may take the light connections.
-        newest: a member of the content that nodes up to 0.7.0 do not know.
-        instead: counts a settlement in another way if such a node lacks the hold. It gets the status.
+        newest: the members of the content that older nodes do not know, and can do without.
+        instead: counts a settlement in another way if a node up to 0.7.0 lacks the hold. It gets the status.
         is_bill: closing the client waits for the answer.
     """
 
@@ -60,13 +60,13 @@ class Call(Generic[T]):
     previous: tuple[bytes, ...] = ()
     store: bool = False
     frequent: bool = False
-    newest: str = ""
+    newest: tuple[str, ...] = ()
     instead: Callable[[int], None] | None = None
     is_bill: bool = False
 
-    def without_newest(self) -> Call[T]:
-        """The call for a node up to 0.7.0."""
-        return replace(self, content=encode(_without(json.loads(self.content or b""), self.newest)), newest="")
+    def without(self, member: str) -> Call[T]:
+        """The call for a node that does not know a member."""
+        return replace(self, content=encode(_without(json.loads(self.content or b""), member)))
 
 
 def name_of(key: str | int) -> str:
@@ -253,6 +253,14 @@ def list_assignments(policy: str | None, prefix: str, after: str | None) -> Call
     return Call("GET", "/v1/assignments", _page("assignments", m.Assignment.parse), params)
 
 
+def list_budgets(agent: str) -> Call[m.Page]:
+    return Call("GET", "/v1/budgets", _page("budgets", m.Budget.parse), {"agent": agent})
+
+
+def top_up(body: m.JSON) -> Call[m.TopUp]:
+    return _post("/v1/budgets/top-ups", lambda r: m.TopUp.parse(decode(r)), body, repeatable=True)
+
+
 def stop_agent(agent: str, reason: str | None) -> Call[m.Stop]:
     body = {} if reason is None else {"reason": reason}
     return _post(f"/v1/agents/{segment(agent)}/stop", lambda r: m.Stop.parse(decode(r)), body, repeatable=True)
@@ -324,17 +332,20 @@ def reserve(
     elif not tokens:
         del body["tokens"]  # of money alone
     path = f"/v1/agents/{segment(agent)}/reservations"
+    newest: m.JSON = {"lease": True} if lease else {}
+    if beside is not None and beside.model_requests:
+        newest["model_requests"] = beside.model_requests
     # Every node that has holds also knows idempotency keys.
     call = _post(
         path,
         read,
-        {**body, "lease": True} if lease else body,
+        {**body, **newest},
         answers=(429,),
         missing_means="holds",
         repeatable=True,
         older=older,
         frequent=True,
-        newest="lease" if lease else "",
+        newest=tuple(newest),
     )
     # The key covers only the attempts of this call. Its prefix lets the nodes forget it after ten minutes.
     call.key = f"clawd-retry:{token_hex(16)}"
@@ -377,7 +388,7 @@ def settle(
         {**body, "agent": agent} if agent else body,
         repeatable=True,
         frequent=True,
-        newest="agent" if agent else "",
+        newest=("agent",) if agent else (),
         is_bill=final,
         older=None if older == body else encode(older),
     )

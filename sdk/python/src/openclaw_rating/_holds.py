@@ -28,6 +28,7 @@ from ._held import Held
 from ._local import SECOND, Need, nanos
 from ._models import Beside, PricedCall, Settlement, TokenUsage
 from ._observe import log
+from ._request_session import request_session
 from ._slots import Slot, slot_of
 from ._turns import Turn, kind_of
 
@@ -61,8 +62,10 @@ def reserve(
 ) -> Flow[Held]:
     """Keep tokens, or raise the denial."""
     key = calls.agent_of(agent), policy
+    if (session := request_session()) and not (beside and beside.session):
+        beside = replace(beside or Beside(), session=session)
     if slot := slot_of(key[0]):
-        beside = yield from _join_request(core, slot, beside or Beside())
+        beside = yield from _join_request(core, slot, beside or Beside(), names_model=estimate is not None)
     if estimate is not None:
         tokens = estimate.most
     if core.ledger.owed(key):
@@ -82,8 +85,8 @@ def reserve(
     return Held(key, tokens, decision, "local", need=need_of(beside, slots=1))
 
 
-def _join_request(core: Core, slot: Slot, beside: Beside) -> Flow[Beside]:
-    """Replace the reservation of a middleware, which has already counted the request."""
+def _join_request(core: Core, slot: Slot, beside: Beside, *, names_model: bool) -> Flow[Beside]:
+    """Replace the reservation of a middleware, which has already counted the request, but not for any model."""
     if held := slot.take():
         # The middleware may have another client, whose connections this flow cannot use.
         if held.kind == "hold":
@@ -91,7 +94,9 @@ def _join_request(core: Core, slot: Slot, beside: Beside) -> Flow[Beside]:
             yield from settle_request(core, held, slot.used(0), slot.usage)
         else:
             abandon(slot.core, held, slot.used(0), slot.usage)
-    return replace(beside, requests=beside.requests or 0)
+    if beside.requests is not None:
+        return beside
+    return replace(beside, requests=0, model_requests=int(names_model))
 
 
 def settle_request(core: Core, held: Held, used: int, usage: UsageEvent | None) -> Flow[None]:
@@ -107,6 +112,7 @@ def settle_request(core: Core, held: Held, used: int, usage: UsageEvent | None) 
 
 def bill(core: Core, key: BucketKey, tokens: int, usage: UsageEvent) -> None:
     """Bill finished work, with the settlement of the running request if that is possible."""
+    usage = replace(usage, session=usage.session or request_session())
     slot = slot_of(key[0])
     if slot is None or not slot.attach(usage):
         charge(core, key, tokens, usage)
@@ -143,8 +149,9 @@ def _reserve_in_turn(
 ) -> Flow[Held]:
     """A call in a pool waits for its turn without a hold. The first hold of its kind tells that there is a pool."""
     held = None
+    beside = Beside.of(None, None, progress.session)
     if kind_of(agent, call) not in core.pools.kinds:
-        held = yield from reserve(core, agent, call.most, policy, CALL_SECONDS, estimate=call)
+        held = yield from reserve(core, agent, call.most, policy, CALL_SECONDS, beside, call)
         if not (held.priced or {}).get("pool"):
             return held
     turn = Turn(core.pools, agent, call, progress)
@@ -154,7 +161,7 @@ def _reserve_in_turn(
             held = None
         if held is None:
             yield from turn.wait()
-            held = yield from reserve(core, agent, call.most, policy, CALL_SECONDS, estimate=call)
+            held = yield from reserve(core, agent, call.most, policy, CALL_SECONDS, beside, call)
     except BaseException:
         turn.leave()
         if held is not None:
@@ -171,7 +178,7 @@ def _end(core: Core, held: Held, used: int, money: str | None = None) -> None:
     if (need := held.need) is not None:
         held.need = None
         cost = (need.money or 0) * used // held.tokens if money is None else nanos(money)
-        spent = Need(need.requests, 0, cost, held.classes() if held.classes else need.classes)
+        spent = need._replace(slots=0, money=cost, classes=held.classes() if held.classes else need.classes)
         core.fallback.local.settle(held.key, (held.tokens, need), (used, spent), core.now())
     if held.call is not None and held.call.turn is not None:
         held.call.turn.end(held.call.classes() if used else TokenUsage())
@@ -197,6 +204,8 @@ def _reserve_here(
     started = core.now()
     need = _need_of_call(core, estimate, tokens) if isinstance(estimate, PricedCall) else need_of(beside, slots=1)
     need = need._replace(requests=need_of(beside).requests)
+    if estimate is not None:
+        need = need._replace(model_requests=max(need.requests, beside.model_requests if beside else 0))
     decision = core.fallback.decide(key, tokens, told_later=True, need=need)
     core.note_decision(decision, started)
     if not decision.allowed:

@@ -147,7 +147,8 @@ class Listed(NamedTuple):
         reset = state["reset_ms"] * _MILLISECOND
         window = state.get("window_ms", 0) * _MILLISECOND
         name = f"{state['policy']}/{state['name']}"
-        seen = Seen(remaining, limit, Fraction(0), self.at, state["unit"], name, state["scope"] == "group")
+        unit = "model_requests" if state["unit"] == "requests" and state.get("models") else state["unit"]
+        seen = Seen(remaining, limit, Fraction(0), self.at, unit, name, state["scope"] == "group")
         if state.get("fixed"):
             return seen._replace(reset=reset, window=window)
         if window:
@@ -164,10 +165,16 @@ class Need(NamedTuple):
     slots: int = 0
     money: int | None = 0
     classes: TokenUsage | None = None
+    model_requests: int = 0  # Only nodes match models, so a call of any model counts.
 
     def of(self, unit: str, tokens: int) -> int | None:
         """The amount for a limit. Tokens of no known class count in each class."""
-        other = {"requests": self.requests, "concurrency": self.slots, "money": self.money}
+        other = {
+            "requests": self.requests,
+            "model_requests": self.model_requests,
+            "concurrency": self.slots,
+            "money": self.money,
+        }
         if unit == "tokens" or unit in other or self.classes is None:
             return other.get(unit, tokens)
         return max(0, tokens - (self.classes.input_tokens if unit == "output_tokens" else self.classes.output_tokens))

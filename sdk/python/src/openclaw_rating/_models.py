@@ -10,7 +10,7 @@ import base64
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from datetime import date, datetime, timezone
+from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 from zoneinfo import ZoneInfo
@@ -203,6 +203,7 @@ class Beside:
     requests: int | None = None
     session: str | None = None
     classes: TokenUsage | None = None
+    model_requests: int = 0  # Only a reservation can send it.
 
     @classmethod
     def of(
@@ -904,6 +905,56 @@ class Assignment:
 
 
 @dataclass(frozen=True, slots=True)
+class Budget:
+    """A limit for each period, or a prepaid balance. Amounts are decimal strings.
+
+    Attributes:
+        owner: the agent or the team.
+        left: what can still be spent; negative in debt.
+        period_start: the start of the running period; None for a prepaid balance.
+        period_end: the start of the next period.
+    """
+
+    owner: str
+    name: str
+    unit: str
+    limit: str
+    used: str
+    left: str
+    period_start: datetime | None = None
+    period_end: datetime | None = None
+    raw: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
+
+    @classmethod
+    def parse(cls, body: JSON) -> Budget:
+        """Create an instance from a node's JSON."""
+        start, end = instant(body.get("period_start")), instant(body.get("period_end"))
+        return cls(
+            body["owner"], body["name"], body["unit"], body["limit"], body["used"], body["left"], start, end, body
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class TopUp:
+    """An amount that was added to a budget.
+
+    Attributes:
+        repeated: an earlier call with this ID has added the amount.
+        budget: the budget as it is now.
+    """
+
+    id: str
+    amount: str
+    repeated: bool
+    budget: Budget
+
+    @classmethod
+    def parse(cls, body: JSON) -> TopUp:
+        """Create an instance from a node's JSON."""
+        return cls(body["id"], body["amount"], body["repeated"], Budget.parse(body["budget"]))
+
+
+@dataclass(frozen=True, slots=True)
 class Stop:
     """An agent that an operator stopped, or a pattern for several.
 
@@ -1023,6 +1074,25 @@ def day_in(zone: str | None, moment: date) -> str:
     if isinstance(moment, datetime):
         moment = moment.astimezone(ZoneInfo(zone) if zone else timezone.utc).date()
     return moment.isoformat()
+
+
+def days_of_period(start: datetime | None, end: datetime | None, zone: str | None) -> tuple[date, date]:
+    """The first and the last day of a period whose end is excluded."""
+    if start is None or end is None:
+        raise ValueError("period_start and period_end go together")
+
+    def days_around(bound: datetime) -> tuple[date, date]:
+        text = rfc3339(bound)
+        before = day_in(zone, bound.astimezone(timezone.utc) - timedelta(microseconds=1))
+        after = day_in(zone, bound)
+        if before == after:
+            raise ValueError(f"{text} is not midnight in {zone or 'UTC'}: state the zone of the budget's window")
+        return date.fromisoformat(before), date.fromisoformat(after)
+
+    first, last = days_around(start)[1], days_around(end)[0]
+    if last < first:
+        raise ValueError("period_end must be after period_start")
+    return first, last
 
 
 def rfc3339(moment: datetime) -> str:

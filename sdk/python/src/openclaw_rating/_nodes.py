@@ -34,7 +34,7 @@ LONGEST_WAIT = 8.0
 """The longest pause, in seconds, that an answer may ask for before the error goes to the caller instead."""
 FORGET_MISSING = 60 * SECOND
 """After this long a node is asked again for a part of the interface that it did not have."""
-NEWEST = "leases, and settlements that name their agent"
+
 SILENCE = 60.0
 """A change stream that is silent for this many seconds is dead: nodes send heartbeats more often."""
 
@@ -68,18 +68,28 @@ class Nodes:
     def _send(self, call: calls.Call[Any], endpoint: Endpoint, timeout: httpx2.Timeout | None) -> Flow[Answer]:
         if call.store:
             return (yield from self._send_in_session(call, endpoint, timeout))
-        sent = call.without_newest() if call.newest and self.lacks(NEWEST) else call
-        response: Answer = yield self._effect(sent, endpoint, timeout)
-        if response.status_code < 400:
-            return response
-        is_unknown = sent.newest and f'"{sent.newest} is not a known field'.encode() in response.content
-        if is_unknown:
-            self.note_lack(NEWEST)
-        if is_unknown or (call.newest and response.status_code == 422):  # The key may belong to the other form.
-            response = yield self._effect(call.without_newest() if sent is call else call, endpoint, timeout)
+        response = yield from self._send_known_form(call, call.newest, endpoint, timeout)
         for content in (*call.previous, call.older):
             if content is not None and response.status_code == 400:
                 response = yield self._effect(replace(call, content=content), endpoint, timeout)
+        return response
+
+    def _send_known_form(
+        self, call: calls.Call[Any], newest: tuple[str, ...], endpoint: Endpoint, timeout: httpx2.Timeout | None
+    ) -> Flow[Answer]:
+        """Send a call without those of its newest members that the node does not know."""
+        if not newest:
+            answer: Answer = yield self._effect(call, endpoint, timeout)
+            return answer
+        member, others = newest[0], newest[1:]
+        sent = call.without(member) if self.lacks(member) else call
+        response = yield from self._send_known_form(sent, others, endpoint, timeout)
+        is_unknown = response.status_code == 400 and f'"{member} is not a known field'.encode() in response.content
+        if is_unknown:
+            self.note_lack(member)
+        if is_unknown or response.status_code == 422:  # The key may belong to the other form.
+            other = call.without(member) if sent is call else call
+            response = yield from self._send_known_form(other, others, endpoint, timeout)
         return response
 
     def _send_in_session(

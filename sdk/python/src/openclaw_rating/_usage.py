@@ -14,6 +14,7 @@ from dataclasses import asdict, fields, replace
 from typing import Any
 
 from ._models import JSON, PricedCall, TokenUsage, UsageEvent
+from ._request_session import request_session
 from ._turns import Turn
 
 _SPECIAL_TIER = re.compile(r"(?!(default|standard|standard_only|on_demand|auto)$)[a-z0-9_-]{1,32}")
@@ -158,6 +159,8 @@ class Progress:
     """
 
     def __init__(self, request: PricedCall, *, streams: bool = False) -> None:
+        self.session = request_session()
+        self.tag = ""
         self._request = request
         self.streams = streams
         self.timeout: object = None
@@ -264,7 +267,7 @@ class Progress:
         for name, usual in request.units.items():
             usage[name] = usage.get(name) or (name == "seconds" and self._seconds) or usual
         model = self._billed_model or self.model
-        return UsageEvent(agent, model, **usage) if model else None
+        return UsageEvent(agent, model, session=self.session, tag=self.tag, **usage) if model else None
 
     def names(self) -> JSON:
         """The members of a settlement with which a node finds the price."""

@@ -15,7 +15,16 @@ from .._drive_async import AsyncDriver
 from .._errors import UpstreamError
 from .._models import Completion
 from .._settings import KVSession, LocalShare, OnUnavailable, settings
-from .resources import AsyncAgents, AsyncClusterView, AsyncKV, AsyncPolicies, AsyncPools, AsyncPrices, AsyncUsage
+from .resources import (
+    AsyncAgents,
+    AsyncBudgets,
+    AsyncClusterView,
+    AsyncKV,
+    AsyncPolicies,
+    AsyncPools,
+    AsyncPrices,
+    AsyncUsage,
+)
 
 if TYPE_CHECKING:
     from types import TracebackType
@@ -71,6 +80,7 @@ class AsyncOpenClawClient:
 
     Attributes:
         agents: the agents, their buckets and their assignments.
+        budgets: budgets and their top-ups.
         policies: the stored policies.
         kv: the key-value store.
         usage: usage events and statements.
@@ -131,6 +141,7 @@ class AsyncOpenClawClient:
 
     def _attach(self) -> None:
         self.agents = AsyncAgents(self)
+        self.budgets = AsyncBudgets(self)
         self.policies = AsyncPolicies(self)
         self.kv = AsyncKV(self)
         self.usage = AsyncUsage(self)

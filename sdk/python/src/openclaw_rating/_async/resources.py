@@ -17,6 +17,7 @@ from .._models import (
     Assignment,
     BatchDecision,
     Beside,
+    Budget,
     Change,
     Charge,
     Check,
@@ -33,9 +34,11 @@ from .._models import (
     Refund,
     Stop,
     TokenUsage,
+    TopUp,
     UsageEvent,
     UsageReport,
     Value,
+    days_of_period,
     rfc3339,
 )
 from .._session import text_of
@@ -167,6 +170,31 @@ class AsyncAgents(_AsyncResource):
     async def warnings(self, *, after: str | None = None, limit: int | None = None) -> Page:
         """One page of `LimitWarning`: the limits that have reached a fraction of their `warn_at`."""
         return await self._call(calls.list_warnings(after, limit))
+
+
+class AsyncBudgets(_AsyncResource):
+    """Limits for each period, and prepaid balances."""
+
+    async def of(self, agent: str) -> tuple[Budget, ...]:
+        """Return the budgets of an agent or a team, and those of the teams above it."""
+        if not calls.name_of(agent):
+            raise ValueError("a name must not be empty")
+        return (await self._call(calls.list_budgets(agent))).items
+
+    async def top_up(
+        self, owner: str, amount: int | str, *, payment_id: str, name: str | None = None, scope: str | None = None
+    ) -> TopUp:
+        """Add an amount to a prepaid balance, or to the running period of a budget.
+
+        Args:
+            owner: an agent or a team.
+            amount: in the unit of the budget; a fraction is a decimal string. A negative amount takes top-ups back.
+            payment_id: makes the top-up count once, however often you send it.
+            name: the budget, if the owner has several.
+            scope: `agent` or `group`, if the owner is both.
+        """
+        body = {"id": payment_id, "owner": calls.name_of(owner), "amount": str(amount), "name": name, "scope": scope}
+        return await self._call(calls.top_up({member: value for member, value in body.items() if value is not None}))
 
 
 class AsyncPolicies(_AsyncResource):
@@ -437,6 +465,8 @@ class AsyncUsage(_AsyncResource):
         *,
         start: date | None = None,
         end: date | None = None,
+        period_start: datetime | None = None,
+        period_end: datetime | None = None,
         group_by: str | None = None,
         zone: str | None = None,
         after: str | None = None,
@@ -446,8 +476,15 @@ class AsyncUsage(_AsyncResource):
         A time selects its whole day. `group_by` is `model`, `day`, `session` or `tag`, and for the
         tenant also `agent` or `parent`. Days are in UTC, or in a `zone` such as `Asia/Tokyo`.
 
+        For the bill of one period, pass a budget's `period_start` and `period_end` instead of `start`
+        and `end`. That end is excluded, and both must be midnights in the zone.
+
         The statement is complete, unless you ask for one page with `after`.
         """
+        if period_start or period_end:
+            if start or end:
+                raise ValueError("period_start and period_end replace start and end: pass only one pair")
+            start, end = days_of_period(period_start, period_end, zone)
         report = await self._call(calls.get_usage(agent, start, end, group_by, zone, after))
         while report.next and after is None:
             page = await self._call(calls.get_usage(agent, report.start, report.end, group_by, zone, report.next))

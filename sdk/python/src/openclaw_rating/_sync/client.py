@@ -16,7 +16,16 @@ from .._drive import Driver
 from .._errors import UpstreamError
 from .._models import Completion
 from .._settings import KVSession, LocalShare, OnUnavailable, settings
-from .resources import KV, Agents, ClusterView, Policies, Pools, Prices, Usage
+from .resources import (
+    Agents,
+    Budgets,
+    ClusterView,
+    KV,
+    Policies,
+    Pools,
+    Prices,
+    Usage,
+)
 
 if TYPE_CHECKING:
     from types import TracebackType
@@ -72,6 +81,7 @@ class OpenClawClient:
 
     Attributes:
         agents: the agents, their buckets and their assignments.
+        budgets: budgets and their top-ups.
         policies: the stored policies.
         kv: the key-value store.
         usage: usage events and statements.
@@ -132,6 +142,7 @@ class OpenClawClient:
 
     def _attach(self) -> None:
         self.agents = Agents(self)
+        self.budgets = Budgets(self)
         self.policies = Policies(self)
         self.kv = KV(self)
         self.usage = Usage(self)

@@ -6,10 +6,12 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from .._bound import priced
+from .._calls import name_of
 from .._feedback import status_of
 from .._local import SECOND
 from .._observe import ModelCall
 from .._usage import Progress
+from ._names import fit_name
 
 if TYPE_CHECKING:
     from .._async.bucket import AsyncTokenBucket
@@ -17,18 +19,43 @@ if TYPE_CHECKING:
     from .._sync.bucket import TokenBucket
 
 Agent = str | Callable[[Mapping[str, Any]], str]
+Label = str | Callable[[Mapping[str, Any]], str | None] | None
+
+
+_MAX_TAG_BYTES = 64
+
+
+def _text_of(label: Label, arguments: Mapping[str, Any]) -> str:
+    text = label(arguments) if callable(label) else label
+    return "" if text is None else name_of(text)
+
+
+def _checked_tag(tag: str) -> str:
+    """A node sees a tag only after the call, and would then refuse the whole bill."""
+    if tag and (fit_name(tag) != tag or len(tag.encode()) > _MAX_TAG_BYTES):
+        raise ValueError(f"a tag must have at most {_MAX_TAG_BYTES} bytes, and no control character or API key")
+    return tag
 
 
 class Meter:
     """Whose tokens calls cost, and which bucket limits them."""
 
     def __init__(
-        self, bucket: TokenBucket | AsyncTokenBucket, agent: Agent, default_output: int, provider: str = ""
+        self,
+        bucket: TokenBucket | AsyncTokenBucket,
+        agent: Agent,
+        default_output: int,
+        provider: str = "",
+        *,
+        session: Label = None,
+        tag: Label = None,
     ) -> None:
         self.bucket = bucket
         self.provider = provider
         self.default_output = default_output
         self._agent = agent
+        self._session = session
+        self._tag = tag
 
     def call(
         self, arguments: Mapping[str, Any], *, agent: str | None = None, path: str = "", host: str = ""
@@ -45,6 +72,8 @@ class Meter:
             streams=arguments.get("stream") is True,
         )
         call.progress.timeout = arguments.get("timeout")
+        call.progress.session = _text_of(self._session, arguments) or call.progress.session
+        call.progress.tag = _checked_tag(_text_of(self._tag, arguments))
         return call
 
 

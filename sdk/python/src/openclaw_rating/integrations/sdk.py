@@ -13,7 +13,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._clients import is_client, meter_client
-from ._metering import Agent, Meter
+from ._metering import Agent, Label, Meter
 from ._objects import Metered
 
 if TYPE_CHECKING:
@@ -32,6 +32,8 @@ def wrap_openai(
     *,
     default_output: int = 512,
     provider: str = "",
+    session: Label = None,
+    tag: Label = None,
 ) -> ClientT:
     """Return a metered copy of an `openai.OpenAI` or `openai.AsyncOpenAI` client.
 
@@ -45,8 +47,11 @@ def wrap_openai(
         agent: the agent's name, or a function of the call's arguments.
         default_output: the output tokens to reserve for a call that sets no maximum.
         provider: whose prices apply, such as `azure`, or `free` for a local model; by default, the host of the client.
+        session: a text or a function like `agent`, for limits with `scope: session`. Default: the session that a
+            middleware has found for the running request.
+        tag: a text or a function like `agent`, by which statements can group the usage.
     """
-    return _wrap(client, Meter(bucket, agent, default_output, provider))
+    return _wrap(client, Meter(bucket, agent, default_output, provider, session=session, tag=tag))
 
 
 def wrap_anthropic(
@@ -56,12 +61,14 @@ def wrap_anthropic(
     *,
     default_output: int = 512,
     provider: str = "",
+    session: Label = None,
+    tag: Label = None,
 ) -> ClientT:
     """Return a metered copy of an `anthropic.Anthropic` or `anthropic.AsyncAnthropic` client.
 
     The arguments are those of `wrap_openai`.
     """
-    return _wrap(client, Meter(bucket, agent, default_output, provider))
+    return _wrap(client, Meter(bucket, agent, default_output, provider, session=session, tag=tag))
 
 
 def _wrap(client: ClientT, meter: Meter) -> ClientT:

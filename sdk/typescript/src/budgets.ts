@@ -1,0 +1,81 @@
+import type { OpenClawClient } from "./client.js";
+import type { StatementQuery } from "./types.js";
+import { camel, renamed, segment } from "./wire.js";
+
+/** The bounds of a period. The end is the start of the next one. */
+export interface Period {
+  readonly periodStart?: string | Date;
+  readonly periodEnd?: string | Date;
+}
+
+/** A limit for each period, or a prepaid balance, which has no period. Amounts are decimal strings. */
+export interface Budget extends Period {
+  readonly owner: string;
+  readonly name: string;
+  readonly unit: string;
+  readonly limit: string;
+  readonly used: string;
+  /** Negative in debt. */
+  readonly left: string;
+  readonly periodStart?: string;
+  readonly periodEnd?: string;
+  readonly [field: string]: unknown;
+}
+
+export interface TopUpOptions {
+  /** Makes the top-up count once, however often you send it. */
+  readonly paymentId: string;
+  /** The budget, if the owner has several. */
+  readonly name?: string;
+  /** Needed if the owner is both an agent and a team. */
+  readonly scope?: "agent" | "group";
+}
+
+export interface TopUp {
+  readonly id: string;
+  readonly amount: string;
+  /** An earlier call with this ID has added the amount. */
+  readonly repeated: boolean;
+  /** The budget as it is now. */
+  readonly budget: Budget;
+}
+
+/** The budgets of an agent or a team, and those of the teams above it. */
+export async function budgetsOf(client: OpenClawClient, agent: string): Promise<Budget[]> {
+  const { budgets } = await client.request<{ budgets: Budget[] }>("GET", `/v1/budgets?agent=${segment(agent)}`);
+  return budgets;
+}
+
+/** Add an amount to a prepaid balance, or to the running period of a budget. A negative amount takes top-ups back. */
+export async function topUp(
+  client: OpenClawClient,
+  owner: string,
+  amount: number | string,
+  { paymentId, name, scope }: TopUpOptions,
+): Promise<TopUp> {
+  const body = { id: paymentId, owner, amount: String(amount), name, scope };
+  const answer = await client.http.execute({ method: "POST", path: "/v1/budgets/top-ups", body, repeatable: true });
+  return renamed(answer.body, camel) as TopUp;
+}
+
+/**
+ * The query for the bill of exactly one period: `client.usage.get(agent, daysOf(budget))`.
+ *
+ * @throws RangeError unless both bounds are midnights in the zone.
+ */
+export function daysOf({ periodStart, periodEnd }: Period, zone = "UTC"): StatementQuery {
+  const start = new Date(periodStart ?? Number.NaN).getTime();
+  const end = new Date(periodEnd ?? Number.NaN).getTime();
+  if (!(start < end)) throw new RangeError("a period needs a periodStart, and a periodEnd after it");
+  const calendar = new Intl.DateTimeFormat("en", { timeZone: zone, year: "numeric", month: "2-digit", day: "2-digit" });
+  const dayOf = (at: number): string => {
+    const { year, month, day } = Object.fromEntries(calendar.formatToParts(at).map(({ type, value }) => [type, value]));
+    return `${year}-${month}-${day}`;
+  };
+  for (const bound of [start, end]) {
+    if (dayOf(bound) !== dayOf(bound - 1)) continue;
+    const text = new Date(bound).toISOString();
+    throw new RangeError(`${text} is not midnight in ${zone}: state the zone of the budget's window`);
+  }
+  return { from: dayOf(start), to: dayOf(end - 1), zone };
+}
