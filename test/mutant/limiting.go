@@ -49,7 +49,7 @@ var limiting = []Mutant{
 	{
 		Name:   "rolloverall",
 		Why:    "a day leaves all of what was left to the next, not what may be carried at most",
-		Edits:  []Edit{{"ratelimit.(*Budget).carry", "min(max(limit+carry-before[i], 0), b.rollover)", "max(limit+carry-before[i], 0)"}},
+		Edits:  []Edit{{"ratelimit.(*Budget).carry", "min(max(size+carry-before[i], 0), most)", "max(size+carry-before[i], 0)"}},
 		Breaks: []string{"X10"},
 	},
 	{
