@@ -143,6 +143,7 @@ def test_a_node_without_model_requests_still_gets_leases(
     clawd: ClawdProcess, customer: str, upstream: FakeUpstream
 ) -> None:
     holds: list[dict[str, Any]] = []
+    real = httpx2.HTTPTransport()
 
     def old_node(request: httpx2.Request) -> httpx2.Response:
         if b'"call"' in request.content:
@@ -152,7 +153,7 @@ def test_a_node_without_model_requests_still_gets_leases(
         return real.handle_request(request)
 
     with (
-        httpx2.HTTPTransport() as real,
+        real,
         httpx2.Client(transport=httpx2.MockTransport(old_node)) as http,
         OpenClawClient(base_url=clawd.url, timeout=PATIENT, http_client=http) as client,
     ):
