@@ -15,7 +15,16 @@ from .._drive_async import AsyncDriver
 from .._errors import UpstreamError
 from .._models import Completion
 from .._settings import KVSession, LocalShare, OnUnavailable, settings
-from .resources import AsyncAgents, AsyncClusterView, AsyncKV, AsyncPolicies, AsyncPrices, AsyncUsage
+from .resources import (
+    AsyncAgents,
+    AsyncBudgets,
+    AsyncClusterView,
+    AsyncKV,
+    AsyncPolicies,
+    AsyncPools,
+    AsyncPrices,
+    AsyncUsage,
+)
 
 if TYPE_CHECKING:
     from types import TracebackType
@@ -71,10 +80,12 @@ class AsyncOpenClawClient:
 
     Attributes:
         agents: the agents, their buckets and their assignments.
+        budgets: budgets and their top-ups.
         policies: the stored policies.
         kv: the key-value store.
         usage: usage events and statements.
         prices: what models cost.
+        pools: reports about downstream services.
         cluster: the members.
     """
 
@@ -130,10 +141,12 @@ class AsyncOpenClawClient:
 
     def _attach(self) -> None:
         self.agents = AsyncAgents(self)
+        self.budgets = AsyncBudgets(self)
         self.policies = AsyncPolicies(self)
         self.kv = AsyncKV(self)
         self.usage = AsyncUsage(self)
         self.prices = AsyncPrices(self)
+        self.pools = AsyncPools(self)
         self.cluster = AsyncClusterView(self)
 
     async def _call(self, call: calls.Call[T]) -> T:

@@ -16,7 +16,16 @@ from .._drive import Driver
 from .._errors import UpstreamError
 from .._models import Completion
 from .._settings import KVSession, LocalShare, OnUnavailable, settings
-from .resources import KV, Agents, ClusterView, Policies, Prices, Usage
+from .resources import (
+    Agents,
+    Budgets,
+    ClusterView,
+    KV,
+    Policies,
+    Pools,
+    Prices,
+    Usage,
+)
 
 if TYPE_CHECKING:
     from types import TracebackType
@@ -72,10 +81,12 @@ class OpenClawClient:
 
     Attributes:
         agents: the agents, their buckets and their assignments.
+        budgets: budgets and their top-ups.
         policies: the stored policies.
         kv: the key-value store.
         usage: usage events and statements.
         prices: what models cost.
+        pools: reports about downstream services.
         cluster: the members.
     """
 
@@ -131,10 +142,12 @@ class OpenClawClient:
 
     def _attach(self) -> None:
         self.agents = Agents(self)
+        self.budgets = Budgets(self)
         self.policies = Policies(self)
         self.kv = KV(self)
         self.usage = Usage(self)
         self.prices = Prices(self)
+        self.pools = Pools(self)
         self.cluster = ClusterView(self)
 
     def _call(self, call: calls.Call[T]) -> T:
