@@ -150,7 +150,11 @@ func (q *Queue) Update(now int64, path []Share, t *wire.Turn, via uint64) wire.T
 	}
 	q.Tick(now)
 	q.news = slices.DeleteFunc(q.news, func(n News) bool { return n.CallID == id })
-	return c.state
+	state := c.state
+	if state == wire.TurnBusy { // Its caller need not end it, and it must not take the room of others.
+		q.end(now, c, nil)
+	}
+	return state
 }
 
 // isAbandoned reports whether a caller has left after sending its call, and before any output.

@@ -204,6 +204,29 @@ func TestTheQueueIsBoundedInLengthBytesAndTime(t *testing.T) {
 	}
 }
 
+func TestRefusedCallsTakeNoRoom(t *testing.T) {
+	q := newWorld(1, 1).queue
+	q.Bounds = Bounds{Calls: 1, Wait: 100 * time.Millisecond}
+	now := time.Second
+	expect := func(name string, id int, want wire.TurnState) {
+		t.Helper()
+		if got := q.Update(int64(now), []Share{agent(name)}, &wire.Turn{ID: fmt.Sprint(id), State: wire.TurnWaiting}, 0); got != want {
+			t.Fatalf("call %d of %s is %s, want %s", id, name, got, want)
+		}
+	}
+	expect("first", 0, wire.TurnRunning)
+	for from := 0; from < maxCalls; from += MaxWaiting {
+		for id := range MaxWaiting {
+			expect("flood", from+id, wire.TurnWaiting)
+		}
+		now += 300 * time.Millisecond
+		for id := range MaxWaiting {
+			expect("flood", from+id, wire.TurnBusy)
+		}
+	}
+	expect("quiet", 0, wire.TurnWaiting)
+}
+
 func TestCallersThatAskAgainPassInTheFairOrder(t *testing.T) {
 	var o Order
 	paths := [][]Share{{{Name: "light", Weight: 1}}, {{Name: "heavy", Weight: 9}}, {{Name: "chat", Weight: 0.01, Guarantee: 250}}}
