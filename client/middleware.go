@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -56,6 +57,10 @@ type MiddlewareOptions struct {
 	// the request's context, that hold replaces the request's slot and tokens, and counts as no further
 	// request.
 	Reserve bool
+	// Upstream makes a request wait for its turn in the pool that has this upstream, and keep a slot of
+	// that pool until its handler returns. A request that gets no turn has status 429, and takes nothing
+	// from its limits. Without a node or such a pool, requests need no turn.
+	Upstream string
 	// Timeout bounds the wait for a node. After half of it, the request goes to the next node.
 	// Default: 2 s.
 	Timeout       time.Duration
@@ -78,7 +83,7 @@ func Middleware(c *Client, o MiddlewareOptions) func(http.Handler) http.Handler 
 		o.OnError = answerUndecided
 	}
 	o.Timeout = cmp.Or(o.Timeout, 2*time.Second)
-	m := &middleware{o, c, newOutage(c, o.OnUnavailable, o.Limit)}
+	m := &middleware{MiddlewareOptions: o, client: c, outage: newOutage(c, o.OnUnavailable, o.Limit)}
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			m.serve(w, r, next)
@@ -109,6 +114,9 @@ type middleware struct {
 	MiddlewareOptions
 	client *Client
 	outage *outage
+
+	room     waitingRoom
+	warnedAt atomic.Pointer[time.Time]
 }
 
 func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -122,6 +130,17 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 	}
 	agent := wire.FitAgent(key)
 	r = m.withSession(r)
+	var turn *requestTurn
+	if m.Upstream != "" {
+		turn = m.newTurn(agent)
+		answer := turn.take(r.Context())
+		end := turn.keep()
+		defer end()
+		if answer.State == wire.TurnBusy {
+			writeDenial(w, &Decision{Decision: wire.Decision{RetryAfterMS: answer.RetryAfterMS}})
+			return
+		}
+	}
 	need := fallback.Amounts{Tokens: tokens, Requests: 1}
 	if m.Reserve {
 		need.Slots = 1
@@ -138,6 +157,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		writeDenial(w, &d.Decision)
 		return
 	}
+	turn.warnIfSkipped(r.Context())
 	if m.Reserve {
 		slot := &requestSlot{middleware: m, agent: agent, id: d.ID, tokens: tokens}
 		defer slot.finish()
@@ -181,7 +201,7 @@ func (m *middleware) ask(ctx context.Context, agent string, tokens int64) (HoldD
 	if m.Reserve { // The slot of a caller that disconnects now must still be freed.
 		ctx = withRetryKey(context.WithoutCancel(ctx))
 	}
-	attempt := func(timeout time.Duration) (HoldDecision, error) {
+	return askTwice(m.Timeout, func(timeout time.Duration) (HoldDecision, error) {
 		if m.Reserve {
 			return m.reserve(ctx, timeout, agent, tokens)
 		}
@@ -189,13 +209,17 @@ func (m *middleware) ask(ctx context.Context, agent string, tokens int64) (HoldD
 		defer cancel()
 		d, err := m.client.Agents.ConsumeAmounts(bounded, agent, ConsumeRequest{Tokens: &tokens, Policy: m.Limit, Session: RequestSession(ctx)})
 		return HoldDecision{Decision: d}, err
-	}
+	})
+}
+
+// askTwice gives an attempt half of the timeout, and the rest to a second one at the next node.
+func askTwice[T any](timeout time.Duration, attempt func(time.Duration) (T, error)) (T, error) {
 	start := time.Now()
-	d, err := attempt(m.Timeout / 2)
+	answer, err := attempt(timeout / 2)
 	if isUnanswered(err) && !errors.Is(err, ErrUnreachable) {
-		return attempt(max(m.Timeout-time.Since(start), m.Timeout/2))
+		return attempt(max(timeout-time.Since(start), timeout/2))
 	}
-	return d, err
+	return answer, err
 }
 
 // reserve bounds only the request to the node, because the renewals of a hold end with its context.

@@ -69,7 +69,7 @@ func (p *Pools) Feedback(ctx context.Context, reports ...FeedbackReport) (int, e
 	return out.Accepted, err
 }
 
-// Turn sends the state of a model call to its pool, and returns its state in the queue; see wire.Turn.
+// Turn sends the state of a call to its pool, and returns its state in the queue; see wire.Turn.
 func (p *Pools) Turn(ctx context.Context, agent string, t *wire.Turn) (wire.TurnAnswer, error) {
 	var out wire.TurnAnswer
 	c := call{method: http.MethodPut, path: agentPath(agent, "/turns"), patience: t.Wait}

@@ -2,10 +2,13 @@
 import type { TokenBucket } from "./bucket.js";
 import { ConfigurationError, RateLimitError } from "./errors.js";
 import { rateLimitHeaders, secondsAbove } from "./headers.js";
+import { sleep } from "./http.js";
 import { fitName } from "./names.js";
 import { requestSession } from "./requestsession.js";
 import { enclosing, type Reservation } from "./reservation.js";
-import type { Decision } from "./types.js";
+import type { Amounts, Decision } from "./types.js";
+import { type RequestTurn, Upstream } from "./upstream.js";
+import { denied } from "./wire.js";
 
 export { rateLimitHeaders };
 
@@ -35,6 +38,12 @@ export interface MiddlewareOptions<Request, Response> {
   readonly reserve?: boolean;
   /** Returns the session of a request, such as its user, for limits with `scope: session`. */
   readonly session?: (request: Request, response: Response) => string | undefined | Promise<string | undefined>;
+  /**
+   * Make a request wait for its turn in the pool that has this upstream. A request that gets no
+   * turn has status 429, and takes nothing from its limits. Without a node or such a pool, requests
+   * need no turn.
+   */
+  readonly upstream?: string;
 }
 
 /** What the middleware has found out about a request. A request without an agent has no decision. */
@@ -42,6 +51,7 @@ interface Admission {
   readonly decision?: Decision;
   readonly reservation?: Reservation;
   readonly session?: string | undefined;
+  readonly turn?: RequestTurn | undefined;
 }
 
 interface Slot {
@@ -59,6 +69,10 @@ interface Storage<T> {
 }
 
 const MAX_SESSION_BYTES = 64;
+/** A handler whose caller has left may never answer, so it keeps its turn only for so long. */
+const ABANDONED_MS = 8000;
+/** No event tells that a handler has begun a stream to a caller that has left. */
+const POLL_MS = 100;
 
 let running: Storage<readonly Slot[]> | undefined;
 let sessions: Storage<string> | undefined;
@@ -147,6 +161,24 @@ function serve(slot: Slot, response: NodeResponse, next: () => void): void {
   running?.run([slot, ...(running.getStore() ?? [])], next);
 }
 
+/**
+ * A handler still loads the service after its caller has left, so its turn lasts until it answers.
+ * Otherwise, callers that time out would let in ever more work.
+ */
+function endWithHandler(response: NodeResponse, endTurn: () => void): void {
+  const end = response.end.bind(response);
+  response.end = (...rest) => {
+    endTurn();
+    return end(...rest);
+  };
+  const left = async (): Promise<void> => {
+    for (let waited = 0; waited < ABANDONED_MS && !response.headersSent; waited += POLL_MS) await sleep(POLL_MS, true);
+    endTurn();
+  };
+  if (response.destroyed) void left();
+  else response.once("close", left);
+}
+
 /** The body does not name the agent, which only the server may know. */
 function deny(response: NodeResponse, { retryAfterMs, binding }: Decision): void {
   response.statusCode = 429;
@@ -167,38 +199,57 @@ function deny(response: NodeResponse, { retryAfterMs, binding }: Decision): void
 /** Limits requests. A denied request gets status 429 and `Retry-After`, and an error goes to `next`. */
 export function limitRequests<Request, Response extends NodeResponse = NodeResponse>(
   bucket: TokenBucket,
-  { key, tokens = 1, headers, reserve, session: sessionOf }: MiddlewareOptions<Request, Response>,
+  { key, tokens = 1, headers, reserve, session: sessionOf, upstream }: MiddlewareOptions<Request, Response>,
 ): (request: Request, response: Response, next: (error?: unknown) => void) => void {
   if (reserve) running ??= trackRequests();
   if (sessionOf) sessions ??= trackSessions();
+  const queue = upstream ? new Upstream(bucket.client, upstream) : undefined;
 
-  async function decide(request: Request, response: Response): Promise<Admission> {
-    const name = await key(request, response);
-    if (name === undefined) return {};
-    const agent = await fitName(name);
-    const cost = typeof tokens === "number" ? tokens : tokens(request);
-    const session = sessionOf && (await fitSession(await sessionOf(request, response)));
-    const amounts = session ? { session } : {};
-    if (!reserve) return { decision: await bucket.tryConsume(agent, cost, amounts), session };
+  async function decide(agent: string, cost: number, amounts: Amounts): Promise<Admission> {
+    if (!reserve) return { decision: await bucket.tryConsume(agent, cost, amounts) };
     try {
       const reservation = await bucket.reserve(agent, cost, amounts);
-      return { decision: reservation.decision, reservation, session };
+      return { decision: reservation.decision, reservation };
     } catch (error) {
       if (error instanceof RateLimitError) return { decision: error.decision };
       throw error;
     }
   }
 
+  async function admit(request: Request, response: Response): Promise<Admission> {
+    const name = await key(request, response);
+    if (name === undefined) return {};
+    const agent = await fitName(name);
+    const cost = typeof tokens === "number" ? tokens : tokens(request);
+    const session = sessionOf && (await fitSession(await sessionOf(request, response)));
+    const turn = queue && (await queue.take(agent, () => !response.destroyed && !response.headersSent));
+    if (turn?.retryAfterMs) return { decision: denied(agent, cost, "node", { retryAfterMs: turn.retryAfterMs }) };
+    try {
+      return { ...(await decide(agent, cost, session ? { session } : {})), session, turn };
+    } catch (error) {
+      turn?.end?.();
+      throw error;
+    }
+  }
+
   return (request, response, next) => {
-    decide(request, response).then(({ decision, reservation, session }) => {
+    admit(request, response).then(({ decision, reservation, session, turn }) => {
+      if (response.headersSent || !decision?.allowed) turn?.end?.();
       // Another middleware, such as a timeout, may have answered meanwhile.
       if (response.headersSent) return void reservation?.settleLater(0);
       if (!decision) return next();
       const fields = headers ? rateLimitHeaders(decision) : {};
       for (const [name, value] of Object.entries(fields)) response.setHeader(name, value);
       if (!decision.allowed) return deny(response, decision);
-      const proceed = session ? () => sessions?.run(session, next) : next;
-      return reservation ? serve({ bucket, reservation }, response, proceed) : proceed();
+      if (turn?.skipped) queue?.warn(turn.skipped); // A stopped agent gets no turn either, but it is denied.
+      const proceed = (): void => {
+        if (turn?.end) endWithHandler(response, turn.end);
+        if (session) sessions?.run(session, next);
+        else next();
+      };
+      if (!reservation) return proceed();
+      if (response.destroyed) turn?.end?.(); // The handler will not run.
+      return serve({ bucket, reservation }, response, proceed);
     }, next);
   };
 }

@@ -1,4 +1,4 @@
-"""The turn of a model call in the queue of its pool."""
+"""The turn of a call in the queue of its pool."""
 
 from __future__ import annotations
 
@@ -46,34 +46,22 @@ class Pools:
     def __init__(self, nodes: Nodes) -> None:
         self.nodes = nodes
         self.kinds: set[tuple[str, str, str]] = set()
-        self.follow: Callable[[Turn], None] = lambda _: None
+        self.follow: Callable[[Any], None] = lambda _: None
 
 
-class Turn:
-    """The state of one call, which goes to a node whenever it changes.
+class BaseTurn:
+    """The state of one call, which goes to a node whenever it changes. It ends when the program drops its owner.
 
     Attributes:
         changed: set by the driver, which sends the changes of a running call in the background.
     """
 
-    def __init__(self, pools: Pools, agent: str, call: PricedCall, progress: Caller) -> None:
+    def __init__(self, pools: Pools, agent: str, members: JSON, owner: object) -> None:
         self._pools = pools
         self._agent = agent
-        self._progress = weakref.ref(progress)
-        self._patience = _seconds_of(progress.timeout)
-        self._kind = kind_of(agent, call)
-        self._state: JSON = {
-            "id": token_hex(16),
-            "state": "waiting",
-            "upstream": call.call.get("provider", ""),
-            "model": call.call.get("model", ""),
-            "stream": progress.streams,
-            "input_tokens": call.call.get("input_tokens", 0),
-        }
+        self._owner = weakref.ref(owner)
+        self._state: JSON = {"id": token_hex(16), "state": "waiting", **members}
         self.changed: Callable[[], object] = lambda: None
-        if len(pools.kinds) >= MOST_KINDS:
-            pools.kinds.clear()
-        pools.kinds.add(self._kind)
 
     @property
     def ended(self) -> bool:
@@ -82,10 +70,48 @@ class Turn:
 
     def _send(self, wait: float = 0) -> Flow[JSON]:
         """Without a node, a call needs no turn: its hold decides about it."""
+        call = calls.turn(self._agent, self._state, wait)
+        call.frequent = True
         try:
-            return (yield from self._pools.nodes.execute(calls.turn(self._agent, self._state, wait), at_once=True))
-        except OpenClawError:
-            return {"state": "no_pool"}
+            return (yield from self._pools.nodes.execute(call, at_once=True))
+        except OpenClawError as error:
+            return {"state": "no_pool", "failure": str(error)}
+
+    def report(self) -> Flow[bool]:
+        """Send the state of a running call. False after its end."""
+        if self._owner() is None:  # nobody can read the answer any more
+            self._change(state="ended")
+        goes_on = not self.ended
+        yield from self._send()
+        return goes_on
+
+    def _change(self, **members: Any) -> None:
+        if not self.ended:
+            self._state = self._state | members
+            self.changed()
+
+    def run(self) -> None:
+        """The call starts."""
+        self._change(state="running")
+        self._pools.follow(self)
+
+
+class Turn(BaseTurn):
+    """The turn of a model call."""
+
+    def __init__(self, pools: Pools, agent: str, call: PricedCall, progress: Caller) -> None:
+        members = {
+            "upstream": call.call.get("provider", ""),
+            "model": call.call.get("model", ""),
+            "stream": progress.streams,
+            "input_tokens": call.call.get("input_tokens", 0),
+        }
+        super().__init__(pools, agent, members, progress)
+        self._patience = _seconds_of(progress.timeout)
+        self._kind = kind_of(agent, call)
+        if len(pools.kinds) >= MOST_KINDS:
+            pools.kinds.clear()
+        pools.kinds.add(self._kind)
 
     def is_due(self) -> Flow[bool]:
         """Join the queue. True if the call can start at once."""
@@ -105,24 +131,6 @@ class Turn:
             raise RateLimitError(answer["detail"], retry_after=answer["retry_after_ms"] / 1000)
         if answer["state"] == "no_pool":
             self._pools.kinds.discard(self._kind)
-
-    def report(self) -> Flow[bool]:
-        """Send the state of a running call. False after its end."""
-        if self._progress() is None:  # nobody can read the answer any more
-            self._change(state="ended")
-        goes_on = not self.ended
-        yield from self._send()
-        return goes_on
-
-    def _change(self, **members: Any) -> None:
-        if not self.ended:
-            self._state = self._state | members
-            self.changed()
-
-    def run(self) -> None:
-        """The call starts."""
-        self._change(state="running")
-        self._pools.follow(self)
 
     def leave(self) -> None:
         """The call does not take place."""

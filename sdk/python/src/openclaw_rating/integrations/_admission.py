@@ -10,17 +10,17 @@ from typing import TYPE_CHECKING
 from .. import _holds as holds
 from .._calls import name_of, whole
 from .._errors import OpenClawError, RateLimitError
-from .._models import Beside
+from .._models import Beside, Decision
 from .._request_session import in_session
 from .._slots import Slot
 from ._names import fit_name
+from ._upstream import RequestTurn, Upstream
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from .._async.bucket import AsyncTokenBucket
     from .._flow import Flow
-    from .._models import Decision
     from .._sync.bucket import TokenBucket
 
 log = logging.getLogger("openclaw_rating")
@@ -43,19 +43,44 @@ class Admission:
 
     Attributes:
         slot: the reservation of the request, if it has one.
+        turn: its turn in the queue of an upstream, if it needs one.
     """
 
-    def __init__(self, bucket: TokenBucket | AsyncTokenBucket, agent: str, tokens: int, session: str | None) -> None:
+    def __init__(
+        self,
+        bucket: TokenBucket | AsyncTokenBucket,
+        agent: str,
+        tokens: int,
+        session: str | None,
+        upstream: Upstream | None,
+    ) -> None:
         self._bucket = bucket
         self.agent = agent
         self.tokens = whole(tokens)
         self.session = fit_session(session)
         self.slot: Slot | None = None
+        self.turn = RequestTurn(upstream, agent, self) if upstream else None
 
     @property
     def is_plain(self) -> bool:
         """Whether the middleware has nothing to do after the decision."""
-        return self.slot is None and self.session is None
+        return self.slot is None and self.session is None and self.turn is None
+
+    def busy(self, retry_after: float) -> Decision:
+        """The denial of a request that gets no turn."""
+        return Decision(False, self.agent, self.tokens, 0, 0, retry_after, cause="queue")
+
+    def note(self, decision: Decision) -> None:
+        """Take in the decision about the request."""
+        if not decision.allowed:
+            self.end_turn()
+        elif self.turn:
+            self.turn.warn_if_skipped()
+
+    def end_turn(self) -> None:
+        """Give the slot of the upstream to the next request."""
+        if self.turn:
+            self.turn.end()
 
     def reserve(self) -> Flow[Decision]:
         """Reserve for the request. A denied request has no slot."""
@@ -89,7 +114,8 @@ class Admission:
             log.warning("cannot end the reservation of a request, so it expires: %s", error)
 
     def abandon(self) -> None:
-        """Free the slot in the background, after an error or a cancellation."""
+        """Free in the background whatever the request still has."""
+        self.end_turn()
         if (slot := self.slot) is None:
             return
         slot.finished = True

@@ -8,12 +8,15 @@ from __future__ import annotations
 import asyncio
 import inspect
 from collections.abc import Awaitable, Callable, MutableMapping
+from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from .._http import MAX_CONNECTIONS
 from .._sync.bucket import TokenBucket
 from ._admission import Admission
 from ._http import BodyLength, denial, rate_limit_headers
 from ._names import fit_name
+from ._upstream import RequestTurn, Upstream
 
 if TYPE_CHECKING:
     from .._async.bucket import AsyncTokenBucket
@@ -27,6 +30,8 @@ Scope = MutableMapping[str, Any]
 Receive = Callable[[], Awaitable[MutableMapping[str, Any]]]
 Send = Callable[[MutableMapping[str, Any]], Awaitable[None]]
 App = Callable[[Scope, Receive, Send], Awaitable[None]]
+
+_MOST_WAITING_OF_AGENT = 32
 
 
 class RateLimitMiddleware:
@@ -46,6 +51,8 @@ class RateLimitMiddleware:
             for the same agent replaces the request's slot and tokens, and counts as no further request.
         session: returns the session of a scope, such as its user, for limits with `scope: session`. It can be a
             coroutine function.
+        upstream: make a request wait for its turn in the pool that has this upstream. A request that gets no turn
+            has status 429, and takes nothing from its limits. Without a node or such a pool, requests need no turn.
     """
 
     def __init__(
@@ -59,12 +66,16 @@ class RateLimitMiddleware:
         forget_idle: bool = False,
         reserve: bool = False,
         session: Callable[[Scope], str | Awaitable[str | None] | None] | None = None,
+        upstream: str | None = None,
     ) -> None:
         self._app, self._bucket, self._key, self._tokens = app, bucket, key, tokens
         self._headers = headers
         self._forget_idle = forget_idle
         self._reserve = reserve
         self._session = session
+        self._upstream = Upstream(bucket._core.pools, upstream, _MOST_WAITING_OF_AGENT) if upstream else None
+        # In the default executor, waiting requests would block the running ones. Threads start on demand.
+        self._threads = ThreadPoolExecutor(MAX_CONNECTIONS, "openclaw-rating-wait")
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer one request."""
@@ -77,8 +88,15 @@ class RateLimitMiddleware:
             return
         tokens = self._tokens(scope) if callable(self._tokens) else self._tokens
         session = await _result_of(self._session(scope)) if self._session else None
-        admission = Admission(self._bucket, fit_name(key, self._forget_idle), tokens, session)
+        admission = Admission(self._bucket, fit_name(key, self._forget_idle), tokens, session, self._upstream)
+        try:
+            await self._answer(admission, scope, receive, send)
+        finally:
+            admission.abandon()
+
+    async def _answer(self, admission: Admission, scope: Scope, receive: Receive, send: Send) -> None:
         decision = await self._decide(admission)
+        admission.note(decision)
         scope.setdefault("state", {})["openclaw_decision"] = decision
         if self._headers:
             send = _with_headers(send, rate_limit_headers(decision))
@@ -90,12 +108,24 @@ class RateLimitMiddleware:
         await send({"type": "http.response.body", "body": body})
 
     async def _decide(self, admission: Admission) -> Decision:
+        if admission.turn and (retry_after := await self._take(admission.turn)):
+            return admission.busy(retry_after)
         if self._reserve:
             return await self._admit(admission)
         arguments = admission.agent, admission.tokens
         if isinstance(self._bucket, TokenBucket):
             return await asyncio.to_thread(self._bucket.try_consume, *arguments, session=admission.session)
         return await self._bucket.try_consume(*arguments, session=admission.session)
+
+    async def _take(self, turn: RequestTurn) -> float | None:
+        """A cancellation lets the call to the node finish, which could otherwise take a slot after the end."""
+        taking: asyncio.Future[float | None]
+        if isinstance(self._bucket, TokenBucket):
+            taking = asyncio.get_running_loop().run_in_executor(self._threads, self._bucket._run, turn.take())
+        else:
+            taking = asyncio.ensure_future(self._bucket._run(turn.take()))
+        taking.add_done_callback(lambda _: turn.keep())
+        return await asyncio.shield(taking)
 
     async def _admit(self, admission: Admission) -> Decision:
         """The node may grant a slot after the request was cancelled, and nobody else would free it."""
@@ -125,14 +155,13 @@ class RateLimitMiddleware:
                 body.begin(scope["method"], message["status"], headers)
             is_last = message["type"] != "http.response.start" and not message.get("more_body")
             if body.ends_with(message.get("body", b"")) or is_last:
-                await self._run(admission.finish())
+                admission.end_turn()
+                if admission.slot:
+                    await self._run(admission.finish())
             await send(message)
 
-        try:
-            with admission.active():
-                await self._app(scope, receive, finishing if admission.slot else send)
-        finally:
-            admission.abandon()
+        with admission.active():
+            await self._app(scope, receive, finishing)
 
 
 async def _result_of(found: str | Awaitable[str | None] | None) -> str | None:

@@ -11,14 +11,19 @@ from typing import TYPE_CHECKING, Any
 from ._admission import Admission
 from ._http import BodyLength, denial, rate_limit_headers
 from ._names import fit_name
+from ._upstream import Upstream
 
 if TYPE_CHECKING:
+    from .._models import Decision
     from .._sync.bucket import TokenBucket
 
 __all__ = ["WSGIRateLimitMiddleware"]
 
 Environ = dict[str, Any]
 App = Callable[[Environ, Callable[..., Any]], Iterable[bytes]]
+
+_MOST_WAITING_OF_AGENT = 8
+"""Each waiting request occupies a thread of the server, and a flood must leave some to the others."""
 
 
 class WSGIRateLimitMiddleware:
@@ -36,6 +41,8 @@ class WSGIRateLimitMiddleware:
         reserve: take a slot of concurrency until the response ends. A reservation or metered call
             for the same agent replaces the request's slot and tokens, and counts as no further request.
         session: returns the session of an environment, such as its user, for limits with `scope: session`.
+        upstream: make a request wait for its turn in the pool that has this upstream. A request that gets no turn
+            has status 429, and takes nothing from its limits. Without a node or such a pool, requests need no turn.
     """
 
     def __init__(
@@ -49,12 +56,14 @@ class WSGIRateLimitMiddleware:
         forget_idle: bool = False,
         reserve: bool = False,
         session: Callable[[Environ], str | None] | None = None,
+        upstream: str | None = None,
     ) -> None:
         self._app, self._bucket, self._key, self._tokens = app, bucket, key, tokens
         self._headers = headers
         self._forget_idle = forget_idle
         self._reserve = reserve
         self._session = session
+        self._upstream = Upstream(bucket._core.pools, upstream, _MOST_WAITING_OF_AGENT) if upstream else None
 
     def __call__(self, environ: Environ, start_response: Callable[..., Any]) -> Iterable[bytes]:
         """Answer one request."""
@@ -63,11 +72,14 @@ class WSGIRateLimitMiddleware:
             return self._app(environ, start_response)
         tokens = self._tokens(environ) if callable(self._tokens) else self._tokens
         agent = fit_name(key, self._forget_idle)
-        admission = Admission(self._bucket, agent, tokens, self._session(environ) if self._session else None)
-        if self._reserve:
-            decision = self._bucket._run(admission.reserve())
-        else:
-            decision = self._bucket.try_consume(agent, tokens, session=admission.session)
+        session = self._session(environ) if self._session else None
+        admission = Admission(self._bucket, agent, tokens, session, self._upstream)
+        try:
+            decision = self._decide(admission)
+        except BaseException:
+            admission.abandon()
+            raise
+        admission.note(decision)
         environ["openclaw.decision"] = decision
         if self._headers:
             start_response = _with_headers(start_response, rate_limit_headers(decision))
@@ -78,6 +90,18 @@ class WSGIRateLimitMiddleware:
         headers, body = denial(decision)
         start_response("429 Too Many Requests", headers)
         return [body]
+
+    def _decide(self, admission: Admission) -> Decision:
+        if turn := admission.turn:
+            try:
+                retry_after = self._bucket._run(turn.take())
+            finally:
+                turn.keep()
+            if retry_after is not None:
+                return admission.busy(retry_after)
+        if self._reserve:
+            return self._bucket._run(admission.reserve())
+        return self._bucket.try_consume(admission.agent, admission.tokens, session=admission.session)
 
 
 class _AdmittedResponse:
@@ -109,6 +133,7 @@ class _AdmittedResponse:
         with self._admission.active():
             chunk = next(self._chunks, None)
         if chunk is None or self._length.ends_with(chunk):
+            self._admission.end_turn()
             self._bucket._run(self._admission.finish())
         if chunk is None:
             raise StopIteration
