@@ -22,6 +22,17 @@ const (
 
 var incidents = []string{noIncident, outage, someFail, slower, surge, brownOut, overloadedStart, spentQuota, hang, mostFail}
 
+// The traits of an API and its callers. Each seed is played with each trait.
+const (
+	plain          = "plain"
+	laggingReports = "lagging reports"
+	parallelCalls  = "parallel calls"
+	rareLongCalls  = "rare long calls"
+	smallService   = "small service"
+)
+
+var traits = []string{plain, laggingReports, parallelCalls, rareLongCalls, smallService}
+
 // apiScene is an ordinary HTTP service with workers and one queue. It has one incident, and recovers.
 type apiScene struct {
 	seed   uint64
@@ -37,12 +48,18 @@ type apiScene struct {
 	incident    string
 	from, until float64
 	severity    float64 // 0 to 1
+
+	lag float64 // from the end of a report's second to the node's tick
+	// Callers send so many calls at once, as a web page does. If that is more than one, a pool also
+	// has a quiet customer, whose pages stay within its guarantee.
+	together              int
+	longPart, longSeconds float64 // of the calls that are downloads, which occupy no worker
 }
 
 func drawAPI(seed uint64) *apiScene {
 	d := newDice(seed, 0)
 	a := &apiScene{
-		seed: seed, incident: incidents[seed%uint64(len(incidents))],
+		seed: seed, together: 1, incident: incidents[seed%uint64(len(incidents))],
 		capacity: d.between(20, 400), seconds: d.between(0.02, 1), spread: oneOf(d, 0.2, 0.6, 1),
 		load: d.between(0.5, 0.8), allowed: oneOf(d, 0.2, 0.5), sheds: oneOf(d, math.Inf(1), math.Inf(1), 0.1, 1),
 		from: d.between(60, 90), severity: d.Float64(),
@@ -59,6 +76,27 @@ func drawAPI(seed uint64) *apiScene {
 	}
 	a.agents = oneOf(d, 1, 1, 4, 16, mostAgents)
 	return a
+}
+
+// with returns the scene with a trait.
+func (a *apiScene) with(trait string) *apiScene {
+	d := newDice(a.seed, 2)
+	b := *a
+	switch trait {
+	case laggingReports:
+		b.lag = d.Float64()
+	case parallelCalls:
+		b.together = oneOf(d, 3, 5, 8)
+	case rareLongCalls:
+		b.longPart = d.between(0.001, 0.01)
+		b.longSeconds = d.between(5, 30)
+	case smallService:
+		b.seconds = d.between(0.08, 0.5)
+		b.capacity = oneOf(d, 2.0, 3, 4) / b.seconds
+		b.stated = a.stated * b.capacity / a.capacity
+		b.timeout = oneOf(d, 2.0, 3, 5)
+	}
+	return &b
 }
 
 // has reports whether one of some incidents is under way.
@@ -108,6 +146,7 @@ type apiServer struct {
 type apiCall struct {
 	node       int
 	work, luck float64
+	isQuiet bool
 }
 
 // serve returns the status of a call, which is 0 after a timeout.

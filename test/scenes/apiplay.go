@@ -24,6 +24,7 @@ const aftermath = 60
 type apiResult struct {
 	timely float64
 	sent   tally // during the incident; the calls with status 429 count as failed
+	quiet tally // the calls of the quiet customer beside a flood; the denied ones count as failed
 	later  [aftermath]struct{ offered, timely float64 }
 }
 
@@ -59,20 +60,50 @@ func (a *apiScene) play(mechanism string, nodes int, trace io.Writer) *apiResult
 	p.apiServer = apiServer{apiScene: a, free: make([]float64, int(math.Round(a.capacity*a.seconds)))}
 	end := a.until + aftermath
 	for range nodes {
-		p.outcomes = append(p.outcomes, make([]refill.Outcome, int(end+a.timeout)+2))
+		p.outcomes = append(p.outcomes, make([]refill.Outcome, int(end+a.timeout+a.longSeconds)+3))
 	}
 	agents := p.start(nodes)
 	d := newDice(a.seed, 1)
-	for at := 0.0; at < end; at += d.ExpFloat64() / a.demand(at) {
+	var page []apiCall
+	for at := 0.0; at < end; at += float64(a.together) * d.ExpFloat64() / a.demand(at) {
 		p.runUntil(at)
 		p.now = at
-		if at >= a.until {
-			p.later[int(at-a.until)].offered++
-		}
-		c := apiCall{work: a.seconds * d.factor(a.spread), luck: d.Float64(), node: int(d.Float64() * float64(nodes))}
-		p.cluster.Nodes[c.node].Offer(p.mono(), int(d.Float64()*float64(agents)), ratelimit.Token, c)
+		page = p.drawCalls(d, page[:0], a.together)
+		p.offer(int(d.Float64()*float64(agents)), page)
 	}
 	return &p.apiResult
+}
+
+func (p *apiPlay) drawCalls(d dice, calls []apiCall, n int) []apiCall {
+	for range n {
+		calls = append(calls, apiCall{work: p.seconds * d.factor(p.spread), luck: d.Float64(), node: int(d.Float64() * float64(len(p.outcomes)))})
+	}
+	return calls
+}
+
+func (p *apiPlay) offer(agent int, calls []apiCall) {
+	for _, c := range calls {
+		if p.now >= p.until {
+			p.later[int(p.now-p.until)].offered++
+		}
+		c.isQuiet = agent == p.agents
+		p.cluster.Nodes[c.node].Offer(p.mono(), agent, ratelimit.Token, c)
+	}
+}
+
+// addQuietCustomer adds an agent whose pages have at most one second of its guarantee. Without a
+// pool, the only agent sends them.
+func (p *apiPlay) addQuietCustomer(policy ratelimit.Policy) {
+	const pause = 3.7
+	guarantee := p.capacity / 10
+	agent := 0
+	if policy.Pool != "" {
+		policy.RefillRate = decimal(guarantee)
+		p.cluster.AddAgent("quiet", policy)
+		agent = p.agents
+	}
+	d := newDice(p.seed, 3)
+	p.every(pause, func() { p.offer(agent, p.drawCalls(d, nil, min(p.together, int(guarantee)))) })
 }
 
 func (a *apiScene) pool(rate float64) *ratelimit.Pool {
@@ -93,6 +124,9 @@ func (p *apiPlay) start(nodes int) (agents int) {
 	for i := range agents {
 		p.cluster.AddAgent(fmt.Sprint("agent", i), policy)
 	}
+	if p.together > 1 {
+		p.addQuietCustomer(policy)
+	}
 	return agents
 }
 
@@ -100,11 +134,18 @@ func (p *apiPlay) start(nodes int) (agents int) {
 func (p *apiPlay) phase(node int) float64 { return float64(node) / float64(len(p.outcomes)) }
 
 func (p *apiPlay) decided(c apiCall, _ int64, ok bool) {
+	if c.isQuiet && p.has(p.now, surge, overloadedStart) {
+		p.quiet.add(!ok)
+	}
 	if !ok {
 		return
 	}
 	status, latency := p.serve(p.now, c)
-	countOutcome(&p.outcomes[c.node][int(p.now+latency-p.phase(c.node))+1], status, latency)
+	reported := latency
+	if status == http.StatusOK && 1-c.luck < p.longPart {
+		reported += p.longSeconds
+	}
+	countOutcome(&p.outcomes[c.node][int(p.now+reported+p.lag-p.phase(c.node))+1], status, reported)
 	if p.has(p.now, p.incident) {
 		p.sent.add(status == http.StatusTooManyRequests)
 	}
