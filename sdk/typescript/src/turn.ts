@@ -9,7 +9,7 @@ export const RENEWAL_MS = 2000;
 /** A call whose answer nobody reads gives up its slot after this many renewals without a sign of life. */
 const MOST_RENEWALS = 300;
 
-/** The state of a call in the queue of its pool, which goes to a node whenever it changes. */
+/** The state of a model call in the queue of its pool, which goes to a node whenever it changes. */
 export class Turn {
   readonly #client: OpenClawClient;
   readonly #agent: string;
@@ -26,22 +26,11 @@ export class Turn {
 
   /** Send the state. Without a node, a call needs no turn: its hold decides about it. */
   send(waitMs?: number): Promise<Json> {
-    return this.#client.http
-      .execute(
-        {
-          method: "PUT",
-          path: `/v1/agents/${segment(this.#agent)}/turns`,
-          body: this.#state,
-          repeatable: true,
-          waitMs,
-          frequent: true,
-        },
-        true,
-      )
-      .then(
-        ({ body }) => body,
-        () => ({}),
-      );
+    const path = `/v1/agents/${segment(this.#agent)}/turns`;
+    return this.#client.http.execute({ method: "PUT", path, body: this.#state, repeatable: true, waitMs }, true).then(
+      ({ body }) => body,
+      () => ({}),
+    );
   }
 
   /**
@@ -67,9 +56,9 @@ export class Turn {
   }
 
   /** The call starts. */
-  run(mostRenewals = MOST_RENEWALS): void {
+  run(): void {
     this.#state.state = "running";
-    this.#timer = setInterval(() => (this.#renewals++ < mostRenewals ? this.#change({}) : this.end()), RENEWAL_MS);
+    this.#timer = setInterval(() => (this.#renewals++ < MOST_RENEWALS ? this.#change({}) : this.end()), RENEWAL_MS);
     (this.#timer as Json).unref?.();
   }
 
@@ -91,10 +80,7 @@ export class Turn {
   /** Give the slot to the next call. */
   end({ inputTokens = 0, cachedInputTokens = 0, outputTokens }: Partial<TokenUsage> = {}): void {
     clearInterval(this.#timer);
-    this.#change({
-      state: "ended",
-      input_tokens: Math.max(0, inputTokens - cachedInputTokens),
-      output_tokens: outputTokens,
-    });
+    const uncached = Math.max(0, inputTokens - cachedInputTokens);
+    this.#change({ state: "ended", input_tokens: uncached, output_tokens: outputTokens });
   }
 }

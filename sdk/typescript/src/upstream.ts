@@ -1,6 +1,7 @@
 import type { OpenClawClient } from "./client.js";
-import { RENEWAL_MS, Turn } from "./turn.js";
+import { RENEWAL_MS } from "./turn.js";
 import type { Json } from "./usage.js";
+import { segment } from "./wire.js";
 
 /** So many requests of one agent wait in a middleware. Further ones are refused without a call to a node. */
 const MOST_WAITING = 32;
@@ -15,6 +16,9 @@ export interface RequestTurn {
   readonly skipped?: string | undefined;
   readonly end?: () => void;
 }
+
+/** Sends a state of one turn, and returns the answer or its `failure`. */
+type Send = (members: object, waitMs?: number) => Promise<Json>;
 
 /** The turns of a middleware's requests in the queue of an upstream. */
 export class Upstream {
@@ -32,24 +36,18 @@ export class Upstream {
 
   /** Wait for a turn. Without a node, the request runs, and a node that returns learns of it from a renewal. */
   async take(agent: string, isWanted: () => boolean): Promise<RequestTurn> {
-    const { client, name } = this;
+    const { name } = this;
     if (!this.#hasRoom(agent)) return { retryAfterMs: RETRY_AFTER_MS };
-    const turn = new Turn(client, agent, { upstream: name });
-    const answer = await this.#wait(agent, turn, isWanted);
+    const send = this.#sender(agent);
+    const answer = await this.#wait(agent, send, isWanted);
     if (answer.state === "busy") return { retryAfterMs: answer.retry_after_ms ?? RETRY_AFTER_MS };
     if (answer.state === "no_pool") {
       return { skipped: `no pool has this upstream: run clawd pool set ${name} --upstream ${name} --capacity SLOTS` };
     }
-    if (answer.state === "waiting" || !isWanted()) {
-      turn.end({ inputTokens: 1 });
-      return { retryAfterMs: RETRY_AFTER_MS };
-    }
-    const began = client.http.now();
-    turn.run(Infinity);
-    // Milliseconds count as tokens, so that the queue divides the time of the service. A status or
-    // an output would make the queue learn slots and quotas, as it does for a model.
-    const end = (): void => turn.end({ inputTokens: Math.max(1, Math.round(client.http.now() - began)) });
-    return { end, skipped: answer.state ? undefined : "no node has accepted the call for a turn" };
+    const end = this.#keep(send);
+    if (answer.state !== "waiting" && isWanted()) return { end, skipped: answer.failure };
+    end();
+    return { retryAfterMs: RETRY_AFTER_MS };
   }
 
   /** Log that requests pass without a turn, at most once a minute. */
@@ -60,12 +58,48 @@ export class Upstream {
     console.warn(`clawd: requests to ${this.name} pass without a turn: ${cause}`);
   }
 
-  /** No call to the node is cancelled, because one that arrived after the end would take a slot again. */
-  async #wait(agent: string, turn: Turn, isWanted: () => boolean): Promise<Json> {
-    let answer = await turn.send();
+  /** It sends one state at a time and cancels none, because one that arrived after the end would take a slot again. */
+  #sender(agent: string): Send {
+    const id = crypto.randomUUID();
+    const path = `/v1/agents/${segment(agent)}/turns`;
+    let last: Promise<Json> = Promise.resolve();
+    return (members, waitMs) => {
+      const body = { id, upstream: this.name, ...members };
+      const call = { method: "PUT", path, body, repeatable: true, frequent: true, waitMs };
+      last = last
+        .then(() => this.client.http.execute(call, true))
+        .then(
+          (answer) => answer.body ?? {},
+          (error) => ({ failure: String(error) }),
+        );
+      return last;
+    };
+  }
+
+  /** Renew a turn until the returned function ends it. */
+  #keep(send: Send): () => void {
+    const { client } = this;
+    const began = client.http.now();
+    const timer = setInterval(() => send({ state: "running" }), RENEWAL_MS);
+    (timer as Json).unref?.();
+    let hasEnded = false;
+    return () => {
+      if (hasEnded) return;
+      hasEnded = true;
+      clearInterval(timer);
+      // Milliseconds count as tokens, so that the queue divides the time of the service. A status or
+      // an output would make the queue learn slots and quotas, as it does for a model.
+      const members = { state: "ended", input_tokens: Math.max(1, Math.round(client.http.now() - began)) };
+      // Closing the client waits for the end, but no agent's response does.
+      client.background(client.ending("", send(members)));
+    };
+  }
+
+  async #wait(agent: string, send: Send, isWanted: () => boolean): Promise<Json> {
+    let answer = await send({ state: "waiting" });
     if (answer.state !== "waiting" || !this.#hasRoom(agent)) return answer;
     this.#count(agent, 1);
-    while (answer.state === "waiting" && isWanted()) answer = await turn.send(RENEWAL_MS);
+    while (answer.state === "waiting" && isWanted()) answer = await send({ state: "waiting" }, RENEWAL_MS);
     this.#count(agent, -1);
     return answer;
   }
