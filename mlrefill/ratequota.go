@@ -43,7 +43,9 @@ func (r *rateQuota) observe(now int64, t Traffic, most float64) (cut bool) {
 		return false
 	}
 	g := &r.quota.guess
-	if t.RateLimited > max(0.95*t.Admitted/t.Each, leastRejected) {
+	// A report lags behind the admissions, so after a cut its rejections alone can outnumber them.
+	calls := max(t.Admitted/t.Each, t.Calls)
+	if t.RateLimited > max(0.95*calls, leastRejected) {
 		r.hasWindows = true
 	} else if r.limit == 0 {
 		r.hasWindows = false
