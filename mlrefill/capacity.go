@@ -8,29 +8,30 @@ import "math"
 //
 // It uses neither demand nor forecasts.
 type Capacity struct {
-	limit       float64  // configured capacity, or the hard maximum when the capacity is unknown
-	stated      bool     // limit is the configured capacity
-	rate        float64  // Ĝ
-	latency     baseline // mean latency, seconds
-	errors      baseline // fraction of failed requests
-	probe       latencyProbe
-	congestion  congestion
-	admissions  admissions
-	hiccupRate  float64 // completions a second at the last cut that was undone as a hiccup; 0 = none
-	hiccupDelay float64 // queue delay at that cut
-	queuedRate  float64 // completions a second during the last real queue; 0 = exceeded since
-	declining   decliningLoad
-	slowness    slowness
-	noise       float64 // latency variation independent of load, seconds
-	undoneCuts  int     // cuts that did not help and were undone
-	holdoff     float64 // seconds until Ĝ may rise again
-	ceiling     float64 // rate that was too high the last time; 0 = none
-	calm        float64 // seconds without congestion since the last cut
-	cuts        int
-	saturated   bool    // the limiter refused requests for lack of capacity in the last window
-	growth      float64 // growth factor minus 1 of the last second, while the limiter is saturated
-	standing    standingQueue
-	rejecting   bool // the downstream has recently rejected requests, so no queue warns of too high a rate
+	limit        float64  // configured capacity, or the hard maximum when the capacity is unknown
+	stated       bool     // limit is the configured capacity
+	rate         float64  // Ĝ
+	latency      baseline // mean latency, seconds
+	errors       baseline // fraction of failed requests
+	probe        latencyProbe
+	congestion   congestion
+	admissions   admissions
+	hiccupRate   float64 // completions a second at the last cut that was undone as a hiccup; 0 = none
+	hiccupDelay  float64 // queue delay at that cut
+	hiccupQueued bool    // the congestion of that cut looked like a real queue
+	queuedRate   float64 // completions a second during the last real queue; 0 = exceeded since
+	declining    decliningLoad
+	slowness     slowness
+	noise        float64 // latency variation independent of load, seconds
+	undoneCuts   int     // cuts that did not help and were undone
+	holdoff      float64 // seconds until Ĝ may rise again
+	ceiling      float64 // rate that was too high the last time; 0 = none
+	calm         float64 // seconds without congestion since the last cut
+	cuts         int
+	saturated    bool    // the limiter refused requests for lack of capacity in the last window
+	growth       float64 // growth factor minus 1 of the last second, while the limiter is saturated
+	standing     standingQueue
+	rejecting    bool // the downstream has recently rejected requests, so no queue warns of too high a rate
 }
 
 // Report summarizes what callers saw of a downstream in a window.

@@ -11,6 +11,8 @@ import "math"
 type congestion struct {
 	active       bool
 	rate         float64 // Ĝ before it
+	overloaded   bool    // at its start, admissions exceeded completions by more than chance
+	windows      int
 	seconds      float64
 	completed    float64
 	maxCompleted float64 // highest completion rate after the first cut
@@ -49,7 +51,11 @@ const (
 	noiseHalfLife  = 60   // seconds
 	hiccupWindow   = 3    // seconds after an undone cut in which more completions prove a hiccup
 	hiccupPart     = 0.5  // this fraction of the delay of a proven hiccup counts as noise
+	queueWindows   = 4    // a queue outlasts so many windows, whereas a long call delays only one
 )
+
+// deviation returns the standard deviation of a rate of random events over the window.
+func (w *window) deviation(rate float64) float64 { return math.Sqrt(rate / w.seconds) }
 
 // observable reports whether the requests completing now were admitted after the cut.
 func (k *cut) observable(w *window) bool { return k.age-w.seconds >= w.latency }
@@ -83,7 +89,7 @@ func (c *Capacity) onCongestion(w *window, failing bool, part, hold float64) {
 		w.delay = 0
 		return
 	case !g.active:
-		*g = congestion{active: true, rate: c.rate}
+		*g = congestion{active: true, rate: c.rate, overloaded: w.admitted > w.completed+2*w.deviation(w.completed)}
 		c.cuts++
 		c.lowerEstimate(w, failing, part)
 	case !k.observable(w):
@@ -96,6 +102,7 @@ func (c *Capacity) onCongestion(w *window, failing bool, part, hold float64) {
 		}
 		c.lowerEstimate(w, failing, part)
 	}
+	g.windows++
 	g.seconds += w.seconds
 	g.completed += w.completed * w.seconds
 	if k.age > 0 {
@@ -150,7 +157,11 @@ func (c *Capacity) acceptAsBaseline(w *window) {
 // value. If congestion returns before the downstream has completed more than at the cut, it was
 // a real queue, and Ĝ becomes the completion rate.
 func (c *Capacity) onRelief(w *window) {
-	if w.completed > exceedsFactor*c.hiccupRate {
+	proof := exceedsFactor * c.hiccupRate
+	if c.hiccupQueued { // One lucky second must not outweigh the signs of a queue.
+		proof += 3 * w.deviation(c.hiccupRate)
+	}
+	if w.completed > proof {
 		c.learnHiccup()
 		c.hiccupRate = 0
 	}
@@ -164,6 +175,7 @@ func (c *Capacity) onRelief(w *window) {
 		c.ceiling = 0
 		c.hiccupRate = g.cut.completed
 		c.hiccupDelay = g.cut.delay
+		c.hiccupQueued = g.overloaded && g.windows >= queueWindows
 	} else {
 		g.seconds += w.seconds
 		g.completed += w.completed * w.seconds
