@@ -22,7 +22,7 @@ const (
 
 var incidents = []string{noIncident, outage, someFail, slower, surge, brownOut, overloadedStart, spentQuota, hang, mostFail}
 
-// The traits of an API and its callers. Each seed is played with each trait.
+// The traits of an API and its callers.
 const (
 	plain          = "plain"
 	laggingReports = "lagging reports"
@@ -77,6 +77,9 @@ func drawAPI(seed uint64) *apiScene {
 	a.agents = oneOf(d, 1, 1, 4, 16, mostAgents)
 	return a
 }
+
+// traitOf combines each trait with each incident, in any 50 successive seeds.
+func traitOf(seed uint64) string { return traits[seed/uint64(len(incidents))%uint64(len(traits))] }
 
 // with returns the scene with a trait.
 func (a *apiScene) with(trait string) *apiScene {
@@ -146,7 +149,7 @@ type apiServer struct {
 type apiCall struct {
 	node       int
 	work, luck float64
-	isQuiet bool
+	isQuiet    bool
 }
 
 // serve returns the status of a call, which is 0 after a timeout.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ type apiFigures struct {
 	timely, unreported float64 // answers ÷ the better control, with and without reports
 	recovery           int
 	rejected           float64
+	quiet              tally
 }
 
 // apiSummary has the figures of several scenes.
@@ -64,8 +66,8 @@ func (s apiSummary) String() string {
 func playAPIs(nodes int) map[string][]apiFigures {
 	all := make(map[string][]apiFigures)
 	for seed := *first; seed < *first+*count; seed++ {
-		a := drawAPI(seed)
-		if !strings.Contains(a.incident, *only) {
+		a := drawAPI(seed).with(traitOf(seed))
+		if !strings.Contains(a.incident+", "+traitOf(seed), *only) {
 			continue
 		}
 		unreported := a.play(noReports, nodes, nil).timely
@@ -77,40 +79,55 @@ func playAPIs(nodes int) map[string][]apiFigures {
 				fmt.Printf("%s: %+v\n", mechanism, *a)
 			}
 			r := a.play(mechanism, nodes, log)
-			all[mechanism] = append(all[mechanism], apiFigures{a, r.timely / better, unreported / better, r.recovery(), r.sent.failures()})
+			all[mechanism] = append(all[mechanism], apiFigures{a, r.timely / better, unreported / better, r.recovery(), r.sent.failures(), r.quiet})
 		}
 	}
 	return all
 }
 
 func TestGeneratedScenesOfAPIs(t *testing.T) {
+	losses := make(counts)
 	for _, nodes := range []int{1, 3} {
-		t.Run(fmt.Sprint("nodes=", nodes), func(t *testing.T) {
-			all := playAPIs(nodes)
-			for _, mechanism := range []string{ratePool, agentRates} {
-				if len(all[mechanism]) > 0 {
-					checkAPIs(t, mechanism, all[mechanism])
-				}
+		all := playAPIs(nodes)
+		for _, mechanism := range []string{ratePool, agentRates} {
+			name := fmt.Sprintf("%s, cluster of %d", mechanism, nodes)
+			if len(all[mechanism]) > 0 {
+				printAPIs(name, all[mechanism])
+				losses.addAPIs(name, all[mechanism])
 			}
-		})
+		}
+	}
+	losses.check(t, "apis")
+}
+
+// ofKind returns the scenes with an incident or a trait.
+func ofKind(scenes []apiFigures, kind string) []apiFigures {
+	return slices.DeleteFunc(slices.Clone(scenes), func(f apiFigures) bool { return f.incident != kind && traitOf(f.seed) != kind })
+}
+
+func printAPIs(name string, scenes []apiFigures) {
+	fmt.Printf("%s: %v\n", name, summarize(scenes))
+	for _, kind := range slices.Concat(traits, incidents) {
+		if some := ofKind(scenes, kind); len(some) > 0 {
+			fmt.Printf("  %s: %v\n", kind, summarize(some))
+		}
 	}
 }
 
-func checkAPIs(t *testing.T, mechanism string, scenes []apiFigures) {
-	t.Helper()
+func (c counts) addAPIs(name string, scenes []apiFigures) {
 	s := summarize(scenes)
-	fmt.Printf("%s: %v\n", mechanism, s)
-	for _, incident := range incidents {
-		some := slices.DeleteFunc(slices.Clone(scenes), func(f apiFigures) bool { return f.incident != incident })
-		if len(some) > 0 {
-			fmt.Printf("  %s: %v\n", incident, summarize(some))
+	c[name+": harmed scenes"] = int(math.Round(s.harmed * float64(len(scenes))))
+	c[name+": seconds of recovery"] = s.recovery
+	c[name+": rejected calls of 1000"] = int(math.Ceil(1000 * s.rejected))
+	for _, f := range scenes {
+		if f.quiet.all > 0 {
+			c[name+": denied calls of quiet customers"] += int(f.quiet.failed)
 		}
 	}
-	if s.timely < 0.92 || s.harmed > 0.15 {
-		t.Errorf("%s: want at least 0.92 of the timely answers, and at most 15 %% of the scenes harmed", mechanism)
-	}
-	if s.recovery > 15 || s.rejected > rateRejected.bound {
-		t.Errorf("%s: want a recovery within 15 s, and at most %v of the calls rejected", mechanism, rateRejected.bound)
+	for _, trait := range traits {
+		if some := ofKind(scenes, trait); len(some) > 0 {
+			c[name+": lost answers of 1000, "+trait] = int(math.Ceil(1000 * max(1-summarize(some).timely, 0)))
+		}
 	}
 }
 

@@ -24,7 +24,7 @@ const aftermath = 60
 type apiResult struct {
 	timely float64
 	sent   tally // during the incident; the calls with status 429 count as failed
-	quiet tally // the calls of the quiet customer beside a flood; the denied ones count as failed
+	quiet  tally // the calls of the quiet customer beside a flood; the denied ones count as failed
 	later  [aftermath]struct{ offered, timely float64 }
 }
 

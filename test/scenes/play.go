@@ -73,6 +73,9 @@ func (p *play) forward(r *request) {
 }
 
 func (p *play) deny(r *request, retryAfter float64) {
+	if r.agent.isChat() {
+		p.deniedChats++
+	}
 	r.retryAfter = retryAfter
 	p.finish(r, http.StatusTooManyRequests)
 }

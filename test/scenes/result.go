@@ -7,7 +7,8 @@ import (
 
 // result is what the callers and the upstream have seen in a play.
 type result struct {
-	answered int
+	answered    int
+	deniedChats int // by the limiter
 	// work is the throughput: what the answered calls have used, in seconds of their model's slots or quota.
 	work       float64
 	calls      map[*agent]*tally

@@ -72,37 +72,24 @@ func (r row) print(g *goal) {
 	fmt.Println()
 }
 
-// toleratedMisses is the part of the scenes that may miss each goal before the test fails. It guards
-// what clawd reaches today; docs/internals/pools.md compares that with the aims.
-var toleratedMisses = map[*goal]float64{
-	calmCalls: 0.03, extraFailures: 0.02, throughput: 0.04, leastWork: 0.01, chatWait: 0.25, quotaUsed: 0.08, quotaRejected: 0.2,
-	rateRejected: 0.3, chatFailures: 0.1,
-}
-
 func TestGeneratedScenes(t *testing.T) {
 	rows := playScenes()
-	played, missed := make(map[*goal]int), make(map[*goal]int)
+	misses := make(counts)
 	for _, mechanism := range []string{upstreamPool, ratePool, agentRates} {
 		fmt.Println(mechanism)
 		for _, g := range goals {
 			if r, applies := rows[rowName{mechanism, g}]; applies {
 				r.print(g)
-				played[g] += len(r.scenes)
-				missed[g] += len(r.scenes) - r.met
+				misses[mechanism+": "+g.name] = len(r.scenes) - r.met
 			}
 		}
 	}
-	for _, g := range goals {
-		if float64(missed[g]) > toleratedMisses[g]*float64(played[g]) {
-			t.Errorf("%s: %d of %d scenes miss %v", g.name, missed[g], played[g], g.bound)
-		}
-	}
+	misses.check(t, "models")
 }
 
 // Each of these scenes has found a fault.
 func TestScenesThatFoundFaults(t *testing.T) {
 	for seed, fault := range map[uint64]string{
-		54:  "a guessed rate denies a chat its guarantee",
 		72:  "a cold load counts as the usual delay",
 		96:  "long answers lower a pool of rates",
 		114: "long answers lower an agent's rate",
@@ -127,6 +114,15 @@ func TestScenesThatFoundFaults(t *testing.T) {
 				t.Errorf("seed %d (%s): %s is %.3f", seed, fault, g.name, figure)
 			}
 		}
+	}
+}
+
+// Only denials count, because the provider rejects any call that happens to meet a probe of its quota.
+func TestAGuessedRateLeavesAChatItsGuarantee(t *testing.T) {
+	p := newPlay(drawSmall(54))
+	p.limiter = newRateLimiter(p, true)
+	if denied := p.run().deniedChats; denied > 0 {
+		t.Errorf("the pool denies %d calls of the chat, want none", denied)
 	}
 }
 
