@@ -233,7 +233,7 @@ func (a *Agent) Take(now int64, d Draw, v *ratelimit.View) Drawn {
 	if tier != mlrefill.Guaranteed {
 		a.quietAt = now + quietAfter
 	}
-	r := a.pool.take(now, &d, demand, tier, a.isQuiet(now, tier))
+	r := a.pool.take(now, &d, demand, tier, a.credit(now, tier))
 	switch {
 	case r.Ticket != nil:
 		if a.awaited == nil {
@@ -260,7 +260,7 @@ func (a *Agent) Could(now int64, n int64, v *ratelimit.View) (ok bool, room int6
 	a.mu.Unlock()
 	a.updateGuarantee(now, 0, v)
 	tier := a.tier(now, n, current, v)
-	ok, room, wait = a.pool.could(now, n, tier, a.isQuiet(now, tier))
+	ok, room, wait = a.pool.could(now, n, tier, a.credit(now, tier))
 	if !ok {
 		wait = a.earliest(now, n, tier, wait, v)
 	}
@@ -270,8 +270,13 @@ func (a *Agent) Could(now int64, n int64, v *ratelimit.View) (ok bool, room int6
 // An agent is quiet if it has stayed within its guarantee for quietAfter.
 const quietAfter = int64(2 * time.Second)
 
-func (a *Agent) isQuiet(now int64, tier mlrefill.Tier) bool {
-	return tier == mlrefill.Guaranteed && now >= a.quietAt
+// credit returns the tokens by which a request may overdraw the pool: the whole tokens of one
+// second's guarantee, if the agent is quiet.
+func (a *Agent) credit(now int64, tier mlrefill.Tier) float64 {
+	if tier != mlrefill.Guaranteed || now < a.quietAt {
+		return 0
+	}
+	return min(math.Floor(a.policy.Policy.GuaranteedRate()), mlrefill.ParallelTokens)
 }
 
 // tier returns the tier of a request; current is the agent's demand in this second, including
