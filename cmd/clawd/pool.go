@@ -175,11 +175,14 @@ func (c *cli) poolSetCommand() *cobra.Command {
 		Short: "Create or replace a pool",
 		Long: `Create or replace a pool. With --upstream, all model calls to that upstream take
 turns, and the pool finds the capacity; --capacity is only an upper bound.
+Requests of middlewares with that upstream take turns, too. The pool learns
+nothing from them, so state --capacity and --max-queue-delay.
 
 Without --upstream, the pool is a rate: --capacity, or an estimate from feedback
 up to --hard-max.`,
 		Example: `  clawd pool set gpu --upstream ollama
   clawd pool set gpt --upstream openai --models 'gpt-5*' --capacity 450k/1m
+  clawd pool set api --upstream api --capacity 6 --max-queue-delay 500ms --lend-all
   clawd pool set search --capacity 28000 --max-queue-delay 50ms`,
 		Args: cobra.ExactArgs(1),
 	})
@@ -221,7 +224,7 @@ up to --hard-max.`,
 	})
 	f := cmd.Flags()
 	f.StringVar(&capacity, "capacity", "", "`amount`: a rate of tokens such as 450k/1m; a plain number is open calls with --upstream, else tokens per second")
-	f.StringVar(&upstream, "upstream", "", "`name` of the sidecar's upstream, or of an SDK's provider, whose model calls take turns")
+	f.StringVar(&upstream, "upstream", "", "`name` of the upstream of a sidecar or middleware, or of an SDK's provider, whose calls take turns")
 	f.StringSliceVar(&models, "models", nil, "`patterns` of the upstream's models that the pool is for (default all)")
 	f.BoolVar(&lendAll, "lend-all", false, "keep no slot of the upstream free for light users")
 	f.StringVar(&hardMax, "hard-max", "", "maximum of the estimated capacity, in `tokens` per second")

@@ -25,11 +25,14 @@ func (c *cli) writeQueue(w io.Writer, p *client.PoolState) error {
 	total := wire.QueuedModel{Slots: q.Slots, KeepsRoom: q.KeepsRoom, TokensPerMinute: q.TokensPerMinute, RequestsPerMinute: q.RequestsPerMinute}
 	fmt.Fprintf(&b, "capacity    %s\n", capacityText(&total))
 	for _, m := range q.Models {
+		if m.Model == "" && len(q.Models) == 1 { // The requests of middlewares name no model.
+			continue
+		}
 		fmt.Fprintf(&b, "model       %s: %d running, %d waiting; capacity %s\n", printable(cmp.Or(m.Model, "others")), m.Running, m.Waiting, capacityText(&m))
 	}
 	fmt.Fprintf(&b, "now         %d running, %d waiting, longest wait %s\n", q.Running, q.Waiting, millisText(q.LongestWaitMS))
 	if q.Started == 0 {
-		fmt.Fprintf(&b, "calls       none so far: the pool takes the calls to /%s of a sidecar\n", printable(p.Upstream))
+		fmt.Fprintf(&b, "calls       none so far: the pool takes the calls to /%s of a sidecar, and of middlewares with that upstream\n", printable(p.Upstream))
 	} else {
 		fmt.Fprintf(&b, "calls       %d started after %s on average, %d refused by the pool, %d rejected by the upstream\n",
 			q.Started, millisText(int64(1000*q.WaitedSeconds/float64(q.Started))), q.Refused, q.Rejected)
