@@ -5,7 +5,7 @@ import type { Json } from "./usage.js";
 import { decisionOf, segment } from "./wire.js";
 
 /** A node expects the state of a call again after this time. */
-const RENEWAL_MS = 2000;
+export const RENEWAL_MS = 2000;
 /** A call whose answer nobody reads gives up its slot after this many renewals without a sign of life. */
 const MOST_RENEWALS = 300;
 
