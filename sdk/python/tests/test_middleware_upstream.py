@@ -26,6 +26,7 @@ TESTS = Path(__file__).parent
 SERVERS = {
     "asgi": "uvicorn --lifespan off --fd {}",
     "asgi_blocking": "uvicorn --lifespan off --fd {}",
+    "wsgi": "gunicorn --preload --threads 32 --bind fd://{}",
 }
 
 

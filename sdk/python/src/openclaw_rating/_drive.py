@@ -16,7 +16,7 @@ from ._flow import Answer, Close, Flow, Pause, Post, Send
 from ._http import Http, connect
 from ._light import Light
 from ._observe import log
-from ._turns import RENEWAL, Turn
+from ._turns import RENEWAL, BaseTurn
 
 if TYPE_CHECKING:
     from ._closing import Deadline
@@ -55,7 +55,7 @@ class Driver:
         self._lock = threading.RLock()
         self._woken = threading.Event()
         self._thread: threading.Thread | None = None
-        self._turns: dict[Turn, threading.Thread] = {}
+        self._turns: dict[BaseTurn, threading.Thread] = {}
 
     def _connect(self) -> tuple[Http, Light]:
         """A child process gets here at its first call, because gevent may patch `ssl` only after the fork."""
@@ -104,7 +104,7 @@ class Driver:
             value: T = stop.value
             return value
 
-    def follow(self, turn: Turn) -> None:
+    def follow(self, turn: BaseTurn) -> None:
         """Send the changes of a turn until it has ended."""
         changed = threading.Event()
         turn.changed = changed.set

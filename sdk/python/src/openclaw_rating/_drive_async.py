@@ -24,7 +24,7 @@ from ._http import IDLE_SECONDS, AsyncHttp, connect_async
 from ._light_async import AsyncLight
 from ._observe import log
 from ._racing import StallWatch
-from ._turns import RENEWAL, Turn
+from ._turns import RENEWAL, BaseTurn
 
 T = TypeVar("T")
 
@@ -86,7 +86,7 @@ class _InLoop:
         self.woken = asyncio.Event()
         self.rounds: asyncio.Task[None] | None = None
         self.has_work = False
-        self.turns: dict[asyncio.Task[None], Turn] = {}
+        self.turns: dict[asyncio.Task[None], BaseTurn] = {}
         self.lifetime = self._live()
 
     async def _live(self) -> AsyncGenerator[None, None]:
@@ -183,7 +183,7 @@ class AsyncDriver:
             value: T = stop.value
             return value
 
-    def follow(self, turn: Turn) -> None:
+    def follow(self, turn: BaseTurn) -> None:
         """Send the changes of a turn until it has ended."""
         changed = asyncio.Event()
         turn.changed = changed.set

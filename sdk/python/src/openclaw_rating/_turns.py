@@ -46,7 +46,7 @@ class Pools:
     def __init__(self, nodes: Nodes) -> None:
         self.nodes = nodes
         self.kinds: set[tuple[str, str, str]] = set()
-        self.follow: Callable[[Any], None] = lambda _: None
+        self.follow: Callable[[BaseTurn], None] = lambda _: None
 
 
 class BaseTurn:
