@@ -10,8 +10,8 @@ import (
 func TestAssignmentsHoldAtAnEdgeNode(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		full, c := openReady(t, peered(t, "a")), edgeCaller{t: t}
-		c.want(201, full, `PUT /v1/policies/free {"match":"c:*","limits":[{"name":"small","capacity":10,"prepaid":true}]}`)
-		c.want(201, full, `PUT /v1/policies/pro {"limits":[{"name":"large","capacity":100000,"prepaid":true}]}`)
+		c.want(201, full, `PUT /v1/policies/free {"match":"c:*","limits":[{"name":"small","capacity":10,"window":{"unit":"month"}}]}`)
+		c.want(201, full, `PUT /v1/policies/pro {"limits":[{"name":"large","capacity":100000,"window":{"unit":"month"}}]}`)
 		c.want(200, full, `PUT /v1/agents/c:1/policy {"policy":"pro"}`)
 		c.want(200, full, "POST /v1/agents/c:1/consume?tokens=20") // too little of the plan for a notice
 		e := openReady(t, asEdge(t, "e", full))
