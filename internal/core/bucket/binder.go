@@ -25,8 +25,9 @@ type binder struct {
 	policies  atomic.Pointer[policy.Set]
 	view      atomic.Pointer[ratelimit.View]
 	shares    atomic.Pointer[rights.Shares]
-	startMono int64    // of the process
-	starts    sync.Map // see Handover.TakeStarts
+	stoppedAt atomic.Int64 // see Table.SetStoppedAt
+	startMono int64        // of the process
+	starts    sync.Map     // see Handover.TakeStarts
 }
 
 // bindLocked binds the cell to its policy in the present table, and resizes its bucket to that policy's limit.
@@ -52,6 +53,17 @@ func (c *cell) unbind() {
 	}
 }
 
+// beginBucket gives a cell the bucket of an unknown agent.
+func (bn *binder) beginBucket(c *cell, now crdt.Instant) {
+	if stopped := bn.stoppedAt.Load(); stopped != 0 {
+		full := ratelimit.Checkpoint{Level: c.limit().Capacity, WallMS: stopped}
+		c.bucket = ratelimit.Restore(now.Mono, now.Wall, c.limit(), bn.view.Load(), full)
+		return
+	}
+	c.bucket = ratelimit.NewBucket(now.Mono, c.limit(), bn.view.Load())
+	c.bucket.Align(now.Mono, now.Wall, c.limit())
+}
+
 // rebindLocked does the work of bindLocked. since is when the policy arrived, in mono ns.
 func (bn *binder) rebindLocked(c *cell, now crdt.Instant, since int64) {
 	old := c.policy
@@ -62,8 +74,7 @@ func (bn *binder) rebindLocked(c *cell, now crdt.Instant, since int64) {
 	}
 	switch {
 	case !c.present, old != nil && old.CountsOnly: // no level was kept
-		c.bucket = ratelimit.NewBucket(now.Mono, c.limit(), bn.view.Load())
-		c.bucket.Align(now.Mono, now.Wall, c.limit())
+		bn.beginBucket(c, now)
 		c.present = true
 		bn.leaveStrict(c, now)
 	case old != nil && old.Limit != c.policy.Limit:

@@ -78,6 +78,9 @@ func (s *State) followStop(tx commit.Tx, name string, reg *crdt.Register) bool {
 		if reg.Deleted && s.regs.Loaded() {
 			record.returnedAt = tx.Now.Mono
 		}
+		if n == s.self && flag.set && !s.regs.Loaded() {
+			s.buckets.SetStoppedAt(reg.Version.WallMS())
+		}
 	case newSuffix:
 		record.waitsAs = ""
 		if flag.set {
@@ -163,6 +166,7 @@ func (s *State) Stop(now crdt.Instant) (stated bool, err error) {
 func (s *State) Resume(now crdt.Instant) (wait commit.Wait, err error) {
 	tx := s.node.Begin(now)
 	defer tx.End()
+	s.buckets.SetStoppedAt(0)
 	if s.stopping || s.Standing(tx, s.self) != Stopped {
 		return wait, nil
 	}

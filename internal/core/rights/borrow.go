@@ -32,7 +32,8 @@ func (r *Rosters) lentRoster() *Roster {
 	for i := range r.peers {
 		lender := &r.peers[i]
 		next := lender.pending()
-		if next == nil || !next.lists(r.own.Node) || !r.reaches(lender.Node) || slices.Contains(r.gone, lender.Node) {
+		isInReach := r.reaches(lender.Node) && !slices.Contains(r.gone, lender.Node)
+		if !isInReach || next == nil || !next.lists(r.own.Node) {
 			continue
 		}
 		x := &lender.inUse()[0]

@@ -136,16 +136,20 @@ func (h *history) exhaustSlots() {
 func (h *history) demandPool() {
 	const perSecond, seconds = 8, 10
 	var served atomic.Int64
+	var lastDenial atomic.Value
 	for range 4 {
 		served.Store(0)
 		paced(perSecond, seconds*time.Second, func(i int) {
-			if h.sites[i%len(h.sites)].consume("searcher", poolPerSec/10) {
+			s := h.sites[i%len(h.sites)]
+			if status, answer := s.call("POST /v1/agents/searcher/consume", fmt.Sprintf(`{"tokens":%d}`, poolPerSec/10)); status/100 == 2 {
 				served.Add(1)
+			} else {
+				lastDenial.Store(s.Name + ": " + answer)
 			}
 		})
 		if served.Load() >= perSecond*seconds*95/100 {
 			return
 		}
 	}
-	h.t.Fatalf("the pool serves %d of %d calls that fit", served.Load(), perSecond*seconds)
+	h.t.Fatalf("the pool serves %d of %d calls that fit; %s", served.Load(), perSecond*seconds, lastDenial.Load())
 }

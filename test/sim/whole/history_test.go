@@ -249,10 +249,12 @@ func (h *history) explainFailure() {
 		h.Isolate(region) // so that the stop changes no roster
 	}
 	h.sites[0].editStore(func(store *storage.Store, _ *storage.Batch) {
-		_ = store.Registers(string(crdt.SpaceRights), "", func(key string, reg crdt.Register) bool {
-			h.t.Logf("%q: %s", key, reg.Value)
-			return true
-		})
+		for _, space := range []byte{crdt.SpaceRights, crdt.SpaceLedger, crdt.SpaceShare} {
+			_ = store.Registers(string(space), "", func(key string, reg crdt.Register) bool {
+				h.t.Logf("%q: %s", key, reg.Value)
+				return true
+			})
+		}
 	})
 }
 

@@ -247,6 +247,21 @@ func TestMembersThatStoppedFirstWaitForTheLastOnes(t *testing.T) {
 	})
 }
 
+func TestAReturningNodeCountsTheRefillOfItsAbsence(t *testing.T) {
+	scene(t, func(h *history) {
+		busy, returning := h.sites[0], h.sites[2]
+		busy.must("PUT /v1/policies/steady", `{"capacity":20,"refill_rate":2,"interval_seconds":1}`)
+		busy.must("PUT /v1/policies/greedy", `{"capacity":20,"refill_rate":20,"interval_seconds":3600}`)
+		returning.stop()
+		busy.consume("greedy", 20)
+		paced(1, time.Minute, func(int) { busy.consume("steady", 1) })
+		returning.start()
+		if steady, greedy := returning.consume("steady", 10), returning.consume("greedy", 1); !steady || greedy {
+			h.t.Errorf("an agent within its rate is admitted: %v; an exhausted agent: %v", steady, greedy)
+		}
+	})
+}
+
 func TestAnyTwoOfThreeNodesStartAndServe(t *testing.T) {
 	scene(t, func(h *history) {
 		h.scaleIn(h.sites[0])
