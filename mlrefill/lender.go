@@ -103,14 +103,9 @@ func (l *Lender) Floor(t Tier, headroom float64) float64 {
 	return l.Burst + (l.Reserve+l.Margin)*headroom
 }
 
-// ParallelTokens is what a guarantee covers at once: the requests of a web page. It does not grow
-// with the cost of a request, because a batch of model calls would then take the reserve from a chat.
-const ParallelTokens = 8
-
 // GuaranteeDepth returns the capacity of an agent's guarantee bucket: one request, plus the
-// unevenness of arrivals, or ParallelTokens within one second's guarantee. It must be small because
-// all agents can draw their guarantees from the reserve at once; larger ones would exhaust it at the
-// start of a burst.
+// unevenness of arrivals. It must be small because all agents can draw their guarantees from
+// the reserve at once; larger ones would exhaust it at the start of a burst.
 func GuaranteeDepth(rate, cost float64) float64 {
-	return cost + max(rate*0.02, min(rate*0.1, cost), min(rate, ParallelTokens))
+	return cost + max(rate*0.02, min(rate*0.1, cost))
 }

@@ -39,7 +39,6 @@ type Agent struct {
 	guaranteeLimit ratelimit.Limit
 	guaranteeScale float64  // scale of the pool's guarantees that guaranteeLimit is based on
 	largestRequest int64    // µtok
-	quietAt        int64    // quietAfter its last request beyond the guarantee
 	awaited        *awaited // nil unless requests wait for a transfer
 }
 
@@ -230,10 +229,7 @@ func (a *Agent) Take(now int64, d Draw, v *ratelimit.View) Drawn {
 		d.Await = 0
 	}
 	tier := a.tier(now, ahead+d.Tokens, current, v)
-	if tier != mlrefill.Guaranteed {
-		a.quietAt = now + quietAfter
-	}
-	r := a.pool.take(now, &d, demand, tier, a.credit(now, tier))
+	r := a.pool.take(now, &d, demand, tier)
 	switch {
 	case r.Ticket != nil:
 		if a.awaited == nil {
@@ -260,23 +256,11 @@ func (a *Agent) Could(now int64, n int64, v *ratelimit.View) (ok bool, room int6
 	a.mu.Unlock()
 	a.updateGuarantee(now, 0, v)
 	tier := a.tier(now, n, current, v)
-	ok, room, wait = a.pool.could(now, n, tier, a.credit(now, tier))
+	ok, room, wait = a.pool.could(now, n, tier)
 	if !ok {
 		wait = a.earliest(now, n, tier, wait, v)
 	}
 	return ok, room, wait
-}
-
-// An agent is quiet if it has stayed within its guarantee for quietAfter.
-const quietAfter = int64(2 * time.Second)
-
-// credit returns the tokens by which a request may overdraw the pool: the whole tokens of one
-// second's guarantee, if the agent is quiet.
-func (a *Agent) credit(now int64, tier mlrefill.Tier) float64 {
-	if tier != mlrefill.Guaranteed || now < a.quietAt {
-		return 0
-	}
-	return min(math.Floor(a.policy.Policy.GuaranteedRate()), mlrefill.ParallelTokens)
 }
 
 // tier returns the tier of a request; current is the agent's demand in this second, including

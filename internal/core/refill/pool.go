@@ -165,7 +165,7 @@ func (p *Pool) adoptLocked(now int64) {
 }
 
 // take decides a request that adds demand tokens to the demand.
-func (p *Pool) take(now int64, d *Draw, demand float64, tier mlrefill.Tier, credit float64) Drawn {
+func (p *Pool) take(now int64, d *Draw, demand float64, tier mlrefill.Tier) Drawn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	tokens := float64(d.Tokens) / ratelimit.Token
@@ -177,7 +177,7 @@ func (p *Pool) take(now int64, d *Draw, demand float64, tier mlrefill.Tier, cred
 	}
 	switch {
 	case d.Fits && (d.Ticket.Spend(now, d.Tokens) || p.part.Take(now, d.Tokens, tier)):
-	case d.Fits && p.mayOverdrawLocked(now, d.Tokens, tier), d.Fits && p.grantsCreditLocked(now, d.Tokens, credit):
+	case d.Fits && p.mayOverdrawLocked(now, d.Tokens, tier):
 		p.part.Charge(now, d.Tokens)
 	default:
 		return p.refuseLocked(now, d, tier)
@@ -203,16 +203,6 @@ func (p *Pool) mayOverdrawLocked(now, n int64, tier mlrefill.Tier) bool {
 	return float64(n-p.part.level(now)) <= depth
 }
 
-// grantsCreditLocked lets the parallel requests of a quiet agent overdraw the bucket, whose reserve in a
-// small pool holds only one or two. The borrowers repay the debt.
-func (p *Pool) grantsCreditLocked(now, n int64, credit float64) bool {
-	if credit == 0 || p.occupancy == mlrefill.SingleAgent || p.rate == 0 {
-		return false
-	}
-	credit = min(credit, p.agreed*p.spec.QueueDelay())
-	return n-p.part.level(now) <= micro(credit)
-}
-
 // refuseLocked denies a request, unless it can wait for tokens of other nodes.
 func (p *Pool) refuseLocked(now int64, d *Draw, tier mlrefill.Tier) Drawn {
 	if d.Fits && d.Await > 0 {
@@ -227,12 +217,10 @@ func (p *Pool) refuseLocked(now int64, d *Draw, tier mlrefill.Tier) Drawn {
 
 // could reports whether a tier can expect n µtok now. It also returns the available tokens
 // and, if they do not suffice, the time to wait.
-func (p *Pool) could(now, n int64, tier mlrefill.Tier, credit float64) (enough bool, room int64, wait time.Duration) {
+func (p *Pool) could(now, n int64, tier mlrefill.Tier) (enough bool, room int64, wait time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.grantsCreditLocked(now, n, credit) {
-		wait = p.waitLocked(now, n, tier)
-	}
+	wait = p.waitLocked(now, n, tier)
 	return wait == 0, p.part.room(now, tier), wait
 }
 
