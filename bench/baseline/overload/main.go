@@ -55,6 +55,9 @@ func (b *benchmark) run() (err error) {
 		return err
 	}
 	chosen := slices.DeleteFunc(slices.Clone(scenes), func(s scene) bool { return !strings.Contains(s.name, b.only) })
+	if len(chosen) == 0 {
+		return fmt.Errorf("-only: no name of a scene contains %q; an example is %q", b.only, scenes[0].name)
+	}
 	for _, s := range chosen {
 		if err := b.measure(ctx, &s); err != nil {
 			return err
