@@ -102,6 +102,9 @@ func (n *Node) beginWithStore(ctx context.Context, hasPeers bool) error {
 	if err := n.finishRestore(); err != nil {
 		return err
 	}
+	if hasPeers {
+		n.replica.Peers.BeginCatchUp(n.now())
+	}
 	n.catchUp = hasPeers
 	n.startServing()
 	return nil

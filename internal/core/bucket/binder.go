@@ -25,9 +25,9 @@ type binder struct {
 	policies  atomic.Pointer[policy.Set]
 	view      atomic.Pointer[ratelimit.View]
 	shares    atomic.Pointer[rights.Shares]
-	stoppedAt atomic.Int64 // see Table.SetStoppedAt
-	startMono int64        // of the process
-	starts    sync.Map     // see Handover.TakeStarts
+	absence   Absence
+	startMono int64    // of the process
+	starts    sync.Map // see Handover.TakeStarts
 }
 
 // bindLocked binds the cell to its policy in the present table, and resizes its bucket to that policy's limit.
@@ -55,9 +55,8 @@ func (c *cell) unbind() {
 
 // beginBucket gives a cell the bucket of an unknown agent.
 func (bn *binder) beginBucket(c *cell, now crdt.Instant) {
-	if stopped := bn.stoppedAt.Load(); stopped != 0 {
-		full := ratelimit.Checkpoint{Level: c.limit().Capacity, WallMS: stopped}
-		c.bucket = ratelimit.Restore(now.Mono, now.Wall, c.limit(), bn.view.Load(), full)
+	if bn.absence.IsCatchingUp(now.Mono) {
+		c.bucket = bn.absence.newBucket(now, c.limit(), bn.view.Load())
 		return
 	}
 	c.bucket = ratelimit.NewBucket(now.Mono, c.limit(), bn.view.Load())
@@ -80,6 +79,9 @@ func (bn *binder) rebindLocked(c *cell, now crdt.Instant, since int64) {
 	case old != nil && old.Limit != c.policy.Limit:
 		// As of the time at which the policy arrived, so that it does not matter when the bucket is used.
 		c.bucket.Resize(min(now.Mono, since), &old.Limit, c.limit(), bn.view.Load())
+		if bn.absence.IsCatchingUp(since) {
+			c.bucket.Refund(min(now.Mono, since), c.limit(), bn.view.Load(), bn.absence.missedRefill(&old.Limit, c.limit()))
+		}
 		if old.Limit.Period != c.limit().Period {
 			c.bucket.Align(now.Mono, now.Wall, c.limit())
 		}

@@ -112,7 +112,7 @@ func (t *Table) foldLocked(c *cell, mono int64, peer int, diff int64) {
 	view := t.View()
 	switch {
 	case peer >= 0:
-		c.bucket.Observe(mono, c.limit(), view, peer, diff)
+		c.bucket.Observe(mono, t.binder.absence.limitOfRows(c, mono), view, peer, diff)
 		if a := c.adaptive(); a != nil {
 			a.Observe(mono, view, peer, diff)
 		}

@@ -114,10 +114,8 @@ func (t *Table) View() *ratelimit.View { return t.binder.view.Load() }
 // SetView replaces the view of the peers.
 func (t *Table) SetView(v *ratelimit.View) { t.binder.view.Store(v) }
 
-// SetStoppedAt takes the time of this node's last stop, in unix ms, and 0 once the node has caught
-// up. Meanwhile, an unknown agent counts as idle since that stop. Otherwise, all that the peers
-// have admitted during the absence would become debt.
-func (t *Table) SetStoppedAt(wall int64) { t.binder.stoppedAt.Store(wall) }
+// Absence returns the time for which this node was down before its start.
+func (t *Table) Absence() *Absence { return &t.binder.absence }
 
 // Shares returns this node's part of the strict limits.
 func (t *Table) Shares() *rights.Shares { return t.binder.shares.Load() }

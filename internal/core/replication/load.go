@@ -22,6 +22,7 @@ func (s *State) Load(tx commit.Tx) error {
 		known[o] = antientropy.Vector{Seq: v.Seq, Stable: v.Stable}
 		s.durableVV[o] = v.Seq
 		s.savedStable[o] = v.Stable
+		s.ranUntil = max(s.ranUntil, v.Stable)
 	}
 	s.recv = antientropy.NewReceiver(known)
 	s.runs.vectors = s.recv
@@ -80,6 +81,7 @@ func (s *State) beginRun(tx commit.Tx) (crdt.Run, error) {
 	if err != nil {
 		return crdt.Run{}, err
 	}
+	s.ranUntil = max(s.ranUntil, last.Started.WallMS())
 	floor := last.Started
 	// If the clock went back, this run must still start later than the node has left.
 	own, _, err := s.node.Store.Register(memberKey(s.self).Encode())

@@ -103,7 +103,11 @@ type memberTable struct {
 
 func (t *memberTable) addPeer(node crdt.NodeID, now crdt.Instant) *peer {
 	v := t.buckets.View()
-	p := &peer{node: node, index: len(v.Peers), facts: ratelimit.NewPeer(uint64(node), now.Mono)}
+	heard := now.Mono
+	if t.buckets.Absence().IsCatchingUp(now.Mono) {
+		heard = 0 // it may have joined long ago
+	}
+	p := &peer{node: node, index: len(v.Peers), facts: ratelimit.NewPeer(uint64(node), heard)}
 	t.buckets.SetView(&ratelimit.View{Peers: append(slices.Clip(v.Peers), p.facts), Members: v.Members})
 	t.peers[node] = p
 	t.setPeerState(p, p.state, now) // a former member's runs may become known after its removal

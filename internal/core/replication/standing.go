@@ -78,9 +78,6 @@ func (s *State) followStop(tx commit.Tx, name string, reg *crdt.Register) bool {
 		if reg.Deleted && s.regs.Loaded() {
 			record.returnedAt = tx.Now.Mono
 		}
-		if n == s.self && flag.set && !s.regs.Loaded() {
-			s.buckets.SetStoppedAt(reg.Version.WallMS())
-		}
 	case newSuffix:
 		record.waitsAs = ""
 		if flag.set {
@@ -161,12 +158,23 @@ func (s *State) Stop(now crdt.Instant) (stated bool, err error) {
 	return true, s.regs.Put(tx, stopKey(s.self, awaySuffix), crdt.Register{Value: []byte("away")}, 0)
 }
 
+// BeginCatchUp tells the buckets since when this node has missed the rows of its peers. Resume ends the
+// catch-up. After a crash, the last time on the disk stands for the end of the previous process.
+func (s *State) BeginCatchUp(now crdt.Instant) {
+	tx := s.node.Begin(now)
+	defer tx.End()
+	if s.ranUntil != 0 {
+		stopped := s.stops[s.self].away.version.WallMS()
+		s.buckets.Absence().Begin(max(s.ranUntil, stopped), now)
+	}
+}
+
 // Resume states that this node is back after a stop in order, and waits for its vote. The wait is for
 // that flush, and is none if there was no such stop. The caller has tried to catch up with a peer.
 func (s *State) Resume(now crdt.Instant) (wait commit.Wait, err error) {
 	tx := s.node.Begin(now)
 	defer tx.End()
-	s.buckets.SetStoppedAt(0)
+	s.buckets.Absence().End(now)
 	if s.stopping || s.Standing(tx, s.self) != Stopped {
 		return wait, nil
 	}

@@ -58,6 +58,8 @@ type State struct {
 	receiptsSince int64 // see storage.Batch.PutReceiptsSince
 	// latestFlush is the flush with the latest proven time, which Load estimates for earlier runs; the state lock guards it.
 	latestFlush crdt.Instant
+	// ranUntil is the latest time on the disk at the start, in unix ms. The previous process ran at least until then.
+	ranUntil int64
 	synced      storage.SyncedViews
 	sweep       sweep // has one caller at a time
 
