@@ -115,7 +115,11 @@ func (s *Service) settleDraw(d *poolDraw, after *hold.View, st *hold.Settlement)
 	}
 	more := max(after.Used-cached, 0) - drawOf(d.hold.Model, d.hold.Input, d.hold.Tokens)
 	now := s.Now().Mono
-	d.pool.Correct(now, more)
+	if after.Used == 0 {
+		d.pool.ReturnUnused(now, -more)
+	} else {
+		d.pool.Correct(now, more)
+	}
 	if d.hold.Model != "" {
 		order, shares := s.orderOf(d.tenant, d.hold.Agent, d.pool)
 		order.Correct(now, shares, float64(more/ratelimit.Token))

@@ -130,6 +130,20 @@ func (p *Pool) reportOf(now int64, agent string, o Outcome) bool {
 	return p.Report(now, o)
 }
 
+// ReturnUnused takes back the µtok of a call that has used nothing, unless a guessed limit
+// applies. The tokens of a rejected call would pass from one waiting caller to the next,
+// and the service would reject all of them.
+func (p *Pool) ReturnUnused(now, n int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.withheldLocked() == 0 {
+		p.part.Refund(now, n)
+	}
+}
+
+// withheldLocked returns the tokens a second by which a guessed limit lowers the capacity.
+func (p *Pool) withheldLocked() float64 { return p.capacity.Capacity.Rate() - p.capacity.Rate() }
+
 // Correct adds what a call has used beyond its draw, in µtok. A negative amount returns tokens.
 func (p *Pool) Correct(now, more int64) {
 	p.mu.Lock()

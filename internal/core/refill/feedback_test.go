@@ -72,3 +72,20 @@ func TestASpentQuotaTakesTheSavedTokensOfAnAgent(t *testing.T) {
 		}
 	}
 }
+
+func TestTheTokensOfARejectedCallGoToNoOtherCaller(t *testing.T) {
+	for quota, returns := range map[float64]bool{50: false, 200: true} {
+		r := newTestNode(t, 1)
+		p := r.pool(poolOf1000())
+		for range 10 {
+			calls := float64(r.seconds(1, map[string]int{"a": 200}, poolPolicy(1), nil)["a"])
+			rejected := max(calls-quota, 0)
+			p.Report(r.now, Outcome{Requests: calls, Errors: rejected, RateLimited: rejected})
+		}
+		p.part.Drain(r.now, 0)
+		p.ReturnUnused(r.now, ratelimit.Token)
+		if got := p.part.level(r.now) > 0; got != returns {
+			t.Errorf("under a quota of %v calls a second, the token returns: %t", quota, got)
+		}
+	}
+}
