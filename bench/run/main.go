@@ -29,7 +29,7 @@ type part struct {
 	name    string
 	about   string
 	run     func(context.Context, *bench) (section, error)
-	apart   bool   // runs only if -only names it
+	apart   bool   // runs only if -only names it, or -write needs it
 	page    string // that contains its table, if not the page of the others
 	printed bool   // its table is only printed
 }
@@ -39,14 +39,14 @@ var parts = []part{
 	{name: "callers", about: "the CPU time of the calling process beside the usual limiters on Redis", run: callerCosts},
 	{name: "consume", about: "one call at a time: clawd beside other servers", run: consume},
 	{name: "metered", about: "a reservation and its priced settlement beside Redis, and beside the binary that -before names", run: metered},
-	{name: "ordinary", about: "mixed connections, wait_ms and checks beside a plain call, with an API key", run: ordinaryRequests},
-	{name: "clients", about: "the Go client and both SDKs with and without TLS", run: encryptedClients},
+	{name: "ordinary", about: "mixed connections, wait_ms and checks beside a plain call, with an API key", run: ordinaryRequests, printed: true},
+	{name: "clients", about: "the Go client and both SDKs with and without TLS", run: encryptedClients, printed: true},
 	{name: "denials", about: "429 beside 200", run: denials},
 	{name: "kinds", about: "four limits and adaptive rates beside a plain call", run: callKinds},
 	{name: "watched", about: "a call while a console is open and Prometheus scrapes", run: monitored, printed: true},
 	{name: "batch", about: "1000 checks a request", run: batch},
 	{name: "check", about: "the check endpoint beside a service with Redis", run: checkEndpoint},
-	{name: "envoy", about: "the rate limit service beside the envoyproxy/ratelimit that -ratelimit names", run: envoyService},
+	{name: "envoy", about: "the rate limit service beside the envoyproxy/ratelimit that -ratelimit names", run: envoyService, printed: true},
 	{name: "redis", about: "CL.THROTTLE for clients of Redis beside a script in Redis", run: redisClients},
 	{name: "scripts", about: "the script of rate-limiter-flexible in clawd and in Redis", run: redisScripts},
 	{name: "store", about: "the key-value store beside Redis and a consume call", run: keyValueStore},
@@ -65,7 +65,7 @@ var parts = []part{
 	{name: "clusters", about: "three nodes beside three of the binary that -before names", run: clusterVersions, apart: true, printed: true},
 	{name: "accuracy", about: "small and large limits beside Gubernator and Redis (root)", run: accuracy, apart: true},
 	{name: "sizes", about: "each operation at ten times the keys, the value size and the deleted keys", run: sizes, printed: true},
-	{name: "addresses", about: "a million addresses: their cost, and the disk after they are forgotten; 20 minutes", run: addresses, apart: true},
+	{name: "addresses", about: "a million addresses: their cost, and the disk after they are forgotten; 20 minutes", run: addresses, apart: true, printed: true},
 	{name: "soak", about: "steady load for long: what grows", run: soak, apart: true},
 }
 
@@ -126,7 +126,7 @@ func measure(ctx context.Context, o options, stdout, stderr io.Writer) (done []s
 	defer func() { err = errors.Join(err, b.close()) }()
 	var failed error
 	for _, p := range parts {
-		if named := slices.Contains(o.only, p.name); !named && (p.apart || len(o.only) > 0) {
+		if !o.selects(p) {
 			continue
 		}
 		b.say("%s: %s", p.name, p.about)
@@ -150,6 +150,17 @@ func measure(ctx context.Context, o options, stdout, stderr io.Writer) (done []s
 		}
 	}
 	return done, failed
+}
+
+// selects reports whether a part runs. One run with -write measures all that is published.
+func (o options) selects(p part) bool {
+	switch {
+	case len(o.only) > 0:
+		return slices.Contains(o.only, p.name)
+	case o.write:
+		return !p.printed
+	}
+	return !p.apart
 }
 
 func partNames() (names []string) {
