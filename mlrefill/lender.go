@@ -1,5 +1,7 @@
 package mlrefill
 
+import "math"
+
 // Tier is the kind of demand that a request belongs to.
 type Tier uint8
 
@@ -22,8 +24,8 @@ const (
 //	         │   planned and guaranteed
 //	reserve ─┤
 //	         │   guaranteed only
-//	burst  ─ ┼ the queue delay is max_queue_delay
-//	         │   guaranteed only, if that delay is very short
+//	burst  ─ ┤
+//	         │   guaranteed only: parallel requests, or a very short max_queue_delay
 //	0      ─ ┴ refuse
 type Lender struct {
 	// Depth is the capacity of the bucket, in requests.
@@ -89,6 +91,22 @@ func NewLender(rate, delay, cost float64, o Occupancy) Lender {
 	l.Burst = max(rate*burstSeconds+cost-l.Depth, 0)
 	l.Depth += l.Burst
 	return l
+}
+
+// maxParallel is the most that a guarantee covers at once: the requests of a web page. It does not
+// grow with the cost of a request, because a batch of model calls would then take the reserve from a chat.
+const maxParallel = 8
+
+// ParallelTokens returns the whole tokens that an agent with a guaranteed rate may take at once: those
+// of one second, if they fit into half of the pool's queue.
+func ParallelTokens(guarantee, queue float64) float64 {
+	return math.Floor(min(guarantee, queue/2, maxParallel))
+}
+
+// KeepParallel keeps tokens for guaranteed requests that arrive together. The depth stays, so
+// the queue delay does not grow.
+func (l *Lender) KeepParallel(tokens float64) {
+	l.Burst = max(l.Burst, tokens-l.Reserve)
 }
 
 // Floor returns the level below which a tier may not draw the bucket. headroom multiplies the

@@ -48,3 +48,18 @@ func TestAPoolRecoversFromAShortQuotaDespiteLaggingReports(t *testing.T) {
 		t.Errorf("the pool recovers after %.0f s on average, want at most 15", seconds)
 	}
 }
+
+func TestAGuaranteeCoversParallelCalls(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		denied := meanOf(surge, func(a *apiScene) float64 {
+			a.capacity = 80
+			a.stated = 80
+			a.together = 8
+			a.until = 45
+			return a.play(noReports, nodes, nil).quiet.failures()
+		})
+		if denied > 0.01 {
+			t.Errorf("a cluster of %d denies %.1f %% of a quiet customer's calls, want at most 1 %%", nodes, 100*denied)
+		}
+	}
+}

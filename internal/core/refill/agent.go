@@ -145,7 +145,8 @@ func (a *Agent) plannedRate() float64 { return math.Float64frombits(a.planned.Lo
 func (a *Agent) buildGuaranteeLimit() {
 	rate := a.policy.Policy.GuaranteedRate() * a.guaranteeScale
 	cost := max(float64(a.largestRequest)/ratelimit.Token, 1)
-	depth := int64(mlrefill.GuaranteeDepth(rate, cost) * ratelimit.Token)
+	parallel := mlrefill.ParallelTokens(rate, math.Float64frombits(a.pool.maxQueue.Load()))
+	depth := micro(max(mlrefill.GuaranteeDepth(rate, cost), parallel))
 	a.guaranteeLimit = ratelimit.Limit{Capacity: min(depth, a.policy.Limit.Capacity), Durability: ratelimit.Async}.WithRate(rate)
 	if rate <= 0 {
 		a.guaranteeLimit.Capacity = 0 // without a guarantee, the bucket is always empty

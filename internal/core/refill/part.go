@@ -21,6 +21,8 @@ type Size struct {
 	// Headroom multiplies the reserve for guarantees.
 	Headroom  float64
 	Occupancy mlrefill.Occupancy
+	// Parallel is what quiet agents take of their guarantees at once, in tokens.
+	Parallel float64
 }
 
 // Part is one node's bucket of a pool. What the bucket lacks is the node's queue: the tokens that
@@ -75,6 +77,8 @@ func (p *Part) build() {
 	}
 	own := mlrefill.NewLender(s.Rate, s.Delay*p.queueFactor(), 1, s.Occupancy)
 	pool := mlrefill.NewLender(s.Capacity, s.Delay, 1, s.Occupancy)
+	own.KeepParallel(s.Parallel * p.share)
+	pool.KeepParallel(s.Parallel)
 	p.limit = ratelimit.Limit{Capacity: micro(own.Depth), Floor: unlimitedDebt, Durability: ratelimit.Async}.WithRate(s.Rate)
 	p.poolDepth = micro(pool.Depth)
 	for t := range tiers {

@@ -16,6 +16,8 @@ type PoolPlan struct {
 	Trusted   bool    // the model of the pool is trusted
 	Why       Reason  // it is not
 	Contended bool
+	// QuietGuarantee is the largest guarantee of an agent that is expected to stay within it.
+	QuietGuarantee float64
 }
 
 // planner holds memory that plans reuse.
@@ -76,6 +78,9 @@ func (p *Pool) plan(pl *planner, now int64) {
 		plan.Promised += t.fullGuarantee
 		plan.Expected += o.mean
 		plan.Protected += min(o.mean, t.keptGuarantee)
+		if o.mean < t.keptGuarantee {
+			plan.QuietGuarantee = max(plan.QuietGuarantee, t.keptGuarantee)
+		}
 		if o.fallback {
 			plan.Fallback++
 		}

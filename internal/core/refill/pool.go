@@ -20,6 +20,7 @@ type Pool struct {
 	// Each request reads these with one atomic load.
 	guaranteeScale atomic.Uint64 // float64 bits: fraction of the guarantees in effect
 	maxRate        atomic.Uint64 // float64 bits: upper limit of the capacity, tokens a second
+	maxQueue       atomic.Uint64 // float64 bits: the tokens of max_queue_delay at maxRate
 	retired        atomic.Bool
 
 	mu   sync.Mutex // guards the following
@@ -83,6 +84,7 @@ func newPool(c *Controller, tenant, name string, spec ratelimit.Pool, now int64)
 	p.queueFactor = p.queueFactors.Value()
 	p.setScale(1)
 	p.resetCapacity()
+	p.publishLimits()
 	p.part = NewPart(now, p.sizeLocked(), p.startTransferLocked)
 	p.tuner = newTuner(spec.Tuner, now)
 	return p
@@ -106,7 +108,11 @@ func (p *Pool) resetCapacity() {
 	default:
 		p.capacity.Capacity = mlrefill.NewUnknownCapacity(stated, hard)
 	}
+}
+
+func (p *Pool) publishLimits() {
 	p.maxRate.Store(math.Float64bits(p.capacity.Limit()))
+	p.maxQueue.Store(math.Float64bits(p.capacity.Limit() * p.spec.QueueDelay()))
 }
 
 // unknownCapacityStart is the initial estimate of an unknown capacity as a fraction of the hard
@@ -123,11 +129,11 @@ func (p *Pool) configure(spec ratelimit.Pool, now int64) {
 	if old.CapacityPerSecond != spec.CapacityPerSecond || old.HardMax != spec.HardMax {
 		if old.HardMax == 0 && spec.HardMax == 0 {
 			p.capacity.SetStated(spec.CapacityPerSecond.Float())
-			p.maxRate.Store(math.Float64bits(p.capacity.Limit()))
 		} else {
 			p.resetCapacity()
 		}
 	}
+	p.publishLimits()
 	if old.Tuner != spec.Tuner {
 		p.tuner = newTuner(spec.Tuner, now)
 	}
@@ -141,8 +147,18 @@ func (p *Pool) ceiling() float64   { return math.Float64frombits(p.maxRate.Load(
 func (p *Pool) sizeLocked() Size {
 	return Size{
 		Rate: p.rate, Capacity: p.agreed, Delay: p.spec.QueueDelay() * p.tuner.queueFactor(), QueueFactor: p.queueFactor,
-		Headroom: p.tuner.reserveFactor(), Occupancy: p.occupancy,
+		Headroom: p.tuner.reserveFactor(), Occupancy: p.occupancy, Parallel: p.parallelLocked(p.tuner.queueFactor()),
 	}
+}
+
+// parallelLocked returns the tokens that a contended pool keeps for the parallel requests of quiet agents,
+// if its queue has a part of the allowed depth.
+func (p *Pool) parallelLocked(depth float64) float64 {
+	tokens := mlrefill.ParallelTokens(p.lastPlan.QuietGuarantee, p.agreed*p.spec.QueueDelay()*depth)
+	if p.occupancy != mlrefill.Contended || tokens < 2 {
+		return 0
+	}
+	return tokens
 }
 
 // resizeLocked sets the rate and adapts the bucket.
@@ -195,7 +211,7 @@ func (p *Pool) take(now int64, d *Draw, demand float64, tier mlrefill.Tier) Draw
 // mayOverdrawLocked lets guaranteed requests use the depth that a guessed limit has taken from the
 // bucket. The reserve of such a bucket is often smaller than one model call.
 func (p *Pool) mayOverdrawLocked(now, n int64, tier mlrefill.Tier) bool {
-	withheld := p.capacity.Capacity.Rate() - p.capacity.Rate()
+	withheld := p.withheldLocked()
 	if tier != mlrefill.Guaranteed || withheld == 0 || p.agreed == 0 {
 		return false
 	}

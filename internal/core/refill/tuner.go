@@ -121,6 +121,7 @@ func (s *shadow) buildLimit(now int64, a Arm, p *Pool) {
 	}
 	s.rate = next
 	l := mlrefill.NewLender(s.rate, p.spec.QueueDelay()*p.part.queueFactor()*a.Depth, 1, p.occupancy)
+	l.KeepParallel(p.parallelLocked(a.Depth) * p.part.share)
 	s.limit = ratelimit.Limit{Capacity: int64(l.Depth * ratelimit.Token), Floor: unlimitedDebt, Durability: ratelimit.Async}.WithRate(s.rate)
 	for t := range s.floor {
 		s.floor[t] = int64(l.Floor(mlrefill.Tier(t), a.Headroom) * ratelimit.Token)
