@@ -324,7 +324,8 @@ func (r *Rosters) agreed(x *Roster) bool {
 		}
 	}
 	// A new member does not know the earlier rosters, and waits for a node that does.
-	if !r.own.inUse()[0].Agreed || !r.others(x, announced) {
+	mayDecide := r.own.inUse()[0].Agreed || r.isOrphaned() && announced(r.members)
+	if !mayDecide || !r.others(x, announced) {
 		return false
 	}
 	// The nodes of an earlier roster adopt its successors in order, so only one of two concurrent
@@ -333,6 +334,23 @@ func (r *Rosters) agreed(x *Roster) bool {
 		return !slices.ContainsFunc(nodes, func(id uint64) bool { return slices.Contains(r.gone, id) })
 	}
 	return r.others(x, present) || announced(r.deciders(x))
+}
+
+// isOrphaned reports whether all nodes that have stated an agreed roster are gone. The new members
+// then have nobody to wait for, and know the earlier rosters from those statements.
+func (r *Rosters) isOrphaned() bool {
+	found := false
+	for i := range r.peers {
+		s := &r.peers[i]
+		if !slices.ContainsFunc(s.Rosters, func(x Roster) bool { return x.Agreed }) {
+			continue
+		}
+		if !slices.Contains(r.gone, s.Node) {
+			return false
+		}
+		found = true
+	}
+	return found
 }
 
 // others calls fn with the nodes of all rosters that any node may use, except x, until it returns

@@ -199,6 +199,17 @@ func TestAReplacementGrantsSlotsWhileAMemberIsDown(t *testing.T) {
 	})
 }
 
+func TestNewMembersDivideTheLimitsWhenAllEarlierOnesAreForgotten(t *testing.T) {
+	scene(t, func(h *history) {
+		h.beginSlots(h.sites[0])
+		for range 4 { // the founders, and the first replacement
+			h.lose(h.sites[0])
+		}
+		h.repair(h.sites[0])
+		h.demandSlots()
+	})
+}
+
 func TestANewNodeAcceptsAStrictLimitWhileAMemberIsDown(t *testing.T) {
 	scene(t, func(h *history) {
 		h.beginBudget(h.sites[0])
