@@ -16,6 +16,7 @@ type Capacity struct {
 	probe        latencyProbe
 	congestion   congestion
 	admissions   admissions
+	throughput   throughput
 	hiccupRate   float64 // completions a second at the last cut that was undone as a hiccup; 0 = none
 	hiccupDelay  float64 // queue delay at that cut
 	hiccupQueued bool    // the congestion of that cut looked like a real queue
@@ -131,6 +132,7 @@ func (c *Capacity) Report(r Report) (delay float64) {
 		seconds: r.Seconds, completed: max(r.Requests-r.Errors, 0) / r.Seconds,
 		allowed: r.MaxDelay + delaySlack,
 	}
+	c.throughput.observe(&w)
 	c.declining.best = max(c.declining.best, w.completed)
 	if w.completed > exceedsFactor*c.queuedRate {
 		c.queuedRate = 0

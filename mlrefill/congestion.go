@@ -51,6 +51,7 @@ const (
 	noiseHalfLife  = 60   // seconds
 	hiccupWindow   = 3    // seconds after an undone cut in which more completions prove a hiccup
 	hiccupPart     = 0.5  // this fraction of the delay of a proven hiccup counts as noise
+	brownOutPart   = 0.8  // of the peak throughput: a congested service that completes less has lost capacity
 	queueWindows   = 4    // a queue outlasts so many windows, whereas a long call delays only one
 )
 
@@ -175,7 +176,9 @@ func (c *Capacity) onRelief(w *window) {
 		c.ceiling = 0
 		c.hiccupRate = g.cut.completed
 		c.hiccupDelay = g.cut.delay
-		c.hiccupQueued = g.overloaded && g.windows >= queueWindows
+		// A service in a brown-out may recover at any time, so any sign of that counts.
+		isBrownOut := g.completed/g.seconds < brownOutPart*c.throughput.peak
+		c.hiccupQueued = g.overloaded && g.windows >= queueWindows && !isBrownOut
 	} else {
 		g.seconds += w.seconds
 		g.completed += w.completed * w.seconds
@@ -218,6 +221,18 @@ func (d *decliningLoad) observe(w *window, rate float64) (noise bool) {
 	}
 	d.count = 0
 	return true
+}
+
+// throughput follows the completions a second.
+type throughput struct {
+	mean float64 // of the last seconds
+	peak float64 // of mean, in the last minutes
+}
+
+func (t *throughput) observe(w *window) {
+	const meanHalfLife, peakHalfLife = 5, 600 // seconds
+	t.mean += (w.completed - t.mean) * (1 - math.Exp2(-w.seconds/meanHalfLife))
+	t.peak = max(t.peak*math.Exp2(-w.seconds/peakHalfLife), t.mean)
 }
 
 // admissions holds the admission rates of the last steps.
