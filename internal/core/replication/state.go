@@ -60,8 +60,8 @@ type State struct {
 	latestFlush crdt.Instant
 	// ranUntil is the latest time on the disk at the start, in unix ms. The previous process ran at least until then.
 	ranUntil int64
-	synced      storage.SyncedViews
-	sweep       sweep // has one caller at a time
+	synced   storage.SyncedViews
+	sweep    sweep // has one caller at a time
 
 	// The state lock guards these.
 	memberTable
