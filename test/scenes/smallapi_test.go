@@ -63,3 +63,13 @@ func TestAGuaranteeCoversParallelCalls(t *testing.T) {
 		}
 	}
 }
+
+func TestARateRecoversSoonAfterABrownOut(t *testing.T) {
+	seconds := meanOf(brownOut, func(a *apiScene) float64 {
+		a.from = 60
+		return float64(a.play(agentRates, 1, nil).recovery())
+	})
+	if seconds > 2.5 {
+		t.Errorf("the rate recovers after %.1f s on average, want at most 2.5", seconds)
+	}
+}
