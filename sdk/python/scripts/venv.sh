@@ -5,6 +5,10 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 python=${PYTHON:-python3} venv=${VENV:-.venv}
+exec 8<requirements-dev.txt # the linters and the tests may need the environment at the same time
+if command -v flock >/dev/null; then
+	flock 8
+fi
 want=$( (cat requirements-dev.txt; "$python" -c 'import sys; print(sys.version, sys.executable)') | sha256sum)
 if [ -x "$venv/bin/python" ] && [ "$(cat "$venv/made" 2>/dev/null)" = "$want" ]; then
 	exit 0
