@@ -4,8 +4,13 @@ package mutant
 var memberChanges = []Mutant{
 	ofMembers("leavefirst", "a node leaves although no member has its data",
 		Edit{"internal/cluster/peering.(*Exchange).AwaitHeir", "len(others) == 0", "true"}),
-	ofMembers("newvote", "a new member votes at once",
-		Edit{"internal/core/replication.Census.admits", "voters.members == 0", "true"}),
+	{
+		Name:   "newvote",
+		Why:    "a new member votes at once",
+		Edits:  []Edit{{"internal/core/replication.Census.admits", "voters.members == 0", "true"}},
+		Breaks: []string{Failed},
+		Test:   "test/sim/whole.TestNewNodesGiveACutOffRegionNoMajority", Seeds: 1,
+	},
 	{
 		Name:   "backvote",
 		Why:    "a returning member votes at once",
