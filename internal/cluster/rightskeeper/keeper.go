@@ -118,6 +118,7 @@ func (k *Keeper) reportRights(before map[uint64]int64) (stopped map[uint64]int64
 				"unusable until each period ends; 'clawd members forget NAME --accept-risk' divides the rest again", 100*part)
 		}
 		lost = cmp.Or(lost, k.describeGathering(now))
+		unusable = k.describeStoppedDeciders()
 	}
 	if len(names) > 0 {
 		unusable = "stopped members keep their part of the strict limits: " +
@@ -130,6 +131,20 @@ func (k *Keeper) reportRights(before map[uint64]int64) (stopped map[uint64]int64
 	k.Health.Degrade(health.ReasonRights, unusable)
 	k.Health.Note(health.ReasonRights, lost)
 	return stopped
+}
+
+// describeStoppedDeciders names the members without which the strict limits stay closed.
+func (k *Keeper) describeStoppedDeciders() string {
+	var names []string
+	for _, id := range k.Replica.Rights.StoppedDeciders() {
+		names = append(names, k.memberName(crdt.NodeID(id)))
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	slices.Sort(names)
+	return "all nodes with a part of the strict limits are forgotten, so these limits deny calls until the stopped members agree: " +
+		strings.Join(names, ", ") + "; start them again, or remove them with 'clawd members forget'"
 }
 
 // describeGathering warns if the loss of one member would make most of the budgets unusable.

@@ -1,6 +1,9 @@
 package rights
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 // A node that is cut off uses budgets to which a later roster applies, and is then forgotten. The others
 // must not divide these budgets among themselves.
@@ -54,5 +57,40 @@ func TestOnlyOneSuccessorOfAGoneRosterBecomesAgreed(t *testing.T) {
 	}
 	if sum := parts(); sum != 1 {
 		t.Errorf("the nodes have %v of each limit after the partition", sum)
+	}
+}
+
+// Node 2 returns and gets a part from node 1, which is then lost. Node 3 has missed that, and sees
+// the same statements as if node 2 had stayed stopped.
+func TestAStoppedMemberMayHaveAPartThatOnlyGoneNodesKnew(t *testing.T) {
+	last := Roster{Version: 2, Nodes: []uint64{1}, Agreed: true}
+	start := func(node uint64) *Rosters {
+		r := NewRosters(node)
+		r.Restore(Statement{Node: node, Epoch: 1, Rosters: []Roster{last}})
+		r.SetMembers(1, []uint64{1, 2, 3}, nil)
+		return r
+	}
+	lost, returned, cutOff := start(1), start(2), start(3)
+	cutOff.Hear(1, lost.Statement(1))
+	cutOff.Hear(1, Statement{Node: 2, Epoch: 1, Rosters: []Roster{last}, Stopped: true, Leaving: 1})
+	if got := cutOff.StoppedDeciders(); len(got) > 0 {
+		t.Errorf("the roster waits for %v, although a node with a part remains", got)
+	}
+
+	unseen := Roster{Version: 3, Nodes: []uint64{1, 2}}
+	lost.Adopt(1, unseen)
+	returned.Adopt(1, unseen)
+	returned.Hear(1, lost.Statement(1))
+	if part := returned.Shares(1).Fraction(); part != 0.5 {
+		t.Fatalf("the returned node has %v of each limit, want 0.5", part)
+	}
+
+	cutOff.SetMembers(1, []uint64{2, 3}, []uint64{1})
+	cutOff.Adopt(1, Roster{Version: 4, Nodes: []uint64{3}})
+	if part := cutOff.Shares(1).Fraction(); part != 0 {
+		t.Errorf("the other node has %v of each limit, too", part)
+	}
+	if got := cutOff.StoppedDeciders(); !slices.Equal(got, []uint64{2}) {
+		t.Errorf("the roster waits for %v, want node 2", got)
 	}
 }

@@ -156,6 +156,27 @@ func (r *Rosters) deciders(x *Roster) []uint64 {
 	return r.staying(r.members, 0, x)
 }
 
+// StoppedDeciders returns the stopped members that delay the next roster, because all nodes with a
+// part are gone. Only those nodes could know whether such a member has returned and got a part.
+func (r *Rosters) StoppedDeciders() (nodes []uint64) {
+	var last Roster
+	for s := range r.statements {
+		if in := s.inUse(); len(in) > 0 && in[0].Agreed && in[0].Version >= last.Version {
+			last = in[0]
+		}
+	}
+	remains := func(id uint64) bool { return !slices.Contains(r.gone, id) }
+	if !last.Agreed || slices.ContainsFunc(last.Nodes, remains) {
+		return nil
+	}
+	for i := range r.peers {
+		if s := &r.peers[i]; s.Stopped && remains(s.Node) {
+			nodes = append(nodes, s.Node)
+		}
+	}
+	return nodes
+}
+
 // wanted returns the nodes that the roster after x should list, ascending, and whether one waits for a roster in order to stop.
 func (r *Rosters) wanted(x *Roster) (nodes []uint64, awaited bool) {
 	for _, id := range slices.Concat(r.members, x.Nodes) {

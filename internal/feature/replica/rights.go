@@ -318,6 +318,13 @@ func (rk *Rights) Suspended() bool {
 	return rk.rosters.Suspended()
 }
 
+// StoppedDeciders returns the members that must start or be forgotten before any node has a part
+// again; see rights.Rosters.StoppedDeciders.
+func (rk *Rights) StoppedDeciders() []uint64 {
+	defer rk.node.Read().End()
+	return rk.rosters.StoppedDeciders()
+}
+
 func (rk *Rights) catchUp(tx commit.Tx) bool {
 	rk.caughtUp = rk.caughtUp || slices.ContainsFunc(rk.peers.Others(tx), func(n crdt.NodeID) bool {
 		_, known := rk.peers.CaughtUp(tx, n)

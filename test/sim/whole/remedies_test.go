@@ -25,6 +25,8 @@ var remedies = map[string]func(w *world, a, b, c *site) []*site{
 	"members_no_vote":     forgetTheLastVoters,
 	"alone":               forgetAllOthers,
 	"rights_stopped":      forgetAStoppedHolder,
+	"rights_lost_start":   startTheStoppedDecider,
+	"rights_lost_forget":  forgetTheStoppedDecider,
 	"rights_copied":       confirmACopy,
 	"store":               rebuildADamagedStore,
 	"references":          repairAReference,
@@ -157,6 +159,40 @@ func forgetAStoppedHolder(_ *world, a, b, c *site) []*site {
 		a.t.Errorf("the members are listed as %s", a.must("GET /v1/cluster", ""))
 	}
 	return []*site{a, c}
+}
+
+const allPartsLost = "all nodes with a part of the strict limits are forgotten"
+
+// loseAllParts replaces the founders and their disks, while a further member is stopped.
+func loseAllParts(w *world, founders ...*site) (running []*site, stopped *site) {
+	last := founders[len(founders)-1]
+	stopped = w.site("us4", last).start()
+	pass(5 * time.Second)
+	stopped.stop()
+	for i, s := range founders {
+		s.destroy()
+		pass(15 * time.Second)
+		last = w.site(fmt.Sprint("us", 5+i), last).start()
+		running = append(running, last)
+	}
+	for _, s := range founders {
+		last.call("POST /v1/cluster/forget", fmt.Sprintf(`{"member":%q,"accept_risk":true}`, s.Name))
+	}
+	for _, s := range running {
+		s.awaitProblem("rights", allPartsLost, "agree: us4;", "clawd members forget")
+	}
+	return running, stopped
+}
+
+func startTheStoppedDecider(w *world, a, b, c *site) []*site {
+	running, stopped := loseAllParts(w, a, b, c)
+	return append(running, stopped.start())
+}
+
+func forgetTheStoppedDecider(w *world, a, b, c *site) []*site {
+	running, stopped := loseAllParts(w, a, b, c)
+	running[0].forget(stopped)
+	return running
 }
 
 func confirmACopy(_ *world, a, b, c *site) []*site {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -105,7 +106,8 @@ func (h *history) lose(s *site) {
 	h.add(pick(h.chance, h.sites...))
 }
 
-// repair follows the runbook. Members that have stopped in order stay stopped.
+// repair follows the runbook. Members that have stopped in order stay stopped, unless all nodes
+// with a part of the strict limits are lost.
 func (h *history) repair(s *site) {
 	if h.isHealthy() {
 		return
@@ -123,8 +125,13 @@ func (h *history) repair(s *site) {
 			s.must("POST /v1/cluster/forget", request)
 		}
 	}
+	mayHaveLostAll := len(h.lost) >= 2
 	h.absent = absent{stopped: h.stopped}
 	pass(10 * time.Second)
+	if mayHaveLostAll && strings.Contains(s.problem("rights"), allPartsLost) {
+		h.resume(slices.Clone(h.stopped)...)
+		pass(10 * time.Second)
+	}
 }
 
 // coldStart stops all nodes in turn, while the last two serve. Some nodes then start before the rest.
