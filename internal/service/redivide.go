@@ -28,10 +28,16 @@ func (s *Service) Redivide(ctx context.Context) (wire.Redivided, error) {
 		return wire.Redivided{}, fmt.Errorf("%w: a new division needs all members with their rights, and the last one must have ended: "+
 			"start or forget the members that clawd members shows as away, and repeat the command", api.ErrConflict)
 	}
+	isDivided := awaitDivision(ctx, func() bool { return rights.Divided(division) })
+	return wire.Redivided{Pending: !isDivided}, nil
+}
+
+// awaitDivision reports whether the members end a division within strictPatience.
+func awaitDivision(ctx context.Context, hasEnded func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, strictPatience)
 	defer cancel()
-	for !rights.Divided(division) && ctx.Err() == nil {
+	for !hasEnded() && ctx.Err() == nil {
 		task.Sleep(ctx, 20*time.Millisecond)
 	}
-	return wire.Redivided{Pending: !rights.Divided(division)}, nil
+	return hasEnded()
 }

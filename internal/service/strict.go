@@ -102,13 +102,10 @@ func (s *Service) recoverRights(ctx context.Context, node crdt.NodeID, refill fl
 				"this version and have their rights: start, upgrade or forget them, and repeat the command", api.ErrConflict)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, strictPatience)
-	defer cancel()
-	pending := func() bool { return s.replica.Buckets.Shares().FractionOf(uint64(node)) > 0 || !rk.Divided(division) }
-	for pending() && ctx.Err() == nil {
-		task.Sleep(ctx, 20*time.Millisecond)
-	}
-	r := &wire.Recovery{Refill: refill, LostBudgets: rk.Stats(s.Now()).Lost, Pending: pending()}
+	isDivided := awaitDivision(ctx, func() bool {
+		return s.replica.Buckets.Shares().FractionOf(uint64(node)) == 0 && rk.Divided(division)
+	})
+	r := &wire.Recovery{Refill: refill, LostBudgets: rk.Stats(s.Now()).Lost, Pending: !isDivided}
 	if redivide && !r.Pending {
 		r.RecoveredBudgets = lost
 	}
