@@ -4,6 +4,10 @@
 set -euo pipefail
 
 cd "$(dirname "$0")/../test/console/browser"
+exec 8<package-lock.json # steps that run at the same time need the same packages
+if command -v flock >/dev/null; then
+	flock 8
+fi
 if ! cmp -s package-lock.json node_modules/.installed; then
 	[ ! -L node_modules ] || rm node_modules
 	npm ci --ignore-scripts --no-fund --no-audit --loglevel=error
