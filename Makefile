@@ -87,7 +87,7 @@ RELEASE_STEPS := "mutants sim:long scenes reach bench-test:long lint:long build-
 	+ "servers-test" + "mac-test" \
 	+ "observe-test abuse ui-test:long" "deploy-test image-test helm-test terraform-test" "restart-test ledger:long"
 SEARCH_STEPS  := "sim:search unit:search fuzz sdk-mutants" "sdk-python:search calls-test:search api-test:search wine-test sdk-fastly" \
-	+ "failover:search abuse:search ledger:search soak-calls:search bench-pools:search bench-overload:search bench-neighbour:search bench:search"
+	+ "failover:search abuse:search ledger:search soak-calls:search bench-pools:search bench-overload:search bench-neighbour bench:search"
 
 # The release check takes no package of PyPI or npm that is younger than this, so that indirect dependencies are pinned, too.
 PACKAGES_OF := 2026-12-31T00:00:00Z

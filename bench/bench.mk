@@ -2,7 +2,7 @@
 
 ##@ Measure
 
-bench: build ## Real load on clawd and other servers, an hour; BENCHARGS="-only NAME -write" selects and publishes. search: the core bounds
+bench: build ## Real load on clawd and other servers, an hour; BENCHARGS="-only NAME" selects, and -write publishes. search: the core bounds
 	@tools/need.sh wrk=wrk redis-server=redis-server ip=iproute2 nft=nftables
 ifeq ($(FORM),search)
 	@$(GO) run ./bench/run -goals -only consume,denials,batch,crash,sync
@@ -10,10 +10,9 @@ else
 	@$(GO) run ./bench/run $(BENCHARGS)
 endif
 
-# With the default of seven rounds, even the control without any load can exceed the bound.
-bench-neighbour: build ## Effect of a tenant at 50 times its quota on another one; fails above 20 % of p99; updates test/abuse/README.md. search: only prints
+bench-neighbour: build ## Effect of a tenant at 50 times its quota on another one; fails above 20 % of p99
 	@$(GO) test -short -run '^$$' -bench NeighbourAtEachLimit -benchtime 3x -timeout 20m $(MODULE)/test/abuse
-	@$(GO) run ./bench/run -goals -only neighbour -rounds 30 $(if $(FORM),,-write) $(BENCHARGS)
+	@$(GO) run ./bench/run -goals -only neighbour $(BENCHARGS)
 
 bench-aged: build ## Calls, commands and the estimate of the disk, on a store with 400 days of bills, 30 minutes; BENCHARGS="-only NAME" selects
 	@$(GO) run ./bench/aged $(BENCHARGS)

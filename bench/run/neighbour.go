@@ -153,7 +153,8 @@ func readOf(field string) func(uint64) []byte {
 // besides runs the noises in turn for each round, after a warm-up round.
 func (b *bench) besides(ctx context.Context, n *node, noises []noise, quiet func(uint64) []byte) ([]*beside, error) {
 	var all []*beside
-	for round := range b.options.rounds + 1 {
+	times := 4 * b.options.rounds // in seven rounds, even the control without any load can exceed the bound
+	for round := range times + 1 {
 		for i := range noises {
 			noise := noises[(i+round)%len(noises)]
 			s, err := b.beside(ctx, n, noise, quiet)
@@ -165,7 +166,7 @@ func (b *bench) besides(ctx context.Context, n *node, noises []noise, quiet func
 			}
 			s.round = round - 1
 			all = append(all, s)
-			b.say("round %d/%d  %-9s p50 %-8s p99 %-8s others %2.0f %%", round, b.options.rounds, noise.name,
+			b.say("round %d/%d  %-9s p50 %-8s p99 %-8s others %2.0f %%", round, times, noise.name,
 				latency(s.quiet.Latency.Quantile(0.5)), latency(s.quiet.Latency.Quantile(0.99)), 100*s.others)
 		}
 	}
