@@ -1,10 +1,6 @@
-// Command page updates the benchmark results that `clawd cost` uses, and regenerates the
-// figures in docs/operate/cost.md: the table of measurements and the output of each `clawd cost` command.
-// It also writes the comparison of static and adaptive refill in bench/refill.md.
-//
-//	bench/results.json (make bench)       ─┐
-//	bench/surge.json   (make bench-surge) ─┼─► internal/cli/cost/measured.json ─► docs/operate/cost.md
-//	clawd cost, clawd replay              ─┘
+// Command costpage writes the assumptions and the output of each `clawd cost` command into
+// docs/operate/cost.md. It also compares static and adaptive refill in bench/refill.md, from
+// bench/surge.json and `clawd replay`.
 //
 // Run it from the root of the repository: make generate.
 package main
@@ -21,15 +17,14 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/openclaw/clawd/internal/cli/cost"
 	"github.com/openclaw/clawd/internal/marked"
 )
 
 const (
-	benchFile    = "bench/results.json"
-	surgeFile    = "bench/surge.json"
-	measuredFile = "internal/cli/cost/measured.json"
-	pageFile     = "docs/operate/cost.md"
-	poolsFile    = "bench/refill.md"
+	surgeFile = "bench/surge.json"
+	pageFile  = "docs/operate/cost.md"
+	poolsFile = "bench/refill.md"
 )
 
 func main() {
@@ -43,26 +38,10 @@ func main() {
 }
 
 func run(ctx context.Context) error {
-	text, err := os.ReadFile(benchFile)
-	if err != nil {
-		return err
-	}
-	m, err := measuredIn(text)
-	if err != nil {
-		return fmt.Errorf("%s: %w", benchFile, err)
-	}
-	text, err = json.MarshalIndent(m, "", "  ")
-	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(measuredFile, append(text, '\n'), 0o644); err != nil {
-		return err
-	}
 	s, err := readSurge()
 	if err != nil {
 		return err
 	}
-	// Rebuild the program, because it contains the results.
 	const clawd = "bin/clawd"
 	if out, err := exec.CommandContext(ctx, "go", "build", "-o", clawd, "./cmd/clawd").CombinedOutput(); err != nil {
 		return fmt.Errorf("go build: %w\n%s", err, out)
@@ -75,7 +54,7 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	written, err := pageOf(string(page), map[string]string{"measured": measuredTable(m)}, func(command string) (string, error) {
+	written, err := pageOf(string(page), map[string]string{"measured": measuredTable(cost.Measure())}, func(command string) (string, error) {
 		out, err := exec.CommandContext(ctx, "bash", "-c", "bin/"+command).Output()
 		return string(out), err
 	})
@@ -85,7 +64,7 @@ func run(ctx context.Context) error {
 	if err := os.WriteFile(pageFile, []byte(written), 0o600); err != nil {
 		return err
 	}
-	fmt.Printf("wrote %s and %s\n", measuredFile, pageFile)
+	fmt.Println("wrote", pageFile)
 	return marked.Rewrite(poolsFile, "adaptive", adaptiveTable(s, v))
 }
 

@@ -11,25 +11,6 @@ import (
 	"github.com/openclaw/clawd/internal/marked"
 )
 
-const results = `{
- "consume": {"machine": {"commit": "abc", "date": "2026-01-02"}, "table": [
-  "| server | requests/s | CPU µs/request |", "|---|--:|--:|", "| clawd | 64533 | 17.01 |", "| clawd, three nodes | 40633 | 38.28 |"]},
- "growth": {"table": ["| nodes | CPU µs a row and node | CPU µs a message |", "|---|--:|--:|", "| 12 | 10.49 | 61 |"]},
- "sync": {"table": ["| nodes | bytes a row and peer | CPU µs a merged row |", "|---|--:|--:|", "| 3 | 32.1 | 10.49 |", "| 5 | 1 | 1 |"]}
-}`
-
-func TestMeasuredIn(t *testing.T) {
-	m, err := measuredIn([]byte(results))
-	if want := (cost.Measured{CPUAlone: 17, CPUOfThree: 38.3, RowBytes: 32.1, MergeMicros: 10.5, MessageMicros: 61, Commit: "abc", Date: "2026-01-02"}); err != nil || m != want {
-		t.Errorf("%+v, %v", m, err)
-	}
-	for _, bad := range []string{"", "{}", strings.Replace(results, "17.01", "–", 1), strings.Replace(results, "17.01", "0", 1), strings.Replace(results, "a row and node", "a row", 1)} {
-		if _, err := measuredIn([]byte(bad)); err == nil {
-			t.Errorf("%.60q was accepted", bad)
-		}
-	}
-}
-
 func TestMillionAdmitted(t *testing.T) {
 	var s surge
 	if err := json.Unmarshal([]byte(`{"command": "make it", "runs": [
