@@ -5483,7 +5483,7 @@ components:
       additionalProperties: false
       required: [accept_risk]
       properties:
-        accept_risk: { type: boolean, enum: [true], description: "What a lost node has admitted without telling a peer can be spent again." }
+        accept_risk: { const: true, description: "What a lost node has admitted without telling a peer can be spent again." }
     Redivided:
       type: object
       required: [pending]
