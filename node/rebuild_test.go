@@ -152,7 +152,7 @@ func TestANodeIsReadyOnlyWhenItsSlowPullHasEnded(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		a, o, _ := stoppedPair(t)
 		var last crdt.RegisterKey
-		for i := range 10 { // five seconds on the slow network
+		for i := range 40 { // 20 s on the slow network, which is longer than all other waits of a start
 			last = crdt.RegisterKey{Space: crdt.SpaceKV, Tenant: "default", Name: fmt.Sprint(i)}
 			if _, err := a.replica.Registers.Set(a.now(), last, crdt.Register{Value: make([]byte, 100_000)}); err != nil {
 				t.Fatal(err)

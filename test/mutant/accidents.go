@@ -31,7 +31,7 @@ var accidents = []Mutant{
 		Why:    "a snapshot that was refused by a wrong clock stays refused after its correction",
 		Edits:  []Edit{{"internal/feature/repair.(*Planner).attemptAt", "p.clock.LastJump()", "0"}},
 		Breaks: []string{Failed},
-		Test:   "test/sim/operation.TestHistoriesThatFoundBugs", Seeds: 1,
+		Test:   "internal/feature/repair.TestARefusedSnapshotIsLoadedAgainAfterAClockHasJumped", Seeds: 1,
 	},
 	{
 		Name:   "emptyfirst",

@@ -53,16 +53,23 @@ func history(h *Host) *repair.History {
 	return own
 }
 
+// load imports the snapshot of a donor.
+func load(disk storage.Engine, donor *Host) *storage.Store {
+	t := donor.World.T
+	var snapshot bytes.Buffer
+	must(t, donor.Peers.WriteSnapshot(&snapshot))
+	loaded, err := storage.New(disk)
+	must(t, err)
+	must(t, storage.Import(loaded, donor.ID, &snapshot, nil))
+	return loaded
+}
+
 // rebuild replaces a store whatever that loses.
 func rebuild(h, donor *Host) (loss string) {
 	t, own := h.World.T, history(h)
-	var snapshot bytes.Buffer
-	must(t, donor.Peers.WriteSnapshot(&snapshot))
 	h.Disk = storage.NewMemory()
-	loaded, err := storage.New(h.Disk)
-	must(t, err)
-	must(t, storage.Import(loaded, donor.ID, &snapshot, nil))
-	loss, err = repair.Merge(h.World.Now, repair.Stores{Old: h.Node.Store.Queries, Loaded: loaded, Own: own})
+	loaded := load(h.Disk, donor)
+	loss, err := repair.Merge(h.World.Now, repair.Stores{Old: h.Node.Store.Queries, Loaded: loaded, Own: own})
 	must(t, err)
 	_, err = replica.CarryOver(h.Node.Store, loaded)
 	must(t, err)
@@ -96,9 +103,10 @@ func TestANewcomerGetsTheTotalsAndKeepsItsOwn(t *testing.T) {
 	}
 }
 
-// Release 0.6.0 lets an empty node pull the vector of a run without its collected rows.
-func TestEqualVectorsDoNotHideALowerTotal(t *testing.T) {
-	_, old, newcomer := strangers(t)
+// unequalTotals returns nodes with equal vectors. Release 0.6.0 lets an empty node pull the vector
+// of a run without its collected rows.
+func unequalTotals(t *testing.T) (old, newcomer *Host) {
+	_, old, newcomer = strangers(t)
 	old.Incr("n", 100)
 	age(old)
 	var b storage.Batch
@@ -106,6 +114,11 @@ func TestEqualVectorsDoNotHideALowerTotal(t *testing.T) {
 	must(t, old.Node.Store.Commit(&b, true))
 	newcomer.Pull(old)
 	newcomer.Flush()
+	return old, newcomer
+}
+
+func TestEqualVectorsDoNotHideALowerTotal(t *testing.T) {
+	old, newcomer := unequalTotals(t)
 	if loss := rebuild(old, newcomer); !strings.Contains(loss, "counters (1)") {
 		t.Errorf("the loss is %q", loss)
 	}
