@@ -119,10 +119,17 @@ func (d *Disk) check(store *storage.Store) {
 		critical = share + "; changes are kept in memory only"
 	}
 	store.AllowDeletions((int64(state.Free) - compactionRoom) / copiesOfBatch)
-	store.SetLow(state.Level == storage.DiskLow)
+	store.SetLow(isNearlyFull(state, store.Metrics))
 	store.SetFull(state.Level == storage.DiskCritical)
 	d.Health.Note(health.ReasonDisk, low)
 	d.Health.Degrade(health.ReasonDisk, critical)
+}
+
+// isNearlyFull reports whether the free space justifies deleting data that may still be needed. A
+// large disk that other programs have filled to nine tenths has ample room for a small store.
+func isNearlyFull(disk storage.DiskState, metrics func() storage.Metrics) bool {
+	const ample = 1 << 30
+	return disk.Level == storage.DiskLow && disk.Free < max(metrics().DiskBytes, ample)
 }
 
 // compactSlowRange returns when to call it again, so that such compactions take a twentieth of the time.
