@@ -44,6 +44,7 @@ type site struct {
 }
 
 func newStoppedSite(t *testing.T, binary string, seed uint64, names []string, flags ...string) *site {
+	clawd(t) // builds the command now, because a later build would use up the patience for a condition
 	dir := t.TempDir()
 	s := &site{
 		writer: newWriter(t, seed), Cluster: cluster.New(binary, dir, flags...), passed: sharedOffset(t, dir, "time-passed"),
