@@ -23,6 +23,8 @@ import (
 	"github.com/openclaw/clawd/internal/task"
 )
 
+const remedyForStopped = "; start them again, or remove them with 'clawd members forget'"
+
 // Keeper keeps the rights of one node to strict limits. All fields are required.
 type Keeper struct {
 	Replica       *replica.Replica
@@ -122,7 +124,7 @@ func (k *Keeper) reportRights(before map[uint64]int64) (stopped map[uint64]int64
 	}
 	if len(names) > 0 {
 		unusable = "stopped members keep their part of the strict limits: " +
-			strings.Join(names, ", ") + "; start them again, or remove them with 'clawd members forget'"
+			strings.Join(names, ", ") + remedyForStopped
 	}
 	if shares.Withheld() {
 		unusable = "merged clusters have each brought their strict budgets, so this node denies calls under these budgets " +
@@ -144,7 +146,7 @@ func (k *Keeper) describeStoppedDeciders() string {
 	}
 	slices.Sort(names)
 	return "all nodes with a part of the strict limits are forgotten, so these limits deny calls until the stopped members agree: " +
-		strings.Join(names, ", ") + "; start them again, or remove them with 'clawd members forget'"
+		strings.Join(names, ", ") + remedyForStopped
 }
 
 // describeGathering warns if the loss of one member would make most of the budgets unusable.
