@@ -16,19 +16,19 @@ type conn struct {
 	server    *Server
 	b         *buffer
 	req       Request
-	idle      atomic.Bool   // waiting for a request: may be closed at any time
-	now       time.Time     // the last look at the clock
-	readBy    time.Time     // when the read deadline of an idle connection was set last
-	writeBy   time.Time     // when the write deadline was set last
-	local     bool          // the client is on this machine
-	stage     stage         // what the current read deadline bounds
-	body      bool          // the head of the request that has begun is complete
-	greeted   bool          // it has sent something
-	blank     int           // bytes of empty lines since the last request
-	result    outcome       // of the last bytes
-	rechecked bool          // after Close, for bytes that had arrived before it
-	large     int64         // size of its buffer, if the server counts it as a large one
-	delay     time.Duration // how long to hold back the responses in the buffer
+	idle      atomic.Bool       // waiting for a request: may be closed at any time
+	now       time.Time         // the last look at the clock
+	readBy    readloop.Deadline // of an idle connection
+	writeBy   readloop.Deadline // of the responses
+	local     bool              // the client is on this machine
+	stage     stage             // what the current read deadline bounds
+	body      bool              // the head of the request that has begun is complete
+	greeted   bool              // it has sent something
+	blank     int               // bytes of empty lines since the last request
+	result    outcome           // of the last bytes
+	rechecked bool              // after Close, for bytes that had arrived before it
+	large     int64             // size of its buffer, if the server counts it as a large one
+	delay     time.Duration     // how long to hold back the responses in the buffer
 }
 
 // stage is what a read deadline bounds.
@@ -234,9 +234,8 @@ func (c *conn) handle() bool {
 
 // send writes the responses, within WriteTimeout.
 func (c *conn) send() bool {
-	if c.now.Sub(c.writeBy) > c.server.opts.WriteTimeout/4 {
-		c.writeBy = c.now
-		_ = c.SetWriteDeadline(c.now.Add(c.server.opts.WriteTimeout))
+	if wait, due := c.writeBy.Renew(c.now, c.server.opts.WriteTimeout); due {
+		_ = c.SetWriteDeadline(c.now.Add(wait))
 	}
 	err := c.loop.Send(c.b.out)
 	c.b.out = c.b.out[:0]
@@ -250,11 +249,13 @@ func (c *conn) arm() {
 	stage, timeout := sendingHead, o.HeadTimeout
 	switch {
 	case c.b.n == 0 && c.greeted:
-		if c.stage == idling && c.now.Sub(c.readBy) <= o.IdleTimeout/4 {
-			return
+		if c.stage != idling {
+			c.stage = idling
+			c.readBy = readloop.Deadline{}
 		}
-		c.stage, c.readBy = idling, c.now
-		_ = c.SetReadDeadline(c.now.Add(o.IdleTimeout))
+		if wait, due := c.readBy.Renew(c.now, o.IdleTimeout); due {
+			_ = c.SetReadDeadline(c.now.Add(wait))
+		}
 		return
 	case c.body:
 		stage, timeout = sendingBody, o.BodyTimeout

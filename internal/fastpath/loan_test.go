@@ -196,3 +196,21 @@ func TestAReturnedConnectionEndsIfItStallsAfterOneByte(t *testing.T) {
 		}
 	})
 }
+
+func TestTheIdleTimeoutCountsFromTheLastRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const timeout = 2 * time.Minute
+		const pause = 20 * time.Second
+		ours, theirs := net.Pipe()
+		defer func() { _ = ours.Close() }()
+		go func() { _, _ = io.Copy(io.Discard, theirs) }()
+		time.AfterFunc(pause, func() { _, _ = io.WriteString(theirs, post("/fast", "2")) })
+		o := Options{Handler: echo{}, Now: time.Now, HeadTimeout: time.Second, WriteTimeout: time.Second, IdleTimeout: timeout}
+		l := &loan{Conn: ours, server: &Server{opts: o, conns: map[*conn]struct{}{}}, unread: []byte(post("/fast", "1"))}
+		began := time.Now()
+		err := l.serveFast()
+		if idle := time.Since(began) - pause; idle < timeout || idle > timeout+time.Second {
+			t.Errorf("the connection ended after %s without a request, want %s (%v)", idle, timeout, err)
+		}
+	})
+}

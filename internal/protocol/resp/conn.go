@@ -48,11 +48,11 @@ type conn struct {
 	unsent replyMemory
 	closes bool // after the replies
 
-	known   bool      // the client has authenticated, or needs no key
-	armed   bool      // there is a read deadline
-	timed   bool      // it is that of the command that has begun
-	writeBy time.Time // when the write deadline was set
-	ending  bool      // the last read has begun
+	known   bool // the client has authenticated, or needs no key
+	armed   bool // there is a read deadline
+	timed   bool // it is that of the command that has begun
+	writeBy readloop.Deadline
+	ending  bool // the last read has begun
 
 	now    time.Time      // when the present commands arrived
 	caller *access.Caller // who sent them, see caller
@@ -372,9 +372,8 @@ func (c *conn) send() bool {
 	if len(c.out.b) == 0 {
 		return true
 	}
-	if now := c.server.Gateway.Now(); now.Sub(c.writeBy) > c.server.WriteTimeout/4 {
-		c.writeBy = now
-		_ = c.SetWriteDeadline(time.Now().Add(c.server.WriteTimeout))
+	if wait, due := c.writeBy.Renew(c.server.Gateway.Now(), c.server.WriteTimeout); due {
+		_ = c.SetWriteDeadline(time.Now().Add(wait))
 	}
 	err := c.loop.Send(c.out.b)
 	c.releaseReplyMemory()
