@@ -109,6 +109,10 @@ func (b *bench) compareLimiters(ctx context.Context, s *section, gubernator stri
 		}
 		outcomes := make([]outcome, len(limiters))
 		for i, l := range limiters {
+			// The turns of the other limiters can outlast the idle timeout of a server.
+			if err := l.connect(ctx); err != nil {
+				return err
+			}
 			for range sc.users {
 				if err := l.try(sc, &outcomes[i]); err != nil {
 					return err
@@ -132,7 +136,26 @@ func (b *bench) compareLimiters(ctx context.Context, s *section, gubernator stri
 // connectedLimiter is a limiter with open connections from all hosts.
 type connectedLimiter struct {
 	*limiter
+	hosts []*netns.Host
 	conns []*bufio.ReadWriter
+}
+
+// connect replaces the connections with new ones, which end with ctx.
+func (l connectedLimiter) connect(ctx context.Context) error {
+	dialing, cancel := context.WithTimeout(ctx, readyLimit)
+	defer cancel()
+	for i := range l.conns {
+		conn, err := l.hosts[i%len(l.hosts)].Dial(dialing, "tcp", l.addr)
+		if err != nil {
+			return err
+		}
+		context.AfterFunc(ctx, func() { _ = conn.Close() })
+		l.conns[i] = bufio.NewReadWriter(bufio.NewReader(conn), bufio.NewWriter(conn))
+		if _, err := l.ask(l.conns[i], "first", largeLimit); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // connectLimiters starts both modes of clawd, both of Gubernator, and Redis, in that order. The
@@ -153,17 +176,9 @@ func (b *bench) connectLimiters(ctx context.Context, gubernator string, host fun
 		return nil, err
 	}
 	for _, l := range append(slices.Concat(ours, theirs), redis) {
-		c := connectedLimiter{limiter: l}
-		for i := range limiterConnections {
-			conn, err := hosts[i%len(hosts)].Dial(starting, "tcp", l.addr)
-			if err != nil {
-				return nil, err
-			}
-			context.AfterFunc(ctx, func() { _ = conn.Close() })
-			c.conns = append(c.conns, bufio.NewReadWriter(bufio.NewReader(conn), bufio.NewWriter(conn)))
-			if _, err := l.ask(c.conns[i], "first", largeLimit); err != nil {
-				return nil, err
-			}
+		c := connectedLimiter{limiter: l, hosts: hosts, conns: make([]*bufio.ReadWriter, limiterConnections)}
+		if err := c.connect(ctx); err != nil {
+			return nil, err
 		}
 		list = append(list, c)
 	}
