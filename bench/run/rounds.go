@@ -122,6 +122,10 @@ func (s *sample) meter(ctx context.Context, t *target, l wrkLoad) error {
 	if err != nil {
 		return err
 	}
+	upstream, err := cpuOf(t.upstream)
+	if err != nil {
+		return err
+	}
 	began := time.Now()
 	if s.wrk, s.loadCPU, err = l.runAll(ctx, append([]string{t.url}, t.more...)); err != nil {
 		return err
@@ -137,12 +141,17 @@ func (s *sample) meter(ctx context.Context, t *target, l wrkLoad) error {
 	if err != nil {
 		return err
 	}
+	upstreamAfter, err := cpuOf(t.upstream)
+	if err != nil {
+		return err
+	}
 	busyAfter, err := machineUsage()
 	if err != nil {
 		return err
 	}
 	s.cpu, s.firstCPU = cpuAfter-cpu, firstAfter-first
-	s.others = others(busy, busyAfter, s.cpu+s.loadCPU).Seconds() / (time.Since(began).Seconds() * float64(runtime.NumCPU()))
+	accounted := s.cpu + s.loadCPU + upstreamAfter - upstream
+	s.others = others(busy, busyAfter, accounted).Seconds() / (time.Since(began).Seconds() * float64(runtime.NumCPU()))
 	return nil
 }
 

@@ -101,6 +101,7 @@ func (b *bench) startProxies(ctx context.Context) ([]*target, error) {
 			return nil, err
 		}
 		t.url, t.answered = "http://"+addr, model.answered
+		t.upstream = model.procs
 		if err := b.startProxy(ctx, t, addr, model.url); err != nil {
 			return nil, err
 		}

@@ -24,6 +24,8 @@ type target struct {
 	url   string
 	more  []string           // servers that are loaded at the same time
 	procs []*process.Process // the first listens at url
+	// upstream are the servers behind a proxy. Their CPU time is neither a cost of the target nor a disturbance.
+	upstream []*process.Process
 	// answered returns the number of consume calls that the server reports.
 	answered func(context.Context) (tally, error)
 	load     wrkLoad
