@@ -34,7 +34,7 @@ type part struct {
 	printed bool   // its table is only printed
 }
 
-// parts are in the order of the page. Together they take about an hour with default options.
+// parts are in the order of the page.
 var parts = []part{
 	{name: "callers", about: "the CPU time of the calling process beside the usual limiters on Redis", run: callerCosts},
 	{name: "consume", about: "one call at a time: clawd beside other servers", run: consume},
