@@ -12,7 +12,7 @@ type Deadline struct {
 	renewed time.Time
 }
 
-// Renew reports whether less than timeout is left. The caller must then set the deadline to the returned time from now.
+// Renew reports whether less than timeout is left. The caller must then set the deadline to now plus the returned duration.
 func (d *Deadline) Renew(now time.Time, timeout time.Duration) (time.Duration, bool) {
 	slack := timeout / slackDivisor
 	if now.Sub(d.renewed) <= slack {

@@ -50,7 +50,7 @@ type conn struct {
 
 	known   bool // the client has authenticated, or needs no key
 	armed   bool // there is a read deadline
-	timed   bool // it is that of the command that has begun
+	timed   bool // the read deadline bounds the command that has begun
 	writeBy readloop.Deadline
 	ending  bool // the last read has begun
 
