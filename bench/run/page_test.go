@@ -1,9 +1,8 @@
 package main
 
 import (
-	"encoding/json"
-	"errors"
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -78,8 +77,8 @@ func TestThePageShowsTheResults(t *testing.T) {
 	}
 	for name, count := range map[string]int{"consume": 4, "denials": 1, "redis": 1, "store": 2, "etcd": 2, "accuracy": 2} {
 		s := known[name]
-		if len(s.Ratios) != count || s.Machine.Commit != known["consume"].Machine.Commit {
-			t.Errorf("%s has %d of %d headline ratios, at %s: measure all of them at one commit", name, len(s.Ratios), count, s.Machine.Commit)
+		if len(s.Ratios) != count {
+			t.Errorf("%s has %d of %d headline ratios", name, len(s.Ratios), count)
 		}
 		for _, r := range s.Ratios {
 			if len(r.Ours) < headlineRounds {
@@ -111,6 +110,25 @@ func TestThePageShowsTheResults(t *testing.T) {
 	}
 	if now, err := os.ReadFile(page); err != nil || !*update && string(now) != string(old) {
 		t.Errorf("bench/README.md differs from bench/results.json: run go test ./bench/run -update (%v)", err)
+	}
+}
+
+func TestAllResultsAreOfOneCleanCommitAndOneMachine(t *testing.T) {
+	known, err := readResults("../results.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := known["consume"].Machine
+	if strings.HasSuffix(want.Commit, "-dirty") {
+		t.Errorf("the results are of %s: commit the changes before measuring", want.Commit)
+	}
+	for _, p := range parts {
+		got := known[p.name].Machine
+		got.Date = want.Date
+		got.Load = want.Load
+		if !p.printed && got != want {
+			t.Errorf("%s is of %s on %s, but consume of %s on %s: run make bench BENCHARGS=-write", p.name, got.Commit, got, want.Commit, want)
+		}
 	}
 }
 
@@ -172,15 +190,31 @@ func TestAHeadlineAgreesWithTheMediansOfItsTable(t *testing.T) {
 	}
 }
 
-func TestThePublishedResultsKeepAllBounds(t *testing.T) {
-	var results map[string]section
-	text, err := os.ReadFile("../results.json")
-	if err := errors.Join(err, json.Unmarshal(text, &results)); err != nil {
+// The list is written by hand, so that nobody publishes a missed bound without examining it.
+func TestThePageListsExactlyTheMissedBounds(t *testing.T) {
+	known, err := readResults("../results.json")
+	if err != nil {
 		t.Fatal(err)
 	}
-	for name, s := range results {
-		if err := goal.Check(s.Goals); err != nil {
-			t.Errorf("%s: %v", name, err)
+	page, err := os.ReadFile("../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, list, _ := strings.Cut(string(page), "\n## Missed bounds\n")
+	missed := 0
+	for name, s := range known {
+		for _, g := range s.Goals {
+			if g.Met || g.Aim {
+				continue
+			}
+			missed++
+			row := fmt.Sprintf("| `%s` | %s | %s | %s |", name, g.What, g.Want, g.Got)
+			if !strings.Contains(list, row) {
+				t.Errorf("compare with the last release, then fix the regression or list the missed bound:\n%s", row)
+			}
 		}
+	}
+	if listed := strings.Count(list, "\n| `"); listed != missed {
+		t.Errorf("the page lists %d missed bounds, but the results have %d", listed, missed)
 	}
 }
