@@ -12,7 +12,7 @@ const (
 	// callMicros is the CPU time of a hold and its settlement on each of three busy nodes. Up to
 	// sharingRate calls a second, few calls share a flush and a push, so each adds loneCallMicros.
 	// The figures follow the part metered of bench/run.
-	callMicros, loneCallMicros, sharingRate = 325, 410, 500
+	callMicros, loneCallMicros, sharingRate = 390, 350, 500
 	// callBytes are a reservation, its settlement and both responses on the network.
 	callBytes = 2900
 	// replicatedBytes are what a node sends to each peer for a call, and ownKeyReplicatedBytes what Load.OwnKeys adds.
