@@ -15,7 +15,7 @@ type headline struct {
 // headlines has the cases that clawd loses beside those that it wins.
 var headlines = []headline{
 	{"The node, for `consume`", "an HTTP service with its buckets in Redis", "consume", ratioOf("CPU time of a call")},
-	{"The node, for a metered call", "Redis with Lua scripts", "metered", cellOf("Redis, one node", "clawd ÷ this")},
+	{"The node, for a metered call", "Redis with Lua scripts", "metered", ratioOf("CPU time of a metered call")},
 	{"Three nodes, for a metered call", "Redis with two replicas", "metered", cellOf("Redis, three nodes", "clawd ÷ this")},
 	{"The node, for `SET` with `async`", "Redis with `everysec`", "store", ratioOf("CPU time of `SET` with `async`")},
 	ofCaller("Python, one at a time", "`limits` on Redis"),
