@@ -75,7 +75,7 @@ func TestThePageShowsTheResults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, count := range map[string]int{"consume": 4, "denials": 1, "redis": 1, "store": 2, "etcd": 2, "accuracy": 2} {
+	for name, count := range map[string]int{"consume": 4, "metered": 1, "denials": 1, "redis": 1, "store": 2, "etcd": 2, "accuracy": 2} {
 		s := known[name]
 		if len(s.Ratios) != count {
 			t.Errorf("%s has %d of %d headline ratios", name, len(s.Ratios), count)
@@ -204,7 +204,7 @@ func TestThePageListsExactlyTheMissedBounds(t *testing.T) {
 	missed := 0
 	for name, s := range known {
 		for _, g := range s.Goals {
-			if g.Met || g.Aim {
+			if goal.Check([]goal.Goal{g}) == nil {
 				continue
 			}
 			missed++
