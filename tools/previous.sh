@@ -4,11 +4,11 @@
 #   tools/previous.sh          builds it, prints its path
 #   tools/previous.sh --name   only prints what it is called: v1.2.0, or the commit
 #   tools/previous.sh --first  builds the first release instead, which internal/upgrade/first names
-#   tools/previous.sh --second, --third, --fourth, --fifth, --sixth and --seventh do the same for those releases
+#   tools/previous.sh --second, --third, --fourth, --fifth, --sixth, --seventh and --eighth do the same for those releases
 set -euo pipefail
 
 cd "$(dirname "$0")/.."
-if [[ ${1:-} =~ ^--(first|second|third|fourth|fifth|sixth|seventh)$ ]]; then
+if [[ ${1:-} =~ ^--(first|second|third|fourth|fifth|sixth|seventh|eighth)$ ]]; then
 	commit=$(grep -v '^#' "internal/upgrade/${1#--}")
 	name=${commit:0:12}
 # The tag of this very commit is this version, not the one before.

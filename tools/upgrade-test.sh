@@ -4,7 +4,7 @@
 set -euo pipefail
 
 cd "$(dirname "$0")/.."
-for release in first second third fourth fifth sixth seventh; do
+for release in first second third fourth fifth sixth seventh eighth; do
 	binary=$(tools/previous.sh "--$release")
 	export "UPGRADE_FROM_$(tr '[:lower:]' '[:upper:]' <<<"$release")=$binary"
 done
