@@ -9,7 +9,7 @@ run:
 linters:
   default: none
   enable:
-    - depguard     # packages that have a better replacement; internal/archtest tests all other import rules
+    - depguard     # packages that have a better replacement; test/archtest tests all other import rules
     - errcheck     # an ignored error can hide a lost write
     - errorlint    # errors are compared with errors.Is/As, because every layer wraps them
     - forbidigo    # identifiers that this repository does not use

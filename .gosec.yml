@@ -17,7 +17,7 @@ linters:
   exclusions:
     rules:
       # Tests and tools of this repository are not shipped.
-      - path: ^(internal/marked|test|tools|bench|deploy|docs|terraform)/
+      - path: ^(test|tools|bench|deploy|docs|terraform)/
         linters: [gosec]
       # Strings that share the buffer of a connection until the response; see text.
       - path: ^(api/|internal/protocol/resp/throttle\.go$)

@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/internal/format/shell"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

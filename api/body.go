@@ -17,7 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/format/textfile"
 )
 
 // buffers are the pooled buffers of request bodies. Large ones are not returned to the pool.

@@ -16,7 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/fastpath"
+	"github.com/openclaw/clawd/internal/net/fastpath"
 )
 
 // The header fields that an edge node adds to a request which it forwards. The full node trusts them, because it has authenticated the

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/internal/variant"
+	"github.com/openclaw/clawd/test/variant"
 )
 
 // However the file that a client sends was saved, the answer is the same on every route. Values of the

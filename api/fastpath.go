@@ -15,7 +15,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/fastpath"
+	"github.com/openclaw/clawd/internal/net/fastpath"
 )
 
 // FastPath answers consume calls, batches, holds, their settlements, usage events and calls for one key without net/http and

@@ -21,7 +21,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/fastpath"
+	"github.com/openclaw/clawd/internal/net/fastpath"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/fastpath"
+	"github.com/openclaw/clawd/internal/net/fastpath"
 )
 
 // fastChecks is the fast path of the check listener.

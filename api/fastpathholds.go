@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/fastpath"
+	"github.com/openclaw/clawd/internal/net/fastpath"
 )
 
 // answerHold answers a call that opens or settles a hold.

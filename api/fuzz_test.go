@@ -17,7 +17,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/fastpath"
+	"github.com/openclaw/clawd/internal/net/fastpath"
 )
 
 // raw is a request as it comes from a connection.

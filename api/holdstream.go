@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/holdstream"
+	"github.com/openclaw/clawd/internal/net/holdstream"
 )
 
 // maxStreamCalls bounds the waiting calls of the hold streams of a tenant, and twice as many those of all tenants. Beyond it, a hold

@@ -10,8 +10,8 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/core/hold"
-	"github.com/openclaw/clawd/internal/holdstream"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/net/holdstream"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // slowHolds lets the holds of the agent "slow", and all flushes, wait until release is closed.

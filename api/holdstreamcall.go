@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/holdstream"
+	"github.com/openclaw/clawd/internal/net/holdstream"
 )
 
 var errStreamsFull = fmt.Errorf("%w: too many settlements wait for the disk: repeat the call", ErrUnavailable)

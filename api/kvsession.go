@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/literal"
+	"github.com/openclaw/clawd/internal/format/literal"
 )
 
 // replicasParam is the query parameter with which a write waits for other nodes.

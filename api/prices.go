@@ -8,7 +8,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/catalog"
-	"github.com/openclaw/clawd/internal/literal"
+	"github.com/openclaw/clawd/internal/format/literal"
 )
 
 // prices serves /v1/prices.

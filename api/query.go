@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/openclaw/clawd/internal/literal"
+	"github.com/openclaw/clawd/internal/format/literal"
 )
 
 // query returns the query parameters. It rejects unknown and repeated ones, because a misspelt parameter would otherwise be

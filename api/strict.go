@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/openclaw/clawd/internal/jsonlex"
+	"github.com/openclaw/clawd/internal/format/jsonlex"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

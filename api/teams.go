@@ -12,7 +12,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/keyfile"
+	"github.com/openclaw/clawd/internal/format/keyfile"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/fallback"
+	"github.com/openclaw/clawd/internal/caller/fallback"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/openclaw/clawd/internal/fallback"
+	"github.com/openclaw/clawd/internal/caller/fallback"
 )
 
 func TestTheDebtOfAnOutageIsPaidInItsSession(t *testing.T) {

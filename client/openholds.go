@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/lease"
+	"github.com/openclaw/clawd/internal/caller/lease"
 )
 
 const (

@@ -22,7 +22,7 @@
 //     capacity under any delay, loss or partition.
 //
 // Package internal/core/refill drives these for pools of rates and for agents' rates, and
-// internal/core/bucket asks it about each request. Package internal/waiting drives [Slots] and [Quota]
+// internal/core/bucket asks it about each request. Package internal/cluster/waiting drives [Slots] and [Quota]
 // for the queue in front of a model server.
 //
 // These guarantees hold for any input, including NaN, negative and false values: an entitlement

@@ -59,7 +59,7 @@ func TestNetworkEarnsItsWeight(t *testing.T) {
 // The features at run time equal those of the training.
 func TestFeaturesAreThoseOfTheTraining(t *testing.T) {
 	// The file has a series and its features, as mlrefill/train/dense.py computes them.
-	trained, err := os.ReadFile("../internal/tflite/testdata/dense.features.json")
+	trained, err := os.ReadFile("../internal/format/tflite/testdata/dense.features.json")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/format/textfile"
 	"github.com/openclaw/clawd/test/virtual"
 )
 

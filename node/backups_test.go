@@ -12,7 +12,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/health"
-	"github.com/openclaw/clawd/internal/pki"
+	"github.com/openclaw/clawd/internal/net/pki"
 	"github.com/openclaw/clawd/internal/service/backup"
 	"github.com/openclaw/clawd/storage"
 	"github.com/openclaw/clawd/test/virtual"

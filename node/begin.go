@@ -9,6 +9,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/cluster/datadir"
 	"github.com/openclaw/clawd/internal/cluster/edge"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
@@ -16,12 +17,11 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/rightskeeper"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/core/replication"
-	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/feature/repair"
 	"github.com/openclaw/clawd/internal/feature/replica"
-	"github.com/openclaw/clawd/internal/memlimit"
+	"github.com/openclaw/clawd/internal/platform/memlimit"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/internal/service/edgehome"
-	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/storage"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/discovery"
-	"github.com/openclaw/clawd/internal/listener"
+	"github.com/openclaw/clawd/internal/net/listener"
 	"github.com/openclaw/clawd/internal/service/backup"
 	"github.com/openclaw/clawd/internal/service/credentials"
 )

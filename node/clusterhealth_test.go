@@ -12,7 +12,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/health"
-	"github.com/openclaw/clawd/internal/network"
+	"github.com/openclaw/clawd/internal/net/network"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/test/virtual"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/datadir"
+	"github.com/openclaw/clawd/internal/cluster/datadir"
 	"github.com/openclaw/clawd/internal/service/restore"
 	"github.com/openclaw/clawd/storage"
 )

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/cluster/datadir"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/peering"
-	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/test/faults"
 	"github.com/openclaw/clawd/test/virtual"
 )

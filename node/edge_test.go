@@ -23,8 +23,8 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/edge/tunnel"
 	"github.com/openclaw/clawd/internal/cluster/health"
-	"github.com/openclaw/clawd/internal/network"
-	"github.com/openclaw/clawd/internal/pki"
+	"github.com/openclaw/clawd/internal/net/network"
+	"github.com/openclaw/clawd/internal/net/pki"
 	"github.com/openclaw/clawd/test/faults"
 	"github.com/openclaw/clawd/test/virtual"
 )

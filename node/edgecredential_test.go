@@ -8,7 +8,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/peering"
-	"github.com/openclaw/clawd/internal/pki"
+	"github.com/openclaw/clawd/internal/net/pki"
 	"github.com/openclaw/clawd/test/virtual"
 )
 

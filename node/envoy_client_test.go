@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/internal/document"
+	"github.com/openclaw/clawd/internal/format/document"
 	envoyconfig "github.com/openclaw/clawd/internal/protocol/envoy/config"
 )
 

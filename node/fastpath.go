@@ -6,8 +6,8 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/openclaw/clawd/internal/fastpath"
-	"github.com/openclaw/clawd/internal/listener"
+	"github.com/openclaw/clawd/internal/net/fastpath"
+	"github.com/openclaw/clawd/internal/net/listener"
 )
 
 // serveBothPaths serves a listener with a fast path, and with h as its general path. Of o, the caller sets Handler and Checks.

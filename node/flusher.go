@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/openclaw/clawd/internal/cluster/datadir"
 	"github.com/openclaw/clawd/internal/cluster/flush"
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/commit"
-	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/storage"
 )
 

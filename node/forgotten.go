@@ -7,8 +7,8 @@ import (
 	"os"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/datadir"
-	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/internal/cluster/datadir"
+	"github.com/openclaw/clawd/internal/format/shell"
 )
 
 // ErrForgotten reports that the node was removed from the cluster (clawd members forget, or

@@ -6,9 +6,9 @@ import (
 	"net"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/internal/connlimit"
-	"github.com/openclaw/clawd/internal/fastpath"
-	"github.com/openclaw/clawd/internal/network"
+	"github.com/openclaw/clawd/internal/net/connlimit"
+	"github.com/openclaw/clawd/internal/net/fastpath"
+	"github.com/openclaw/clawd/internal/net/network"
 	"github.com/openclaw/clawd/internal/protocol/envoy"
 	"github.com/openclaw/clawd/internal/protocol/resp"
 	"github.com/openclaw/clawd/ratelimit"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/storage"
 	"github.com/openclaw/clawd/test/virtual"
 )

@@ -7,8 +7,8 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/cluster/health"
-	"github.com/openclaw/clawd/internal/report"
-	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/internal/format/shell"
+	"github.com/openclaw/clawd/internal/platform/report"
 )
 
 // A departure cannot be undone: the cluster refuses the node's data afterwards. So the node checks

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/openclaw/clawd/internal/report"
+	"github.com/openclaw/clawd/internal/platform/report"
 )
 
 // cleanups undo what Open did, last in first out. Every one runs, whatever the

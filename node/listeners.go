@@ -10,7 +10,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
-	"github.com/openclaw/clawd/internal/connlimit"
+	"github.com/openclaw/clawd/internal/net/connlimit"
 )
 
 // Bounds of the listeners that are not for clients. They are far above what a

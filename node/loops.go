@@ -12,10 +12,10 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/collector"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/rightskeeper"
-	"github.com/openclaw/clawd/internal/gcpacer"
-	"github.com/openclaw/clawd/internal/processors"
+	"github.com/openclaw/clawd/internal/platform/gcpacer"
+	"github.com/openclaw/clawd/internal/platform/processors"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/internal/service/webhook"
-	"github.com/openclaw/clawd/internal/task"
 )
 
 // ErrReplaced reports that the peers take the newer of two processes with one identity for

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // A replica merges the rows of peers however many wait for the disk. A node with little memory cannot afford that, so a

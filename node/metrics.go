@@ -12,7 +12,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/cluster/poolqueue"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
-	"github.com/openclaw/clawd/internal/memlimit"
+	"github.com/openclaw/clawd/internal/platform/memlimit"
 )
 
 // metrics are the series about the process and its exchange with other nodes.

@@ -7,7 +7,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/openclaw/clawd/internal/network"
+	"github.com/openclaw/clawd/internal/net/network"
 )
 
 // testNetwork is the system's network. A test in virtual time replaces it with a simulated network.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
-	"github.com/openclaw/clawd/internal/network"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/net/network"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // ErrInterrupted is a cause for the end of the context of Run: a person waits at a terminal, so a

@@ -11,17 +11,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/internal/cluster/datadir"
 	"github.com/openclaw/clawd/internal/cluster/discovery"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
-	"github.com/openclaw/clawd/internal/datadir"
-	"github.com/openclaw/clawd/internal/fastpath"
-	"github.com/openclaw/clawd/internal/listener"
-	"github.com/openclaw/clawd/internal/readloop"
+	"github.com/openclaw/clawd/internal/net/fastpath"
+	"github.com/openclaw/clawd/internal/net/listener"
+	"github.com/openclaw/clawd/internal/net/readloop"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/internal/service/auditlog"
-	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/storage"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/openclaw/clawd/internal/listener"
-	"github.com/openclaw/clawd/internal/network"
+	"github.com/openclaw/clawd/internal/net/listener"
+	"github.com/openclaw/clawd/internal/net/network"
 	"github.com/openclaw/clawd/internal/service/webhook"
 	"github.com/openclaw/clawd/ratelimit"
 )

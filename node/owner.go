@@ -5,9 +5,9 @@ import (
 	"os"
 	"strconv"
 
+	"github.com/openclaw/clawd/internal/cluster/datadir"
 	"github.com/openclaw/clawd/internal/cluster/peering"
-	"github.com/openclaw/clawd/internal/datadir"
-	"github.com/openclaw/clawd/internal/network"
+	"github.com/openclaw/clawd/internal/net/network"
 	"github.com/openclaw/clawd/internal/service/owner"
 )
 

@@ -3,9 +3,9 @@ package node
 import (
 	"fmt"
 
+	"github.com/openclaw/clawd/internal/cluster/datadir"
 	"github.com/openclaw/clawd/internal/cluster/rebuild"
 	"github.com/openclaw/clawd/internal/cluster/rightskeeper"
-	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/feature/repair"
 )
 

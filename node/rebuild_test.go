@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/cluster/datadir"
 	"github.com/openclaw/clawd/internal/cluster/health"
-	"github.com/openclaw/clawd/internal/datadir"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/storage"
 	"github.com/openclaw/clawd/test/virtual"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/internal/feature/replica"
-	"github.com/openclaw/clawd/internal/tflite"
+	"github.com/openclaw/clawd/internal/format/tflite"
 	"github.com/openclaw/clawd/mlrefill"
 )
 

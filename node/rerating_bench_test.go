@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )

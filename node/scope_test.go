@@ -18,7 +18,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/core/hold"
-	"github.com/openclaw/clawd/internal/fastpath"
+	"github.com/openclaw/clawd/internal/net/fastpath"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/test/virtual"
 )

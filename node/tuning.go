@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/feature/replica"
-	"github.com/openclaw/clawd/internal/memlimit"
+	"github.com/openclaw/clawd/internal/platform/memlimit"
 	"github.com/openclaw/clawd/storage"
 )
 

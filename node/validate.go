@@ -13,7 +13,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/cluster/discovery"
 	"github.com/openclaw/clawd/internal/cluster/peering"
-	"github.com/openclaw/clawd/internal/network"
+	"github.com/openclaw/clawd/internal/net/network"
 )
 
 // Validate reports everything that is wrong with o after its defaults are filled in, one line for each complaint. Each complaint wraps

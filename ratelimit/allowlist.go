@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/openclaw/clawd/internal/errkind"
-	"github.com/openclaw/clawd/internal/modelname"
+	"github.com/openclaw/clawd/internal/llm/modelname"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 )
 
 // MaxAllowedModels is the number of patterns that the allow list of a policy may have.

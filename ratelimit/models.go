@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/openclaw/clawd/internal/modelname"
+	"github.com/openclaw/clawd/internal/llm/modelname"
 )
 
 // MaxModels is the number of patterns of models that a limit may have.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 )
 
 // The rules in this file decide which events a node accepts. A dry run of an import applies them, too.

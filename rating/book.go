@@ -6,8 +6,8 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/openclaw/clawd/internal/glob"
-	"github.com/openclaw/clawd/internal/modelname"
+	"github.com/openclaw/clawd/internal/format/glob"
+	"github.com/openclaw/clawd/internal/llm/modelname"
 )
 
 // Book is an immutable set of price versions. It is safe for concurrent use.

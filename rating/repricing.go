@@ -3,7 +3,7 @@ package rating
 import (
 	"strings"
 
-	"github.com/openclaw/clawd/internal/modelname"
+	"github.com/openclaw/clawd/internal/llm/modelname"
 )
 
 // Repriced returns a line under the price that the same usage would get at an instant in unix ms. It assumes that the calls name their

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/openclaw/clawd/internal/glob"
-	"github.com/openclaw/clawd/internal/modelname"
+	"github.com/openclaw/clawd/internal/format/glob"
+	"github.com/openclaw/clawd/internal/llm/modelname"
 )
 
 // ModelNames are the names by which the price of a call is found.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/internal/format/shell"
 )
 
 // ErrNoPrice reports usage whose cost is unknown. The text of the error names the remedy.

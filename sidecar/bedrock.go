@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/internal/feature/modelcall"
-	"github.com/openclaw/clawd/internal/jsonlex"
+	"github.com/openclaw/clawd/internal/format/jsonlex"
 )
 
 // bedrockReader reads the interface of the runtime of Amazon Bedrock.

@@ -3,7 +3,7 @@ package sidecar
 import (
 	"bytes"
 
-	"github.com/openclaw/clawd/internal/jsonlex"
+	"github.com/openclaw/clawd/internal/format/jsonlex"
 )
 
 // content reads messages and their parts, in the forms of OpenAI and Anthropic, which compatible servers mix. Only a part can

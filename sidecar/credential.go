@@ -18,7 +18,7 @@ import (
 	signer "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/aws/aws-sdk-go-v2/config"
 
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/format/textfile"
 )
 
 // minCallerSecret is the least number of characters after the ID of Settings.CallerKey.

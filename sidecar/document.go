@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"github.com/openclaw/clawd/internal/feature/modelcall"
-	"github.com/openclaw/clawd/internal/jsonlex"
+	"github.com/openclaw/clawd/internal/format/jsonlex"
 )
 
 // maxMember is the size up to which the proxy reads a member of an answer. Usage is much smaller.

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/openclaw/clawd/internal/feature/modelcall"
-	"github.com/openclaw/clawd/internal/jsonlex"
+	"github.com/openclaw/clawd/internal/format/jsonlex"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

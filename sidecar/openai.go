@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/openclaw/clawd/internal/jsonlex"
-	"github.com/openclaw/clawd/internal/modelname"
+	"github.com/openclaw/clawd/internal/format/jsonlex"
+	"github.com/openclaw/clawd/internal/llm/modelname"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

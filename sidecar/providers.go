@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/internal/catalog"
-	"github.com/openclaw/clawd/internal/modelname"
-	"github.com/openclaw/clawd/internal/providers"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/format/textfile"
+	"github.com/openclaw/clawd/internal/llm/modelname"
+	"github.com/openclaw/clawd/internal/llm/providers"
 )
 
 // Provider is a provider of models whose address the sidecar knows.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/openclaw/clawd/internal/jsonlex"
+	"github.com/openclaw/clawd/internal/format/jsonlex"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

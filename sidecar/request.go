@@ -9,7 +9,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/catalog"
 	"github.com/openclaw/clawd/internal/feature/modelcall"
-	"github.com/openclaw/clawd/internal/jsonlex"
+	"github.com/openclaw/clawd/internal/format/jsonlex"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )

@@ -16,7 +16,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/modelname"
+	"github.com/openclaw/clawd/internal/llm/modelname"
 	"github.com/openclaw/clawd/rating"
 )
 

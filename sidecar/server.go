@@ -16,9 +16,9 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/listener"
-	"github.com/openclaw/clawd/internal/report"
-	"github.com/openclaw/clawd/internal/waiting"
+	"github.com/openclaw/clawd/internal/cluster/waiting"
+	"github.com/openclaw/clawd/internal/net/listener"
+	"github.com/openclaw/clawd/internal/platform/report"
 )
 
 // Options configure a Server.

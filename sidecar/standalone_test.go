@@ -18,8 +18,8 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/cli/standalone"
-	"github.com/openclaw/clawd/internal/holdstream"
-	"github.com/openclaw/clawd/internal/pki"
+	"github.com/openclaw/clawd/internal/net/holdstream"
+	"github.com/openclaw/clawd/internal/net/pki"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

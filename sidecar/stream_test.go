@@ -14,7 +14,7 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/cli/standalone"
-	"github.com/openclaw/clawd/internal/holdstream"
+	"github.com/openclaw/clawd/internal/net/holdstream"
 )
 
 // link is a proxy between a standalone sidecar and its node.

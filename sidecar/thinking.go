@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/jsonlex"
+	"github.com/openclaw/clawd/internal/format/jsonlex"
 )
 
 // leastThinking is the smallest budget for thinking that Anthropic accepts.

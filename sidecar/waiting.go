@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/waiting"
+	"github.com/openclaw/clawd/internal/cluster/waiting"
 )
 
 // await repeats a denied call while it may pass soon, and returns the last answer. The calls of an agent wait in their order of

@@ -21,7 +21,7 @@ import (
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cli/standalone"
-	"github.com/openclaw/clawd/internal/pki"
+	"github.com/openclaw/clawd/internal/net/pki"
 	"github.com/openclaw/clawd/node"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/sidecar"

@@ -16,7 +16,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// oldRelease writes a store as the releases up to 0.4.0 did, and keeps all its logs. internal/upgrade tests the real releases.
+// oldRelease writes a store as the releases up to 0.4.0 did, and keeps all its logs. test/upgrade tests the real releases.
 type oldRelease struct {
 	t    *testing.T
 	disk *vfs.MemFS

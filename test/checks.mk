@@ -18,9 +18,10 @@ note_not_here = [ -z "$(NOT_HERE)" ] || echo "NOT TESTED, because they need Linu
 SIMS    := test/sim test/crash test/accuracy test/scenes internal/cli/replay
 # Packages that are called concurrently, and those under them that are not.
 RACE    := node api client sidecar storage test/faults internal/core internal/feature internal/cluster internal/service internal/protocol \
-	internal/cli/standalone internal/fastpath internal/readloop internal/holdstream internal/task internal/listener internal/network \
-	internal/waiting internal/report internal/connlimit internal/gcpacer internal/memlimit
-SERIAL  := internal/core/antientropy internal/feature/claim internal/core/hold internal/core/refill internal/core/rights
+	internal/cli/standalone internal/net internal/platform/task internal/platform/report internal/platform/gcpacer \
+	internal/platform/memlimit
+SERIAL  := internal/core/antientropy internal/feature/claim internal/core/hold internal/core/refill internal/core/rights \
+	internal/net/pki internal/service/sizing
 
 MODULE   := github.com/openclaw/clawd
 # The first use lists the packages, and keeps the result for later uses.

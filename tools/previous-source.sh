@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-commit=$(grep -v '^#' internal/upgrade/previous)
+commit=$(grep -v '^#' test/upgrade/previous)
 dir=$PWD/.tools/source-${commit:0:12}
 if [ ! -d "$dir" ]; then
 	mkdir -p .tools

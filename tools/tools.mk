@@ -58,4 +58,4 @@ model: ## Train the initial weights of the refill model, which are part of the b
 TENSORFLOW_VERSION := 2.21.0
 refill-network: ## Train the dense network that the tests read, with TensorFlow; the bytes differ between machines
 	@venv=$$(tools/pytool.sh tensorflow $(TENSORFLOW_VERSION) tensorflow-cpu==$(TENSORFLOW_VERSION)); \
-		"$$venv/bin/python" mlrefill/train/dense.py $(TRAINING) -o internal/tflite/testdata/dense.tflite
+		"$$venv/bin/python" mlrefill/train/dense.py $(TRAINING) -o internal/format/tflite/testdata/dense.tflite

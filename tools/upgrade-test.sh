@@ -11,4 +11,4 @@ done
 UPGRADE_FROM_LAST=$(tools/previous.sh)
 export UPGRADE_FROM_LAST
 tools/need.sh curl=curl
-go test -tags upgrade -count=1 -timeout 30m "$@" ./internal/upgrade
+go test -tags upgrade -count=1 -timeout 30m "$@" ./test/upgrade

@@ -10,7 +10,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/memlimit"
+	"github.com/openclaw/clawd/internal/platform/memlimit"
 	"github.com/openclaw/clawd/node"
 )
 

@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/test/cluster"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // job is something that an operator does: commands of clawd, or the requests of a page of the console.

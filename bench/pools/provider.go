@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // providerQuota is in tokens a minute.

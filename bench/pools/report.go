@@ -10,7 +10,7 @@ import (
 
 	"github.com/openclaw/clawd/bench/chart"
 	"github.com/openclaw/clawd/bench/goal"
-	"github.com/openclaw/clawd/internal/marked"
+	"github.com/openclaw/clawd/test/marked"
 )
 
 // report collects the results. A fault or a broken bound fails the run.

@@ -23,7 +23,7 @@ import (
 
 	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/internal/cli/replay"
-	"github.com/openclaw/clawd/internal/marked"
+	"github.com/openclaw/clawd/test/marked"
 )
 
 // designPage compares a pool with its controls.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

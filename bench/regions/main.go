@@ -11,7 +11,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/openclaw/clawd/internal/marked"
+	"github.com/openclaw/clawd/test/marked"
 )
 
 func main() {

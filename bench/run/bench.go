@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/openclaw/clawd/internal/progress"
+	"github.com/openclaw/clawd/internal/cli/progress"
 	"github.com/openclaw/clawd/test/process"
 )
 

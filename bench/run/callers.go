@@ -15,7 +15,7 @@ import (
 
 	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/pki"
+	"github.com/openclaw/clawd/internal/net/pki"
 	"github.com/openclaw/clawd/test/process"
 )
 

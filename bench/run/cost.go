@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/test/process"
 )
 

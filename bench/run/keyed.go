@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/pki"
+	"github.com/openclaw/clawd/internal/net/pki"
 	"github.com/openclaw/clawd/test/process"
 )
 

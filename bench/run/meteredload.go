@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/bench/load"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/test/process"
 )
 

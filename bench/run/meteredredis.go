@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/openclaw/clawd/internal/pki"
+	"github.com/openclaw/clawd/internal/net/pki"
 	"github.com/openclaw/clawd/test/cluster"
 	"github.com/openclaw/clawd/test/process"
 )

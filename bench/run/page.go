@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/openclaw/clawd/internal/marked"
+	"github.com/openclaw/clawd/test/marked"
 )
 
 // publish stores sections in the results file, and updates the page and its plots from it.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/openclaw/clawd/bench/goal"
-	"github.com/openclaw/clawd/internal/marked"
+	"github.com/openclaw/clawd/test/marked"
 )
 
 // emptyPage has the markers of all parts.

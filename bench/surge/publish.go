@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/bench/chart"
-	"github.com/openclaw/clawd/internal/marked"
+	"github.com/openclaw/clawd/test/marked"
 )
 
 // report is all that was measured.

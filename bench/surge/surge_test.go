@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/cli/replay"
-	"github.com/openclaw/clawd/internal/marked"
+	"github.com/openclaw/clawd/test/marked"
 )
 
 func surgeLoad(t *testing.T) *replay.Load {

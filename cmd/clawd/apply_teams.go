@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/document"
+	"github.com/openclaw/clawd/internal/format/document"
 )
 
 // filedTeam is a team in a file of apply.

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/progress"
+	"github.com/openclaw/clawd/internal/cli/progress"
 	"github.com/openclaw/clawd/internal/service/backup"
 	"github.com/openclaw/clawd/node"
 )

@@ -14,8 +14,8 @@ import (
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
-	"github.com/openclaw/clawd/internal/literal"
-	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/internal/format/literal"
+	"github.com/openclaw/clawd/internal/format/shell"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/openclaw/clawd/internal/pki"
-	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/internal/format/shell"
+	"github.com/openclaw/clawd/internal/net/pki"
 )
 
 // defaultAuthority is the directory that ca init creates.

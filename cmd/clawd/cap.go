@@ -21,7 +21,7 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/runstate"
 	"github.com/openclaw/clawd/internal/cli/launch/shim"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
-	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/internal/format/shell"
 )
 
 // capFlags are the flags of clawd cap.

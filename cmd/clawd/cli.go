@@ -14,8 +14,8 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/buildinfo"
-	"github.com/openclaw/clawd/internal/progress"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/cli/progress"
+	"github.com/openclaw/clawd/internal/format/textfile"
 )
 
 // defaultAddr is the node that commands call by default.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/openclaw/clawd/internal/document"
-	"github.com/openclaw/clawd/internal/literal"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/format/document"
+	"github.com/openclaw/clawd/internal/format/literal"
+	"github.com/openclaw/clawd/internal/format/textfile"
 )
 
 const envPrefix = "CLAWD_"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/openclaw/clawd/internal/pki"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/format/textfile"
+	"github.com/openclaw/clawd/internal/net/pki"
 )
 
 // redactor removes secrets from text: known ones, and text that looks like a secret.

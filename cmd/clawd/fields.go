@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/openclaw/clawd/internal/document"
+	"github.com/openclaw/clawd/internal/format/document"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

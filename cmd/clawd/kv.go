@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/literal"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/format/literal"
+	"github.com/openclaw/clawd/internal/format/textfile"
 )
 
 func (c *cli) kvCommand() *cobra.Command {

@@ -15,9 +15,9 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/atomicfile"
 	"github.com/openclaw/clawd/internal/cli/importers"
-	"github.com/openclaw/clawd/internal/progress"
+	"github.com/openclaw/clawd/internal/cli/progress"
+	"github.com/openclaw/clawd/internal/platform/atomicfile"
 )
 
 // exportedKey is one line of an export.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/cli/importers"
-	"github.com/openclaw/clawd/internal/progress"
-	"github.com/openclaw/clawd/internal/tabular"
+	"github.com/openclaw/clawd/internal/cli/progress"
+	"github.com/openclaw/clawd/internal/cli/tabular"
 )
 
 func (c *cli) kvImportCommand() *cobra.Command {

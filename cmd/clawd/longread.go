@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/openclaw/clawd/internal/progress"
+	"github.com/openclaw/clawd/internal/cli/progress"
 )
 
 // longReadTimeout replaces the default of --timeout if the node may read the bills of all agents.

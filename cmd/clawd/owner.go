@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/format/textfile"
 	"github.com/openclaw/clawd/internal/service/owner"
-	"github.com/openclaw/clawd/internal/textfile"
 	"github.com/openclaw/clawd/node"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/document"
+	"github.com/openclaw/clawd/internal/format/document"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/document"
+	"github.com/openclaw/clawd/internal/format/document"
 	envoyconfig "github.com/openclaw/clawd/internal/protocol/envoy/config"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/document"
-	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/internal/format/document"
+	"github.com/openclaw/clawd/internal/format/shell"
 )
 
 // policyFlag is a JSON field of a policy with a flag of the same name. A boolean field is a

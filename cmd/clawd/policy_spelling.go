@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/document"
-	"github.com/openclaw/clawd/internal/literal"
+	"github.com/openclaw/clawd/internal/format/document"
+	"github.com/openclaw/clawd/internal/format/literal"
 )
 
 // People write limits shorter than their JSON does: 100k, 80%, 25/month. The functions of this file rewrite such spellings before a

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/openclaw/clawd/internal/document"
+	"github.com/openclaw/clawd/internal/format/document"
 )
 
 func TestShortSpellingsMeanTheSameInFlagsAndFiles(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/document"
+	"github.com/openclaw/clawd/internal/format/document"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

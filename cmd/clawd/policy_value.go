@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/document"
+	"github.com/openclaw/clawd/internal/format/document"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/document"
+	"github.com/openclaw/clawd/internal/format/document"
 )
 
 func (c *cli) poolCommand() *cobra.Command {

@@ -17,8 +17,8 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/cli/importers"
-	"github.com/openclaw/clawd/internal/literal"
-	"github.com/openclaw/clawd/internal/progress"
+	"github.com/openclaw/clawd/internal/cli/progress"
+	"github.com/openclaw/clawd/internal/format/literal"
 	"github.com/openclaw/clawd/rating"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/openclaw/clawd/internal/cli/progress"
 	"github.com/openclaw/clawd/internal/cli/replay"
-	"github.com/openclaw/clawd/internal/literal"
-	"github.com/openclaw/clawd/internal/progress"
+	"github.com/openclaw/clawd/internal/format/literal"
 )
 
 // replayFlags are the flags of replay.

@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/openclaw/clawd/internal/cli/progress"
 	"github.com/openclaw/clawd/internal/cli/replay"
-	"github.com/openclaw/clawd/internal/progress"
-	"github.com/openclaw/clawd/internal/shell"
-	"github.com/openclaw/clawd/internal/tabular"
-	"github.com/openclaw/clawd/internal/trace"
+	"github.com/openclaw/clawd/internal/cli/tabular"
+	"github.com/openclaw/clawd/internal/cli/trace"
+	"github.com/openclaw/clawd/internal/format/shell"
 )
 
 // inputFlags say how to read a table, where its content does not decide it.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/openclaw/clawd/internal/cli/progress"
 	"github.com/openclaw/clawd/internal/cli/replay"
-	"github.com/openclaw/clawd/internal/progress"
-	"github.com/openclaw/clawd/internal/trace"
+	"github.com/openclaw/clawd/internal/cli/trace"
 	"github.com/openclaw/clawd/node"
 	"github.com/openclaw/clawd/ratelimit"
 )

@@ -27,7 +27,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/catalog"
-	"github.com/openclaw/clawd/internal/providers"
+	"github.com/openclaw/clawd/internal/llm/providers"
 )
 
 const bedrockHost = "bedrock-runtime.eu-west-1.amazonaws.com"
@@ -320,7 +320,7 @@ func TestEveryPricedProviderIsCapped(t *testing.T) {
 		name, model, _ := strings.Cut(listing.Name, "/")
 		p := providers.Named(name)
 		if p == nil || p.PriceName() != name {
-			t.Fatalf("%s has prices: add it to internal/providers/table.go", name)
+			t.Fatalf("%s has prices: add it to internal/llm/providers/table.go", name)
 		}
 		if listing.Prices[len(listing.Prices)-1].InputPerMillion > 0 {
 			models[p] = model

@@ -13,7 +13,7 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/runstate"
 	"github.com/openclaw/clawd/internal/cli/launch/shim"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
-	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/internal/format/shell"
 )
 
 // storedFlags returns the flags that clawd cap has stored for each run of an agent.

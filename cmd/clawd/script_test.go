@@ -44,7 +44,7 @@ func TestScript(t *testing.T) {
 		UpdateScripts: *update,
 		Setup: func(env *testscript.Env) error {
 			env.Values[nodesKey{}] = nodes{}
-			model, err := filepath.Abs("../../internal/tflite/testdata/dense.tflite")
+			model, err := filepath.Abs("../../internal/format/tflite/testdata/dense.tflite")
 			env.Setenv("REFILL_MODEL", model)
 			return err
 		},

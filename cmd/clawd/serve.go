@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/openclaw/clawd/internal/buildinfo"
-	"github.com/openclaw/clawd/internal/memlimit"
-	"github.com/openclaw/clawd/internal/progress"
+	"github.com/openclaw/clawd/internal/cli/progress"
+	"github.com/openclaw/clawd/internal/platform/memlimit"
 	"github.com/openclaw/clawd/node"
 )
 

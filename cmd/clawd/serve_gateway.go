@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/format/textfile"
 	"github.com/openclaw/clawd/sidecar"
 )
 

@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/openclaw/clawd/internal/errkind"
-	"github.com/openclaw/clawd/internal/literal"
-	"github.com/openclaw/clawd/internal/memlimit"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/format/literal"
+	"github.com/openclaw/clawd/internal/format/textfile"
+	"github.com/openclaw/clawd/internal/platform/errkind"
+	"github.com/openclaw/clawd/internal/platform/memlimit"
 	"github.com/openclaw/clawd/node"
 )
 

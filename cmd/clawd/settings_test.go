@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/openclaw/clawd/internal/memlimit"
+	"github.com/openclaw/clawd/internal/platform/memlimit"
 	"github.com/openclaw/clawd/node"
 	"github.com/openclaw/clawd/sidecar"
 )

@@ -5,7 +5,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/openclaw/clawd/internal/variant"
+	"github.com/openclaw/clawd/test/variant"
 )
 
 func TestSettlementInEveryForm(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cli/standalone"
-	"github.com/openclaw/clawd/internal/gcpacer"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/format/textfile"
+	"github.com/openclaw/clawd/internal/platform/gcpacer"
 	"github.com/openclaw/clawd/node"
 	"github.com/openclaw/clawd/sidecar"
 )

@@ -3,7 +3,7 @@ package main
 import (
 	"strconv"
 
-	"github.com/openclaw/clawd/internal/literal"
+	"github.com/openclaw/clawd/internal/format/literal"
 )
 
 // sizeValue is a number of bytes such as 64MiB, 1GiB, 500MB or 1024.

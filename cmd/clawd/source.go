@@ -18,8 +18,8 @@ import (
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/cli/launch"
 	"github.com/openclaw/clawd/internal/cli/launch/runstate"
-	"github.com/openclaw/clawd/internal/keyfile"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/format/keyfile"
+	"github.com/openclaw/clawd/internal/format/textfile"
 )
 
 // runAddr is the value of --addr that selects the node of clawd run.

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/keyfile"
-	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/internal/format/keyfile"
+	"github.com/openclaw/clawd/internal/format/shell"
 )
 
 // keyFiles says how a command hands over the new keys of members.

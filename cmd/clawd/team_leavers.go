@@ -12,8 +12,8 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/glob"
-	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/internal/format/glob"
+	"github.com/openclaw/clawd/internal/format/shell"
 )
 
 func (c *cli) teamSuspendCommand() *cobra.Command {

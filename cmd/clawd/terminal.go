@@ -6,8 +6,8 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/openclaw/clawd/internal/progress"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/cli/progress"
+	"github.com/openclaw/clawd/internal/format/textfile"
 )
 
 // isTerminal reports whether w is a terminal.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/openclaw/clawd/internal/pki"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/format/textfile"
+	"github.com/openclaw/clawd/internal/net/pki"
 )
 
 // tlsFlags are the files by which a command verifies a node and identifies itself.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
-	"github.com/openclaw/clawd/internal/literal"
+	"github.com/openclaw/clawd/internal/format/literal"
 )
 
 func (c *cli) usageCommand() *cobra.Command {

@@ -14,9 +14,9 @@ import (
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/cli/hint"
 	"github.com/openclaw/clawd/internal/cli/importers"
-	"github.com/openclaw/clawd/internal/literal"
-	"github.com/openclaw/clawd/internal/progress"
-	"github.com/openclaw/clawd/internal/tabular"
+	"github.com/openclaw/clawd/internal/cli/progress"
+	"github.com/openclaw/clawd/internal/cli/tabular"
+	"github.com/openclaw/clawd/internal/format/literal"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )

@@ -13,9 +13,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/document"
-	"github.com/openclaw/clawd/internal/variant"
+	"github.com/openclaw/clawd/internal/format/document"
 	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/test/variant"
 )
 
 // However a file of policies was saved, it contains the same policies.

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/cli/progress"
 	"github.com/openclaw/clawd/internal/cli/verify"
-	"github.com/openclaw/clawd/internal/progress"
 )
 
 // verifyFlags are the flags of verify.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/format/glob"
 )
 
 // Scope restricts a key to a part of its tenant. A key with a scope reaches only what the scope names. The zero value is the whole

@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/format/glob"
 )
 
 func scoped(kvPrefix string, agents ...string) *Caller {

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/openclaw/clawd/internal/modelname"
+	"github.com/openclaw/clawd/internal/llm/modelname"
 	"github.com/openclaw/clawd/rating"
 )
 

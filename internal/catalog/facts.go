@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/openclaw/clawd/internal/glob"
-	"github.com/openclaw/clawd/internal/modelname"
+	"github.com/openclaw/clawd/internal/format/glob"
+	"github.com/openclaw/clawd/internal/llm/modelname"
 )
 
 // Facts are what determines the cost of a model's calls beside its price.

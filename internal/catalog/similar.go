@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/openclaw/clawd/internal/modelname"
+	"github.com/openclaw/clawd/internal/llm/modelname"
 	"github.com/openclaw/clawd/rating"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/openclaw/clawd/internal/modelname"
+	"github.com/openclaw/clawd/internal/llm/modelname"
 	"github.com/openclaw/clawd/rating"
 )
 

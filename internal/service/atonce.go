@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/internal/cluster/waiting"
 	"github.com/openclaw/clawd/internal/service/translate"
-	"github.com/openclaw/clawd/internal/waiting"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/denial"
+	"github.com/openclaw/clawd/internal/cluster/denial"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )

@@ -4,11 +4,11 @@ import (
 	"context"
 	"slices"
 
+	"github.com/openclaw/clawd/internal/cluster/waiting"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/service/translate"
-	"github.com/openclaw/clawd/internal/waiting"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/cluster/denial"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
-	"github.com/openclaw/clawd/internal/denial"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )

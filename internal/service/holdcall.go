@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/internal/cluster/denial"
 	"github.com/openclaw/clawd/internal/core/hold"
-	"github.com/openclaw/clawd/internal/denial"
 	"github.com/openclaw/clawd/internal/feature/modelcall"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"

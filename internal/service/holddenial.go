@@ -8,9 +8,9 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/cluster/denial"
 	"github.com/openclaw/clawd/internal/core/hold"
-	"github.com/openclaw/clawd/internal/denial"
-	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/internal/format/shell"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

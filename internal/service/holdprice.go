@@ -8,7 +8,7 @@ import (
 	"github.com/openclaw/clawd/internal/catalog"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/feature/modelcall"
-	"github.com/openclaw/clawd/internal/sizing"
+	"github.com/openclaw/clawd/internal/service/sizing"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )

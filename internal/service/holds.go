@@ -8,13 +8,13 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/cluster/waiting"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/hold"
-	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/internal/service/packed"
 	"github.com/openclaw/clawd/internal/service/translate"
-	"github.com/openclaw/clawd/internal/waiting"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/sizing"
+	"github.com/openclaw/clawd/internal/service/sizing"
 )
 
 // holdSizes estimates the output of model calls from the settlements that this node has seen since its start.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/feature/replica"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // Recounting the agents and values of tenants keeps their quotas right: when a quota is set,

@@ -18,6 +18,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/poolqueue"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
+	"github.com/openclaw/clawd/internal/cluster/waiting"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/internal/core/replication"
@@ -29,7 +30,6 @@ import (
 	"github.com/openclaw/clawd/internal/service/statements"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/internal/service/webhook"
-	"github.com/openclaw/clawd/internal/waiting"
 )
 
 // Options are what a service uses of its node. Fields without a default are required.

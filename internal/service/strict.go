@@ -16,8 +16,8 @@ import (
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/core/peerqueue"
 	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/internal/service/translate"
-	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/waiting"
+	"github.com/openclaw/clawd/internal/cluster/waiting"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/waiting"
+	"github.com/openclaw/clawd/internal/cluster/waiting"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

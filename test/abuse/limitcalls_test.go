@@ -17,7 +17,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"github.com/openclaw/clawd/internal/holdstream"
+	"github.com/openclaw/clawd/internal/net/holdstream"
 )
 
 // counted is a limit whose call takes a size. The refusal names the largest one.

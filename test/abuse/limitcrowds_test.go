@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/holdstream"
+	"github.com/openclaw/clawd/internal/net/holdstream"
 )
 
 // crowd is a limit of the calls that stay open, each on a connection of its own.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/openclaw/clawd/internal/marked"
 	"github.com/openclaw/clawd/test/cluster"
+	"github.com/openclaw/clawd/test/marked"
 )
 
 var (

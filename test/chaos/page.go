@@ -1,6 +1,6 @@
 package chaos
 
-import "github.com/openclaw/clawd/internal/marked"
+import "github.com/openclaw/clawd/test/marked"
 
 // WriteTable replaces the table of faults and its legend in a page.
 func WriteTable(path string, results []Result) error {

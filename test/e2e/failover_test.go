@@ -19,9 +19,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/openclaw/clawd/internal/marked"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/test/cluster"
+	"github.com/openclaw/clawd/test/marked"
 	"github.com/openclaw/clawd/test/netns"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/openclaw/clawd/internal/network"
+	"github.com/openclaw/clawd/internal/net/network"
 )
 
 // ErrCut is the error of a call over a cut link.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/openclaw/clawd/internal/network"
+	"github.com/openclaw/clawd/internal/net/network"
 	"github.com/openclaw/clawd/test/faults"
 )
 

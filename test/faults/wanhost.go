@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // WANHost is a WAN as one machine sees it, for node.Options.Network.

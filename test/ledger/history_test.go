@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/rating"
 	"github.com/openclaw/clawd/test/cluster"
 	"github.com/openclaw/clawd/test/sim/operation"

@@ -16,7 +16,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/test/cluster"
 )

@@ -19,7 +19,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/pki"
+	"github.com/openclaw/clawd/internal/net/pki"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/test/cluster"
 	"github.com/openclaw/clawd/test/process"

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/openclaw/clawd/internal/marked"
 	"github.com/openclaw/clawd/test/cluster"
+	"github.com/openclaw/clawd/test/marked"
 )
 
 var write = flag.Bool("write", false, "write the table of metrics of docs/reference/metrics.md")

@@ -6,8 +6,8 @@ import (
 	"math"
 	"net/http"
 
+	"github.com/openclaw/clawd/internal/cli/refillsim"
 	"github.com/openclaw/clawd/internal/core/refill"
-	"github.com/openclaw/clawd/internal/refillsim"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

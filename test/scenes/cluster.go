@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/openclaw/clawd/internal/cli/refillsim"
 	"github.com/openclaw/clawd/internal/core/refill"
-	"github.com/openclaw/clawd/internal/refillsim"
 	"github.com/openclaw/clawd/mlrefill"
 	"github.com/openclaw/clawd/ratelimit"
 )

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/waiting"
+	"github.com/openclaw/clawd/internal/cluster/waiting"
 )
 
 // queueLimiter takes turns in a pool with an upstream, as a sidecar does.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/openclaw/clawd/internal/cli/refillsim"
 	"github.com/openclaw/clawd/internal/core/refill"
-	"github.com/openclaw/clawd/internal/refillsim"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

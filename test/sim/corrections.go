@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/feature/billing"
 	nodeclaim "github.com/openclaw/clawd/internal/feature/claim"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/rating"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 )
 
 // Registers and counters use separate keys. A key that changes from a deleted register to a counter may lose increments

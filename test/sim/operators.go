@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -18,7 +18,7 @@ import (
 	"syscall"
 
 	"github.com/openclaw/clawd/internal/cli/cost"
-	"github.com/openclaw/clawd/internal/marked"
+	"github.com/openclaw/clawd/test/marked"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/openclaw/clawd/internal/cli/cost"
-	"github.com/openclaw/clawd/internal/marked"
+	"github.com/openclaw/clawd/test/marked"
 )
 
 func TestMillionAdmitted(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/network"
+	"github.com/openclaw/clawd/internal/net/network"
 	"github.com/openclaw/clawd/node"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/test/faults"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/openclaw/clawd/internal/trace"
+	"github.com/openclaw/clawd/internal/cli/trace"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

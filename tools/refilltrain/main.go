@@ -10,7 +10,7 @@ import (
 	"math"
 	"os"
 
-	"github.com/openclaw/clawd/internal/trace"
+	"github.com/openclaw/clawd/internal/cli/trace"
 	"github.com/openclaw/clawd/mlrefill"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/marked"
+	"github.com/openclaw/clawd/test/marked"
 )
 
 type benchmark struct {

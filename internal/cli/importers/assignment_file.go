@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/literal"
-	"github.com/openclaw/clawd/internal/tabular"
-	"github.com/openclaw/clawd/internal/trace"
+	"github.com/openclaw/clawd/internal/cli/tabular"
+	"github.com/openclaw/clawd/internal/cli/trace"
+	"github.com/openclaw/clawd/internal/format/literal"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -7,9 +7,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/tabular"
-	"github.com/openclaw/clawd/internal/variant"
+	"github.com/openclaw/clawd/internal/cli/tabular"
 	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/test/variant"
 )
 
 // assignmentsOf applies a file to agents that have pro with 7 tokens from day 3.

@@ -18,8 +18,8 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/literal"
-	"github.com/openclaw/clawd/internal/tabular"
+	"github.com/openclaw/clawd/internal/cli/tabular"
+	"github.com/openclaw/clawd/internal/format/literal"
 )
 
 // filedKey is a key of a file. It is a counter, a set, or else a register.

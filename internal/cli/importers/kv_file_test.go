@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/openclaw/clawd/internal/tabular"
+	"github.com/openclaw/clawd/internal/cli/tabular"
 )
 
 // readKeyFile describes each entry of a file.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/progress"
-	"github.com/openclaw/clawd/internal/tabular"
+	"github.com/openclaw/clawd/internal/cli/progress"
+	"github.com/openclaw/clawd/internal/cli/tabular"
 )
 
 // KeyImport sends the keys of a file in batches. Its first fields are the report.

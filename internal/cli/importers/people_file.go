@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/tabular"
-	"github.com/openclaw/clawd/internal/trace"
+	"github.com/openclaw/clawd/internal/cli/tabular"
+	"github.com/openclaw/clawd/internal/cli/trace"
 )
 
 // PeopleColumns are the meanings that the columns of a file of people can have.

@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/tabular"
-	"github.com/openclaw/clawd/internal/variant"
+	"github.com/openclaw/clawd/internal/cli/tabular"
+	"github.com/openclaw/clawd/test/variant"
 )
 
 func peopleOf(text string) (*People, error) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/openclaw/clawd/internal/tabular"
+	"github.com/openclaw/clawd/internal/cli/tabular"
 )
 
 // The keys of the headers and the cells with which directories mark the accounts of former people.

@@ -13,8 +13,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/tabular"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/cli/tabular"
+	"github.com/openclaw/clawd/internal/format/textfile"
 	"github.com/openclaw/clawd/rating"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/openclaw/clawd/internal/tabular"
+	"github.com/openclaw/clawd/internal/cli/tabular"
 	"github.com/openclaw/clawd/rating"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/cli/hint"
-	"github.com/openclaw/clawd/internal/tabular"
-	"github.com/openclaw/clawd/internal/textfile"
-	"github.com/openclaw/clawd/internal/trace"
+	"github.com/openclaw/clawd/internal/cli/tabular"
+	"github.com/openclaw/clawd/internal/cli/trace"
+	"github.com/openclaw/clawd/internal/format/textfile"
 	"github.com/openclaw/clawd/rating"
 )
 

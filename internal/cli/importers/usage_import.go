@@ -15,10 +15,10 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/catalog"
-	"github.com/openclaw/clawd/internal/progress"
-	"github.com/openclaw/clawd/internal/tabular"
-	"github.com/openclaw/clawd/internal/task"
-	"github.com/openclaw/clawd/internal/trace"
+	"github.com/openclaw/clawd/internal/cli/progress"
+	"github.com/openclaw/clawd/internal/cli/tabular"
+	"github.com/openclaw/clawd/internal/cli/trace"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/rating"
 )
 

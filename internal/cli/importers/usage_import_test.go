@@ -16,8 +16,8 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/progress"
-	"github.com/openclaw/clawd/internal/tabular"
+	"github.com/openclaw/clawd/internal/cli/progress"
+	"github.com/openclaw/clawd/internal/cli/tabular"
 	"github.com/openclaw/clawd/test/process"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/openclaw/clawd/internal/progress"
-	"github.com/openclaw/clawd/internal/variant"
+	"github.com/openclaw/clawd/internal/cli/progress"
+	"github.com/openclaw/clawd/test/variant"
 )
 
 // savedTable returns a table as CSV or JSON Lines, with its columns in any order.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/cli/launch/adapter"
 	"github.com/openclaw/clawd/internal/cli/launch/shim"
-	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/internal/format/shell"
 )
 
 // writeShims puts clawd in front of the installed agents, for the processes of the run. An agent with

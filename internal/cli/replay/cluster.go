@@ -3,8 +3,8 @@ package replay
 import (
 	"math"
 
+	"github.com/openclaw/clawd/internal/cli/refillsim"
 	"github.com/openclaw/clawd/internal/core/refill"
-	"github.com/openclaw/clawd/internal/refillsim"
 	"github.com/openclaw/clawd/mlrefill"
 	"github.com/openclaw/clawd/ratelimit"
 )

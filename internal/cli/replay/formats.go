@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/openclaw/clawd/internal/trace"
+	"github.com/openclaw/clawd/internal/cli/trace"
 )
 
 // ErrFormat reports a file that is not a recording, or has another format than specified.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/openclaw/clawd/internal/trace"
+	"github.com/openclaw/clawd/internal/cli/trace"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/listener"
-	"github.com/openclaw/clawd/internal/network"
+	"github.com/openclaw/clawd/internal/net/listener"
+	"github.com/openclaw/clawd/internal/net/network"
 	"github.com/openclaw/clawd/sidecar"
 )
 

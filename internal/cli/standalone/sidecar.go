@@ -18,10 +18,10 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/connlimit"
-	"github.com/openclaw/clawd/internal/listener"
-	"github.com/openclaw/clawd/internal/network"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/net/connlimit"
+	"github.com/openclaw/clawd/internal/net/listener"
+	"github.com/openclaw/clawd/internal/net/network"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/sidecar"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/openclaw/clawd/internal/fallback"
+	"github.com/openclaw/clawd/internal/caller/fallback"
 )
 
 // stopLife is how long the answer of a node about a stop applies to the open calls of an agent.

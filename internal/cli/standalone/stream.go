@@ -13,8 +13,8 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/holdstream"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/net/holdstream"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/sidecar"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 )
 
 // contactNodes reads the identity and health of every node.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/openclaw/clawd/internal/atomicfile"
+	"github.com/openclaw/clawd/internal/cluster/datadir"
 	"github.com/openclaw/clawd/internal/cluster/health"
-	"github.com/openclaw/clawd/internal/datadir"
+	"github.com/openclaw/clawd/internal/platform/atomicfile"
 )
 
 const (

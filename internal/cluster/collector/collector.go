@@ -11,7 +11,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/feature/replica"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // A pass over all cells looks for rows that have been idle for a day, so it begins slowly. If it has not ended after slowPass,

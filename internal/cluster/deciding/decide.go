@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/core/decider"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // handOverPatience is how long a question waits for greetings and positions.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/core/decider"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // answerTimeout is the time after which a deciding node counts as silent.

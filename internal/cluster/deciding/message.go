@@ -8,7 +8,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/core/decider"
-	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 )
 
 // Path is the route of the peer listener that takes a Question.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/openclaw/clawd/internal/errkind"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/errkind"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
-	"github.com/openclaw/clawd/internal/awsconfig"
+	"github.com/openclaw/clawd/internal/platform/awsconfig"
 )
 
 // awsEvery is how often EC2 is asked when peers are known. It costs one call a

@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/openclaw/clawd/internal/variant"
+	"github.com/openclaw/clawd/test/variant"
 )
 
 // However the file was saved, it contains the same addresses.

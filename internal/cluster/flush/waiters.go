@@ -7,7 +7,7 @@ import (
 	"math"
 	"sync"
 
-	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 )
 
 // Waiters lets callers wait until a flush generation is on disk. All callers of a generation share

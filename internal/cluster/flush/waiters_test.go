@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 )
 
 func TestWaitersAreWokenByTheirGeneration(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/serf/serf"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // AddressBook finds the members that the store names and gossip has lost. Serf's snapshot omits

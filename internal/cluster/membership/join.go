@@ -6,8 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/openclaw/clawd/internal/errkind"
-	"github.com/openclaw/clawd/internal/report"
+	"github.com/openclaw/clawd/internal/platform/errkind"
+	"github.com/openclaw/clawd/internal/platform/report"
 )
 
 // joinsAtOnce bounds the connections of one Join.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/serf/serf"
 
-	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 )
 
 // keyAttempts is the number of requests after which a member that does not respond counts as unreachable. Each response is a

@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/serf/serf"
 
-	"github.com/openclaw/clawd/internal/network"
-	"github.com/openclaw/clawd/internal/report"
+	"github.com/openclaw/clawd/internal/net/network"
+	"github.com/openclaw/clawd/internal/platform/report"
 )
 
 var errNoMember = errors.New("this process only reads the list of members")

@@ -23,8 +23,8 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/health"
-	"github.com/openclaw/clawd/internal/report"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/report"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // Presence is whether a member is alive, as gossip knows it.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/cluster/discovery"
-	"github.com/openclaw/clawd/internal/network"
-	"github.com/openclaw/clawd/internal/report"
+	"github.com/openclaw/clawd/internal/net/network"
+	"github.com/openclaw/clawd/internal/platform/report"
 )
 
 // Search finds nodes to join: until there is a first one, again when the last one is lost,

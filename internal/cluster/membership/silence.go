@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/openclaw/clawd/internal/network"
+	"github.com/openclaw/clawd/internal/net/network"
 )
 
 // answerPatience is how long an address may take to accept or refuse a connection, and to react to a byte.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/network"
+	"github.com/openclaw/clawd/internal/net/network"
 )
 
 // The supported versions of the synchronisation protocol. A member is accepted if the ranges

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/openclaw/clawd/internal/cluster/health"
-	"github.com/openclaw/clawd/internal/network"
+	"github.com/openclaw/clawd/internal/net/network"
 )
 
 func fullTags() Tags {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/listener"
-	"github.com/openclaw/clawd/internal/pki"
+	"github.com/openclaw/clawd/internal/net/listener"
+	"github.com/openclaw/clawd/internal/net/pki"
 )
 
 // NodeOf returns the node that the certificate of a TLS configuration names.

@@ -20,10 +20,10 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/membership"
-	"github.com/openclaw/clawd/internal/listener"
-	"github.com/openclaw/clawd/internal/network"
-	"github.com/openclaw/clawd/internal/pki"
-	"github.com/openclaw/clawd/internal/readloop"
+	"github.com/openclaw/clawd/internal/net/listener"
+	"github.com/openclaw/clawd/internal/net/network"
+	"github.com/openclaw/clawd/internal/net/pki"
+	"github.com/openclaw/clawd/internal/net/readloop"
 )
 
 // Timeouts of requests to near peers; see Distances. A pull replaces a lost push. The others

@@ -13,7 +13,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
-	"github.com/openclaw/clawd/internal/report"
+	"github.com/openclaw/clawd/internal/platform/report"
 )
 
 // donorPatience is how long a starting node that has missed deletions waits for a peer that is ready to send its snapshot.

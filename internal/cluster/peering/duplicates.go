@@ -12,8 +12,8 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
-	"github.com/openclaw/clawd/internal/report"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/report"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // A node ID and a name belong to one process at a time. Before a starting process writes or sends anything, it searches

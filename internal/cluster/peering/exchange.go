@@ -21,8 +21,8 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
 	"github.com/openclaw/clawd/internal/feature/replica"
-	"github.com/openclaw/clawd/internal/report"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/report"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // gapRest is the minimum time between two pulls because of gaps, so that one pull repairs a

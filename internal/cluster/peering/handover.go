@@ -11,7 +11,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/antientropy"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/storage"
 )
 

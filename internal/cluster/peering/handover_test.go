@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/cluster/membership"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // A leaving node waits for all live members. It waits for a failed member only if no live member has the data.

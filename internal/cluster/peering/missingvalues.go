@@ -8,7 +8,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/antientropy"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // fetchValue asks the ready peers for a large value whose head alone is in the store. The question

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // outbox is the bounded queue of pushes to one peer, and the goroutine that

@@ -8,7 +8,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/commit"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // Rejoin makes a node that had stopped in order count again for writes that wait for replicas. The others have confirmed such writes

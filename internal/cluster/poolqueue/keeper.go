@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/cluster/waiting"
 	"github.com/openclaw/clawd/internal/core/decider"
-	"github.com/openclaw/clawd/internal/task"
-	"github.com/openclaw/clawd/internal/waiting"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // tickInterval is how often a queue with calls looks for refilled quota and for lost callers.

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/cluster/datadir"
 	"github.com/openclaw/clawd/internal/cluster/membership"
-	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/feature/repair"
-	"github.com/openclaw/clawd/internal/report"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/report"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/storage"
 )
 

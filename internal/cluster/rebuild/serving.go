@@ -7,10 +7,10 @@ import (
 	"maps"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/cluster/datadir"
 	"github.com/openclaw/clawd/internal/cluster/health"
-	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/feature/repair"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // ErrDue ends a serving node that must load a snapshot.

@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/datadir"
+	"github.com/openclaw/clawd/internal/cluster/datadir"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/storage"
 )

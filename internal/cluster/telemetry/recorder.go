@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/openclaw/clawd/internal/denial"
+	"github.com/openclaw/clawd/internal/cluster/denial"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/jsonlex"
+	"github.com/openclaw/clawd/internal/format/jsonlex"
 )
 
 // The JSON form of the messages is equivalent to the binary one, for use with curl. IDs and clocks are 16 hex digits. A name

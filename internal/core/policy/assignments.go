@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/format/glob"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

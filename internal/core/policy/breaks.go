@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/openclaw/clawd/internal/glob"
-	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/internal/format/glob"
+	"github.com/openclaw/clawd/internal/format/shell"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/format/glob"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/core/hold"
-	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/feature/billing"
 	"github.com/openclaw/clawd/internal/feature/claim"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/rating"
 	. "github.com/openclaw/clawd/test/replicatest"
 )

@@ -10,8 +10,8 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 	. "github.com/openclaw/clawd/test/replicatest"
 )
 

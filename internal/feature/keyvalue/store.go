@@ -14,7 +14,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/quota"
 	"github.com/openclaw/clawd/internal/core/register"
 	"github.com/openclaw/clawd/internal/core/replication"
-	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 )
 
 // ErrType reports that a key holds a value of another type.

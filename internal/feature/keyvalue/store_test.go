@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/core/bucket"
-	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 	. "github.com/openclaw/clawd/test/replicatest"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/openclaw/clawd/internal/jsonlex"
+	"github.com/openclaw/clawd/internal/format/jsonlex"
 	"github.com/openclaw/clawd/rating"
 )
 

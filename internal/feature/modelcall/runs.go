@@ -3,7 +3,7 @@ package modelcall
 import (
 	"slices"
 
-	"github.com/openclaw/clawd/internal/jsonlex"
+	"github.com/openclaw/clawd/internal/format/jsonlex"
 	"github.com/openclaw/clawd/rating"
 )
 

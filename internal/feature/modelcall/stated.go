@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/openclaw/clawd/internal/catalog"
-	"github.com/openclaw/clawd/internal/jsonlex"
+	"github.com/openclaw/clawd/internal/format/jsonlex"
 	"github.com/openclaw/clawd/rating"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/core/register"
-	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/hold"
-	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/feature/billing"
 	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 	. "github.com/openclaw/clawd/test/replicatest"

@@ -15,8 +15,8 @@ import (
 	"github.com/openclaw/clawd/internal/core/quota"
 	"github.com/openclaw/clawd/internal/core/register"
 	"github.com/openclaw/clawd/internal/core/replication"
-	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/feature/billing"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )

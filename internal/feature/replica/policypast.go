@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/internal/core/policy"
-	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/format/glob"
 )
 
 // pastOf returns the names and the places that a draft ends, as far as a statement can depend on them. The first team of an agent without

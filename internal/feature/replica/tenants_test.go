@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/ratelimit"
 	. "github.com/openclaw/clawd/test/replicatest"
 )

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/format/glob"
 )
 
 // cursors are the positions of unfinished scans. A cursor of Redis is a number, a position in the store is a name.

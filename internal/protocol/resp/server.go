@@ -15,7 +15,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/readloop"
+	"github.com/openclaw/clawd/internal/net/readloop"
 	"github.com/openclaw/clawd/ratelimit"
 )
 

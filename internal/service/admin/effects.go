@@ -10,7 +10,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/feature/replica"
-	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/format/glob"
 	"github.com/openclaw/clawd/internal/service/statements"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"

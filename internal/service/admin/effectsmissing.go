@@ -10,8 +10,8 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/internal/core/policy"
-	"github.com/openclaw/clawd/internal/glob"
-	"github.com/openclaw/clawd/internal/modelname"
+	"github.com/openclaw/clawd/internal/format/glob"
+	"github.com/openclaw/clawd/internal/llm/modelname"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )

@@ -10,8 +10,8 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/feature/billing"
+	"github.com/openclaw/clawd/internal/format/shell"
 	"github.com/openclaw/clawd/internal/service/statements"
-	"github.com/openclaw/clawd/internal/shell"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )

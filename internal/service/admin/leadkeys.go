@@ -8,7 +8,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/core/policy"
-	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/internal/format/shell"
 )
 
 // A lead may have kept the keys that the lead has made for others. A change that separates the two

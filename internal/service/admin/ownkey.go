@@ -8,7 +8,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/format/glob"
 )
 
 // A thief can replace a leaked key as well as its holder. A replacement therefore gains nothing: no

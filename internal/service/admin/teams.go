@@ -11,9 +11,9 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/core/policy"
-	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/format/glob"
+	"github.com/openclaw/clawd/internal/format/shell"
 	"github.com/openclaw/clawd/internal/service/translate"
-	"github.com/openclaw/clawd/internal/shell"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )

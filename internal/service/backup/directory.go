@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/internal/datadir"
+	"github.com/openclaw/clawd/internal/cluster/datadir"
 )
 
 // CheckDirectory refuses a backup in the data directory: the node would take it for

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 const (

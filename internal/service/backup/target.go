@@ -15,9 +15,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/openclaw/clawd/internal/s3"
+	"github.com/openclaw/clawd/internal/platform/s3"
 
-	"github.com/openclaw/clawd/internal/atomicfile"
+	"github.com/openclaw/clawd/internal/platform/atomicfile"
 	"github.com/openclaw/clawd/storage"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
-	"github.com/openclaw/clawd/internal/report"
+	"github.com/openclaw/clawd/internal/platform/report"
 	"github.com/openclaw/clawd/internal/service/auditlog"
 	"github.com/openclaw/clawd/storage"
 )

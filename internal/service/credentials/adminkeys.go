@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/format/textfile"
 )
 
 // maxFileKeys allows for a few keys while one replaces another.

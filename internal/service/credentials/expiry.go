@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/openclaw/clawd/internal/cluster/health"
-	"github.com/openclaw/clawd/internal/listener"
+	"github.com/openclaw/clawd/internal/net/listener"
 )
 
 // certNotice is how long before its end a certificate is warned of.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/openclaw/clawd/internal/listener"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/net/listener"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // certInterval is the time between two reloads.

@@ -25,9 +25,9 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/feature/replica"
-	"github.com/openclaw/clawd/internal/report"
+	"github.com/openclaw/clawd/internal/platform/report"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/internal/service"
-	"github.com/openclaw/clawd/internal/task"
 )
 
 // Options are what a home uses of its node from the start.

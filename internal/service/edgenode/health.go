@@ -10,7 +10,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/edge"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
-	"github.com/openclaw/clawd/internal/report"
+	"github.com/openclaw/clawd/internal/platform/report"
 )
 
 // assess updates the health of the node and informs the guard.

@@ -20,11 +20,11 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/edge"
 	"github.com/openclaw/clawd/internal/cluster/edge/tunnel"
 	"github.com/openclaw/clawd/internal/cluster/membership"
-	"github.com/openclaw/clawd/internal/gcpacer"
-	"github.com/openclaw/clawd/internal/network"
-	"github.com/openclaw/clawd/internal/pki"
+	"github.com/openclaw/clawd/internal/net/network"
+	"github.com/openclaw/clawd/internal/net/pki"
+	"github.com/openclaw/clawd/internal/platform/gcpacer"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/internal/service/owner"
-	"github.com/openclaw/clawd/internal/task"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/discovery"
 	"github.com/openclaw/clawd/internal/cluster/edge"
 	"github.com/openclaw/clawd/internal/cluster/membership"
-	"github.com/openclaw/clawd/internal/report"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/report"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // Search looks for full nodes while no home works. A working home names the others itself.

@@ -11,8 +11,8 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/deciding"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/decider"
-	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 )
 
 // decidedStore is the store as a deciding node uses it.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/openclaw/clawd/internal/network"
+	"github.com/openclaw/clawd/internal/net/network"
 )
 
 // userNetwork exchanges gossip only with processes of the user that runs the node,

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/openclaw/clawd/internal/cluster/datadir"
 	"github.com/openclaw/clawd/internal/cluster/health"
-	"github.com/openclaw/clawd/internal/datadir"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/internal/service/backup"
-	"github.com/openclaw/clawd/internal/task"
 )
 
 // First fills the empty store of a node that begins a cluster from a backup.

@@ -6,8 +6,8 @@ import (
 	"os"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/cluster/datadir"
 	"github.com/openclaw/clawd/internal/core/replication"
-	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/storage"
 )
 

@@ -18,15 +18,15 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/cluster/datadir"
 	"github.com/openclaw/clawd/internal/cluster/flush"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/commit"
-	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/internal/service/auditlog"
 	"github.com/openclaw/clawd/internal/service/backup"
-	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/storage"
 )
 

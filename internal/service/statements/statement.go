@@ -13,8 +13,8 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/feature/billing"
-	"github.com/openclaw/clawd/internal/memlimit"
-	"github.com/openclaw/clawd/internal/modelname"
+	"github.com/openclaw/clawd/internal/llm/modelname"
+	"github.com/openclaw/clawd/internal/platform/memlimit"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/rating"
 )

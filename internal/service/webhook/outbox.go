@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/format/textfile"
 )
 
 // outbox is the directory with the undelivered events. The name of a file is the ID, and its content the request body.

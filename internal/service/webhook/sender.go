@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // Event is the body of a request.

@@ -100,7 +100,7 @@ class Check:
                 capped += 1
             else:
                 outcome = "ESCAPES"
-                self.faults.append(f"{host} passes a budget of zero: add it to internal/providers/table.go")
+                self.faults.append(f"{host} passes a budget of zero: add it to internal/llm/providers/table.go")
             print(f"{sdk.provider:10} {outcome:9} host {host}")
         return capped
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 )
 
 // client sends each request after the response to the one before it, to any node.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // failoverTime is the time after a fault from which no call to a healthy node may fail.

@@ -20,9 +20,9 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/decider"
 	"github.com/openclaw/clawd/internal/core/replication"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/internal/service"
 	"github.com/openclaw/clawd/internal/service/kvstore"
-	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/test/sim/link"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/cli/launch/environ"
 	"github.com/openclaw/clawd/internal/cli/launch/wiring"
-	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/internal/format/shell"
 )
 
 // claudeCode is the adapter of Claude Code. The block env of its settings replaces its environment, so the run reads that block,

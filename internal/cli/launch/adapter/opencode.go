@@ -10,7 +10,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/cli/launch/environ"
 	"github.com/openclaw/clawd/internal/cli/launch/wiring"
-	"github.com/openclaw/clawd/internal/providers"
+	"github.com/openclaw/clawd/internal/llm/providers"
 )
 
 // opencode is the adapter of opencode. Its gateways are in its files. Each start has its own server, unless it attaches to another

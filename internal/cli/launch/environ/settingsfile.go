@@ -9,7 +9,7 @@ import (
 
 	"github.com/titanous/json5"
 
-	"github.com/openclaw/clawd/internal/atomicfile"
+	"github.com/openclaw/clawd/internal/platform/atomicfile"
 )
 
 // maxSettingsBytes is the size of the largest file of a program that a run reads.

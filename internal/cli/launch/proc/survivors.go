@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // A survivor is a process that outlives the program of its run, such as a tmux server. It needs the proxy for as long as its

@@ -22,7 +22,7 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/runreport"
 	"github.com/openclaw/clawd/internal/cli/launch/sysnet"
 	"github.com/openclaw/clawd/internal/cli/launch/wiring"
-	"github.com/openclaw/clawd/internal/listener"
+	"github.com/openclaw/clawd/internal/net/listener"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
 // acceptRedirected intercepts the connections that the script redirects, until the listener is closed.

@@ -11,7 +11,7 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/proc"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/internal/cli/launch/wiring"
-	"github.com/openclaw/clawd/internal/providers"
+	"github.com/openclaw/clawd/internal/llm/providers"
 	"github.com/openclaw/clawd/rating"
 )
 

@@ -15,8 +15,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/openclaw/clawd/internal/atomicfile"
-	"github.com/openclaw/clawd/internal/shell"
+	"github.com/openclaw/clawd/internal/format/shell"
+	"github.com/openclaw/clawd/internal/platform/atomicfile"
 )
 
 const dirPrefix = "clawd-shim-"

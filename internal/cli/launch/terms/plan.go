@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/openclaw/clawd/internal/atomicfile"
+	"github.com/openclaw/clawd/internal/platform/atomicfile"
 )
 
 const (

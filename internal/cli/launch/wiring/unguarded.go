@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/internal/cli/launch/environ"
-	"github.com/openclaw/clawd/internal/providers"
+	"github.com/openclaw/clawd/internal/llm/providers"
 )
 
 // Unguarded are the real credentials with which a client that ignores the proxy reaches a provider.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/internal/cli/launch/environ"
-	"github.com/openclaw/clawd/internal/providers"
+	"github.com/openclaw/clawd/internal/llm/providers"
 	"github.com/openclaw/clawd/sidecar"
 )
 

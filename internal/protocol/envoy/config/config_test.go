@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/openclaw/clawd/internal/document"
-	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/format/document"
+	"github.com/openclaw/clawd/internal/format/glob"
 	"github.com/openclaw/clawd/internal/protocol/envoy/descriptor"
 	"github.com/openclaw/clawd/ratelimit"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/format/glob"
 )
 
 // path is a rule with those above it, the highest first.
