@@ -63,5 +63,10 @@ terraform-test: build ## Validate and test all modules; apply, upgrade and destr
 	@CHECKOV_VERSION=$(CHECKOV_VERSION) tools/terraform-test.sh
 	@nfpm=$(NFPM); terraform/test/apply/run.sh "$$nfpm"
 
-upgrade-test: ## A rolling upgrade from the previous version under load, and back. long: ten minutes of load
-	@tools/upgrade-test.sh $(or $(short),-v)
+UPGRADE_TEST = $(GOTEST) -tags upgrade -count=1 ./test/upgrade
+upgrade-test: ## A rolling upgrade from the last release under load, and back. long: builds all releases, and runs their clients; UPGRADEARGS="-load 10m"
+	@tools/need.sh curl=curl python3=python3 node=nodejs npm=npm
+	@$(UPGRADE_TEST) $(short) -parallel 4 -skip TheDataOfEachRelease $(UPGRADEARGS)
+
+upgrade-data: ## Let the release RELEASE_VERSION=0.9.0 write its data set, which make unit opens from then on
+	@$(UPGRADE_TEST) -run TestRecord -record $(or $(RELEASE_VERSION),$(error name the release, as in RELEASE_VERSION=0.9.0))

@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-commit=$(grep -v '^#' test/upgrade/previous)
+commit=$(awk 'END { print $2 }' test/upgrade/releases)
 dir=$PWD/.tools/source-${commit:0:12}
 if [ ! -d "$dir" ]; then
 	mkdir -p .tools

@@ -1,7 +1,8 @@
-// Package filetree writes the files that a test needs.
+// Package filetree writes the files that a test needs, and reads those that it checks.
 package filetree
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,4 +21,23 @@ func Write(t *testing.T, dir string, all map[string]string) {
 			t.Fatal(err)
 		}
 	}
+}
+
+// Read returns the contents of all files below a directory, by their paths.
+func Read(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	all := make(map[string]string)
+	files := os.DirFS(dir)
+	err := fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		content, err := fs.ReadFile(files, name)
+		all[name] = string(content)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
 }

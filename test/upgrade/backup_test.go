@@ -12,7 +12,7 @@ import (
 )
 
 func TestTheLastReleaseRestoresABackupWithTheAuditLog(t *testing.T) {
-	before, now := binaries(t, lastRelease)
+	before, now := binaries(t, lastRelease(t))
 	f, ctx := cluster.New(now, t.TempDir()), within(t)
 	t.Cleanup(func() { end(t, f) })
 	n, err := f.Add("a")

@@ -11,14 +11,11 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-func TestDataOfTheSecondReleaseOpensCompletely(t *testing.T) {
-	forReleases(t, holdsAndBillsOpen, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, lastRelease)
-}
-
-// A release writes each format that the second one added: holds, rights to a strict limit, detail rows, a stop, a correction and a
+// The last release writes holds, rights to a strict limit, detail rows, a stop, a correction and a
 // closing period. Both versions then read them alike, in one cluster.
-func holdsAndBillsOpen(t *testing.T, release string) {
-	before, now := binaries(t, release)
+func TestBothReleasesReadHoldsAndBillsAlike(t *testing.T) {
+	t.Parallel()
+	before, now := binaries(t, lastRelease(t))
 	f, ctx := cluster.New(now, t.TempDir()), within(t)
 	t.Cleanup(func() { end(t, f) })
 	for _, name := range []string{"a", "b"} {
@@ -31,7 +28,7 @@ func holdsAndBillsOpen(t *testing.T, release string) {
 	c := upgraded.Client
 
 	must(t, c.Usage.SetClosing(ctx, 7))
-	event := billUsage(t, upgraded)[0]
+	event := billUsage(t, upgraded, 276)[0]
 	event.EventID, event.Session = "in a session", "chat"
 	_, err := c.Usage.Record(ctx, event)
 	must(t, err)

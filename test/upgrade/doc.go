@@ -1,8 +1,12 @@
-// Package upgrade tests that this version of clawd is compatible with the releases: on the wire, and on the same
-// data, in both directions. Real processes of both binaries form one cluster, which is upgraded node by node under load,
-// as docs/operate/operations.md describes. No acknowledged write may be lost, and no call may fail if it is retried at
-// another node.
+// Package upgrade tests that this version of clawd is compatible with the releases, which the file
+// "releases" lists. The package contains only tests.
 //
-// `make upgrade-test` builds each release (tools/previous.sh), and passes their binaries to the tests.
-// The package contains only tests.
+//   - The data of every release must open. Each release has written a small data set into testdata,
+//     so these tests need no old binary, and `make unit` runs them.
+//   - The last release must work in one cluster with this version. `make upgrade-test` builds it, and
+//     upgrades real processes one by one under load, as docs/operate/operations.md describes. No
+//     acknowledged write may be lost, and no call may fail if it is repeated at another node.
+//   - The clients of every release must work with this version, and the nodes of older releases must
+//     be refused. `make upgrade-test FORM=long` builds all releases for that. It also lets each of
+//     them write more data than we want to commit.
 package upgrade

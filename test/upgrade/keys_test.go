@@ -4,9 +4,7 @@ package upgrade
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"reflect"
 	"testing"
 
@@ -15,9 +13,8 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// The last release reads neither packed answers nor compressed pushes.
 func TestARepeatedReservationCountsOnceThroughAnUpgradeAndARollback(t *testing.T) {
-	before, now := binaries(t, lastRelease)
+	before, now := binaries(t, lastRelease(t))
 	f, ctx := cluster.New(now, t.TempDir()), within(t)
 	t.Cleanup(func() { end(t, f) })
 	a, err := f.Add("a")
@@ -62,13 +59,7 @@ func TestARepeatedReservationCountsOnceThroughAnUpgradeAndARollback(t *testing.T
 
 	restart(b, before)
 	repeat(b.Client, "stated")
-	_, err = reserve(b.Client, "clawd-retry:packed")
-	if refusal, ok := errors.AsType[*client.Error](err); !ok || refusal.Status != http.StatusInternalServerError {
-		t.Errorf("the last release answers a packed claim with %v, want status 500", err)
-	}
-	both, err := client.New(b.HTTP+","+a.HTTP, client.Options{})
-	must(t, err)
-	repeat(both, "clawd-retry:packed")
+	repeat(b.Client, "clawd-retry:packed")
 
 	must(t, cluster.Until(ctx, func(ctx context.Context) error {
 		total, err := cluster.Totals(ctx, "bot", a, b)

@@ -35,7 +35,7 @@ func ask(ctx context.Context, n *cluster.Node, request, body string) error {
 
 func TestMembersStopAndReturnBesideTheLastRelease(t *testing.T) {
 	const slots = 12
-	before, now := binaries(t, lastRelease)
+	before, now := binaries(t, lastRelease(t))
 	f := cluster.New(now, t.TempDir())
 	t.Cleanup(func() { end(t, f) })
 	for _, name := range []string{"old", "b", "c", "d"} {
@@ -94,32 +94,4 @@ func TestMembersStopAndReturnBesideTheLastRelease(t *testing.T) {
 	c.SetBinary(before)
 	must(t, c.Start(within(t)))
 	serve(nodes...)
-}
-
-func TestTheStoreThatTheEighthReleaseLockedAwayIsRestored(t *testing.T) {
-	before, now := binaries(t, lastRelease)
-	f := cluster.New(before, t.TempDir())
-	t.Cleanup(func() { end(t, f) })
-	n, err := f.Add("last")
-	must(t, err)
-	must(t, f.StartAll(within(t)))
-	must(t, ask(t.Context(), n, "PUT /v1/policies/bots", `{"match":"bot","capacity":9,"window":{"unit":"month"},"mode":"strict"}`))
-	must(t, putKey(t, n, "kept", "1"))
-	must(t, n.Client.Cluster.Leave(t.Context()))
-	_, err = n.Ended(within(t))
-	must(t, err)
-
-	n.SetBinary(now)
-	must(t, n.Launch())
-	_, err = n.Ended(within(t))
-	must(t, err)
-	_, remedy, _ := strings.Cut(n.Log(), "keep its data with 'clawd ")
-	remedy, _, found := strings.Cut(remedy, "'")
-	if !found {
-		t.Fatalf("the start names no remedy:\n%s", n.Log())
-	}
-	runIn(t, t.TempDir(), nil, now, strings.Fields(remedy)...)
-	must(t, n.Start(within(t)))
-	must(t, hasKeys(t.Context(), n, map[string]string{"kept": "1"}))
-	must(t, ask(t.Context(), n, "POST /v1/agents/bot/consume", `{"tokens":9}`))
 }

@@ -16,7 +16,7 @@ import (
 // Each release counts before and after 10 MB of values. With that amount, the releases roll back after a stop. With
 // the agents besides, they call their own directory corrupt.
 func TestWhatEachReleaseLeavesOpensWhole(t *testing.T) {
-	forReleases(t, func(t *testing.T, release string) {
+	forReleasesSince(t, 1, func(t *testing.T, release release) {
 		t.Run("stop", func(t *testing.T) { leftDataOpens(t, release, 0, (*cluster.Node).Stop) })
 		t.Run("stop with many agents", func(t *testing.T) { leftDataOpens(t, release, 92, (*cluster.Node).Stop) })
 		t.Run("kill", func(t *testing.T) { leftDataOpens(t, release, 5, (*cluster.Node).Kill) })
@@ -30,10 +30,10 @@ func TestWhatEachReleaseLeavesOpensWhole(t *testing.T) {
 				return n.Kill()
 			})
 		})
-	}, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, lastRelease)
+	})
 }
 
-func leftDataOpens(t *testing.T, release string, batches int, leave func(*cluster.Node) error) {
+func leftDataOpens(t *testing.T, release release, batches int, leave func(*cluster.Node) error) {
 	before, now := binaries(t, release)
 	f, ctx := cluster.New(now, t.TempDir()), within(t)
 	t.Cleanup(func() { end(t, f) })

@@ -14,13 +14,9 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-func TestTheStoreBesideEarlierReleases(t *testing.T) {
-	forReleases(t, storeBeside, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, lastRelease)
-}
-
-// An old node keeps the sets and expiries that it does not understand: after its upgrade, it has them without any peer.
-func storeBeside(t *testing.T, release string) {
-	before, now := binaries(t, release)
+func TestBothReleasesShareOneStore(t *testing.T) {
+	t.Parallel()
+	before, now := binaries(t, lastRelease(t))
 	f, ctx := cluster.New(now, t.TempDir()), within(t)
 	t.Cleanup(func() { end(t, f) })
 	for _, name := range []string{"a", "b"} {
@@ -63,11 +59,7 @@ func storeBeside(t *testing.T, release string) {
 	resp, err := http.DefaultClient.Do(claim)
 	must(t, err)
 	must(t, resp.Body.Close())
-	wantDecided := "local"
-	if release == sixthRelease || release == seventhRelease || release == lastRelease { // their nodes decide together
-		wantDecided = "cluster"
-	}
-	if decided := resp.Header.Get("Clawd-Decided"); resp.StatusCode/100 != 2 || decided != wantDecided {
+	if decided := resp.Header.Get("Clawd-Decided"); resp.StatusCode/100 != 2 || decided != "cluster" {
 		t.Errorf("a conditional write beside an old node has status %d, and was decided %q", resp.StatusCode, decided)
 	}
 	must(t, kv.Expire(ctx, "session", 24*time.Hour))
@@ -91,8 +83,6 @@ func storeBeside(t *testing.T, release string) {
 		t.Error("a deleted key has returned")
 	}
 }
-
-func failure[T any](_ T, err error) error { return err }
 
 // hasKeys compares keys with their content and the hours until they expire.
 func hasKeys(ctx context.Context, n *cluster.Node, want map[string]string) error {

@@ -4,9 +4,7 @@ package upgrade
 
 import (
 	"context"
-	"fmt"
 	"maps"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,10 +15,10 @@ import (
 // A release bills the usage of agents whose policies have parents. This version has the same statements, gives that usage to the teams
 // that the agents have at the upgrade, and keeps it there.
 func TestUsageOfEachReleaseStaysWithItsTeams(t *testing.T) {
-	forReleases(t, usageStaysWithItsTeams, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, lastRelease)
+	forReleasesSince(t, 1, usageStaysWithItsTeams)
 }
 
-func usageStaysWithItsTeams(t *testing.T, release string) {
+func usageStaysWithItsTeams(t *testing.T, release release) {
 	before, now := binaries(t, release)
 	f, ctx := cluster.New(now, t.TempDir()), within(t)
 	t.Cleanup(func() { end(t, f) })
@@ -34,7 +32,7 @@ func usageStaysWithItsTeams(t *testing.T, release string) {
 	} {
 		must(t, failure(n.Client.Policies.Put(ctx, fromJSON[client.Policy](t, "{"+policy+","+rate+"}"))))
 	}
-	billUsage(t, n)
+	billUsage(t, n, 276)
 	statements, byAgent := sameStatements(t, n, n), amountsBy(ctx, t, n, "agent")
 	red, blue := byAgent["bot-1"]+byAgent["bot-2"], byAgent["bot-0"]
 	if red == 0 || blue == 0 {
@@ -62,52 +60,6 @@ func usageStaysWithItsTeams(t *testing.T, release string) {
 	must(t, failure(teams.RemoveMember(ctx, "red", "bots", client.TeamOptions{})))
 	must(t, failure(teams.Put(ctx, "green", client.TeamSettings{RenamedFrom: "red"}, client.TeamOptions{})))
 	expect("after a move, a removal and a new name", map[string]client.Money{"green": red, "blue": blue})
-}
-
-// The fourth release writes teams with a past: a member has moved, and a team has a new name.
-func TestTeamsOfTheFourthReleaseOpenCompletely(t *testing.T) {
-	forReleases(t, teamsOpen, fourthRelease, fifthRelease, sixthRelease, seventhRelease, lastRelease)
-}
-
-func teamsOpen(t *testing.T, release string) {
-	before, now := binaries(t, release)
-	f, ctx := cluster.New(now, t.TempDir()), within(t)
-	t.Cleanup(func() { end(t, f) })
-	n, err := f.Add("a")
-	must(t, err)
-	n.SetBinary(before)
-	must(t, n.Start(ctx))
-	clawd := func(args ...string) {
-		runIn(t, t.TempDir(), []string{"CLAWD_ADDR=" + n.Client.BaseURL()}, before, args...)
-	}
-	clawd("team", "create", "red", "--budget", "100/month", "--models", "flat*,tier*")
-	clawd("team", "create", "blue", "--budget", "50/month")
-	teams := n.Client.Teams
-	for _, member := range []string{"bot-0", "bot-1", "bot-2"} {
-		must(t, failure(teams.PutMember(ctx, "red", member, client.MemberSettings{}, client.TeamOptions{})))
-	}
-	billUsage(t, n)
-	must(t, failure(teams.PutMember(ctx, "blue", "bot-0", client.MemberSettings{}, client.TeamOptions{})))
-	clawd("team", "rename", "red", "green")
-
-	state := func() string {
-		var text strings.Builder
-		for _, name := range []string{"green", "blue"} {
-			team, err := teams.Get(ctx, name)
-			must(t, err)
-			budgets, err := n.Client.Budgets.List(ctx, client.BudgetOptions{Policy: name})
-			must(t, err)
-			fmt.Fprintln(&text, name, len(team.Members), team.Models, budgets.Budgets[0].Left)
-		}
-		return text.String() + fmt.Sprintln(amountsBy(ctx, t, n, "team")) + sameStatements(t, n, n)
-	}
-	want := state()
-	must(t, n.Stop())
-	n.SetBinary(now)
-	must(t, n.Start(ctx))
-	if got := state(); got != want {
-		t.Errorf("after the upgrade:\n%s\nbefore:\n%s", got, want)
-	}
 }
 
 // amountsBy returns the amounts of the last days by one dimension.

@@ -4,6 +4,7 @@ package upgrade
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,9 +20,6 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// patience bounds waits that take moments on an idle machine.
-const patience = 3 * time.Minute
-
 // phases are a partial upgrade, a rollback, and the complete upgrade. Each lists the versions of the nodes, which change
 // one at a time.
 var phases = []struct {
@@ -29,27 +27,14 @@ var phases = []struct {
 	new  bool
 }{{0, true}, {1, true}, {1, false}, {1, true}, {2, true}}
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	cluster.RemoveBinary()
-	os.Exit(code)
-}
+var load = flag.Duration("load", 12*time.Second, "how long the cluster of the rolling upgrade is under load")
 
-// dwell is how long the cluster is under load between two steps: ten minutes
-// altogether, or moments with -short.
-func dwell() time.Duration {
-	if testing.Short() {
-		return 2 * time.Second
-	}
-	return 10 * time.Minute / time.Duration(len(phases)+1)
-}
+// dwell is how long the cluster is under load between two steps.
+func dwell() time.Duration { return *load / time.Duration(len(phases)+1) }
 
 func TestRollingUpgradeUnderLoadForgetsNothing(t *testing.T) {
-	forReleases(t, upgradeUnderLoad, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, lastRelease)
-}
-
-func upgradeUnderLoad(t *testing.T, release string) {
-	before, now := binaries(t, release)
+	t.Parallel()
+	before, now := binaries(t, lastRelease(t))
 	f := cluster.New(now, t.TempDir())
 	t.Cleanup(func() { end(t, f) })
 	var nodes []*cluster.Node
@@ -158,34 +143,44 @@ func (c *callers) stop() {
 	c.wg.Wait()
 }
 
-// The variables with the binaries of the releases.
-const (
-	firstRelease   = "UPGRADE_FROM_FIRST"
-	secondRelease  = "UPGRADE_FROM_SECOND"
-	thirdRelease   = "UPGRADE_FROM_THIRD"
-	fourthRelease  = "UPGRADE_FROM_FOURTH"
-	fifthRelease   = "UPGRADE_FROM_FIFTH"
-	sixthRelease   = "UPGRADE_FROM_SIXTH"
-	seventhRelease = "UPGRADE_FROM_SEVENTH"
-	lastRelease    = "UPGRADE_FROM_LAST"
-)
+func lastRelease(t *testing.T) release {
+	all := allReleases(t)
+	return all[len(all)-1]
+}
 
-// forReleases runs a test for each of some releases, side by side, since the tests mostly wait.
-func forReleases(t *testing.T, test func(t *testing.T, release string), releases ...string) {
-	for _, release := range releases {
-		t.Run(strings.ToLower(strings.TrimPrefix(release, "UPGRADE_FROM_"))+" release", func(t *testing.T) {
+// forReleasesSince runs a test for the release with a number, and for all later ones. They run side
+// by side, since the tests mostly wait. With -short, only the last release is built and tested.
+func forReleasesSince(t *testing.T, number int, test func(*testing.T, release)) {
+	releases := allReleases(t)[number-1:]
+	if testing.Short() {
+		releases = []release{lastRelease(t)}
+	}
+	for _, r := range releases {
+		t.Run(r.version, func(t *testing.T) {
 			t.Parallel()
-			test(t, release)
+			test(t, r)
 		})
 	}
 }
 
-func binaries(t *testing.T, release string) (before, now string) {
+// building keeps two tests from building one release at the same time.
+var building sync.Mutex
+
+// binaryOf builds a release, unless .tools has its binary.
+func binaryOf(t *testing.T, r release) string {
 	t.Helper()
-	before = os.Getenv(release)
-	if before == "" {
-		t.Fatalf("%s does not name the binary of a release: run make upgrade-test", release)
-	}
+	building.Lock()
+	defer building.Unlock()
+	build := exec.CommandContext(t.Context(), "../../tools/previous.sh", r.version)
+	build.Stderr = t.Output()
+	path, err := build.Output()
+	must(t, err)
+	return strings.TrimSpace(string(path))
+}
+
+func binaries(t *testing.T, r release) (before, now string) {
+	t.Helper()
+	before = binaryOf(t, r)
 	now, err := cluster.Binary()
 	must(t, err)
 	t.Logf("from %s to %s", version(t, before), version(t, now))
@@ -246,19 +241,5 @@ func end(t *testing.T, f *cluster.Cluster) {
 		for _, n := range f.Nodes() {
 			t.Logf("%s said:\n%s", n.Name, n.Log())
 		}
-	}
-}
-
-func within(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

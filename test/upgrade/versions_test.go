@@ -91,7 +91,7 @@ func (r repository) says(name string, wantCode int, want string, args ...string)
 func TestTheVersionBeforeIsTheNewestTagBehindThisCommit(t *testing.T) {
 	r := newRepository(t)
 	first := r.commit("first")
-	r.write("test/upgrade/previous", "# Why.\n"+first+"\n", 0o600)
+	r.write("test/upgrade/releases", "# Why.\n0.1.0 abc\n0.2.0 "+first+"\n", 0o600)
 	r.commit("second")
 	r.says("previous.sh", 0, first[:12], "--name") // without a tag, the commit in the file
 
@@ -115,7 +115,7 @@ func TestTheVersionBeforeIsTheNewestTagBehindThisCommit(t *testing.T) {
 
 func TestACloneWithoutTheVersionBeforeSaysSo(t *testing.T) {
 	r := newRepository(t)
-	r.write("test/upgrade/previous", strings.Repeat("0123456789abcdef", 3)[:40]+"\n", 0o600)
+	r.write("test/upgrade/releases", "0.1.0 "+strings.Repeat("0123456789abcdef", 3)[:40]+"\n", 0o600)
 	r.commit("only")
 	r.says("previous.sh", 3, "", "--name")
 }

@@ -3,17 +3,21 @@
 package upgrade
 
 import (
+	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/openclaw/clawd/client"
 )
 
 func TestACapOfAnEarlierReleaseKeepsItsTermsAndCanBeUndone(t *testing.T) {
-	forReleases(t, capKeepsItsTerms, sixthRelease, seventhRelease, lastRelease)
+	forReleasesSince(t, 6, capKeepsItsTerms)
 }
 
-func capKeepsItsTerms(t *testing.T, release string) {
+func capKeepsItsTerms(t *testing.T, release release) {
 	before, now := binaries(t, release)
 	home := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(home, "claude"), []byte("#!/bin/sh\nexec clawd statusline\n"), 0o700))
@@ -28,4 +32,18 @@ func capKeepsItsTerms(t *testing.T, release string) {
 		}
 	}
 	shell("clawd cap --undo claude; test ! -e .bashrc")
+}
+
+func TestARunContinuesTheSpendingOfEarlierReleases(t *testing.T) {
+	forReleasesSince(t, 3, func(t *testing.T, r release) {
+		before, now := binaries(t, r)
+		home := t.TempDir()
+		callUnderRun(t, before, home)
+		callUnderRun(t, now, home)
+		var list client.BudgetList
+		must(t, json.Unmarshal([]byte(runIn(t, home, nil, now, "budget", "list", "--addr", "run", "-o", "json")), &list))
+		if len(list.Budgets) != 1 || fmt.Sprint(list.Budgets[0].Left) != "0.98" {
+			t.Errorf("after a call of one cent under each version: %+v", list.Budgets)
+		}
+	})
 }
