@@ -24,14 +24,6 @@ func (c Condition) Check(exists bool, version string) error {
 	return nil
 }
 
-// withoutWriter returns the version as nodes of the first release write it, for clients with such a tag. The tag is the same
-// for two writes that two nodes made at the same instant. So it protects a write as well as in the first release, but it does
-// not prove that a client has the current content.
-func withoutWriter(version string) string {
-	instant, _, _ := strings.Cut(version, "-")
-	return instant
-}
-
 // matches is the strong comparison of RFC 9110, section 8.8.3.2: a weak tag matches nothing.
 func matches(tags []string, version string) bool {
 	for _, t := range tags {

@@ -470,8 +470,7 @@ paths:
       description: |
         The policy applies as if its pattern matched the agent, and wins over all patterns. The agent keeps what it has used. The call
         replaces an earlier assignment as a whole. An unknown policy or limit gets 400. The answer is 409 if a policy for exactly this
-        name would apply first, if the agent would change its team or escape the budget of an API key, or while a node of release 0.7.0
-        or earlier is running.
+        name would apply first, or if the agent would change its team or escape the budget of an API key.
       requestBody:
         required: true
         content:
@@ -3288,7 +3287,7 @@ components:
     Clawd-Decided:
       description: |
         In a cluster, `cluster` if the deciding node of each key has checked its condition, which then has one winner. `local` if such
-        a node is out of reach or a member runs an earlier release: the condition can then have several winners.
+        a node is out of reach: the condition can then have several winners.
       schema: { type: string, enum: [cluster, local] }
     Clawd-Position:
       description: |

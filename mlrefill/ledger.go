@@ -27,8 +27,8 @@ type Statement struct {
 	Admitted  float64 `json:"admitted"`
 	// Completed is the rate of completed requests that callers reported to this node.
 	Completed float64 `json:"completed"`
-	// Activity is what this node has seen since its last tick, a second. Nodes up to
-	// 0.7.0 state only Completed.
+	// Activity is what this node has seen since its last tick, a second. It is nil in
+	// the stored statements of releases up to 0.7.0.
 	Activity *Activity `json:"activity,omitempty"`
 	// Capacity is Ĝ as estimated by this node, 0 without an estimate.
 	Capacity float64 `json:"capacity"`

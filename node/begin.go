@@ -246,7 +246,7 @@ func (n *Node) becomeReady(ctx context.Context) error {
 
 // startServing starts everything that needs the replica.
 func (n *Node) startServing() {
-	identityNote{Node: n.id.node, Cluster: n.options.Cluster}.write(n.options.DataDir, n.log)
+	identityNote{Node: n.id.node, Cluster: n.options.Cluster, Revision: n.options.tuning.revision}.write(n.options.DataDir, n.log)
 	n.startExchange()
 	n.flusher = n.newFlusher()
 	n.flusher.Disk = n.disk

@@ -23,7 +23,7 @@ func (n *Node) loadCredentials() error {
 func (n *Node) Reload() error { return n.credentials.Reload() }
 
 func (n *Node) newPeerGate() peering.Gate {
-	g := peering.Gate{Auth: n.client.Auth, Started: n.started}
+	g := peering.Gate{Started: n.started}
 	g.IsForgotten = func(id crdt.NodeID) bool { return n.replica.Peers.IsForgotten(id) }
 	if n.credentials.Peer == nil && len(n.options.PeerSecret) == 0 {
 		g.Hosts = n.options.hosts(n.bound.peer)

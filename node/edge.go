@@ -78,7 +78,8 @@ func (n *Node) openEdge(ctx context.Context) (err error) {
 		Open: n.openEdgeReplica,
 	})
 	n.edge = edgenode.New(edgenode.Options{
-		Limiter: limiter, Name: n.id.name, Cluster: o.Cluster, DataDir: datadir.Absolute(o.DataDir), Join: o.Join, Network: o.Network,
+		Limiter: limiter, Name: n.id.name, Cluster: o.Cluster, Revision: o.tuning.revision,
+		DataDir: datadir.Absolute(o.DataDir), Join: o.Join, Network: o.Network,
 		GossipKey: o.GossipKey, PeerSecret: o.PeerSecret, PeerCerts: n.credentials.Peer, StrictAuth: o.StrictAuth, HeapHeadroom: o.HeapHeadroom,
 		Grace: o.Edge.Grace, FlushInterval: o.FlushInterval, JoinInterval: o.tuning.joinInterval, DrainTimeout: o.DrainTimeout,
 		Now: n.now, SystemTime: o.Now, Guard: n.guard, Health: n.health, Registry: n.registry, Telemetry: n.telemetry, Group: n.group, Log: n.log,

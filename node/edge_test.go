@@ -19,9 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/cluster/edge/tunnel"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/net/network"
 	"github.com/openclaw/clawd/internal/net/pki"
@@ -419,21 +417,6 @@ func TestAnEdgeNodeNeedsTheCredentialsOfTheCluster(t *testing.T) {
 			})
 		})
 	}
-}
-
-// The peer listener of bc3882c answers an unsigned request with 403, and an unknown path with 404.
-func TestAnEdgeNodeSaysThatTheFullNodesAreTooOld(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		old := startServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { api.Refuse(w, api.ErrForbidden) }))
-		defer old.Close()
-		o := peered(t, "old")
-		o.AdvertisePeer = old.Listener.Addr().String()
-		e := open(t, asEdge(t, "e", openReady(t, o)))
-		eventually(t, "the edge node states the reason", func() bool {
-			status, body := edgeCaller{t: t}.send(e.HTTPAddr(), "GET /readyz")
-			return status == http.StatusServiceUnavailable && strings.Contains(body, "old: "+tunnel.ErrOldVersion.Error())
-		})
-	})
 }
 
 func TestAnEdgeNodeWithAnotherDefaultPolicyForwardsEverything(t *testing.T) {

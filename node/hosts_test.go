@@ -38,7 +38,7 @@ func TestForeignHostsGetNothingWithoutKeys(t *testing.T) {
 		o.AllowedHosts = []string{"clawd.example.com"}
 		n := open(t, o)
 		waitReady(t, n)
-		public, peer, admin := "http://"+n.HTTPAddr(), unsignedURL(n), "http://"+n.AdminAddr()
+		public, peer, admin := "http://"+n.HTTPAddr(), "http://"+n.PeerAddr(), "http://"+n.AdminAddr()
 		for _, c := range []struct{ method, url, body string }{
 			{"POST", public + "/v1/keys", `{"role":"admin"}`},
 			{"GET", public + "/v1/kv", ""},

@@ -13,17 +13,19 @@ import (
 )
 
 // identityNote repeats the identity of a store in a plain file. CheckFiles needs the identity while the node runs, and a running
-// node locks its store. The file is in the directory of the store, so it disappears when the store is replaced. A node never reads it.
+// node locks its store. The file is in the directory of the store, so it disappears when the store is replaced.
 type identityNote struct {
 	Node    crdt.NodeID `json:"node"`
 	Cluster string      `json:"cluster"`
+	// Revision names the release that has served the store last. Releases up to 0.9.0 write none.
+	Revision int `json:"revision,omitempty"`
 }
 
 func identityNoteFile(dataDir string) string {
 	return filepath.Join(datadir.Store(dataDir), "identity.json")
 }
 
-// write does not stop the node after a failure, because only CheckFiles needs the file.
+// write does not stop the node after a failure, because a start works without the file.
 func (note identityNote) write(dataDir string, log *slog.Logger) {
 	text, err := json.Marshal(note)
 	if err == nil {

@@ -43,6 +43,9 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.loadCredentials(); err != nil {
 		return err
 	}
+	if err := n.checkReleasesOfMembers(ctx); err != nil {
+		return err
+	}
 	if err := n.openStore(); err != nil {
 		return err
 	}
@@ -167,7 +170,7 @@ func (n *Node) servePeers(s *sockets) error {
 		return err
 	}
 	streams := &peering.Streams{Backend: peering.Backend{Exchange: n.exchange}}
-	h = n.clusterID.RejectOthers(n.newPeerGate().RefuseForgotten(streams.Accept(h)))
+	h = n.clusterID.RejectOthers(n.newPeerGate().RefuseForgotten(n.exchange.RefuseOutdated(streams.Accept(h))))
 	s.peer = readloop.DirectListener{Listener: s.peer}
 	if n.credentials.Peer != nil {
 		s.peer, h = n.credentials.Peer.Wrap(s.peer, DefaultHeaderTimeout), peering.RequireCertificate(h)
@@ -197,13 +200,12 @@ func (n *Node) openGossip(s *sockets) error {
 		Tags: membership.Tags{
 			Cluster: membership.ClusterHash(n.options.Cluster), ClusterID: n.clusterID.Get(), Node: n.id.node, Run: n.id.run,
 			Phase: health.Joining.String(), HTTP: n.advertise.http, Peer: n.advertise.peer,
-			Version: n.options.Version, Defaults: peering.DefaultsHash(n.options.DefaultPolicy),
+			Version: n.options.Version, Defaults: peering.DefaultsHash(n.options.DefaultPolicy), Revision: n.options.tuning.revision,
 		},
 	})
 	if err != nil {
 		return err
 	}
-	n.client.Auth.ExpectUnsigned(func() bool { return peering.HasUnsigned(n.membership.Others()) })
 	n.cleanups.add("gossip", n.leaveGossip)
 	n.group.Go("gossip", func(ctx context.Context) error {
 		select {

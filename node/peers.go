@@ -85,8 +85,10 @@ func (n *Node) newDuplicates() *peering.Duplicates {
 	return d
 }
 
+func addressBookFile(dataDir string) string { return filepath.Join(dataDir, "members.json") }
+
 func (n *Node) newAddressBook() *membership.AddressBook {
-	file := filepath.Join(n.options.DataDir, "members.json")
+	file := addressBookFile(n.options.DataDir)
 	return &membership.AddressBook{
 		Members: n.membership, Cluster: n.options.Cluster, Every: n.options.tuning.joinInterval,
 		Load: func() ([]byte, error) { return os.ReadFile(file) },

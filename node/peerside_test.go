@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
-	"net"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 
@@ -45,7 +43,7 @@ func (s *stranger) page(after, seq, consumed uint64) *antientropy.Page {
 // postPeer sends one message to the peer listener.
 func postPeer(t *testing.T, n *Node, path, contentType string, body []byte) (int, []byte) {
 	t.Helper()
-	resp, err := testClient.Post(unsignedURL(n)+path, contentType, bytes.NewReader(body))
+	resp, err := testClient.Post("http://"+n.PeerAddr()+path, contentType, bytes.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,17 +55,11 @@ func postPeer(t *testing.T, n *Node, path, contentType string, body []byte) (int
 	return resp.StatusCode, answer
 }
 
-// unsignedURL returns the URL of the peer listener, which from now on behaves as if a member of the first release were alive.
-func unsignedURL(n *Node) string {
-	n.client.Auth.ExpectUnsigned(func() bool { return true })
-	return "http://" + n.PeerAddr()
-}
-
 func framed(pages ...*antientropy.Page) []byte { return peering.Frames(pages...)[0] }
 
 func TestMergeTakesWhatFitsAndChangesNothingOtherwise(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		n := open(t, ofThisUser(peered(t, "a")))
+		n := open(t, withoutCredentials(peered(t, "a")))
 		waitReady(t, n)
 		s := newStranger()
 		flipped := framed(s.page(0, 1, 5))
@@ -128,10 +120,10 @@ func TestMergeTakesWhatFitsAndChangesNothingOtherwise(t *testing.T) {
 
 func TestAMessageThatIsTooLargeIsNotEvenRead(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		n := open(t, ofThisUser(peered(t, "a")))
+		n := open(t, withoutCredentials(peered(t, "a")))
 		waitReady(t, n)
 		// The refusal may come while the body is still being sent, which then fails.
-		resp, err := testClient.Post(unsignedURL(n)+"/v1/merge", wire.ContentTypeMerge, bytes.NewReader(make([]byte, 5<<20)))
+		resp, err := testClient.Post("http://"+n.PeerAddr()+"/v1/merge", wire.ContentTypeMerge, bytes.NewReader(make([]byte, 5<<20)))
 		if err != nil {
 			return
 		}
@@ -144,7 +136,7 @@ func TestAMessageThatIsTooLargeIsNotEvenRead(t *testing.T) {
 
 func TestTheProtocolCanBeSpokenInJSON(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		n := open(t, ofThisUser(peered(t, "a")))
+		n := open(t, withoutCredentials(peered(t, "a")))
 		waitReady(t, n)
 		s := newStranger()
 		page, err := s.page(0, 1, 5).JSON()
@@ -167,7 +159,7 @@ func TestTheProtocolCanBeSpokenInJSON(t *testing.T) {
 		if err != nil || !bytes.Contains(last, []byte("durable")) || len(got.Entries) != 1 || got.Entries[0].Row.Consumed != 5*ratelimit.Token {
 			t.Errorf("%d lines: %s, %v", len(lines), answer, err)
 		}
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, unsignedURL(n)+"/v1/digest", nil)
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.PeerAddr()+"/v1/digest", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -191,12 +183,12 @@ func TestTheProtocolCanBeSpokenInJSON(t *testing.T) {
 
 func TestANodeThatHasNotBegunHandsNothingOut(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		o := ofThisUser(peered(t, "a"))
+		o := withoutCredentials(peered(t, "a"))
 		o.Join = []string{"127.0.0.1:1"}
 		o.SyncWait = 10 * patience
 		n := open(t, o)
 		for _, path := range []string{"/v1/digest", "/v1/snapshot"} {
-			resp, err := testClient.Get(unsignedURL(n) + path)
+			resp, err := testClient.Get("http://" + n.PeerAddr() + path)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -214,8 +206,9 @@ func TestANodeThatHasNotBegunHandsNothingOut(t *testing.T) {
 	})
 }
 
-// ofThisUser lets a node know the user of its connections on every system, as it does on Linux.
-func ofThisUser(o Options) Options {
-	o.user.otherEnd = func(net.Conn, bool) (int, bool) { return os.Geteuid(), true }
+// withoutCredentials makes the peer listener accept unsigned requests, as --insecure does.
+func withoutCredentials(o Options) Options {
+	o.Insecure = true
+	o.PeerAddr = "0.0.0.0:0"
 	return o
 }

@@ -9,21 +9,14 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// A node of the first release does not sign. While it is a member, its user is trusted, but not
-// everything that this user's processes pass on.
+// The user of a node may compare digests without a signature, but gets no data.
 func TestUnsignedRequestsOfTheSameUser(t *testing.T) {
 	t.Parallel()
 	n := open(t, peered(t, "a"))
 	waitReady(t, n)
-	url := "http://" + n.PeerAddr() + "/v1/snapshot"
-	if got := statusFor(t, "GET", url, "", "", "Accept", wire.ContentTypeMerge); got != http.StatusForbidden {
-		t.Errorf("without a member of the first release: %d", got)
-	}
-	url = unsignedURL(n) + "/v1/snapshot"
-	if got := statusFor(t, "GET", url, "", "", "Accept", wire.ContentTypeMerge); got != http.StatusOK {
-		t.Errorf("an old node: %d", got)
-	}
-	if got := statusFor(t, "GET", url, "", ""); got != http.StatusForbidden {
-		t.Errorf("a GET that a page can cause: %d", got)
+	for path, want := range map[string]int{"/v1/snapshot": http.StatusForbidden, "/v1/digest": http.StatusOK} {
+		if got := statusFor(t, "GET", "http://"+n.PeerAddr()+path, "", "", "Accept", wire.ContentTypeMerge); got != want {
+			t.Errorf("%s: %d, want %d", path, got, want)
+		}
 	}
 }

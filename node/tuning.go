@@ -3,6 +3,7 @@ package node
 import (
 	"time"
 
+	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/platform/memlimit"
 	"github.com/openclaw/clawd/storage"
@@ -28,6 +29,7 @@ type tuning struct {
 	drainNotice     time.Duration // a node with peers still answers, while it reports that it is not ready
 	disk            storage.DiskLimits
 	gapStorm        int // gaps within a minute that call for an audit
+	revision        int // that gossip announces; tests play other releases
 
 	// openStore opens the store in a directory.
 	openStore func(dir string, o storage.Options) (*storage.Store, error)
@@ -49,6 +51,7 @@ func (t tuning) withDefaults(drain time.Duration) tuning {
 	orDefault(&t.stalledFlush, 300*time.Millisecond)
 	orDefault(&t.flushPatience, 5*time.Second)
 	orDefault(&t.gapStorm, 100)
+	orDefault(&t.revision, membership.Revision)
 	orDefault(&t.drainNotice, drain/20)
 	if t.openStore == nil {
 		t.openStore = withMemTables(uint64(memoryDefaults().CacheBytes / 2)) // the store's default, unless memory is scarce

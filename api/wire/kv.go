@@ -178,7 +178,7 @@ const HeaderDecided = "Clawd-Decided"
 const (
 	// DecidedByCluster states that the deciding node of each key has checked its condition.
 	DecidedByCluster = "cluster"
-	// DecidedLocally states that the node cannot reach a deciding node, or that a member runs an
-	// earlier release. A condition can then have several winners.
+	// DecidedLocally states that the node cannot reach a deciding node. A condition can then
+	// have several winners.
 	DecidedLocally = "local"
 )

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/cluster/edge"
-	"github.com/openclaw/clawd/internal/cluster/membership"
 )
 
 func tokenBudget(name string, capacity int, window string) string {
@@ -180,14 +178,6 @@ func TestNoAssignmentIsWithoutEffect(t *testing.T) {
 		u.refuses(409, "PUT agents/s:1/policy", toPro, "agent's team")
 		u.refuses(409, "POST assignments", `{"assignments":[{"agent":"c:1","policy":"pro"},{"agent":"c:9","policy":"pro"}]}`, "exactly this name")
 		u.send(200, "POST assignments?dry_run=true", `{"assignments":[{"agent":"c:1","policy":"pro"}]}`)
-		u.service.Others = func() []membership.Member {
-			return []membership.Member{{Name: "b", Revision: membership.RevisionDeciding}}
-		}
-		u.refuses(409, assign, toPro, "member b")
-		u.service.Others = nil
-		u.service.Edges = func() []edge.Contact { return []edge.Contact{{Self: edge.Self{Name: "e"}}} }
-		u.refuses(409, assign, toPro, "edge node e")
-		u.service.Edges = nil
 		u.send(404, "GET agents/c:1/policy", "")
 
 		u.move(toPro, "500 5")

@@ -77,7 +77,7 @@ func (s *Service) answerHeld(q *hold.Request, once *api.Once, d *api.HoldDecisio
 	if once == nil {
 		return nil
 	}
-	packs := s.packsAnswer(q, once)
+	packs := packsAnswer(q, once)
 	kept := *d // not d itself, which would then be allocated for calls without a key, too
 	return func(got *replica.HoldOutcome) []byte {
 		grant(&kept, got)

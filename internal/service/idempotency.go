@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/hold"
@@ -65,11 +64,10 @@ func (s *Service) BeginOnce(ctx context.Context, o *api.Once) ([]byte, error) {
 	return packed.Decode(answer), nil
 }
 
-// packsAnswer reports whether the claim of a hold gets a packed answer. Release 0.8.0 answers the
-// repetition of such a call with status 500, so only short-lived claims are packed. On the stream
-// of a sidecar, that release would not even notice the format.
-func (s *Service) packsAnswer(q *hold.Request, o *api.Once) bool {
-	return o.ForRetries && q.Marks&hold.ByStandalone == 0 && s.recentRevision() >= membership.RevisionPacking
+// packsAnswer reports whether the claim of a hold gets a packed answer. Only the short-lived claims
+// of a client's retries are packed.
+func packsAnswer(q *hold.Request, o *api.Once) bool {
+	return o.ForRetries && q.Marks&hold.ByStandalone == 0
 }
 
 // EndOnce implements api.OnceKeeper.

@@ -8,7 +8,6 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/poolqueue"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/internal/feature/replica"
@@ -45,11 +44,6 @@ func (s *Service) ListPools(_ context.Context, page api.Page) ([]wire.Pool, bool
 
 // PutPool implements api.Pools.
 func (s *Service) PutPool(ctx context.Context, tenant string, pool wire.Pool, cond api.Condition) (api.Written, error) {
-	if pool.Upstream != "" {
-		if err := s.needRevision(membership.RevisionDeciding, "would let calls pass a pool with an upstream"); err != nil {
-			return api.Written{}, err
-		}
-	}
 	now := s.Now()
 	s.refill.SetMembers(now.Mono, s.replica.Peers.RefillMembers(now))
 	version, created, wait, err := s.replica.Config.PutPool(now, tenant, pool, s.poolCondition(cond, tenant, pool.Name))

@@ -2,7 +2,6 @@ package service
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/cluster/membership"
@@ -32,29 +31,4 @@ func (p *Process) needRevisionEverywhere(needed int, what string) error {
 		}
 	}
 	return p.needRevision(needed, what)
-}
-
-// seenRevision is the earliest revision among the members at one time.
-type seenRevision struct {
-	revision int
-	mono     int64
-}
-
-// recentRevision returns the earliest revision that a member had at most a second ago. Listing the
-// members would cost more than a decision.
-func (p *Process) recentRevision() int {
-	now := p.Now().Mono
-	if seen := p.revision.Load(); seen != nil && now-seen.mono < time.Second.Nanoseconds() {
-		return seen.revision
-	}
-	seen := seenRevision{membership.Revision, now}
-	if p.Others != nil {
-		for _, m := range p.Others() {
-			if m.Presence != membership.Left {
-				seen.revision = min(seen.revision, m.Revision)
-			}
-		}
-	}
-	p.revision.Store(&seen)
-	return seen.revision
 }

@@ -93,7 +93,6 @@ type Process struct {
 	Options
 	rotating sync.Mutex    // held while the gossip key is replaced
 	lines    waiting.Lines // of the calls that wait for tokens
-	revision atomic.Pointer[seenRevision]
 
 	service atomic.Pointer[Service] // nil until Load
 	loaded  chan struct{}           // closed by Load

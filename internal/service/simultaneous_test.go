@@ -1,7 +1,6 @@
 package service
 
 import (
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -10,7 +9,6 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/feature/replica"
@@ -220,33 +218,6 @@ func TestABudgetThatTwoNodesBeginCountsPastUsageOnce(t *testing.T) {
 		must(o.a.Admin.RemoveMember(t.Context(), o.admin, "blue", "ada"))
 		o.team(o.a, "blue", wire.TeamSettings{Budget: new("")})
 		o.add(o.a, "blue")
-	}
-}
-
-func TestAChangeThatAnEarlierReleaseWouldMisreadIsRefused(t *testing.T) {
-	o := newOffices(t)
-	dryRun := o.admin
-	dryRun.DryRun = true
-	for revision := range membership.RevisionExclusions + 1 {
-		o.a.Others = func() []membership.Member {
-			return []membership.Member{{Name: "old", Revision: revision, Presence: membership.Alive}}
-		}
-		for _, c := range []struct {
-			team  string
-			in    wire.TeamSettings
-			needs int
-		}{
-			{"blue", wire.TeamSettings{RenamedFrom: "red"}, membership.RevisionTeams},
-			{"red", wire.TeamSettings{Models: &[]string{"openai/*"}}, membership.RevisionTeams},
-			{"red", wire.TeamSettings{Models: &[]string{"!o3"}}, membership.RevisionExclusions},
-		} {
-			_, err := o.a.Admin.PutTeam(t.Context(), dryRun, c.team, c.in)
-			isRefused := errors.Is(err, api.ErrConflict) && strings.Contains(err.Error(), "the member old")
-			if isRefused != (revision < c.needs) || !isRefused && err != nil {
-				t.Errorf("with a member of revision %d, %+v gets %v", revision, c, err)
-			}
-		}
-		o.team(o.a, "red", wire.TeamSettings{Budget: new("20/month")})
 	}
 }
 

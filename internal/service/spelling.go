@@ -25,11 +25,10 @@ import (
 //     the name that the caller sent. Such an agent keeps its name, and with it its consumption, its
 //     usage and its holds. Only a new agent gets the composed name.
 //   - Not in the replica, because replicated rows must keep the keys under which they were written.
-//     Nodes of earlier versions use these keys, and a changed key would be a second row.
+//     A changed key would be a second row.
 //
-// In a cluster with nodes of earlier versions, these nodes count a new agent under the name that was sent
-// to them. As soon as such a row arrives, calls with that name use it here, too. If two agents are
-// stored, one for each spelling, both stay until one is deleted or expires.
+// If an earlier version has stored two agents, one for each spelling, both stay until one is deleted
+// or expires.
 //
 // ASCII names are only scanned, which costs less than a nanosecond per character.
 type Public struct {

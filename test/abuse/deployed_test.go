@@ -262,15 +262,14 @@ func (d *deployed) checkCallers() {
 }
 
 // checkPeerListeners: only nodes use the listeners for nodes. Without a peer secret
-// or certificates, these also answer unsigned requests of the user of the node, as
-// nodes of the first release send them, but not with the store.
+// or certificates, these also give the digest to the user of the node.
 func (d *deployed) checkPeerListeners(callers ...caller) {
 	d.t.Helper()
 	for _, n := range d.nodes {
 		for _, by := range callers {
 			paths := []string{"/v1/snapshot", "/v1/digest", "/v1/pulse", "/metrics"}
 			if !d.settings.has("peer_secret_file") && !d.settings.has("peer_ca_file") && by.host == "" {
-				paths = []string{"/v1/snapshot"}
+				paths = []string{"/v1/snapshot", "/v1/pulse"}
 			}
 			for _, path := range paths {
 				for _, scheme := range []string{"http", "https"} {

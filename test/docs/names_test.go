@@ -42,7 +42,7 @@ func TestEveryGoNameAndPathInTheInternalPagesExists(t *testing.T) {
 	s := indexOfRepository(t)
 	total := 0
 	for _, name := range allMarkdown(t) {
-		if !isInternal(name) || name == "test/upgrade/README.md" { // It names what has gone.
+		if !isInternal(name) {
 			continue
 		}
 		missing, checked := s.unresolved(read(t, name))

@@ -16,8 +16,6 @@ var administration = []Mutant{
 		Edit{"internal/core/policy.(*Set).Timeline", "p.Place = before.Next", "_ = before"}),
 	adminBug("begunoneach", "each node that begins a budget counts its past usage",
 		Edit{"internal/feature/replica.(*Calls).BeginBudget", "n, effect.Bucket)", "n, effect.Bucket+ic.node.ID.String())"}),
-	adminBug("releaseignored", "a team is renamed while a member would count its budget from zero",
-		Edit{"internal/service.(*Process).needRevision", "m.Revision < needed", "m.Revision < needed-1"}),
 }
 
 func adminBug(name, why string, edit Edit) Mutant {

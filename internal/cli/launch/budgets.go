@@ -13,21 +13,16 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// nameAgent gives a run without --agent the name of its command. Releases up to 0.5.0 named an agent
-// behind npx after its package, so a policy with that name keeps it.
+// nameAgent gives a run without --agent the name of its command.
 func (k *keeper) nameAgent(ctx context.Context, r *run) {
 	if r.Agent != "" {
 		return
 	}
 	r.Agent = adapter.CommandOf(r.program.Name)
-	if r.Agent != r.program.Name {
-		if state, err := k.node.Client.Agents.Get(ctx, r.program.Name); err == nil && slices.ContainsFunc(state.Limits, isMoney) {
-			r.Agent = r.program.Name
-		}
+	if r.Agent != r.program.Name && k.hasBudgetUnderPackageName(ctx, r.program.Name) {
+		r.Agent = r.program.Name
 	}
 }
-
-func isMoney(l client.LimitState) bool { return l.Unit == ratelimit.Money }
 
 // expectInnerPlans intercepts ChatGPT if the program may start an agent with a stored plan there.
 // The certificate authority of the run cannot add that host later.

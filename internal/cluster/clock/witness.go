@@ -44,14 +44,6 @@ type Reading struct {
 	wire.PeerPulses
 }
 
-// standing takes the clock of an earlier release for steady, unless that node doubts it.
-func (r *Reading) standing() string {
-	if r.ClockErrorMS == 0 && r.UnprovenSeconds == 0 {
-		return cmp.Or(r.Clock, Steady)
-	}
-	return cmp.Or(r.Clock, Jumped)
-}
-
 // offset returns the peer's trusted time minus this node's wall clock.
 func (w witness) offset(m moment) time.Duration {
 	return time.UnixMilli(w.atStart).Add(m.elapsed).Sub(m.wall)
@@ -79,7 +71,7 @@ func (c *Clock) Follow(peers []Reading, complete bool) (steady bool) {
 	for _, p := range peers {
 		w := witness{atStart: p.NowMS - time.Duration(p.Mono).Milliseconds(), heard: m.elapsed}
 		delete(c.witnesses, p.Node)
-		switch p.standing() {
+		switch p.Clock {
 		case Steady:
 			c.witnesses[p.Node] = w
 		case Started:

@@ -18,10 +18,6 @@ import (
 
 func originFile(dataDir string) string { return filepath.Join(dataDir, "origin") }
 
-// originWithoutIdentity is the origin file of the releases up to 0.5.0 on macOS and Windows. The
-// first start of a later release takes such a directory for the original.
-const originWithoutIdentity = "false true\n"
-
 func startFile(dataDir string) string { return filepath.Join(dataDir, "origin.start") }
 func sealFile(dataDir string) string  { return filepath.Join(dataDir, "origin.seal") }
 

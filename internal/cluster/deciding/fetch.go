@@ -22,7 +22,7 @@ func (n *Node) Fetch(ctx context.Context, suffice func(peers []crdt.NodeID) bool
 	defer calls.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	members, _ := n.Cluster.Peers()
+	members := n.Cluster.Peers()
 	fetched := make(chan crdt.NodeID, len(members))
 	for m, work := range n.fetchesOf(members) {
 		fetch := func(ctx context.Context) bool { return n.fetchFrom(ctx, m) }

@@ -129,7 +129,6 @@ func (n *Node) ask(ctx context.Context, to decider.Member, list []*forwarded) {
 			r := a.Results[i]
 			r.Position = a.Position
 			r.Stands = stands
-			r.withoutLeases = a.Stamp == 0
 			f.result <- r
 		}
 	}

@@ -67,7 +67,7 @@ type Verdict string
 const (
 	Decided   Verdict = "decided"
 	Again     Verdict = "again"     // the key is passing from one node to another
-	Undecided Verdict = "undecided" // this node is cut off, or a member runs an earlier release
+	Undecided Verdict = "undecided" // this node is cut off
 	skipped   Verdict = "skipped"   // the node does not run, so the next one decides
 	unable    Verdict = "unable"    // the node cannot store, so the next one decides
 	refused   Verdict = "refused"   // the node gets no lease, so the next one decides
@@ -86,8 +86,6 @@ type Result struct {
 	// Stands reports whether no other node has taken over the key without this result. Ask it after
 	// a further wait for replicas. It is nil if no deciding node has executed the write.
 	Stands func(context.Context) bool `json:"-"`
-
-	withoutLeases bool // the deciding node runs release 0.6.0
 }
 
 func (r Result) isUnknown() bool { return r.Failure != nil && r.Failure.Kind == errkind.Unknown }

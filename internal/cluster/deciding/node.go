@@ -18,8 +18,8 @@ var ErrNotSent = errors.New("the node has not received the question")
 
 // Cluster is how a node reaches the others.
 type Cluster interface {
-	// Peers returns the other live members that can be deciding nodes, and whether all can.
-	Peers() (peers []decider.Member, all bool)
+	// Peers returns the other live members that have authenticated themselves.
+	Peers() []decider.Member
 	// Ask sends a question to a route of a peer, and decodes the answer. Both are JSON.
 	Ask(ctx context.Context, to decider.Member, path string, question, answer any) error
 	// Timeout returns the timeout of a question to any peer, given the timeout for a neighbour.
@@ -103,8 +103,7 @@ func (n *Node) lock() int64 {
 		n.table.Revoke()
 	}
 	n.updated = now
-	alive, _ := n.Cluster.Peers()
-	n.table.SetAlive(now.Mono, alive)
+	n.table.SetAlive(now.Mono, n.Cluster.Peers())
 	n.updateStandingLocked(now.Mono)
 	return now.Mono
 }
@@ -150,13 +149,7 @@ func (n *Node) Answer(ctx context.Context, q *Question) (Answer, error) {
 	if len(q.Writes) == 0 {
 		return n.hear(ctx, q)
 	}
-	a := n.decide(ctx, q)
-	for i := range a.Results {
-		if r := &a.Results[i]; q.Epoch == 0 && r.Verdict == refused {
-			r.Verdict = skipped // release 0.6.0 would take the new verdict for Undecided
-		}
-	}
-	return a, nil
+	return n.decide(ctx, q), nil
 }
 
 // AnswerWhileLoading is Node.Answer for a process that has no store yet.

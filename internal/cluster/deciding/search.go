@@ -28,9 +28,6 @@ var errNoDecider = errkind.New(errkind.Unavailable,
 func (n *Node) Write(ctx context.Context, w *Write) Result {
 	end := n.Now().Mono + searchPatience.Nanoseconds()
 	for pause := firstSearchPause; ctx.Err() == nil; pause = min(2*pause, longestSearchPause) {
-		if _, all := n.Cluster.Peers(); !all {
-			return Result{Verdict: Undecided} // a node of an earlier release decides every key by itself
-		}
 		r := n.offer(ctx, w)
 		if r.Verdict == Decided || r.Verdict == Undecided {
 			return r
@@ -60,8 +57,6 @@ func (n *Node) offer(ctx context.Context, w *Write) Result {
 			sawUnable = true
 		case r.Verdict == refused:
 			sawRefused = true
-		case r.Verdict == Again && r.withoutLeases && sawUnable:
-			return Result{Verdict: Undecided} // release 0.6.0 takes no keys from a running member
 		default:
 			return r
 		}

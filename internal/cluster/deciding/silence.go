@@ -41,11 +41,6 @@ func (n *Node) passOver(m decider.Member) time.Duration {
 
 // probe reports whether a member can do all that a greeting needs.
 func (n *Node) probe(ctx context.Context, m decider.Member) bool {
-	select {
-	case <-n.Ready: // release 0.6.0 takes a probe for the greeting of a ready node
-	case <-ctx.Done():
-		return false
-	}
 	a, err := n.askBriefly(ctx, &Question{To: m, Probe: true})
 	return err == nil && n.catchUp(ctx, m, &a) == nil
 }
@@ -66,7 +61,7 @@ func (n *Node) endProbes(m decider.Member, answered bool) bool {
 
 // RollCall asks all live members, and returns the nodes that do not answer before ctx ends.
 func (n *Node) RollCall(ctx context.Context) (silent []uint64) {
-	members, _ := n.Cluster.Peers()
+	members := n.Cluster.Peers()
 	errs := make([]error, len(members))
 	var calls sync.WaitGroup
 	for i, m := range members {

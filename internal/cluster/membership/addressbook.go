@@ -107,7 +107,7 @@ func (b *AddressBook) call(ctx context.Context, lost Member) {
 }
 
 // A node that joins during a partition learns nothing about the other side from gossip. It asks its
-// neighbours, because they may all have left when the partition ends. Earlier releases do not answer.
+// neighbours, because they may all have left when the partition ends.
 const (
 	addressQuery    = "address"
 	addressPatience = time.Second

@@ -29,27 +29,54 @@ func OpenKeyring(dataDir string, key []byte, log *slog.Logger) (*memberlist.Keyr
 	if len(key) == 0 {
 		return nil, nil
 	}
-	sum := sha256.Sum256(key)
-	origin := hex.EncodeToString(sum[:])
-	was, err := os.ReadFile(keyringOrigin(dataDir))
-	if err == nil && string(was) == origin {
-		keys, err := readKeyring(KeyringFile(dataDir))
-		switch {
-		case err == nil && len(keys) > 0:
-			return memberlist.NewKeyring(keys, keys[0])
-		case err != nil:
-			log.Error("the rotated gossip keys cannot be read: beginning with the one of the gossip key file", "error", err)
-		}
-	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("gossip keys: %w", err)
+	keys, err := rotatedKeys(dataDir, key, log)
+	if err != nil {
+		return nil, err
+	}
+	if len(keys) > 0 {
+		return memberlist.NewKeyring(keys, keys[0])
 	}
 	if err := os.Remove(KeyringFile(dataDir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("gossip keys: %w", err)
 	}
-	if err := os.WriteFile(keyringOrigin(dataDir), []byte(origin), 0o600); err != nil {
+	if err := os.WriteFile(keyringOrigin(dataDir), []byte(fingerprintOf(key)), 0o600); err != nil {
 		return nil, fmt.Errorf("gossip keys: %w", err)
 	}
 	return memberlist.NewKeyring([][]byte{key}, key)
+}
+
+// PrimaryKey returns the key with which a node on a data directory would encrypt gossip, or nil.
+// It changes no file.
+func PrimaryKey(dataDir string, key []byte) []byte {
+	if len(key) == 0 {
+		return nil
+	}
+	// OpenKeyring reports the errors of these files.
+	if keys, _ := rotatedKeys(dataDir, key, slog.New(slog.DiscardHandler)); len(keys) > 0 {
+		return keys[0]
+	}
+	return key
+}
+
+func fingerprintOf(key []byte) string {
+	sum := sha256.Sum256(key)
+	return hex.EncodeToString(sum[:])
+}
+
+// rotatedKeys returns the keys that have replaced the configured key, if there are any.
+func rotatedKeys(dataDir string, key []byte, log *slog.Logger) ([][]byte, error) {
+	was, err := os.ReadFile(keyringOrigin(dataDir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("gossip keys: %w", err)
+	}
+	if string(was) != fingerprintOf(key) {
+		return nil, nil
+	}
+	keys, err := readKeyring(KeyringFile(dataDir))
+	if err != nil {
+		log.Error("the rotated gossip keys cannot be read: beginning with the one of the gossip key file", "error", err)
+	}
+	return keys, nil
 }
 
 // readKeyring reads the file that Serf writes at a rotation. Without the file, there are no

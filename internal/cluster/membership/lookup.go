@@ -65,7 +65,10 @@ func (r *listReader) NotifyMerge(nodes []*memberlist.Node) error {
 	r.read = true
 	for _, n := range nodes {
 		if t, err := parseTags(decodeTags(n.Meta), r.cluster); err == nil && n.State <= memberlist.StateSuspect {
-			r.members = append(r.members, Member{Node: t.Node, Name: n.Name, Run: t.Run, Peer: t.Peer, Version: t.Version})
+			r.members = append(r.members, Member{
+				Node: t.Node, Name: n.Name, Run: t.Run, ClusterID: t.ClusterID, Peer: t.Peer, Gossip: n.Address(),
+				Version: t.Version, Revision: t.Revision,
+			})
 		}
 	}
 	return errNoMember

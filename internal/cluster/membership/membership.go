@@ -48,8 +48,8 @@ type Member struct {
 	Peer      string
 	Gossip    string
 	Version   string
-	Defaults  string // hash of its default policy, empty when it reports none
-	Revision  int    // of the configuration that it understands
+	Defaults  string // hash of its default policy
+	Revision  int    // see Revision
 }
 
 // Membership is the view that this node has of the cluster.
@@ -161,7 +161,7 @@ func (m *Membership) serfConfig(c Config) *serf.Config {
 	// the later one does not start, see peering.Duplicates.
 	conf.EnableNameConflictResolution = false
 	conf.KeyringFile = KeyringFile(c.Dir)
-	conf.SnapshotPath = filepath.Join(c.Dir, "gossip.snapshot")
+	conf.SnapshotPath = snapshotFile(c.Dir)
 	conf.RejoinAfterLeave = true
 	conf.DisableCoordinates = true
 	conf.BroadcastTimeout = leaveTimeout
@@ -176,12 +176,14 @@ func (m *Membership) serfConfig(c Config) *serf.Config {
 	return conf
 }
 
+func snapshotFile(dataDir string) string { return filepath.Join(dataDir, "gossip.snapshot") }
+
 // NotifyMerge implements serf.MergeDelegate: it sees every member before it is
 // taken into the list, when two nodes first meet and with each alive message.
 // It refuses those of other clusters and of other protocols.
 //
-// A list can contain members of this cluster and of another one if a node of version
-// 19c2791 has accepted both. Then it is not refused, or this node would lose that
+// A list can contain members of this cluster and of another one if a node without a
+// cluster id has accepted both. Then it is not refused, or this node would lose that
 // member: memberlist asks again for each member that is alive.
 func (m *Membership) NotifyMerge(members []*serf.Member) error {
 	var foreign error
@@ -232,14 +234,14 @@ func (m *Membership) Stopped() <-chan struct{} { return m.Serf.ShutdownCh() }
 // Others lists the other members by node id: every live process, and one entry for a node
 // without any. Serf lists a node twice after it was renamed; then the live entry counts. Two
 // live processes with one node id run on copies of a data directory; each has rows that the
-// other lacks.
+// other lacks. The list omits processes of a release that is too old; see Outdated.
 func (m *Membership) Others() []Member {
 	var list []Member
 	silent := make(map[crdt.NodeID]Member)
 	self := m.current()
 	for _, s := range m.Serf.Members() {
 		o, err := m.describe(s)
-		if err != nil || o.Run == self.Run {
+		if err != nil || o.Run == self.Run || o.IsOutdated() {
 			continue
 		}
 		if o.Node == self.Node {
@@ -273,7 +275,7 @@ func (m *Membership) describe(s serf.Member) (Member, error) {
 	}
 	o := Member{
 		Node: t.Node, Name: s.Name, Run: t.Run, ClusterID: t.ClusterID, Phase: t.Phase, HTTP: t.HTTP, Peer: t.Peer, Version: t.Version,
-		Defaults: t.Defaults, Revision: revisionOf(s.Tags),
+		Defaults: t.Defaults, Revision: t.Revision,
 		Gossip:   net.JoinHostPort(s.Addr.String(), strconv.Itoa(int(s.Port))),
 		Presence: Failed,
 	}

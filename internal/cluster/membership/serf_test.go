@@ -22,7 +22,7 @@ func openAlone(t *testing.T, dir string) (m *Membership, addr string) {
 	}
 	m, err = Open(Config{
 		Name: "a", Cluster: "main", ClusterID: new(ClusterID), Dir: dir, Key: firstKey, Transport: transport,
-		Tags:          Tags{Cluster: ClusterHash("main"), Node: 7, Run: 8, Phase: "ready", HTTP: "127.0.0.1:1", Peer: "127.0.0.1:2"},
+		Tags:          Tags{Cluster: ClusterHash("main"), Node: 7, Run: 8, Phase: "ready", HTTP: "127.0.0.1:1", Peer: "127.0.0.1:2", Revision: Revision},
 		ProbeInterval: time.Second, ForgetAfter: time.Hour, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {

@@ -23,7 +23,7 @@ const (
 // all of them, hence the short keys.
 const (
 	tagCluster   = "c" // hash of the cluster's name
-	tagClusterID = "g" // see clusterID; absent while there is none, and in version 19c2791
+	tagClusterID = "g" // see clusterID; absent while there is none
 	tagProtocol  = "v" // "min-max"
 	tagNode      = "id"
 	tagRun       = "r"
@@ -31,35 +31,9 @@ const (
 	tagHTTP      = "h" // host:port
 	tagPeer      = "p" // host:port
 	tagVersion   = "b" // of the build, for operators
-	tagDefaults  = "d" // hash of the default policy; version 19c2791 has none
-	tagRevision  = "f" // see Revision; earlier releases have none
+	tagDefaults  = "d" // hash of the default policy
+	tagRevision  = "f" // see Revision
 )
-
-// The revisions of what a member understands of the configuration.
-const (
-	RevisionTeams       = 1 // renamed policies and lists of models
-	RevisionExclusions  = 2 // patterns with ! in those lists
-	RevisionDeciding    = 3 // deciding nodes: conditional writes, and pools of an upstream
-	RevisionAssignments = 4 // policies that are assigned to agents
-	RevisionPacking     = 5 // packed answers in the claims of holds, and compressed pushes
-
-	// Revision is the revision of this release.
-	Revision = RevisionPacking
-)
-
-// revisionOf returns the revision of a member. Of the releases without the tag, only the last one knows teams. Its builds have its
-// commit as their version, or v0.3.0 with a suffix, or v0.4.
-func revisionOf(tags map[string]string) int {
-	if revision, err := strconv.Atoi(tags[tagRevision]); err == nil {
-		return revision
-	}
-	for _, prefix := range [...]string{"38adae8", "v0.3.0+", "v0.4."} {
-		if strings.HasPrefix(tags[tagVersion], prefix) {
-			return RevisionTeams
-		}
-	}
-	return 0
-}
 
 var (
 	errForeignMember = errors.New("member of another cluster")
@@ -85,6 +59,7 @@ type Tags struct {
 	Version   string
 	// Defaults is the hash of the default policy.
 	Defaults string
+	Revision int // 0 for the releases that had no such tag
 }
 
 // maxVersion is the length to which the version of a build is cut.
@@ -102,7 +77,7 @@ func (t Tags) Encode() map[string]string {
 		tagPeer:     t.Peer,
 		tagVersion:  t.Version[:min(len(t.Version), maxVersion)],
 		tagDefaults: t.Defaults,
-		tagRevision: strconv.Itoa(Revision),
+		tagRevision: strconv.Itoa(t.Revision),
 	}
 	if t.ClusterID != 0 {
 		m[tagClusterID] = t.ClusterID.String()
@@ -119,6 +94,7 @@ func parseTags(m map[string]string, cluster string) (Tags, error) {
 	if err := checkProtocol(m[tagProtocol]); err != nil {
 		return Tags{}, err
 	}
+	t.Revision = revisionOf(m)
 	var err error
 	if t.Node, err = crdt.ParseNodeID(m[tagNode]); err != nil || t.Node == 0 {
 		return Tags{}, fmt.Errorf("%w: node id %q", errTags, m[tagNode])

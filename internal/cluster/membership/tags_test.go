@@ -13,7 +13,8 @@ import (
 func fullTags() Tags {
 	long := strings.Repeat("a", network.MaxAddress-6) + ":65535"
 	return Tags{
-		Cluster: ClusterHash("clawd"), ClusterID: 1<<64 - 1, Node: 1<<64 - 1, Run: 1<<64 - 1, Phase: health.Syncing.String(),
+		Revision: Revision,
+		Cluster:  ClusterHash("clawd"), ClusterID: 1<<64 - 1, Node: 1<<64 - 1, Run: 1<<64 - 1, Phase: health.Syncing.String(),
 		HTTP: long, Peer: long, Version: strings.Repeat("v", 100), Defaults: "01234567",
 	}
 }

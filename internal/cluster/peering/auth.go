@@ -11,15 +11,12 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"slices"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/cluster/membership"
 )
 
 // Header fields of a signed request between nodes. The MAC covers all of them, the method, the target
@@ -45,11 +42,9 @@ type Auth struct {
 	Self   crdt.NodeID
 	now    func() time.Time
 	// Generated is whether the secret is the owner secret and not a configured one.
-	// Nodes of the first release have none, and do not sign on loopback: see ExpectUnsigned.
 	Generated bool
 	Owner     func(c net.Conn, accepted bool) (uid int, known bool) // of the other end
 	Metrics   *Metrics                                              // counts requests without a valid signature; may be nil
-	unsigned  atomic.Pointer[func() bool]
 
 	mu       sync.Mutex
 	fresh    map[string]struct{} // nonces of this period,
@@ -174,40 +169,12 @@ func (a *Auth) Require(h http.Handler) http.Handler {
 	})
 }
 
-// ExpectUnsigned sets the function that reports whether a member of the first release is alive. Only then does the user of a process
-// replace a signature. Otherwise it proves nothing: a process in another container can have any user ID without access to the secret.
-func (a *Auth) ExpectUnsigned(needed func() bool) {
-	if a != nil {
-		a.unsigned.Store(&needed)
-	}
-}
-
-func (a *Auth) expectsUnsigned() bool {
-	needed := a.unsigned.Load()
-	return needed != nil && (*needed)()
-}
-
-// HasUnsigned reports whether a member is alive that does not sign on loopback. Such members announce no default policy.
-func HasUnsigned(members []membership.Member) bool {
-	return slices.ContainsFunc(members, func(m membership.Member) bool { return m.Presence == membership.Alive && m.Defaults == "" })
-}
-
 // trustsUnsigned reports whether to serve a request without a valid signature. The digest has checksums and no data, so the user
 // of the node can always read it to compare nodes.
 func (a *Auth) trustsUnsigned(r *http.Request) bool {
 	end, ok := r.Context().Value(connKey{}).(*otherEnd)
 	digest := r.Method == http.MethodGet && r.URL.Path == "/v1/digest" && r.Header.Get(FieldMAC) == ""
-	return a.Generated && ok && (digest || a.expectsUnsigned()) && end.isOurs(a)
-}
-
-// sameUser reports whether a connection that this node opened needs no proof of the secret.
-func (a *Auth) sameUser(c net.Conn) bool {
-	return a != nil && a.Generated && a.expectsUnsigned() && a.isOurs(c, false)
-}
-
-func (a *Auth) isOurs(c net.Conn, accepted bool) bool {
-	uid, known := a.Owner(c, accepted)
-	return known && uid == os.Geteuid()
+	return a.Generated && ok && digest && end.isOurs(a)
 }
 
 // otherEnd is the client of an accepted connection. Its user is looked up once, when a request depends
@@ -219,7 +186,10 @@ type otherEnd struct {
 }
 
 func (e *otherEnd) isOurs(a *Auth) bool {
-	e.once.Do(func() { e.ours = a.isOurs(e.conn, true) })
+	e.once.Do(func() {
+		uid, known := a.Owner(e.conn, true)
+		e.ours = known && uid == os.Geteuid()
+	})
 	return e.ours
 }
 

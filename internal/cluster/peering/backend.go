@@ -73,6 +73,9 @@ func (p Backend) mayPush(peer string, page *antientropy.Page) error {
 	if err := pushedBy(peer, page); err != nil {
 		return err
 	}
+	if err := p.refuseOutdated(page.From); err != nil {
+		return err
+	}
 	err := p.PushRates.take(p.Now().Mono, peer, page)
 	if err != nil {
 		p.Metrics.rejected(err)
@@ -173,6 +176,9 @@ func (p Backend) answerPull(r api.PeerRequest, w io.Writer, pages func(*antientr
 	// The version vector of a pull counts as an acknowledgement.
 	if r.Peer != "" && q.Run.Node.String() != r.Peer {
 		return fmt.Errorf("%w: node %s pulls in the name of %s", api.ErrForbidden, r.Peer, q.Run.Node)
+	}
+	if err := p.refuseOutdated(q.Run.Node); err != nil {
+		return err
 	}
 	out := framer{w: w, json: r.Encoding == api.JSON}
 	if err := pages(q, out.page); err != nil {

@@ -70,6 +70,9 @@ func (b *Bootstrap) Run(ctx context.Context) (loaded bool, err error) {
 		if b.Vet != nil {
 			donors, mayBegin = b.Vet(ctx, alive)
 		}
+		if err := membership.RefuseToJoin(b.Membership.Outdated()); err != nil && len(donors) == 0 {
+			return false, err // This node would otherwise begin a second, empty cluster.
+		}
 		switch {
 		case len(donors) > 0:
 			donors = b.Client.NearestFirst(ctx, donors)

@@ -2,7 +2,6 @@ package peering
 
 import (
 	"context"
-	"errors"
 	"io"
 	"math"
 	"slices"
@@ -71,7 +70,7 @@ func Sources(alive []membership.Member) []membership.Member {
 func (x *Exchange) catchUpWith(ctx context.Context, m membership.Member, wait time.Duration) (merged int, err error) {
 	for last := time.Duration(math.MaxInt64); ; {
 		began := time.Now()
-		if _, err := x.pull(ctx, m, priorityPath, wait); err != nil && !errors.Is(err, api.ErrNotFound) {
+		if _, err := x.pull(ctx, m, priorityPath, wait); err != nil {
 			return merged, err
 		}
 		entries, err := x.pull(ctx, m, pullPath, max(wait, PullSilence))

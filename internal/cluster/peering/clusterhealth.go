@@ -83,6 +83,9 @@ func (h *ClusterHealth) Run(ctx context.Context) error {
 			failed = "this node has missed deletions, and shows deleted keys until it has compared its keys with those of a ready peer; " +
 				"if that lasts, see its log"
 		}
+		if err := membership.DescribeOutdated(h.Membership.Outdated()); err != nil {
+			failed = err.Error() + "; this node exchanges no data with older ones: start them with this version, or stop them"
+		}
 		h.Health.Degrade(health.ReasonMembers, failed)
 		if h.Replica.Buckets.Stats(h.Now()).Recounted > 0 {
 			h.Health.Note(health.ReasonMembers, "this node has missed a change of a row before deleting it, so a total may be too high; "+
@@ -237,12 +240,11 @@ func describeSkew(infos []replication.MemberInfo) string {
 	return fmt.Sprintf("the clocks of members differ by more than %v: %s; %s", MaxSkew, strings.Join(apart, ", "), whose)
 }
 
-// describeDefaults names the members with another default policy. Members before
-// this check do not report theirs.
+// describeDefaults names the members with another default policy.
 func describeDefaults(own string, listed []membership.Member) string {
 	var differ []string
 	for _, m := range listed {
-		if m.Presence == membership.Alive && m.Defaults != "" && m.Defaults != own {
+		if m.Presence == membership.Alive && m.Defaults != own {
 			differ = append(differ, m.Name)
 		}
 	}
@@ -258,7 +260,7 @@ func DefaultsHash(p ratelimit.Policy) string {
 	p.Name = ""
 	text, err := json.Marshal(p)
 	if err != nil {
-		return "" // as a member that does not report it
+		return "" // a valid policy has a JSON form
 	}
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:4])

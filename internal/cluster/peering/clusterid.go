@@ -28,7 +28,7 @@ import (
 // missing, could differ within one cluster and split it.
 //
 // A node without an id can join any cluster: a new one, one that has always been alone,
-// one that starts on a backup, and one of version 19c2791, which knows no ids. The exception
+// one that starts on a backup, and one with the data of release 0.1.0. The exception
 // is a cluster that began with a backup, which only nodes without data of their own may join.
 type ClusterIdentity struct {
 	membership.ClusterID
@@ -128,7 +128,7 @@ func leadsComplete(members []replication.MemberInfo, peers []membership.Member) 
 }
 
 // admitsWithoutID reports whether a restored cluster answers a node without an id. An empty node only loads the state. A member of
-// the cluster that wrote the backup must not learn that it is forgotten here, and would adopt the id if it runs an earlier version.
+// the cluster that wrote the backup must not learn that it is forgotten here.
 func (c *ClusterIdentity) admitsWithoutID(r *http.Request) bool {
 	if r.Method != http.MethodGet || r.URL.Path == streamPath {
 		return false
@@ -139,7 +139,7 @@ func (c *ClusterIdentity) admitsWithoutID(r *http.Request) bool {
 }
 
 // RejectOthers protects the data where a node of another cluster is not known from
-// gossip, or was accepted by a node of version 19c2791.
+// gossip, or was accepted by a node without an id.
 func (c *ClusterIdentity) RejectOthers(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if text := r.Header.Get(FieldClusterID); text != "" {

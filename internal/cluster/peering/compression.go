@@ -6,17 +6,14 @@ import (
 	"github.com/minio/minlz"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/antientropy"
 )
 
-// compressesFor reports whether a push travels compressed. The records of a metered call repeat the
+// isCompressible reports whether a push travels compressed. The records of a metered call repeat the
 // names of its agent, its model and its node many times. Rows of buckets alone would not repay the
 // work. Pages with anything else stay plain, because their length would tell an observer whether a
 // stored value resembles a secret beside it.
-func (p *push) compressesFor(to *membership.Member) bool {
-	return p.content == hasCalls && to.Revision >= membership.RevisionPacking
-}
+func (p *push) isCompressible() bool { return p.content == hasCalls }
 
 // compress replaces the pages in s.message, which follow its flags.
 func (s *stream) compress() (err error) {

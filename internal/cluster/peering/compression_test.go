@@ -9,30 +9,27 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/antientropy"
 )
 
-func TestOnlyCallsTravelCompressedAndOnlyToPeersThatKnowIt(t *testing.T) {
+func TestOnlyCallsTravelCompressed(t *testing.T) {
 	bucket, usage := crdt.Entry{Kind: crdt.KindBucket}, crdt.Entry{Kind: crdt.KindUsage}
 	register := func(space byte) crdt.Entry { return crdt.Entry{Kind: crdt.KindRegister, Key: string(space)} }
 	for name, c := range map[string]struct {
-		flushes  []crdt.Entry
-		revision int
-		want     bool
+		flushes []crdt.Entry
+		want    bool
 	}{
-		"a call":                 {[]crdt.Entry{bucket, register(crdt.SpaceOnce), register(crdt.SpaceHold), usage}, membership.Revision, true},
-		"a call, to 0.8.0":       {[]crdt.Entry{usage}, membership.RevisionAssignments, false},
-		"buckets":                {[]crdt.Entry{bucket}, membership.Revision, false},
-		"a call, then a value":   {[]crdt.Entry{usage, register(crdt.SpaceKV)}, membership.Revision, false},
-		"an API key, then calls": {[]crdt.Entry{register(crdt.SpaceAPIKey), usage}, membership.Revision, false},
+		"a call":                 {[]crdt.Entry{bucket, register(crdt.SpaceOnce), register(crdt.SpaceHold), usage}, true},
+		"buckets":                {[]crdt.Entry{bucket}, false},
+		"a call, then a value":   {[]crdt.Entry{usage, register(crdt.SpaceKV)}, false},
+		"an API key, then calls": {[]crdt.Entry{register(crdt.SpaceAPIKey), usage}, false},
 	} {
 		o := &outbox{queue: make(chan push, len(c.flushes))}
 		for _, e := range c.flushes {
 			o.offer(push{content: contentOf([]*antientropy.Page{{Entries: []crdt.Entry{e}}})})
 		}
 		all := o.gather(<-o.queue, OutboxBody)
-		if got := all.compressesFor(&membership.Member{Revision: c.revision}); got != c.want {
+		if got := all.isCompressible(); got != c.want {
 			t.Errorf("%s: compressed: %v, want %v", name, got, c.want)
 		}
 	}

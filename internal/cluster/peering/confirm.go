@@ -18,7 +18,7 @@ const (
 	confirmFor = 200 * time.Millisecond
 	// confirmPatience is how long a receiver waits for its disk. Meanwhile, the pushes of the sender fill its outbox.
 	confirmPatience = 200 * time.Millisecond
-	// confirmRest is how long a peer is not asked again after it has not confirmed a push, because it is older or has no stream.
+	// confirmRest is how long a peer is not asked again after it has not confirmed a push, for example because its stream has failed.
 	confirmRest = time.Second
 )
 

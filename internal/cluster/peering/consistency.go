@@ -113,8 +113,7 @@ func (c *Consistency) checkAndLog(ctx context.Context, m membership.Member) (don
 		return false
 	}
 	err := c.Check(ctx, m)
-	earlierRelease := errors.Is(err, api.ErrNotFound)
-	if err != nil && ctx.Err() == nil && !earlierRelease {
+	if err != nil && ctx.Err() == nil {
 		c.Metrics.AuditErrors.Inc()
 		c.Log.Warn("consistency check failed", "peer", m.Name, "error", err)
 	}

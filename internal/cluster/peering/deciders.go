@@ -11,7 +11,6 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/deciding"
-	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/decider"
 )
 
@@ -21,22 +20,17 @@ type Deciders struct{ Exchange *Exchange }
 var _ deciding.Cluster = Deciders{}
 
 // Peers implements deciding.Cluster.
-func (d Deciders) Peers() (peers []decider.Member, all bool) {
+func (d Deciders) Peers() []decider.Member {
 	t := d.Exchange.Peers
 	t.Mu.RLock()
 	defer t.Mu.RUnlock()
-	peers = make([]decider.Member, 0, len(t.Live)+1) // callers add this node
-	all = true
+	peers := make([]decider.Member, 0, len(t.Live)+1) // callers add this node
 	for _, p := range t.Live {
-		switch m := p.member.Load(); {
-		case !p.authentic.Load():
-		case m.Revision < membership.RevisionDeciding:
-			all = false
-		default:
+		if m := p.member.Load(); p.authentic.Load() {
 			peers = append(peers, decider.Member{Node: uint64(m.Node), Run: uint64(m.Run)})
 		}
 	}
-	return peers, all
+	return peers
 }
 
 // Ask implements deciding.Cluster.

@@ -6,33 +6,16 @@ import (
 	"slices"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/cluster/membership"
 )
 
 // Gate decides which authenticated callers may use the peer listener.
 type Gate struct {
 	// Hosts are the names of the listener if neither a secret nor certificates are configured, and otherwise nil.
 	Hosts       *api.Hosts
-	Auth        *Auth
 	Started     func() error
 	IsForgotten func(crdt.NodeID) bool // only after the start
-}
-
-// protectSnapshot sends the store to nodes only. If the owner secret authenticates nodes, unsigned
-// requests of the same user are accepted while a member of version 19c2791 sends them. But a proxy
-// of that user could forward the plain GET of another user.
-func (g Gate) protectSnapshot(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, signed := api.PeerOf(r.Context())
-		isPlainGet := r.URL.Path == "/v1/snapshot" && r.Header.Get("Accept") != wire.ContentTypeMerge
-		lacksSignature := g.Auth != nil && !signed
-		if lacksSignature && isPlainGet && g.Started() == nil {
-			api.Refuse(w, fmt.Errorf("%w: only a node may read a snapshot: %w", api.ErrForbidden, ErrNotSigned))
-			return
-		}
-		h.ServeHTTP(w, r)
-	})
 }
 
 // RefuseForgotten rejects all requests of forgotten members: to forget a node revokes its
@@ -41,7 +24,7 @@ func (g Gate) protectSnapshot(h http.Handler) http.Handler {
 // forgotten one may load the state, which shows it that it was forgotten.
 func (g Gate) RefuseForgotten(h http.Handler) http.Handler {
 	if g.Hosts != nil {
-		return api.OnlyHosts(g.Hosts, g.protectSnapshot(h))
+		return api.OnlyHosts(g.Hosts, h)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		peer, known := api.PeerOf(r.Context())
@@ -53,6 +36,33 @@ func (g Gate) RefuseForgotten(h http.Handler) http.Handler {
 		}
 		h.ServeHTTP(w, r)
 	})
+}
+
+// RefuseOutdated rejects all requests of members that run a release before the previous one. Pushes
+// and pulls are checked once more, because a stream outlasts its request, and because only their
+// content names the sender in a cluster without credentials.
+func (x *Exchange) RefuseOutdated(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		peer, _ := api.PeerOf(r.Context())
+		if id, err := crdt.ParseNodeID(peer); err == nil && x.Started() == nil {
+			if err := x.refuseOutdated(id); err != nil {
+				api.Refuse(w, err)
+				return
+			}
+		}
+		h.ServeHTTP(w, r)
+	})
+}
+
+// refuseOutdated returns an error that the outdated node writes to its log.
+func (x *Exchange) refuseOutdated(node crdt.NodeID) error {
+	for _, m := range x.Membership.Outdated() {
+		if m.Node == node {
+			cause := membership.DescribeOutdated([]membership.Member{m})
+			return fmt.Errorf("%w: %w: start %s with the version of the other members", api.ErrForbidden, cause, m.Name)
+		}
+	}
+	return nil
 }
 
 // ConfirmAddress answers requests for AddressPath and passes all others to h.

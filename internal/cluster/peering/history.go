@@ -3,6 +3,7 @@ package peering
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"sync"
@@ -19,40 +20,25 @@ import (
 // ErrTooOld reports that no pull can bring all that a peer has.
 var ErrTooOld = errors.New(string(repair.TooOld))
 
-// HistoryOf asks a peer for its history. A peer of an earlier release shows only a part, and judges
-// by itself whether it is ahead.
-func (x *Exchange) HistoryOf(ctx context.Context, m membership.Member, own *repair.History) (theirs *repair.History, ahead bool, err error) {
-	question := repair.History{From: own.From, WithReceipts: true}
+// HistoryOf asks a peer for its history, on behalf of the node with an id.
+func (x *Exchange) HistoryOf(ctx context.Context, m membership.Member, from crdt.NodeID) (*repair.History, error) {
+	question := repair.History{From: from, WithReceipts: true}
 	answer, err := x.Client.ask(ctx, m, "/v1/history", question.Append(nil))
-	switch {
-	case err == nil:
-		theirs, err = antientropy.DecodeHistory(answer)
-		return theirs, false, err
-	case errors.Is(err, api.ErrNotFound): // before 0.6.0
-		return &repair.History{From: m.Node}, false, nil
-	case !errors.Is(err, api.ErrInvalid):
-		return nil, false, err
+	if err != nil {
+		return nil, err
 	}
-	return repair.AskEarlier(own, crdt.Run{Origin: m.Run, Node: m.Node}, func(h *repair.History) (*antientropy.Verdict, error) {
-		answer, err := x.Client.ask(ctx, m, "/v1/history", h.Append(nil))
-		if err != nil {
-			return nil, err
-		}
-		return antientropy.DecodeVerdict(answer)
-	})
+	return antientropy.DecodeHistory(answer)
 }
 
 // Relate compares a history with the history of a peer. If one of the two nodes was removed from
 // the cluster, the peer cannot be a donor.
 func (x *Exchange) Relate(ctx context.Context, m membership.Member, own *repair.History) (repair.Relation, error) {
-	theirs, ahead, err := x.HistoryOf(ctx, m, own)
+	theirs, err := x.HistoryOf(ctx, m, own.From)
 	switch {
 	case err != nil:
 		return repair.Relation{}, err
 	case slices.Contains(theirs.Former, own.From), slices.Contains(own.Former, m.Node):
 		return repair.Relation{Loss: "a membership in common with this node"}, nil
-	case !theirs.WithReceipts: // its snapshot will show whether it lacks something
-		return repair.Relation{Ahead: ahead, Behind: repair.Relate(own, theirs).Behind && len(theirs.Runs) > 0}, nil
 	}
 	return repair.Relate(own, theirs), nil
 }
@@ -139,14 +125,13 @@ func (p Backend) History(_ context.Context, r api.PeerRequest, w io.Writer) erro
 	if err != nil {
 		return peerError(err)
 	}
-	own, err := p.ownHistory()
-	switch {
-	case err != nil:
-		return peerError(err)
-	case question.WithReceipts:
-		_, err = w.Write(own.Append(nil))
-	default:
-		_, err = w.Write(repair.Judge(own, question, p.Now()).Append(nil))
+	if !question.WithReceipts {
+		return fmt.Errorf("%w: %w", api.ErrForbidden, membership.ErrOutdated)
 	}
+	own, err := p.ownHistory()
+	if err != nil {
+		return peerError(err)
+	}
+	_, err = w.Write(own.Append(nil))
 	return err
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // fetchValue asks the ready peers for a large value whose head alone is in the store. The question
-// is a comparison of that one key, which peers of the last release answer, too.
+// is a comparison of that one key.
 func (c *Consistency) fetchValue(ctx context.Context, key string) {
 	if _, _, err := c.Replica.Registers.Get(key); err == nil {
 		return // an earlier call has fetched it, or a write has replaced it

@@ -60,9 +60,8 @@ type peer struct {
 	delay delayMeter
 
 	// Only the goroutine of the outbox uses these.
-	stream   *stream // nil = pushes are requests
-	noStream bool    // its version has none
-	asked    int64   // the value of sent at the last acknowledgement
+	stream *stream // nil = pushes are requests
+	asked  int64   // the value of sent at the last acknowledgement
 }
 
 // NewPeers returns an empty table. Set its fields before the first Update.
@@ -250,7 +249,7 @@ func (p *peer) send(ctx context.Context, next push) error {
 	t, to := p.table, p.member.Load()
 	confirm := p.beginConfirming()
 	flags := p.nextFlags(confirm, next.asks)
-	if next.compressesFor(to) {
+	if next.isCompressible() {
 		flags |= flagCompressed
 	}
 	if flags&flagAsk != 0 {
@@ -302,10 +301,7 @@ func (p *peer) push(ctx context.Context, to *membership.Member, frames []byte, f
 	if err != nil {
 		return nil, 0, err
 	}
-	if !p.noStream {
-		p.stream, err = t.client.openStream(ctx, *to)
-		p.noStream = errors.Is(err, errNoStream) // after another error, the next push tries again
-	}
+	p.stream, _ = t.client.openStream(ctx, *to) // after an error, the next push tries again
 	ack, err = antientropy.DecodeAck(body)
 	return ack, 0, err
 }

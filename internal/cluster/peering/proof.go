@@ -27,8 +27,6 @@ import (
 // AddressPath confirms an address: a node answers 200 if it advertises the
 // address in the query, and 421 if it does not. The second answer exposes a
 // server that passes the proof on to a member and returns the member's answer.
-// Nodes of the first release do not have this path. Their 404 is signed, which
-// proves the secret but not the address.
 const AddressPath = "/v1/address"
 
 // proofTimeout limits the proof on a new connection, also to a busy peer.
@@ -43,13 +41,12 @@ var (
 type nodeKey struct{}
 
 // dial connects to a peer and returns after the peer has proved that it knows
-// the peer secret. Without a secret there is nothing to prove, and a node of
-// the first release cannot prove a generated one.
+// the peer secret. Without a secret there is nothing to prove.
 func (c *Client) dial(ctx context.Context, network network.Network, addr string) (net.Conn, error) {
 	dialing, cancel := context.WithTimeout(ctx, c.Distances.TimeoutForAll(peerDialTimeout))
 	defer cancel()
 	conn, err := network.Dial(dialing, addr)
-	if err != nil || c.Auth == nil || c.Auth.sameUser(conn) {
+	if err != nil || c.Auth == nil {
 		return conn, err
 	}
 	node, _ := ctx.Value(nodeKey{}).(crdt.NodeID)
@@ -95,7 +92,7 @@ func (a *Auth) askAddress(conn net.Conn, node crdt.NodeID, addr string) (*http.R
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := a.verifySigned(resp, node); err != nil {
+	if err := a.verifyAnswer(resp, node); err != nil {
 		return nil, nil, err
 	}
 	_, err = io.Copy(io.Discard, resp.Body) // checks the signature

@@ -133,19 +133,12 @@ var (
 	errAnswerForged    = errors.New("the answer was changed on its way, or is another call's")
 )
 
-// verifyAnswer checks an answer on a connection that dial has authenticated.
-// Nodes of the first release do not sign on loopback, where the secret is a
-// generated one.
+// verifyAnswer replaces the body of a response by one that is verified while it is read. An unsigned response is
+// accepted only if it is a rejection, because an attacker could also cut the connection.
 func (a *Auth) verifyAnswer(resp *http.Response, from crdt.NodeID) error {
-	if a == nil || a.Generated && resp.Header.Get(fieldAnswer) == "" {
+	if a == nil {
 		return nil
 	}
-	return a.verifySigned(resp, from)
-}
-
-// verifySigned replaces the body of a response by one that is verified while it is read. An unsigned response is
-// accepted only if it is a rejection, because an attacker could also cut the connection.
-func (a *Auth) verifySigned(resp *http.Response, from crdt.NodeID) error {
 	if resp.Header.Get(fieldAnswer) != answerForm {
 		defer discard(resp.Body)
 		err := fmt.Errorf("%w: %s", errAnswerNotSigned, answerText(resp))

@@ -37,15 +37,14 @@ const (
 	streamSilence  = time.Minute // after which the receiver closes it
 
 	flagAsk        = 1 // of a push: the sender waits for an acknowledgement
-	flagConfirm    = 2 // of a push with flagAsk: the receiver is to write the pages to its disk first; older versions ignore it
+	flagConfirm    = 2 // of a push with flagAsk: the receiver is to write the pages to its disk first
 	flagCompressed = 4 // of a push: the shortened pages are a block of MinLZ; see compression.go
 
 	flagGap       = 1 // of an answer: there was a gap since the previous one
-	flagConfirmed = 2 // of an answer: the receiver knows flagConfirm; its acknowledgement says what its disk has
+	flagConfirmed = 2 // of an answer: the push had flagConfirm, so the acknowledgement says what its disk has
 )
 
 var (
-	errNoStream      = errors.New("the peer offers no stream")
 	errMessageForged = errors.New("a message of the stream was changed on its way")
 	errPushTimeout   = fmt.Errorf("push on a stream: %w", context.DeadlineExceeded)
 )
@@ -183,7 +182,7 @@ func (s *stream) expand(flags byte, pages []byte) (err error) {
 	return err
 }
 
-// openStream opens a stream to a peer, which lasts until ctx ends. errNoStream is final for that process of the peer.
+// openStream opens a stream to a peer, which lasts until ctx ends.
 func (c *Client) openStream(ctx context.Context, m membership.Member) (*stream, error) {
 	opening, cancel := context.WithTimeout(ctx, c.timeoutOfPush(m.Node, 0))
 	defer cancel()
@@ -200,9 +199,6 @@ func (c *Client) openStream(ctx context.Context, m membership.Member) (*stream, 
 	conn, upgraded := resp.Body.(io.ReadWriteCloser)
 	if resp.StatusCode != http.StatusSwitchingProtocols || !upgraded {
 		defer discard(resp.Body)
-		if resp.StatusCode == http.StatusNotFound {
-			return nil, errNoStream
-		}
 		return nil, refusal(streamPath, resp)
 	}
 	s := newStream(conn, bufio.NewReader(conn), c.Auth, false, req.Header.Get(FieldNonce)+" "+resp.Header.Get(FieldNonce))

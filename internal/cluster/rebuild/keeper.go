@@ -90,7 +90,7 @@ func (k *Keeper) relateLost(ctx context.Context, m membership.Member) (repair.Re
 	if err != nil {
 		return repair.Relation{Loss: "an unknown amount, because the file lost-history is damaged"}, nil
 	}
-	theirs, _, err := k.Exchange.HistoryOf(ctx, m, known)
+	theirs, err := k.Exchange.HistoryOf(ctx, m, known.From)
 	if err != nil {
 		return repair.Relation{}, err
 	}

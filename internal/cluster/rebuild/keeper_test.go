@@ -41,7 +41,8 @@ func startMember(t *testing.T, node crdt.NodeID, onRequest func()) (m *membershi
 	m, err = membership.Open(membership.Config{
 		Name: node.String(), Cluster: "main", ClusterID: new(membership.ClusterID), Dir: t.TempDir(), Transport: transport,
 		Tags: membership.Tags{
-			Cluster: membership.ClusterHash("main"), Node: node, Run: crdt.Origin(node), Phase: health.Ready.String(), HTTP: addr, Peer: addr,
+			Revision: membership.Revision,
+			Cluster:  membership.ClusterHash("main"), Node: node, Run: crdt.Origin(node), Phase: health.Ready.String(), HTTP: addr, Peer: addr,
 		},
 		ProbeInterval: time.Minute, ForgetAfter: time.Hour, Log: slog.New(slog.DiscardHandler),
 	})

@@ -22,7 +22,6 @@ const (
 	comparisonVersion  = 0x42
 	differencesVersion = 0x43
 	historyVersion     = 0x71
-	verdictVersion     = 0x72
 	receiptsVersion    = 0x73
 )
 

@@ -179,16 +179,12 @@ func fuzzMessage[M interface{ Append([]byte) []byte }](f *testing.F, sample M, d
 
 func FuzzHistory(f *testing.F) {
 	run := RunHistory{Run: crdt.Run{Origin: 1, Node: 2, Name: "a", Started: 3, SealedAt: 4, Final: 5}, Vector: Vector{6, 7}, Collected: true}
-	fuzzMessage(f, &History{From: 2, Restored: true, Count: 9, Runs: []RunHistory{run}, Former: []crdt.NodeID{8}}, DecodeHistory)
+	fuzzMessage(f, &History{From: 2, Restored: true, Runs: []RunHistory{run}, Former: []crdt.NodeID{8}}, DecodeHistory)
 }
 
 func FuzzHistoryWithReceipts(f *testing.F) {
 	run := RunHistory{Run: crdt.Run{Origin: 1, Node: 2, Started: 3}, Vector: Vector{Seq: 6}, Collected: true, Dropped: 6, Forgotten: true}
 	fuzzMessage(f, &History{From: 2, Runs: []RunHistory{run}, WithReceipts: true, Since: 7, Ended: crdt.VersionVector{1: 2}}, DecodeHistory)
-}
-
-func FuzzVerdict(f *testing.F) {
-	fuzzMessage(f, &Verdict{TooOld: true, Missing: 3, Have: crdt.VersionVector{1: 2}}, DecodeVerdict)
 }
 
 func FuzzComparison(f *testing.F) {

@@ -9,13 +9,13 @@ import (
 // History is what a store has of each run. A node that was away sends it before it pulls.
 type History struct {
 	From     crdt.NodeID
-	Restored bool   // the store comes from a backup, so no peer has waited for it
-	Count    uint64 // the peer counts up to so many missing entries
+	Restored bool // the store comes from a backup, so no peer has waited for it
 	Runs     []RunHistory
 	Former   []crdt.NodeID // members that have left or were forgotten
 
-	// WithReceipts selects the second version of the message, which a peer answers with its own
-	// history. Only that version has the fields that follow, here and in RunHistory.
+	// WithReceipts selects the second version of the message, which nodes exchange. Only that
+	// version has the fields that follow, here and in RunHistory. The first version remains as the
+	// note of a lost store of which only the node is known.
 	WithReceipts bool
 	Since        int64              // see storage.Batch.PutReceiptsSince
 	Ended        crdt.VersionVector // covers the tombstones of keys that the store no longer has
@@ -30,13 +30,6 @@ type RunHistory struct {
 	Dropped   uint64 // see storage.Receipt
 	Forgotten bool   // only the receipt is left
 	Estimated bool   // an earlier release has collected the run, and kept no vector
-}
-
-// Verdict answers the first version of a History.
-type Verdict struct {
-	TooOld  bool               // no pull can bring all that the asking node lacks
-	Missing uint64             // entries that a pull would bring, at most History.Count
-	Have    crdt.VersionVector // of the answering node; the greatest seq for a collected run
 }
 
 func appendBool(b []byte, v bool) []byte {
@@ -55,7 +48,7 @@ func (h *History) Append(b []byte) []byte {
 	}
 	b = binary.BigEndian.AppendUint64(b, uint64(h.From))
 	b = appendBool(b, h.Restored)
-	b = binary.AppendUvarint(b, h.Count)
+	b = append(b, 0) // a number that only release 0.6.0 used
 	b = binary.AppendUvarint(b, uint64(len(h.Runs)))
 	for i := range h.Runs {
 		r := &h.Runs[i]
@@ -106,7 +99,8 @@ func DecodeHistory(b []byte) (*History, error) {
 	if err != nil {
 		return nil, malformed(err)
 	}
-	h := &History{From: crdt.NodeID(d.Uint64()), Restored: d.Byte() != 0, Count: d.Uvarint()}
+	h := &History{From: crdt.NodeID(d.Uint64()), Restored: d.Byte() != 0}
+	d.Uvarint()
 	for range count(d, MaxOrigins) {
 		h.Runs = append(h.Runs, RunHistory{Run: d.Run(), Vector: Vector{d.Uvarint(), d.Varint()}, Collected: d.Byte() != 0})
 	}
@@ -127,24 +121,4 @@ func count(d *crdt.Reader, most int) int {
 		return 0
 	}
 	return n
-}
-
-// Append encodes the verdict.
-func (v *Verdict) Append(b []byte) []byte {
-	start := len(b)
-	b = append(b, verdictVersion)
-	b = appendBool(b, v.TooOld)
-	b = binary.AppendUvarint(b, v.Missing)
-	b = crdt.AppendVersionVector(b, v.Have)
-	return crdt.Seal(b, start)
-}
-
-// DecodeVerdict reads a verdict.
-func DecodeVerdict(b []byte) (*Verdict, error) {
-	d, err := crdt.Open(b, verdictVersion)
-	if err != nil {
-		return nil, malformed(err)
-	}
-	v := &Verdict{TooOld: d.Byte() != 0, Missing: d.Uvarint(), Have: d.VersionVector()}
-	return v, malformed(d.End())
 }

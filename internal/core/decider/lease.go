@@ -35,19 +35,13 @@ type Reply struct {
 // reply after its running decisions have ended.
 func (t *Table) Hear(now int64, from Member, g Greeting) Reply {
 	p := t.peer(from)
-	hasLeases := g.Stamp != 0
-	if !hasLeases {
-		g.Phase = Deciding
-	}
 	t.NoteStanding(from, g.Standing)
 	with := append(slices.Clone(g.With), from)
-	refused := hasLeases && (t.excludes(p) || t.hasPromiseBeyond(now, with))
+	refused := t.excludes(p) || t.hasPromiseBeyond(now, with)
 	if !refused && p.standing.Claims() {
 		p.promised = true
 		p.promisedUntil = now + promiseTerm
-		if hasLeases {
-			t.goOnWith(with)
-		}
+		t.goOnWith(with)
 		if !p.reachable() {
 			t.view++
 		}
@@ -140,9 +134,8 @@ func (l *Lease) Until() int64 { return l.round.Began + Term }
 func (l *Lease) Grantors() []Member { return l.round.With }
 
 // Admits reports whether the sender of a write still waited for it when the lease began.
-// Release 0.6.0 names no epoch.
 func (l *Lease) Admits(sender Member, epoch uint64) bool {
-	return epoch == 0 || l.round.epochs[sender] == epoch
+	return l.round.epochs[sender] == epoch
 }
 
 // LastsUntil reports whether no majority has gone on without this node before a later round.

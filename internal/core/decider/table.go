@@ -20,7 +20,7 @@ type Standing struct {
 	Phase Phase `json:"phase"`
 	// Rests is set while the process leaves its names to the next members.
 	Rests bool `json:"rests,omitempty"`
-	// Stamp orders the standings of one process. Release 0.6.0 has none, and knows no leases.
+	// Stamp orders the standings of one process.
 	Stamp uint64 `json:"stamp,omitempty"`
 }
 

@@ -216,23 +216,14 @@ func (p *Pool) trafficLocked(now int64, elapsed float64) mlrefill.Traffic {
 	f.pending.AdmittedCalls = max(p.window.admittedRequests, 0)
 	f.pending.Saturated = p.window.saturated
 	all := f.pending
-	var oldAdmitted, oldCompleted float64 // tokens a second, of nodes up to 0.7.0
 	for _, s := range p.freshPeersLocked(now) {
-		switch {
-		case s.Activity == nil:
-			oldAdmitted += s.Admitted
-			oldCompleted += s.Completed
-		case p.hasActivityLocked(now, &s):
+		if p.hasActivityLocked(now, &s) {
 			all.Add(*s.Activity, elapsed)
 		}
 	}
 	t := all.Traffic(elapsed, f.size.observe(all.AdmittedTokens, all.AdmittedCalls))
 	if own := &f.pending; own.Timed >= tellingCalls { // The queue in the peers' older reports may have drained.
 		t.Latency = min(t.Latency, own.LatencySum/own.Timed)
-	}
-	t.Admitted += oldAdmitted * elapsed
-	if t.Calls > 0 {
-		t.Calls += oldCompleted / t.Each * secondsSince(cmp.Or(f.lastOutcomes, now-second), now)
 	}
 	return t
 }

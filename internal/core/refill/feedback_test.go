@@ -14,7 +14,7 @@ func TestNodesAgreeOnTheMedianUnlessAPeerJudgesAlone(t *testing.T) {
 		want     float64
 	}{
 		"peers that tell their activity": {new(mlrefill.Activity), 0, 600},
-		"peers of 0.7.0":                 {nil, 0, 100},
+		"statements without activity":    {nil, 0, 100},
 		"silent peers":                   {new(mlrefill.Activity), quietStatement, 100},
 		"lost peers":                     {new(mlrefill.Activity), peerSilence, 1000},
 	} {

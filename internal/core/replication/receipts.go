@@ -21,19 +21,6 @@ func (s *State) beginReceipts(tx commit.Tx, b *storage.Batch) (err error) {
 	return err
 }
 
-// ReceiptsSince returns the time, in unix ms, before which the runs of a store may lack receipts.
-func ReceiptsSince(disk storage.Queries, now crdt.Instant) (int64, error) {
-	since, valid, err := disk.ReceiptsSince()
-	if valid || err != nil {
-		return since, err
-	}
-	runs, err := disk.Runs()
-	for _, run := range runs {
-		since = max(since, now.Proven(), run.Started.WallMS()+1)
-	}
-	return since, err
-}
-
 // receipt reads the stored receipt of a run.
 func (s *State) receipt(o crdt.Origin) (r storage.Receipt, found bool) {
 	r, found, err := s.node.Store.Receipt(o)
@@ -119,8 +106,7 @@ func (s *State) peerMayHave(tx commit.Tx, o crdt.Origin) bool {
 }
 
 // forgotRun reports whether a run is unknown because this node has collected it long ago. Its rows
-// would then count a second time. An earlier release left no receipt: it has collected a run if it
-// has long known that the run has ended.
+// would then count a second time.
 func (s *State) forgotRun(tx commit.Tx, run crdt.Run) bool {
 	if s.runs.all[run.Origin] != nil {
 		return false
@@ -128,21 +114,5 @@ func (s *State) forgotRun(tx commit.Tx, run crdt.Run) bool {
 	if _, found := s.receipt(run.Origin); found {
 		return true
 	}
-	horizon := s.receiptsSince - 2*s.opts.ForgetAfter.Milliseconds()
-	if run.Started.WallMS() >= horizon {
-		return false
-	}
-	longKnown := func(learned int64) bool {
-		return learned == s.startMono || tx.Now.Mono-learned >= s.opts.ForgetAfter.Nanoseconds()
-	}
-	if s.former.has(run.Node) && s.former.since(run.Node) < horizon && longKnown(s.former.learned[run.Node]) {
-		return true
-	}
-	for _, later := range s.runs.all {
-		isSuccessor := later.Node == run.Node && startedAfter(later.Run, run)
-		if isSuccessor && later.Started.WallMS() < horizon && longKnown(later.learned) {
-			return true
-		}
-	}
-	return false
+	return s.forgotWithoutReceipt(tx, run)
 }

@@ -24,7 +24,7 @@ func Relate(own, theirs *History) Relation {
 // RelateLost is Relate for the last known history of a store that cannot be read any more.
 func RelateLost(known, theirs *History) Relation {
 	donor := index(theirs)
-	if !known.WithReceipts && known.From != 0 && theirs.WithReceipts { // only its node is known
+	if !known.WithReceipts && known.From != 0 { // only its node is known
 		if _, hasMet := donor.byNode[known.From]; !hasMet {
 			return Relation{Loss: "all that this node had, because the two have never met"}
 		}

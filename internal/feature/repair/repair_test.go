@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/core/antientropy"
 	"github.com/openclaw/clawd/internal/feature/repair"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/storage"
@@ -121,23 +120,6 @@ func TestEqualVectorsDoNotHideALowerTotal(t *testing.T) {
 	old, newcomer := unequalTotals(t)
 	if loss := rebuild(old, newcomer); !strings.Contains(loss, "counters (1)") {
 		t.Errorf("the loss is %q", loss)
-	}
-}
-
-func TestANodeOfTheLastReleaseIsNeverToldToDeleteItsStore(t *testing.T) {
-	w, old, newcomer := strangers(t)
-	old.Incr("n", 100)
-	age(old)
-	newcomer.Incr("n", 5)
-	for asking, judge := range map[*Host]*Host{old: newcomer, newcomer: old} {
-		question := history(asking)
-		question.WithReceipts = false
-		question.Count = 1
-		question, err := antientropy.DecodeHistory(question.Append(nil))
-		must(t, err)
-		if v := repair.Judge(history(judge), question, w.Now); v.Missing != 0 || v.TooOld != (asking == newcomer) {
-			t.Errorf("the verdict for %v is %+v", asking.ID, v)
-		}
 	}
 }
 

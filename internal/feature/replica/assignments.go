@@ -31,9 +31,6 @@ type Assign struct {
 // AssignOptions apply to all requests of one call.
 type AssignOptions struct {
 	DryRun bool
-	// SkipUnchanged leaves an assignment alone if this node has it already. Otherwise it is written
-	// again, and so wins against an earlier change that is still on its way here.
-	SkipUnchanged bool
 	// Check may refuse to take an agent from the policy of its name.
 	Check func(agent string, byName *ratelimit.Compiled) error
 }
@@ -78,9 +75,8 @@ func (cfg *Config) Assign(now crdt.Instant, tenant string, list []Assign, o Assi
 	}
 	for i := range results {
 		r := &results[i]
-		if o.SkipUnchanged && r.Before == r.After {
-			continue
-		}
+		// An unchanged assignment is written again, so that it wins against an earlier change that is
+		// still on its way here.
 		if err := cfg.regs.Put(tx, r.key.Encode(), r.reg, 0); err != nil {
 			cfg.node.Store.Fail(err) // only the disk fails here, and a part must not reach the peers
 			return nil, commit.Wait{}, err

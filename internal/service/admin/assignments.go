@@ -10,7 +10,6 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/format/glob"
 	"github.com/openclaw/clawd/internal/service/translate"
@@ -79,12 +78,6 @@ func (s *Admin) CountAssigned(tenant string) []wire.AssignedCount {
 // Assign implements api.Assignments.
 func (s *Admin) Assign(ctx context.Context, c api.ChangeCall, list []wire.Assignment) ([]wire.Assigned, error) {
 	options := replica.AssignOptions{DryRun: c.DryRun, Check: s.keepsKeyLimits(c.Tenant)}
-	if err := s.node.NeedRevisionEverywhere(membership.RevisionAssignments, "would ignore assignments"); err != nil {
-		if slices.ContainsFunc(list, func(a wire.Assignment) bool { return a.Policy != "" }) {
-			return nil, err
-		}
-		options.SkipUnchanged = true // a needless tombstone would rule out a downgrade
-	}
 	requests := make([]replica.Assign, len(list))
 	for i, a := range list {
 		requests[i] = replica.Assign{Agent: a.Agent, Policy: a.Policy, Amounts: a.Limits, MonthStart: a.MonthStart}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/catalog"
-	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/format/glob"
@@ -191,8 +190,6 @@ func (s *Admin) EffectOfStop(tenant, name string) wire.Effect {
 		}
 	}
 	switch {
-	case table.IsParent(name) && s.node.NeedRevision(membership.RevisionDeciding, "") != nil:
-		return effectf(wire.EffectNone, name, "Nodes of release 0.5.0 or earlier do not stop the members of %s. Give the team a budget of 0.", name)
 	case table.IsParent(name):
 		return effectf(wire.EffectStops, name, "All members of the team %s are stopped: %d now, and those who join it.", name, members)
 	case members == 0 && similar != "":

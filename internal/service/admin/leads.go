@@ -10,7 +10,6 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/format/glob"
 	"github.com/openclaw/clawd/internal/service/translate"
@@ -52,7 +51,7 @@ func (s *Admin) checkNewLead(p *ratelimit.Policy, in *wire.MemberSettings) error
 	case glob.IsPattern(callingName(p)):
 		return api.Invalid("lead", "needs a person, and %q is a pattern", p.Name)
 	}
-	return s.node.NeedRevision(membership.RevisionDeciding, "would not know the key of a lead")
+	return nil
 }
 
 // permitMemberChange is permitLineup for one member.

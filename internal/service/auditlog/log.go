@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 )
@@ -60,15 +59,6 @@ func (l *Log) number(e *entry) {
 
 // maxTenants bounds the memory for the last TenantSeq of each tenant.
 const maxTenants = 4096
-
-// microseconds returns the time of an entry. It replaces TenantSeq in entries of the first release.
-func microseconds(e *wire.AuditEntry) uint64 {
-	at, err := time.Parse(time.RFC3339Nano, e.At)
-	if err != nil || at.UnixMicro() < 0 {
-		return 0
-	}
-	return uint64(at.UnixMicro())
-}
 
 // Open opens the log in a directory, and creates the directory if necessary.
 func Open(dir string, o Options) (*Log, error) {

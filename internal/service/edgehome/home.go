@@ -60,6 +60,8 @@ type Home struct {
 	loaded  atomic.Pointer[Loaded]
 	cluster atomic.Pointer[clusterView]
 	lines   report.LogLimiter
+
+	outdatedLines report.LogLimiter
 }
 
 // clusterView is what answers state about the cluster. It costs the state lock, so several answers share one.
@@ -111,7 +113,10 @@ func (h *Home) answerReport(w http.ResponseWriter, r *http.Request) (*edge.Answe
 	if err != nil {
 		return nil, errors.Join(api.ErrInvalid, err)
 	}
-	m.Self.Revision, _ = strconv.Atoi(r.Header.Get(edge.RevisionField)) // earlier releases send none
+	m.Self.Revision, _ = strconv.Atoi(r.Header.Get(edge.RevisionField)) // releases up to 0.7.0 send none
+	if membership.IsOutdatedRevision(m.Self.Revision) {
+		return nil, h.refuseOutdated(m.Self)
+	}
 	if len(m.Changes) > 0 {
 		node.Exchange.AwaitRoom()
 	}
@@ -124,9 +129,6 @@ func (h *Home) answerReport(w http.ResponseWriter, r *http.Request) (*edge.Answe
 	}
 	view := h.clusterView(node)
 	a.Members, a.Defaults = view.members, h.Defaults
-	if m.Self.Revision < membership.RevisionAssignments && node.Replica.Buckets.Policies().CountAssigned() > 0 {
-		a.Condition |= edge.Crowded // It has started since the first assignment. This makes it forward all calls.
-	}
 	if view.minority {
 		a.Condition |= edge.Minority
 	}
@@ -137,6 +139,13 @@ func (h *Home) answerReport(w http.ResponseWriter, r *http.Request) (*edge.Answe
 		a.Condition |= edge.Leaving
 	}
 	return a, nil
+}
+
+// refuseOutdated logs an edge node of a release before the previous one, and returns its error.
+func (h *Home) refuseOutdated(self edge.Self) error {
+	cause := membership.DescribeOutdated([]membership.Member{{Name: self.Name, Version: self.Version}})
+	h.outdatedLines.Log(h.Log, slog.LevelWarn, h.SystemTime(), "refused an edge node", "reason", cause)
+	return fmt.Errorf("%w: %w: start that edge node with the version of the full nodes", api.ErrForbidden, cause)
 }
 
 func (h *Home) clusterView(node *Loaded) *clusterView {

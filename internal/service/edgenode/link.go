@@ -19,7 +19,6 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/cluster/edge"
 	"github.com/openclaw/clawd/internal/cluster/edge/tunnel"
-	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/net/network"
 	"github.com/openclaw/clawd/internal/net/pki"
 	"github.com/openclaw/clawd/internal/platform/gcpacer"
@@ -203,7 +202,7 @@ func (e *Role) send(ctx context.Context, c *edge.Call) (*edge.Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.Header.Set(edge.RevisionField, strconv.Itoa(membership.Revision))
+	r.Header.Set(edge.RevisionField, strconv.Itoa(e.Revision))
 	resp, err := e.reports.RoundTrip(Addressed(r, c.To))
 	if err != nil {
 		return nil, err

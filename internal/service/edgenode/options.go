@@ -30,6 +30,7 @@ type Options struct {
 	PeerCerts             *listener.Certificates // nil without an authority of the cluster
 	StrictAuth            bool
 	HeapHeadroom          int64
+	Revision              int // see membership.Revision
 
 	Grace, FlushInterval, JoinInterval, DrainTimeout time.Duration
 

@@ -23,12 +23,17 @@ func (e *Role) Search(ctx context.Context) error {
 		return err // Validate said it before
 	}
 	var lines report.LogLimiter
+	hasFound := false // from then on, outdated nodes do not end this one
 	for wait := e.JoinInterval; ctx.Err() == nil; task.Sleep(ctx, wait-rand.N(wait/4+1)) {
 		if e.Limiter.Node.Status().Problem == nil {
 			wait = e.JoinInterval
 			continue
 		}
 		found, err := e.lookUp(ctx, sources)
+		if errors.Is(err, membership.ErrOutdated) && !hasFound {
+			return err
+		}
+		hasFound = hasFound || err == nil
 		wait = min(2*wait, 5*e.JoinInterval)
 		e.searchErr.Store(&err)
 		if err != nil {
@@ -41,7 +46,7 @@ func (e *Role) Search(ctx context.Context) error {
 	return nil
 }
 
-// lookUp returns the members that the first answering address lists.
+// lookUp returns the members that the first answering address lists, except outdated ones.
 func (e *Role) lookUp(ctx context.Context, sources []discovery.Source) (found []edge.Address, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
@@ -65,12 +70,14 @@ func (e *Role) lookUp(ctx context.Context, sources []discovery.Source) (found []
 	lookups.Wait()
 	for i, members := range lists {
 		for _, m := range members {
-			found = append(found, edge.Address{Node: m.Node, Name: m.Name, Peer: m.Peer})
+			if !m.IsOutdated() {
+				found = append(found, edge.Address{Node: m.Node, Name: m.Name, Peer: m.Peer})
+			}
 		}
 		if len(found) > 0 {
 			return found, nil
 		}
-		err = cmp.Or(err, failures[i])
+		err = cmp.Or(membership.RefuseToJoin(members), err, failures[i]) // all of them are outdated
 	}
 	return nil, cmp.Or(err, errors.New("--join names no address"))
 }

@@ -66,7 +66,7 @@ func (d decidedStore) CatchUp(ctx context.Context, from decider.Member, position
 	if err := d.s.node.Pull(pulling, crdt.NodeID(from.Node)); err != nil {
 		return err
 	}
-	// The position of release 0.6.0 can name an unfinished push, which stays out of reach.
+	// The pull has brought all that the member has decided, even if the position stays out of reach.
 	d.reach(ctx, from, position, relayPatience)
 	return nil
 }

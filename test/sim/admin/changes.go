@@ -146,10 +146,6 @@ func (w *world) setTeam(m *machine, name string, in wire.TeamSettings) {
 	confirmed := w.request(m, fmt.Sprintf("put the team %s (%s): %v", name, in.RenamedFrom, c.sets), func(ctx context.Context, by api.ChangeCall) error {
 		return second(w.services[m].Admin.PutTeam(ctx, by, name, in))
 	})
-	isRename := !found && !c.creates
-	if confirmed && isRename && w.upgrading {
-		w.fail("budget", "%s is renamed, although an old member would count its budget from zero", in.RenamedFrom)
-	}
 	if confirmed {
 		w.note(m, idOf(m, name), c).isTeam = true
 	}

@@ -63,9 +63,6 @@ func (w *world) assign(m *machine) {
 	confirmed := w.request(m, fmt.Sprintf("assign %s to %s", a.Agent, a.Terms()), func(ctx context.Context, by api.ChangeCall) error {
 		return second(w.services[m].Admin.Assign(ctx, by, []wire.Assignment{a}))
 	})
-	if confirmed && w.upgrading && a.Policy != "" {
-		w.fail("plan", "%s is assigned, although an old member would ignore that", a.Agent)
-	}
 	if confirmed {
 		w.customers[a.Agent].assigned = a
 	}

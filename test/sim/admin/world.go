@@ -15,7 +15,6 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/core/antientropy"
 	"github.com/openclaw/clawd/internal/core/commit"
@@ -51,8 +50,6 @@ type world struct {
 	secrets   io.Reader
 	adminKey  string
 	rests     int
-	// upgrading is set while gossip lists a member of a release that knows no renames.
-	upgrading bool
 }
 
 var recorder = sync.OnceValue(func() *telemetry.Recorder {
@@ -68,8 +65,7 @@ func Run(seed uint64, seen Seen, story io.Writer) (err error) {
 	w.found()
 	events := w.events()
 	steps := pick(w, 15, 40, 80)
-	for step := range steps {
-		w.upgrading = seed%16 == 0 && step < steps/2
+	for range steps {
 		w.Now += stepMS
 		if m := pick(w, w.Machines...); m.Runs() {
 			pick(w, events...)(m)
@@ -156,7 +152,6 @@ func (w *world) start(m *machine) {
 		},
 		Guard: access.NewGuard(access.Options{}), Telemetry: recorder(), Logger: slog.New(slog.DiscardHandler), Random: w.secrets,
 		Notify: func(webhook.Event) {}, Name: func() string { return m.Name }, FlushFails: func() bool { return false },
-		Others: w.oldMembers,
 	})
 	process.Guard.Load(func() {
 		w.Start(m, replica.Options{
@@ -166,14 +161,6 @@ func (w *world) start(m *machine) {
 	})
 	w.services[m] = process.Load(m.ID, m.Replica, nil)
 	w.gossip(m)
-}
-
-// oldMembers lists the member that waits for its upgrade.
-func (w *world) oldMembers() []membership.Member {
-	if !w.upgrading {
-		return nil
-	}
-	return []membership.Member{{Name: "old", Presence: membership.Alive}}
 }
 
 // admin returns the administrator as a machine knows them.

@@ -41,12 +41,7 @@ const (
 	timeout = 3 * time.Second
 )
 
-var (
-	// ErrOldVersion reports a node that does not know edge nodes.
-	ErrOldVersion = errors.New("it runs a version of clawd without support for edge nodes: upgrade the full nodes first")
-
-	errOtherSecret = errors.New("it has another peer secret than this node, or only one of them has any: set the same --peer-secret-file")
-)
+var errOtherSecret = errors.New("it has another peer secret than this node, or only one of them has any: set the same --peer-secret-file")
 
 // secure returns the TLS configuration of both ends.
 func secure(secret []byte) (*tls.Config, error) {
@@ -108,8 +103,6 @@ func open(ctx context.Context, c net.Conn, addr, node string, secret []byte) (ne
 	}
 	defer func() { _ = resp.Body.Close() }()
 	switch mode := resp.Header.Get(fieldEdge); {
-	case mode == "" && (resp.StatusCode == http.StatusForbidden || resp.StatusCode == http.StatusNotFound):
-		return nil, ErrOldVersion
 	case resp.StatusCode != http.StatusSwitchingProtocols:
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 300))
 		return nil, fmt.Errorf("it answered %d %q", resp.StatusCode, bytes.TrimSpace(text))

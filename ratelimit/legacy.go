@@ -11,6 +11,8 @@ import (
 //   - A budget above MaxTokens has that size.
 //   - A limit of 0 admits one call of all its agents together.
 //   - A limit of a token class never denies, and weights do not apply: to those nodes, no token has a class.
+//
+// Deprecated: No node uses the result any more, because nodes refuse members of that version.
 func (p Policy) Fallback() (old Policy, differs bool) {
 	old = p
 	old.Limits = slices.Clone(p.Limits)
@@ -57,6 +59,8 @@ func placeholder(i int, denies bool) LimitSpec {
 //   - A renamed limit has the name in its keys.
 //   - A prepaid balance admits one call of all its agents together.
 //   - A limit for certain models never denies.
+//
+// Deprecated: No node uses the result any more, because nodes refuse members of those versions.
 func (p Policy) Simplified() (old Policy, differs, exact bool) {
 	old = p
 	old.Continued, old.Limits = Continued{}, slices.Clone(p.Limits)

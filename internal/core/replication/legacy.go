@@ -1,0 +1,45 @@
+package replication
+
+import (
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/storage"
+)
+
+// Releases up to 0.6.0 kept no receipts. This file tells what a store of such a release has
+// collected.
+
+// ReceiptsSince returns the time, in unix ms, before which the runs of a store may lack receipts.
+func ReceiptsSince(disk storage.Queries, now crdt.Instant) (int64, error) {
+	since, valid, err := disk.ReceiptsSince()
+	if valid || err != nil {
+		return since, err
+	}
+	runs, err := disk.Runs()
+	for _, run := range runs {
+		since = max(since, now.Proven(), run.Started.WallMS()+1)
+	}
+	return since, err
+}
+
+// forgotWithoutReceipt reports whether such a release has collected a run and forgotten it. It has
+// done so if it has long known that the run has ended.
+func (s *State) forgotWithoutReceipt(tx commit.Tx, run crdt.Run) bool {
+	horizon := s.receiptsSince - 2*s.opts.ForgetAfter.Milliseconds()
+	if run.Started.WallMS() >= horizon {
+		return false
+	}
+	longKnown := func(learned int64) bool {
+		return learned == s.startMono || tx.Now.Mono-learned >= s.opts.ForgetAfter.Nanoseconds()
+	}
+	if s.former.has(run.Node) && s.former.since(run.Node) < horizon && longKnown(s.former.learned[run.Node]) {
+		return true
+	}
+	for _, later := range s.runs.all {
+		isSuccessor := later.Node == run.Node && startedAfter(later.Run, run)
+		if isSuccessor && later.Started.WallMS() < horizon && longKnown(later.learned) {
+			return true
+		}
+	}
+	return false
+}
