@@ -67,6 +67,3 @@ UPGRADE_TEST = $(GOTEST) -tags upgrade -count=1 ./test/upgrade
 upgrade-test: ## A rolling upgrade from the last release under load, and back. long: builds all releases, and runs their clients; UPGRADEARGS="-load 10m"
 	@tools/need.sh curl=curl python3=python3 node=nodejs npm=npm
 	@$(UPGRADE_TEST) $(short) -parallel 4 -skip TheDataOfEachRelease $(UPGRADEARGS)
-
-upgrade-data: ## Let the release RELEASE_VERSION=0.9.0 write its data set, which make unit opens from then on
-	@$(UPGRADE_TEST) -run TestRecord -record $(or $(RELEASE_VERSION),$(error name the release, as in RELEASE_VERSION=0.9.0))

@@ -22,7 +22,7 @@ const (
 
 	pythonProgram = `
 from openclaw_rating import OpenClawClient, TokenBucket
-with OpenClawClient() as client:
+with OpenClawClient(timeout=60) as client:
     bucket = TokenBucket(client=client)
     assert bucket.consume("python", tokens=5)
     with bucket.reserve("python", 500) as hold:
@@ -31,7 +31,8 @@ with OpenClawClient() as client:
 `
 	typeScriptProgram = `
 import { OpenClawClient, TokenBucket } from "./dist/index.js";
-const bucket = new TokenBucket(new OpenClawClient({ baseUrl: process.env.OPENCLAW_URL }));
+const client = new OpenClawClient({ baseUrl: process.env.OPENCLAW_URL, timeoutMs: 60_000, onUnavailable: "raise" });
+const bucket = new TokenBucket(client);
 if (!(await bucket.consume("typescript", 5))) process.exit(3);
 await (await bucket.reserve("typescript", 500)).settle(70);
 if (await bucket.consume("typescript", 9950)) process.exit(4);

@@ -57,7 +57,7 @@ func skipRelease(t *testing.T, r release) {
 	must(t, a.Start(ctx))
 	must(t, b.Launch())
 	must(t, cluster.Until(ctx, func(ctx context.Context) error {
-		if health := get(t, a.Client, "/healthz"); !strings.Contains(health, "an older release runs on b") {
+		if health := get(t, a.Client, "/readyz?verbose"); !strings.Contains(health, "an older release runs on b") {
 			return fmt.Errorf("the status is %s", health)
 		}
 		return ctx.Err()
