@@ -144,8 +144,7 @@ func isUnanswered(err error) bool {
 func blamesNode(err error) bool {
 	if refusal, answered := errors.AsType[*Error](err); answered {
 		p := &refusal.Problem
-		// Nodes up to 0.7.0 have no code for an unknown hold.
-		if p.Field != "" || p.Code == wire.CodePostponed || strings.Contains(p.Detail, "does not know the hold") {
+		if p.Field != "" || p.Code == wire.CodePostponed {
 			return false
 		}
 	}

@@ -42,7 +42,7 @@ func (a *Audit) List(ctx context.Context, before string, limit int) (AuditPage, 
 }
 
 // OfCluster is List for the entries of all nodes. cursor is AuditPage.Next of the previous page, or
-// "". A node of release 0.5.0 or earlier answers with ErrInvalid.
+// "".
 func (a *Audit) OfCluster(ctx context.Context, cursor string, limit int) (AuditPage, error) {
 	q := url.Values{"cursor": {cmp.Or(cursor, wire.AuditNewest)}}
 	if limit > 0 {

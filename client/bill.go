@@ -14,7 +14,7 @@ import (
 // If ctx belongs to a request for which Middleware has reserved the agent's tokens, the usage
 // replaces those tokens and travels with the middleware's settlement. Any other usage counts as a
 // request of its own. It is reported in the background, and Client.Close waits for it. A refusal goes
-// to the default logger.
+// to the default logger, and counts in Client.Unbilled.
 func (u *Usage) Bill(ctx context.Context, agent string, usage HoldUsage) {
 	agent = wire.FitAgent(agent)
 	usage.Session = cmp.Or(usage.Session, RequestSession(ctx))
@@ -28,8 +28,12 @@ func (u *Usage) Bill(ctx context.Context, agent string, usage HoldUsage) {
 func (u *Usage) billLater(agent string, usage *HoldUsage) {
 	event := eventOf(agent, rand.Text(), usage)
 	event.Consume = true
+	u.t.open.unbilled.Add(1)
 	queued := u.t.background.add(func(ctx context.Context) error {
 		_, err := u.Record(ctx, event)
+		if err == nil {
+			u.t.open.unbilled.Add(-1)
+		}
 		return err
 	})
 	if !queued {

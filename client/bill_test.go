@@ -68,6 +68,7 @@ func TestAHandlerBillsItsUsage(t *testing.T) {
 	serve(func(ctx context.Context) { c.Usage.Bill(ctx, "c", client.HoldUsage{}) })
 	serve(bill)
 	expect("a refused usage", 28, "952")
+	eventually(t, "the count of the refused usage", func() bool { return c.Unbilled() == 1 })
 	stop()
 	serve(bill)
 	realNode(t, dir, addr)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -79,11 +78,8 @@ func (e *Error) Is(target error) bool {
 	return kindOf(e.Status) == target || (target == ErrDenied && e.isAboveLimit())
 }
 
-// isAboveLimit reports a call that needs more than a limit ever allows. Nodes up to 0.7.0 have no code for it.
-func (e *Error) isAboveLimit() bool {
-	p := &e.Problem
-	return p.Code == wire.CodeAboveLimit || strings.HasPrefix(p.Detail, p.Field+" is more than the capacity")
-}
+// isAboveLimit reports a call that needs more than a limit ever allows.
+func (e *Error) isAboveLimit() bool { return e.Problem.Code == wire.CodeAboveLimit }
 
 func kindOf(status int) error {
 	switch status {

@@ -101,9 +101,6 @@ func unused(d *wire.Decision) *wire.Decision {
 	limits := slices.Clone(fallback.StatesOf(d))
 	for i := range limits {
 		l := &limits[i]
-		if l.WindowMS == 0 && l.Limit > l.Remaining {
-			l.WindowMS = int64(float64(l.ResetMS) * float64(l.Limit) / float64(l.Limit-l.Remaining))
-		}
 		if l.Scope != ratelimit.ScopeGroup {
 			l.Remaining = l.Limit
 		}

@@ -89,7 +89,8 @@ func (h *Holds) Settle(ctx context.Context, id string, tokens int64) (Settled, e
 // its lifetime, and bill usage.
 //
 // The final settlement of a hold that this client has opened counts once, even if the hold is lost.
-// If no node answers, the error wraps ErrPending.
+// If no node answers, the error wraps ErrPending. If a node refuses the settlement, the hold stays
+// open: correct the settlement, or cancel the hold.
 func (h *Holds) SettleWith(ctx context.Context, id string, s Settlement) (Settled, error) {
 	if s.Final != nil && !*s.Final {
 		out, err := h.sendSettlement(ctx, id, s)
@@ -105,8 +106,7 @@ func (h *Holds) SettleWith(ctx context.Context, id string, s Settlement) (Settle
 		s.Usage = new(*s.Usage)
 		s.Usage.Session = cmp.Or(s.Usage.Session, own.session)
 	}
-	out, err := h.settleOwn(ctx, id, s)
-	return out, h.finish(id, s, err)
+	return h.settleOwn(ctx, id, s)
 }
 
 // Cancel closes a hold and returns its tokens, except for usage that was already reported.
@@ -119,7 +119,7 @@ func (h *Holds) Cancel(ctx context.Context, id string) (Hold, error) {
 		if own.used == 0 {
 			nothingMore.Amounts = &SettleAmounts{Money: new(Money(0))}
 		}
-		err = h.finish(id, nothingMore, err)
+		err = h.finish(id, nothingMore, err, h.endReport)
 	}
 	return out, err
 }

@@ -52,7 +52,7 @@ func (k *KV) WithReplicas(replicas string) *KV {
 }
 
 // WithMajorityReads returns a view of the store whose Get, Members, List and All see each write
-// that a majority has confirmed, or fail with ErrUnavailable. Nodes up to 0.6.0 answer ErrInvalid.
+// that a majority has confirmed, or fail with ErrUnavailable.
 func (k *KV) WithMajorityReads() *KV {
 	view := *k
 	view.majorityReads = true

@@ -2,8 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -12,7 +10,6 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/format/literal"
 )
 
 // The types of package wire, under the names that callers use.
@@ -106,28 +103,14 @@ type StatementOptions struct {
 	PeriodStart, PeriodEnd time.Time
 }
 
-// days returns From and To. It translates a period, which nodes up to 0.8.0 do not know.
-func (o *StatementOptions) days() (from, to time.Time, err error) {
-	if o.PeriodStart.IsZero() && o.PeriodEnd.IsZero() {
-		return o.From, o.To, nil
-	}
-	if !o.From.IsZero() || !o.To.IsZero() {
-		return from, to, errors.New("a period replaces the first and the last day: state only one pair")
-	}
-	zone, err := time.LoadLocation(o.Zone)
-	if err != nil {
-		return from, to, err
-	}
-	return literal.DaysOfPeriod(o.PeriodStart, o.PeriodEnd, zone)
-}
-
 func (u *Usage) read(ctx context.Context, path string, o *StatementOptions, out any) error {
-	from, to, err := o.days()
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
-	}
 	q := url.Values{}
-	for name, day := range map[string]time.Time{"from": from, "to": to} {
+	for name, bound := range map[string]time.Time{"period_start": o.PeriodStart, "period_end": o.PeriodEnd} {
+		if !bound.IsZero() {
+			q.Set(name, bound.UTC().Format(time.RFC3339Nano))
+		}
+	}
+	for name, day := range map[string]time.Time{"from": o.From, "to": o.To} {
 		if !day.IsZero() {
 			q.Set(name, day.Format(time.DateOnly))
 		}

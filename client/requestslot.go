@@ -51,14 +51,18 @@ func (s *requestSlot) release(tokens int64) {
 		s.releaseLocallyLocked()
 		return
 	}
+	holds := s.middleware.client.Holds
 	if s.usage != nil {
-		err := s.settle(Settlement{Usage: s.usage})
+		err := s.send(func(ctx context.Context) error {
+			_, err := holds.SettleWith(ctx, s.id, Settlement{Usage: s.usage})
+			return err
+		})
 		if err == nil {
 			return
 		}
-		slog.Error("clawd cannot bill the usage of a request", "error", err)
+		slog.Error("clawd cannot bill the usage of a request", "agent", s.agent, "error", err)
 	}
-	if err := s.settle(Settlement{Tokens: &tokens}); err != nil {
+	if err := s.send(func(ctx context.Context) error { return holds.endUnbilled(ctx, s.id, s.agent, tokens) }); err != nil {
 		s.middleware.client.t.open.remove(s.id)
 		slog.Warn("clawd cannot end the reservation of a request, so it expires", "error", err)
 	}
@@ -73,10 +77,11 @@ func (s *requestSlot) releaseLocallyLocked() {
 	}
 }
 
-func (s *requestSlot) settle(with Settlement) error {
+// send bounds the time of a settlement. One that the client goes on repeating has not failed.
+func (s *requestSlot) send(settle func(context.Context) error) error {
 	ctx, cancel := withTimeout(context.Background(), s.middleware.Timeout)
 	defer cancel()
-	_, err := s.middleware.client.Holds.SettleWith(ctx, s.id, with)
+	err := settle(ctx)
 	if errors.Is(err, ErrPending) {
 		return nil
 	}

@@ -7,8 +7,10 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 	"unicode/utf8"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -21,12 +23,14 @@ const (
 	maxShared = 256
 	// maxDeferred bounds the agents whose calls are known to travel alone.
 	maxDeferred = 10_000
+	// refusalPause is how long calls travel alone after a proxy or a quota has refused a batch.
+	refusalPause = time.Minute
 )
 
 // sharing collects the consume calls of a client.
 type sharing struct {
-	active atomic.Int64 // consume calls in progress
-	old    oldNodes     // have refused a shared batch
+	active    atomic.Int64              // consume calls in progress
+	refusedAt atomic.Pointer[time.Time] // nil if no batch was refused
 
 	mu       sync.Mutex
 	forming  *sharedBatch
@@ -50,7 +54,12 @@ func (t *transport) mayShare(ctx context.Context, agent string) bool {
 	if !t.ownsHTTPClient || !isPlain || isTraced {
 		return false
 	}
-	return ctx.Err() == nil && utf8.ValidString(agent) && !t.sharing.old.seen()
+	return ctx.Err() == nil && utf8.ValidString(agent) && !t.sharing.wasRefused()
+}
+
+func (s *sharing) wasRefused() bool {
+	at := s.refusedAt.Load()
+	return at != nil && time.Since(*at) < refusalPause
 }
 
 // consumeShared decides a call together with others. If decided is false, the call had no effect,
@@ -132,8 +141,9 @@ func (t *transport) sendShared(ctx context.Context, b *sharedBatch) {
 	case err == nil:
 		b.err = t.readShared(c, ans, b)
 	case !isUnanswered(err):
-		if refusal.Status != http.StatusBadRequest || refusal.Problem.Field == "shared" {
-			t.sharing.old.note() // A proxy or a quota may refuse batches, too.
+		// An invalid check concerns only this batch, but a proxy or a quota refuses all of them.
+		if !strings.HasPrefix(refusal.Problem.Field, "checks") {
+			t.sharing.refusedAt.Store(new(time.Now()))
 		}
 	case !hadNoEffect(err) && !errors.Is(err, ErrUnreachable):
 		b.err = err

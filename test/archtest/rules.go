@@ -293,7 +293,7 @@ var packages = []packageRule{
 	},
 	{path: "api/wire", job: "the JSON types that server and Go client share", imports: []string{"ratelimit", "rating"}, stdlib: true},
 	{path: "client", job: "the Go client, for the command line and for programs", imports: []string{
-		"api/wire", "ratelimit", "internal/caller/fallback", "internal/caller/lease", "internal/format/literal",
+		"api/wire", "ratelimit", "internal/caller/fallback", "internal/caller/lease",
 	}, stdlib: true},
 	{path: "internal/caller/fallback", job: "decides calls while no node answers", imports: []string{"api/wire", "ratelimit"}, stdlib: true},
 	{path: "internal/caller/lease", job: "renews the holds that take a slot of concurrency", stdlib: true},

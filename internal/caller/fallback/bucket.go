@@ -31,8 +31,6 @@ func limitOf(s *wire.LimitState, seen time.Time) limit {
 		l.window = time.Duration(s.WindowMS) * time.Millisecond
 	case s.WindowMS > 0:
 		l.perSecond = l.capacity * 1000 / float64(s.WindowMS)
-	case s.ResetMS > 0: // Nodes up to 0.7.0 state no window.
-		l.perSecond = (l.capacity - l.left) * 1000 / float64(s.ResetMS)
 	}
 	if s.Limit > 0 && s.Unit != ratelimit.Money {
 		l.capacity = max(l.capacity, 1)

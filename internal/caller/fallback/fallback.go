@@ -134,6 +134,9 @@ func StatesOf(d *wire.Decision) []wire.LimitState {
 		Unit: ratelimit.Tokens, Limit: ratelimit.WholeQuantity(d.Limit), Remaining: ratelimit.WholeQuantity(d.Remaining),
 		ResetMS: d.ResetMS, WouldAllow: d.Allowed,
 	}
+	if d.Limit > d.Remaining { // Such a decision states no window, but the time in which the rest refills.
+		single.WindowMS = int64(float64(d.ResetMS) * float64(d.Limit) / float64(d.Limit-d.Remaining))
+	}
 	return []wire.LimitState{single}
 }
 
