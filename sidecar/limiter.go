@@ -44,7 +44,7 @@ type Hold struct {
 	// Grant sets the remaining fields.
 	ID    string
 	Money rating.Nano
-	// Priced reports that a node has priced Call, which earlier releases cannot. Model is the name under which it bills the call.
+	// Priced reports that a node has priced Call. Model is the name under which it bills the call.
 	Priced bool
 	Model  string
 	// Bounded reports that the call is under a strict limit, and cannot use more than MostInput and MostOutput tokens.

@@ -133,7 +133,7 @@ func (r *request) parse(e *endpoint) {
 		c.MinOutputTokens = 0
 	}
 	c.Provider, c.Host = r.provider, r.host
-	modelcall.ApplyFacts(c, &r.facts) // a node does so, too, unless it is of an earlier release
+	modelcall.ApplyFacts(c, &r.facts) // The estimate needs them while no node answers.
 }
 
 // beyondText bounds the input tokens that the bytes of the request do not cover.

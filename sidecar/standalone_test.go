@@ -29,7 +29,7 @@ func (w *world) proxyToNode() *httputil.ReverseProxy {
 	return proxy
 }
 
-// withoutStream answers as a node of version 0.1.0, or a proxy without WebSockets.
+// withoutStream answers as a proxy without WebSockets.
 func withoutStream(h http.HandlerFunc) http.Handler {
 	routes := http.NewServeMux()
 	routes.Handle(holdstream.Path, http.NotFoundHandler())
@@ -121,20 +121,25 @@ func TestAQuotaOrARevokedKeyIsNotAnOutage(t *testing.T) {
 	}
 }
 
-func TestASettlementLeavesOutWhatTheNodeRejects(t *testing.T) {
+func TestARefusedSettlementIsCountedAsLostAndEndsItsHold(t *testing.T) {
 	t.Parallel()
-	for member, lost := range map[string]string{"service_tier": "0", "usage": "1"} { // version 0.1.0 rejects the first
-		w := behind(t, standalone.Deny, func(w http.ResponseWriter, body []byte) bool {
-			if bytes.Contains(body, []byte(member)) {
-				w.WriteHeader(http.StatusBadRequest)
-				return false
-			}
-			return true
-		})
-		w.answerWith(classified)
-		w.call(http.StatusOK, "a", chat)
-		w.charged("a", 500)
-		w.counted("clawd_sidecar_settlements_waiting 0", "clawd_sidecar_settlements_lost_total "+lost)
+	var bills atomic.Int64
+	w := behind(t, standalone.Deny, func(w http.ResponseWriter, body []byte) bool {
+		if bytes.Contains(body, []byte(`"usage":`)) {
+			bills.Add(1)
+		}
+		if bytes.Contains(body, []byte("service_tier")) {
+			w.WriteHeader(http.StatusBadRequest)
+			return false
+		}
+		return true
+	})
+	w.answerWith(classified)
+	w.call(http.StatusOK, "a", chat)
+	w.charged("a", 500)
+	w.counted("clawd_sidecar_settlements_waiting 0", "clawd_sidecar_settlements_lost_total 1")
+	if bills.Load() != 1 {
+		t.Errorf("the sidecar has sent the usage %d times, want once", bills.Load())
 	}
 }
 
@@ -266,23 +271,20 @@ func TestAHoldWhoseAnswerIsLostIsCancelled(t *testing.T) {
 	w.charged("a", 0)
 }
 
-func TestNodesOfEarlierReleasesGetTheirFormOfAHold(t *testing.T) {
+func TestARefusedHoldGivesTheErrorOfTheNode(t *testing.T) {
 	t.Parallel()
-	w := behind(t, standalone.Deny, func(w http.ResponseWriter, body []byte) bool {
-		for _, member := range []string{"call", "sidecar", "provider", "answer_model"} {
-			if bytes.Contains(body, []byte(`"`+member+`":`)) {
-				w.Header().Set("Content-Type", "application/problem+json")
-				w.WriteHeader(http.StatusBadRequest)
-				_, _ = io.WriteString(w, `{"status":400,"field":"`+member+`"}`)
-				return false
-			}
+	w := behind(t, standalone.Allow, func(w http.ResponseWriter, body []byte) bool {
+		if !bytes.Contains(body, []byte(`"call":`)) {
+			return true
 		}
-		return true
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.WriteHeader(http.StatusBadRequest)
+		_, _ = io.WriteString(w, `{"status":400,"field":"call","detail":"call is not a known field"}`)
+		return false
 	})
-	w.call(http.StatusOK, "a", chat)
-	w.do(http.MethodGet, "/search/q", "a", "")
-	w.charged("a", used+1)
-	w.counted("clawd_sidecar_settlements_waiting 0", "clawd_sidecar_settlements_lost_total 0")
+	if text := w.call(http.StatusBadRequest, "a", chat); !strings.Contains(text, "call is not a known field") {
+		t.Errorf("got %s", text)
+	}
 }
 
 func TestTheKeyOfAnAgentCannotEndTheHoldOfASidecar(t *testing.T) {
@@ -317,4 +319,16 @@ func TestTheUsageOfACancelledHoldStillCounts(t *testing.T) {
 	})
 	w.call(http.StatusOK, "a", chat)
 	w.charged("a", used)
+}
+
+func TestTheUsageOfAHoldThatAnotherProgramHasSettledStillCounts(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, setup{})
+	w.answerWith(func(answer http.ResponseWriter, r *http.Request) {
+		must(w.cl.Holds.Settle(r.Context(), must(w.cl.Holds.List(r.Context(), "a", client.ListOptions{})).Holds[0].ID, 0))
+		_, _ = io.WriteString(answer, `{"usage":{"prompt_tokens":100,"completion_tokens":20}}`)
+	})
+	w.call(http.StatusOK, "a", chat)
+	w.charged("a", used)
+	w.counted("clawd_sidecar_settlements_waiting 0", "clawd_sidecar_settlements_lost_total 0")
 }

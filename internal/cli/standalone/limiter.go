@@ -22,7 +22,6 @@ import (
 	"github.com/openclaw/clawd/internal/caller/lease"
 	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/internal/platform/task"
-	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/sidecar"
 )
 
@@ -48,7 +47,6 @@ type limiter struct {
 	local fallback.Limits
 	down  time.Time // do not ask the nodes before
 	pause time.Duration
-	old   time.Time // until then, the nodes count as those of an earlier release
 }
 
 func newLimiter(o *Options, registry prometheus.Registerer, group *task.Group) *limiter {
@@ -160,11 +158,11 @@ func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Den
 		h.Lease = time.Duration(d.LeaseSeconds) * time.Second
 		return nil, nil
 	}
-	switch {
+	switch { // Only the denial of a model call names its cause.
 	case d.Cause != "":
 	case d.Reason != "":
 		d.Cause, d.Detail = wire.CauseStopped, h.Agent+" is stopped: "+d.Reason
-	default: // earlier releases name no cause
+	default:
 		d.Cause, d.Detail = wire.CauseRate, h.Agent+" has used up its budget"
 	}
 	denial := sidecar.DenialOf(d.Cause, d.Detail, d.RetryAfter(), fallback.HasStrict(d.Limits))
@@ -181,46 +179,9 @@ func (l *limiter) request(
 	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	defer cancel()
 	first := opening{agent: h.Agent, key: key, body: holdRequest(h)}
-	last, d, err := l.sendInKnownForm(ctx, h, first, lost)
-	l.trackOrphans(&d, err, attempt{first, lost}, last)
+	d, err := l.sendAfterFirstAttempt(ctx, &first, lost)
+	l.trackOrphans(&d, err, attempt{first, lost})
 	return d, err
-}
-
-// sendInKnownForm sends an opening, and then its earlier forms while the node rejects a member that it does not know. It returns the
-// last opening that it has sent.
-func (l *limiter) sendInKnownForm(ctx context.Context, h *sidecar.Hold, o opening, lost bool) (_ opening, d client.HoldDecision, err error) {
-	if lost || !l.nodesAreOld() {
-		d, err = l.sendAfterFirstAttempt(ctx, &o, lost)
-		if rejects(err, "reaches", "route") {
-			o = openingWithoutRoute(h)
-			d, err = o.send(ctx, l.client)
-		}
-		if rejects(err, "host", "tool_fees", "other_models") {
-			o = openingWithoutRoute(h)
-			o.body.Call.Host = ""
-			o.body.Call.ToolFees = false
-			o.body.Call.OtherModels = false
-			d, err = o.send(ctx, l.client)
-		}
-		if !rejects(err, "call", "sidecar") {
-			return o, d, err
-		}
-		l.noteOldNode()
-	}
-	o = opening{agent: h.Agent, key: rand.Text(), body: oldHoldRequest(h)}
-	d, err = o.send(ctx, l.client)
-	return o, d, err
-}
-
-// openingWithoutRoute returns the opening of a model call for a node of version 0.4.0.
-func openingWithoutRoute(h *sidecar.Hold) opening {
-	body := holdRequest(h)
-	c := body.Call
-	c.Free = c.Free || c.Route == ratelimit.RouteStorage // such a node would ask for a model
-	c.OtherModels = c.OtherModels || c.Reaches != ""
-	c.Route = ""
-	c.Reaches = ""
-	return opening{agent: h.Agent, key: rand.Text(), body: body}
 }
 
 // sendAfterFirstAttempt sends an opening. After a lost answer, it repeats the opening while a node is still at the first attempt.
@@ -234,43 +195,15 @@ func (l *limiter) sendAfterFirstAttempt(ctx context.Context, o *opening, lost bo
 	}
 }
 
-// rejects reports whether a node has rejected a request for one of these members.
-func rejects(err error, members ...string) bool {
-	refusal := refusalOf(err)
-	return refusal != nil && slices.Contains(members, strings.TrimPrefix(refusal.Problem.Field, "call."))
-}
-
 // trackOrphans has the holds searched that the attempts may have opened beside the one of the decision.
-func (l *limiter) trackOrphans(d *client.HoldDecision, err error, first attempt, last opening) {
+func (l *limiter) trackOrphans(d *client.HoldDecision, err error, first attempt) {
 	unanswered := err != nil && refusalOf(err) == nil && !errors.Is(err, client.ErrUnreachable)
 	switch {
-	case d.Allowed && first.lost:
-		l.orphans.watch(d.ID, first)
 	case d.Allowed: // the client may have repeated the request on another node
-		l.orphans.watch(d.ID, attempt{last, false})
-	case first.lost:
+		l.orphans.watch(d.ID, first)
+	case first.lost || unanswered:
 		l.orphans.add(first.opening, "")
-	case unanswered:
-		l.orphans.add(last, "")
 	}
-}
-
-// oldNodePause is how long the sidecar sends its requests in the form of earlier releases after a node has rejected the present one.
-const oldNodePause = 10 * time.Second
-
-func (l *limiter) nodesAreOld() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return time.Now().Before(l.old)
-}
-
-func (l *limiter) noteOldNode() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.old.IsZero() {
-		l.log.Warn("a node of an earlier release cannot price holds, so parallel calls can exceed a limit of money: upgrade the nodes")
-	}
-	l.old = time.Now().Add(oldNodePause)
 }
 
 func holdRequest(h *sidecar.Hold) client.HoldRequest {
@@ -279,16 +212,6 @@ func holdRequest(h *sidecar.Hold) client.HoldRequest {
 		request.Call = new(*h.Call)
 	} else {
 		request.Tokens = new(h.Tokens)
-	}
-	return request
-}
-
-// oldHoldRequest is holdRequest for nodes of earlier releases. Version 0.1.0 denies only holds that take something of a limit. The
-// smallest amount lets a spent budget of money deny the call; the settlement charges the price.
-func oldHoldRequest(h *sidecar.Hold) client.HoldRequest {
-	request := client.HoldRequest{Tokens: new(h.Tokens), TTLSeconds: client.HoldTTL(h.TTL()), Session: h.Session}
-	if h.Call != nil {
-		request.Amounts = client.AmountOf(1)
 	}
 	return request
 }

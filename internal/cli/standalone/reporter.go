@@ -59,21 +59,13 @@ func (s *settlement) request() *client.Settlement {
 	return request
 }
 
-// hasLatestMembers reports whether the request has members that only the latest nodes know.
-func (s *settlement) hasLatestMembers() bool {
-	return s.host != "" || s.used.Estimated || s.used.Tools != rating.ToolUse{}
-}
-
-// dropNames leaves out what a node needs to choose the model, and bills that of the hold. It reports whether there was any.
-func (s *settlement) dropNames() bool {
-	had := s.used.Model != "" && (s.provider != "" || s.free || s.used.AnswerModel != "")
-	if had {
-		s.used.Model = cmp.Or(s.hold.Model, s.used.Model)
-		s.used.AnswerModel = ""
-		s.provider = ""
-		s.free = false
-	}
-	return had
+// asEvent returns the usage as an event, for a hold that another program has settled. The event has
+// the ID of the hold, so the call is billed at most once.
+func (s *settlement) asEvent() *settlement {
+	event := &settlement{hold: s.hold, used: s.used, eventID: s.hold.ID}
+	event.hold.ID = ""
+	event.used.Model = cmp.Or(s.hold.Model, s.used.Model) // An event names no provider.
+	return event
 }
 
 // reporter sends settlements, and repeats each until a node has accepted or rejected it.
@@ -158,66 +150,31 @@ func (r *reporter) countFinished() {
 	}
 }
 
-// deliver reports as much of a settlement as the nodes accept.
+// deliver has a settlement billed whole, or returns why it is not.
 func (r *reporter) deliver(ctx context.Context, s *settlement) error {
-	err := r.repeatWithCost(ctx, s)
-	if errors.Is(err, client.ErrInvalid) && s.dropNames() { // earlier releases do not know them
-		err = r.repeat(ctx, s)
-	}
+	err := r.repeat(ctx, s)
 	closed := errors.Is(err, client.ErrConflict)
 	if s.first != nil && (s.first.lost || closed || s.detached) {
 		defer r.orphans.add(s.first.opening, s.hold.ID)
 	}
-	// A node up to 0.7.0 refuses a settlement without an open hold. The usage still counts, once: its
-	// event has the same ID.
-	refusal := refusalOf(err)
-	isMissing := refusal != nil && (refusal.Status == http.StatusNotFound || refusal.Status == http.StatusGone)
-	if s.hold.ID != "" && (isMissing || closed) {
-		if !s.used.TookPlace() {
+	switch {
+	case s.hold.ID == "" || refusalOf(err) == nil:
+		return err
+	case !s.used.TookPlace():
+		if isEnded := closed || errors.Is(err, client.ErrNotFound) || refusalOf(err).Status == http.StatusGone; isEnded {
 			return nil
 		}
-		s.dropNames()
-		s.eventID, s.hold.ID = s.hold.ID, ""
-		err = r.repeatWithCost(ctx, s)
+		return err
+	case closed && s.used.Tools == rating.ToolUse{}: // An event cannot state the fees of tools.
+		if r.repeat(ctx, s.asEvent()) == nil {
+			return nil
+		}
 	}
-	if c := &s.used.Classes; errors.Is(err, client.ErrInvalid) && c.CacheWriteHourTokens+c.ImageInputTokens+c.ImageOutputTokens > 0 {
-		c.CacheWriteHourTokens = 0
-		c.ImageInputTokens = 0
-		c.ImageOutputTokens = 0 // nor these classes
-		err = r.repeat(ctx, s)
+	if s.used.Model == "" {
+		return err
 	}
-	if errors.Is(err, client.ErrInvalid) && (s.used.Classes != (rating.Classes{}) || s.hold.Session+s.hold.Tag != "") {
-		s.used.Classes = rating.Classes{}
-		s.hold.Session = ""
-		s.hold.Tag = "" // version 0.1.0 knows none of them
-		err = r.repeat(ctx, s)
-	}
-	if errors.Is(err, client.ErrInvalid) && s.hold.ID != "" && s.used.Model != "" {
-		s.used.Model = "" // usage that cannot be billed must not keep the hold open
-		err = errors.Join(err, r.repeat(ctx, s))
-	}
-	return err
-}
-
-// repeatWithCost is repeat, and leaves out runs, estimates and the reported cost in turn while a node does not know them.
-func (r *reporter) repeatWithCost(ctx context.Context, s *settlement) error {
-	err := r.repeat(ctx, s)
-	if errors.Is(err, client.ErrInvalid) && s.used.Tools.Runs != nil {
-		s.used.Tools.Runs = nil
-		s.used.Estimated = true
-		err = r.repeat(ctx, s)
-	}
-	if errors.Is(err, client.ErrInvalid) && s.hasLatestMembers() {
-		s.host = ""
-		s.used.Estimated = false
-		s.used.Tools = rating.ToolUse{}
-		err = r.repeat(ctx, s)
-	}
-	if errors.Is(err, client.ErrInvalid) && s.used.Cost != (rating.Cost{}) {
-		s.used.Cost = rating.Cost{}
-		err = r.repeat(ctx, s)
-	}
-	return err
+	s.used.Model = "" // Usage that cannot be billed must not keep the hold open.
+	return report.JoinCauses(err, r.repeat(ctx, s))
 }
 
 func (r *reporter) repeat(ctx context.Context, s *settlement) error {

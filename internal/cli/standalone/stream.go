@@ -1,7 +1,6 @@
 package standalone
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"log/slog"
@@ -19,14 +18,12 @@ import (
 )
 
 // stream keeps a hold stream to a node open. It only saves time: whatever it does not achieve, the sidecar repeats as a request
-// of the REST API, which also reports the cause. Nodes of version 0.1.0, and proxies without WebSockets, have no stream.
+// of the REST API, which also reports the cause. A proxy without WebSockets has no stream.
 type stream struct {
-	client   *client.Client
-	log      *slog.Logger
-	open     atomic.Pointer[holdstream.Client] // nil while there is none
-	old      atomic.Pointer[holdstream.Client] // leads to a node that takes no idempotency keys, and so only ends holds
-	noLeases atomic.Pointer[holdstream.Client] // leads to a node up to 0.7.0
-	address  atomic.Pointer[string]            // of the last stream that was opened
+	client  *client.Client
+	log     *slog.Logger
+	open    atomic.Pointer[holdstream.Client] // nil while there is none
+	address atomic.Pointer[string]            // of the last stream that was opened
 }
 
 func startStream(o *Options, registry prometheus.Registerer, group *task.Group) *stream {
@@ -84,14 +81,12 @@ func (s *stream) connect(ctx context.Context) error {
 // that a node may have opened the hold, although no answer has arrived.
 func (s *stream) hold(h *sidecar.Hold, key string, timeout time.Duration) (decision []byte, granted, lost bool) {
 	c := s.open.Load()
-	if c == nil || c == s.old.Load() {
+	if c == nil {
 		return nil, false, false
 	}
 	// The client encodes a request in the same way. A node compares the bytes when a request repeats a call of the stream.
 	address := *s.address.Load()
-	request := holdRequest(h)
-	request.Lease = request.Lease && c != s.noLeases.Load()
-	body, err := json.Marshal(request)
+	body, err := json.Marshal(holdRequest(h))
 	if err != nil {
 		return nil, false, false
 	}
@@ -101,10 +96,6 @@ func (s *stream) hold(h *sidecar.Hold, key string, timeout time.Duration) (decis
 		return a.Body, readGrant(a.Body, h), false
 	case a.Status == http.StatusTooManyRequests:
 		return a.Body, false, false
-	case a.Status == http.StatusBadRequest && bytes.Contains(a.Body, []byte(`"field":"operation"`)):
-		s.old.Store(c)
-	case request.Lease && bytes.Contains(a.Body, []byte(`"field":"lease"`)):
-		s.noLeases.Store(c)
 	case err != nil:
 		s.client.Avoid(address)
 	}
