@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -57,20 +56,15 @@ type auditReader struct {
 	lacks  string
 }
 
-// page returns a page of the log. A number as before means the log of one node, which is all that
-// earlier releases have.
+// page returns a page of the log. A number as before means the log of one node.
 func (r *auditReader) page(ctx context.Context, before string, limit int) (client.AuditPage, error) {
 	if _, err := strconv.ParseUint(before, 10, 64); err == nil {
 		return r.client.Audit.List(ctx, before, limit)
 	}
 	lacks := ""
 	page, err := r.client.Audit.OfCluster(ctx, before, limit)
-	if errors.Is(err, client.ErrInvalid) {
-		page, err = r.client.Audit.List(ctx, before, limit)
-		lacks = "note: this node has an earlier release, and shows only its own entries\n"
-	}
 	if len(page.Unreachable) > 0 {
-		lacks = fmt.Sprintf("warning: the entries of these nodes are missing, because they are down or have an earlier release: %s\n",
+		lacks = fmt.Sprintf("warning: the entries of these nodes are missing, because they do not answer: %s\n",
 			printable(strings.Join(page.Unreachable, ", ")))
 	}
 	if len(page.Lost) > 0 {

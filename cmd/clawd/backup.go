@@ -139,9 +139,6 @@ func (c *cli) download(ctx context.Context, cl *client.Client, store func(write 
 
 func copyArchive(ctx context.Context, cl *client.Client, w io.Writer) (backup.Archive, error) {
 	body, err := cl.BackupArchive(ctx)
-	if errors.Is(err, client.ErrNotFound) {
-		err = withHint(err, "the node is too old to send a backup: upgrade it, or pass a directory on its machine")
-	}
 	if err != nil {
 		return backup.Archive{}, err
 	}

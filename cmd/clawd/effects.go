@@ -86,8 +86,9 @@ func (c *cli) findEffects(ctx context.Context, cl *client.Client, change client.
 
 // announce confirms the effects of a change that a released command is about to make, and returns them.
 //
-// The command must keep working with a node of an earlier release, and with a key that may not ask for effects. It also reports an invalid
-// change itself, in its own words. So only a conflict, or a node that does not answer, ends the command here.
+// The command must keep working with a key that may not ask for effects. It also reports an invalid
+// change or a missing object itself, in its own words. So only a conflict, or a node that does not
+// answer, ends the command here.
 func (c *cli) announce(ctx context.Context, cl *client.Client, change client.Change, flags changeFlags, remedy remedyFunc) ([]client.Effect, error) {
 	found, err := c.findEffects(ctx, cl, change)
 	switch {
@@ -123,7 +124,7 @@ func (c *cli) showPriceEffects(ctx context.Context, cl *client.Client, changes [
 		return
 	}
 	found, err := c.findEffects(ctx, cl, all)
-	if err != nil && !errors.Is(err, client.ErrNotFound) { // nodes of earlier releases lack the route
+	if err != nil {
 		fmt.Fprintf(c.stderr, "note: the effects on bills are unknown: %s\n", harmless(err.Error()))
 	}
 	c.showEffects(found.Effects, nil)

@@ -204,7 +204,7 @@ func (c *cli) carryOut(ctx context.Context, cl *client.Client, changes []change,
 			return err
 		}
 		effects = append(effects, found...)
-		if all.CountUsage { // otherwise each policy has its own request, which nodes of earlier releases understand
+		if all.CountUsage { // Only a joint change can count usage. Otherwise, each policy has its own request.
 			changes = sendTogether(cl, changes, all)
 		}
 	}

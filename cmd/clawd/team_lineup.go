@@ -148,9 +148,6 @@ func (r *lineupChange) keyed(edits []wire.Edit) (names []string) {
 // send sends the lineup. An error about an entry names its line instead of its position in the request.
 func (r *lineupChange) send(ctx context.Context, dryRun bool) (client.Changed, error) {
 	done, err := r.client.Teams.ApplyLineup(ctx, r.lineup, client.TeamOptions{DryRun: dryRun})
-	if errors.Is(err, client.ErrNotFound) {
-		return done, withHint(err, "a node of release 0.4.0 or earlier cannot make this change: upgrade it")
-	}
 	refusal, answered := errors.AsType[*client.Error](err)
 	if !answered || !strings.Contains(refusal.Problem.Field, "[") {
 		return done, err

@@ -91,7 +91,7 @@ func instantInto(t *time.Time) func(string) error {
 	}
 }
 
-// isTeam reports whether a name is that of a team. With an earlier release, or a key that may not read teams, no name is.
+// isTeam reports whether a name is that of a team. With a key that may not read teams, no name is.
 func isTeam(ctx context.Context, cl *client.Client, name string) bool {
 	_, err := cl.Teams.Get(ctx, name)
 	return err == nil

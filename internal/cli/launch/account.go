@@ -167,8 +167,6 @@ func (a *account) holdForAgent(ctx context.Context, c *call, h *sidecar.Hold) (*
 	}
 	var reason string
 	switch exact := c.run.Exact; {
-	case !h.Priced:
-		reason = "the node is too old to bound the cost of a call: upgrade it"
 	case exact && h.PricedLike != "":
 		reason = "the model " + h.Call.Model + " has no price, and --exact permits no assumption: run clawd price update, or leave the flag out"
 	case exact && h.Assumed != "":

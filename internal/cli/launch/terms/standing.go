@@ -89,7 +89,7 @@ func ReadStandings(ctx context.Context, cl *client.Client, agent string) ([]Stan
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return nil, err
 	}
-	// Only this list tells what open calls hold. Earlier releases do not have it.
+	// Only this list tells what open calls hold. A key that may not read it gets the rest.
 	budgets, _ := cl.Budgets.List(ctx, client.BudgetOptions{Agent: agent, Unit: "money"})
 	var all []Standing
 	for _, l := range state.Limits {

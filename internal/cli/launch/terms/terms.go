@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"reflect"
 	"slices"
 	"strconv"
@@ -88,10 +87,7 @@ func (t *Terms) storeBudgets(ctx context.Context, cl *client.Client) (notices []
 	limits := t.Limits(stored.Limits)
 	notices = append(notices, Replacements(agent, stored.Limits, limits)...)
 	if !t.Exact {
-		// A node of an earlier release does not know assumptions.
-		if err := putLimits(ctx, cl, stored, withAssumptions(limits)); !hasStatus(err, http.StatusBadRequest) {
-			return notices, err
-		}
+		limits = withAssumptions(limits)
 	}
 	return notices, putLimits(ctx, cl, stored, limits)
 }
@@ -120,15 +116,10 @@ func putLimits(ctx context.Context, cl *client.Client, p client.Policy, limits [
 	}
 	p.Limits = limits
 	_, err := cl.Policies.Change(ctx, client.Change{Put: []client.Policy{p}, CountUsage: true})
-	if hasStatus(err, http.StatusNotFound) || hasStatus(err, http.StatusForbidden) { // The node is old, or the key is narrow.
+	if errors.Is(err, client.ErrForbidden) { // The key may store this policy, but make no joint change.
 		_, err = cl.Policies.Put(ctx, p)
 	}
 	return err
-}
-
-func hasStatus(err error, status int) bool {
-	refusal, answered := errors.AsType[*client.Error](err)
-	return answered && refusal.Status == status
 }
 
 // Describe returns the stored terms of an agent as flags of clawd run.
