@@ -28,8 +28,12 @@ func TestALoadingNodeRefusesEveryCallThatNeedsItsState(t *testing.T) {
 		if err := os.WriteFile(o.AdminKeyFile, []byte(key.Reveal()), 0o600); err != nil {
 			t.Fatal(err)
 		}
+		stored, err := access.NewSecret(rand.Reader) // It stands for a key that the node has yet to load.
+		if err != nil {
+			t.Fatal(err)
+		}
 		n := open(t, o)
-		statusOf := func(method, url string) int {
+		statusWith := func(key access.Secret, method, url string) int {
 			r, err := http.NewRequestWithContext(t.Context(), method, "http://"+url, nil)
 			if err != nil {
 				t.Fatal(err)
@@ -44,6 +48,7 @@ func TestALoadingNodeRefusesEveryCallThatNeedsItsState(t *testing.T) {
 			defer response.Body.Close()
 			return response.StatusCode
 		}
+		statusOf := func(method, url string) int { return statusWith(key, method, url) }
 
 		contract, err := os.ReadFile("../api/openapi.yaml")
 		if err != nil {
@@ -56,6 +61,9 @@ func TestALoadingNodeRefusesEveryCallThatNeedsItsState(t *testing.T) {
 			if m[1] != "" {
 				path = parameter.ReplaceAllString(m[1], "x")
 				continue
+			}
+			if statusWith(stored, strings.ToUpper(m[2]), n.HTTPAddr()+path) == http.StatusUnauthorized {
+				t.Errorf("%s %s rejects a key that the node may not have loaded yet", m[2], path)
 			}
 			switch statusOf(strings.ToUpper(m[2]), n.HTTPAddr()+path) {
 			case http.StatusInternalServerError:
@@ -73,6 +81,9 @@ func TestALoadingNodeRefusesEveryCallThatNeedsItsState(t *testing.T) {
 		if status := statusOf(http.MethodGet, n.Gateways().Check); status != http.StatusServiceUnavailable {
 			t.Errorf("a check answered %d", status)
 		}
+		if status := statusWith(stored, http.MethodGet, n.Gateways().Check); status != http.StatusServiceUnavailable {
+			t.Errorf("a check with a stored key answered %d", status)
+		}
 
 		redis, err := dialTCP(n.Gateways().Redis)
 		if err != nil {
@@ -81,6 +92,8 @@ func TestALoadingNodeRefusesEveryCallThatNeedsItsState(t *testing.T) {
 		defer redis.Close()
 		replies := bufio.NewReader(redis)
 		for _, c := range [][2]string{
+			{"AUTH " + stored.Reveal(), "-TRYAGAIN"},
+			{"HELLO 3 AUTH default " + stored.Reveal(), "-TRYAGAIN"},
 			{"AUTH " + key.Reveal(), "+OK"},
 			{"PING", "+PONG"},
 			{"GET a", "-"},

@@ -241,14 +241,15 @@ func (n *Node) reopenAsNewNode(ctx context.Context, cause error) (*Node, error) 
 func newNode(o Options) *Node {
 	o.Logger = withoutKeys(o.Logger)
 	trusted := clock.New(clock.System(o.Now))
+	status := health.New(o.Logger)
 	n := &Node{
 		options:   o,
 		log:       o.Logger,
 		clock:     trusted,
 		restore:   newRestore(o),
-		guard:     access.NewGuard(access.Options{Strict: o.StrictAuth, OpenToAll: o.Insecure}),
+		guard:     access.NewGuard(access.Options{Strict: o.StrictAuth, OpenToAll: o.Insecure, CaughtUp: status.Ready()}),
 		waiters:   flush.NewWaiters(),
-		health:    health.New(o.Logger),
+		health:    status,
 		registry:  telemetry.NewRegistry(o.Registry),
 		gaps:      peering.NewGaps(o.tuning.gapStorm),
 		clusterID: peering.ClusterIdentity{Name: o.Cluster, File: clusterIDFile(o.DataDir), MinAge: o.tuning.clusterAge},

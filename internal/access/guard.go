@@ -61,7 +61,7 @@ const (
 	Unknown          // no valid key; callers cannot distinguish the reasons
 	Unsure           // strict mode: this node may have missed a revocation
 	Closed           // no key exists yet, and the caller is on another machine
-	Loading          // this node has not loaded the keys yet
+	Loading          // this node is starting, and may not know the key yet
 	Rescuer          // Unsure, for a caller that no peer can revoke: it may list and forget members
 )
 
@@ -71,6 +71,9 @@ type Options struct {
 	Strict bool
 	// OpenToAll admits callers on other machines as long as no key exists.
 	OpenToAll bool
+	// CaughtUp is closed when the node has the keys that were created while it was away. Until then,
+	// a key that it does not know may be valid. nil means that Load brings all keys.
+	CaughtUp <-chan struct{}
 }
 
 // Guard authenticates callers by the keys of the cluster.
@@ -160,8 +163,36 @@ func (g *Guard) ServeAt(h Hosts) {
 func (g *Guard) TrustOwner(pass func(token []byte, now int64) bool) { g.pass = pass }
 
 // Identify authenticates a token. local is whether the caller is on this machine; now is unix ms.
+//
+// A starting node rejects no key, because a client takes a rejection for final: it asks no other
+// node, and gives up its settlement. The node may have the keys of a file long before the others.
 func (g *Guard) Identify(token []byte, local bool, now int64) (*Caller, Verdict) {
 	t := g.table.Load()
+	caller, verdict := g.identify(t, token, local, now)
+	isRejected := verdict == Unknown || verdict == Closed
+	if isRejected && g.mayLackKey(t, token) {
+		return nil, Loading
+	}
+	return caller, verdict
+}
+
+// mayLackKey reports whether the cluster may have a key that this node does not know yet.
+func (g *Guard) mayLackKey(t *table, token []byte) bool {
+	if !t.loaded {
+		return true
+	}
+	if _, _, isKey := split(token); !isKey || g.opts.CaughtUp == nil {
+		return false
+	}
+	select {
+	case <-g.opts.CaughtUp:
+		return false
+	default:
+		return true
+	}
+}
+
+func (g *Guard) identify(t *table, token []byte, local bool, now int64) (*Caller, Verdict) {
 	if !t.hasKeys {
 		return g.keyless(t, token, local, now)
 	}

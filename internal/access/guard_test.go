@@ -155,6 +155,27 @@ func TestStrictRefusesInDoubt(t *testing.T) {
 	}
 }
 
+func TestAStartingNodeRejectsNoKey(t *testing.T) {
+	random := dice()
+	ofFile, other := mint(t, random), mint(t, random)
+	caughtUp := make(chan struct{})
+	g := NewGuard(Options{CaughtUp: caughtUp})
+	g.Static([]Secret{ofFile})
+	expect := func(when, token string, want Verdict) {
+		t.Helper()
+		if _, got := g.Identify([]byte(token), false, 0); got != want {
+			t.Errorf("%s, the token %.8q gets the verdict %d, want %d", when, token, got, want)
+		}
+	}
+	expect("before the keys are loaded", ofFile.Reveal(), Admitted)
+	expect("before the keys are loaded", other.Reveal(), Loading)
+	g.Load(func() {})
+	expect("while the node catches up", other.Reveal(), Loading)
+	expect("while the node catches up", "no key", Unknown)
+	close(caughtUp)
+	expect("afterwards", other.Reveal(), Unknown)
+}
+
 func TestKeysOfFiles(t *testing.T) {
 	random := dice()
 	a, b := mint(t, random), mint(t, random)

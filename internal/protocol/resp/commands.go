@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -283,6 +284,10 @@ func runAuth(c *conn, _ string, args [][]byte) {
 // authenticate uses an API key for this and all further commands.
 func (c *conn) authenticate(key []byte) bool {
 	caller, err := c.server.Gateway.Identify(key, c.local, c.now)
+	if errors.Is(err, api.ErrUnavailable) { // The key may be valid, and clients do not repeat WRONGPASS.
+		c.became(c.fail(err))
+		return false
+	}
 	if err != nil {
 		c.became(api.GatewayRejected)
 		c.out.fail("WRONGPASS", "this is not a valid API key (ock_…)")
