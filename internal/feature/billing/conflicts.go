@@ -1,6 +1,8 @@
 package billing
 
 import (
+	"time"
+
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/feature/claim"
 )
@@ -64,9 +66,30 @@ func (c *UsageConflict) inConflict() bool {
 		if e.Applied {
 			counted++
 		}
-		if e.Event != c.Claims[0].Event {
+		if differ(e, c.Claims[0]) {
 			return true
 		}
 	}
 	return counted > 1
+}
+
+// differ reports whether two claims of one ID have different contents. An event without a time gets
+// the time at which a node accepts it, so a settlement that a client repeats at a second node has
+// two times. That is no difference, as it is none for a repetition at the same node.
+func differ(a, b *claim.Event) bool {
+	first, second := a.Event, b.Event
+	if !statesTime(a) || !statesTime(b) {
+		second.OccurredAt = first.OccurredAt
+	}
+	return first != second
+}
+
+// ownTimeMargin is how far the time that a node gives an event may be from the stamp of its claim.
+// The stamp comes from a logical clock, which the clock of a peer can move ahead.
+const ownTimeMargin = time.Minute
+
+// statesTime reports whether the time of an event must have come from its caller.
+func statesTime(c *claim.Event) bool {
+	distance := c.At.WallMS() - int64(c.Event.OccurredAt)
+	return distance < 0 || distance > ownTimeMargin.Milliseconds()
 }

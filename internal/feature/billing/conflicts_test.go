@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/feature/billing"
+	"github.com/openclaw/clawd/rating"
 	. "github.com/openclaw/clawd/test/replicatest"
 )
 
@@ -49,5 +50,27 @@ func TestUsageConflictsAreListed(t *testing.T) {
 		if list, _, err := h.Billing.UsageConflicts(w.Now, "other", "", 10); len(list) > 0 || err != nil {
 			t.Errorf("another tenant sees %+v, %v", list, err)
 		}
+	}
+}
+
+func TestOnlyTimesThatCallersStateAreInConflict(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(100))
+	for _, h := range w.Nodes {
+		repeated := w.Event("repeated")
+		repeated.OccurredAt = 0
+		h.Bill(repeated)
+		dated := w.Event("dated")
+		dated.OccurredAt -= rating.UnixMS(time.Hour.Milliseconds())
+		h.Bill(dated)
+		w.Pass(2 * time.Second)
+	}
+	w.Settle()
+	w.Settle()
+	list, _, err := w.Nodes[0].Billing.UsageConflicts(w.Now, "default", "", 10)
+	if err != nil || len(list) != 1 {
+		t.Fatalf("got %+v, %v, want one conflict", list, err)
+	}
+	if age := w.Now.Wall - int64(list[0].Claims[0].Event.OccurredAt); age < time.Hour.Milliseconds() {
+		t.Errorf("the conflict is about the event without a time: %+v", list[0].Claims[0])
 	}
 }
