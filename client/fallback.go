@@ -30,8 +30,20 @@ type outage struct {
 // debtor has a session, because a limit for each session refuses a payment without one.
 type debtor struct{ agent, session string }
 
-func newOutage(c *Client, mode Unavailable, limit *InlinePolicy) *outage {
-	o := &outage{client: c, mode: mode, limit: limit, usualAt: time.Now(), debts: make(map[debtor]int64)}
+// The causes of a denial without a node.
+const (
+	// causeUnavailable means that only a node could decide.
+	causeUnavailable wire.Cause = "unavailable"
+	// causeFallback means that the agent has used what this process may grant.
+	causeFallback wire.Cause = "fallback"
+)
+
+func newOutage(c *Client, options *MiddlewareOptions) *outage {
+	limit := options.Limit
+	o := &outage{client: c, mode: options.OnUnavailable, limit: limit, usualAt: time.Now(), debts: make(map[debtor]int64)}
+	if limit == nil {
+		o.limits.UnknownCallsPerMinute = options.UnknownCallsPerMinute
+	}
 	if limit != nil && limit.RefillRate > 0 {
 		seconds := float64(limit.Capacity) * float64(limit.IntervalSeconds) / float64(limit.RefillRate)
 		o.usual = wire.Decision{Limit: limit.Capacity, ResetMS: int64(seconds * 1000)}
@@ -108,19 +120,33 @@ func unused(d *wire.Decision) *wire.Decision {
 	return &wire.Decision{Limits: limits}
 }
 
-func (o *outage) decide(who debtor, need fallback.Amounts, now time.Time) (d Decision) {
+// assumeUsualLimits gives an unknown agent the limits of the last allowed request, or else those of
+// the middleware. A limit that the program has stated for unknown agents takes precedence.
+func (o *outage) assumeUsualLimits(agent string) {
+	hasUsual := o.usual.Limit > 0 || len(o.usual.Limits) > 0
+	if hasUsual && !o.limits.HasLimits(agent) {
+		o.limits.Observe(agent, unused(&o.usual), o.usualAt)
+	}
+}
+
+func (o *outage) decide(who debtor, need fallback.Amounts, now time.Time) (d HoldDecision) {
 	agent := who.agent
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !o.limits.Knows(agent) {
-		o.limits.Observe(agent, unused(&o.usual), o.usualAt)
-	}
+	o.assumeUsualLimits(agent)
 	switch {
-	case o.limits.NeedsNode(agent):
+	case o.limits.IsStopped(agent):
+		d.Cause = wire.CauseStopped
+	case o.limits.NeedsNode(agent), o.mode == Deny:
+		d.Cause = causeUnavailable
 	case o.mode == Allow:
 		d.Allowed = true
-	case o.mode == DecideLocally:
-		d.Allowed, _ = o.limits.Take(agent, need, now)
+	case !o.limits.HasLimits(agent):
+		d.Cause = causeUnavailable
+	default:
+		if d.Allowed, _ = o.limits.Take(agent, need, now); !d.Allowed {
+			d.Cause = causeFallback
+		}
 	}
 	if !d.Allowed {
 		d.RetryAfterMS = probePause.Milliseconds()

@@ -12,7 +12,7 @@ import (
 func TestTheDebtOfAnOutageIsPaidInItsSession(t *testing.T) {
 	f := &fakeNode{t: t}
 	c := f.then(reply(http.StatusOK, `{"allowed":true}`)).client(Options{})
-	o := newOutage(c, Allow, nil)
+	o := newOutage(c, &MiddlewareOptions{OnUnavailable: Allow})
 	o.decide(debtor{"c", "u1"}, fallback.Amounts{Tokens: 3}, time.Now())
 	o.learn("c", &Decision{}, time.Now())
 	if err := c.Close(t.Context()); err != nil || len(f.asked) != 1 || !strings.Contains(f.asked[0].body, `"session":"u1"`) {

@@ -22,10 +22,11 @@ import (
 type Unavailable int
 
 const (
-	// DecideLocally grants half of each limit in this process. It denies under a strict limit, for a
-	// stopped agent, and if no limit is known. After the outage, the nodes count these tokens.
+	// DecideLocally grants half of each limit in this process, and denies a stopped agent. Under a
+	// strict limit, and if no limit is known, it answers 503. After the outage, the nodes count the
+	// granted tokens.
 	DecideLocally Unavailable = iota
-	// Deny answers with 429.
+	// Deny answers with 429, and says that the limiter is unavailable.
 	Deny
 	// Allow passes the requests, except under a strict limit and for a stopped agent.
 	Allow
@@ -65,6 +66,10 @@ type MiddlewareOptions struct {
 	// Default: 2 s.
 	Timeout       time.Duration
 	OnUnavailable Unavailable
+	// UnknownCallsPerMinute is the limit that DecideLocally applies, in this process, to each agent
+	// that the middleware has not served before. Limit takes precedence. By default, such an agent
+	// gets the limits of the last allowed request, or status 503 if there was none.
+	UnknownCallsPerMinute int64
 	// OnError answers a request about which nobody has decided, as with a wrong API key. Default:
 	// status 503, and a line in the default logger.
 	OnError func(http.ResponseWriter, *http.Request, error)
@@ -83,7 +88,7 @@ func Middleware(c *Client, o MiddlewareOptions) func(http.Handler) http.Handler 
 		o.OnError = answerUndecided
 	}
 	o.Timeout = cmp.Or(o.Timeout, 2*time.Second)
-	m := &middleware{MiddlewareOptions: o, client: c, outage: newOutage(c, o.OnUnavailable, o.Limit)}
+	m := &middleware{MiddlewareOptions: o, client: c, outage: newOutage(c, &o)}
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			m.serve(w, r, next)
@@ -137,7 +142,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		end := turn.keep()
 		defer end()
 		if answer.State == wire.TurnBusy {
-			writeDenial(w, &Decision{Decision: wire.Decision{RetryAfterMS: answer.RetryAfterMS}})
+			m.writeDenial(w, &Decision{Decision: wire.Decision{RetryAfterMS: answer.RetryAfterMS}}, "")
 			return
 		}
 	}
@@ -154,7 +159,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		setRateHeaders(w.Header(), &d.Decision)
 	}
 	if !d.Allowed {
-		writeDenial(w, &d.Decision)
+		m.writeDenial(w, &d.Decision, d.Cause)
 		return
 	}
 	turn.warnIfSkipped(r.Context())
@@ -179,7 +184,7 @@ func (m *middleware) withSession(r *http.Request) *http.Request {
 
 func (m *middleware) decide(ctx context.Context, agent string, need fallback.Amounts) (HoldDecision, error) {
 	if !m.outage.mayAsk(time.Now()) {
-		return HoldDecision{Decision: m.outage.decide(debtor{agent, RequestSession(ctx)}, need, time.Now())}, nil
+		return m.outage.decide(debtor{agent, RequestSession(ctx)}, need, time.Now()), nil
 	}
 	d, err := m.ask(ctx, agent, need.Tokens)
 	switch refusal, answered := errors.AsType[*Error](err); {
@@ -190,7 +195,7 @@ func (m *middleware) decide(ctx context.Context, agent string, need fallback.Amo
 	case !isUnanswered(err), ctx.Err() != nil, m.OnUnavailable == Fail:
 	default:
 		m.outage.begin(time.Now())
-		return HoldDecision{Decision: m.outage.decide(debtor{agent, RequestSession(ctx)}, need, time.Now())}, nil
+		return m.outage.decide(debtor{agent, RequestSession(ctx)}, need, time.Now()), nil
 	}
 	return d, err
 }
@@ -234,9 +239,22 @@ func (m *middleware) reserve(ctx context.Context, timeout time.Duration, agent s
 
 func secondsAbove(ms int64) int64 { return (ms + 999) / 1000 }
 
+var outageDetails = map[wire.Cause]string{
+	causeUnavailable: "The rate limiter is unavailable.",
+	causeFallback:    "The rate limiter is unavailable, so a stricter limit applies.",
+}
+
 // writeDenial does not name the agent, which only the server may know.
-func writeDenial(w http.ResponseWriter, d *Decision) {
-	problem := map[string]any{"type": wire.ProblemQuotaExceeded, "title": "Quota exceeded", "status": http.StatusTooManyRequests, "detail": "Too many requests."}
+func (m *middleware) writeDenial(w http.ResponseWriter, d *Decision, cause wire.Cause) {
+	status := http.StatusTooManyRequests
+	problem := map[string]any{"type": wire.ProblemQuotaExceeded, "title": "Quota exceeded", "detail": "Too many requests."}
+	if detail, inOutage := outageDetails[cause]; inOutage {
+		if cause == causeUnavailable && m.OnUnavailable != Deny {
+			status = http.StatusServiceUnavailable
+		}
+		problem = map[string]any{"type": "about:blank", "title": http.StatusText(status), "detail": detail}
+	}
+	problem["status"] = status
 	if d.RetryAfterMS > 0 {
 		problem["retry_after_ms"] = d.RetryAfterMS
 		w.Header().Set("Retry-After", strconv.FormatInt(secondsAbove(d.RetryAfterMS), 10))
@@ -246,6 +264,6 @@ func writeDenial(w http.ResponseWriter, d *Decision) {
 	}
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.Header().Set("Cache-Control", "no-store")
-	w.WriteHeader(http.StatusTooManyRequests)
+	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(problem) // The caller may have gone.
 }

@@ -113,6 +113,29 @@ func TestMiddlewareWithoutANode(t *testing.T) {
 	}
 }
 
+func TestAnOutageIsCalledAnOutage(t *testing.T) {
+	t.Parallel()
+	c, stop := realNode(t, t.TempDir(), "127.0.0.1:0")
+	stop()
+	for _, test := range []struct {
+		options        client.MiddlewareOptions
+		passes, status int
+	}{
+		{client.MiddlewareOptions{}, 0, http.StatusServiceUnavailable},
+		{client.MiddlewareOptions{OnUnavailable: client.Deny, UnknownCallsPerMinute: 1}, 0, http.StatusTooManyRequests},
+		{client.MiddlewareOptions{UnknownCallsPerMinute: 1}, 1, http.StatusTooManyRequests},
+	} {
+		test.options.Key = userOf
+		visit := visitorOf(client.Middleware(c, test.options)(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})))
+		passes := visit.passesOfTen("new")
+		w := visit("new")
+		isTrue := strings.Contains(w.Body.String(), "limiter is unavailable") && !strings.Contains(w.Body.String(), "xceeded")
+		if passes != test.passes || w.Code != test.status || !isTrue || w.Header().Get("Retry-After") == "" {
+			t.Errorf("%+v: %d requests passed, and the next got %d %s", test, passes, w.Code, w.Body)
+		}
+	}
+}
+
 func TestARequestTakesOneSlotAndCountsOnce(t *testing.T) {
 	t.Parallel()
 	c, stop := realNode(t, t.TempDir(), "127.0.0.1:0")

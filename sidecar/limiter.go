@@ -140,6 +140,9 @@ type Denial struct {
 	Wait    time.Duration // 0 = waiting does not help
 	Cause   wire.Cause    // "" if no limit has decided, as in an outage
 	Strict  bool          // the agent has a strict limit
+	// Unavailable reports that only a node could have decided, and none has answered. The call gets
+	// status 503. Only package standalone sets it.
+	Unavailable bool
 	// ByMaxMoney reports that ModelCall.MaxMoney has denied the call, and no limit of the agent. Only package standalone sets it.
 	ByMaxMoney bool
 	// Limit is the limit that has denied the call, as POLICY/NAME, or "". Only package standalone sets it.

@@ -21,6 +21,10 @@ const clientPatience, agentPatience = time.Minute, 5 * time.Minute
 // ignore that header, but they show the message and exit after a 402 without Retry-After.
 func (s *Server) deny(w http.ResponseWriter, r *http.Request, d *Denial) {
 	s.gateway.Count(api.GatewayDenied, 1)
+	if d.Unavailable {
+		refuseCall(w, r, http.StatusServiceUnavailable, d.Message, d.Wait)
+		return
+	}
 	soon := d.Wait > 0 && d.Wait <= clientPatience && d.Cause != wire.CauseStopped
 	if !soon {
 		w.Header().Set("X-Should-Retry", "false")

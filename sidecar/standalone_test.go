@@ -79,11 +79,33 @@ func TestWithoutClawdTheSidecarGrantsHalf(t *testing.T) {
 	w, end := withOutage(t, standalone.Local)
 	w.call(http.StatusOK, "a", chatWith(`"max_tokens":4000`))
 	w.call(http.StatusTooManyRequests, "a", chatWith(`"max_tokens":5000`))
-	w.call(http.StatusTooManyRequests, "unknown", chat)
+	w.call(http.StatusServiceUnavailable, "unknown", chat)
 	w.do(http.MethodGet, "/search/q", "a", "")
 	w.counted("clawd_sidecar_offline_decisions_total 4", "clawd_sidecar_settlements_waiting 2")
 	end()
 	w.charged("a", 2*used+1) // reported afterwards
+}
+
+func TestWithoutClawdAnUnknownAgentGetsTheStatedCalls(t *testing.T) {
+	t.Parallel()
+	var down atomic.Bool
+	down.Store(true)
+	w := newWorld(t, setup{standalone: func(w *world, o *standalone.Options) {
+		node := w.proxyToNode()
+		link := httptest.NewServer(withoutStream(func(w http.ResponseWriter, r *http.Request) {
+			if down.Load() {
+				panic(http.ErrAbortHandler)
+			}
+			node.ServeHTTP(w, r)
+		}))
+		t.Cleanup(link.Close)
+		o.Client = w.client(link.URL, "")
+		o.UnknownCallsPerMinute = 1
+	}})
+	w.call(http.StatusOK, "a", chat)
+	w.call(http.StatusTooManyRequests, "a", chat)
+	down.Store(false)
+	w.charged("a", used)
 }
 
 func TestWithoutClawdTheSidecarCanDeny(t *testing.T) {
@@ -93,7 +115,7 @@ func TestWithoutClawdTheSidecarCanDeny(t *testing.T) {
 
 func TestWithoutClawdAStrictLimitGrantsNothing(t *testing.T) {
 	w, _ := withOutage(t, standalone.Allow, func(p *client.Policy) { p.Mode = "strict" })
-	w.call(http.StatusTooManyRequests, "a", chat)
+	w.call(http.StatusServiceUnavailable, "a", chat)
 }
 
 func TestShutdownWithoutClawdReportsTheLoss(t *testing.T) {
@@ -226,7 +248,7 @@ func TestWithoutClawdALimitOfMoneyGrantsNoCallOfAModel(t *testing.T) {
 		p.Limits = append(p.Limits, ratelimit.LimitSpec{Name: "spend", Unit: ratelimit.Money, Capacity: ratelimit.WholeQuantity(5)})
 		p.Limits[1].Window = &ratelimit.Window{Unit: ratelimit.Daily}
 	})
-	if text := w.call(http.StatusTooManyRequests, "a", chat); !strings.Contains(text, "limit of money") {
+	if text := w.call(http.StatusServiceUnavailable, "a", chat); !strings.Contains(text, "limit of money") {
 		t.Errorf("got %s", text)
 	}
 	if resp, text := w.do(http.MethodGet, "/search/q", "a", ""); resp.StatusCode != http.StatusOK {

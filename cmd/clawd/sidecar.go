@@ -85,6 +85,8 @@ sidecar inside a node: clawd serve --sidecar-addr.
 	f.StringSliceVar(&o.AllowedHosts, "allowed-hosts", nil, "additional host names that programs may use, such as models.example.com")
 	f.StringVar((*string)(&o.OnUnavailable), "on-unavailable", string(standalone.Local),
 		"while no node can be reached: local (half of the last known limit), deny or allow")
+	f.Int64Var(&o.UnknownCallsPerMinute, "unknown-calls-per-minute", 0,
+		"while no node can be reached: limit of each agent that the sidecar has not served before (default: refuse it)")
 	f.DurationVar(&o.HoldTimeout, "hold-timeout", standalone.DefaultHoldTimeout,
 		"time that a call waits for a node before --on-unavailable decides")
 	f.DurationVar(&drain, "drain-timeout", time.Minute,

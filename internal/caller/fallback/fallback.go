@@ -16,6 +16,9 @@ import (
 // MaxAgents bounds the agents whose limits are remembered.
 const MaxAgents = 10_000
 
+// maxCallsPerMinute keeps a stated limit within the range of a quantity.
+const maxCallsPerMinute = 1_000_000_000
+
 // unknownWait is the advice for a call that can pass at any moment, as when a slot becomes free.
 const unknownWait = time.Second
 
@@ -44,8 +47,13 @@ func (a Amounts) of(unit ratelimit.Unit) int64 {
 
 // Limits has the last decision about each agent. The zero value is empty.
 type Limits struct {
-	agents map[string]*agent
-	groups map[string]*bucket
+	// UnknownCallsPerMinute is the limit of each agent about which no node has decided. With 0, such
+	// an agent is denied.
+	UnknownCallsPerMinute int64
+
+	agents  map[string]*agent
+	unknown map[string]*agent // apart from agents, so that new names displace no stopped agent
+	groups  map[string]*bucket
 }
 
 type agent struct {
@@ -105,6 +113,27 @@ func (f *Limits) find(name string) *agent {
 	return a
 }
 
+// limitsOf returns the limits that apply to an agent in an outage, or nil if there are none.
+func (f *Limits) limitsOf(name string, now time.Time) *agent {
+	if a := f.find(name); a != nil || f.UnknownCallsPerMinute <= 0 {
+		return a
+	}
+	a := entry(&f.unknown, name)
+	if a.decision.Limits == nil {
+		// The program has stated the limit for this process, so all of it is the share.
+		calls := ratelimit.WholeQuantity(int64(float64(min(f.UnknownCallsPerMinute, maxCallsPerMinute)) / share))
+		a.decision.Limits = []wire.LimitState{{Unit: ratelimit.Requests, Limit: calls, Remaining: calls, WindowMS: time.Minute.Milliseconds()}}
+		a.seen = now
+	}
+	return a
+}
+
+// HasLimits reports whether Take can decide about an agent.
+func (f *Limits) HasLimits(name string) bool { return f.Knows(name) || f.UnknownCallsPerMinute > 0 }
+
+// IsStopped reports whether the last decision has said that an agent is stopped.
+func (f *Limits) IsStopped(name string) bool { return f.Knows(name) && f.agents[name].stopped }
+
 // Knows reports whether there is a decision about an agent.
 func (f *Limits) Knows(name string) bool { return f.agents[name] != nil }
 
@@ -158,9 +187,9 @@ func (f *Limits) each(a *agent, now time.Time, visit func(*wire.LimitState, *lim
 }
 
 // Take takes the amounts from all limits of an agent, or from none. A denial returns the time until
-// the call can pass, or 0 if it never can. An unknown agent is denied.
+// the call can pass, or 0 if it never can. An agent without HasLimits is denied.
 func (f *Limits) Take(name string, need Amounts, now time.Time) (allowed bool, wait time.Duration) {
-	a := f.find(name)
+	a := f.limitsOf(name, now)
 	if a == nil {
 		return false, unknownWait
 	}
@@ -185,7 +214,7 @@ func (f *Limits) Take(name string, need Amounts, now time.Time) (allowed bool, w
 
 // Settle replaces amounts that were taken by the used ones, into debt if necessary.
 func (f *Limits) Settle(name string, taken, used Amounts, now time.Time) {
-	if a := f.find(name); a != nil {
+	if a := f.limitsOf(name, now); a != nil {
 		f.each(a, now, func(_ *wire.LimitState, l *limit, b *bucket) {
 			b.level += float64(taken.of(l.unit) - used.of(l.unit))
 		})

@@ -16,9 +16,10 @@ func TestTimelinesOfOutages(t *testing.T) {
 		t.Fatal(err)
 	}
 	var timelines []struct {
-		Name   string
-		Limits []wire.LimitState
-		Steps  []struct {
+		Name    string
+		Limits  []wire.LimitState
+		Unknown int64 `json:"unknown_calls_per_minute"`
+		Steps   []struct {
 			Second, Tokens, Passes int64
 			Agent                  string
 			Ends                   bool
@@ -28,7 +29,7 @@ func TestTimelinesOfOutages(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, timeline := range timelines {
-		var f Limits
+		f := Limits{UnknownCallsPerMinute: timeline.Unknown}
 		for _, agent := range []string{"a", "b"} {
 			f.Observe(agent, &wire.Decision{Allowed: true, Limits: timeline.Limits}, time.Unix(0, 0))
 		}

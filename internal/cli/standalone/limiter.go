@@ -58,6 +58,7 @@ func newLimiter(o *Options, registry prometheus.Registerer, group *task.Group) *
 	return &limiter{
 		client: o.Client, stream: stream, mode: o.OnUnavailable, timeout: o.HoldTimeout, log: o.Logger, orphans: orphans,
 		reporter: startReporter(o, stream, orphans, registry, group), offline: offline,
+		local: fallback.Limits{UnknownCallsPerMinute: o.UnknownCallsPerMinute},
 	}
 }
 
@@ -75,22 +76,33 @@ func (l *limiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, e
 		l.failed(err)
 	}
 	l.offline.Inc()
+	return l.decideLocally(h), nil
+}
+
+// decideLocally returns nil if a call may take place although no node answers.
+func (l *limiter) decideLocally(h *sidecar.Hold) *sidecar.Denial {
+	const outage = "clawd cannot be reached"
+	needsNode := func(why string) *sidecar.Denial {
+		return &sidecar.Denial{Message: outage + ", and " + why + " " + h.Agent, Wait: time.Second, Unavailable: true}
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.mode == Deny || l.local.NeedsNode(h.Agent):
-		return &sidecar.Denial{Message: "clawd cannot be reached", Wait: time.Second}, nil
-	case l.mode == Local && h.Call != nil && !h.Call.Free && l.local.LimitsMoney(h.Agent):
-		message := "clawd cannot be reached, and only a node can apply the limit of money of " + h.Agent
-		return &sidecar.Denial{Message: message, Wait: time.Second}, nil
-	case l.mode == Local:
-		if ok, wait := l.local.Take(h.Agent, amountsOf(h), time.Now()); !ok {
-			return &sidecar.Denial{
-				Message: "clawd cannot be reached, and " + h.Agent + " has no budget left for the time without it", Wait: wait,
-			}, nil
-		}
+	case l.mode == Deny || l.local.IsStopped(h.Agent):
+		return &sidecar.Denial{Message: outage, Wait: time.Second}
+	case l.local.NeedsNode(h.Agent):
+		return needsNode("only a node can apply the strict limit of")
+	case l.mode == Allow:
+		return nil
+	case !l.local.HasLimits(h.Agent):
+		return needsNode("this sidecar does not know the limits of")
+	case h.Call != nil && !h.Call.Free && l.local.LimitsMoney(h.Agent):
+		return needsNode("only a node can apply the limit of money of")
 	}
-	return nil, nil
+	if ok, wait := l.local.Take(h.Agent, amountsOf(h), time.Now()); !ok {
+		return &sidecar.Denial{Message: outage + ", and " + h.Agent + " has no budget left for the time without it", Wait: wait}
+	}
+	return nil
 }
 
 // amountsOf returns what a call takes from the limits while no node answers.

@@ -38,6 +38,9 @@ type Options struct {
 	HoldTimeout time.Duration
 	// OnUnavailable decides while no node can be reached. Default: Local.
 	OnUnavailable Mode
+	// UnknownCallsPerMinute is the limit that Local applies to each agent that the sidecar has not
+	// served before. Default: 0, with which such an agent gets status 503.
+	UnknownCallsPerMinute int64
 	// Addr is where programs call the sidecar. Port 0 selects a free port.
 	Addr string
 	// AdminAddr serves /metrics and /livez, without TLS. Default: none.
@@ -74,6 +77,8 @@ func (o *Options) Validate() error {
 			"or --insecure", o.Addr)
 	case o.OnUnavailable != "" && o.OnUnavailable != Local && o.OnUnavailable != Deny && o.OnUnavailable != Allow:
 		return fmt.Errorf("invalid mode %q: use local, deny or allow", o.OnUnavailable)
+	case o.UnknownCallsPerMinute < 0:
+		return fmt.Errorf("invalid --unknown-calls-per-minute %d: use 0 or more", o.UnknownCallsPerMinute)
 	}
 	return o.Settings.Validate()
 }
