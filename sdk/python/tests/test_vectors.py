@@ -101,8 +101,6 @@ def test_waits(case: dict[str, Any]) -> None:
 
     def node(request: httpx2.Request) -> httpx2.Response:
         said = next(answers)
-        if said == "unknown parameter":
-            return answer(400, {"field": "wait_ms"})
         return decision(request) if said == "allowed" else decision(request, allowed=False, retry_after_ms=said)
 
     here = World(node)
@@ -164,19 +162,16 @@ def test_usage(case: dict[str, Any]) -> None:
 
 @each("billed")
 def test_billed(case: dict[str, Any]) -> None:
-    """The node is one of version 0.1: it gets all details first, then those that it knows."""
-    known = {"model", "input_tokens", "output_tokens", "cached_input_tokens", "reasoning_tokens"}
     sent: list[dict[str, Any]] = []
 
     def node(request: httpx2.Request) -> httpx2.Response:
         sent.append(json.loads(request.content).get("usage", {}))
-        return answer(200 if sent[-1].keys() <= known else 400, {"id": "h"})
+        return answer(200, {"id": "h"})
 
     with httpx2.Client(transport=httpx2.MockTransport(node)) as http:
         bucket = TokenBucket(OpenClawClient(base_url="http://node", http_client=http))
         bucket.reserve("a", 1).settle(usage=usage_of(case["answer"]), model="m")
     assert sent[1] == {"model": "m", **case["usage"]}
-    assert sent[-1] == {name: value for name, value in sent[1].items() if name in known}
 
 
 @each("generated_bytes")
@@ -253,14 +248,12 @@ def test_estimates(case: dict[str, Any], empty: TokenBucket) -> None:
     assert Meter(empty, "a", 512).call(case["request"]).estimate == case["tokens"]
 
 
-def test_a_node_of_the_last_release_still_prices_a_call_with_a_fee() -> None:
-    """The hold and the settlement are repeated without what such a node rejects."""
+def test_a_node_gets_the_usage_of_the_provider_and_nothing_that_the_model_has_said() -> None:
     sent: list[dict[str, Any]] = []
 
     def node(request: httpx2.Request) -> httpx2.Response:
         sent.append(json.loads(request.content))
-        unknown = "provider_usage" in sent[-1] or "tool_fees" in sent[-1].get("call", ())
-        return answer(400 if unknown else 200, {"id": "h", "call": {"money": "0", "reads_usage": True}})
+        return answer(200, {"id": "h", "call": {"money": "0"}})
 
     said = {"usage": {"input_tokens": 5, "output_tokens": 7}, "output": [{"type": "message", "content": "secret"}]}
     with (
@@ -270,9 +263,9 @@ def test_a_node_of_the_last_release_still_prices_a_call_with_a_fee() -> None:
     ):
         ai = wrap_openai(openai.OpenAI(api_key="k", http_client=model), TokenBucket(client), agent="a")
         ai.post("/responses", body={"model": "m", "tools": [{"type": "file_search"}]}, cast_to=object)
-    _, hold, first, settlement = sent[:4]
+    hold, settlement = sent[:2]
     assert hold["call"]["unmetered"]
-    assert first["provider_usage"][0]["usage"] == said["usage"]
+    assert settlement["provider_usage"][0]["usage"] == said["usage"]
     assert "secret" not in json.dumps(sent)
     assert (settlement["provider"], settlement["tokens"]) == ("api.openai.com", 12)
 

@@ -122,7 +122,7 @@ def invoke(core: Core, call: Ask) -> Flow[Completion]:
     meter.saw(completion["raw"])
     meter.ended()
     if held is not None:
-        settled = yield from holds.settle(core, held, meter.cost)
+        settled = yield from holds.settle_or_end(core, held, meter.cost)
         completion["charged"] = settled.charged
     return completion
 

@@ -1,7 +1,6 @@
 """Every call of the interface as a value: what to send, and how to read the answer. No I/O.
 
-The names and shapes are those of `api/openapi.yaml`; holds, usage, prices and feedback are written for nodes that
-have them, and raise `FeatureUnavailableError` with those that do not.
+The names and shapes are those of `api/openapi.yaml`.
 """
 
 from __future__ import annotations
@@ -34,15 +33,12 @@ class Call(Generic[T]):
         parse: reads the answer; it gets every status in `answers` and every success.
         answers: statuses besides success that are answers and not errors.
         repeatable: doing it twice is the same as doing it once, whether or not the node knows the idempotency key.
-        missing_means: a 404 says that the node does not have this route, since the route knows no other.
+        missing_means: a 404 says that the server does not have this route, since the route knows no other.
         wait_ms: how long the call may wait for tokens on a node; its answer may take so much longer.
-        older: the content for a node that does not know a member which this package added by itself.
-        previous: the same for nodes of versions 0.4 and 0.3, which are tried first.
         store: the call belongs to the session with the key-value store.
         frequent: the call may take the light connections.
-        newest: the members of the content that older nodes do not know, and can do without.
-        instead: counts a settlement in another way if a node up to 0.7.0 lacks the hold. It gets the status.
-        is_bill: closing the client waits for the answer.
+        is_bill: closing the client waits for the answer, and the call counts as unbilled until a node accepts it.
+        after_refusal: the call that ends the hold if a node refuses this settlement.
     """
 
     method: str
@@ -56,17 +52,14 @@ class Call(Generic[T]):
     key: str | None = None
     missing_means: str | None = None
     wait_ms: int = 0
-    older: bytes | None = None
-    previous: tuple[bytes, ...] = ()
     store: bool = False
     frequent: bool = False
-    newest: tuple[str, ...] = ()
-    instead: Callable[[int], None] | None = None
     is_bill: bool = False
+    after_refusal: Callable[[], Call[Any]] | None = None
 
-    def without(self, member: str) -> Call[T]:
-        """The call for a node that does not know a member."""
-        return replace(self, content=encode(_without(json.loads(self.content or b""), member)))
+    def text(self) -> str:
+        """The request for a log, from which an operator can repeat it."""
+        return f"{self.method} {self.path} {(self.content or b'').decode()}"
 
 
 def name_of(key: str | int) -> str:
@@ -324,36 +317,19 @@ def reserve(
     body = consume_body(tokens, policy, beside)
     if ttl_seconds is not None:
         body["ttl_seconds"] = ttl_seconds
-    # Older nodes do not price calls. With the smallest amount, they deny a call once its budget of money is spent.
-    older = encode({**body, "amounts": {"money": "0.000000001"}}) if isinstance(estimate, m.PricedCall) else None
     if estimate is not None:
         del body["tokens"]
         body.update(estimate.members())
     elif not tokens:
         del body["tokens"]  # of money alone
     path = f"/v1/agents/{segment(agent)}/reservations"
-    newest: m.JSON = {"lease": True} if lease else {}
+    if lease:
+        body["lease"] = True
     if beside is not None and beside.model_requests:
-        newest["model_requests"] = beside.model_requests
-    # Every node that has holds also knows idempotency keys.
-    call = _post(
-        path,
-        read,
-        {**body, **newest},
-        answers=(429,),
-        missing_means="holds",
-        repeatable=True,
-        older=older,
-        frequent=True,
-        newest=tuple(newest),
-    )
+        body["model_requests"] = beside.model_requests
+    call = _post(path, read, body, answers=(429,), missing_means="holds", repeatable=True, frequent=True)
     # The key covers only the attempts of this call. Its prefix lets the nodes forget it after ten minutes.
     call.key = f"clawd-retry:{token_hex(16)}"
-    described = body.get("call", {})
-    for added in (("reaches", "route"), ("tool_fees",)):  # by release, the latest first
-        if described.keys() & added:
-            described = _without(described, *added)
-            call = replace(call, previous=(*call.previous, encode({**body, "call": described})))
     return call
 
 
@@ -375,36 +351,20 @@ def settle(
     body: m.JSON = {"tokens": tokens, "final": final}
     if money is not None:
         body["amounts"] = {"money": money}
-    older = dict(body)
     if usage is not None:
         body.update(names or {}, usage=usage.of_hold())
-        older["usage"] = _without(body["usage"], "session", *m.PRICED_APART)
     elif classes is not None:
         body["amounts"] = {**body.get("amounts", {}), **classes.amounts()}
+    if agent:
+        body["agent"] = agent
     # The total so far: saying it twice changes nothing.
-    call = _post(
-        path,
-        lambda r: m.Settlement.parse(decode(r)),
-        {**body, "agent": agent} if agent else body,
-        repeatable=True,
-        frequent=True,
-        newest=("agent",) if agent else (),
-        is_bill=final,
-        older=None if older == body else encode(older),
-    )
-    # During an upgrade, the settlement may reach an older node than the hold did.
-    previous = _without(body, "provider_usage", "partial_usage", "estimated", "tools")
-    return call if previous == body else replace(call, previous=(encode(previous),))
+    return _post(path, lambda r: m.Settlement.parse(decode(r)), body, repeatable=True, frequent=True, is_bill=final)
 
 
 def renew(hold_id: str, used: int, ttl_seconds: int) -> Call[m.Settlement]:
     """Keep a hold open. `used` is the total that was reported so far."""
     body = {"tokens": used, "final": False, "ttl_seconds": ttl_seconds}
     return replace(settle(hold_id, used, final=False), content=encode(body))
-
-
-def _without(body: m.JSON, *names: str) -> m.JSON:
-    return {name: value for name, value in body.items() if name not in names}
 
 
 def cancel(hold_id: str) -> Call[None]:
@@ -579,9 +539,9 @@ def record_usage(events: Sequence[m.UsageEvent]) -> Call[tuple[m.Charge, ...]]:
 
 
 def bill(event: m.UsageEvent) -> Call[tuple[m.Charge, ...]]:
-    """Record what a provider stated, with as much detail as the node knows."""
+    """Record what a provider stated."""
     event = replace(event, event_id=event.event_id or token_hex(16))
-    return replace(record_usage([event]), older=encode(_without(event.body(""), *m.PRICED_APART)), is_bill=True)
+    return replace(record_usage([event]), is_bill=True)
 
 
 def get_usage(
@@ -638,10 +598,7 @@ def list_prices(prefix: str, after: str | None, limit: int | None) -> Call[m.Pag
 
 
 def feedback(reports: Sequence[m.JSON]) -> Call[None]:
-    older = None
-    if any("rate_limited" in one for one in reports):  # Nodes up to 0.7.0 do not know this member.
-        older = encode({"reports": [_without(one, "rate_limited") for one in reports]})
-    return _post("/v1/feedback", _nothing, {"reports": list(reports)}, missing_means="feedback", older=older)
+    return _post("/v1/feedback", _nothing, {"reports": list(reports)}, missing_means="feedback")
 
 
 def report_to_pool(report: m.JSON) -> Call[None]:
@@ -671,7 +628,3 @@ def forget_member(member: str) -> Call[str]:
 def health(which: str = "/readyz") -> Call[m.Health]:
     params = {"verbose": "1"}
     return Call("GET", which, lambda r: m.Health.parse(decode(r)), params, answers=(503,))
-
-
-def contract() -> Call[str]:
-    return Call("GET", "/openapi.yaml", lambda r: r.content.decode())

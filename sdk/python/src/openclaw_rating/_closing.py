@@ -71,7 +71,7 @@ def _deliver(core: Core, deadline: Deadline) -> Flow[None]:
 
 def _log_losses(core: Core) -> None:
     if bills := core.ledger.bills:
-        requests = "".join(f"\nPOST {call.path} {(call.content or b'').decode()}" for call in bills)
+        requests = "".join(f"\n{call.text()}" for call in bills)
         log.error("%d calls are not billed: no node has answered. Repeating them is safe:%s", len(bills), requests)
     if tokens := core.ledger.total:
         log.warning("%d consumed tokens are not reported", tokens)

@@ -21,7 +21,6 @@ from ._errors import (
     AboveLimitError,
     APIConnectionError,
     APIStatusError,
-    FeatureUnavailableError,
     InternalServerError,
     OpenClawError,
 )
@@ -43,6 +42,8 @@ if TYPE_CHECKING:
 
 
 REFRESH_SHARE = 300 * SECOND
+FEEDBACK_PAUSE = 60 * SECOND
+"""How long no feedback is sent after a node has refused it, as for a key without the right."""
 FLUSH_STEP = 0.005
 FLUSH_WAIT = 5.0
 """The most seconds to wait for a request that runs in the background."""
@@ -71,6 +72,7 @@ class Core:
         self.leases = Leases(self.nodes)
         self.pools = Pools(self.nodes)
         self.feedback = Feedback()
+        self._no_feedback_until = 0
         self.waiting_places = threading.Semaphore(MAX_WAITING)
         self.forked: Callable[[], None] = lambda: None
         self._share_due = 0 if settings.local_share is None else None
@@ -191,15 +193,13 @@ class Core:
     def report_feedback(self) -> Flow[None]:
         """Send the outcomes gathered so far. They are worth nothing later, so a failure drops them."""
         reports = self.feedback.take(self.now())
-        if not reports or self.nodes.lacks("feedback"):
+        if not reports or self.now() < self._no_feedback_until:
             return
         try:
             yield from self.nodes.execute(calls.feedback(reports), at_once=True, max_retries=0)
-        except FeatureUnavailableError:
-            pass
         except OpenClawError as exc:
             if isinstance(exc, APIStatusError) and exc.status_code < 500:
-                self.nodes.note_lack("feedback")
+                self._no_feedback_until = self.now() + FEEDBACK_PAUSE
             log.debug("feedback was not taken: %s", exc)
 
     def _learn_share(self) -> Flow[None]:
@@ -228,7 +228,7 @@ class Core:
     def note_model_call(self, call: ModelCall, *, pooled: bool = False, status: int | None = None) -> None:
         """Feedback and observers for a call of a model that ended. A pool learns from the call's turn instead."""
         agent = call.agent or consumed_last.get()
-        wanted = agent is not None and not pooled and not self.nodes.lacks("feedback")
+        wanted = agent is not None and not pooled and self.now() >= self._no_feedback_until
         if wanted and self.feedback.note(agent or "", error=call.error is not None, now=self.now(), status=status):
             self.nodes.wake()
         if self.observers:

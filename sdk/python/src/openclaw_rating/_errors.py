@@ -104,7 +104,7 @@ class NotFoundError(APIStatusError):
 
 
 class FeatureUnavailableError(NotFoundError):
-    """404: this version of the node lacks the route."""
+    """404: the server lacks the route. It may be no node, or a proxy that does not pass the route on."""
 
 
 class ConflictError(APIStatusError):
@@ -222,7 +222,7 @@ _BY_STATUS: dict[int, type[APIStatusError]] = {
 
 def class_of(status: int, problem: Mapping[str, Any] | None = None) -> type[APIStatusError]:
     """The class of errors for a status that is no success."""
-    if status == 400 and problem and _has_code(problem, "above_limit", " is more than the capacity"):
+    if status == 400 and problem and problem.get("code") == "above_limit":
         return AboveLimitError
     if status >= 500:
         return InternalServerError
@@ -231,9 +231,4 @@ def class_of(status: int, problem: Mapping[str, Any] | None = None) -> type[APIS
 
 def is_postponed(error: OpenClawError) -> bool:
     """Whether a healthy node cannot answer this one request yet."""
-    return isinstance(error, APIStatusError) and _has_code(error.problem, "postponed", "does not know the hold")
-
-
-def _has_code(problem: Mapping[str, Any], code: str, old_text: str) -> bool:
-    """Nodes up to 0.7.0 have no code for the cause, and their text no longer changes."""
-    return problem.get("code") == code or old_text in str(problem.get("detail"))
+    return isinstance(error, APIStatusError) and error.problem.get("code") == "postponed"

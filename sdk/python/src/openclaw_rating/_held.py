@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Literal
 
 from ._local import BucketKey, Need
-from ._models import JSON, NEW_CLASSES, Beside, Decision, Settlement, TokenUsage, UsageEvent
+from ._models import JSON, Beside, Decision, Settlement, TokenUsage, UsageEvent
 from ._usage import Progress
 
 
@@ -26,6 +26,8 @@ class Held:
         call: the call of a model that is billed when the reservation is settled.
         priced: how the node has priced that call.
         need: what was taken from the limits in this process beside the tokens, while no node answered.
+        refusal: why a node has refused the last final settlement, and that request. Until another settlement replaces
+            it, the reservation counts as unbilled.
     """
 
     key: BucketKey
@@ -41,12 +43,11 @@ class Held:
     call: Progress | None = None
     priced: JSON | None = None
     need: Need | None = None
+    refusal: str = ""
 
     def billed(self, used: int) -> UsageEvent | None:
         """The usage of the call, unless it has used no tokens."""
-        event = self.call.event(self.key[0]) if self.call and used else None
-        unknown: JSON = {} if self.priced else dict.fromkeys(NEW_CLASSES, 0)
-        return event and replace(event, **unknown)
+        return self.call.event(self.key[0]) if self.call and used else None
 
     def names(self) -> JSON | None:
         """What a node that has priced the call needs to find the price of its usage."""

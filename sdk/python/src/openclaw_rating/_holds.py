@@ -1,8 +1,12 @@
 """Tokens that are kept while a call is in flight and its cost unknown.
 
-With a node that knows holds, that is what they are. With one that does not, and in an outage, the estimate is consumed
-at once, and settling gives back what was too much or notes what was too little. Only tokens can be given back: what is
-kept of money in an outage is therefore told to nobody until it is known what was spent.
+A node keeps them as a hold. In an outage, the estimate is consumed at once, and settling gives back what was too much
+or notes what was too little. Only tokens can be given back: what is kept of money in an outage is therefore told to
+nobody until it is known what was spent.
+
+A settlement is billed whole, or somebody learns that it was not. It is repeated unchanged until a node answers. If the
+node refuses it, `settle` raises the error. Where no program waits for that error, it is logged, and the hold ends
+without a bill, so that its slot becomes free. In both cases, the call counts as unbilled.
 """
 
 from __future__ import annotations
@@ -16,8 +20,6 @@ from ._errors import (
     AboveLimitError,
     APIConnectionError,
     APIStatusError,
-    BadRequestError,
-    FeatureUnavailableError,
     InternalServerError,
     NotFoundError,
     RateLimitError,
@@ -39,8 +41,6 @@ if TYPE_CHECKING:
     from ._models import Estimate, InlinePolicy, UsageEvent
     from ._usage import Progress
 
-HOLDS = "holds"
-HOLDS_WITH_POLICY = "holds with a policy in the request"
 CALL_SECONDS = 3600
 """The lifetime of the hold of a call, which is long enough for a slow answer."""
 WAIT_FOR_POOL = 5.0
@@ -70,7 +70,7 @@ def reserve(
         tokens = estimate.most
     if core.ledger.owed(key):
         yield from core.reports.pay_first(key, tokens)
-    if not core.ledger.owed(key) and core.endpoints.usable() and not _lacks_holds(core, policy):
+    if not core.ledger.owed(key) and core.endpoints.usable():
         held = yield from _reserve_at_node(core, key, tokens, ttl_seconds, beside, estimate, wait_ms)
         if held is not None:
             return held
@@ -91,23 +91,12 @@ def _join_request(core: Core, slot: Slot, beside: Beside, *, names_model: bool) 
         # The middleware may have another client, whose connections this flow cannot use.
         if held.kind == "hold":
             slot.core.leases.end(held.id)
-            yield from settle_request(core, held, slot.used(0), slot.usage)
+            yield from settle_or_end(core, held, slot.used(0), usage=slot.usage)
         else:
             abandon(slot.core, held, slot.used(0), slot.usage)
     if beside.requests is not None:
         return beside
     return replace(beside, requests=0, model_requests=int(names_model))
-
-
-def settle_request(core: Core, held: Held, used: int, usage: UsageEvent | None) -> Flow[None]:
-    """Settle the reservation of a middleware. Its slot becomes free even if the node refuses the usage."""
-    try:
-        yield from settle(core, held, used, usage=usage)
-    except APIStatusError as refusal:
-        if usage is None:
-            raise
-        log.error("cannot bill the usage of a request: %s", refusal)
-        yield from settle(core, held, used)
 
 
 def bill(core: Core, key: BucketKey, tokens: int, usage: UsageEvent) -> None:
@@ -213,10 +202,6 @@ def _reserve_here(
     return Held(key, tokens, decision, "untold", beside=beside, need=need)
 
 
-def _lacks_holds(core: Core, policy: InlinePolicy | None) -> bool:
-    return core.nodes.lacks(HOLDS) or (policy is not None and core.nodes.lacks(HOLDS_WITH_POLICY))
-
-
 def _reserve_at_node(
     core: Core,
     key: BucketKey,
@@ -234,16 +219,9 @@ def _reserve_at_node(
     started = core.now()
     try:
         answer = yield from core.nodes.execute(call, at_once=core.settings.on_unavailable != "raise")
-    except FeatureUnavailableError:
-        return None
     except AboveLimitError as exc:
         never_allowed(exc, agent, tokens)
         raise
-    except BadRequestError as exc:
-        if policy is None or not (exc.field or "").startswith("policy"):
-            raise
-        core.nodes.note_lack(HOLDS_WITH_POLICY)
-        return None
     except (APIConnectionError, InternalServerError):
         # A hold whose answer got lost ends by itself; what is granted instead is decided without a node.
         if core.settings.on_unavailable == "raise":
@@ -280,24 +258,71 @@ def settle(
         raise ValueError(f"settled with {held.settlement.charged} tokens before, now with {used}")
     if used < held.used:
         raise ValueError(f"{used} tokens are less than the {held.used} said before: the amount is the total so far")
+    reported = held.used
     held.used = used
     if final:
         _end(core, held, used, money)
     if final and usage is None:
         usage = held.billed(used)
     if held.kind == "hold":
-        settlement = yield from _settle_hold(core, held, used, final=final, money=money, usage=usage)
+        try:
+            settlement = yield from _settle_hold(core, held, used, final=final, money=money, usage=usage)
+        finally:
+            if final and held.refusal:  # The corrected settlement may have fewer tokens.
+                held.used = reported
     elif not final:
         settlement = Settlement(used, state="open")
     elif held.kind == "untold":
         settlement = _tell(core, held, used, money, usage)
     else:
-        settlement = yield from _correct(core, held, used)
         _bill(core, usage)
+        held.settlement = Settlement(used, pending=True)  # If the correction fails, a repetition must not bill again.
+        settlement = yield from _correct(core, held, used)
     if final:
         held.settlement = settlement
     _note(core, held, settlement.charged if final else used)
     return settlement
+
+
+def settle_or_end(
+    core: Core, held: Held, used: int, *, money: str | None = None, usage: UsageEvent | None = None
+) -> Flow[Settlement]:
+    """Settle for a wrapper or a middleware. A refusal must not take the finished answer from its caller."""
+    try:
+        return (yield from settle(core, held, used, money=money, usage=usage))
+    except APIStatusError as error:
+        if not held.refusal:
+            log.error("cannot return the unused tokens of %s: %s", held.key[0], error)
+            return Settlement(held.tokens)
+    settlement = _give_up(core, held, used)
+    ending = _ending(held, used)
+    try:
+        yield from core.nodes.execute(ending, at_once=True)
+    except (APIConnectionError, InternalServerError, RateLimitError):
+        core.reports.add(ending)
+    except APIStatusError as error:
+        log.warning("cannot end the reservation %s, so it expires: %s", held.id, error)
+    return settlement
+
+
+def _give_up(core: Core, held: Held, used: int) -> Settlement:
+    """Log the refusal of a settlement that nobody will correct. The call stays counted as unbilled."""
+    log.error("a call is not billed: %s", held.refusal)
+    held.settlement = Settlement(used, max(0, held.tokens - used), max(0, used - held.tokens))
+    _note(core, held, used)
+    return held.settlement
+
+
+def _ending(held: Held, used: int) -> calls.Call[Settlement]:
+    """The call that ends a hold without a bill. The tokens still count in the limits."""
+    return replace(calls.settle(held.id or "", used, agent=held.key[0]), is_bill=False)
+
+
+def _note_refusal(core: Core, held: Held, refusal: str) -> None:
+    """Count a hold as unbilled once, however often its settlement is refused. An empty text takes that back."""
+    if change := bool(refusal) - bool(held.refusal):
+        core.ledger.count_lost(change)
+    held.refusal = refusal
 
 
 def _note(core: Core, held: Held, charged: int) -> None:
@@ -318,17 +343,10 @@ def _settlement(
     )
 
 
-def _report_settlement(core: Core, held: Held, call: calls.Call[Settlement], usage: UsageEvent | None) -> None:
+def _report_settlement(core: Core, held: Held, call: calls.Call[Settlement], used: int) -> None:
     """Have a final settlement repeated until it is answered."""
-    call.instead = lambda status: _count_without_hold(core, held, usage, status)
+    call.after_refusal = lambda: _ending(held, used)
     core.reports.add(call)
-
-
-def _count_without_hold(core: Core, held: Held, usage: UsageEvent | None, status: int) -> None:
-    """A node up to 0.7.0 refuses a settlement without its hold. The usage is then billed under the same ID."""
-    if status == 404 and held.used:  # The consumption was lost together with the hold.
-        core.reports.owe(held.key, held.used)
-    _bill(core, usage and replace(usage, event_id=held.id or ""))
 
 
 def _settle_hold(
@@ -336,38 +354,46 @@ def _settle_hold(
 ) -> Flow[Settlement]:
     call = _settlement(held, used, money, usage, final=final)
     pending = Settlement(used, state="settled" if final else "open", pending=True)
+    if final:
+        _note_refusal(core, held, "")
     try:
         return (yield from core.nodes.execute(call, at_once=True))
-    except (APIConnectionError, InternalServerError, RateLimitError) as exc:
-        if final:
-            _report_settlement(core, held, call, usage)
-        elif isinstance(exc, RateLimitError):  # The agent is stopped.
-            raise
-        return pending
+    except (APIConnectionError, InternalServerError):
+        pass
     except APIStatusError as exc:
-        if exc.status_code not in (404, 410):
+        if not final:
+            return _after_refused_update(held, used, exc)
+        if exc.status_code != 429:
+            _note_refusal(core, held, f"{exc}\n{call.text()}")
             raise
-        if final:
-            _count_without_hold(core, held, usage, exc.status_code)
-        return (
-            Settlement(used, pending=bool(used)) if exc.status_code == 404 else Settlement(held.tokens, state="expired")
-        )
     except BaseException:  # The task was cancelled, but its usage must be billed.
         if final:
             held.settlement = pending
-            _report_settlement(core, held, call, usage)
+            _report_settlement(core, held, call, used)
         raise
+    if final:
+        _report_settlement(core, held, call, used)
+    return pending
+
+
+def _after_refused_update(held: Held, used: int, error: APIStatusError) -> Settlement:
+    """A lost or expired hold does not end its call, because the final settlement needs no hold."""
+    if error.status_code == 404:
+        return Settlement(used, pending=bool(used))
+    if error.status_code == 410:
+        return Settlement(held.tokens, state="expired")
+    raise error
 
 
 def _bill(core: Core, usage: UsageEvent | None) -> None:
     """Report usage that no settlement takes along."""
-    if usage is not None and not core.nodes.lacks("usage"):
+    if usage is not None:
         core.reports.add(calls.bill(usage))
 
 
 def charge(core: Core, key: BucketKey, tokens: int, usage: UsageEvent | None) -> None:
     """Report a call for which nothing was kept. Only a stored policy has limits of money, which its usage consumes."""
-    if usage is not None and key[1] is None and not core.nodes.lacks("usage"):
+    if usage is not None and key[1] is None:
         _bill(core, replace(usage, consume=True))
     else:
         core.reports.owe(key, tokens)
@@ -381,7 +407,7 @@ def _tell(core: Core, held: Held, used: int, money: str | None, usage: UsageEven
     if beside is not None:
         money = beside.money if money is None and usage is None else money
         beside = replace(beside, money=money, classes=held.classes_of(used))
-    if usage is not None and money is None and policy is None and not core.nodes.lacks("usage"):
+    if usage is not None and money is None and policy is None:
         # The node knows the price, and takes it from the limits with the tokens.
         session = None if beside is None else beside.session
         _bill(core, replace(usage, consume=True, session=session))
@@ -442,7 +468,7 @@ def _report_cancellation(core: Core, held: Held) -> None:
     """Unlike a cancellation, a settlement needs no node that knows the hold."""
     call = _settlement(held, held.used, None if held.used else "0", None)
     call.is_bill = False
-    _report_settlement(core, held, call, None)
+    core.reports.add(call)
 
 
 def abandon(core: Core, held: Held, used: int | None = None, usage: UsageEvent | None = None) -> None:
@@ -451,6 +477,10 @@ def abandon(core: Core, held: Held, used: int | None = None, usage: UsageEvent |
         return
     used = held.used if used is None else used
     _end(core, held, used)
+    if held.refusal:
+        _give_up(core, held, used)
+        core.reports.add(_ending(held, used))
+        return
     _note(core, held, used)
     usage = usage or held.billed(used)
     if held.kind == "untold" and used:
@@ -461,7 +491,7 @@ def abandon(core: Core, held: Held, used: int | None = None, usage: UsageEvent |
     call: calls.Call[Any] | None = None
     if held.kind == "hold" and (used or usage):
         held.used = used
-        _report_settlement(core, held, _settlement(held, used, None, usage), usage)
+        _report_settlement(core, held, _settlement(held, used, None, usage), used)
     elif held.kind == "hold":
         call = calls.cancel(held.id or "")
     elif used > held.tokens:

@@ -49,6 +49,7 @@ class Ledger:
         self._calls: deque[Report] = deque()
         self._under_way: set[Report] = set()
         self._rest_until = 0
+        self._lost_bills = 0
         self.dropped = 0  # tokens that no node takes
 
     def __bool__(self) -> bool:
@@ -64,6 +65,16 @@ class Ledger:
         """The settlements and usage events that no node has answered."""
         with self._lock:
             return [report.call for report in (*self._calls, *self._under_way) if report.call.is_bill]
+
+    @property
+    def unbilled(self) -> int:
+        """The number of bills that wait for a node, or that are lost."""
+        return len(self.bills) + self._lost_bills
+
+    def count_lost(self, bills: int) -> None:
+        """Count bills that this client does not repeat. A negative number takes them back."""
+        with self._lock:
+            self._lost_bills += bills
 
     @property
     def is_full(self) -> bool:
@@ -196,3 +207,4 @@ class Ledger:
         self._ask.clear()
         self._calls.clear()
         self._under_way.clear()
+        self._lost_bills = 0

@@ -153,8 +153,6 @@ class Listed(NamedTuple):
             return seen._replace(reset=reset, window=window)
         if window:
             return seen._replace(refill_per_second=Fraction(limit * SECOND, window))
-        if reset and seen.unit != "concurrency":  # Nodes up to 0.7.0 state no window.
-            return seen._replace(refill_per_second=Fraction((limit - remaining) * SECOND, reset))
         return seen
 
 

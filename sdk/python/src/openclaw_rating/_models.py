@@ -23,11 +23,11 @@ if TYPE_CHECKING:
 JSON = dict[str, Any]
 Value = bytes | str | Mapping[str, Any] | Sequence[Any] | int | float | bool | None
 """What the store takes: bytes, text, or anything else that JSON can represent."""
-NEW_CLASSES = ("cache_write_1h_tokens", "image_input_tokens", "image_output_tokens")
-"""Token classes that only nodes with priced holds know."""
 PRICED_APART = (
     "cache_write_tokens",
-    *NEW_CLASSES,
+    "cache_write_1h_tokens",
+    "image_input_tokens",
+    "image_output_tokens",
     "audio_input_tokens",
     "audio_output_tokens",
     "service_tier",
@@ -36,7 +36,7 @@ PRICED_APART = (
     "characters",
     "searches",
 )
-"""Members of usage that can have prices of their own. Nodes of version 0.1 do not know them."""
+"""Members of usage that can have prices of their own."""
 Source = Literal["node", "local", "allow", "deny"]
 """Who decided: a node; the bucket in this process; or `on_unavailable="allow"` or `"deny"`, which look at nothing."""
 

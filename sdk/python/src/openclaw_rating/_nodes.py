@@ -19,7 +19,6 @@ from ._errors import (
     is_postponed,
 )
 from ._flow import Answer, Close, Flow, Pause, Post, Send
-from ._local import SECOND
 from ._messages import Messages, connection_error, is_answer, status_error
 from ._observe import Observers
 from ._session import AFTER, Position, Session, text_of
@@ -32,15 +31,13 @@ T = TypeVar("T")
 
 LONGEST_WAIT = 8.0
 """The longest pause, in seconds, that an answer may ask for before the error goes to the caller instead."""
-FORGET_MISSING = 60 * SECOND
-"""After this long a node is asked again for a part of the interface that it did not have."""
 
 SILENCE = 60.0
 """A change stream that is silent for this many seconds is dead: nodes send heartbeats more often."""
 
 
 class Nodes:
-    """The nodes of one client, with their health and the features that they lack.
+    """The nodes of one client, with their health.
 
     Attributes:
         is_light: tells whether light connections reach a base URL; the driver sets it.
@@ -56,9 +53,6 @@ class Nodes:
         self.session = Session()
         self.is_light: Callable[[str], bool] = lambda _: False
         self.wake: Callable[[], None] = lambda: None
-        self._missing: dict[str, int] = {}
-        self._keys_known: tuple[bool, int] | None = None
-        self._store_knows_keys = False
 
     def _effect(self, call: calls.Call[Any], endpoint: Endpoint, timeout: httpx2.Timeout | None) -> Send | Post:
         if call.frequent and self.is_light(endpoint.url):
@@ -68,29 +62,8 @@ class Nodes:
     def _send(self, call: calls.Call[Any], endpoint: Endpoint, timeout: httpx2.Timeout | None) -> Flow[Answer]:
         if call.store:
             return (yield from self._send_in_session(call, endpoint, timeout))
-        response = yield from self._send_known_form(call, call.newest, endpoint, timeout)
-        for content in (*call.previous, call.older):
-            if content is not None and response.status_code == 400:
-                response = yield self._effect(replace(call, content=content), endpoint, timeout)
-        return response
-
-    def _send_known_form(
-        self, call: calls.Call[Any], newest: tuple[str, ...], endpoint: Endpoint, timeout: httpx2.Timeout | None
-    ) -> Flow[Answer]:
-        """Send a call without those of its newest members that the node does not know."""
-        if not newest:
-            answer: Answer = yield self._effect(call, endpoint, timeout)
-            return answer
-        member, others = newest[0], newest[1:]
-        sent = call.without(member) if self.lacks(member) else call
-        response = yield from self._send_known_form(sent, others, endpoint, timeout)
-        is_unknown = response.status_code == 400 and f'"{member} is not a known field'.encode() in response.content
-        if is_unknown:
-            self.note_lack(member)
-        if is_unknown or response.status_code == 422:  # The key may belong to the other form.
-            other = call.without(member) if sent is call else call
-            response = yield from self._send_known_form(other, others, endpoint, timeout)
-        return response
+        answer: Answer = yield self._effect(call, endpoint, timeout)
+        return answer
 
     def _send_in_session(
         self, call: calls.Call[Any], endpoint: Endpoint, timeout: httpx2.Timeout | None, *, stream: bool = False
@@ -102,12 +75,12 @@ class Nodes:
         response: httpx2.Response = yield Send(self.messages.request(ordered, endpoint, timeout), stream)
         refused = sent and mode == "fallback" and response.status_code in (400, 503)
         # Only the head of a stream is read, so its problem is unknown.
-        if refused and (stream or self._status_error(call, response).field == AFTER):
+        if refused and (stream or status_error(call, response).field == AFTER):
             yield Close(response)
             self.session.advance(sent, "")  # or every later call would wait for it, too
             sent = {}
             response = yield Send(self.messages.request(call, endpoint, timeout), stream)
-        elif sent and response.status_code == 400 and not stream and self._status_error(call, response).field == AFTER:
+        elif sent and response.status_code == 400 and not stream and status_error(call, response).field == AFTER:
             # No node will ever reach the position, so the next call begins a new session.
             self.session.advance(sent, "")
         if reached := response.headers.get("clawd-position"):
@@ -158,7 +131,7 @@ class Nodes:
                 if lost.maybe_done:
                     unknown_outcome = lost
                     call = again() if again else call
-                    if not (yield from self._repeatable(call, endpoint)):
+                    if not call.repeatable and call.key is None:
                         raise lost from exc
                 error = lost
                 tried += [] if second_chance else [endpoint]
@@ -168,7 +141,7 @@ class Nodes:
                 self.note_healthy(endpoint)
                 return self.messages.read(call, endpoint, response)
             response = self.messages.whole(call, endpoint, response)
-            error = self._status_error(call, response)
+            error = status_error(call, response)
             if again and error.maybe_done:
                 call = again()
             is_safe = call.repeatable or not error.maybe_done
@@ -222,7 +195,7 @@ class Nodes:
             raise self._note_failure(endpoint, exc) from exc
         if is_answer(call, response):
             return self.messages.read(call, endpoint, response)
-        raise self._status_error(call, self.messages.whole(call, endpoint, response))
+        raise status_error(call, self.messages.whole(call, endpoint, response))
 
     def is_ready(self, endpoint: Endpoint) -> Flow[bool]:
         """Probe a failed node, over the same connections as frequent calls."""
@@ -246,11 +219,6 @@ class Nodes:
         if endpoint.open:
             self.observers.recovered(endpoint.name)
         self.endpoints.succeeded(endpoint)
-
-    def _status_error(self, call: calls.Call[Any], response: httpx2.Response) -> APIStatusError:
-        if response.status_code == 404 and call.missing_means:
-            self.note_lack(call.missing_means)
-        return status_error(call, response)
 
     def _remedy(
         self, call: calls.Call[Any], response: httpx2.Response, error: APIStatusError, endpoint: Endpoint
@@ -277,38 +245,6 @@ class Nodes:
         if told == "true" or status in (408, 425, 429) or (status == 409 and error.retry_after is not None):
             return "later"
         return None
-
-    def _repeatable(self, call: calls.Call[Any], asked: Endpoint) -> Flow[bool]:
-        """Whether the call may be made again although it may have been done."""
-        if call.repeatable or call.key is None:
-            return call.repeatable
-        return (yield from self._knows_keys(asked)) and (self._store_knows_keys or not call.store)
-
-    def _knows_keys(self, asked: Endpoint) -> Flow[bool]:
-        """Whether the nodes answer a repeated idempotency key with the first answer. Their contract tells."""
-        known = self._keys_known
-        if known is not None and self.now() < known[1]:
-            return known[0]
-        endpoint = self.endpoints.pick(self.now(), [asked])
-        if endpoint is None:
-            return False
-        try:
-            response: httpx2.Response = yield Send(self.messages.request(calls.contract(), endpoint))
-        except httpx2.TransportError as exc:
-            self._note_failure(endpoint, exc)
-            return False
-        knows = response.status_code == 200 and "idempotency-key" in response.text.lower()
-        self._store_knows_keys = AFTER in response.text  # the store got both in one release
-        self._keys_known = knows, self.now() + 10 * FORGET_MISSING
-        return knows
-
-    def lacks(self, feature: str) -> bool:
-        """Whether the nodes lately said that they do not have this."""
-        return self._missing.get(feature, 0) > self.now()
-
-    def note_lack(self, feature: str) -> None:
-        """Do not ask for this for a while."""
-        self._missing[feature] = self.now() + FORGET_MISSING
 
 
 def _backoff(retry: int) -> float:

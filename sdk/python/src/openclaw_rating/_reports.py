@@ -45,8 +45,14 @@ class Reports:
         """
         if self._ledger.add(call, parts):
             self._nodes.wake()
+        elif call.is_bill:
+            self._give_up(call, "too many reports wait for a node")
         else:
             log.error("no room to keep %s %s: it is not reported", call.method, call.path)
+
+    def _give_up(self, bill: calls.Call[Any], cause: object) -> None:
+        self._ledger.count_lost(1)
+        log.error("a call is not billed: %s\n%s", cause, bill.text())
 
     def pay_first(self, key: BucketKey, tokens: int) -> Flow[Decision | None]:
         """What a bucket owes comes before what it is asked for. A denial, or None when nothing stands in the way."""
@@ -106,8 +112,10 @@ class Reports:
 
     def _refused(self, report: Report, exc: APIStatusError) -> None:
         """A report that no repetition helps: try its parts, then halves, then let it go."""
-        if report.call.instead is not None and exc.status_code in (404, 410):
-            report.call.instead(exc.status_code)
+        if report.call.is_bill:
+            self._give_up(report.call, exc)
+            if report.call.after_refusal is not None:
+                self.add(report.call.after_refusal())
         elif isinstance(exc, BadRequestError) and len(report.parts) > 1:
             for key, tokens in report.parts:
                 self._ledger.add(calls.consume(key[0], tokens, key[1]), [(key, tokens)])

@@ -1,7 +1,6 @@
 """Reading what a model says it used, from answers of whatever shape: mappings or objects, of several makers.
 
-A node reads the provider's usage by itself. What this module reads is billed only by nodes up to version 0.3, and for a
-call without a hold.
+A node reads the provider's usage by itself. What this module reads is billed only for a call without a hold.
 """
 
 from __future__ import annotations
@@ -168,7 +167,7 @@ class Progress:
         # These count if the answer states no usage.
         self._input = max(1, request.call.get("input_tokens", 0))
         self._output = max(0, request.most - self._input)
-        self._bounded = self._node_reads_usage = False
+        self._bounded = False
         self._bytes_since = self._seconds = self._answer_bytes = 0
         self._excerpts: list[JSON] = []  # of the first and of the last chunk with usage
         self._most_prices: JSON = {}
@@ -181,7 +180,6 @@ class Progress:
     def held(self, call: JSON) -> None:
         """Take in how a node has priced the call."""
         self._bounded = bool(call.get("bounded") or call.get("allowance"))
-        self._node_reads_usage = bool(call.get("reads_usage"))
         if call.get("model") == "unknown-route":
             self._billed_model = call["model"]
         if self._request.routable and call.get("max_input_price"):
@@ -273,16 +271,15 @@ class Progress:
         """The members of a settlement with which a node finds the price."""
         call = self._request.call
         names: JSON = {"provider": call.get("provider"), "free": call.get("free"), "answer_model": self.model}
-        if self._node_reads_usage:
-            request = self._request
-            counted = self._seconds or request.exact_units or request.units.keys() & {"images", "characters"}
-            cut_off = not self.complete and self._bytes_since > 0
-            names["estimated"] = not (self.usage or counted) or cut_off
-            has_fee = request.hidden_tool or (self._unknown_route and not self.usage)
-            names["tools"] = {"other": 1} if has_fee else None
-            if len(excerpts := _as_json(self._excerpts)) < _LARGEST_EXCERPTS:
-                names["provider_usage"] = json.loads(excerpts)
-                names["partial_usage"] = cut_off or (self.usage is not None and self._bytes_since > 0)
+        request = self._request
+        counted = self._seconds or request.exact_units or request.units.keys() & {"images", "characters"}
+        cut_off = not self.complete and self._bytes_since > 0
+        names["estimated"] = not (self.usage or counted) or cut_off
+        has_fee = request.hidden_tool or (self._unknown_route and not self.usage)
+        names["tools"] = {"other": 1} if has_fee else None
+        if len(excerpts := _as_json(self._excerpts)) < _LARGEST_EXCERPTS:
+            names["provider_usage"] = json.loads(excerpts)
+            names["partial_usage"] = cut_off or (self.usage is not None and self._bytes_since > 0)
         return {name: value for name, value in names.items() if value}
 
 

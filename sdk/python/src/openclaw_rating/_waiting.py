@@ -6,7 +6,7 @@ import math
 import random
 from typing import TYPE_CHECKING, TypeVar
 
-from ._errors import BadRequestError, RateLimitError
+from ._errors import RateLimitError
 from ._flow import Flow, Pause
 from ._literal import seconds
 from ._local import SECOND
@@ -19,7 +19,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-QUEUES = "queues for calls that wait"
 FIRST_WAIT = 1.0
 """Seconds that a call waits on a node before any node has answered it: a node that hangs looks like one that waits."""
 LONGEST_WAIT = 30.0
@@ -53,14 +52,9 @@ def until_granted(core: Core, wait: bool | float | str, attempt: Callable[[int],
     started, left, longest = core.now(), patience, FIRST_WAIT
     while True:
         places = core.waiting_places
-        queued = left > 0 and not core.nodes.lacks(QUEUES) and places.acquire(blocking=False)
+        queued = left > 0 and places.acquire(blocking=False)
         try:
             return (yield from attempt(math.ceil(min(left, longest) * 1000) if queued else 0))
-        except BadRequestError as refusal:
-            if not queued or refusal.field != "wait_ms":
-                raise
-            core.nodes.note_lack(QUEUES)
-            continue
         except RateLimitError as denial:
             decision = denial.decision
             left = patience - (core.now() - started) / SECOND

@@ -12,6 +12,7 @@ from .. import _holds as holds
 from .._ai import event
 from .._bucket import StreamCost, amount, name_of
 from .._calls import agent_of, covering, held, whole
+from .._errors import APIStatusError
 from .._held import Held
 from .._literal import seconds
 from .._models import Beside, Decision, Estimate, InlinePolicy, Settlement, TokenUsage, UsageEvent
@@ -259,7 +260,7 @@ class AsyncTokenBucket:
                     cost.told = cost.certain
                     await reservation.update(cost.told)
                 yield chunk
-            await reservation.settle(cost.total)
+            await reservation._settle_or_end(cost.total)
         except BaseException:
             reservation.abandon(cost.so_far)
             raise
@@ -362,6 +363,10 @@ class AsyncReservation:
             usage: the usage that the model reported, as from `usage_of`. The node bills it once.
             model: the model that was called; needed with `usage`, unless the reservation was estimated for one.
             tag: with `usage`, a name by which statements can group it.
+
+        Raises:
+            APIStatusError: the node has refused the settlement, and has billed nothing. The reservation stays open,
+                so you can settle it again. Until then, it counts in the client's `unbilled`.
         """
         if usage is not None:
             self.use(tokens, money=money, usage=usage, model=model, tag=tag)
@@ -369,6 +374,10 @@ class AsyncReservation:
             tokens = self.tokens if self._amount is None else self._amount
         money = self._money if money is None else money
         return await self._run(holds.settle(self._core, self._held, tokens, money=money, usage=self._event()))
+
+    async def _settle_or_end(self, tokens: int, money: str | None = None) -> None:
+        """Settle for a wrapper, which logs a refusal instead of raising it."""
+        await self._run(holds.settle_or_end(self._core, self._held, tokens, money=money))
 
     def _event(self) -> UsageEvent | None:
         if self._usage is None:
@@ -395,7 +404,11 @@ class AsyncReservation:
         if self._held.settlement is not None:
             return
         if error is None:
-            await self.settle()
+            try:
+                await self.settle()
+            except APIStatusError:  # After the block, nobody can correct the settlement.
+                self.abandon(self.tokens if self._amount is None else self._amount)
+                raise
         elif self._amount:
             self.abandon(self._amount)
         elif isinstance(error, Exception):

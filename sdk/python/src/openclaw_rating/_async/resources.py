@@ -449,7 +449,7 @@ class AsyncKV(_AsyncResource):
 
 
 class AsyncUsage(_AsyncResource):
-    """Usage events and statements. A node without billing causes a `FeatureUnavailableError`."""
+    """Usage events and statements."""
 
     async def record(self, event: UsageEvent) -> Charge:
         """Bill one event. It counts once, however often you send the same `event_id`."""
@@ -534,7 +534,7 @@ class AsyncUsage(_AsyncResource):
 
 
 class AsyncPrices(_AsyncResource):
-    """Prices of models. A node without billing causes a `FeatureUnavailableError`."""
+    """Prices of models."""
 
     async def get(self, model: str) -> Price:
         """The price of a model."""

@@ -13,6 +13,7 @@ from .. import _holds as holds
 from .._ai import event
 from .._bucket import StreamCost, amount, name_of
 from .._calls import agent_of, covering, held, whole
+from .._errors import APIStatusError
 from .._held import Held
 from .._literal import seconds
 from .._models import Beside, Decision, Estimate, InlinePolicy, Settlement, TokenUsage, UsageEvent
@@ -260,7 +261,7 @@ class TokenBucket:
                     cost.told = cost.certain
                     reservation.update(cost.told)
                 yield chunk
-            reservation.settle(cost.total)
+            reservation._settle_or_end(cost.total)
         except BaseException:
             reservation.abandon(cost.so_far)
             raise
@@ -363,6 +364,10 @@ class Reservation:
             usage: the usage that the model reported, as from `usage_of`. The node bills it once.
             model: the model that was called; needed with `usage`, unless the reservation was estimated for one.
             tag: with `usage`, a name by which statements can group it.
+
+        Raises:
+            APIStatusError: the node has refused the settlement, and has billed nothing. The reservation stays open,
+                so you can settle it again. Until then, it counts in the client's `unbilled`.
         """
         if usage is not None:
             self.use(tokens, money=money, usage=usage, model=model, tag=tag)
@@ -370,6 +375,10 @@ class Reservation:
             tokens = self.tokens if self._amount is None else self._amount
         money = self._money if money is None else money
         return self._run(holds.settle(self._core, self._held, tokens, money=money, usage=self._event()))
+
+    def _settle_or_end(self, tokens: int, money: str | None = None) -> None:
+        """Settle for a wrapper, which logs a refusal instead of raising it."""
+        self._run(holds.settle_or_end(self._core, self._held, tokens, money=money))
 
     def _event(self) -> UsageEvent | None:
         if self._usage is None:
@@ -396,7 +405,11 @@ class Reservation:
         if self._held.settlement is not None:
             return
         if error is None:
-            self.settle()
+            try:
+                self.settle()
+            except APIStatusError:  # After the block, nobody can correct the settlement.
+                self.abandon(self.tokens if self._amount is None else self._amount)
+                raise
         elif self._amount:
             self.abandon(self._amount)
         elif isinstance(error, Exception):

@@ -237,7 +237,7 @@ class OpenClawClient:
                     yield text
             meter.ended()
             if meter.held is not None:
-                self._driver.run(holds.settle(self._core, meter.held, meter.cost))
+                self._driver.run(holds.settle_or_end(self._core, meter.held, meter.cost))
         except httpx2.TransportError as exc:
             error = UpstreamError(f"the stream broke off: {exc or type(exc).__name__}")
             meter.broken_off(error)
@@ -292,8 +292,11 @@ class OpenClawClient:
 
     @property
     def unbilled(self) -> int:
-        """The settlements and usage events that wait for a node. After `close`, they are lost."""
-        return len(self._core.ledger.bills)
+        """The settlements and usage events that no node has accepted.
+
+        They wait for a node, or a node has refused them. After `close`, those that wait are lost.
+        """
+        return self._core.ledger.unbilled
 
     @property
     def degraded(self) -> bool:

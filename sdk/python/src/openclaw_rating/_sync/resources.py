@@ -450,7 +450,7 @@ class KV(_Resource):
 
 
 class Usage(_Resource):
-    """Usage events and statements. A node without billing causes a `FeatureUnavailableError`."""
+    """Usage events and statements."""
 
     def record(self, event: UsageEvent) -> Charge:
         """Bill one event. It counts once, however often you send the same `event_id`."""
@@ -535,7 +535,7 @@ class Usage(_Resource):
 
 
 class Prices(_Resource):
-    """Prices of models. A node without billing causes a `FeatureUnavailableError`."""
+    """Prices of models."""
 
     def get(self, model: str) -> Price:
         """The price of a model."""

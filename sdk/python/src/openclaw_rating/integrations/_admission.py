@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import hashlib
-import logging
 from contextlib import contextmanager, nullcontext
 from typing import TYPE_CHECKING
 
 from .. import _holds as holds
 from .._calls import name_of, whole
-from .._errors import OpenClawError, RateLimitError
+from .._errors import RateLimitError
 from .._models import Beside, Decision
 from .._request_session import in_session
 from .._slots import Slot
@@ -22,8 +21,6 @@ if TYPE_CHECKING:
     from .._async.bucket import AsyncTokenBucket
     from .._flow import Flow
     from .._sync.bucket import TokenBucket
-
-log = logging.getLogger("openclaw_rating")
 
 _MAX_SESSION_BYTES = 64
 
@@ -108,10 +105,7 @@ class Admission:
         slot.finished = True
         if (held := slot.take()) is None:
             return
-        try:
-            yield from holds.settle_request(slot.core, held, slot.used(held.tokens), slot.usage)
-        except OpenClawError as error:
-            log.warning("cannot end the reservation of a request, so it expires: %s", error)
+        yield from holds.settle_or_end(slot.core, held, slot.used(held.tokens), usage=slot.usage)
 
     def abandon(self) -> None:
         """Free in the background whatever the request still has."""

@@ -157,7 +157,7 @@ class _Response(_Metered):
             return
         try:
             if self._body.complete and error is None:
-                self._reservation.settle(self._body.cost)
+                self._reservation._settle_or_end(self._body.cost)
         finally:
             self._reservation.abandon(self._body.cost)
             self._body.call.ended(error)
@@ -198,7 +198,7 @@ class _AsyncResponse(_Metered):
             return
         try:
             if self._body.complete and error is None:
-                await self._reservation.settle(self._body.cost)
+                await self._reservation._settle_or_end(self._body.cost)
         finally:
             self._reservation.abandon(self._body.cost)
             self._body.call.ended(error)

@@ -237,7 +237,7 @@ class _Client(_Metered):
         if (response := unread(answer)) is not None:
             meter_body(response, call, reservation, hide_usage=request.hide_usage)
             return answer
-        reservation.settle(call.cost(whole(answer)))
+        reservation._settle_or_end(call.cost(whole(answer)))
         call.ended()
         return answer
 
@@ -263,6 +263,6 @@ class _AsyncClient(_Metered):
         if (response := unread(answer)) is not None:
             meter_async_body(response, call, reservation, hide_usage=request.hide_usage)
             return answer
-        await reservation.settle(call.cost(whole(answer)))
+        await reservation._settle_or_end(call.cost(whole(answer)))
         call.ended()
         return answer

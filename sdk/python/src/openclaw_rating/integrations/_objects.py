@@ -140,7 +140,7 @@ def _blocking(
             return answer
         if kwargs.get("stream"):
             return _Stream(answer, metered, reservation, hide_usage)
-        reservation.settle(metered.cost(whole(answer)))
+        reservation._settle_or_end(metered.cost(whole(answer)))
         metered.ended()
         return answer
 
@@ -171,7 +171,7 @@ def _awaiting(
             return answer
         if kwargs.get("stream"):
             return _AsyncStream(answer, metered, reservation, hide_usage)
-        await reservation.settle(metered.cost(whole(answer)))
+        await reservation._settle_or_end(metered.cost(whole(answer)))
         metered.ended()
         return answer
 
@@ -225,7 +225,7 @@ class _Stream:
             for chunk in self._stream:
                 if not (self._call.saw(chunk) and self._hide and member(chunk, "choices") == []):
                     yield chunk
-            self._reservation.settle(self._call.total)
+            self._reservation._settle_or_end(self._call.total)
             self._call.ended()
         except BaseException as exc:
             self._leave(None if isinstance(exc, GeneratorExit) else exc)
@@ -269,7 +269,7 @@ class _AsyncStream:
             async for chunk in self._stream:
                 if not (self._call.saw(chunk) and self._hide and member(chunk, "choices") == []):
                     yield chunk
-            await self._reservation.settle(self._call.total)
+            await self._reservation._settle_or_end(self._call.total)
             self._call.ended()
         except BaseException as exc:
             self._leave(None if isinstance(exc, GeneratorExit) else exc)

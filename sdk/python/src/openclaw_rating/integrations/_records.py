@@ -9,16 +9,14 @@ from __future__ import annotations
 import copy
 import hashlib
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import partial
 from secrets import token_hex
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 from urllib.parse import quote
-from weakref import WeakKeyDictionary
 
-from .._errors import APIStatusError, BadRequestError, NotFoundError, OpenClawError
+from .._errors import NotFoundError, OpenClawError
 from .._models import Entry, Page
 from ._blocking import Blocking
 
@@ -32,10 +30,6 @@ _LONGEST_LABEL = 200
 _PAGE = 1000
 _LAST_NUMBER = 10**15
 _PATIENCE_SECONDS = 5.0
-_DEGRADED_SECONDS = 30.0
-_OLD_NODES_SECONDS = 600.0
-
-T = TypeVar("T")
 
 
 def label(name: object) -> str:
@@ -52,17 +46,6 @@ class Record:
     content: bytes
 
 
-@dataclass
-class _OldNodes:
-    """What a client has learned about nodes up to 0.6.0, which cannot read from a majority. Times are monotonic."""
-
-    seen_until: float = 0.0
-    degraded_until: float = 0.0
-
-
-_old_nodes: WeakKeyDictionary[object, _OldNodes] = WeakKeyDictionary()
-
-
 class Records:
     """Reads and writes records, by majority unless `replicas` is something else."""
 
@@ -73,8 +56,8 @@ class Records:
         self.in_thread = blocking.in_thread
         self._kv = blocking.kv
         self._ttl = ttl_seconds
-        self._replicas = replicas
-        self._old_nodes = _old_nodes.setdefault(client, _OldNodes())
+        self._replicas = replicas or "majority"
+        self._read_from = "majority" if self._replicas == "majority" else None
 
     def expiring(self, ttl_seconds: int | None) -> Records:
         """The same records, for writes with another TTL."""
@@ -82,40 +65,13 @@ class Records:
         other._ttl = ttl_seconds
         return other
 
-    def _current(self, read: Callable[[str | None], T]) -> T:
-        if self._replicas in (None, "majority"):
-            try:
-                return read("majority")
-            except BadRequestError as error:
-                if error.field != "replicas":
-                    raise
-                self._old_nodes.seen_until = time.monotonic() + _OLD_NODES_SECONDS
-        return read(None)
-
-    def _confirmed(self, write: Callable[[int | str], object], *, repeatable: bool = True) -> None:
-        old = self._old_nodes
-        if self._replicas is None and old.degraded_until <= time.monotonic() < old.seen_until:
-            try:
-                write("all")  # The next read may be local.
-                return
-            except APIStatusError as error:
-                if error.status_code not in (503, 504) or (error.maybe_done and not repeatable):
-                    raise
-                old.degraded_until = time.monotonic() + _DEGRADED_SECONDS
-        write(self._replicas or "majority")
-
     def _put(self, key: str, value: bytes | dict[str, object], if_match: str | None = None) -> None:
         kind = None if isinstance(value, bytes) else _PARTS_TYPE
-        self._confirmed(
-            lambda replicas: self._kv.put(
-                key, value, content_type=kind, ttl_seconds=self._ttl, if_match=if_match, replicas=replicas
-            ),
-            repeatable=if_match is None,
-        )
+        self._kv.put(key, value, content_type=kind, ttl_seconds=self._ttl, if_match=if_match, replicas=self._replicas)
 
     def put_value(self, key: str, content: bytes, ttl_seconds: int | None = None) -> None:
         """Write a record that is known to be small."""
-        self._confirmed(lambda n: self._kv.put(key, content, ttl_seconds=ttl_seconds or self._ttl, replicas=n))
+        self._kv.put(key, content, ttl_seconds=ttl_seconds or self._ttl, replicas=self._replicas)
 
     def put(self, root: str, key: str, content: bytes, if_match: str | None = None) -> None:
         """Write a record. Its parts are below `root`, so that the deletion of that prefix removes them."""
@@ -133,7 +89,7 @@ class Records:
         if content is not None:
             self.put(root, old.key, content, if_match)
         else:
-            self._confirmed(lambda n: self._kv.delete(old.key, if_match=if_match, replicas=n), repeatable=False)
+            self._kv.delete(old.key, if_match=if_match, replicas=self._replicas)
         if old.content_type == _PARTS_TYPE:
             self.delete_prefix(old.json()["prefix"])
 
@@ -153,26 +109,24 @@ class Records:
     def delete_keys(self, keys: Sequence[str]) -> None:
         """Delete keys, in their order."""
         for start in range(0, len(keys), _PAGE):
-            self._confirmed(partial(self._delete_batch, keys[start : start + _PAGE]))
+            self._delete_batch(keys[start : start + _PAGE])
 
-    def _delete_batch(self, keys: Sequence[str], replicas: int | str) -> None:
-        for result in self._kv.batch([{"op": "delete", "key": key} for key in keys], replicas=replicas):
+    def _delete_batch(self, keys: Sequence[str]) -> None:
+        for result in self._kv.batch([{"op": "delete", "key": key} for key in keys], replicas=self._replicas):
             if result.status not in (204, 404):
                 raise OpenClawError(f"cannot delete {result.key}: status {result.status}")
 
     def extend(self, prefix: str) -> None:
         """Give all keys with a prefix the TTL of a new record."""
+        if not self._ttl:
+            return
         for entry in self.entries(prefix, first_page=_PAGE):
             with suppress(NotFoundError):
-                self._confirmed(partial(self._expire, entry.key))
-
-    def _expire(self, key: str, replicas: int | str) -> None:
-        if self._ttl:
-            self._kv.expire(key, self._ttl, replicas=replicas)
+                self._kv.expire(entry.key, self._ttl, replicas=self._replicas)
 
     def delete_prefix(self, prefix: str) -> None:
         """Delete all keys with a prefix."""
-        self._confirmed(lambda replicas: self._kv.delete_prefix(prefix, replicas=replicas))
+        self._kv.delete_prefix(prefix, replicas=self._replicas)
 
     def get(self, key: str) -> Record | None:
         """The record with a key."""
@@ -186,12 +140,10 @@ class Records:
         return record
 
     def _get(self, key: str) -> Entry:
-        return self._current(lambda replicas: self._kv.get(key, replicas=replicas))
+        return self._kv.get(key, replicas=self._read_from)
 
     def _page(self, prefix: str, after: str | None, limit: int, *, values: bool) -> Page:
-        return self._current(
-            lambda n: self._kv.list(prefix=prefix, after=after, limit=limit, values=values, replicas=n)
-        )
+        return self._kv.list(prefix=prefix, after=after, limit=limit, values=values, replicas=self._read_from)
 
     def _entry(self, key: str) -> Entry | None:
         with suppress(NotFoundError):

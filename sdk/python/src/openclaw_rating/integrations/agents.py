@@ -191,7 +191,7 @@ def google_adk_plugin(
                     prompt = prompt or min(total, call.priced.call.get("input_tokens", 1))
                     cached, thoughts = usage.cached_content_token_count or 0, usage.thoughts_token_count or 0
                     call.progress.state(TokenUsage(prompt, total - prompt, cached, reasoning_tokens=thoughts))
-                await hold.settle(call.cost(None))
+                await hold._settle_or_end(call.cost(None))
             return None
 
         async def on_model_error_callback(self, *, callback_context: Any, llm_request: Any, error: Exception) -> Any:
@@ -235,7 +235,7 @@ async def claude_query(
                 used = sum(steps.values()) if total is None else total.total
                 spent = None if cost is None else f"{cost:.9f}"
                 hold.classify(total and first_of(total, used - beyond))
-                await hold.settle(max(0, used - beyond), money=spent)
+                await hold._settle_or_end(max(0, used - beyond), money=spent)
             elif isinstance(message, AssistantMessage) and (usage := usage_of(message)) is not None:
                 step = message.message_id or str(len(steps))
                 steps[step], bills[step] = usage.total, event(agent, message.model, usage)

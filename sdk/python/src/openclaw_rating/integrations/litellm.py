@@ -139,7 +139,7 @@ class LiteLLMHooks:
         elif _from_cache(data, response):
             await opened.reservation.cancel()
         else:
-            await opened.reservation.settle(opened.call.cost(response))
+            await opened.reservation._settle_or_end(opened.call.cost(response))
 
     async def _cancel(self, data: Mapping[str, Any]) -> None:
         """Give back what was reserved. The call may still be made again, and is then charged when it ends."""
