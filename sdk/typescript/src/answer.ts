@@ -1,5 +1,5 @@
 // What the answer of a model has used, with all that its price depends on. A node reads the usage by itself: what this
-// file reads is billed only by nodes up to version 0.3, and for a call without a hold.
+// file reads is billed only for a call without a hold.
 import type { TokenUsage } from "./types.js";
 import { first, type Json } from "./usage.js";
 

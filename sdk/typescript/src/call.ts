@@ -133,22 +133,13 @@ export class ModelCall {
 
   async #hold(bucket: TokenBucket, agent: string): Promise<void> {
     const { client } = bucket;
-    // Older nodes do not price calls. With the smallest amount, they deny a call once its budget of money is spent.
-    const older = { ttl_seconds: CALL_SECONDS, amounts: { money: "0.000000001" } };
-    const call: Json = renamed(this.#bound, snake);
+    const request = { ttl_seconds: CALL_SECONDS, tokens: undefined, call: renamed(this.#bound, snake) };
     const deadline = client.http.now() + WAIT_FOR_HOLDS_MS;
     let earlier = settlements.get(client);
     for (let pause = 10; !this.reservation; pause = Math.min(2 * pause, 1000)) {
-      // Nodes of versions 0.4 and 0.3 reject these members, but price the rest.
-      const newest = ["reaches", "route", "tool_fees"].find((name) => call[name]);
-      const request = { body: { ttl_seconds: CALL_SECONDS, tokens: undefined, call }, older: !newest && older };
       try {
         this.reservation = await bucket.reserve(agent, this.estimate, { request, session: this.#session });
       } catch (error) {
-        if (newest && (error as Json).status === 400) {
-          call[newest] = undefined;
-          continue;
-        }
         if (!(error instanceof RateLimitError)) throw error;
         if (earlier) {
           // The previous call may still hold its estimate.
@@ -240,16 +231,16 @@ export class ModelCall {
     const model = held === "unknown-route" ? held : (this.#bound.model ?? this.#model);
     const counted = this.#usage || this.#seconds || exactUnits || "images" in units || "characters" in units;
     const cutOff = !complete && this.#bytes > 0;
-    const read = reservation.call?.reads_usage && {
+    const members = reservation.call && {
+      provider,
+      free,
+      answer_model: this.#model,
       estimated: !counted || cutOff,
       tools: { other: hiddenTool || (this.#bound.route && !this.#usage) ? 1 : 0 },
       provider_usage:
         this.#excerpts.length && JSON.stringify(this.#excerpts).length < LARGEST_EXCERPTS ? this.#excerpts : undefined,
       partial_usage: this.#usage ? this.#bytes > 0 : cutOff,
     };
-    const members = reservation.call && { provider, free, answer_model: this.#model, ...read };
-    // A node that does not price calls does not know these classes either.
-    if (!members) usage.cacheWrite1hTokens = usage.imageInputTokens = usage.imageOutputTokens = undefined;
     if (model)
       reservation.use(usage, { model, tag: this.#tag, members, consume: !reservation.bucket.limit || undefined });
     const { client } = reservation;

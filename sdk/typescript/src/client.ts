@@ -1,6 +1,6 @@
 import { ConfigurationError, OpenClawError } from "./errors.js";
 import { type Answer, type Call, Http, mayHaveCounted, newKey, positive, sleep } from "./http.js";
-import { type Bucket, keyOf, Ledger } from "./ledger.js";
+import { type Bucket, keyOf, Ledger, lineOf } from "./ledger.js";
 import { insert, LocalBuckets, type Need } from "./local.js";
 import type { ClientOptions } from "./settings.js";
 import { Sharing } from "./sharing.js";
@@ -101,9 +101,12 @@ export class OpenClawClient {
     return this.#ledger.total;
   }
 
-  /** Settlements and usage events that wait for a node. After `close`, they are lost. */
+  /**
+   * Settlements and usage events that no node has accepted. They wait for a node, or a node has refused them. After
+   * `close`, those that wait are lost.
+   */
   get unbilled(): number {
-    return this.#ledger.bills.size + this.#ledger.settling.length;
+    return this.#ledger.waitingBills + this.#ledger.lostBills;
   }
 
   /**
@@ -217,22 +220,21 @@ export class OpenClawClient {
     await Promise.race([this.#deliver(deadline), silence]).finally(() => clearInterval(timer));
     this.closed = true;
     this.#interrupt();
-    const lost = [...this.#ledger.bills, ...this.#ledger.settling]
-      .map(({ path, body }) => `\nPOST ${path} ${JSON.stringify(body)}`)
-      .join("");
-    if (lost)
-      console.error(
-        `clawd: ${this.unbilled} calls are not billed: no node has answered. Repeating them is safe:${lost}`,
-      );
+    const lost = [...this.#ledger.bills, ...this.#ledger.settling].map(lineOf);
+    if (lost.length) {
+      const cause = "no node has answered. Repeating them is safe";
+      console.error(`clawd: ${lost.length} calls are not billed: ${cause}:${lost.join("")}`);
+    }
     if (this.leases.size) console.error(`clawd: ${this.leases.size} reservations end early: no node has answered`);
   }
 
   async #deliver(deadline: number): Promise<void> {
     for (;;) {
-      const before = this.unbilled;
+      const before = this.#ledger.waitingBills;
       await this.flush();
-      const isStuck = Date.now() >= deadline && this.unbilled >= before;
-      if (!this.unbilled || this.closed || isStuck) break;
+      const left = this.#ledger.waitingBills;
+      const isStuck = Date.now() >= deadline && left >= before;
+      if (!left || this.closed || isStuck) break;
       await sleep(DRAIN_STEP);
     }
     for (const lease of this.leases) await lease.handOver();

@@ -9,14 +9,10 @@ export interface Call {
   readonly path: string;
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>> | undefined;
   readonly body?: unknown;
-  /** The body for a node that does not know a member which this package added by itself. */
-  readonly older?: unknown;
-  /** The members of the body that older nodes do not know, and can do without. */
-  readonly newest?: readonly string[];
-  /** Counts a settlement in another way, if a node up to 0.7.0 lacks its hold. */
-  readonly instead?: (status: number) => void;
-  /** Closing the client waits for the answer. */
+  /** Closing the client waits for the answer, and the call counts as unbilled until a node accepts it. */
   readonly isBill?: boolean;
+  /** The call that ends the hold if a node refuses this settlement. */
+  readonly afterRefusal?: () => Call;
   /** The call may bypass `fetch` on Node.js. */
   readonly frequent?: boolean;
   readonly headers?: Readonly<Record<string, string | undefined>> | undefined;
@@ -60,12 +56,9 @@ const ABANDONED = 10_000;
 const ERRORS_UNTIL_DOWN = 3;
 const NOT_SENT = /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|UND_ERR_CONNECT_TIMEOUT|ConnectionRefused/;
 
-/** Nodes that lack a feature are asked for it again after so long. */
-export const FORGET_MISSING = 60_000;
-
-/** Whether a healthy node cannot answer this one request yet. Nodes up to 0.7.0 have no code for that. */
+/** Whether a healthy node cannot answer this one request yet. */
 export const isPostponed = (error: unknown): boolean =>
-  error instanceof APIStatusError && (error.problem.code === "postponed" || /not know the hold/.test(error.message));
+  error instanceof APIStatusError && error.problem.code === "postponed";
 
 /** Whether a node may have carried out a call despite its error. */
 export const mayHaveCounted = (error: unknown): boolean =>
@@ -148,10 +141,6 @@ export class Http {
   readonly #timeout: number;
   readonly #retries: number;
   readonly #fetch: typeof fetch | undefined;
-  /** Until when the nodes are believed not to know a member of a body. */
-  readonly #unknownUntil: Record<string, number> = {};
-  /** Until when the nodes are believed not to let calls wait. */
-  noQueuesUntil = 0;
   /** How many calls have succeeded. */
   successes = 0;
   /** Called when a node needs to be probed. */
@@ -218,8 +207,7 @@ export class Http {
       }
       let answer: Answer;
       try {
-        answer = await this.#sendKnownForm(endpoint, call);
-        if (call.older && answer.status === 400) answer = await this.#send(endpoint, { ...call, body: call.older });
+        answer = await this.#send(endpoint, call);
       } catch (cause) {
         if (!(cause instanceof APIConnectionError)) throw cause;
         if (!spare) {
@@ -281,18 +269,6 @@ export class Http {
     const abandoned = left.find((one) => this.now() >= one.probeAt + ABANDONED);
     if (abandoned) abandoned.probeAt = this.now(); // one caller tries it
     return abandoned;
-  }
-
-  /** Send a call without those of its newest members that the node does not know. */
-  async #sendKnownForm(endpoint: Endpoint, call: Call, [member, ...others] = call.newest ?? []): Promise<Answer> {
-    if (!member) return this.#send(endpoint, call);
-    const old = { ...call, body: { ...(call.body as object), [member]: undefined } };
-    const omits = (this.#unknownUntil[member] ?? 0) > this.now();
-    const answer = await this.#sendKnownForm(endpoint, omits ? old : call, others);
-    const isUnknown = answer.body?.detail === `${member} is not a known field`;
-    if (isUnknown) this.#unknownUntil[member] = this.now() + FORGET_MISSING;
-    // After 422, the key may belong to the other form.
-    return isUnknown || answer.status === 422 ? this.#sendKnownForm(endpoint, omits ? call : old, others) : answer;
   }
 
   async #send(endpoint: Endpoint, call: Call): Promise<Answer> {

@@ -15,6 +15,13 @@ export function keyOf({ agent, limit }: Bucket): string {
   return key.normalize?.("NFC") ?? key;
 }
 
+/** A request as a line of a log, from which an operator can repeat it. */
+export const lineOf = ({ path, body }: Call): string => `\nPOST ${path} ${JSON.stringify(body)}`;
+
+export function logUnbilled(cause: unknown, bill: Call | undefined): void {
+  console.error(`clawd: a call is not billed: ${cause}${bill ? lineOf(bill) : ""}`);
+}
+
 interface Debt extends Bucket {
   tokens: number;
   /** The bucket was empty: not before this instant. */
@@ -46,6 +53,8 @@ export class Ledger {
   readonly bills = new Set<Call>();
   /** Settlements at their first attempt. Each metered call passes here, and a set would cost it more. */
   readonly settling: Call[] = [];
+  /** Settlements and usage events that the client does not repeat, although no node has accepted them. */
+  lostBills = 0;
   /** Tokens that no node accepted. */
   dropped = 0;
 
@@ -60,6 +69,11 @@ export class Ledger {
     for (const debt of this.#debts.values()) total += debt.tokens;
     for (const report of this.#calls) total += sum(report);
     return total;
+  }
+
+  /** The settlements and usage events that wait for a node. */
+  get waitingBills(): number {
+    return this.bills.size + this.settling.length;
   }
 
   get empty(): boolean {
@@ -91,11 +105,19 @@ export class Ledger {
 
   /** Repeat a call until it is answered. `parts` are the tokens that it consumes. */
   report(call: Call, parts: Report["parts"] = []): boolean {
-    if (this.#calls.length >= this.maxKeys * (call.isBill ? 2 : 1)) return false;
+    if (this.#calls.length >= this.maxKeys * (call.isBill ? 2 : 1)) {
+      if (call.isBill) this.#giveUp(call, "too many reports wait for a node");
+      return false;
+    }
     this.#calls.push({ call, parts });
     if (call.isBill) this.bills.add(call);
     this.http.wake();
     return true;
+  }
+
+  #giveUp(bill: Call, cause: unknown): void {
+    this.lostBills++;
+    logUnbilled(cause, bill);
   }
 
   /** How long the bucket's debt keeps it from being asked; undefined without a debt. */
@@ -175,8 +197,8 @@ export class Ledger {
       return;
     }
     this.bills.delete(call);
-    if (call.instead && (status === 404 || status === 410)) call.instead(status);
-    else if (call.isBill) console.error(`clawd: a call is not billed: ${error}`);
+    if (call.isBill) this.#giveUp(call, error);
+    if (call.afterRefusal) this.report(call.afterRefusal());
     // More than the capacity, for example: smaller amounts may pass.
     if (status === 400 && parts.length && sum(report) > parts.length) {
       for (const part of parts) this.#owed(part, part.tokens, 0, Math.ceil(part.tokens / 2));

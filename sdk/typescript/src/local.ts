@@ -46,10 +46,9 @@ const scaleOf = (state?: LimitState): number => (state?.unit === "money" ? 1e6 :
 function seenOf(state: LimitState, at: number): Seen {
   const limit = Math.floor(Number(state.limit) * scaleOf(state));
   const remaining = Math.floor(Number(state.remaining) * scaleOf(state));
-  // Nodes up to 0.7.0 state no window.
-  const [refill, ms] = state.windowMs ? [limit, state.windowMs] : [limit - remaining, state.resetMs];
-  const isSteady = ms > 0 && !state.fixed && state.unit !== "concurrency";
-  return { limit, remaining, refillRate: isSteady ? refill : 0, intervalSeconds: ms / 1000 || 1, at, state };
+  const { windowMs = 0 } = state;
+  const isSteady = windowMs > 0 && !state.fixed && state.unit !== "concurrency";
+  return { limit, remaining, refillRate: isSteady ? limit : 0, intervalSeconds: windowMs / 1000 || 1, at, state };
 }
 
 /** When a fixed limit first refills after an instant; never for any other limit. */

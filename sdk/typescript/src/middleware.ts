@@ -125,11 +125,9 @@ function release(slot: Slot, used: number): Promise<void> {
 }
 
 /** Settle the attached usage, or else the given tokens. The slot becomes free even if the node refuses the usage. */
-async function settle(reservation: Reservation, tokens: number): Promise<void> {
-  if (reservation.used !== undefined) {
-    await reservation.settle().catch((error) => console.error(`clawd: cannot bill the usage of a request: ${error}`));
-  }
-  await reservation.settle(tokens);
+function settle(reservation: Reservation, tokens: number): Promise<unknown> {
+  if (reservation.used === undefined) reservation.use(tokens);
+  return reservation.settleOrEnd(tokens);
 }
 
 /** A caller that disconnects ends its request before the handler knows the usage, which then counts instead. */

@@ -2,7 +2,7 @@ import type { OpenClawClient } from "./client.js";
 import { APIStatusError, RateLimitError } from "./errors.js";
 import { type Answer, type Call, newKey } from "./http.js";
 import { Lease } from "./lease.js";
-import type { Bucket } from "./ledger.js";
+import { type Bucket, logUnbilled } from "./ledger.js";
 import { whole } from "./limit.js";
 import { insert, type Need } from "./local.js";
 import { requestSession } from "./requestsession.js";
@@ -20,7 +20,7 @@ export interface ReserveOptions extends Amounts {
   /** Have the node estimate the tokens from earlier calls of a model; `tokens` is then 0. */
   readonly estimate?: { readonly model: string; readonly inputTokens: number; readonly maxTokens: number };
   /** @internal Further members for the request of the hold. */
-  readonly request?: { readonly body: object; readonly older: object | false };
+  readonly request?: object;
 }
 
 export interface SettleOptions {
@@ -103,18 +103,16 @@ export async function reserve(
   const stated = { ...bodyOf(auto ? undefined : most || undefined, limit, amounts), ttlSeconds, onExpiry, ...auto };
   const plain = renamed(stated, snake) as object;
   const lease = ttlSeconds === undefined || undefined; // A lifetime that the program states stays.
-  const body: Answer["body"] = { ...plain, ...request?.body, lease, model_requests: replacing && modelRequests };
+  const body: Answer["body"] = { ...plain, ...request, lease, model_requests: replacing && modelRequests };
   const path = `/v1/agents/${segment(agent)}/reservations`;
   const call = {
     method: "POST",
     path,
     body,
-    older: request?.older && { ...plain, ...request.older },
     // The key covers only the attempts of this call. Its prefix lets the nodes forget it after ten minutes.
     key: `clawd-retry:${newKey()}`,
     waitMs,
     frequent: true,
-    newest: ["lease", "model_requests"],
   };
   let need: Need | undefined;
   let decision: Decision;
@@ -137,7 +135,13 @@ export async function reserve(
   return new Reservation(client, bucket, decision, granted?.id, amounts, granted?.call, granted?.lease_seconds, need);
 }
 
-/** Tokens that are reserved until they are settled or cancelled. */
+/**
+ * Tokens that are reserved until they are settled or cancelled.
+ *
+ * A settlement is billed whole, or somebody learns that it was not. It is repeated unchanged until a node answers. If
+ * the node refuses it, `settle` throws the error. Where no program waits for that error, it is logged, and the hold ends
+ * without a bill, so that its slot becomes free. In both cases, the call counts in the client's `unbilled`.
+ */
 export class Reservation {
   /** The outcome, once it is final. */
   settlement: Settlement | undefined;
@@ -146,6 +150,9 @@ export class Reservation {
   #options: SettleOptions = {};
   #reported = 0;
   #settling: Promise<Settlement> | undefined;
+  #isUnbilled = false;
+  /** The last final settlement that was sent. */
+  #bill: Call | undefined;
   #finish = (): void => {};
   readonly #lease: Lease | undefined;
   /** What was taken from the limits in this process beside the tokens. */
@@ -199,22 +206,49 @@ export class Reservation {
     await this.#send({ method: "POST", path, body: { tokens, final: false }, repeatable: true });
   }
 
-  /** Settle with the total cost: by default what `use` set, else the whole reservation. Repeating it changes nothing. */
+  /**
+   * Settle with the total cost: by default what `use` set, else the whole reservation. Repeating it changes nothing.
+   *
+   * @throws APIStatusError if the node refuses the settlement. The reservation stays open, so you can settle it again.
+   */
   async settle(tokens?: number | TokenUsage, options?: SettleOptions): Promise<Settlement> {
     if (this.settlement) return this.settlement;
     if (tokens !== undefined) this.use(tokens, options);
     this.#settling ??= this.client.ending(this.bucket.agent, this.#settle(this.used ?? this.tokens)).finally(() => {
       this.#settling = undefined;
     });
-    this.settlement = await this.#settling;
+    this.#countUnbilled(false);
+    try {
+      this.settlement = await this.#settling;
+    } catch (error) {
+      this.#countUnbilled(true);
+      throw error;
+    }
     return this.settlement;
   }
 
-  /** Settle without errors, for callers that cannot wait: the result can be ignored. 0 tokens cancel the reservation. */
+  /** The reservation counts once, however often its settlement fails. */
+  #countUnbilled(isUnbilled: boolean): void {
+    this.client.ledger.lostBills += Number(isUnbilled) - Number(this.#isUnbilled);
+    this.#isUnbilled = isUnbilled;
+  }
+
+  /** @internal Settle for a wrapper or a middleware. After a refusal, the hold ends with these tokens and no bill. */
+  settleOrEnd(tokens: number): Promise<unknown> {
+    const settling = this.settle().catch((error) => {
+      logUnbilled(error, this.#bill);
+      this.settlement = { state: "settled", charged: tokens };
+      this.#lease?.end();
+      return this.id && this.#send(this.#settlement({ tokens }));
+    });
+    return this.client.ending(this.bucket.agent, settling);
+  }
+
+  /** Settle for callers that cannot wait: a refusal is logged, and not thrown. 0 tokens cancel the reservation. */
   settleLater(tokens: number, classes = this.#options.classes): Promise<void> {
     if (this.settlement) return Promise.resolve();
     this.use(tokens, { ...this.#options, classes });
-    return this.client.background(tokens ? this.settle() : this.cancel()).finally(this.#finish);
+    return this.client.background(tokens ? this.settleOrEnd(tokens) : this.cancel()).finally(this.#finish);
   }
 
   /** Keep a Worker alive until `settleLater` is done, even if its caller disconnects. */
@@ -253,7 +287,7 @@ export class Reservation {
   #settlement(members: object): Call {
     const path = `/v1/reservations/${this.id}/settle`;
     const body = { ...members, agent: this.bucket.agent };
-    return { method: "POST", path, body, newest: ["agent"], repeatable: true, frequent: true };
+    return { method: "POST", path, body, repeatable: true, frequent: true };
   }
 
   async #settle(used: number): Promise<Settlement> {
@@ -274,14 +308,9 @@ export class Reservation {
       usage: renamed(event, snake),
       ...members,
     };
-    const older = { ...bodyOf(used, undefined, { money }), usage: event && renamed(basic(event), snake) };
-    // A node up to 0.7.0 refuses a settlement without its hold. The usage is then billed under the same ID.
-    const instead = (status: number): void => {
-      if (status === 404 && used) this.#owe(used, money); // The consumption was lost together with the hold.
-      if (event) client.ledger.report(usageCall({ eventId: id, agent }, event));
-    };
-    const answer = await this.#send({ ...this.#settlement(body), older, instead, isBill: true });
-    if (answer === "lost") return { state: "expired", charged: this.tokens };
+    const afterRefusal = (): Call => this.#settlement({ tokens: used });
+    this.#bill = { ...this.#settlement(body), afterRefusal, isBill: true };
+    const answer = await this.#send(this.#bill);
     return { state: "settled", charged: answer?.charged ?? used, ...(!answer && { pending: true }) };
   }
 
@@ -307,7 +336,7 @@ export class Reservation {
   }
 
   /** Make a call about the hold, or the `later` one when a node can be reached again. */
-  async #send(call: Call, later = call): Promise<{ charged: number } | "lost" | undefined> {
+  async #send(call: Call, later = call): Promise<{ charged: number } | undefined> {
     const { http, ledger } = this.client;
     if (call.isBill) ledger.settling.push(call);
     try {
@@ -318,26 +347,20 @@ export class Reservation {
         ledger.report(later);
         return undefined;
       }
-      if (status !== 404 && status !== 410) throw error;
-      call.instead?.(status);
-      return "lost";
+      // An update or a cancellation has nothing left to do for a hold that is lost or expired.
+      const isEnded = status === 404 || status === 410;
+      if (call.isBill || !isEnded) throw error;
+      return undefined;
     } finally {
       if (call.isBill) ledger.settling.splice(ledger.settling.indexOf(call), 1);
     }
   }
 }
 
-/** The members of an event that nodes of version 0.1 know, and the tag: the caller must learn if that is rejected. */
-function basic(event: TokenUsage & { model?: string | undefined; tag?: string | undefined }): object {
-  const { model, tag, inputTokens, outputTokens, cachedInputTokens, reasoningTokens } = event;
-  return { model, tag, inputTokens, outputTokens, cachedInputTokens, reasoningTokens };
-}
-
 const usageCall = (head: object, event: TokenUsage): Call => ({
   method: "POST",
   path: "/v1/usage",
   body: renamed({ ...head, ...event }, snake),
-  older: renamed({ ...head, ...basic(event) }, snake),
   repeatable: true,
   isBill: true,
 });

@@ -1,9 +1,11 @@
 import { isUnobserved } from "./dispatch.js";
 import { APIStatusError } from "./errors.js";
-import { type Answer, FORGET_MISSING, type Http, mayHaveCounted } from "./http.js";
+import { type Answer, type Http, mayHaveCounted } from "./http.js";
 
 const MAX_CHECKS = 256;
 const MAX_DEFERRED = 10_000;
+/** How long calls travel alone after a batch was refused. */
+const REFUSAL_PAUSE = 60_000;
 
 interface Waiting {
   readonly check: { readonly agent: string };
@@ -44,9 +46,9 @@ export class Sharing {
       results = (await this.http.attempt({ method: "POST", path: "/v1/consume", body, frequent: true })).body.results;
     } catch (error) {
       if (mayHaveCounted(error)) for (const { reject } of batch) reject(error);
-      // Nodes up to 0.7.0, proxies and quotas refuse all batches. An invalid check concerns only this one.
+      // Proxies and quotas refuse all batches. An invalid check concerns only this one.
       const isRefusal = error instanceof APIStatusError && error.status < 500 && !error.field?.startsWith("checks");
-      if (isRefusal) this.#refusedUntil = this.http.now() + FORGET_MISSING;
+      if (isRefusal) this.#refusedUntil = this.http.now() + REFUSAL_PAUSE;
     }
     if (this.#deferred.size > MAX_DEFERRED) this.#deferred.clear();
     batch.forEach(({ check, resolve }, index) => {

@@ -1,5 +1,5 @@
-import { APIStatusError, RateLimitError } from "./errors.js";
-import { FORGET_MISSING, type Http, sleep } from "./http.js";
+import { RateLimitError } from "./errors.js";
+import { type Http, sleep } from "./http.js";
 
 /** How long a call waits on a node before any node has answered it: a node that hangs looks like one that waits. */
 const FIRST_WAIT = 1000;
@@ -19,14 +19,10 @@ export async function untilGranted<T>(
   let longest = FIRST_WAIT;
   for (;;) {
     const wait = Math.ceil(Math.min(deadline - now(), longest));
-    const queued = wait > 0 && http.noQueuesUntil <= now();
+    const queued = wait > 0;
     try {
       return await attempt(queued ? wait : undefined);
     } catch (error) {
-      if (queued && error instanceof APIStatusError && error.field === "wait_ms") {
-        http.noQueuesUntil = now() + FORGET_MISSING;
-        continue;
-      }
       if (!(error instanceof RateLimitError)) throw error;
       const { retryAfterMs, reason, source } = error.decision;
       const left = deadline - now();

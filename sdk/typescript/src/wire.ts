@@ -83,10 +83,7 @@ export function denied(
 /** Whether the call asks for more than the bucket can ever hold: a denial that no waiting helps. */
 export function tooMuch(error: unknown): boolean {
   if (!(error instanceof APIStatusError) || error.status !== 400) return false;
-  // Nodes up to 0.7.0 have no code for it.
-  return (
-    error.field === "tokens" || error.problem.code === "above_limit" || /more than the capacity/.test(error.message)
-  );
+  return error.field === "tokens" || error.problem.code === "above_limit";
 }
 
 /** Whether no node could decide. */

@@ -69,15 +69,3 @@ for (const [agent, call] of Object.entries(integrations)) {
     assert.equal(calls, 1);
   });
 }
-
-test("a node that does not price calls gets a plain hold, and the usage", async () => {
-  const released = new OpenClawClient({
-    baseUrl: node.url,
-    fetch: async (url, init) =>
-      /"(call|provider|answer_model)"/.test(String(init?.body)) ? Response.json({}, { status: 400 }) : fetch(url, init),
-  });
-  const send = meteredFetch(new TokenBucket(released), { agent: "old", fetch: provider });
-  await (await send("http://model/v1/chat/completions", { method: "POST", body: '{"model":"dear"}' })).text();
-  await eventually(async () => (await client.agents.get("old")).limits?.[0]?.remaining === "4", "4 dollars left");
-  await released.close();
-});

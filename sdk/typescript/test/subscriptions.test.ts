@@ -95,28 +95,6 @@ test("in an outage, only model calls count in the limit of a model", async (t) =
   await own.close();
 });
 
-test("a node without model_requests still gets leases", async (t) => {
-  const holds: Record<string, unknown>[] = [];
-  const own = new OpenClawClient({
-    baseUrl: node.url,
-    timeoutMs: 60_000,
-    fetch: async (url, init) => {
-      const body = JSON.parse(String(init?.body ?? "{}"));
-      if (body.call) holds.push(body);
-      if (!body.model_requests) return fetch(url, init);
-      return Response.json({ detail: "model_requests is not a known field" }, { status: 400 });
-    },
-  });
-  const { url, close } = await service(own, "org:4");
-  t.after(close);
-  assert.equal(await served(url, 2), 2);
-  assert.equal(
-    holds.map((body) => `${body.lease} ${body.model_requests}`).join(),
-    "true 1,true undefined,true undefined",
-  );
-  await own.close();
-});
-
 test("a payment counts once", async () => {
   for (const isRepeated of [false, true]) {
     const { repeated, budget } = await topUp(client, "org:5", 20, { paymentId: "payment-1" });

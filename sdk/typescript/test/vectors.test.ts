@@ -86,7 +86,6 @@ for (const { name, patience_ms, answers, wait_ms, granted } of vectors.waits ?? 
     const node: typeof fetch = async (url) => {
       const said = answers[asked.length];
       asked.push(Number(new URL(String(url)).searchParams.get("wait_ms")) || null);
-      if (said === "unknown parameter") return Response.json({ field: "wait_ms" }, { status: 400 });
       return said === "allowed" ? decision(true) : decision(false, { retry_after_ms: said });
     };
     const bucket = new TokenBucket(new OpenClawClient({ fetch: node, clock: () => 0 }));
@@ -113,20 +112,17 @@ each("usage", ({ answer, input, output, cached = 0, reasoning = 0 }) => {
   assert.deepEqual(usage, wanted);
 });
 
-// The node is one of version 0.1: it gets all details first, then those that it knows.
 test("billed", async () => {
-  const known = ([name]: [string, unknown]) => /^(model|(input|output|cached_input|reasoning)_tokens)$/.test(name);
   for (const { answer, usage } of vectors.billed ?? []) {
     const sent: [string, unknown][][] = [];
     const node: typeof fetch = async (_, init) => {
       const members = Object.entries(JSON.parse(String(init?.body)).usage ?? {});
       sent.push(members.filter(([, value]) => value));
-      return Response.json({ allowed: true, id: "h" }, { status: members.every(known) ? 200 : 400 });
+      return Response.json({ allowed: true, id: "h" });
     };
     const reservation = await new TokenBucket(new OpenClawClient({ fetch: node })).reserve("a", 1);
     await reservation.settle(usageOf(answer), { model: "m" });
     assert.deepEqual(Object.fromEntries(sent[1] ?? []), { model: "m", ...usage });
-    assert.deepEqual(sent.at(-1), sent[1]?.filter(known));
   }
 });
 
