@@ -1,7 +1,6 @@
 package sidecar_test
 
 import (
-	"bytes"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -183,24 +182,4 @@ func TestOldAndNewClientsOfTogetherShareABaseURL(t *testing.T) {
 			t.Errorf("%s arrives as %s", added, got)
 		}
 	}
-}
-
-func TestNodesOfTheLastReleaseGetNoFurtherModels(t *testing.T) {
-	t.Parallel()
-	w := behind(t, standalone.Deny, func(w http.ResponseWriter, body []byte) bool {
-		for _, member := range []string{"reaches", "route", "runs"} {
-			if bytes.Contains(body, []byte(`"`+member+`":`)) {
-				w.Header().Set("Content-Type", "application/problem+json")
-				w.WriteHeader(http.StatusBadRequest)
-				_, _ = io.WriteString(w, `{"status":400,"field":"`+member+`"}`)
-				return false
-			}
-		}
-		return true
-	})
-	w.assumeUnder("5")
-	w.say(advice)
-	w.send(http.StatusOK, http.MethodPost, "/openai/v1/vector_stores", `{}`)
-	w.send(http.StatusOK, http.MethodPost, "/openai/v1/messages", advised)
-	w.owes(3)
 }

@@ -259,10 +259,11 @@ func TestWithoutClawdALimitOfMoneyGrantsNoCallOfAModel(t *testing.T) {
 func TestARequestRepeatsAHoldOfTheStream(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, setup{inNode: true})
-	const agent, body = "team/a b", `{"tokens":7,"sidecar":true}`
+	const agent = "team/a b"
+	same := client.HoldRequest{Tokens: new(int64(7)), Sidecar: true, Lease: true}
+	body := string(must(json.Marshal(same)))
 	c := must(w.dial(""))
 	first := w.ask(c, holdstream.OpenOnce+"k", agent, body)
-	same := client.HoldRequest{Tokens: new(int64(7)), Sidecar: true}
 	d := must(w.cl.Holds.Create(client.WithIdempotencyKey(t.Context(), "k"), agent, same))
 	if again := w.ask(c, holdstream.OpenOnce+"k", agent, body); strings.TrimSpace(again) != first || !strings.Contains(first, d.ID) {
 		t.Errorf("got %s, then the hold %s, then %s", first, d.ID, again)
