@@ -24,7 +24,7 @@ from langgraph.store.memory import InMemoryStore
 from openai import AsyncOpenAI
 
 import counting_agent
-from openclaw_rating import AsyncOpenClawClient, BadRequestError, ConfigurationError, OpenClawClient
+from openclaw_rating import AsyncOpenClawClient, ConfigurationError, OpenClawClient
 from openclaw_rating.integrations.langgraph import ClawdSaver, ClawdStore
 from openclaw_rating.integrations.openai_agents import ClawdSession
 from openclaw_rating.testing import ClawdProcess, FakeUpstream
@@ -265,20 +265,6 @@ async def test_the_adapters_accept_the_asynchronous_client(cluster: Cluster, key
         assert await session.get_items()
         await session.clear_session()
         assert not await session.get_items()
-
-
-async def test_a_session_works_with_nodes_that_cannot_read_from_a_majority(client: OpenClawClient, key: str) -> None:
-    def refuse_majority(**options: Any) -> object:
-        if options["replicas"]:
-            raise BadRequestError("not a known parameter", status_code=400, problem={"field": "replicas"})
-        return mock.DEFAULT
-
-    session = ClawdSession(key, client)
-    listing = mock.patch.object(client.kv, "list", wraps=client.kv.list, side_effect=refuse_majority)
-    with listing, mock.patch.object(client.kv, "put", wraps=client.kv.put) as put:
-        await session.add_items([{"role": "user", "content": "Hi"}])
-        assert len(await session.get_items()) == 1
-    assert put.call_args.kwargs["replicas"] == "all"
 
 
 def test_items_of_the_store_expire_unless_they_are_read(client: OpenClawClient) -> None:

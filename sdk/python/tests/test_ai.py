@@ -230,18 +230,13 @@ def test_how_calls_went_is_fed_back_in_batches(upstream: FakeUpstream) -> None:
     assert by_agent["b"]["window_seconds"] >= 1
 
 
-@pytest.mark.parametrize(
-    ("code", "is_old_node", "rate_limited"),
-    [("rate_limit_exceeded", False, 1), ("insufficient_quota", False, 0), ("rate_limit_exceeded", True, None)],
-)
-def test_feedback_tells_a_rate_limit_from_other_errors(code: str, is_old_node: bool, rate_limited: int | None) -> None:
+@pytest.mark.parametrize(("code", "rate_limited"), [("rate_limit_exceeded", 1), ("insufficient_quota", 0)])
+def test_feedback_tells_a_rate_limit_from_other_errors(code: str, rate_limited: int) -> None:
     reports: list[dict[str, object]] = []
 
     def node(request: httpx2.Request) -> httpx2.Response:
         if request.url.path != "/v1/feedback":
             return httpx2.Response(429, json={"error": {"code": code}})
-        if is_old_node and b"rate_limited" in request.content:
-            return httpx2.Response(400, json={})
         reports.extend(json.loads(request.content)["reports"])
         return httpx2.Response(204)
 

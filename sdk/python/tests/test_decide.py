@@ -9,7 +9,14 @@ from typing import Any
 import httpx2
 import pytest
 
-from openclaw_rating import APIConnectionError, InlinePolicy, InternalServerError, RateLimitError, UsageEvent
+from openclaw_rating import (
+    APIConnectionError,
+    BadRequestError,
+    InlinePolicy,
+    InternalServerError,
+    RateLimitError,
+    UsageEvent,
+)
 from openclaw_rating import _holds as holds
 from openclaw_rating._models import Beside
 from openclaw_rating._waiting import acquire
@@ -47,7 +54,7 @@ class Node:
             self.level[agent] = self.level.get(agent, self.start) + body["tokens"]
             self.consumed[agent] -= body["tokens"]
             return answer(200, {"agent": agent, "tokens": 1, "refunded": body["tokens"], "limit": 100, "remaining": 0})
-        return answer(404, {"detail": "no such route"})
+        return answer(500, {"detail": "this node cannot store a hold"})
 
     def take(self, agent: str, tokens: int) -> dict[str, Any]:
         level = self.level.get(agent, self.start)
@@ -335,7 +342,7 @@ def test_waiting_asks_again_when_told_and_gives_up_in_time() -> None:
 # --- holds ------------------------------------------------------------------------------------------------------------
 
 
-def test_without_holds_a_reservation_is_consumption_that_is_corrected() -> None:
+def test_a_reservation_whose_hold_fails_is_consumption_that_is_corrected() -> None:
     node = Node()
     here = world(node)
     held = here.run(holds.reserve(here.core, "x", 50, POLICY))
@@ -345,9 +352,6 @@ def test_without_holds_a_reservation_is_consumption_that_is_corrected() -> None:
     assert here.run(holds.settle(here.core, held, 20)) == settled
     with pytest.raises(ValueError, match="settled with 20"):
         here.run(holds.settle(here.core, held, 21))
-    asked = len(here.requests)
-    here.run(holds.reserve(here.core, "x", 1, POLICY))
-    assert len(here.requests) == asked + 1  # it is not asked for holds each time
 
 
 def test_more_than_was_reserved_is_charged() -> None:
@@ -517,13 +521,11 @@ def test_holds_are_used_where_there_are_any() -> None:
         here.run(holds.reserve(here.core, "x", 99, POLICY))
 
 
-def test_holds_that_take_no_policy_are_used_without_one_only() -> None:
+def test_a_refused_hold_gives_the_error_of_the_node() -> None:
     here = world(HoldNode(takes_policy=False))
-    assert here.run(holds.reserve(here.core, "x", 5, POLICY)).kind == "node"
-    assert here.run(holds.reserve(here.core, "x", 5, POLICY)).kind == "node"
-    assert here.run(holds.reserve(here.core, "x", 5, None)).kind == "hold"
-    paths = [request.url.path.rsplit("/", 1)[1] for request in here.requests]
-    assert paths == ["reservations", "consume", "consume", "reservations"]
+    with pytest.raises(BadRequestError, match="unknown field"):
+        here.run(holds.reserve(here.core, "x", 5, POLICY))
+    assert len(here.requests) == 1
 
 
 def test_a_settle_that_reaches_nobody_is_made_later() -> None:
@@ -536,17 +538,6 @@ def test_a_settle_that_reaches_nobody_is_made_later() -> None:
         node.fault = None
         recover(here)
         assert node.settled == {"h0": 20}
-
-
-def test_a_hold_that_a_crash_took_is_charged_anew() -> None:
-    node = HoldNode()
-    here = world(node)
-    held = here.run(holds.reserve(here.core, "x", 50, POLICY))
-    node.holds.clear()
-    node.consumed.clear()
-    here.run(holds.settle(here.core, held, 20))
-    recover(here)
-    assert node.consumed["x"] == 20
 
 
 @pytest.mark.parametrize("used", [0, 20])

@@ -62,24 +62,22 @@ def test_who_has_an_alternative_does_not_wait() -> None:
 
 
 def test_a_lost_answer_is_not_asked_for_again_where_that_might_count_twice() -> None:
-    world = World(lambda r: lost(r) if r.method == "POST" else answer(200, "openapi: 3.1.0"))
+    world = World(lost)
     with pytest.raises(APIConnectionError) as caught:
-        world.run(world.core.nodes.execute(calls.consume("x")))
+        world.run(world.core.nodes.execute(calls.consume("x", keyed=False)))
     assert caught.value.maybe_done
-    assert [r.method for r in world.requests] == ["POST", "GET"]  # it looked whether the nodes know the key
+    assert len(world.requests) == 1
 
 
 def test_a_lost_answer_is_asked_for_again_by_its_key() -> None:
     def node(request: httpx2.Request) -> httpx2.Response | Exception:
-        if request.url.path == "/openapi.yaml":
-            return answer(200, "parameters: Idempotency-Key")
         return lost(request) if request.url.host == "a" else decision(request)
 
     world = World(node)
     assert world.run(world.core.nodes.execute(calls.consume("x")))
-    assert world.asked == ["a", "b", "b"]
+    assert world.asked == ["a", "b"]
     keys = world.keys()
-    assert keys[0] == keys[2]
+    assert keys[0] == keys[1]
 
 
 @pytest.mark.parametrize(
@@ -248,13 +246,10 @@ def test_members_that_are_new_are_no_error() -> None:
     assert world.run(world.core.nodes.execute(calls.consume("x"))).remaining == 10
 
 
-def test_what_a_node_does_not_have_is_remembered_for_a_minute() -> None:
+def test_a_missing_route_differs_from_a_missing_object() -> None:
     world = World(lambda r: answer(404, {"detail": "no such route"}))
     with pytest.raises(FeatureUnavailableError):
         world.run(world.core.nodes.execute(calls.reserve("x", 5)))
-    assert world.core.nodes.lacks("holds")
-    world.clock.advance(61)
-    assert not world.core.nodes.lacks("holds")
     with pytest.raises(NotFoundError) as caught:
         world.run(world.core.nodes.execute(calls.get_policy("x")))
     assert not isinstance(caught.value, FeatureUnavailableError)

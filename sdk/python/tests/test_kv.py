@@ -191,16 +191,11 @@ def test_a_watch_resumes_and_raises_if_it_cannot_continue(kind: str, later: byte
     assert resumed == {None, "1"}
 
 
-@pytest.mark.parametrize(("contract", "repeated"), [("Idempotency-Key", False), ("Idempotency-Key Clawd-After", True)])
-def test_a_lost_increment_is_repeated_only_if_the_store_knows_its_key(contract: str, repeated: bool) -> None:
-    def respond(request: httpx2.Request) -> httpx2.Response | Exception:
-        if request.url.host == "a":
-            return lost(request)
-        return answer(200, {"value": 1} if request.method == "POST" else contract)
-
-    world = World(respond)
-    flow = world.core.nodes.execute(calls.in_store(calls.increment("n", 1), key="k"))
-    if repeated:
+@pytest.mark.parametrize("key", [None, "k"])
+def test_a_lost_increment_is_repeated_only_with_a_key(key: str | None) -> None:
+    world = World(lambda request: lost(request) if request.url.host == "a" else answer(200, {"value": 1}))
+    flow = world.core.nodes.execute(calls.in_store(calls.increment("n", 1), key=key))
+    if key:
         assert world.run(flow) == 1
     else:
         with pytest.raises(APIConnectionError):

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import json
-import re
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
@@ -87,21 +85,3 @@ def test_litellm(node: ClawdProcess, capped: TokenBucket, key: str) -> None:
     asyncio.run(proxy())
     litellm_callback(capped, key).log_success_event({**ASK, "litellm_call_id": "2"}, ANSWER)
     spent(capped, key, 2)
-
-
-def test_a_node_that_does_not_price_calls(node: ClawdProcess, capped: TokenBucket, key: str) -> None:
-    direct = httpx2.HTTPTransport()
-
-    def released(request: httpx2.Request) -> httpx2.Response:
-        if re.search(rb'"(call|provider|answer_model)"', request.content):
-            return httpx2.Response(400, content=json.dumps({"detail": "unknown field"}))
-        return direct.handle_request(request)
-
-    with direct, httpx2.Client(transport=httpx2.MockTransport(released)) as http:
-        with OpenClawClient(base_url=node.url, http_client=http) as client:
-            ai = wrap_openai(SimpleNamespace(create=lambda **_: ANSWER), TokenBucket(client), key)
-            for _ in range(5):
-                ai.create(**ASK)
-            with pytest.raises(RateLimitError):
-                ai.create(**ASK)
-        spent(capped, key, 5)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Iterable
 from datetime import date, datetime, timezone
@@ -137,28 +136,6 @@ def test_in_an_outage_only_model_calls_count_in_the_limit_of_a_model(
         assert served(client, customer, 4) == 4
         assert served(client, customer, 4, upstream) == 2
         http.event_hooks["request"].clear()
-
-
-def test_a_node_without_model_requests_still_gets_leases(
-    clawd: ClawdProcess, customer: str, upstream: FakeUpstream
-) -> None:
-    holds: list[dict[str, Any]] = []
-    real = httpx2.HTTPTransport()
-
-    def old_node(request: httpx2.Request) -> httpx2.Response:
-        if b'"call"' in request.content:
-            holds.append(json.loads(request.content))
-        if b"model_requests" in request.content:
-            return httpx2.Response(400, json={"detail": "model_requests is not a known field"})
-        return real.handle_request(request)
-
-    with (
-        real,
-        httpx2.Client(transport=httpx2.MockTransport(old_node)) as http,
-        OpenClawClient(base_url=clawd.url, timeout=PATIENT, http_client=http) as client,
-    ):
-        assert served(client, customer, 2, upstream) == 2
-    assert [(one["lease"], one.get("model_requests")) for one in holds] == [(True, 1), (True, None), (True, None)]
 
 
 def test_a_period_excludes_its_end(client: OpenClawClient, key: str) -> None:
