@@ -21,7 +21,7 @@ CASES = json.loads((Path(__file__).parents[2] / "fallback.json").read_text())
 
 @pytest.mark.parametrize("case", CASES, ids=[one["name"] for one in CASES])
 def test_the_fallback_applies_to_each_limit(case: dict[str, Any]) -> None:
-    local = LocalBuckets(Fraction(1, 2), 100)
+    local = LocalBuckets(Fraction(1, 2), 100, case.get("unknown_calls_per_minute", 0))
     for agent in "ab":
         local.observe((agent, None), Listed(case["limits"], 0))
     for step in case["steps"]:

@@ -14,10 +14,11 @@ import pytest
 from fastapi import FastAPI
 
 import openclaw_rating.integrations.limits  # noqa: F401 - registers the storage
-from openclaw_rating import OpenClawClient, TokenBucket
+from openclaw_rating import OpenClawClient, RateLimitError, TokenBucket
 from openclaw_rating.integrations import RateLimitMiddleware, WSGIRateLimitMiddleware
 from openclaw_rating.integrations._names import fit_name
 from openclaw_rating.testing import ClawdProcess
+from script import refused
 from waiting import PATIENT
 
 KEYS = ["", "ü/" * 600 + "1", "ü/" * 600 + "2", "two\nlines", f"ock_{'0' * 16}_{'a' * 48}"]
@@ -80,3 +81,37 @@ async def test_both_middlewares_take_one_synchronous_bucket_and_any_key(client: 
 
 def test_an_invalid_key_has_the_same_name_in_all_languages() -> None:
     assert fit_name("a\nb") == "a~7e18f737311b2dc3b2f269dd78396b03"
+
+
+@pytest.mark.parametrize("reserve", [False, True])
+@pytest.mark.parametrize(
+    ("options", "statuses"),
+    [
+        ({}, [503, 503]),
+        ({"on_unavailable": "deny", "unknown_calls_per_minute": 1}, [429, 429]),
+        ({"unknown_calls_per_minute": 1}, [200, 429]),
+    ],
+)
+def test_an_outage_is_called_an_outage(options: dict[str, Any], statuses: list[int], reserve: bool) -> None:
+    def unreachable(request: httpx2.Request) -> httpx2.Response:
+        raise refused(request)
+
+    def app(_: object, respond: Any) -> list[bytes]:
+        respond("200 OK", [])
+        return [b"ok"]
+
+    with (
+        httpx2.Client(transport=httpx2.MockTransport(unreachable)) as http,
+        OpenClawClient(base_url="http://node", http_client=http, close_wait=0, **options) as client,
+    ):
+        bucket = TokenBucket(client)
+        limited = WSGIRateLimitMiddleware(app, bucket, key=lambda _: "new", reserve=reserve)
+        with httpx2.Client(transport=httpx2.WSGITransport(limited), base_url="http://service") as visitor:
+            responses = [visitor.get("/") for _ in statuses]
+        assert client.unreported == statuses.count(200)
+        with pytest.raises(RateLimitError, match="the rate limiter is unavailable"):
+            bucket.acquire("new", wait=False)
+    assert [response.status_code for response in responses] == statuses
+    assert "limiter is unavailable" in responses[-1].json()["detail"]
+    assert "exceeded" not in responses[-1].text
+    assert int(responses[-1].headers["Retry-After"]) >= 1

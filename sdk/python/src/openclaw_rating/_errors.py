@@ -119,6 +119,12 @@ class UnprocessableEntityError(APIStatusError):
     """422: the request is well-formed, but the node cannot accept its content."""
 
 
+_OUTAGE_CAUSES = {
+    "unavailable": "the rate limiter is unavailable",
+    "fallback": "the rate limiter is unavailable, so a stricter limit applies",
+}
+
+
 class RateLimitError(APIStatusError, RuntimeError):
     """429: a limit denied the call.
 
@@ -173,6 +179,8 @@ class RateLimitError(APIStatusError, RuntimeError):
             cause = f": the rest of its strict limit is on other nodes ({', '.join(decision.rights_elsewhere)})"
         elif decision.strict and decision.source != "node":
             cause = ": its limit is strict, and no node can be reached"
+        elif decision.cause in _OUTAGE_CAUSES:
+            cause = f": {_OUTAGE_CAUSES[decision.cause]}"
         elif decision.cause not in ("", "rate"):
             cause, wait = f": {decision.detail}", ""
         denial = f"{decision.agent} may not take {decision.tokens} tokens now{cause}{wait}"

@@ -23,7 +23,9 @@ class Fallback:
     def __init__(self, nodes: Nodes, ledger: Ledger) -> None:
         self._nodes = nodes
         self._ledger = ledger
-        self.local = LocalBuckets(nodes.settings.local_share or DEFAULT_SHARE, nodes.settings.max_local_keys)
+        settings = nodes.settings
+        share = settings.local_share or DEFAULT_SHARE
+        self.local = LocalBuckets(share, settings.max_local_keys, settings.unknown_calls_per_minute)
         # What a token of each model has last cost in a hold, as the money and the tokens of that hold.
         self.prices: dict[str, tuple[str, int]] = {}
         self._stopped: dict[str, str] = {}  # agents, with the reason that the nodes last gave
@@ -64,7 +66,7 @@ class Fallback:
         """
         agent, mode = key[0], self._nodes.settings.on_unavailable
         if reason := self._stopped.get(agent):
-            return replace(self._denial(agent, tokens, "local"), reason=reason)
+            return replace(self._denial(agent, tokens, "local"), reason=reason, cause="")
         if self.local.is_strict(agent):
             return replace(self._denial(agent, tokens, "local"), strict=True)
         if mode == "deny":
@@ -78,7 +80,8 @@ class Fallback:
             limit, remaining = verdict.limit, verdict.remaining
             if not verdict.allowed:
                 wait = None if verdict.wait is None else verdict.wait / SECOND
-                return self._denial(agent, tokens, "local", limit, remaining, wait)
+                denial = self._denial(agent, tokens, "local", limit, remaining, wait)
+                return replace(denial, cause="fallback") if verdict.has_limits else denial
         kept = told_later or (call is not None and self._ledger.add(call, [(key, tokens)]))
         if not kept and not self._ledger.owe(key, tokens):  # what cannot be reported later must not be granted now
             self.local.give(key, tokens, now, need)
@@ -91,7 +94,7 @@ class Fallback:
     ) -> Decision:
         if wait is None and (probe := self._nodes.endpoints.next_probe()) is not None:
             wait = max(0.0, (probe - self._nodes.now()) / SECOND)
-        return Decision(False, agent, tokens, limit, remaining, wait, None, source)
+        return Decision(False, agent, tokens, limit, remaining, wait, None, source, cause="unavailable")
 
 
 def need_of(beside: Beside | None, slots: int = 0) -> Need:

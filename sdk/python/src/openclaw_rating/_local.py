@@ -190,17 +190,21 @@ class Verdict:
     limit: int
     remaining: int
     wait: int | None
+    has_limits: bool = True
 
 
 class LocalBuckets:
     """The buckets of one client, each a stricter copy of one on the nodes. Safe for concurrent use.
 
     Of what a node has and refills a local bucket has `share`, since other callers may be cut off as well. It never
-    begins with more than its share of what the node last said was left.
+    begins with more than its share of what the node last said was left. An agent without a known limit gets
+    `unknown_calls_per_minute` in whole, because the program has stated that limit for this process.
     """
 
-    def __init__(self, share: Fraction, max_keys: int) -> None:
+    def __init__(self, share: Fraction, max_keys: int, unknown_calls_per_minute: int = 0) -> None:
         self.share = share
+        calls = unknown_calls_per_minute
+        self._unknown = Seen(calls, calls, Fraction(calls, 60), _NEVER, "requests", "unknown") if calls else None
         self._max_keys = max_keys
         self._lock = threading.RLock()
         self._buckets: OrderedDict[tuple[BucketKey | None, str], tuple[LocalBucket, int]] = OrderedDict()
@@ -231,11 +235,11 @@ class LocalBuckets:
                 self._seen.popitem(last=False)
 
     def take(self, key: BucketKey, tokens: int, now: int, need: Need = ONE_REQUEST) -> Verdict:
-        """Decide without a node: all limits allow the call, or none is charged. An unknown agent is denied."""
+        """Decide without a node: all limits allow the call, or none is charged. An agent without limits is denied."""
         with self._lock:
             shares = self._shares(key, now)
             if shares is None:
-                return Verdict(allowed=False, limit=0, remaining=0, wait=None)
+                return Verdict(allowed=False, limit=0, remaining=0, wait=None, has_limits=False)
             waits = [(_wait(seen, bucket, need.of(seen.unit, tokens), now), seen, bucket) for seen, bucket in shares]
             if not waits:
                 return Verdict(allowed=True, limit=0, remaining=0, wait=0)
@@ -267,24 +271,26 @@ class LocalBuckets:
         """The bucket of each limit; None if no limit is known."""
         seen = self._seen.get(key)
         if isinstance(seen, Listed):
-            return [(one, self._bucket(key, one, now)) for one in seen.read()]
+            return [(one, self._bucket(key, one, now, self.share)) for one in seen.read()]
         if (policy := key[1]) is not None:
             # A policy on the nodes may have won over the one in the request.
             seen = seen or Seen(policy.capacity, policy.capacity, per_second(policy), _NEVER)
             seen = seen._replace(limit=min(seen.limit, policy.capacity), refill_per_second=per_second(policy))
-        return None if seen is None else [(seen, self._bucket(key, seen, now))]
+        if seen is not None:
+            return [(seen, self._bucket(key, seen, now, self.share))]
+        return None if self._unknown is None else [(self._unknown, self._bucket(key, self._unknown, now, Fraction(1)))]
 
-    def _bucket(self, key: BucketKey, seen: Seen, now: int) -> LocalBucket:
+    def _bucket(self, key: BucketKey, seen: Seen, now: int, share: Fraction) -> LocalBucket:
         name = None if seen.shared else key, seen.name
         bucket, synced = self._buckets.pop(name, (None, _NEVER))
         if bucket is None or _is_outdated(bucket, seen, now):
-            capacity = max(Fraction(min(1, seen.limit)), seen.limit * self.share)
-            bucket = LocalBucket(capacity, seen.refill_per_second * self.share, now)
+            capacity = max(Fraction(min(1, seen.limit)), seen.limit * share)
+            bucket = LocalBucket(capacity, seen.refill_per_second * share, now)
             synced = _NEVER
         # The calls that had slots at the last decision have probably ended.
         if seen.at > synced and seen.unit != "concurrency":
             is_unused = seen.name and seen.level(now) == seen.limit
-            bucket.lower_to(seen.level(now) * (1 if is_unused else self.share), now)
+            bucket.lower_to(seen.level(now) * (1 if is_unused else share), now)
         self._buckets[name] = bucket, max(synced, seen.at)
         while len(self._buckets) > self._max_keys * (_LIMITS_PER_KEY if seen.name else 1):
             self._buckets.popitem(last=False)

@@ -119,7 +119,8 @@ class Decision:
         reason: why an operator stopped the agent; empty when a limit decided.
         strict: the agent has a strict limit, whose tokens only a node can grant.
         rights_elsewhere: the nodes that may have the rest of a strict limit that denied although it is not used up.
-        cause: why a call of a model was denied, such as `budget`, `holds` or `unpriced`; empty for other decisions.
+        cause: why a call of a model was denied, such as `budget`, `holds` or `unpriced`. A denial in an outage has
+            `unavailable` if only a node could decide, and `fallback` if the stricter limit of this process has denied.
         detail: the node's explanation of `cause`.
     """
 

@@ -50,6 +50,7 @@ class Settings:
     clock: Callable[[], int] = time.monotonic_ns
     kv_session: KVSession = "fallback"
     close_wait: float = 30.0
+    unknown_calls_per_minute: int = 0
     tls_files: tuple[str | None, str | None, str | None] = None, None, None
 
     def current_tls(self) -> ssl.SSLContext | None:
@@ -91,6 +92,7 @@ def settings(
     clock: Callable[[], int] | None,
     kv_session: KVSession = "fallback",
     close_wait: float = 30.0,
+    unknown_calls_per_minute: int = 0,
 ) -> Settings:
     """Check what was given, and fill in the rest."""
     max_retries = number("max_retries", max_retries, whole=True)
@@ -108,6 +110,9 @@ def settings(
         raise ValueError(f"close_wait must not be negative, not {close_wait}")
     if max_local_keys < 1:
         raise ValueError(f"max_local_keys must be at least 1, not {max_local_keys}")
+    unknown_calls_per_minute = number("unknown_calls_per_minute", unknown_calls_per_minute, whole=True)
+    if unknown_calls_per_minute < 0:
+        raise ValueError(f"unknown_calls_per_minute must not be negative, not {unknown_calls_per_minute}")
     ai_url, ai_key = _upstream(ai_base_url, ai_api_key)
     return Settings(
         urls=_urls(base_url),
@@ -126,6 +131,7 @@ def settings(
         clock=clock or time.monotonic_ns,
         kv_session=kv_session,
         close_wait=close_wait,
+        unknown_calls_per_minute=unknown_calls_per_minute,
         tls_files=(ca_file, client_cert_file, client_key_file),
     )
 

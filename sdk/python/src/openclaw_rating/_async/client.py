@@ -53,6 +53,8 @@ class AsyncOpenClawClient:
             error.
         local_share: the fraction of a limit that this process may grant in an outage: above 0, and
             at most 1. `auto` is 1 divided by the number of nodes, but at most 0.5.
+        unknown_calls_per_minute: with `local`, the calls that this process grants to each agent whose limits it
+            does not know. With the default of 0, it refuses such an agent.
         max_local_keys: the maximum number of local buckets, and of agents with unreported
             consumption.
         exactly_once: also send an idempotency key with each `consume`, and with increments and
@@ -98,6 +100,7 @@ class AsyncOpenClawClient:
         max_retries: int = 2,
         on_unavailable: OnUnavailable = "local",
         local_share: LocalShare = 0.5,
+        unknown_calls_per_minute: int = 0,
         max_local_keys: int = 10_000,
         exactly_once: bool = False,
         kv_session: KVSession = "fallback",
@@ -132,6 +135,7 @@ class AsyncOpenClawClient:
                 clock,
                 kv_session,
                 close_wait,
+                unknown_calls_per_minute,
             )
         )
         self._driver = AsyncDriver.attach(self._core, http_client)

@@ -54,6 +54,8 @@ class OpenClawClient:
             error.
         local_share: the fraction of a limit that this process may grant in an outage: above 0, and
             at most 1. `auto` is 1 divided by the number of nodes, but at most 0.5.
+        unknown_calls_per_minute: with `local`, the calls that this process grants to each agent whose limits it
+            does not know. With the default of 0, it refuses such an agent.
         max_local_keys: the maximum number of local buckets, and of agents with unreported
             consumption.
         exactly_once: also send an idempotency key with each `consume`, and with increments and
@@ -99,6 +101,7 @@ class OpenClawClient:
         max_retries: int = 2,
         on_unavailable: OnUnavailable = "local",
         local_share: LocalShare = 0.5,
+        unknown_calls_per_minute: int = 0,
         max_local_keys: int = 10_000,
         exactly_once: bool = False,
         kv_session: KVSession = "fallback",
@@ -133,6 +136,7 @@ class OpenClawClient:
                 clock,
                 kv_session,
                 close_wait,
+                unknown_calls_per_minute,
             )
         )
         self._driver = Driver.attach(self._core, http_client)

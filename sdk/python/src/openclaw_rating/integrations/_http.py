@@ -7,12 +7,18 @@ import math
 import re
 from collections.abc import Mapping
 from decimal import Decimal
+from http import HTTPStatus
 from typing import Any
 from urllib.parse import quote
 
 from .._models import Decision
 
 QUOTA_EXCEEDED = "https://iana.org/assignments/http-problem-types#quota-exceeded"
+
+OUTAGE_DETAILS = {
+    "unavailable": "The rate limiter is unavailable.",
+    "fallback": "The rate limiter is unavailable, so a stricter limit applies.",
+}
 
 UNITS = {
     "tokens": "llm-tokens",
@@ -63,23 +69,28 @@ def rate_limit_headers(decision: Decision) -> list[tuple[str, str]]:
     ]
 
 
-def denial(decision: Decision) -> tuple[list[tuple[str, str]], bytes]:
-    """Headers and body of a 429 for a denial. The body names no key: that is nobody's business but the server's."""
+def denial(decision: Decision, on_unavailable: str) -> tuple[HTTPStatus, list[tuple[str, str]], bytes]:
+    """The response to a denial. The body names no key: that is nobody's business but the server's."""
+    is_unavailable = decision.cause == "unavailable"
+    status = HTTPStatus(503 if is_unavailable and on_unavailable != "deny" else 429)
     problem: dict[str, object] = {
         "type": QUOTA_EXCEEDED,
         "title": "Quota exceeded",
-        "status": 429,
+        "status": status.value,
         "detail": "Too many requests.",
     }
+    if detail := OUTAGE_DETAILS.get(decision.cause):
+        problem |= {"type": "about:blank", "title": status.phrase, "detail": detail}
     headers = [("Content-Type", "application/problem+json"), ("Cache-Control", "no-store")]
-    if decision.retry_after is not None:
-        problem["retry_after_ms"] = math.ceil(decision.retry_after * 1000)
-        headers.append(("Retry-After", str(retry_after_seconds(decision.retry_after))))
+    wait = (decision.retry_after or 1) if is_unavailable else decision.retry_after
+    if wait is not None:
+        problem["retry_after_ms"] = math.ceil(wait * 1000)
+        headers.append(("Retry-After", str(retry_after_seconds(wait))))
     if decision.violated_policies:
         problem["violated-policies"] = list(decision.violated_policies)
     body = json.dumps(problem).encode()
     headers.append(("Content-Length", str(len(body))))
-    return headers, body
+    return status, headers, body
 
 
 class BodyLength:

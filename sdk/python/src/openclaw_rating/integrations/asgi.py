@@ -37,6 +37,8 @@ _MOST_WAITING_OF_AGENT = 32
 class RateLimitMiddleware:
     """Takes tokens before each HTTP request, and responds with 429 if a limit denies them.
 
+    If only a node could decide and none answers, the status is 503, or 429 with `on_unavailable="deny"`.
+
     The application finds the decision in `scope["state"]["openclaw_decision"]`.
 
     Args:
@@ -103,8 +105,8 @@ class RateLimitMiddleware:
         if decision.allowed:
             await self._serve(admission, scope, receive, send)
             return
-        headers, body = denial(decision)
-        await send({"type": "http.response.start", "status": 429, "headers": _encoded(headers)})
+        status, headers, body = denial(decision, self._bucket._core.settings.on_unavailable)
+        await send({"type": "http.response.start", "status": status.value, "headers": _encoded(headers)})
         await send({"type": "http.response.body", "body": body})
 
     async def _decide(self, admission: Admission) -> Decision:

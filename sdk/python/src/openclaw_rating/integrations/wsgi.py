@@ -29,6 +29,8 @@ _MOST_WAITING_OF_AGENT = 8
 class WSGIRateLimitMiddleware:
     """Takes tokens before each HTTP request, and responds with 429 if a limit denies them.
 
+    If only a node could decide and none answers, the status is 503, or 429 with `on_unavailable="deny"`.
+
     The application finds the decision in `environ["openclaw.decision"]`.
 
     Args:
@@ -87,8 +89,8 @@ class WSGIRateLimitMiddleware:
             return _AdmittedResponse(self._bucket, admission, self._app, environ, start_response)
         if decision.allowed:
             return self._app(environ, start_response)
-        headers, body = denial(decision)
-        start_response("429 Too Many Requests", headers)
+        status, headers, body = denial(decision, self._bucket._core.settings.on_unavailable)
+        start_response(f"{status.value} {status.phrase}", headers)
         return [body]
 
     def _decide(self, admission: Admission) -> Decision:
