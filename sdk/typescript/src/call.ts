@@ -148,7 +148,8 @@ export class ModelCall {
         }
         const { cause = "rate", detail, rightsElsewhere, strict, retryAfterMs = WAIT_FOR_POOL_MS } = error.decision;
         if (detail && !/rate|stopped/.test(cause) && !rightsElsewhere) error.message = detail;
-        const soon = this.turn && cause === "rate" && retryAfterMs < WAIT_FOR_POOL_MS;
+        const refills = cause === "rate" || cause === "fallback";
+        const soon = this.turn && refills && retryAfterMs < WAIT_FOR_POOL_MS;
         if (!(soon || (cause === "holds" && strict)) || client.http.now() > deadline) throw error;
         await sleep(soon ? retryAfterMs : pause);
       }

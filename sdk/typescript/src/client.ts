@@ -1,6 +1,7 @@
 import { ConfigurationError, OpenClawError } from "./errors.js";
 import { type Answer, type Call, Http, mayHaveCounted, newKey, positive, sleep } from "./http.js";
 import { type Bucket, keyOf, Ledger, lineOf } from "./ledger.js";
+import { whole } from "./limit.js";
 import { insert, LocalBuckets, type Need } from "./local.js";
 import type { ClientOptions } from "./settings.js";
 import { Sharing } from "./sharing.js";
@@ -81,7 +82,8 @@ export class OpenClawClient {
     const maxKeys = positive("maxLocalKeys", options.maxLocalKeys ?? 10_000);
     this.#http = new Http(options);
     this.#http.wake = () => this.#wake();
-    this.#local = new LocalBuckets(share === "auto" ? DEFAULT_SHARE : share, maxKeys);
+    const unknownCalls = whole("unknownCallsPerMinute", options.unknownCallsPerMinute ?? 0, 0);
+    this.#local = new LocalBuckets(share === "auto" ? DEFAULT_SHARE : share, maxKeys, unknownCalls);
     this.#ledger = new Ledger(this.#http, maxKeys);
     this.#sharing = new Sharing(this.#http);
     this.mode = mode;
@@ -289,23 +291,25 @@ export class OpenClawClient {
     const name = keyOf({ agent, limit: undefined });
     const reason = this.#stopped.get(name);
     if (reason !== undefined) return denied(agent, tokens, "local", { reason, retryAfterMs: this.#untilProbe() });
+    const outage = { cause: "unavailable", retryAfterMs: this.#untilProbe() };
     if (this.#strict.has(name) || this.#strict.has(name + IN_SESSION)) {
-      return denied(agent, tokens, "local", { strict: true, retryAfterMs: this.#untilProbe() });
+      return denied(agent, tokens, "local", { ...outage, strict: true });
     }
-    if (this.mode === "deny") return denied(agent, tokens, "deny", { retryAfterMs: this.#untilProbe() });
+    if (this.mode === "deny") return denied(agent, tokens, "deny", outage);
     const source = this.mode === "allow" ? "allow" : "local";
     let [left, remaining] = [0, 0];
     if (source === "local") {
       const verdict = this.#local.take(keyOf(bucket), limit, tokens, this.#http.now(), need);
       [left, remaining] = [verdict.limit, verdict.remaining];
       if (!verdict.allowed) {
-        const retryAfterMs = verdict.waitMs ?? this.#untilProbe();
-        return denied(agent, tokens, source, { limit: left, remaining, retryAfterMs });
+        if (verdict.lacksLimits) return denied(agent, tokens, source, outage);
+        const retryAfterMs = verdict.waitMs ?? outage.retryAfterMs;
+        return denied(agent, tokens, source, { cause: "fallback", limit: left, remaining, retryAfterMs });
       }
     }
     if (!(report() ?? this.#ledger.owe(bucket, tokens))) {
       this.giveBack(bucket, tokens, need);
-      return denied(agent, tokens, source);
+      return denied(agent, tokens, source, outage);
     }
     return { allowed: true, agent, tokens, limit: left, remaining, retryAfterMs: 0, source };
   }

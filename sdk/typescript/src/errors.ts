@@ -45,7 +45,13 @@ export class APIStatusError extends OpenClawError {
   }
 }
 
-/** A limit denied the call. */
+/** @internal The words for each cause of a denial in an outage. */
+export const OUTAGE_CAUSES: Readonly<Record<string, string>> = {
+  unavailable: "rate limiter is unavailable",
+  fallback: "rate limiter is unavailable, so a stricter limit applies",
+};
+
+/** A limit denied the call, or the client did in an outage. */
 export class RateLimitError extends APIStatusError {
   override name = "RateLimitError";
   /** Frameworks that retry errors by this property must not retry a denial. */
@@ -54,7 +60,9 @@ export class RateLimitError extends APIStatusError {
     const wait = decision.retryAfterMs;
     const remedy = wait === undefined ? "" : `; try again in ${Math.ceil(wait / 100) / 10} s`;
     const { rightsElsewhere, strict, source } = decision;
-    let cause = strict && source !== "node" ? ": its limit is strict, and no node can be reached" : "";
+    const outage = OUTAGE_CAUSES[decision.cause ?? ""];
+    let cause = outage ? `: the ${outage}` : "";
+    if (strict && source !== "node") cause = ": its limit is strict, and no node can be reached";
     if (rightsElsewhere) cause = `: the rest of its strict limit is on other nodes (${rightsElsewhere.join(", ")})`;
     const what = decision.reached ?? `may not take ${decision.tokens} tokens now`;
     const denial = `${decision.agent} ${what}${cause}${remedy}`;

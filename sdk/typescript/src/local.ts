@@ -64,6 +64,8 @@ export interface Verdict {
   readonly limit: number;
   readonly remaining: number;
   readonly waitMs?: number;
+  /** Set if no limit of the agent is known. */
+  readonly lacksLimits?: true;
 }
 
 /**
@@ -146,6 +148,8 @@ export class LocalBuckets {
   constructor(
     share: number,
     readonly maxKeys: number,
+    /** The limit of an agent without a known one. The program has stated it for this process, so all of it applies. */
+    readonly unknownCallsPerMinute = 0,
   ) {
     this.#share = micros(share);
   }
@@ -160,12 +164,13 @@ export class LocalBuckets {
     insert(this.#seen, key, seen, this.maxKeys);
   }
 
-  /** Decide without a node: all limits allow the call, or none is charged. An unknown agent is denied. */
+  /** Decide without a node: all limits allow the call, or none is charged. An agent without limits is denied. */
   take(key: string, limit: Limit | undefined, tokens: number, now: number, need: Need = {}): Verdict {
     const shares = this.#shares(key, limit, now);
-    let shown = shares?.find(([{ state }]) => state?.unit === "tokens") ?? shares?.[0];
-    let waitMs = shares ? 0 : Infinity;
-    for (const share of shares ?? []) {
+    if (!shares) return { allowed: false, limit: 0, remaining: 0, lacksLimits: true };
+    let shown = shares.find(([{ state }]) => state?.unit === "tokens") ?? shares[0];
+    let waitMs = 0;
+    for (const share of shares) {
       const [seen, bucket] = share;
       const least = seen.state?.unit === "money" ? 1 : 0; // A spent budget denies every call.
       const refill = bucket.waitFor(Math.max(amountOf(seen, tokens, need), least), now);
@@ -198,17 +203,21 @@ export class LocalBuckets {
       // A stored policy may have replaced the limit of the caller.
       all = [{ remaining: 0, at: -1, ...last, ...limit, limit: Math.min(limit.capacity, last?.limit ?? Infinity) }];
     } else all = last && [last];
-    return all?.map((seen) => [seen, this.#bucket(key, seen, now)]);
+    if (all) return all.map((seen) => [seen, this.#bucket(key, seen, now, this.#share)]);
+    const calls = this.unknownCallsPerMinute;
+    if (!calls) return undefined;
+    const stated = seenOf({ unit: "requests", limit: calls, remaining: calls, windowMs: 60_000 } as LimitState, -1);
+    return [[stated, this.#bucket(key, stated, now, MILLION)]];
   }
 
-  #bucket(key: string, seen: Seen, now: number): LocalBucket {
+  #bucket(key: string, seen: Seen, now: number, share: bigint): LocalBucket {
     const { state, at } = seen;
     const name = state ? `${state.scope === "group" ? "" : key}\n${state.policy}/${state.name}` : key;
     let bucket = this.#buckets.get(name);
     // A fixed limit has refilled, or a node has listed the limit since the last outage.
     const isOutdated = bucket && state && (at > bucket.usedAt || now >= nextReset(seen, bucket.usedAt));
     if (!bucket || isOutdated || !seen.limit) {
-      bucket = new LocalBucket({ ...seen, capacity: seen.limit }, this.#share, now);
+      bucket = new LocalBucket({ ...seen, capacity: seen.limit }, share, now);
     }
     // The calls that had slots at the last decision have probably ended.
     if (state?.unit !== "concurrency" && now < nextReset(seen, at)) bucket.observe(seen, now);

@@ -1,12 +1,12 @@
 /** A middleware that applies stored policies, for Express, Connect and `node:http`. */
 import type { TokenBucket } from "./bucket.js";
-import { ConfigurationError, RateLimitError } from "./errors.js";
+import { ConfigurationError, OUTAGE_CAUSES, RateLimitError } from "./errors.js";
 import { rateLimitHeaders, secondsAbove } from "./headers.js";
 import { sleep } from "./http.js";
 import { fitName } from "./names.js";
 import { requestSession } from "./requestsession.js";
 import { enclosing, type Reservation } from "./reservation.js";
-import type { Amounts, Decision } from "./types.js";
+import type { Amounts, Decision, OnUnavailable } from "./types.js";
 import { type RequestTurn, Upstream } from "./upstream.js";
 import { denied } from "./wire.js";
 
@@ -178,23 +178,35 @@ function endWithHandler(response: NodeResponse, endTurn: () => void): void {
 }
 
 /** The body does not name the agent, which only the server may know. */
-function deny(response: NodeResponse, { retryAfterMs, binding }: Decision): void {
-  response.statusCode = 429;
+function deny(response: NodeResponse, decision: Decision, mode: OnUnavailable): void {
+  const { binding, cause = "" } = decision;
+  const isUnavailable = cause === "unavailable";
+  const retryAfterMs = decision.retryAfterMs || (isUnavailable ? 1000 : decision.retryAfterMs);
+  const status = isUnavailable && mode !== "deny" ? 503 : 429;
+  response.statusCode = status;
   response.setHeader("Content-Type", "application/problem+json");
   response.setHeader("Cache-Control", "no-store");
   if (retryAfterMs) response.setHeader("Retry-After", String(secondsAbove(retryAfterMs)));
   const problem = {
     type: "https://iana.org/assignments/http-problem-types#quota-exceeded",
     title: "Quota exceeded",
-    status: 429,
+    status,
     detail: "Too many requests.",
     retry_after_ms: retryAfterMs && Math.ceil(retryAfterMs),
     "violated-policies": binding && [binding],
   };
-  response.end(JSON.stringify(problem));
+  const outage = OUTAGE_CAUSES[cause] && {
+    type: "about:blank",
+    title: status === 503 ? "Service Unavailable" : "Too Many Requests",
+    detail: `The ${OUTAGE_CAUSES[cause]}.`,
+  };
+  response.end(JSON.stringify({ ...problem, ...outage }));
 }
 
-/** Limits requests. A denied request gets status 429 and `Retry-After`, and an error goes to `next`. */
+/**
+ * Limits requests. A denied request gets status 429 and `Retry-After`, and an error goes to `next`. If only a node could
+ * decide and none answers, the status is 503, or 429 with `onUnavailable: "deny"`.
+ */
 export function limitRequests<Request, Response extends NodeResponse = NodeResponse>(
   bucket: TokenBucket,
   { key, tokens = 1, headers, reserve, session: sessionOf, upstream }: MiddlewareOptions<Request, Response>,
@@ -238,7 +250,7 @@ export function limitRequests<Request, Response extends NodeResponse = NodeRespo
       if (!decision) return next();
       const fields = headers ? rateLimitHeaders(decision) : {};
       for (const [name, value] of Object.entries(fields)) response.setHeader(name, value);
-      if (!decision.allowed) return deny(response, decision);
+      if (!decision.allowed) return deny(response, decision, bucket.client.mode);
       if (turn?.skipped) queue?.warn(turn.skipped); // A stopped agent gets no turn either, but it is denied.
       const proceed = (): void => {
         if (turn?.end) endWithHandler(response, turn.end);

@@ -235,11 +235,11 @@ export class Reservation {
 
   /** @internal Settle for a wrapper or a middleware. After a refusal, the hold ends with these tokens and no bill. */
   settleOrEnd(tokens: number): Promise<unknown> {
-    const settling = this.settle().catch((error) => {
+    const settling = this.settle().catch(async (error) => {
       logUnbilled(error, this.#bill);
       this.settlement = { state: "settled", charged: tokens };
       this.#lease?.end();
-      return this.id && this.#send(this.#settlement({ tokens }));
+      if (this.id) await this.#send(this.#settlement({ tokens }));
     });
     return this.client.ending(this.bucket.agent, settling);
   }

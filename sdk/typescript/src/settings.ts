@@ -14,6 +14,8 @@ export interface ClientOptions {
   readonly onUnavailable?: OnUnavailable | undefined;
   /** Share of a limit that this process may use in an outage. `auto`: one part for each node. Default: 0.5. */
   readonly localShare?: number | "auto" | undefined;
+  /** With `local`: calls that this process grants to each agent whose limits it does not know. Default: 0. */
+  readonly unknownCallsPerMinute?: number | undefined;
   /** Largest number of buckets that are kept for outages. Default: 10,000. */
   readonly maxLocalKeys?: number | undefined;
   /** Calls of `consume` count once even if an answer is lost and they are repeated. */

@@ -58,7 +58,11 @@ export interface Decision {
   readonly strict?: boolean;
   /** The nodes that may have the rest of a strict limit that denied although it is not used up. */
   readonly rightsElsewhere?: readonly string[];
-  /** Why a call of a model was denied, such as `budget`, `holds` or `unpriced`, and the node's sentence about it. */
+  /**
+   * Why a call of a model was denied, such as `budget`, `holds` or `unpriced`, and the node's sentence about it. A denial
+   * in an outage has the cause `unavailable` if only a node could decide, and `fallback` if the stricter limit of this
+   * process has denied.
+   */
   readonly cause?: string;
   readonly detail?: string;
 }

@@ -23,9 +23,11 @@ const outcomeOf = (client: OpenClawClient, agent: string, tokens: number): Promi
     (error: Error) => error.constructor.name,
   );
 
-for (const { name, limits, steps } of JSON.parse(readFileSync("../fallback.json", "utf8"))) {
+for (const { name, limits, steps, unknown_calls_per_minute: unknownCalls } of JSON.parse(
+  readFileSync("../fallback.json", "utf8"),
+)) {
   test(`fallback: ${name}`, () => {
-    const local = new LocalBuckets(0.5, 100);
+    const local = new LocalBuckets(0.5, 100, unknownCalls);
     const listed = decisionOf("a", 1, { allowed: true, limits }).limits ?? [];
     for (const agent of "ab") local.observe(agent, { limits: listed, at: 0 });
     for (const step of steps) {

@@ -36,3 +36,27 @@ for (const reserve of [false, true]) {
     assert.deepEqual(answers, ["u1", 429, "u2", "9537c5fd"]);
   });
 }
+
+for (const [options, statuses] of [
+  [{}, [503, 503]],
+  [{ onUnavailable: "deny", unknownCallsPerMinute: 1 }, [429, 429]],
+  [{ unknownCallsPerMinute: 1 }, [200, 429]],
+] as const) {
+  test(`an outage is called an outage, with ${JSON.stringify(options)}`, async (t) => {
+    const cutOff = new OpenClawClient({ ...options, fetch: async () => Response.json({}, { status: 503 }) });
+    t.after(() => cutOff.close(0));
+    const bucket = new TokenBucket(cutOff);
+    const server = await serve(
+      express().use(limitRequests(bucket, { key: () => "new" }), (_, response) => void response.end()),
+    );
+    t.after(server.close);
+    const first = await fetch(server.url);
+    const second = await fetch(server.url);
+    assert.deepEqual([first.status, second.status], statuses);
+    assert.ok(Number(second.headers.get("retry-after")) >= 1);
+    const body = await second.text();
+    assert.match(body, /limiter is unavailable/);
+    assert.doesNotMatch(body, /exceeded/);
+    await assert.rejects(bucket.reserve("new", 1), /the rate limiter is unavailable/);
+  });
+}

@@ -165,5 +165,5 @@ test("onUnavailable decides about runs", async () => {
     [await allow.run("e"), await allow.run("e"), await local.run("e")],
     [undefined, undefined, undefined],
   );
-  assert.match((await local.run("e")) ?? "", /has used up its budget/);
+  assert.match((await local.run("e")) ?? "", /has used what it may use while clawd is unavailable/);
 });

@@ -83,6 +83,7 @@ function explained(agent: string, decision: Decision): string {
   if (detail && /^(unpriced|unbounded|too_large)$/.test(cause ?? "")) return detail;
   if (reason !== undefined) return `${agent} is stopped: ${reason}`;
   if (rightsElsewhere || (source !== "node" && !limit)) return unchecked(agent);
+  if (cause === "fallback") return `${unchecked(agent)} It has used what it may use while clawd is unavailable.`;
   if (retryAfterMs === undefined) return `${agent} needs ${tokens} tokens, more than its whole budget.`;
   return `${agent} has used up its budget${whenAgain(retryAfterMs)}.`;
 }
