@@ -18,6 +18,7 @@ from openclaw_rating.testing import ClawdProcess
 
 ROOT = Path(__file__).parents[2]
 BLOCKS = dict(re.findall(r"(?ms)^```(\w+)\n(.*?)^```", (ROOT / "docs/guide/login.md").read_text()))
+PROXY = "127.0.0.1"
 
 
 def until(holds: Callable[[], bool]) -> None:
@@ -64,9 +65,9 @@ def start_service(stack: ExitStack, command: list[str], node: ClawdProcess) -> i
     return port
 
 
-def log_in(port: int, address: str) -> int:
+def log_in(port: int, address: str, forwarded: str = "", path: str = "/login") -> int:
     connection = HTTPConnection("127.0.0.1", port, source_address=(address, 0))
-    connection.request("POST", "/login")
+    connection.request("POST", path, headers={"X-Forwarded-For": forwarded} if forwarded else {})
     response = connection.getresponse()
     connection.close()
     assert ("Retry-After" in response.headers) == (response.status == 429)
@@ -81,5 +82,17 @@ def test_an_address_has_exactly_five_attempts(language: str, tmp_path: Path) -> 
         ports = [start_service(stack, command, node) for node in nodes]
         for address in ("127.0.0.2", "127.0.0.3"):
             assert [log_in(port, address) for port in ports * 3] == [200] * 5 + [429] * 4
+        # Only the proxy may state an address, and only the last one is its own statement.
+        assert log_in(ports[0], "127.0.0.2", "192.0.2.1") == 429
+        for callers in ("192.0.2.{}, 203.0.113.7", "::ffff:203.0.113.8", "::ffff:203.0.113.9", "2001:db8::{}", "2001:db8:0:1::{}"):
+            assert [log_in(ports[0], PROXY, callers.format(n)) for n in range(1, 7)] == [200] * 5 + [429], callers
         nodes[0].kill()
         assert log_in(ports[0], "127.0.0.4") == 429
+
+
+def test_the_python_program_limits_under_a_path_prefix() -> None:
+    prefixed = "import functools, uvicorn\nuvicorn.run = functools.partial(uvicorn.run, root_path='/api')\n"
+    with ExitStack() as stack:
+        port = start_service(stack, [sys.executable, "-c", prefixed + BLOCKS["python"]], start_cluster(stack)[0])
+        assert [log_in(port, "127.0.0.2") for _ in range(6)] == [200] * 5 + [429]
+        assert log_in(port, "127.0.0.2", path="/login%0A") == 429  # The router may ignore a final line break.
