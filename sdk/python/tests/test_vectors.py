@@ -19,7 +19,7 @@ from openclaw_rating import _holds as holds
 from openclaw_rating._core import Core
 from openclaw_rating._literal import number, seconds
 from openclaw_rating._local import LocalBuckets, Seen, per_second
-from openclaw_rating._messages import retry_after
+from openclaw_rating._messages import retry_after, status_error
 from openclaw_rating._models import Beside, InlinePolicy
 from openclaw_rating._settings import Settings, _urls, secret
 from openclaw_rating._usage import generated_bytes
@@ -53,7 +53,7 @@ def test_remedies(case: dict[str, Any]) -> None:
     core = Core(Settings(("http://127.0.0.1:1",)))
     response = httpx2.Response(case["status"], headers=case.get("headers"))
     call = calls.Call("GET", "/", lambda _: None, repeatable=case["repeatable"])
-    error = core.nodes._status_error(call, response)
+    error = status_error(call, response)
     assert core.nodes._remedy(call, response, error, core.endpoints.all[0]) == case["remedy"]
 
 
