@@ -108,7 +108,7 @@ export class OpenClawClient {
    * `close`, those that wait are lost.
    */
   get unbilled(): number {
-    return this.#ledger.waitingBills + this.#ledger.lostBills;
+    return this.#ledger.waiting.length + this.#ledger.lostBills;
   }
 
   /**
@@ -222,19 +222,20 @@ export class OpenClawClient {
     await Promise.race([this.#deliver(deadline), silence]).finally(() => clearInterval(timer));
     this.closed = true;
     this.#interrupt();
-    const lost = [...this.#ledger.bills, ...this.#ledger.settling].map(lineOf);
+    const lost = this.#ledger.waiting.map(lineOf);
     if (lost.length) {
-      const cause = "no node has answered. Repeating them is safe";
-      console.error(`clawd: ${lost.length} calls are not billed: ${cause}:${lost.join("")}`);
+      console.error(
+        `clawd: ${lost.length} calls are not billed: no node has answered. Repeating them is safe:${lost.join("")}`,
+      );
     }
     if (this.leases.size) console.error(`clawd: ${this.leases.size} reservations end early: no node has answered`);
   }
 
   async #deliver(deadline: number): Promise<void> {
     for (;;) {
-      const before = this.#ledger.waitingBills;
+      const before = this.#ledger.waiting.length;
       await this.flush();
-      const left = this.#ledger.waitingBills;
+      const left = this.#ledger.waiting.length;
       const isStuck = Date.now() >= deadline && left >= before;
       if (!left || this.closed || isStuck) break;
       await sleep(DRAIN_STEP);

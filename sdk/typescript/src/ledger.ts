@@ -72,8 +72,8 @@ export class Ledger {
   }
 
   /** The settlements and usage events that wait for a node. */
-  get waitingBills(): number {
-    return this.bills.size + this.settling.length;
+  get waiting(): Call[] {
+    return [...this.bills, ...this.settling];
   }
 
   get empty(): boolean {
@@ -106,7 +106,7 @@ export class Ledger {
   /** Repeat a call until it is answered. `parts` are the tokens that it consumes. */
   report(call: Call, parts: Report["parts"] = []): boolean {
     if (this.#calls.length >= this.maxKeys * (call.isBill ? 2 : 1)) {
-      if (call.isBill) this.#giveUp(call, "too many reports wait for a node");
+      if (call.isBill) this.#giveUp(call, "too many reports wait");
       return false;
     }
     this.#calls.push({ call, parts });

@@ -143,14 +143,16 @@ class LocalBucket {
 export class LocalBuckets {
   readonly #buckets = new Map<string, LocalBucket>();
   readonly #seen = new Map<string, Seen | Listed>();
+  readonly #unknownCalls: number;
   #share: bigint;
 
   constructor(
     share: number,
     readonly maxKeys: number,
     /** The limit of an agent without a known one. The program has stated it for this process, so all of it applies. */
-    readonly unknownCallsPerMinute = 0,
+    unknownCallsPerMinute = 0,
   ) {
+    this.#unknownCalls = unknownCallsPerMinute;
     this.#share = micros(share);
   }
 
@@ -204,7 +206,7 @@ export class LocalBuckets {
       all = [{ remaining: 0, at: -1, ...last, ...limit, limit: Math.min(limit.capacity, last?.limit ?? Infinity) }];
     } else all = last && [last];
     if (all) return all.map((seen) => [seen, this.#bucket(key, seen, now, this.#share)]);
-    const calls = this.unknownCallsPerMinute;
+    const calls = this.#unknownCalls;
     if (!calls) return undefined;
     const stated = seenOf({ unit: "requests", limit: calls, remaining: calls, windowMs: 60_000 } as LimitState, -1);
     return [[stated, this.#bucket(key, stated, now, MILLION)]];
