@@ -71,7 +71,8 @@ def refusing(clawd: ClawdProcess) -> Iterator[OpenClawClient]:
         def node(request: httpx2.Request) -> httpx2.Response:
             if "tag" in json.loads(request.content or b"{}").get("usage", ()):
                 return httpx2.Response(400, json={"detail": "usage.tag is refused"})
-            return direct.handle_request(request)
+            response: httpx2.Response = direct.handle_request(request)
+            return response
 
         with (
             httpx2.Client(transport=httpx2.MockTransport(node)) as http,
