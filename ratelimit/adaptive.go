@@ -16,7 +16,7 @@ func (p *Policy) StaticRate() float64 {
 	if p.IntervalSeconds == 0 { // the policy has no refill of its own
 		return 0
 	}
-	return float64(p.RefillRate) / float64(p.IntervalSeconds)
+	return float64(p.WithWindowRefills().RefillRate) / float64(p.IntervalSeconds)
 }
 
 // GuaranteedRate is the rate that a pool always grants, in tokens a second.

@@ -17,6 +17,10 @@ func (b *Bucket) Advance(now int64, l *Limit, v *View) {
 	if now < b.last {
 		return
 	}
+	if l.Span > 0 {
+		b.advanceWindow(now, l)
+		return
+	}
 	added, carry := l.refill(now-b.last, b.carry)
 	room := b.room(l)
 	// Fast path for a single node, and for an agent that only this node serves. No peer can use what a single node
@@ -36,7 +40,7 @@ func (b *Bucket) Advance(now int64, l *Limit, v *View) {
 // advanceWithPeers is Advance without the fast path. Callers that change F or read a mark need it, because it sets all
 // marks that are due.
 func (b *Bucket) advanceWithPeers(now int64, l *Limit, v *View) {
-	if now < b.last || v.alone() && len(b.states()) == 0 {
+	if now < b.last || l.Span > 0 || v.alone() && len(b.states()) == 0 {
 		b.Advance(now, l, v)
 		return
 	}

@@ -1,5 +1,7 @@
 package ratelimit
 
+import "math"
+
 // Bucket is one node's view of one agent's token bucket.
 //
 // The level L is between −D and C. It rises with the refill. It falls with what this node admits, with what peers
@@ -23,7 +25,8 @@ type Bucket struct {
 	*others
 }
 
-// others is the state that a bucket needs only if other nodes serve its agent, too.
+// others is the state that a bucket needs only if other nodes serve its agent, too, or if it is a
+// sliding window.
 type others struct {
 	forfeited uint64 // F; only differences matter
 
@@ -35,7 +38,8 @@ type others struct {
 
 	peers []peerState // of the peers that sent a row, in the order of arrival
 
-	hidden *hidden // nil for most
+	hidden *hidden    // nil for most
+	window *windowLog // of a sliding window that is not full
 }
 
 // mark is an instant and the value F had then.
@@ -87,6 +91,10 @@ func (b *Bucket) Admit(now int64, l *Limit, v *View, n int64) bool {
 	if n < 0 || n > b.level {
 		return false
 	}
+	if l.Span > 0 {
+		b.takeFromWindow(n, l)
+		return true
+	}
 	b.level -= n
 	return true
 }
@@ -95,14 +103,17 @@ func (b *Bucket) Admit(now int64, l *Limit, v *View, n int64) bool {
 func (b *Bucket) Charge(now int64, l *Limit, v *View, n int64) (charged int64) {
 	b.Advance(now, l, v)
 	charged = b.takeOnCredit(max(n, 0), l, v)
+	if l.Span > 0 { // the level follows from the log
+		b.level += charged
+		b.takeFromWindow(charged, l)
+	}
 	b.cutOff(uint64(max(n, 0)-charged), l)
 	return charged
 }
 
 // Refund returns n µtok: L = min(C, L+n). It first subtracts what the floor has cut off, see returned.
 func (b *Bucket) Refund(now int64, l *Limit, v *View, n int64) {
-	b.advanceWithPeers(now, l, v)
-	b.add(b.returned(uint64(max(n, 0)), l), l)
+	b.RefundTakenAt(now, l, v, n, math.MaxInt64)
 }
 
 // Relimit applies a limit that adaptive refill changes continuously. The old limit applies until now. A lower capacity

@@ -179,7 +179,7 @@ func TestSizes(t *testing.T) {
 	if n := unsafe.Sizeof(Bucket{}); n > 40 {
 		t.Errorf("a bucket takes %d bytes", n)
 	}
-	if n := unsafe.Sizeof(others{}); n > 72 {
+	if n := unsafe.Sizeof(others{}); n > 80 { // Go allocates 80 bytes for any size from 65 to 80
 		t.Errorf("what a bucket keeps for other nodes takes %d bytes", n)
 	}
 	if n := unsafe.Sizeof(peerState{}); n > 72 {

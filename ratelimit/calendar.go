@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -65,7 +66,7 @@ func (w Window) Validate() error {
 	a := w.Anchor
 	switch {
 	case w.Unit != Hourly && w.Unit != Daily && w.Unit != Weekly && w.Unit != Monthly:
-		return fieldError("window.unit", "must be hour, day, week or month")
+		return fieldError("window.unit", "must be hour, day, week or month%s", w.windowHint())
 	case a.Minute < 0 || a.Minute > 59:
 		return fieldError("window.anchor.minute", "must be between 0 and 59")
 	case a.Hour < 0 || a.Hour > 23 || w.Unit == Hourly && a.Hour != 0:
@@ -188,4 +189,14 @@ func (w Window) String() string {
 		zone = "UTC"
 	}
 	return fmt.Sprintf("%s of %s", w.Unit, zone)
+}
+
+// windowHint completes the error for a user who has taken the window of a budget for an algorithm.
+func (w Window) windowHint() string {
+	for _, algorithm := range []string{SlidingWindow, FixedWindow} {
+		if kind, _, _ := strings.Cut(algorithm, "-"); strings.HasPrefix(string(w.Unit), kind) {
+			return "; for a " + kind + " window, set algorithm to " + algorithm
+		}
+	}
+	return ""
 }

@@ -25,6 +25,8 @@ type Checkpoint struct {
 	// Cut is the debt that the floor has cut off, and CutMS the time of that in unix ms. Refunds do not return it.
 	Cut   uint64
 	CutMS int64
+	// Window is the log of a sliding window; see Bucket.AppendWindow.
+	Window []Taken
 	// ResetVersion is the version of the last reset that the caller has applied.
 	ResetVersion uint64
 }
@@ -47,6 +49,9 @@ func (b *Bucket) Checkpoint(now, wallMS int64, l *Limit, v *View, marks []Mark) 
 	ck := Checkpoint{
 		Level: level, WallMS: b.checkpointTime(now, wallMS, l), Forfeited: uint64(over), Marks: marks,
 		Used: uint64(l.Capacity-level) + b.above(), Known: true,
+	}
+	if l.Span > 0 {
+		ck.Used = b.usedOfWindow()
 	}
 	if b.others != nil {
 		ck.Forfeited += b.forfeited
@@ -91,14 +96,22 @@ func Restore(now, wallMS int64, l *Limit, v *View, ck Checkpoint) Bucket {
 		b.others = newOthers(mark{at: at, f: ck.Base})
 		b.forfeited = min(ck.Forfeited, maxForfeited)
 	}
-	if ck.Known {
+	switch {
+	case l.Span > 0:
+		b.restoreWindow(ck.Window, l)
+		used := uint64(l.Capacity - b.level)
+		if ck.Known {
+			used = ck.Used
+		}
+		b.fitWindow(used, l, v)
+	case ck.Known:
 		b.fit(ck.Used, l, v)
 	}
 	if ck.Cut > 0 {
 		h := b.needHidden()
 		h.cut, h.at = min(ck.Cut, maxForfeited), at-awayNanos(ck.WallMS, ck.CutMS)
 	}
-	if !v.alone() {
+	if !v.alone() && l.Span == 0 {
 		b.restoreMarks(at, v, ck.Marks)
 	}
 	b.Advance(now, l, v)

@@ -17,6 +17,7 @@ type Decision struct {
 	RetryAfter time.Duration // until Tokens are available; 0 if allowed
 	Reset      time.Duration // until the bucket is full
 	Window     time.Duration // time from empty to full
+	Next       time.Duration // of a sliding window that is not full: until Remaining rises by a unit
 	Pool       string        // that had no room, with CausePool
 	Reason     string        // why an operator stopped the agent; empty if a limit decided
 
@@ -39,6 +40,7 @@ type LimitState struct {
 	RetryAfter time.Duration // until Amount is available; 0 if it is, Never if it exceeds the capacity
 	Reset      time.Duration // until all of it is available again
 	Window     time.Duration // in which all of it refills; 0 = never
+	Next       time.Duration // as in Decision
 	Fixed      bool          // it refills at once, at the end of each window
 	WouldAllow bool          // the limit alone allows the call
 	// The call passed as debt (Flagged), within the rate that an exhausted limit still allows (Throttled), or only because the limit is a
@@ -104,6 +106,9 @@ func (b *Bucket) describe(c *Compiled, v *View, n int64, allowed bool) Decision 
 		Fixed:     l.Period > 0,
 		Window:    l.TimeToFill(),
 	}
+	if l.Span > 0 {
+		d.Next = b.TimeToNext(l, Token)
+	}
 	if !allowed {
 		d.Cause = CauseRate
 		if n > l.Capacity {
@@ -141,6 +146,9 @@ func (b *Bucket) timeTo(n int64, l *Limit, v *View) time.Duration {
 	need := n - b.level
 	if need <= 0 {
 		return 0
+	}
+	if l.Span > 0 {
+		return b.timeToInWindow(need, l)
 	}
 	if len(b.states()) == 0 || l.Period > 0 {
 		return l.timeFor(need, b.carry)

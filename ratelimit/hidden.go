@@ -84,13 +84,40 @@ func (b *Bucket) returned(n uint64, l *Limit) uint64 {
 // cannot show; otherwise, lowering and raising a limit would create tokens.
 func (b *Bucket) Resize(now int64, old, next *Limit, v *View) {
 	b.Advance(now, old, v)
-	used := uint64(old.Capacity-b.level) + b.above()
-	b.fit(used, next, v)
+	if next.Span > 0 {
+		b.dropPredictions(old)
+	}
+	b.fit(b.used(old), next, v)
 	b.carry = carryFor(b.carry, old, next)
+}
+
+// dropPredictions returns what was predicted for the peers, and forgets their rates.
+func (b *Bucket) dropPredictions(l *Limit) {
+	for _, p := range b.states() {
+		b.level = min(b.level+int64(uint64(p.ph)-p.owed), l.Capacity)
+	}
+	if b.others != nil {
+		b.peers = nil
+	}
+}
+
+// used returns the consumption that has not returned yet.
+func (b *Bucket) used(l *Limit) uint64 {
+	if l.Span > 0 {
+		return b.usedOfWindow()
+	}
+	return uint64(l.Capacity-b.level) + b.above()
 }
 
 // fit sets the level for a limit of which an amount is used.
 func (b *Bucket) fit(used uint64, l *Limit, v *View) {
+	if l.Span > 0 {
+		b.fitWindow(used, l, v)
+		return
+	}
+	if b.others != nil {
+		b.window = nil
+	}
 	left := l.Capacity - int64(min(used, maxForfeited))
 	if l.Period > 0 { // what a fixed window has used counts against a lower capacity, too
 		b.level = min(b.level, max(left, 0))

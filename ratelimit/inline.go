@@ -4,8 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/fnv"
 	"math"
-	"time"
+	"strings"
 )
 
 // ForgetIdlePrefix begins the name of an agent that the nodes forget, as under Policy.ForgetIdle. If
@@ -18,26 +19,91 @@ var ErrInvalidInline = errors.New("invalid inline policy")
 // inlineName is the name of a policy that a caller sent with its request.
 const inlineName = "inline"
 
-// AppendInline appends the form of l that is part of a bucket's key: the capacity in tokens, RateNum and RateDen, each a
-// varint. All other fields of an inline policy have their defaults, so equal limits have equal bytes, and every peer can
-// derive the limit from the key.
+// The key of a bucket has room for so many bytes of a limit's name. Release 0.9.0 rejects longer keys.
+const maxInlineName = 39
+
+// namedMark begins the form of a limit with a name. It is no valid varint, so versions without names
+// do not take the key for a limit.
+const namedMark = "\x80\x00"
+
+// InlineName returns the form of a limit's name that nodes store and show. A long name keeps its
+// beginning, and ends with a tilde and a hash of the whole name. The result is its own stored form.
+func InlineName(name string) string {
+	if len(name) <= maxInlineName {
+		return name
+	}
+	hash := fnv.New64a()
+	_, _ = hash.Write([]byte(name)) // never fails
+	suffix := fmt.Sprintf("~%012x", hash.Sum64()*0x9e3779b97f4a7c15>>16)
+	return strings.ToValidUTF8(name[:maxInlineName-len(suffix)], "") + suffix
+}
+
+// AppendInlineName appends the part of AppendInline that all limits with the name of l share.
+func (l *Limit) AppendInlineName(b []byte) []byte {
+	if l.Name == "" {
+		return b
+	}
+	return append(append(append(b, namedMark...), byte(len(l.Name))), l.Name...)
+}
+
+// CutInlineName splits the form of a limit into its name and the rest.
+func CutInlineName(s string) (name, rest string) {
+	tail, isNamed := strings.CutPrefix(s, namedMark)
+	if !isNamed || tail == "" || tail[0] == 0 || int(tail[0]) > min(maxInlineName, len(tail)-1) {
+		return "", s
+	}
+	end := 1 + int(tail[0])
+	return tail[1:end], tail[end:]
+}
+
+// CountsWith reports whether two inline limits of an agent count each other's consumption. Limits
+// with different names never do, and limits with the same name always do. Without a name, a fixed
+// window does so only with limits of the same period: a request can have one limit per minute and
+// another per day, and counts in each.
+func (l *Limit) CountsWith(other *Limit) bool {
+	if l.Name != "" || other.Name != "" {
+		return l.Name == other.Name
+	}
+	return l.Period|other.Period == 0 || l.TimeToFill() == other.TimeToFill()
+}
+
+// AppendInline appends the form of l that is part of a bucket's key: its name if it has one, and then the capacity in
+// tokens, RateNum and RateDen, each a varint. A sliding window has the invalid rate 0/1, and then its length in µs. All
+// other fields of an inline policy have their defaults, so equal limits have equal bytes, and every peer can derive
+// the limit from the key.
 func (l Limit) AppendInline(b []byte) []byte {
+	b = l.AppendInlineName(b)
 	if l.Period > 0 {
 		return l.appendInlineWindow(b)
 	}
 	b = binary.AppendUvarint(b, uint64(l.Capacity/Token))
+	if l.Span > 0 {
+		return binary.AppendUvarint(append(b, 0, 1), uint64(l.Span/1000))
+	}
 	b = binary.AppendUvarint(b, l.RateNum)
 	return binary.AppendUvarint(b, l.RateDen)
 }
 
 // ParseInline is the reverse of AppendInline. It rejects invalid limits and non-canonical forms.
 func ParseInline(s string) (Limit, error) {
-	rest := s
+	name, rest := CutInlineName(s)
+	l, err := parseUnnamed(rest)
+	if err != nil {
+		return Limit{}, err
+	}
+	l.Name = name
+	return l, nil
+}
+
+func parseUnnamed(rest string) (Limit, error) {
 	capacity, ok1 := cutUvarint(&rest)
 	num, ok2 := cutUvarint(&rest)
 	den, ok3 := cutUvarint(&rest)
 	if ok1 && ok2 && ok3 && num|den == 0 {
 		return parseInlineWindow(capacity, rest)
+	}
+	if ok1 && ok2 && ok3 && num == 0 && den == 1 {
+		return parseSlidingWindow(capacity, rest)
 	}
 	if !ok1 || !ok2 || !ok3 || rest != "" {
 		return Limit{}, fmt.Errorf("%w: want three varints", ErrInvalidInline)
@@ -56,11 +122,30 @@ func ParseInline(s string) (Limit, error) {
 	return l, nil
 }
 
+// parseSlidingWindow is ParseInline for what follows the rate 0/1.
+func parseSlidingWindow(capacity uint64, rest string) (Limit, error) {
+	micros, ok := cutUvarint(&rest)
+	if !ok || rest != "" || capacity > MaxTokens || micros > maxMicro {
+		return Limit{}, fmt.Errorf("%w: not a sliding window", ErrInvalidInline)
+	}
+	p := windowPolicy(int64(capacity), Decimal(micros), SlidingWindow)
+	if err := p.Validate(); err != nil {
+		return Limit{}, fmt.Errorf("%w: %w", ErrInvalidInline, err)
+	}
+	return p.Limit(), nil
+}
+
 // CompileInline returns l as the policy it stands for.
 func CompileInline(l Limit) *Compiled {
-	p := readable(inlinePolicy(l.Capacity/Token, l.RateNum, l.RateDen))
-	if l.Period > 0 {
-		p = windowPolicy(l.Capacity/Token, l.Period/int64(time.Second), &EnvoyTerms{FixedWindow: true})
+	var p Policy
+	switch tokens := l.Capacity / Token; {
+	case l.Period > 0:
+		p = windowPolicy(tokens, Decimal(l.Period/1000), FixedWindow)
+		p.Envoy = &EnvoyTerms{FixedWindow: true} // the spelling that earlier releases showed
+	case l.Span > 0:
+		p = windowPolicy(tokens, Decimal(l.Span/1000), SlidingWindow)
+	default:
+		p = readable(inlinePolicy(tokens, l.RateNum, l.RateDen))
 	}
 	return &Compiled{Policy: p, Limit: l, Inline: true, Single: true, Plan: singlePlan(&p)}
 }

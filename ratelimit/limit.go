@@ -14,7 +14,11 @@ type Limit struct {
 	// RateNum/RateDen is the refill in µtok per ns, reduced.
 	RateNum, RateDen uint64
 	// Period is the length of a fixed window in ns, whose whole refill arrives at its beginning; 0 refills continuously.
-	Period     int64
+	Period int64
+	// Span is the length of a sliding window in ns, whose tokens return that long after they were taken.
+	Span int64
+	// Name is the name of a limit that a request states. Limits with different names count apart.
+	Name       string
 	Durability Durability
 	// HoldForever keeps the predicted share of a silent peer for ever.
 	HoldForever bool

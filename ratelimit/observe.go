@@ -22,6 +22,10 @@ const maxDelta = 1 << 62
 // A net refund counts as no consumption and returns tokens. A second row of a peer at the same instant is charged in
 // full, because the first one has used the prediction and the forfeited refill.
 func (b *Bucket) Observe(now int64, l *Limit, v *View, peer int, delta int64) {
+	if l.Span > 0 {
+		b.observeWindow(now, l, v, peer, delta)
+		return
+	}
 	b.advanceWithPeers(now, l, v)
 	p := b.peer(peer, l, v)
 	consumed := min(max(delta, 0), maxDelta)

@@ -1,6 +1,7 @@
 package ratelimit
 
 import (
+	"cmp"
 	"math/bits"
 	"slices"
 )
@@ -49,7 +50,7 @@ func (r *Rule) Own() bool {
 // simulates reports whether a limit is Rule.Simulated. A fixed window counts denied calls anyway, as
 // in Envoy, and an adaptive capacity must stay with the bucket that draws from its pool.
 func (p *Policy) simulates(s *LimitSpec) bool {
-	isRate := !s.isBudget() && s.Unit != Concurrency && !p.FixedWindow()
+	isRate := s.refills() && p.AlgorithmOf(s) != FixedWindow
 	isAdaptive := s.Name == CapacityName && p.Adaptive()
 	return (s.Shadow || p.Shadow) && isRate && !isAdaptive
 }
@@ -205,10 +206,11 @@ func (p *Policy) limitOf(s *LimitSpec) Limit {
 	}
 	size := s.Unit.Amount(s.Capacity)
 	l := Limit{Capacity: size, Floor: size, RateNum: 1, RateDen: 1, Durability: p.durability(), HoldForever: p.Minority == MinorityHold}
-	if !s.isBudget() && s.Unit != Concurrency {
+	if s.refills() {
 		l.DefaultFloor = true
-		l.setRate(uint64(s.Unit.Amount(s.RefillRate)), uint64(s.IntervalSeconds)*1000)
-		return p.windowed(l, s.IntervalSeconds)
+		refill := cmp.Or(s.RefillRate, s.Capacity) // a window need not state it
+		l.setRate(uint64(s.Unit.Amount(refill)), uint64(s.IntervalSeconds)*1000)
+		return p.withAlgorithm(l, p.AlgorithmOf(s), s.IntervalSeconds)
 	}
 	return l
 }

@@ -156,6 +156,10 @@ func (p Policy) Validate() error {
 	if p.ZeroCapacity() {
 		p = p.smallest()
 	}
+	p = p.WithWindowRefills()
+	if err := p.validateAlgorithms(); err != nil {
+		return err
+	}
 	if err := p.validateOwn(); err != nil {
 		return err
 	}
@@ -196,9 +200,11 @@ func (p *Policy) validateOwn() error {
 	case p.Capacity == 0 && (len(p.Limits) > 0 || p.Parent != "" || p.Team || p.SharesUpstreams()) && p.RefillRate == 0 && p.IntervalSeconds == 0:
 		return nil
 	case p.Window == nil && (p.Capacity < 1 || p.Capacity > MaxTokens):
-		return fieldError("capacity", "must be between 1 and %d", int64(MaxTokens))
+		return fieldError("capacity", "must be between %d and %d", p.leastCapacity(), int64(MaxTokens))
 	case p.Capacity < 1 || p.Capacity > MaxBudget:
-		return fieldError("capacity", "must be between 1 and %d", int64(MaxBudget))
+		return fieldError("capacity", "must be between %d and %d", p.leastCapacity(), int64(MaxBudget))
+	case p.Window != nil && p.Window.Validate() != nil:
+		return p.Window.Validate()
 	case p.Window != nil && (p.RefillRate != 0 || p.IntervalSeconds != 0):
 		return fieldError("refill_rate", "does not go with a window: a budget begins anew instead of refilling")
 	case p.Window != nil:
@@ -211,6 +217,15 @@ func (p *Policy) validateOwn() error {
 		return fieldError("refill_rate", "must be at most %d tokens a second", int64(MaxTokens))
 	}
 	return nil
+}
+
+// leastCapacity returns the lower bound that an error about the capacity names. A stated 0 is valid,
+// and denies every call. If a capacity of 0 is invalid, the policy lacks a capacity.
+func (p *Policy) leastCapacity() int {
+	if p.Capacity == 0 {
+		return 1
+	}
+	return 0
 }
 
 func fieldError(field, format string, args ...any) error {
@@ -254,6 +269,9 @@ func (p Policy) Limit() Limit {
 	if p.Capacity == 0 || p.Window != nil {
 		return p.uncounted()
 	}
+	if p.RefillRate == 0 { // of a window
+		p.RefillRate = Whole(p.Capacity)
+	}
 	num, den := uint64(p.RefillRate), uint64(p.IntervalSeconds)*1000
 	g := gcd(num, den)
 	l := Limit{
@@ -268,7 +286,7 @@ func (p Policy) Limit() Limit {
 		l.Floor = *p.Floor * Token
 	}
 	l.Durability = p.durability()
-	return p.windowed(l, p.IntervalSeconds)
+	return p.withAlgorithm(l, p.OwnAlgorithm(), p.IntervalSeconds)
 }
 
 func (p *Policy) durability() Durability {

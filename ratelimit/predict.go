@@ -171,6 +171,9 @@ func (b *Bucket) netRates(l *Limit, v *View) (all, silent float64) {
 // a_j is the time since the last page of peer j, and λ_j its recent rate. No node admits more than C + r·a in the time
 // a. To include consumption in transit, pass an instant that is later by the delay of a page.
 func (b *Bucket) Unseen(now int64, l *Limit, v *View) int64 {
+	if l.Span > 0 {
+		return b.unseenInWindow(now, l, v)
+	}
 	var sum float64
 	peers := b.states()
 	for i := range peers {

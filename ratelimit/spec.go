@@ -56,6 +56,9 @@ const (
 
 // Terms are the properties of a limit beside its size. A policy has them for its own capacity, and each of its limits has them.
 type Terms struct {
+	// Algorithm is "", TokenBucket, FixedWindow or SlidingWindow. A window needs no refill rate: its
+	// length is the interval. The algorithm of a policy applies to all its limits that state none.
+	Algorithm string `json:"algorithm,omitempty"`
 	// Window makes the limit a budget per calendar period: nothing refills within one, and the next begins again.
 	Window *Window `json:"window,omitempty"`
 	// Rollover is the maximum amount that an unused period adds to the next one. Up to three periods add up.

@@ -1,6 +1,9 @@
 package ratelimit
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // A limit of 0 denies every call. Its bucket has the smallest capacity and goes on counting, so that raising the limit again
 // makes no tokens.
@@ -49,8 +52,8 @@ const idleInterval Decimal = 3600 * decimalOne
 // smallest returns a policy whose own capacity is 0 with the smallest capacity instead.
 func (p Policy) smallest() Policy {
 	p.SetCapacity(1)
-	if p.Window == nil && p.RefillRate == 0 {
-		p.RefillRate, p.IntervalSeconds = Whole(1), idleInterval
+	if p.Window == nil && (p.RefillRate == 0 || isWindow(p.Algorithm)) {
+		p.RefillRate, p.IntervalSeconds = Whole(1), cmp.Or(p.IntervalSeconds, idleInterval)
 	}
 	return p
 }

@@ -43,7 +43,7 @@ func (a *Absence) newBucket(now crdt.Instant, l *ratelimit.Limit, v *ratelimit.V
 // missedRefill returns the µtok that a raised rate adds if it has applied throughout the absence. A
 // bucket on disk gets that refill, too, so the order in which rows and policies arrive does not matter.
 func (a *Absence) missedRefill(old, next *ratelimit.Limit) int64 {
-	if next.Period > 0 { // the present window does not depend on earlier ones
+	if next.Period > 0 || next.Span > 0 { // the present window does not depend on earlier ones
 		return 0
 	}
 	perSecond := max(next.PerSecond()-old.PerSecond(), 0)

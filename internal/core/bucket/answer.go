@@ -46,6 +46,7 @@ func (t *Table) answer(debits []debit, now crdt.Instant, q *ratelimit.Request, d
 	out.Currency = t.currencyOf(q.Tenant, shown.rule)
 	out.Capacity, out.Remaining = shown.size, max(shown.left, 0)
 	out.Reset, out.Window, out.Fixed = t.resetOf(shown, now), windowOf(shown), shown.isFixed()
+	out.Next = shown.timeToNext()
 	if denier == nil {
 		return
 	}
@@ -76,6 +77,18 @@ func (d *debit) cause() ratelimit.Cause {
 
 // isFixed reports whether the limit refills at once, at the end of each window.
 func (d *debit) isFixed() bool { return d.period != nil || (d.c != nil && d.c.limit().Period > 0) }
+
+// timeToNext is the time until a sliding window has a further unit, and 0 for other limits.
+func (d *debit) timeToNext() time.Duration {
+	if d.c == nil || !d.c.slides() || d.c.policy.CountsOnly {
+		return 0
+	}
+	unit := int64(ratelimit.Token)
+	if d.unit() == ratelimit.Money {
+		unit = 1
+	}
+	return d.c.bucket.TimeToNext(d.c.limit(), unit)
+}
 
 // single reports whether the agent has no other limit.
 func (d *debit) single() bool { return d.c != nil && d.c.policy.Single }
@@ -109,6 +122,7 @@ func (t *Table) stateOf(d *debit, now crdt.Instant, tenant string, isDenied bool
 	if d.rule.Unit != ratelimit.Concurrency && !d.rule.Prepaid() {
 		s.Window = windowOf(d)
 		s.Fixed = d.isFixed()
+		s.Next = d.timeToNext()
 	}
 	if !isDenied {
 		s.Flagged = d.verdict == flagged

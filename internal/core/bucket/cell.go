@@ -147,6 +147,9 @@ func (c *cell) appendKey(b []byte) []byte {
 
 func (c *cell) limit() *ratelimit.Limit { return &c.policy.Limit }
 
+// slides reports whether the cell is bound to a sliding window.
+func (c *cell) slides() bool { return c.policy.Limit.Span > 0 }
+
 func (c *cell) needMore() *more {
 	if c.more == nil {
 		c.more = new(more)

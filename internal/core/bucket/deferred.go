@@ -83,10 +83,10 @@ func (cs *Cells) deferLocked(sh *shard, c *cell) *waitingRows {
 	return c.more.waiting
 }
 
-// mixLocked is for a bucket with waiting rows and a change of this node. The rights to a strict limit and the levels of inline limits
-// depend on those rows in ways that a flush cannot undo.
+// mixLocked is for a bucket with waiting rows and a change of this node. The rights to a strict limit, the levels of inline limits
+// and the logs of sliding windows depend on those rows in ways that a flush cannot undo.
 func (cs *Cells) mixLocked(c *cell) {
-	if c.strict() != nil || c.policy.Strict || c.policy.Inline {
+	if c.strict() != nil || c.policy.Strict || c.policy.Inline || c.slides() {
 		cs.node.RequestFull()
 	}
 }

@@ -14,6 +14,8 @@ import (
 // So a hold leaves the level that the bucket would have if the hold had taken only its used amount from the start. The unused tokens would
 // have raised all levels since then, but never above the capacity. They return up to the smallest deficit (capacity − level) of that time.
 // A bucket that stayed in use gets all of them back, however long the call took.
+//
+// A sliding window needs no such history. Its log says whether the tokens of a hold have returned.
 
 // deficits is the history that finds the smallest deficit of a bucket since any instant. It is only in memory.
 type deficits struct {
@@ -86,7 +88,7 @@ func (c *cell) refills() bool {
 
 // keepDeficits starts the history of a bucket that holds take from. Other buckets need none.
 func (c *cell) keepDeficits() {
-	if c.extra().deficits == nil && c.refills() {
+	if c.extra().deficits == nil && c.refills() && !c.slides() {
 		c.needExtra().deficits = new(deficits)
 	}
 }
@@ -107,7 +109,7 @@ func (c *cell) noteRightsDeficit(s *escrow.Account, now crdt.Instant, n int64) {
 
 // returnable returns how much of n a hold that was opened at an instant may add to the level of a bucket.
 func (c *cell) returnable(now crdt.Instant, since, n int64) int64 {
-	if !c.refills() {
+	if !c.refills() || c.slides() {
 		return n
 	}
 	c.keepDeficits()
@@ -116,13 +118,25 @@ func (c *cell) returnable(now crdt.Instant, since, n int64) int64 {
 	return c.more.deficits.admit(since, n, n-refilled)
 }
 
-// BookHold is Book for the change of a hold that was opened at an instant. The rows get the whole difference, whatever the level gets.
-func (t *Table) BookHold(now crdt.Instant, key string, diff, since int64) error {
-	return t.book(now, key, diff, func(c *cell) int64 {
+// Opening is when a hold was opened.
+type Opening struct {
+	Since  int64 // mono ns at which this process has learnt of the hold
+	WallMS int64 // by the clock of its opener
+}
+
+// takenAt returns the instant of the opening in mono ns, also if that was before this process began.
+// Both wall times are rounded down, so the result is up to 2 ms early.
+func (o Opening) takenAt(now crdt.Instant) int64 {
+	return now.Mono - (max(now.Wall-o.WallMS, 0)+1)*int64(time.Millisecond)
+}
+
+// BookHold is Book for the change of a hold. The rows get the whole difference, whatever the level gets.
+func (t *Table) BookHold(now crdt.Instant, key string, diff int64, opened Opening) error {
+	return t.book(now, key, diff, opened.takenAt(now), func(c *cell) int64 {
 		if c.policy.CountsOnly {
 			return 0 // the rights to a strict limit return with SpendHoldRights
 		}
-		return c.returnable(now, since, -diff)
+		return c.returnable(now, opened.Since, -diff)
 	})
 }
 
@@ -147,25 +161,39 @@ func (t *Table) SpendHoldRights(now crdt.Instant, key string, diff, since int64)
 
 // ObserveHoldReturn applies the rule to a hold for which a peer has returned n. The row of the peer adds all of n to the level, before or
 // after this call, so this call takes what the refill has replaced.
-func (t *Table) ObserveHoldReturn(now crdt.Instant, key string, n, since int64) error {
+func (t *Table) ObserveHoldReturn(now crdt.Instant, key string, n int64, opened Opening) error {
 	return t.editor.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
 		t.editor.bindIfDueLocked(sh, c, now)
 		if c.policy.CountsOnly {
 			return false
 		}
-		replaced := n - c.returnable(now, since, n)
-		if d := c.more.deficits; now.Mono-d.overflowAt <= overflowLife.Nanoseconds() {
-			lost := min(replaced, d.overflow)
-			d.overflow -= lost
-			replaced -= lost
+		if c.slides() {
+			// The row erases the newest entries. This puts them back, and erases the entry of the hold.
+			c.bucket.Charge(now.Mono, c.limit(), t.View(), c.withoutOverflow(now, n))
+			c.bucket.RefundTakenAt(now.Mono, c.limit(), t.View(), n, opened.takenAt(now))
+			return false
 		}
-		c.bucket.Charge(now.Mono, c.limit(), t.View(), replaced)
+		replaced := n - c.returnable(now, opened.Since, n)
+		c.bucket.Charge(now.Mono, c.limit(), t.View(), c.withoutOverflow(now, replaced))
 		return false
 	})
 }
 
+// withoutOverflow returns how much of n is left after the part that a recent row could not refund.
+func (c *cell) withoutOverflow(now crdt.Instant, n int64) int64 {
+	if d := c.extra().deficits; d != nil && now.Mono-d.overflowAt <= overflowLife.Nanoseconds() {
+		lost := min(n, d.overflow)
+		d.overflow -= lost
+		n -= lost
+	}
+	return n
+}
+
 // noteOverflowLocked notes how much of a peer's refund will not fit into a bucket.
 func (t *Table) noteOverflowLocked(c *cell, now crdt.Instant, refund int64) {
+	if refund > 0 && c.slides() && c.extra().deficits == nil {
+		c.needExtra().deficits = new(deficits)
+	}
 	d := c.extra().deficits
 	if d == nil || refund <= 0 {
 		return

@@ -123,7 +123,7 @@ func (ed *editor) eachSiblingLocked(sh *shard, c *cell, now crdt.Instant, fn fun
 	if sh.alone(hash, c) { // nearly always
 		return
 	}
-	sh.eachOf(hash, inlineBase(key), func(other *cell) {
+	sh.eachOf(hash, siblingBase(key), func(other *cell) {
 		if other == c || !other.policy.Inline || !c.limit().CountsWith(other.limit()) {
 			return
 		}

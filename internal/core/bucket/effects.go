@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -83,6 +84,7 @@ func (t *Table) Refund(now crdt.Instant, q *ratelimit.Request, effects *[]rateli
 	// A bucket that agents share has what all of them took, but gets back no more than this agent took.
 	own := *q
 	own.Tokens = int64(min(uint64(q.Tokens), l.own.refundable()))
+	own.Calls = int64(min(uint64(q.Calls), l.own.refundable()))
 	for i := range debits {
 		d := &debits[i]
 		if d.c == nil {
@@ -115,14 +117,17 @@ func (t *Table) giveBackLocked(sh *shard, c *cell, now crdt.Instant, n int64) (g
 	given = int64(min(uint64(n), c.refundable()))
 	if given > 0 {
 		t.refundRights(now, c, given)
-		t.returnLocked(sh, c, now, uint64(given), given)
+		t.returnLocked(sh, c, now, uint64(given), given, unknownInstant)
 	}
 	return given
 }
 
+// unknownInstant makes a sliding window return its newest tokens.
+const unknownInstant = math.MaxInt64
+
 // returnLocked books n µtok as given back by this node, of which the level gets gain. Like bookLocked, the node's sum leaves out buckets
-// of limits.
-func (t *Table) returnLocked(sh *shard, c *cell, now crdt.Instant, n uint64, gain int64) {
+// of limits. takenAt is when the tokens were taken, in mono ns.
+func (t *Table) returnLocked(sh *shard, c *cell, now crdt.Instant, n uint64, gain, takenAt int64) {
 	t.noteChangeLocked(sh, c, now, true)
 	t.noteSpendingLocked(c, now)
 	c.giveBack(n)
@@ -130,10 +135,10 @@ func (t *Table) returnLocked(sh *shard, c *cell, now crdt.Instant, n uint64, gai
 		c.noteStrictUse(now.Mono, -int64(n))
 	}
 	if !c.policy.CountsOnly {
-		c.bucket.Refund(now.Mono, c.limit(), t.View(), gain)
+		c.bucket.RefundTakenAt(now.Mono, c.limit(), t.View(), gain, takenAt)
 	}
 	if c.policy.Inline {
-		t.editor.shareLocked(sh, c, now, -gain)
+		t.editor.shareRefundLocked(sh, c, now, gain, takenAt)
 	}
 	t.Cells.markDirtyLocked(sh, c)
 	if !c.policy.Limited {
@@ -172,11 +177,11 @@ func (t *Table) apply(now crdt.Instant, effects []ratelimit.Effect, sign int64) 
 // Book adds diff to what this node consumed of a bucket, as debt if the bucket has less. A negative diff may exceed the known
 // consumption: other rows may be in transit, and one change subtracts exactly what another has added.
 func (t *Table) Book(now crdt.Instant, key string, diff int64) error {
-	return t.book(now, key, diff, func(*cell) int64 { return -diff })
+	return t.book(now, key, diff, unknownInstant, func(*cell) int64 { return -diff })
 }
 
 // book is Book. gain returns how much of a negative diff the level gets.
-func (t *Table) book(now crdt.Instant, key string, diff int64, gain func(*cell) int64) error {
+func (t *Table) book(now crdt.Instant, key string, diff, takenAt int64, gain func(*cell) int64) error {
 	if t.Epochs.Deleted(key) {
 		return nil // its agent was deleted with all consumption
 	}
@@ -188,7 +193,7 @@ func (t *Table) book(now crdt.Instant, key string, diff int64, gain func(*cell) 
 			}
 			t.bookLocked(sh, c, now, uint64(diff))
 		} else {
-			t.returnLocked(sh, c, now, uint64(-diff), gain(c))
+			t.returnLocked(sh, c, now, uint64(-diff), gain(c), takenAt)
 		}
 		c.used = tickOf(now.Mono)
 		return true

@@ -28,6 +28,7 @@ type AgentView struct {
 type View struct {
 	Inline    bool
 	Policy    ratelimit.Policy
+	Limit     ratelimit.Limit
 	Source    string
 	Decision  ratelimit.Decision // level and times; Allowed is about the tokens asked for
 	Level     int64              // µtok, negative in debt
@@ -136,7 +137,7 @@ func (t *Table) explainBucket(now crdt.Instant, key string, tokens int64) (View,
 	if err != nil {
 		return View{}, err
 	}
-	b := View{Inline: k.Inline != "", Policy: c.policy.Policy, Total: c.total(), Rows: t.rowViews(c, now)}
+	b := View{Inline: k.Inline != "", Policy: c.policy.Policy, Limit: c.policy.Limit, Total: c.total(), Rows: t.rowViews(c, now)}
 	b.used = t.lastUse(c, resident, b.Rows, now)
 	b.Source = ratelimit.SourceInline
 	if !b.Inline {

@@ -15,7 +15,7 @@ import (
 func (gs *Gauges) Eventual(q *ratelimit.Request) (plan *ratelimit.Plan, ok bool) {
 	table := gs.binder.policies.Load().Table(q.Tenant)
 	if q.Inline.Capacity > 0 && table.InlineAllowed(q.Agent) {
-		return nil, q.Inline.Durability == ratelimit.Async
+		return nil, fitsGauge(&q.Inline)
 	}
 	c, _ := table.Lookup(q.Agent)
 	for _, r := range c.Plan.Rules {

@@ -145,9 +145,10 @@ func (gs *Gauges) readStored(key string, rec *storage.Cell, now crdt.Instant, r 
 }
 
 // eventual reports whether a decision under a limit needs nothing but the use of its bucket: no rights, no pool and no disk.
-func eventual(p *ratelimit.Compiled) bool {
-	return !p.Strict && !p.Adaptive && p.Limit.Durability == ratelimit.Async
-}
+func eventual(p *ratelimit.Compiled) bool { return !p.Strict && !p.Adaptive && fitsGauge(&p.Limit) }
+
+// fitsGauge excludes sliding windows, because a gauge does not say when the used tokens return.
+func fitsGauge(l *ratelimit.Limit) bool { return l.Durability == ratelimit.Async && l.Span == 0 }
 
 // read fills in the reading of a bound cell, and reports whether an eventual limit depends on it.
 func (gs *Gauges) read(c *cell, now crdt.Instant, r *Reading) bool {

@@ -9,8 +9,8 @@ import (
 )
 
 // The limit that a caller sends is part of its bucket's key, so an agent has one inline bucket for each limit that its callers ever
-// sent. Each of these buckets counts the consumption of all of them. A caller that changes its limit therefore keeps its level, and
-// does not get a second quota.
+// sent. Each of these buckets counts the consumption of its siblings, which are the limits with the same name, or all limits without a
+// name. A caller that changes its limit therefore keeps its level, and does not get a second quota.
 
 // inlineBase is the part of a cell key that all inline buckets of an agent share: names and epoch.
 func inlineBase(key []byte) []byte {
@@ -21,16 +21,24 @@ func inlineBase(key []byte) []byte {
 	return key[:min(n+1, len(key))]
 }
 
-// shareLocked charges n to the siblings of an inline bucket, or refunds it if n is negative.
+// siblingBase is the part of a cell key that an inline bucket shares with its siblings. For a limit
+// without a name, the keys of named limits begin with it, too.
+func siblingBase(key []byte) []byte {
+	base := inlineBase(key)
+	_, numbers := ratelimit.CutInlineName(string(key[len(base):]))
+	return key[:len(key)-len(numbers)]
+}
+
+// shareLocked charges n to the siblings of an inline bucket.
 func (ed *editor) shareLocked(sh *shard, c *cell, now crdt.Instant, n int64) {
 	view := ed.binder.view.Load()
-	ed.eachSiblingLocked(sh, c, now, func(other *cell) {
-		if n >= 0 {
-			other.bucket.Charge(now.Mono, other.limit(), view, n)
-		} else {
-			other.bucket.Refund(now.Mono, other.limit(), view, -n)
-		}
-	})
+	ed.eachSiblingLocked(sh, c, now, func(other *cell) { other.bucket.Charge(now.Mono, other.limit(), view, n) })
+}
+
+// shareRefundLocked returns n to them.
+func (ed *editor) shareRefundLocked(sh *shard, c *cell, now crdt.Instant, n, takenAt int64) {
+	view := ed.binder.view.Load()
+	ed.eachSiblingLocked(sh, c, now, func(other *cell) { other.bucket.RefundTakenAt(now.Mono, other.limit(), view, n, takenAt) })
 }
 
 // catchUpLocked charges a loaded inline bucket with what its siblings have counted meanwhile.
@@ -56,7 +64,8 @@ func (ed *editor) catchUpLocked(sh *shard, c *cell, now crdt.Instant) error {
 	}
 	own := string(name[1:])
 	base := string(inlineBase(name)[1:])
-	return ed.node.Store.Cells(crdt.KindBucket, base, base, func(key string, rec *storage.Cell) bool {
+	siblings := string(siblingBase(name)[1:])
+	return ed.node.Store.Cells(crdt.KindBucket, siblings, siblings, func(key string, rec *storage.Cell) bool {
 		if key == own || !rec.Check.Present || rec.Check.Reset < reset || sh.find(hash, appendCellKey(nil, crdt.KindBucket, key)) != nil {
 			return true
 		}
@@ -91,29 +100,40 @@ func (ed *editor) checkInlineLocked(sh *shard, hash uint64, key string) error {
 	if err != nil || k.Inline == "" {
 		return err
 	}
+	name, _ := ratelimit.CutInlineName(k.Inline)
 	k.Inline = ""
 	prefix := k.Encode()
-	base := appendCellKey(nil, crdt.KindBucket, prefix)
-	live := 0
-	sh.each(hash, base, func(c *cell) {
-		if !c.is(base) {
-			live++
+	limits := make(map[string]int) // by name
+	count := func(key string) {
+		if other, err := crdt.ParseBucketKey(key); err == nil && other.Inline != "" {
+			otherName, _ := ratelimit.CutInlineName(other.Inline)
+			limits[otherName]++
 		}
-	})
-	err = ed.node.Store.Cells(crdt.KindBucket, prefix, "", func(key string, _ *storage.Cell) bool {
-		if key != prefix && sh.find(hash, appendCellKey(nil, crdt.KindBucket, key)) == nil {
-			live++
-		}
-		return live < maxInline
-	})
-	if err != nil {
-		return err
 	}
-	if live >= maxInline {
-		return fmt.Errorf("%w: at most %d", ErrTooManyInline, maxInline)
+	sh.eachOf(hash, appendCellKey(nil, crdt.KindBucket, prefix), func(c *cell) { count(c.key()) })
+	err = ed.node.Store.Cells(crdt.KindBucket, prefix, "", func(key string, _ *storage.Cell) bool {
+		if sh.find(hash, appendCellKey(nil, crdt.KindBucket, key)) == nil {
+			count(key)
+		}
+		return limits[name] < maxInline
+	})
+	siblings := limits[name]
+	delete(limits, "")
+	switch {
+	case err != nil:
+		return err
+	case siblings >= maxInline:
+		return fmt.Errorf("%w: at most %d with the same name, or without one; give the limit a new name", ErrTooManyInline, maxInline)
+	case name != "" && siblings == 0 && len(limits) >= maxInlineNames:
+		return fmt.Errorf("%w: at most %d names; name a limit after its route or purpose, and put the customer into the agent's name",
+			ErrTooManyInline, maxInlineNames)
 	}
 	return nil
 }
 
-// maxInline is how many inline policies of one agent may live on a node.
-const maxInline = 8
+const (
+	// maxInline is how many inline limits of one agent may count each other's consumption.
+	maxInline = 8
+	// maxInlineNames is how many names the inline limits of one agent may have.
+	maxInlineNames = 256
+)

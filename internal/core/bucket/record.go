@@ -49,6 +49,29 @@ const (
 	cutMSMark = usedMark - 2    // Checkpoint.CutMS
 )
 
+// Each entry of a sliding window is a mark with its amount. The upper half of the mark's node is
+// windowMark, and the lower half is the entry's age: in ms, or with ageInSeconds in seconds.
+const (
+	windowMark   = 0xffff_fffe
+	ageInSeconds = 1 << 31
+)
+
+func markOf(taken ratelimit.Taken) storage.Mark {
+	age := uint64(taken.AgeMS)
+	if age >= ageInSeconds {
+		age = ageInSeconds | min(age/1000, ageInSeconds-1)
+	}
+	return storage.Mark{Node: crdt.NodeID(windowMark<<32 | age), Mark: uint64(taken.Amount)}
+}
+
+func takenOf(m storage.Mark) ratelimit.Taken {
+	age := int64(m.Node & (ageInSeconds - 1))
+	if m.Node&ageInSeconds != 0 {
+		age *= 1000
+	}
+	return ratelimit.Taken{AgeMS: age, Amount: int64(m.Mark)}
+}
+
 func checkpointOf(k *storage.Checkpoint) ratelimit.Checkpoint {
 	ck := ratelimit.Checkpoint{Level: k.Level, WallMS: k.WallMS, Forfeited: k.Forfeited, ResetVersion: uint64(k.Reset)}
 	for _, m := range k.Marks {
@@ -64,6 +87,10 @@ func checkpointOf(k *storage.Checkpoint) ratelimit.Checkpoint {
 			continue
 		case cutMSMark:
 			ck.CutMS = int64(m.Mark)
+			continue
+		}
+		if m.Node>>32 == windowMark {
+			ck.Window = append(ck.Window, takenOf(m))
 			continue
 		}
 		ck.Marks = append(ck.Marks, ratelimit.Mark{Peer: uint64(m.Node), Mark: m.Mark})
@@ -90,6 +117,16 @@ func (bn *binder) writeCheckpoint(c *cell, now crdt.Instant, k *storage.Checkpoi
 	k.Marks = append(k.Marks, storage.Mark{Node: usedMark, Mark: ck.Used})
 	if ck.Cut > 0 {
 		k.Marks = append(k.Marks, storage.Mark{Node: cutMark, Mark: ck.Cut}, storage.Mark{Node: cutMSMark, Mark: uint64(ck.CutMS)})
+	}
+	if c.slides() {
+		writeWindow(c, k)
+	}
+}
+
+func writeWindow(c *cell, k *storage.Checkpoint) {
+	var space [ratelimit.MaxWindowEntries]ratelimit.Taken
+	for _, taken := range c.bucket.AppendWindow(space[:0]) {
+		k.Marks = append(k.Marks, markOf(taken))
 	}
 }
 

@@ -51,9 +51,10 @@ func (t *Table) TakeCharges(strict bool) []Charge {
 
 // Return is an amount that a peer has returned to a bucket for a hold.
 type Return struct {
-	Bucket string
-	Amount int64
-	Since  int64 // when the hold was opened, mono ns
+	Bucket   string
+	Amount   int64
+	Since    int64 // when the hold was opened, mono ns
+	OpenedMS int64 // the same by the clock of its opener, unix ms
 }
 
 // trackReturns notes what a part of a peer has returned. before is what the parts had booked without it.
@@ -63,7 +64,7 @@ func (t *Table) trackReturns(h *Hold, before Amount) {
 	}
 	h.eachBucket(h.booked().minus(before), func(key string, n int64) {
 		if n < 0 {
-			t.returns = append(t.returns, Return{key, -n, h.since()})
+			t.returns = append(t.returns, Return{key, -n, h.since(), h.ID.Opened()})
 		}
 	})
 }

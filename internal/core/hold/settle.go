@@ -37,8 +37,9 @@ func (s *Settlement) money(h *Hold, price rating.Nano, priced bool) int64 {
 // Rows books the amounts of holds in the counter rows of this node.
 type Rows interface {
 	// Book adds diff to what this node consumed from a bucket, into debt if necessary, or returns -diff. since is when the hold
-	// was opened, in mono ns.
-	Book(now crdt.Instant, bucket string, diff, since int64) error
+	// was opened, in mono ns. openedMS is the same instant on the wall clock, which also holds for a hold of another node. A sliding
+	// window needs it to return the tokens from the right entry.
+	Book(now crdt.Instant, bucket string, diff, since, openedMS int64) error
 	// Deleted reports whether the agent of a bucket was deleted, and its rows with it.
 	Deleted(bucket string) bool
 	// Fail stops the store: some rows of a hold were changed and others could not be.
@@ -127,7 +128,7 @@ func (h *Hold) book(now crdt.Instant, rows Rows, diff Amount) error {
 	booked := false
 	h.eachBucket(diff, func(key string, n int64) {
 		if n != 0 && err == nil {
-			err = rows.Book(now, key, n, h.since())
+			err = rows.Book(now, key, n, h.since(), h.ID.Opened())
 			booked = booked || err == nil
 		}
 	})

@@ -26,6 +26,9 @@ type Stored struct {
 
 // Store returns the value for a policy.
 func Store(p ratelimit.Policy) Stored {
+	// Release 0.9.0 ignores the algorithm, and would drop a policy without refill rates. With them, it
+	// applies a window as a token bucket of the same rate after a rollback.
+	p = p.WithWindowRefills()
 	continued := make(map[string]ratelimit.Continued)
 	eachContinued(&p, func(name string, c *ratelimit.Continued) {
 		if *c != (ratelimit.Continued{}) {
@@ -69,7 +72,7 @@ func load(value []byte) (p ratelimit.Policy, lineage *Lineage, readable bool) {
 	if json.Unmarshal(value, &s) != nil || s.Validate() != nil {
 		return p, nil, false
 	}
-	p = *s.applied()
+	p = s.applied().WithoutWindowRefills()
 	eachContinued(&p, func(name string, c *ratelimit.Continued) { *c = s.Continued[name] })
 	p.CountsAs = s.CountsAs
 	s.restoreAssumptions(&p)

@@ -56,8 +56,8 @@ func (b *Holds) init(r *Replica, o *Options, now crdt.Instant) {
 // holdRows books the amounts of holds in the buckets of this node. It implements hold.Rows.
 type holdRows struct{ holds *Holds }
 
-func (h holdRows) Book(now crdt.Instant, key string, diff, since int64) error {
-	return h.holds.buckets.BookHold(now, key, diff, since)
+func (h holdRows) Book(now crdt.Instant, key string, diff, since, openedMS int64) error {
+	return h.holds.buckets.BookHold(now, key, diff, bucket.Opening{Since: since, WallMS: openedMS})
 }
 func (h holdRows) Deleted(key string) bool { return h.holds.buckets.Epochs.Deleted(key) }
 func (h holdRows) Fail(err error)          { h.holds.node.Store.Fail(err) }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/core/register"
@@ -58,7 +59,7 @@ func (b *Holds) segmentChanged(tx commit.Tx, key crdt.RegisterKey, reg crdt.Regi
 			b.regs.NoteUnreadable()
 		}
 		for _, r := range b.table.TakeReturns() {
-			b.failIf(b.buckets.ObserveHoldReturn(tx.Now, r.Bucket, r.Amount, r.Since))
+			b.failIf(b.buckets.ObserveHoldReturn(tx.Now, r.Bucket, r.Amount, bucket.Opening{Since: r.Since, WallMS: r.OpenedMS}))
 		}
 		return
 	}

@@ -45,7 +45,7 @@ func TestWhatAFixedWindowCannotHave(t *testing.T) {
 		"pool":     func(p *Policy) { p.Pool = "shared" },
 		"fraction": func(p *Policy) { p.IntervalSeconds = Whole(1) / 2 },
 	} {
-		p := windowPolicy(5, 60, nil)
+		p := windowPolicy(5, Whole(60), "")
 		change(&p)
 		if p.Validate() != nil {
 			t.Fatal(name, p.Validate())

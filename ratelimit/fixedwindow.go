@@ -20,13 +20,18 @@ const (
 	windowDebts = 4
 )
 
-// FixedWindow reports whether the limits of the policy that refill are fixed windows.
-func (p *Policy) FixedWindow() bool { return p.Envoy != nil && p.Envoy.FixedWindow }
+// FixedWindow reports whether the limits of the policy that refill are fixed windows, unless they
+// state another algorithm.
+func (p *Policy) FixedWindow() bool { return p.OwnAlgorithm() == FixedWindow }
+
+// hasEnvoyWindows reports whether the policy has the older spelling of that algorithm, under which
+// the refill of a window may differ from its capacity.
+func (p *Policy) hasEnvoyWindows() bool { return p.Envoy != nil && p.Envoy.FixedWindow }
 
 func (p *Policy) validateFixedWindow() error {
 	fractional := func(s LimitSpec) bool { return s.IntervalSeconds%decimalOne != 0 }
 	switch {
-	case !p.FixedWindow():
+	case !p.hasEnvoyWindows():
 	case p.Strict() || p.Adaptive():
 		return fieldError("envoy.fixed_window", "does not go with mode strict, a pool or an adaptive rate: remove one of them")
 	case p.IntervalSeconds%decimalOne != 0 || slices.ContainsFunc(p.Limits, fractional):
@@ -35,12 +40,9 @@ func (p *Policy) validateFixedWindow() error {
 	return nil
 }
 
-// windowed returns a limit of the policy that refills in an interval, as a fixed window if the policy asks for that.
-func (p *Policy) windowed(l Limit, interval Decimal) Limit {
-	if !p.FixedWindow() {
-		return l
-	}
-	l.Period = int64(interval) * 1000
+// asFixedWindow returns a limit of the policy as a fixed window with a length in ns.
+func (p *Policy) asFixedWindow(l Limit, length int64) Limit {
+	l.Period = length
 	switch {
 	case p.Floor != nil:
 	case p.Shadow: // it admits everything, and must not report the excess of one window in the next
@@ -57,14 +59,11 @@ func InlineWindow(tokens, seconds int64) (Limit, error) {
 	if min(tokens, seconds) < 1 || max(tokens, seconds) > MaxTokens {
 		return Limit{}, fieldError("limit", "has a number that is not between 1 and %d", int64(MaxTokens))
 	}
-	return windowPolicy(tokens, seconds, &inlineTerms).Limit(), nil
+	return windowPolicy(tokens, Whole(seconds), FixedWindow).Limit(), nil
 }
 
-// inlineTerms never change. They save an allocation in each request.
-var inlineTerms = EnvoyTerms{FixedWindow: true}
-
-func windowPolicy(tokens, seconds int64, terms *EnvoyTerms) Policy {
-	return Policy{Name: inlineName, Capacity: tokens, RefillRate: Whole(tokens), IntervalSeconds: Whole(seconds), Envoy: terms}
+func windowPolicy(tokens int64, length Decimal, algorithm string) Policy {
+	return Policy{Name: inlineName, Capacity: tokens, RefillRate: Whole(tokens), IntervalSeconds: length, Terms: Terms{Algorithm: algorithm}}
 }
 
 // appendInlineWindow is AppendInline for a fixed window: the capacity, the rate 0/0 and the seconds. That rate is invalid, so
@@ -82,12 +81,6 @@ func parseInlineWindow(capacity uint64, rest string) (Limit, error) {
 		return Limit{}, fmt.Errorf("%w: not a fixed window", ErrInvalidInline)
 	}
 	return l, nil
-}
-
-// CountsWith reports whether two inline limits of an agent count each other's consumption. A fixed window does so only with limits
-// of the same period: a request can have one limit per minute and another per day, and counts in each.
-func (l *Limit) CountsWith(other *Limit) bool {
-	return l.Period|other.Period == 0 || l.TimeToFill() == other.TimeToFill()
 }
 
 // continuous returns the limit with the same rate that refills all the time.
