@@ -205,6 +205,10 @@ func (a agents) refund(w http.ResponseWriter, r *http.Request) error {
 	if q.Classes, _, err = readClasses(body.Amounts, &body.Tokens); err != nil {
 		return err
 	}
+	if body.Requests < 0 || body.Requests > wire.MaxRequests {
+		return Invalid("requests", "must be a whole number from 0 to %d", wire.MaxRequests)
+	}
+	q.Calls = body.Requests * ratelimit.Token
 	if body.Policy != nil {
 		if q.Inline, err = inlineLimit(body.Policy); err != nil {
 			return err

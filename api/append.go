@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"time"
 	"unicode/utf8"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -37,6 +38,7 @@ func appendDecisionMembers(b []byte, agent string, tokens int64, d *Decision) []
 	b = strconv.AppendInt(b, retryAfterMS(d), 10)
 	b = append(b, `,"reset_ms":`...)
 	b = strconv.AppendInt(b, millis(d.Reset), 10)
+	b = appendNextToken(b, d.Next)
 	if d.Reason != "" {
 		b = appendString(append(b, `,"reason":`...), d.Reason)
 	}
@@ -44,6 +46,13 @@ func appendDecisionMembers(b []byte, agent string, tokens int64, d *Decision) []
 		b = appendLimits(b, d)
 	}
 	return b
+}
+
+func appendNextToken(b []byte, next time.Duration) []byte {
+	if next == 0 {
+		return b
+	}
+	return strconv.AppendInt(append(b, `,"next_token_ms":`...), millis(next), 10)
 }
 
 // appendLimits appends what each limit of an agent decided.
@@ -88,6 +97,7 @@ func appendLimit(b []byte, s *ratelimit.LimitState) []byte {
 	if s.Fixed {
 		b = append(b, `,"fixed":true`...)
 	}
+	b = appendNextToken(b, s.Next)
 	if s.Currency != "" {
 		b = appendString(append(b, `,"currency":`...), s.Currency)
 	}
@@ -247,7 +257,7 @@ func LimitStates(states []ratelimit.LimitState) []wire.LimitState {
 			Policy: r.Policy, Name: r.Name, Scope: r.Scope, Unit: r.Unit, Currency: s.Currency,
 			Limit: shown(r.Unit, s.Capacity), Remaining: shown(r.Unit, s.Remaining),
 			RetryAfterMS: millis(s.RetryAfter), ResetMS: millis(s.Reset), WouldAllow: s.WouldAllow, Shadow: r.Shadow,
-			WindowMS: millis(s.Window), Fixed: s.Fixed,
+			WindowMS: millis(s.Window), Fixed: s.Fixed, NextTokenMS: millis(s.Next),
 			Flagged: s.Flagged, Throttled: s.Throttled, ShadowDenied: s.ShadowDenied, Warned: s.Warned,
 			Elsewhere: holders(r, s.Elsewhere), Rights: holders(r, s.Rights),
 		})

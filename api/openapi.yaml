@@ -3501,15 +3501,31 @@ components:
     InlinePolicy:
       type: object
       additionalProperties: false
-      required: [capacity, refill_rate, interval_seconds]
+      required: [capacity, interval_seconds]
       description: |
         A limit that the caller sends. It decides only if no stored policy matches the agent, or the policy has
-        `allow_inline: true`. All such limits of an agent share its consumption, so that a caller that changes the
-        numbers keeps its level. An agent has at most 8 live ones on a node. `RateLimit-Policy` names the limit that decided.
+        `allow_inline: true`. A token bucket needs `refill_rate`, and a window does not. Limits with the same `name` share their
+        consumption, and so do all limits of an agent that have no name. A caller that changes the numbers therefore keeps its
+        level. On a node, an agent has at most 8 live limits for each name, and 256 names. `RateLimit-Policy` names the limit that
+        decided.
       properties:
         capacity: { $ref: "#/components/schemas/Capacity" }
         refill_rate: { $ref: "#/components/schemas/RefillRate" }
         interval_seconds: { $ref: "#/components/schemas/IntervalSeconds" }
+        algorithm: { $ref: "#/components/schemas/Algorithm" }
+        name:
+          type: string
+          maxLength: 128
+          description: |
+            The limit counts only the calls that state this name, such as the name of a route. A node shows a name of more than 39
+            bytes in a short form, which ends with a hash.
+    Algorithm:
+      type: string
+      enum: ["", token-bucket, fixed-window, sliding-window]
+      description: |
+        How a limit returns its tokens. A `token-bucket`, the default, refills continuously. A `fixed-window` allows `capacity` in
+        each interval, and intervals count from 1970. A `sliding-window` allows `capacity` in any span of `interval_seconds`. A
+        window needs no `refill_rate`, and does not go with the mode `strict`, a pool or an adaptive rate.
     Capacity:
       type: integer
       format: int64
@@ -3561,6 +3577,7 @@ components:
         remaining: { type: integer, format: int64, minimum: 0, description: "Whole tokens left." }
         retry_after_ms: { type: integer, format: int64, minimum: 0, description: "Until the same question can pass; 0 when allowed." }
         reset_ms: { type: integer, format: int64, minimum: 0, description: "Until the bucket is full." }
+        next_token_ms: { $ref: "#/components/schemas/NextTokenMS" }
         reason: { type: string, description: "Why an operator stopped the agent; absent when a limit decided." }
         limits:
           type: array
@@ -3879,6 +3896,10 @@ components:
             `limits` or a `parent`, and has neither a refill nor a window, 0 means that the policy has no capacity of its own.
         refill_rate: { $ref: "#/components/schemas/RefillRate" }
         interval_seconds: { $ref: "#/components/schemas/IntervalSeconds" }
+        algorithm:
+          allOf: [{ $ref: "#/components/schemas/Algorithm" }]
+          description: |
+            The algorithm of the policy's own capacity, and of each of its limits that refills and states none.
         durability:
           type: string
           enum: [async, reserve, sync]
@@ -4038,7 +4059,7 @@ components:
             fixed_window:
               type: boolean
               description: |
-                Turns each refilling limit into a fixed window: the whole `refill_rate` arrives at once, at each multiple of
+                An older spelling of `algorithm: fixed-window`, which turns each refilling limit into a fixed window: the whole `refill_rate` arrives at once, at each multiple of
                 `interval_seconds` since 1970. For windows of up to a minute, the default `floor` is four times the capacity. You
                 cannot combine this field with a strict limit, a pool or an adaptive rate.
             alias:
@@ -4103,6 +4124,7 @@ components:
           description: |
             The amount that refills in each `interval_seconds`.
         interval_seconds: { $ref: "#/components/schemas/IntervalSeconds" }
+        algorithm: { $ref: "#/components/schemas/Algorithm" }
         weights: { $ref: "#/components/schemas/Weights" }
         unknown_cost:
           type: string
@@ -4184,6 +4206,11 @@ components:
         - { type: string, pattern: "^[0-9]+(\\.[0-9]+)?$" }
       description: |
         An amount with up to nine decimal places. In responses, an amount of money is a decimal string.
+    NextTokenMS:
+      type: integer
+      format: int64
+      minimum: 1
+      description: The time until `remaining` rises. Only a sliding window that is not full has it.
     LimitState:
       type: object
       required: [policy, name, scope, unit, limit, remaining, retry_after_ms, reset_ms, would_allow]
@@ -4201,6 +4228,7 @@ components:
         reset_ms: { type: integer, format: int64, minimum: 0, description: "Until all of it is there again." }
         window_ms: { type: integer, format: int64, minimum: 1, description: "The time in which the whole limit refills. Absent if it never does." }
         fixed: { type: boolean, description: "The limit refills at once: after `reset_ms`, and then after each window." }
+        next_token_ms: { $ref: "#/components/schemas/NextTokenMS" }
         currency: { type: string, description: "Of a limit of money." }
         period: { type: string, description: "Of a budget: `hour`, `day`, `week`, `month`, or `none` if it is prepaid. Only views of agents and warnings have it." }
         topped_up: { $ref: "#/components/schemas/BudgetAmount" }
@@ -4882,6 +4910,7 @@ components:
         remaining: { type: integer, format: int64, minimum: 0 }
         retry_after_ms: { type: integer, format: int64, minimum: 0 }
         reset_ms: { type: integer, format: int64, minimum: 0 }
+        next_token_ms: { $ref: "#/components/schemas/NextTokenMS" }
         reason: { type: string }
         limits: { type: array, items: { $ref: "#/components/schemas/LimitState" } }
         binding: { type: string }
@@ -5608,6 +5637,9 @@ components:
         limit: { type: integer, format: int64 }
         consumed: { type: integer, format: int64, minimum: 0 }
         refunded: { type: integer, format: int64, minimum: 0 }
+        name: { type: string, description: "The name of a limit that a caller sent." }
+        reset_ms: { type: integer, format: int64, minimum: 1, description: "Until the bucket is full. Absent if it is." }
+        next_token_ms: { $ref: "#/components/schemas/NextTokenMS" }
     Refill:
       type: object
       additionalProperties: false
@@ -5713,6 +5745,12 @@ components:
             - type: "null"
           description: To refund the bucket of this inline policy.
         model: { type: string, maxLength: 128, description: "That of the consume call, for limits for certain models." }
+        requests:
+          type: integer
+          format: int64
+          minimum: 0
+          maximum: 1000000
+          description: How many calls the agent's limits of requests get back. By default, they get none.
     RefundResponse:
       type: object
       required: [agent, tokens, refunded, limit, remaining]

@@ -20,7 +20,7 @@ import (
 // so that r/t never exceeds the refill rate, and a full bucket shows r=q, t=w; with r=0 it is the time until a token
 // can be had. The draft's unit without qu is requests, and no unit of tokens is registered, hence the vendor parameter.
 // If an agent has several limits, the fields are about the one that denied for longest, else about the one with the least
-// left. t of a budget is the time until its next period.
+// left. t of a budget is the time until its next period, and t of a sliding window the time until its next token returns.
 //
 // On a denial Retry-After is the time until the same request can pass. If the request exceeds what is left, that can be sooner
 // than t, which the draft advises against: a client with 50 of 100 tokens that asks for 51 would wait fifty times too long for
@@ -51,6 +51,9 @@ func appendRateField(b []byte, d *Decision) []byte {
 func effectiveWindow(d *Decision) time.Duration {
 	if d.Fixed {
 		return d.Reset
+	}
+	if d.Next > 0 {
+		return d.Next
 	}
 	one := wire.HeaderGrain(d.Unit)
 	if r := d.Remaining - d.Remaining%one; r > 0 {

@@ -327,7 +327,7 @@ func tokensOutOfRange() error {
 
 // inline reads the policy that a caller sent along.
 func (s *scanner) inline() (ratelimit.Limit, error) {
-	const capacity, rate, interval = 1, 2, 4
+	const capacity, rate, interval, algorithm, limitName = 1, 2, 4, 8, 16
 	seen := 0
 	first := func(member int) bool { ok := seen&member == 0; seen |= member; return ok }
 	var p wire.InlinePolicy
@@ -348,6 +348,16 @@ func (s *scanner) inline() (ratelimit.Limit, error) {
 				return twice("policy.interval_seconds")
 			}
 			p.IntervalSeconds, err = s.decimal("policy.interval_seconds")
+		case "algorithm":
+			if !first(algorithm) {
+				return twice("policy.algorithm")
+			}
+			p.Algorithm, err = s.text("policy.algorithm")
+		case "name":
+			if !first(limitName) {
+				return twice("policy.name")
+			}
+			p.Name, err = s.text("policy.name")
 		default:
 			return within("policy", unknown("", string(name), "field"))
 		}
@@ -362,10 +372,16 @@ func (s *scanner) inline() (ratelimit.Limit, error) {
 // inlineLimit is the limit of a policy that a caller sent along.
 func inlineLimit(p *wire.InlinePolicy) (ratelimit.Limit, error) {
 	full := ratelimit.Policy{Capacity: p.Capacity, RefillRate: p.RefillRate, IntervalSeconds: p.IntervalSeconds}
+	full.Algorithm = p.Algorithm
 	if err := full.Validate(); err != nil {
 		return ratelimit.Limit{}, within("policy", err)
 	}
-	return full.Limit(), nil
+	limit := full.Limit()
+	if p.Name == "" {
+		return limit, nil
+	}
+	limit.Name = ratelimit.InlineName(p.Name)
+	return limit, checkPrefix("policy.name", p.Name, MaxNameBytes)
 }
 
 func twice(field string) error { return Invalid(field, "is given twice") }

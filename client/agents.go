@@ -27,6 +27,8 @@ type (
 	BatchRequest = wire.BatchRequest
 	BatchCheck   = wire.BatchCheck
 	BatchResult  = wire.BatchResponse
+	// RefundRequest says what a refund returns.
+	RefundRequest = wire.RefundRequest
 	// ConsumeRequest is a consume call for an agent with several limits.
 	ConsumeRequest = wire.ConsumeRequest
 	Amounts        = wire.Amounts
@@ -204,15 +206,17 @@ func (a *Agents) Explain(ctx context.Context, agent string, tokens int64) (Expla
 // Refund returns tokens to an agent, at most as many as it has consumed according to the node.
 // The result contains the refunded number.
 func (a *Agents) Refund(ctx context.Context, agent string, tokens int64) (Refund, error) {
-	return a.refund(ctx, agent, wire.RefundRequest{Tokens: tokens})
+	return a.RefundWith(ctx, agent, wire.RefundRequest{Tokens: tokens})
 }
 
 // RefundInline is Refund for tokens that were consumed with ConsumeInline and p.
 func (a *Agents) RefundInline(ctx context.Context, agent string, tokens int64, p InlinePolicy) (Refund, error) {
-	return a.refund(ctx, agent, wire.RefundRequest{Tokens: tokens, Policy: &p})
+	return a.RefundWith(ctx, agent, wire.RefundRequest{Tokens: tokens, Policy: &p})
 }
 
-func (a *Agents) refund(ctx context.Context, agent string, in wire.RefundRequest) (Refund, error) {
+// RefundWith is Refund with all fields of the request. With Requests, it also returns calls to the
+// agent's limits of requests.
+func (a *Agents) RefundWith(ctx context.Context, agent string, in RefundRequest) (Refund, error) {
 	var out Refund
 	return out, a.t.json(ctx, call{method: http.MethodPost, path: agentPath(agent, "/refund"), idempotent: true}, in, &out)
 }
@@ -313,5 +317,5 @@ type TokenClasses = wire.TokenClasses
 
 // RefundClasses is Refund for tokens that were consumed with their classes.
 func (a *Agents) RefundClasses(ctx context.Context, agent string, c TokenClasses) (Refund, error) {
-	return a.refund(ctx, agent, wire.RefundRequest{Tokens: c.InputTokens + c.OutputTokens, Amounts: c})
+	return a.RefundWith(ctx, agent, wire.RefundRequest{Tokens: c.InputTokens + c.OutputTokens, Amounts: c})
 }

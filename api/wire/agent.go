@@ -59,6 +59,11 @@ type Bucket struct {
 	Limit    int64  `json:"limit"`
 	Consumed uint64 `json:"consumed"`
 	Refunded uint64 `json:"refunded"`
+	// Name is the name of an inline limit. Nodes shorten a name of more than 39 bytes.
+	Name string `json:"name,omitempty"`
+	// ResetMS is the time until the bucket is full. NextTokenMS is as in Decision.
+	ResetMS     int64 `json:"reset_ms,omitempty"`
+	NextTokenMS int64 `json:"next_token_ms,omitempty"`
 }
 
 // Refill is the current refill rate of an agent's bucket and its source. With a pool, it is the planned rate, up to which the
@@ -104,6 +109,8 @@ type RefundRequest struct {
 	Amounts TokenClasses `json:"amounts,omitzero"`
 	// Model is that of the consume call, for limits for certain models.
 	Model string `json:"model,omitempty"`
+	// Requests is how many calls the limits of requests get back. By default, they get none.
+	Requests int64 `json:"requests,omitempty"`
 }
 
 // RefundResponse is the result of a refund, which is at most the consumption that this node knows.

@@ -62,11 +62,17 @@ func (a Amounts) MarshalJSON() ([]byte, error) {
 const MaxRequests = 1_000_000
 
 // InlinePolicy is a limit sent with the request. Its fields identify the bucket: requests with equal
-// numbers share one.
+// fields share one.
 type InlinePolicy struct {
-	Capacity        int64             `json:"capacity"`
-	RefillRate      ratelimit.Decimal `json:"refill_rate"`
+	Capacity int64 `json:"capacity"`
+	// RefillRate may be 0 for a window, which returns its capacity in each interval.
+	RefillRate      ratelimit.Decimal `json:"refill_rate,omitempty"`
 	IntervalSeconds ratelimit.Decimal `json:"interval_seconds"`
+	// Algorithm is ratelimit.TokenBucket, which is the default, FixedWindow or SlidingWindow.
+	Algorithm string `json:"algorithm,omitempty"`
+	// Name makes the limit count only the calls that state this name. All limits of an agent that have
+	// no name count each other's calls.
+	Name string `json:"name,omitempty"`
 }
 
 // Decision is the result of one check: the 200 body of consume, an element of a batch's results, and (as part of
@@ -79,6 +85,8 @@ type Decision struct {
 	Remaining    int64  `json:"remaining"`      // whole remaining tokens, never negative
 	RetryAfterMS int64  `json:"retry_after_ms"` // until the same call can pass; 0 if allowed
 	ResetMS      int64  `json:"reset_ms"`       // until the bucket is full
+	// NextTokenMS is the time until Remaining rises. Only a sliding window that is not full has it.
+	NextTokenMS int64 `json:"next_token_ms,omitempty"`
 	// Reason is why an operator stopped the agent. It is absent if a limit decided.
 	Reason string `json:"reason,omitempty"`
 	// For an agent with several limits: the state of each. limit, remaining and reset_ms then belong to the denial with the
@@ -126,6 +134,8 @@ type LimitState struct {
 	// limit refills at once, after ResetMS and then after each window.
 	WindowMS int64 `json:"window_ms,omitempty"`
 	Fixed    bool  `json:"fixed,omitempty"`
+	// NextTokenMS is the time until Remaining rises. Only a sliding window that is not full has it.
+	NextTokenMS int64 `json:"next_token_ms,omitempty"`
 	// Currency is that of a limit of money.
 	Currency string `json:"currency,omitempty"`
 	// Mode is ratelimit.ModeStrict for a limit that is never exceeded, else absent. A client must not grant its tokens without a node.

@@ -29,7 +29,7 @@ func (q *tokenArgs) flags(cmd *cobra.Command) {
 }
 
 func (q *tokenArgs) policyFlag(cmd *cobra.Command) {
-	cmd.Flags().Var(&q.policy, "policy", "limit to apply unless a stored policy matches, such as 100/1m")
+	cmd.Flags().Var(&q.policy, "policy", "limit to apply unless a stored policy matches, such as 100/1m or 5/1h,algorithm=sliding-window,name=export")
 }
 
 // onceFlag adds the idempotency key, for calls that a script may repeat.
@@ -78,6 +78,8 @@ func (q *tokenArgs) inlinePolicy() (p client.InlinePolicy, given bool) {
 		Capacity:        q.policy.policy.Capacity,
 		RefillRate:      q.policy.policy.RefillRate,
 		IntervalSeconds: q.policy.policy.IntervalSeconds,
+		Algorithm:       q.policy.policy.Algorithm,
+		Name:            q.policy.policy.Name,
 	}, true
 }
 
@@ -268,11 +270,13 @@ func limitTable(limits []client.LimitState) *table {
 
 func (c *cli) refundCommand() *cobra.Command {
 	var q tokenArgs
+	var requests int64
 	cmd := c.nodeCommand(&cobra.Command{
-		Use:     "refund AGENT TOKENS",
-		Short:   "Return tokens to an agent, at most as many as it consumed",
-		Example: `  clawd refund agent-42 250`,
-		Args:    cobra.RangeArgs(1, 2),
+		Use:   "refund AGENT TOKENS",
+		Short: "Return tokens to an agent, at most as many as it consumed",
+		Example: `  clawd refund agent-42 250
+  clawd refund agent-42 1 --requests 1`,
+		Args: cobra.RangeArgs(1, 2),
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
 			agent, tokens, err := q.parse(args, 0)
 			if err != nil {
@@ -281,13 +285,11 @@ func (c *cli) refundCommand() *cobra.Command {
 			if tokens == 0 {
 				return usagef("refund needs the number of tokens to return")
 			}
-			ctx = q.withKey(ctx)
-			var r client.Refund
+			refund := client.RefundRequest{Tokens: tokens, Requests: requests}
 			if p, given := q.inlinePolicy(); given {
-				r, err = cl.Agents.RefundInline(ctx, agent, tokens, p)
-			} else {
-				r, err = cl.Agents.Refund(ctx, agent, tokens)
+				refund.Policy = &p
 			}
+			r, err := cl.Agents.RefundWith(q.withKey(ctx), agent, refund)
 			if err != nil {
 				return err
 			}
@@ -298,6 +300,7 @@ func (c *cli) refundCommand() *cobra.Command {
 			})
 		}),
 	})
+	cmd.Flags().Int64Var(&requests, "requests", 0, "also return so many `calls` to the agent's limits of requests")
 	q.flags(cmd)
 	q.policyFlag(cmd)
 	q.onceFlag(cmd)

@@ -279,7 +279,9 @@ func located(f *document.File, item *document.Value, err error) error {
 }
 
 // validPolicy checks what the node would reject, so that no policy of a file is stored if one is invalid.
+// It also gives windows the form that the node returns, so that an unchanged policy compares as equal.
 func validPolicy(p *client.Policy) error {
+	*p = p.WithoutWindowRefills()
 	return cmp.Or(validName(p.Name), p.Validate())
 }
 
@@ -315,6 +317,10 @@ func refillOf(p *client.Policy) string {
 		return "each " + p.Window.String()
 	case p.Capacity == 0:
 		return "-"
+	case p.Algorithm == ratelimit.SlidingWindow:
+		return "in any " + interval(p.IntervalSeconds)
+	case p.Algorithm == ratelimit.FixedWindow:
+		return "each " + interval(p.IntervalSeconds)
 	}
 	return p.RefillRate.String() + "/" + interval(p.IntervalSeconds)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"unicode"
@@ -15,6 +16,7 @@ import (
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/format/document"
 	"github.com/openclaw/clawd/internal/format/shell"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // policyFlag is a JSON field of a policy with a flag of the same name. A boolean field is a
@@ -31,6 +33,7 @@ var policyFlags = []policyFlag{
 		member: "window", about: "make the capacity a budget per calendar `period`: hour, day, week or month, " +
 			"with an optional time zone as in day@Europe/Berlin",
 	},
+	{member: "algorithm", about: "`algorithm` of the limits that refill: token-bucket (default), fixed-window or sliding-window"},
 	{member: "rollover", about: "maximum unused `tokens` that carry over to the next period"},
 	{member: "parent", about: "parent `policy`, whose limits all agents below it share"},
 	{member: "allowed_models", about: "the only `models` that the agents may call, such as 'anthropic/*,openai/gpt-5*'"},
@@ -69,9 +72,9 @@ field, edit the output of 'clawd policy get' and apply it.
 UNIT is tokens, input_tokens, cached_tokens, output_tokens, requests, money or
 concurrency (reservations). tokens=100k/1h refills, money=25/month and
 money=5,window=day are budgets, and money=0,prepaid is a balance for top-ups.
-Further fields are name, scope, models, rollover, warn_at, on_exhaustion,
-throttle_rate, shadow, mode, unknown_cost, weights.input, weights.cached and
-weights.output. A limit replaces an existing one with the same name. The default
+Further fields are name, algorithm, scope, models, rollover, warn_at, shadow,
+on_exhaustion, throttle_rate, mode, unknown_cost, weights.input, weights.cached
+and weights.output. A limit replaces an existing one with the same name. The default
 name is the unit; a second limit of that unit in one command also has its period
 in its name, as in requests-month. A call must pass all limits; otherwise it
 consumes nothing.
@@ -80,6 +83,7 @@ The command prints which limits and teams the agents lose. In a terminal, it ask
 before it lifts a limit.`,
 		Example: `  clawd policy set paid --match 'paid:*' --refill 5000/1h
   clawd policy set paid --capacity 10000
+  clawd policy set logins --match 'login:*' --refill 5/1m --algorithm sliding-window
   clawd policy set acme --limit money=25/month,warn_at=80%,warn_at=100%
   clawd policy set acme --limit 'money=10/month,models=gpt-5*,models=o3'
   clawd policy set bots --match 'bot-*' --parent acme --limit requests=60/1m --limit concurrency=10`,
@@ -217,14 +221,14 @@ func policyFields(ctx context.Context, cl *client.Client, name string) (fields, 
 	if err != nil {
 		return nil, err
 	}
-	return fieldsOf(p), nil
+	return fieldsOf(p.WithoutWindowRefills()), nil
 }
 
 // setRefill sets the refill rate. It also sets the capacity, unless the capacity differed from
 // the old rate, and replaces a budget by a limit that refills.
 func (f fields) setRefill(text string) error {
 	capacity, had := f["capacity"]
-	independent := had && capacity.Text != f["refill_rate"].Text
+	independent := had && capacity.Text != cmp.Or(f["refill_rate"].Text, f.windowRefill())
 	for _, member := range []string{"window", "rollover", "since"} {
 		if _, budget := f[member]; budget {
 			independent = false
@@ -240,6 +244,14 @@ func (f fields) setRefill(text string) error {
 	return nil
 }
 
+// windowRefill returns the refill that a window implies, or "" for another algorithm.
+func (f fields) windowRefill() string {
+	if algorithm := f["algorithm"].Text; algorithm == "" || algorithm == ratelimit.TokenBucket {
+		return ""
+	}
+	return f["capacity"].Text
+}
+
 // clearReplaced removes the fields that a new value replaces.
 func (f fields) clearReplaced(member string) {
 	switch member {
@@ -248,6 +260,14 @@ func (f fields) clearReplaced(member string) {
 	case "window":
 		delete(f, "refill_rate")
 		delete(f, "interval_seconds")
+		if len(f["limits"].Items) == 0 {
+			delete(f, "algorithm")
+		}
+	case "algorithm": // a window that becomes a token bucket keeps its rate
+		var p client.Policy
+		if f.decodePolicy(&p) == nil && p.StatesWindow() {
+			maps.Copy(f, fieldsOf(p.WithWindowRefills()))
+		}
 	}
 }
 
@@ -316,6 +336,7 @@ func withFlagName(err error, given fields) error {
 	}
 	name, inner, _ := strings.Cut(field, ".")
 	_, refills := given["refill_rate"]
+	refills = refills || given.windowRefill() != "" && given["interval_seconds"].Text != ""
 	_, capacity := given["capacity"]
 	switch {
 	case (name == "refill_rate" || name == "interval_seconds") && !refills:

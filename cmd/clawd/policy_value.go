@@ -21,7 +21,7 @@ func (v *policyValue) Type() string { return "policy" }
 
 // String returns the short form and the other fields.
 func (v *policyValue) String() string {
-	p := v.policy
+	p := v.policy.WithWindowRefills()
 	if p.Several() {
 		return limitsText(&p)
 	}
@@ -31,6 +31,9 @@ func (v *policyValue) String() string {
 	parts := []string{p.RefillRate.String() + "/" + interval(p.IntervalSeconds)}
 	if strconv.FormatInt(p.Capacity, 10) != p.RefillRate.String() {
 		parts = append(parts, "capacity="+strconv.FormatInt(p.Capacity, 10))
+	}
+	if p.Algorithm != "" {
+		parts = append(parts, "algorithm="+p.Algorithm)
 	}
 	if d := string(p.Durability); d != "" {
 		parts = append(parts, "durability="+d)

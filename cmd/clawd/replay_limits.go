@@ -175,7 +175,7 @@ func verdictOf(t *replay.Trial) string {
 // capacity is enough in the long run.
 func slowRefill(t *replay.Trial, l *replay.LimitTrial) string {
 	minutes := t.To.Sub(t.From).Minutes()
-	if !plainLimit(l) || l.Refill == 0 || minutes < 1 {
+	if !plainLimit(l) || l.IsWindow || l.Refill == 0 || minutes < 1 {
 		return ""
 	}
 	top := slices.MaxFunc(t.Agents, func(a, b replay.AgentTrial) int { return cmp.Compare(a.Tokens, b.Tokens) })

@@ -65,7 +65,7 @@ func agentOf(v *bucket.AgentView) wire.Agent {
 		RetryAfterMS: millisUp(v.RetryAfter), ResetMS: millisUp(b.Decision.Reset),
 		OvershootBound: (b.Overshoot + ratelimit.Token - 1) / ratelimit.Token,
 		StalenessMS:    b.Staleness.Milliseconds(),
-		Refill:         wire.Refill{TokensPerSecond: perSecond(&b.Policy), Source: "policy"},
+		Refill:         wire.Refill{TokensPerSecond: b.Policy.StaticRate(), Source: "policy"},
 		Origins:        []wire.Origin{},
 	}
 	at := make(map[crdt.Origin]int)
@@ -81,6 +81,7 @@ func bucketOf(b *bucket.View) wire.Bucket {
 		Policy: b.Policy, Source: translate.Source(b.Source),
 		Level: wholeDown(b.Level), Limit: b.Decision.Capacity / ratelimit.Token,
 		Consumed: wholeTokens(b.Total.Consumed), Refunded: wholeTokens(b.Total.Refunded),
+		Name: b.Limit.Name, ResetMS: millisUp(b.Decision.Reset), NextTokenMS: millisUp(b.Decision.Next),
 	}
 }
 
@@ -273,13 +274,6 @@ func millisUp(d time.Duration) int64 {
 		return int64(ratelimit.Never / time.Millisecond)
 	}
 	return int64((d + time.Millisecond - 1) / time.Millisecond)
-}
-
-func perSecond(p *ratelimit.Policy) float64 {
-	if p.IntervalSeconds == 0 { // a budget, or limits beside it only
-		return 0
-	}
-	return float64(p.RefillRate.Millionths()) / float64(p.IntervalSeconds.Millionths())
 }
 
 // Peek returns what a call would get now. It takes nothing and leaves no trace of the agent.

@@ -31,12 +31,16 @@ func (s *Service) countTold(q *ratelimit.Request, d *ratelimit.Decision, detail 
 
 // recordDenial counts a denial by its cause, and keeps it for ExplainAgent. Every denial passes here.
 func (s *Service) recordDenial(now crdt.Instant, q *ratelimit.Request, d *ratelimit.Decision, detail string) {
+	var inline ratelimit.Limit
+	if inlineApplied(q, d) {
+		inline = q.Inline
+	}
 	s.Telemetry.Denials.Add(telemetry.Denial{
 		Agent: telemetry.Agent{Tenant: q.Tenant, Name: q.Agent}, Wall: now.Wall, Mono: now.Mono,
 		Tokens: q.Tokens, Calls: q.Calls, ModelCalls: q.ModelCalls, Money: q.Money, Classes: q.Classes,
 		Model: q.ModelName, Provider: q.Provider, Session: q.Session,
 		Cause: d.Cause, Detail: cmp.Or(detail, d.Reason), Unit: d.Unit, Remaining: d.Remaining,
-		RetryAfter: d.RetryAfter, Policy: d.Policy, Pool: d.Pool, Inline: inlineApplied(q, d),
+		RetryAfter: d.RetryAfter, Policy: d.Policy, Pool: d.Pool, Inline: inline,
 	})
 	if counter := s.Telemetry.DeniedByCause[d.Cause]; counter != nil {
 		counter.Inc()

@@ -121,7 +121,7 @@ func (s *Service) lastDenial(tenant, agent string, d *telemetry.Denial) (*wire.L
 	}
 	again := ratelimit.Request{
 		Tenant: tenant, Agent: agent, Session: d.Session, ModelName: d.Model, Provider: d.Provider,
-		Tokens: d.Tokens, Calls: d.Calls, ModelCalls: d.ModelCalls, Money: d.Money, Classes: d.Classes,
+		Tokens: d.Tokens, Calls: d.Calls, ModelCalls: d.ModelCalls, Money: d.Money, Classes: d.Classes, Inline: d.Inline,
 	}
 	if d.Unit == ratelimit.Concurrency {
 		again.Holds = ratelimit.Token
@@ -130,7 +130,7 @@ func (s *Service) lastDenial(tenant, agent string, d *telemetry.Denial) (*wire.L
 	if err != nil {
 		return nil, translate.Error(err)
 	}
-	if d.Inline != v.Buckets[0].Inline {
+	if wasInline := d.Inline.Capacity > 0; wasInline != v.Buckets[0].Inline {
 		return out, nil // another limit decides now
 	}
 	wait := millisUp(v.RetryAfter)
@@ -159,6 +159,7 @@ func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, seen *telemetry
 		out = append(out, denialText(x, seen, currency))
 	}
 	out = append(out, policyText(x))
+	out = append(out, inlineTexts(a)...)
 	// A forecast only raises a rate.
 	isLowered := a.Policy.Adaptive() && a.Policy.Pool == "" && a.Refill.TokensPerSecond < 0.999*a.Policy.StaticRate()
 	if isLowered {
@@ -230,9 +231,12 @@ func bucketVerdict(a *wire.Agent, asked int64) string {
 	return fmt.Sprintf("The bucket has %s, so every call is denied. The next token arrives %s.", has, inText(a.RetryAfterMS))
 }
 
-// debtText lists the causes of debt. Other nodes are one only if they have counted something.
+// debtText lists the causes of debt. Other nodes and other limits are one only if they have counted something.
 func debtText(a *wire.Agent) string {
 	text := "The agent is in debt: a settlement or a usage event reported more than was left"
+	if sharesWithUsedLimit(a) {
+		text = "The agent is in debt under this limit, because the calls under its other limits count here, too"
+	}
 	if nodesOf(a) > 1 {
 		text += ", or several nodes allowed calls at the same time"
 	}
@@ -257,6 +261,10 @@ func callText(tokens, money int64, currency string) string {
 func denialText(x *wire.Explanation, seen *telemetry.Denial, currency string) string {
 	d := x.LastDenial
 	cause := fmt.Sprintf("with %s left in the limit %q", seen.Unit.Text(seen.Remaining, currency), d.Policy)
+	if seen.Inline.Capacity > 0 {
+		cause = fmt.Sprintf("with %s left in its limit %s", seen.Unit.Text(seen.Remaining, currency),
+			inlineLabel(seen.Inline.Name, &ratelimit.CompileInline(seen.Inline).Policy))
+	}
 	if d.Pool != "" {
 		cause = fmt.Sprintf("for which the pool %q had no room", d.Pool)
 	}
@@ -305,6 +313,8 @@ func policyText(x *wire.Explanation) string {
 	switch {
 	case p.Capacity > 0 && p.Window != nil:
 		text += fmt.Sprintf(" It allows %s per %s.", tokensText(p.Capacity), p.Window.Unit)
+	case p.Capacity > 0 && p.OwnAlgorithm() != ratelimit.TokenBucket:
+		text += fmt.Sprintf(" It allows %s.", capacityText(p))
 	case p.Capacity > 0:
 		text += fmt.Sprintf(" Its bucket holds %s.", capacityText(p))
 	}
@@ -328,7 +338,10 @@ func ignoredText(d *telemetry.Denial, a *wire.Agent) string {
 // capacityText says what a bucket holds and how it refills.
 func capacityText(p *ratelimit.Policy) string {
 	interval := spanText(int64(p.IntervalSeconds.Float() * 1000))
-	if p.FixedWindow() && p.RefillRate == ratelimit.Whole(p.Capacity) {
+	if p.OwnAlgorithm() == ratelimit.SlidingWindow {
+		return fmt.Sprintf("%s in any %s", tokensText(p.Capacity), interval)
+	}
+	if p.FixedWindow() && p.WithWindowRefills().RefillRate == ratelimit.Whole(p.Capacity) {
 		return fmt.Sprintf("%s in each fixed window of %s", tokensText(p.Capacity), interval)
 	}
 	return fmt.Sprintf("%s, with a refill of %s every %s", tokensText(p.Capacity), p.RefillRate, interval)

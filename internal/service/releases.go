@@ -7,9 +7,17 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/membership"
 )
 
-// needRevision returns an error if a member has an earlier revision. what says what it would do wrong.
+// needRevision returns an error if a member or an edge node has an earlier revision. what says what
+// that node would do wrong.
 func (p *Process) needRevision(needed int, what string) error {
-	if needed == 0 || p.Others == nil {
+	if p.Edges != nil {
+		for _, e := range p.Edges() {
+			if e.Revision < needed {
+				return fmt.Errorf("%w: the edge node %s runs clawd %s, which %s: upgrade or stop it first", api.ErrConflict, e.Name, e.Version, what)
+			}
+		}
+	}
+	if p.Others == nil {
 		return nil
 	}
 	for _, m := range p.Others() {
@@ -19,16 +27,4 @@ func (p *Process) needRevision(needed int, what string) error {
 		}
 	}
 	return nil
-}
-
-// needRevisionEverywhere is needRevision for members and edge nodes.
-func (p *Process) needRevisionEverywhere(needed int, what string) error {
-	if p.Edges != nil {
-		for _, e := range p.Edges() {
-			if e.Revision < needed {
-				return fmt.Errorf("%w: the edge node %s runs clawd %s, which %s: upgrade or stop it first", api.ErrConflict, e.Name, e.Version, what)
-			}
-		}
-	}
-	return p.needRevision(needed, what)
 }

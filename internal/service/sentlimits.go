@@ -26,11 +26,11 @@ func (p Public) FillSent(ctx context.Context, tenant, agent string) error {
 	if b == nil {
 		return err
 	}
-	_, err = p.Service.Refund(ctx, &ratelimit.Request{Tenant: tenant, Agent: agent, Inline: b.Policy.Limit(), Tokens: lack(b)}, nil)
+	_, err = p.Service.Refund(ctx, &ratelimit.Request{Tenant: tenant, Agent: agent, Inline: b.Limit, Tokens: lack(b)}, nil)
 	return err
 }
 
-// emptiestSent returns the bucket of a sent limit that lacks the most tokens, or nil. All such buckets of an agent share their refunds.
+// emptiestSent returns the bucket of a sent limit without a name that lacks the most tokens, or nil. All such buckets of an agent share their refunds.
 func (s *Service) emptiestSent(tenant, agent string) (emptiest *bucket.View, err error) {
 	if known, err := s.replica.Buckets.HasAgent(tenant, agent); !known {
 		return nil, translate.Error(err)
@@ -41,14 +41,16 @@ func (s *Service) emptiestSent(tenant, agent string) (emptiest *bucket.View, err
 		return nil, translate.Error(err)
 	}
 	for i := range v.Buckets {
-		if b := &v.Buckets[i]; b.Inline && lack(b) > 0 && (emptiest == nil || lack(b) > lack(emptiest)) {
+		b := &v.Buckets[i]
+		isUnnamed := b.Inline && b.Limit.Name == ""
+		if isUnnamed && lack(b) > 0 && (emptiest == nil || lack(b) > lack(emptiest)) {
 			emptiest = b
 		}
 	}
 	if emptiest == nil {
 		return nil, nil
 	}
-	q.Inline = emptiest.Policy.Limit()
+	q.Inline = emptiest.Limit
 	if v, err = s.replica.Buckets.Explain(s.Now(), &q); err != nil || !v.Buckets[0].Inline { // a policy that was stored since decides
 		return nil, translate.Error(err)
 	}

@@ -143,8 +143,8 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 		ID: node, Name: p.Name, Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger, Random: p.Random,
 		Audit:      func(e wire.AuditEntry) { p.Audit(e) },
 		StrictAuth: p.StrictAuth, BecameReady: p.BecameReady, PollInterval: p.pollInterval,
-		NeedRevision: p.needRevision, NeedRevisionEverywhere: p.needRevisionEverywhere,
-		Lines: &p.lines, PrepareStrict: s.prepareStrict, Spelling: s.Spelling, ListAgents: s.ListAgents,
+		NeedRevision: p.needRevision,
+		Lines:        &p.lines, PrepareStrict: s.prepareStrict, Spelling: s.Spelling, ListAgents: s.ListAgents,
 	}, r, s.Statements)
 	s.Queues = s.newQueues()
 	tx := r.Node.Begin(p.Now())

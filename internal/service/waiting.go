@@ -106,7 +106,7 @@ func untilAvailable(d *ratelimit.Decision, tokens, ahead int64) time.Duration {
 	switch {
 	case ahead == 0 || missing <= 0 || d.Unit != ratelimit.Tokens || d.Capacity == 0:
 		return d.RetryAfter
-	case d.Fixed:
+	case d.Fixed || d.Next > 0: // the tokens of a window do not return steadily
 		return max(d.RetryAfter, d.Reset)
 	}
 	return max(d.RetryAfter, time.Duration(float64(d.Window)*float64(missing)/float64(d.Capacity)))

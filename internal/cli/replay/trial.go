@@ -38,6 +38,8 @@ type LimitTrial struct {
 	Size  ratelimit.Quantity `json:"capacity"`
 	// Refill is the amount per second that returns; 0 for a budget.
 	Refill float64 `json:"refill_per_second,omitempty"`
+	// IsWindow reports a fixed or sliding window whose refill grows with its capacity.
+	IsWindow bool `json:"is_window,omitempty"`
 	// Needed is the smallest capacity with which the limit would have denied nothing.
 	Needed ratelimit.Quantity `json:"needed_capacity"`
 	// Denied counts the requests that did not fit, also if the limit only records or throttles.
@@ -314,6 +316,7 @@ func (t *trial) finish() {
 			if g.rule.Budget == nil {
 				l.Refill = float64(g.limit.RateNum) / float64(g.limit.RateDen) * second / float64(g.rule.Unit.Scale())
 			}
+			l.IsWindow = returnsCapacity(&g.limit)
 			t.out.Limits = append(t.out.Limits, l)
 		}
 		l := &t.out.Limits[i]
@@ -350,9 +353,17 @@ type gauge struct {
 // widest is the greatest capacity of a bucket.
 const widest = ratelimit.MaxTokens * ratelimit.Token
 
+// returnsCapacity reports whether a limit is a window that returns its whole capacity each time.
+func returnsCapacity(l *ratelimit.Limit) bool {
+	return l.Span > 0 || l.Period > 0 && int64(l.TimeToFill()) == l.Period
+}
+
 func newGauge(rule *ratelimit.Rule, limit ratelimit.Limit, first int64) *gauge {
 	g := &gauge{rule: rule, limit: limit, origin: first, wide: limit}
 	g.wide.Capacity, g.wide.Floor = widest, widest
+	if limit.Period > 0 && returnsCapacity(&limit) {
+		g.wide.RateNum, g.wide.RateDen = widest, uint64(limit.Period)
+	}
 	g.bucket = ratelimit.NewBucket(start, &g.limit, nil)
 	g.demand = ratelimit.NewBucket(start, &g.wide, nil)
 	g.bucket.Align(start, first/int64(time.Millisecond), &g.limit)

@@ -34,6 +34,9 @@ const (
 	oldestRelease  = "0.9.0"
 )
 
+// RevisionWindows is the first revision that knows the algorithm of a limit.
+const RevisionWindows = 6
+
 // ErrOutdated reports a running node of a release that this one cannot work beside.
 var ErrOutdated = errors.New("this version works only beside release " + oldestRelease + " or later")
 

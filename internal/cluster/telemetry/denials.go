@@ -52,8 +52,8 @@ type Denial struct {
 	Unit       ratelimit.Unit // of the limit that denied
 	RetryAfter time.Duration
 	Policy     string
-	Pool       string // that had no room
-	Inline     bool   // the limit came with the call
+	Pool       string          // that had no room
+	Inline     ratelimit.Limit // that came with the call and denied it; capacity 0 = a policy denied
 
 	IgnoredLimits uint64          // calls whose inline limit was not applied
 	IgnoredLimit  ratelimit.Limit // of the last of them
@@ -74,6 +74,7 @@ func (d *Denials) Add(x Denial) {
 	x.Model = keep(old.Model, x.Model)
 	x.Provider = keep(old.Provider, x.Provider)
 	x.Session = keep(old.Session, x.Session)
+	x.Inline.Name = keep(old.Inline.Name, x.Inline.Name)
 	x.Count = old.Count + 1
 	x.IgnoredLimits = old.IgnoredLimits
 	x.IgnoredLimit = old.IgnoredLimit
@@ -94,7 +95,10 @@ func (d *Denials) AddIgnoredLimit(a Agent, limit *ratelimit.Limit) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x := s.entry(a, hash)
-	x.IgnoredLimits, x.IgnoredLimit = x.IgnoredLimits+1, *limit
+	name := keep(x.IgnoredLimit.Name, limit.Name)
+	x.IgnoredLimits++
+	x.IgnoredLimit = *limit
+	x.IgnoredLimit.Name = name
 }
 
 func (s *denialShard) find(a Agent, hash uint32) (index int, known bool) {

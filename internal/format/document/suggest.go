@@ -3,6 +3,8 @@ package document
 import (
 	"fmt"
 	"iter"
+	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -19,9 +21,38 @@ func Suggest(name string, known iter.Seq[string]) string {
 		}
 	}
 	if best == "" {
-		return ""
+		return suggestByMeaning(name, slices.Collect(known))
 	}
 	return fmt.Sprintf(" (did you mean %q?)", best)
+}
+
+// otherWords has the fields that people mean by a word of a flag, or of another rate limiter.
+var otherWords = map[string][]string{
+	"capacity":    {"max_calls"},
+	"slots":       {"max_calls"},
+	"concurrency": {"max_calls"},
+	"burst":       {"capacity"},
+	"max":         {"capacity"},
+	"limit":       {"capacity"},
+	"pattern":     {"match"},
+	"strategy":    {"algorithm"},
+}
+
+// suggestByMeaning proposes the fields that begin or end with a name, and those of otherWords.
+func suggestByMeaning(name string, known []string) string {
+	word := strings.ToLower(name)
+	var meant []string
+	for _, k := range known {
+		isPart := strings.HasPrefix(k, word+"_") || strings.HasSuffix(k, "_"+word)
+		if isPart || slices.Contains(otherWords[word], k) {
+			meant = append(meant, strconv.Quote(k))
+		}
+	}
+	if len(meant) == 0 {
+		return ""
+	}
+	slices.Sort(meant)
+	return " (did you mean " + strings.Join(meant, " or ") + "?)"
 }
 
 // bare removes what programs and people write differently.

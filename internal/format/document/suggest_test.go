@@ -17,9 +17,10 @@ func TestEditDistance(t *testing.T) {
 }
 
 func TestSuggest(t *testing.T) {
-	known := []string{"id", "capacity", "interval_seconds"}
+	known := []string{"id", "capacity", "interval_seconds", "max_calls", "max_holds"}
 	for name, want := range map[string]string{
-		"capcity": ` (did you mean "capacity"?)`, "IntervalSeconds": ` (did you mean "interval_seconds"?)`, "to": "", "x": "", "burst": "", "ID": ` (did you mean "id"?)`,
+		"capcity": ` (did you mean "capacity"?)`, "IntervalSeconds": ` (did you mean "interval_seconds"?)`, "to": "", "x": "", "colour": "", "ID": ` (did you mean "id"?)`,
+		"burst": ` (did you mean "capacity"?)`, "interval": ` (did you mean "interval_seconds"?)`, "slots": ` (did you mean "max_calls"?)`,
 	} {
 		if got := Suggest(name, slices.Values(known)); got != want {
 			t.Errorf("%s: %q, want %q", name, got, want)

@@ -125,7 +125,7 @@ func (a *answer) limitName() string {
 
 // calendar reports whether a calendar budget has decided.
 func (a *answer) calendar() bool {
-	return a.decision.Fixed && a.policy != nil && !a.policy.FixedWindow()
+	return a.decision.Fixed && a.policy != nil && !a.policy.FixedWindow() && !a.policy.StatesWindow()
 }
 
 // unitOf returns the time in which a limit refills as a multiple of the largest unit.

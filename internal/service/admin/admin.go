@@ -39,8 +39,8 @@ type Node struct {
 	BecameReady  <-chan struct{}
 	PollInterval func(usual time.Duration) time.Duration
 
-	// These two return an error if another node runs a release that would misread a change.
-	NeedRevision, NeedRevisionEverywhere func(needed int, what string) error
+	// NeedRevision returns an error if another node runs a release that would misread a change.
+	NeedRevision func(needed int, what string) error
 
 	// These belong to the limiter.
 	Lines         *waiting.Lines

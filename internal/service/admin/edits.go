@@ -79,7 +79,7 @@ func (sp *spending) valuesOf(p *ratelimit.Policy, compiled *ratelimit.Compiled) 
 			text += " in " + rule.Budget.Zone().String()
 		}
 		if isOnlyBucket := rule.Compiled == nil && rule.Budget == nil && rule.Unit == ratelimit.Tokens; isOnlyBucket {
-			text += fmt.Sprintf(" with a refill of %v per %v s", p.RefillRate, p.IntervalSeconds)
+			text += refillText(p)
 		}
 		if !rule.Enforced() {
 			text += " (not enforced)"
@@ -87,4 +87,12 @@ func (sp *spending) valuesOf(p *ratelimit.Policy, compiled *ratelimit.Compiled) 
 		limits = append(limits, text)
 	}
 	return [...]string{p.Parent, strings.Join(limits, " and "), strings.Join(p.AllowedModels, ", ")}
+}
+
+// refillText says how the policy's own capacity returns.
+func refillText(p *ratelimit.Policy) string {
+	if p.Algorithm != "" && p.Algorithm != ratelimit.TokenBucket {
+		return fmt.Sprintf(" in a %s of %v s", p.Algorithm, p.IntervalSeconds)
+	}
+	return fmt.Sprintf(" with a refill of %v per %v s", p.RefillRate, p.IntervalSeconds)
 }

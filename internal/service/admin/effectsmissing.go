@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -107,6 +108,34 @@ func (c *comparison) findIdlePatterns(was, is *ratelimit.Policy) {
 	}
 }
 
+// findNetworkPattern warns of a new pattern such as ip:10.0.0.0/8, which matches only that very text.
+func (c *comparison) findNetworkPattern(was, is *ratelimit.Policy) {
+	if advice := networkAdvice(is.Match); advice != "" && (was == nil || was.Match != is.Match) {
+		c.add(wire.Effect{Kind: wire.EffectNone, Owner: is.Name}, "%s", advice)
+	}
+}
+
+// networkAdvice returns "" unless a pattern ends in a network of more than one address. A network of
+// IPv6 with 56 bits or more is no mistake, because programs name a caller by such a network.
+func networkAdvice(pattern string) string {
+	for start := range pattern {
+		network, err := netip.ParsePrefix(pattern[start:])
+		if err != nil {
+			continue
+		}
+		if network.Addr().Is6() && network.Bits() >= 56 {
+			return ""
+		}
+		text := fmt.Sprintf("The pattern %s looks like a network, but patterns compare text, so it matches no address in that network.", pattern)
+		if bytes := network.Bits() / 8; network.Addr().Is4() && network.Bits()%8 == 0 && bytes > 0 && bytes < 4 {
+			numbers := strings.Split(network.Addr().String(), ".")
+			return fmt.Sprintf("%s Did you mean %s%s.*?", text, pattern[:start], strings.Join(numbers[:bytes], "."))
+		}
+		return text + " Use * for the end of an address, or let your program name the agent after its network."
+	}
+	return ""
+}
+
 // isKnownModel reports whether a pattern matches a model with an included price or with one of the
 // tenant. Any provider may serve such a model.
 func (c *comparison) isKnownModel(pattern string) bool {
@@ -192,6 +221,8 @@ func (s *Admin) EffectOfStop(tenant, name string) wire.Effect {
 	switch {
 	case table.IsParent(name):
 		return effectf(wire.EffectStops, name, "All members of the team %s are stopped: %d now, and those who join it.", name, members)
+	case networkAdvice(name) != "":
+		return effectf(wire.EffectNone, name, "%s", networkAdvice(name))
 	case members == 0 && similar != "":
 		return effectf(wire.EffectNone, name, "This stops only agents that call as %s. Did you mean %s?", name, similar)
 	}

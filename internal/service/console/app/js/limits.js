@@ -22,14 +22,19 @@ function every(seconds) {
   return unit ? `/${unit}` : ` in ${span(seconds * 1000)}`;
 }
 
-// bucketOf describes a limit: "60/min, burst 60", "$25.00 per day", "10 parallel calls".
-export function bucketOf(l, currency) {
+export const isWindow = (algorithm) => algorithm === 'fixed-window' || algorithm === 'sliding-window';
+
+// bucketOf describes a limit: "60/min, burst 60", "60/min, sliding window", "$25.00 per day", "10 parallel calls". A limit that
+// states no algorithm has that of its policy.
+export function bucketOf(l, currency, policy = l) {
   if (l.capacity === undefined) return '';
   if (l.prepaid) return Number(l.capacity) ? `prepaid, from ${amount(l.unit, l.capacity, currency)}` : 'prepaid';
   if (Number(l.capacity) === 0) return '0: denies every call';
   const much = l.unit === 'money' ? money(String(l.capacity), currency) : exact(Number(l.capacity));
   if (l.window) return `${much} per ${l.window.unit}${l.window.zone ? ` (${l.window.zone})` : ''}`;
   if (l.unit === 'concurrency') return `${much} parallel calls`;
+  const algorithm = l.algorithm || policy.algorithm;
+  if (isWindow(algorithm)) return `${much}${every(Number(l.interval_seconds))}, ${algorithm.replace('-', ' ')}`;
   if (!l.refill_rate) return much;
   return `${l.unit === 'money' ? money(l.refill_rate, currency) : exact(Number(l.refill_rate))}${every(Number(l.interval_seconds))}, burst ${much}`;
 }
@@ -38,7 +43,7 @@ export function bucketOf(l, currency) {
 export function summary(p, currency) {
   const isBudget = (l) => Boolean(l.window || l.prepaid);
   const shown = (p.limits || []).toSorted((a, b) => isBudget(b) - isBudget(a)).slice(0, 2);
-  const named = [bucketOf(p), ...shown.map((l) => `${l.unit === 'money' ? '' : `${units[l.unit || 'tokens']}: `}${bucketOf(l, currency)}`)].filter(Boolean);
+  const named = [bucketOf(p), ...shown.map((l) => `${l.unit === 'money' ? '' : `${units[l.unit || 'tokens']}: `}${bucketOf(l, currency, p)}`)].filter(Boolean);
   const more = (p.limits?.length || 0) - shown.length;
   if (!named.length && !more) return p.parent ? 'limits of the parent' : '–';
   return [...named, more > 0 && `${more} more`].filter(Boolean).join(' + ');
@@ -98,6 +103,6 @@ export function LimitsOf({ p }) {
   return html`<${Table} caption="Limits of this policy" rows=${rows} rowKey=${(l) => l.name} columns=${[
     { name: 'Limit', cell: (l) => html`<span class="name">${l.name}</span>` },
     { name: 'Unit', cell: (l) => html`<span class="soft">${units[l.unit || 'tokens']}${l.scope ? ` for ${scopes[l.scope]}` : ''}${modelsOf(l)}</span>` },
-    { name: 'Limit value', cell: (l) => [bucketOf(l, currency), ...Object.entries(l.weights || {}).map(([name, w]) => `${name} × ${w}`)].join(', ') },
+    { name: 'Limit value', cell: (l) => [bucketOf(l, currency, p), ...Object.entries(l.weights || {}).map(([name, w]) => `${name} × ${w}`)].join(', ') },
     { name: 'When exceeded', hide: true, cell: (l) => (beyond(l).length ? beyond(l) : html`<span class="soft">denied</span>`) }]} />`;
 }

@@ -9,7 +9,7 @@ import { Badge, Card, Confirm, Dialog, Empty, Facts, Field, Loaded, Meter, Notic
 import { Holds } from '../holds.js';
 import { Assign, ownTerms } from '../assignments.js';
 import { Halt, StopNotice } from '../stop.js';
-import { Standing, bucketOf } from '../limits.js';
+import { Standing, bucketOf, isWindow } from '../limits.js';
 import { Budgets, amount, isPoolLevel, levelOf, units, withUnit } from '../budgets.js';
 import { statementPath } from '../spending.js';
 import { parsed, whole } from '../checks.js';
@@ -172,8 +172,8 @@ function Policy({ x }) {
     ['Name', named ? html`<a class="name" href=${`#/policies/${encodeURIComponent(p.name)}`}>${p.name}</a>` : html`<span class="name">${p.name || 'default'}</span>`],
     x.state.assigned && ownTerms(x.state.assignment) && ['Own terms', ownTerms(x.state.assignment)],
     !x.state.assigned && p.match && ['Matches', html`<code>${p.match}</code>`],
-    p.capacity !== undefined && ['Capacity', p.window ? bucketOf(p) : `${exact(p.capacity)} tokens`],
-    p.refill_rate !== undefined && ['Refill', `${exact(p.refill_rate)} tokens in ${span(p.interval_seconds * 1000)}`],
+    p.capacity !== undefined && ['Capacity', p.window || isWindow(p.algorithm) ? bucketOf(p) : `${exact(p.capacity)} tokens`],
+    p.refill_rate !== undefined && !isWindow(p.algorithm) && ['Refill', `${exact(p.refill_rate)} tokens in ${span(p.interval_seconds * 1000)}`],
     p.parent && ['Parent', html`<a class="name" href=${`#/policies/${encodeURIComponent(p.parent)}`}>${p.parent}</a>`],
     p.shadow && ['Shadow', 'records denials, but does not deny'],
     ['Lost in a crash', { reserve: 'nothing', sync: 'nothing' }[p.durability] || 'at most one flush interval'],
@@ -205,8 +205,8 @@ function Rows({ a }) {
     { name: 'Last update', num: true, cell: (o) => span(o.age_ms) }]} />`;
 }
 
-const Buckets = ({ a }) => html`<${Table} caption="Buckets" rows=${a.buckets} rowKey=${(b) => `${b.source}${b.policy.name}${b.policy.capacity}/${b.policy.refill_rate}/${b.policy.interval_seconds}`} columns=${[
-  { name: 'Policy', cell: (b) => html`<span class="name">${b.policy.name || bucketOf(b.policy)}</span>` },
+const Buckets = ({ a }) => html`<${Table} caption="Buckets" rows=${a.buckets} rowKey=${(b) => JSON.stringify([b.source, b.name, b.policy])} columns=${[
+  { name: 'Policy', cell: (b) => html`<span class="name">${b.name ? `${b.name}: ${bucketOf(b.policy)}` : b.policy.name || bucketOf(b.policy)}</span>` },
   { name: 'From', hide: true, cell: (b) => sources[b.source] || b.source },
   { name: 'Level', num: true, cell: (b) => `${count(b.level)} / ${count(b.limit)}` },
   { name: 'Consumed', num: true, cell: (b) => count(b.consumed) }]} />`;

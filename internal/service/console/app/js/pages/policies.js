@@ -10,7 +10,7 @@ import { count } from '../format.js';
 import { Editor } from '../editor.js';
 import { Effects } from '../effects.js';
 import { faults, number, whole } from '../checks.js';
-import { LimitsOf, summary, useCurrency } from '../limits.js';
+import { LimitsOf, isWindow, summary, useCurrency } from '../limits.js';
 import { BudgetFields, Budgets, checkBudgets, checkWarnings, fractions, scaled } from '../budgets.js';
 
 // A policy needs a refill rate unless it has a budget, limits or a parent.
@@ -36,6 +36,24 @@ function withoutSuggestion(p) {
   return untouched && several(p) ? Object.fromEntries(Object.entries(p).filter(([name]) => !(name in suggested))) : p;
 }
 
+// followAlgorithm removes the refill of a window, which returns its whole capacity, and suggests one for a token bucket.
+function followAlgorithm(p) {
+  const { refill_rate: refill, ...rest } = p;
+  if (isWindow(p.algorithm)) return rest;
+  return p.interval_seconds === undefined ? p : { ...p, refill_rate: refill ?? p.capacity };
+}
+
+function edited(p, field) {
+  if (field === 'algorithm') return followAlgorithm(p);
+  return field === 'parent' || field === 'limits' ? withoutSuggestion(p) : p;
+}
+
+function checkRefill(p) {
+  if (p.refill_rate !== undefined && p.window) return 'Not used with a budget.';
+  if (isWindow(p.algorithm)) return p.refill_rate === undefined || p.refill_rate === p.capacity ? '' : 'Not used with a window.';
+  return number(p.refill_rate, { above: true, need: !several(p) });
+}
+
 const kind = {
   one: 'Policy',
   title: 'Policies',
@@ -45,7 +63,7 @@ const kind = {
   after: 'Its agents then use the next matching policy, or the default policy.',
   fresh: { match: '', ...suggested },
   basic: 2,
-  edited: (p, field) => (field === 'parent' || field === 'limits' ? withoutSuggestion(p) : p),
+  edited,
   effects: (change) => html`<${Effects} change=${change} />`,
   groups: [
     { title: 'Agents and token limit', fields: [
@@ -53,6 +71,8 @@ const kind = {
       { name: 'capacity', label: 'Capacity, tokens', number: true, make: scaled, help: 'Largest burst. 0 denies every call.' },
       { name: 'refill_rate', label: 'Refill, tokens', number: true, make: scaled, help: 'Tokens added per interval.' },
       { name: 'interval_seconds', label: 'Interval, seconds', number: true, help: '60: minute, 3600: hour, 86400: day.' },
+      { name: 'algorithm', label: 'Algorithm', options: [['', 'token bucket'], ['token-bucket', 'token bucket (explicit)'], ['sliding-window', 'sliding window'], ['fixed-window', 'fixed window']],
+        help: 'A sliding window allows the capacity in any span of the interval. Windows need no refill.' },
     ] },
     { title: 'Budgets', content: ({ draft, set, may }) => html`<${BudgetFields} draft=${draft} set=${set} may=${may} />` },
     { title: 'Parent and enforcement', fields: [
@@ -87,7 +107,7 @@ const kind = {
     <${AssignedAgents} policy=${name} />`,
   check: (p) => faults({
     capacity: whole(p.capacity, { need: !zero(p) && (!several(p) || p.window !== undefined || p.refill_rate !== undefined) }),
-    refill_rate: p.window && p.refill_rate !== undefined ? 'Not used with a budget.' : number(p.refill_rate, { above: true, need: !several(p) }),
+    refill_rate: checkRefill(p),
     interval_seconds: p.window && p.interval_seconds !== undefined ? 'Not used with a budget.' : number(p.interval_seconds, { above: true, need: !several(p) }),
     throttle_rate: p.on_exhaustion === 'throttle' ? number(Number(p.throttle_rate ?? NaN), { above: true }) : '',
     warn_at: checkWarnings(p.warn_at),

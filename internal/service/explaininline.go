@@ -1,0 +1,67 @@
+package service
+
+import (
+	"fmt"
+
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// inlineTexts describes each limit that callers have sent for an agent, if that adds something to
+// the sentences about the deciding bucket.
+func inlineTexts(a *wire.Agent) (texts []string) {
+	if a.PolicySource != ratelimit.SourceInline {
+		return nil
+	}
+	unnamed := 0
+	for i := range a.Buckets {
+		b := &a.Buckets[i]
+		if b.Source != ratelimit.SourceInline {
+			continue
+		}
+		if b.Name == "" {
+			unnamed++
+		}
+		text := fmt.Sprintf("The limit %s has %d left.", inlineLabel(b.Name, &b.Policy), b.Level)
+		if i == 0 {
+			text += " The sentences above are about this limit."
+		}
+		texts = append(texts, text)
+	}
+	if len(texts) == 1 && unnamed == 1 {
+		return nil
+	}
+	if unnamed > 1 {
+		texts = append(texts, "Limits without a name count each other's calls. To count them apart, give each limit a name.")
+	}
+	return texts
+}
+
+// inlineLabel names a limit that a caller has sent, as in: "export" of 5 tokens in any 1 h.
+func inlineLabel(name string, p *ratelimit.Policy) string {
+	if name == "" {
+		return "of " + capacityText(p)
+	}
+	return fmt.Sprintf("%q of %s", name, capacityText(p))
+}
+
+// sharesWithUsedLimit reports whether calls under another inline limit have counted in the deciding one.
+func sharesWithUsedLimit(a *wire.Agent) bool {
+	if a.PolicySource != ratelimit.SourceInline {
+		return false
+	}
+	limitOf := func(b *wire.Bucket) *ratelimit.Limit {
+		limit := b.Policy.Limit()
+		limit.Name = b.Name
+		return &limit
+	}
+	deciding := limitOf(&a.Buckets[0])
+	for i := 1; i < len(a.Buckets); i++ {
+		other := &a.Buckets[i]
+		isUsed := other.Source == ratelimit.SourceInline && other.Consumed > other.Refunded
+		if isUsed && deciding.CountsWith(limitOf(other)) {
+			return true
+		}
+	}
+	return false
+}
