@@ -190,7 +190,7 @@ func TestLimitsWithDifferentNamesCountApartOnAllNodes(t *testing.T) {
 		if want := []int{20, 3, 2, 2, 5}; !slices.Equal(got, want) {
 			t.Errorf("%v calls pass, want %v", got, want)
 		}
-		if why := whyOf(t, nodes[1], "bot"); !strings.Contains(why, `"search" of 100`) || !strings.Contains(why, `"export" of 7`) {
+		if why := whyOf(t, nodes[1], "bot"); !strings.Contains(why, `"search" (100`) || !strings.Contains(why, `"export" (7`) {
 			t.Errorf("the explanation omits a limit: %s", why)
 		}
 

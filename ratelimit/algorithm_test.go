@@ -23,6 +23,7 @@ func TestAWindowIsRefusedWithARemedyWhereItCannotWork(t *testing.T) {
 		`"capacity":5,"interval_seconds":60,"algorithm":"sliding"`:                             "token-bucket, fixed-window or sliding-window",
 		`"capacity":5,"interval_seconds":0.5,"algorithm":"fixed-window"`:                       "use sliding-window for a fraction",
 		`"capacity":5,"window":{"unit":"day"},"algorithm":"fixed-window"`:                      "has no effect",
+		`"limits":[{"name":"a","capacity":5,"refill_rate":5,"window":{"unit":"sliding"}}]`:     "set algorithm to sliding-window",
 		`"limits":[{"name":"a","unit":"requests",` + window + `}]`:                             "",
 		`"algorithm":"fixed-window","limits":[{"name":"a","capacity":5}]`:                      "the length of the window",
 		`"limits":[{"name":"a","unit":"concurrency","capacity":5,"algorithm":"fixed-window"}]`: "not for budgets or concurrency",

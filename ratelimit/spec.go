@@ -225,6 +225,9 @@ func (s *LimitSpec) validateRefill() error {
 		return fieldError("scope", "of a prepaid balance is agent or group")
 	}
 	if s.isBudget() {
+		if s.Window != nil && s.Window.Validate() != nil {
+			return s.Window.Validate()
+		}
 		if s.RefillRate != 0 || s.IntervalSeconds != 0 {
 			return fieldError("refill_rate", "does not go with a window: a budget begins anew instead of refilling")
 		}

@@ -37,12 +37,12 @@ func inlineTexts(a *wire.Agent) (texts []string) {
 	return texts
 }
 
-// inlineLabel names a limit that a caller has sent, as in: "export" of 5 tokens in any 1 h.
+// inlineLabel names a limit that a caller has sent, as in: "export" (5 tokens in any 1 h).
 func inlineLabel(name string, p *ratelimit.Policy) string {
 	if name == "" {
-		return "of " + capacityText(p)
+		return "without a name (" + capacityText(p) + ")"
 	}
-	return fmt.Sprintf("%q of %s", name, capacityText(p))
+	return fmt.Sprintf("%q (%s)", name, capacityText(p))
 }
 
 // sharesWithUsedLimit reports whether calls under another inline limit have counted in the deciding one.
