@@ -15,10 +15,12 @@ from openclaw_rating import AsyncOpenClawClient, AsyncTokenBucket, OpenClawClien
 
 REDIS = os.environ["REDIS_URL"]
 LIMIT = limits.parse("1000000000/hour")
+MOVING_LIMIT = limits.parse("1000000/10 seconds")
 
 bucket = TokenBucket(OpenClawClient())
 async_bucket = AsyncTokenBucket(AsyncOpenClawClient())
 limiter = limits.strategies.FixedWindowRateLimiter(limits.storage.RedisStorage(REDIS))
+moving_limiter = limits.strategies.MovingWindowRateLimiter(limits.storage.RedisStorage(REDIS))
 async_storage = limits.aio.storage.RedisStorage("async+" + REDIS, implementation="redispy")
 async_limiter = limits.aio.strategies.FixedWindowRateLimiter(async_storage)
 
@@ -26,6 +28,7 @@ BLOCKING: dict[str, Callable[[str], bool]] = {
     "consume": bucket.consume,
     "reserve": lambda agent: not bucket.reserve(agent, 100).settle(50).pending,
     "redis": lambda agent: limiter.hit(LIMIT, agent),
+    "redis-moving": lambda agent: moving_limiter.hit(MOVING_LIMIT, agent),
 }
 AWAITING: dict[str, Callable[[str], Awaitable[bool]]] = {
     "consume": async_bucket.consume,

@@ -22,7 +22,7 @@ import (
 // callerLoad is a line that a program of bench/clients reads. The program makes the calls for 100
 // agents, and prints a callerCost.
 type callerLoad struct {
-	Call   string `json:"call"` // consume, reserve or redis
+	Call   string `json:"call"` // consume, reserve, redis, or in Python redis-moving
 	Prefix string `json:"prefix"`
 	AtOnce int    `json:"at_once"`
 	Calls  int    `json:"calls"`
@@ -210,7 +210,7 @@ const allowedCalls = `clawd_limiter_decisions_total{result="allowed"}`
 func (c *callerSide) measure(ctx context.Context) (cost callerCost, err error) {
 	server := []*process.Process{c.node.proc}
 	want := c.load.Calls
-	if c.load.Call == "redis" {
+	if strings.HasPrefix(c.load.Call, "redis") {
 		server[0] = c.redis
 		want = 0
 	}

@@ -43,6 +43,7 @@ var parts = []part{
 	{name: "clients", about: "the Go client and both SDKs with and without TLS", run: encryptedClients, printed: true},
 	{name: "denials", about: "429 beside 200", run: denials},
 	{name: "kinds", about: "four limits and adaptive rates beside a plain call", run: callKinds},
+	{name: "windows", about: "a sliding window beside a token bucket, and beside the moving window of limits in Redis", run: slidingWindows, printed: true},
 	{name: "watched", about: "a call while a console is open and Prometheus scrapes", run: monitored, printed: true},
 	{name: "batch", about: "1000 checks a request", run: batch},
 	{name: "check", about: "the check endpoint beside a service with Redis", run: checkEndpoint},
