@@ -89,6 +89,11 @@ func (a *Agents) ConsumeInline(ctx context.Context, agent string, tokens int64, 
 }
 
 func (a *Agents) consume(ctx context.Context, agent string, in wire.ConsumeRequest) (Decision, error) {
+	d, err := a.consumeTimed(ctx, agent, in)
+	return d.Decision, err
+}
+
+func (a *Agents) consumeTimed(ctx context.Context, agent string, in wire.ConsumeRequest) (timedDecision, error) {
 	hasCompany := a.t.sharing.active.Add(1) > 1
 	defer a.t.sharing.active.Add(-1)
 	if hasCompany && in.Amounts == nil && a.t.mayShare(ctx, agent) {
@@ -98,13 +103,15 @@ func (a *Agents) consume(ctx context.Context, agent string, in wire.ConsumeReque
 	}
 	c, ans, err := a.t.decide(ctx, agentPath(agent, "/consume"), in)
 	if err != nil {
-		return Decision{}, err
+		return timedDecision{}, err
 	}
+	d := timedDecision{timing: timingOf(ans.header)}
 	if ans.status == http.StatusTooManyRequests {
-		return ans.denial(c)
+		d.Decision, err = ans.denial(c)
+	} else {
+		err = ans.decode(c, &d.Decision.Decision)
 	}
-	var d Decision
-	return d, ans.decode(c, &d.Decision)
+	return d, err
 }
 
 // denial decodes the decision in a 429 response. A response without one comes from a proxy and

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -44,11 +45,54 @@ func newOutage(c *Client, options *MiddlewareOptions) *outage {
 	if limit == nil {
 		o.limits.UnknownCallsPerMinute = options.UnknownCallsPerMinute
 	}
-	if limit != nil && limit.RefillRate > 0 {
+	if isWindow(limit) {
+		o.usual = asWindow(wire.Decision{Limit: limit.Capacity, Remaining: limit.Capacity}, limit.IntervalSeconds.Float())
+	} else if limit != nil && limit.RefillRate > 0 {
 		seconds := float64(limit.Capacity) * float64(limit.IntervalSeconds) / float64(limit.RefillRate)
 		o.usual = wire.Decision{Limit: limit.Capacity, ResetMS: int64(seconds * 1000)}
 	}
 	return o
+}
+
+func isWindow(limit *InlinePolicy) bool {
+	return limit != nil && (limit.Algorithm == ratelimit.FixedWindow || limit.Algorithm == ratelimit.SlidingWindow)
+}
+
+// asWindow describes the only limit of a decision as a sliding window. That also serves for a fixed
+// window, whose beginning this process may not know: calls that fit into every window fit into the
+// fixed ones, too.
+func asWindow(d wire.Decision, seconds float64) wire.Decision {
+	d.Limits = fallback.StatesOf(&d)
+	d.Limits[0].WindowMS = int64(math.Ceil(seconds * 1000))
+	d.Limits[0].NextTokenMS = max(d.NextTokenMS, 1)
+	return d
+}
+
+// atMostOnceIn keeps the only limit of a decision from refilling faster than the node has said. The
+// decision alone suggests that near the end of a fixed window. The node has rounded the seconds up.
+func atMostOnceIn(d wire.Decision, seconds int64) wire.Decision {
+	states := fallback.StatesOf(&d)
+	if states[0].WindowMS > 0 && states[0].WindowMS < (seconds-1)*1000 {
+		states[0].WindowMS = seconds * 1000
+		d.Limits = states
+	}
+	return d
+}
+
+// described returns a node's decision with the length of its only limit's window.
+func (o *outage) described(d *timedDecision) wire.Decision {
+	if len(d.Limits) > 0 || d.Reason != "" {
+		return d.Decision.Decision
+	}
+	if d.NextTokenMS == 0 && !isWindow(o.limit) {
+		return atMostOnceIn(d.Decision.Decision, d.window)
+	}
+	seconds := float64(d.window)
+	// The node rounds its window up to whole seconds. A window that differs by more belongs to a stored policy.
+	if o.limit != nil && (seconds == 0 || seconds == math.Ceil(o.limit.IntervalSeconds.Float())) {
+		seconds = o.limit.IntervalSeconds.Float()
+	}
+	return asWindow(d.Decision.Decision, max(seconds, float64(d.ResetMS)/1000))
 }
 
 func (o *outage) mayAsk(now time.Time) bool {
@@ -70,15 +114,16 @@ func (o *outage) begin(now time.Time) {
 }
 
 // learn remembers the decision of a node. That ends an outage, so the debts are reported.
-func (o *outage) learn(agent string, d *Decision, now time.Time) {
+func (o *outage) learn(agent string, answer *timedDecision, now time.Time) {
+	d := o.described(answer)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.nextProbe = time.Time{}
 	if d.Allowed {
-		o.usual = d.Decision
+		o.usual = d
 		o.usualAt = now
 	}
-	o.limits.Observe(agent, &d.Decision, now)
+	o.limits.Observe(agent, &d, now)
 	for who, tokens := range o.debts {
 		o.client.t.background.add(o.payment(who, tokens))
 		delete(o.debts, who)
@@ -115,6 +160,9 @@ func unused(d *wire.Decision) *wire.Decision {
 		l := &limits[i]
 		if l.Scope != ratelimit.ScopeGroup {
 			l.Remaining = l.Limit
+			if l.NextTokenMS > 0 {
+				l.ResetMS = 0
+			}
 		}
 	}
 	return &wire.Decision{Limits: limits}
@@ -129,7 +177,7 @@ func (o *outage) assumeUsualLimits(agent string) {
 	}
 }
 
-func (o *outage) decide(who debtor, need fallback.Amounts, now time.Time) (d HoldDecision) {
+func (o *outage) decide(who debtor, need fallback.Amounts, now time.Time) (d timedDecision) {
 	agent := who.agent
 	o.mu.Lock()
 	defer o.mu.Unlock()

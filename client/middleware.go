@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -36,16 +37,17 @@ const (
 
 // MiddlewareOptions describe the limit of a handler.
 type MiddlewareOptions struct {
-	// Key names the agent of a request with any text. "" lets the request pass. Different limits need
-	// different keys, such as "login:" and "page:" before an address. Default: "http:" and the IP
-	// address of the connection, followed by "#" and the Limit if there is one.
+	// Key names the agent of a request with any text. "" lets the request pass. Limits of one key
+	// count each other's calls, unless they have different names. Default: "http:" and the IP address
+	// of the connection.
 	Key func(*http.Request) string
 	// Tokens is the cost of a request. Default: 1.
 	Tokens func(*http.Request) int64
 	// Session names the session of a request with any text, such as its user, for limits with the
 	// scope "session". The handler finds it with RequestSession.
 	Session func(*http.Request) string
-	// Limit applies unless a stored policy matches the agent. Default: the policy of the node.
+	// Limit applies unless a stored policy matches the agent. Default: the policy of the node. With the
+	// default Key, a limit without a Name gets one from its numbers, such as "100/60s http:".
 	Limit *InlinePolicy
 	// ForgetIdle puts "forget-idle:" before each key, so that the nodes forget an idle agent whose
 	// bucket is full. The pattern of a stored policy must begin with that prefix, too.
@@ -78,9 +80,6 @@ type MiddlewareOptions struct {
 // Middleware returns a function that limits a handler of net/http. A denied request gets status
 // 429 and Retry-After.
 func Middleware(c *Client, o MiddlewareOptions) func(http.Handler) http.Handler {
-	if o.Key == nil {
-		o.Key = keyOfAddress(o.Limit)
-	}
 	if o.Tokens == nil {
 		o.Tokens = func(*http.Request) int64 { return 1 }
 	}
@@ -88,24 +87,58 @@ func Middleware(c *Client, o MiddlewareOptions) func(http.Handler) http.Handler 
 		o.OnError = answerUndecided
 	}
 	o.Timeout = cmp.Or(o.Timeout, 2*time.Second)
-	m := &middleware{MiddlewareOptions: o, client: c, outage: newOutage(c, &o)}
+	m := newMiddleware(c, withDefaultKey(o))
+	if o.Limit != nil {
+		m.legacy = newMiddleware(c, legacyOptions(o))
+	}
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			m.serve(w, r, next)
+			if m.hasOldNodes.Load() || !m.serve(w, r, next) {
+				m.legacy.serve(w, r, next)
+			}
 		})
 	}
 }
 
-// keyOfAddress names the limit, because all limits of one agent share their consumption.
-func keyOfAddress(limit *InlinePolicy) func(*http.Request) string {
-	suffix := ""
-	if limit != nil {
-		suffix = fmt.Sprintf("#%d/%v/%v", limit.Capacity, limit.RefillRate, limit.IntervalSeconds)
+// addressPrefix begins the default key.
+const addressPrefix = "http:"
+
+func keyOfAddress(r *http.Request) string {
+	host, _, _ := net.SplitHostPort(r.RemoteAddr) // An earlier middleware may have removed the port.
+	return addressPrefix + cmp.Or(host, r.RemoteAddr)
+}
+
+// withDefaultKey also names the limit, because all middlewares with the default key have the same agents.
+// A program with a key of its own may use the same limit elsewhere, as in a refund, so that limit stays as it is.
+func withDefaultKey(o MiddlewareOptions) MiddlewareOptions {
+	if o.Key != nil {
+		return o
 	}
-	return func(r *http.Request) string {
-		host, _, _ := net.SplitHostPort(r.RemoteAddr) // An earlier middleware may have removed the port.
-		return "http:" + cmp.Or(host, r.RemoteAddr) + suffix
+	o.Key = keyOfAddress
+	if o.Limit != nil && o.Limit.Name == "" {
+		prefix := addressPrefix
+		if o.ForgetIdle {
+			prefix = ratelimit.ForgetIdlePrefix + prefix
+		}
+		o.Limit = new(*o.Limit)
+		o.Limit.Name = limitName(o.Limit, prefix)
 	}
+	return o
+}
+
+// limitName forms a name as the adapters of the SDKs do. It has at most 39 bytes, because a node shows a
+// longer name in another form.
+func limitName(limit *InlinePolicy, prefix string) string {
+	amount := strconv.FormatInt(limit.Capacity, 10)
+	if rate := limit.RefillRate.String(); limit.RefillRate > 0 && rate != amount {
+		amount += "+" + rate
+	}
+	name := fmt.Sprintf("%s/%vs %s", amount, limit.IntervalSeconds, prefix)
+	if len(name) <= 39 {
+		return name
+	}
+	hash := sha256.Sum256([]byte(name))
+	return fmt.Sprintf("%.26s~%x", name, hash[:6])
 }
 
 func answerUndecided(w http.ResponseWriter, r *http.Request, err error) {
@@ -120,15 +153,23 @@ type middleware struct {
 	client *Client
 	outage *outage
 
+	legacy      *middleware // serves instead once hasOldNodes is set
+	hasOldNodes atomic.Bool
+
 	room     waitingRoom
 	warnedAt atomic.Pointer[time.Time]
 }
 
-func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
+func newMiddleware(c *Client, o MiddlewareOptions) *middleware {
+	return &middleware{MiddlewareOptions: o, client: c, outage: newOutage(c, &o)}
+}
+
+// serve returns false if it has left the request to m.legacy.
+func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
 	key, tokens := m.Key(r), m.Tokens(r)
 	if key == "" || tokens <= 0 {
 		next.ServeHTTP(w, r)
-		return
+		return true
 	}
 	if m.ForgetIdle {
 		key = ratelimit.ForgetIdlePrefix + key
@@ -143,7 +184,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		defer end()
 		if answer.State == wire.TurnBusy {
 			m.writeDenial(w, &Decision{Decision: wire.Decision{RetryAfterMS: answer.RetryAfterMS}}, "")
-			return
+			return true
 		}
 	}
 	need := fallback.Amounts{Tokens: tokens, Requests: 1}
@@ -151,16 +192,19 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		need.Slots = 1
 	}
 	d, err := m.decide(r.Context(), agent, need)
+	if m.noteOldNode(r.Context(), err) {
+		return false
+	}
 	if err != nil {
 		m.OnError(w, r, err)
-		return
+		return true
 	}
 	if m.Headers {
-		setRateHeaders(w.Header(), &d.Decision)
+		setRateHeaders(w.Header(), &d, m.Limit)
 	}
 	if !d.Allowed {
 		m.writeDenial(w, &d.Decision, d.Cause)
-		return
+		return true
 	}
 	turn.warnIfSkipped(r.Context())
 	if m.Reserve {
@@ -169,6 +213,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		r = r.WithContext(context.WithValue(r.Context(), slotOf(agent), slot))
 	}
 	next.ServeHTTP(w, r)
+	return true
 }
 
 func (m *middleware) withSession(r *http.Request) *http.Request {
@@ -182,16 +227,16 @@ func (m *middleware) withSession(r *http.Request) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), requestSessionKey{}, session))
 }
 
-func (m *middleware) decide(ctx context.Context, agent string, need fallback.Amounts) (HoldDecision, error) {
+func (m *middleware) decide(ctx context.Context, agent string, need fallback.Amounts) (timedDecision, error) {
 	if !m.outage.mayAsk(time.Now()) {
 		return m.outage.decide(debtor{agent, RequestSession(ctx)}, need, time.Now()), nil
 	}
 	d, err := m.ask(ctx, agent, need.Tokens)
 	switch refusal, answered := errors.AsType[*Error](err); {
 	case err == nil:
-		m.outage.learn(agent, &d.Decision, time.Now())
+		m.outage.learn(agent, &d, time.Now())
 	case answered && (refusal.Problem.Field == "tokens" || refusal.isAboveLimit()): // The limit can never grant so much.
-		return HoldDecision{}, nil
+		return timedDecision{}, nil
 	case !isUnanswered(err), ctx.Err() != nil, m.OnUnavailable == Fail:
 	default:
 		m.outage.begin(time.Now())
@@ -202,18 +247,17 @@ func (m *middleware) decide(ctx context.Context, agent string, need fallback.Amo
 
 // ask asks a node, and once more after a failure. Without Reserve, a request whose answer is lost
 // can count twice, which is on the safe side of a limit.
-func (m *middleware) ask(ctx context.Context, agent string, tokens int64) (HoldDecision, error) {
+func (m *middleware) ask(ctx context.Context, agent string, tokens int64) (timedDecision, error) {
 	if m.Reserve { // The slot of a caller that disconnects now must still be freed.
 		ctx = withRetryKey(context.WithoutCancel(ctx))
 	}
-	return askTwice(m.Timeout, func(timeout time.Duration) (HoldDecision, error) {
+	return askTwice(m.Timeout, func(timeout time.Duration) (timedDecision, error) {
 		if m.Reserve {
 			return m.reserve(ctx, timeout, agent, tokens)
 		}
 		bounded, cancel := withTimeout(ctx, timeout)
 		defer cancel()
-		d, err := m.client.Agents.ConsumeAmounts(bounded, agent, ConsumeRequest{Tokens: &tokens, Policy: m.Limit, Session: RequestSession(ctx)})
-		return HoldDecision{Decision: d}, err
+		return m.client.Agents.consumeTimed(bounded, agent, ConsumeRequest{Tokens: &tokens, Policy: m.Limit, Session: RequestSession(ctx)})
 	})
 }
 
@@ -228,13 +272,16 @@ func askTwice[T any](timeout time.Duration, attempt func(time.Duration) (T, erro
 }
 
 // reserve bounds only the request to the node, because the renewals of a hold end with its context.
-func (m *middleware) reserve(ctx context.Context, timeout time.Duration, agent string, tokens int64) (HoldDecision, error) {
+func (m *middleware) reserve(ctx context.Context, timeout time.Duration, agent string, tokens int64) (d timedDecision, err error) {
 	send := func(ctx context.Context, path string, in any) (call, response, error) {
 		ctx, cancel := withTimeout(ctx, timeout)
 		defer cancel()
-		return m.client.t.decide(ctx, path, in)
+		c, answer, err := m.client.t.decide(ctx, path, in)
+		d.timing = timingOf(answer.header)
+		return c, answer, err
 	}
-	return m.client.Holds.open(ctx, agent, HoldRequest{Tokens: &tokens, Policy: m.Limit, Session: RequestSession(ctx)}, send)
+	d.HoldDecision, err = m.client.Holds.open(ctx, agent, HoldRequest{Tokens: &tokens, Policy: m.Limit, Session: RequestSession(ctx)}, send)
+	return d, err
 }
 
 func secondsAbove(ms int64) int64 { return (ms + 999) / 1000 }

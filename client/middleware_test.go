@@ -55,8 +55,8 @@ func TestMiddlewareLimitsEachKey(t *testing.T) {
 			t.Errorf("%.20q: %d requests passed, want %d", key, got, want)
 		}
 	}
-	if got := visit("b").Header().Get("RateLimit"); !strings.HasPrefix(got, `"default";r=4;t=`) {
-		t.Errorf("RateLimit is %s, want 4 remaining", got)
+	if got := visit("b").Header().Get("RateLimit"); !strings.HasPrefix(got, `"default";r=4;t=69120`) {
+		t.Errorf("RateLimit is %s, want 4 remaining, and the time in which they refill", got)
 	}
 	if w := visit("a"); w.Code != http.StatusTooManyRequests || w.Header().Get("Retry-After") == "" {
 		t.Errorf("got %d with %v, want 429 with Retry-After", w.Code, w.Header())
@@ -77,6 +77,10 @@ func TestTwoMiddlewaresCountApart(t *testing.T) {
 		if passed != perDay {
 			t.Errorf("%d requests passed, want %d", passed, perDay)
 		}
+	}
+	list, err := c.Agents.List(t.Context(), client.ListOptions{})
+	if err != nil || len(list.Agents) != 1 || list.Agents[0].Agent != "http:192.0.2.1" {
+		t.Errorf("the node has %+v, want one agent for both limits: %v", list.Agents, err)
 	}
 }
 

@@ -64,7 +64,7 @@ func (s *sharing) wasRefused() bool {
 
 // consumeShared decides a call together with others. If decided is false, the call had no effect,
 // and must be sent alone.
-func (t *transport) consumeShared(ctx context.Context, agent string, in *ConsumeRequest) (d Decision, decided bool, err error) {
+func (t *transport) consumeShared(ctx context.Context, agent string, in *ConsumeRequest) (d timedDecision, decided bool, err error) {
 	check := wire.BatchCheck{Agent: agent, Session: in.Session, Model: in.Model, Tokens: clone(in.Tokens), Policy: clone(in.Policy)}
 	b, index := t.join(&check)
 	if b == nil || (index == 0 && !t.dispatch(b)) {
@@ -83,7 +83,10 @@ func (t *transport) consumeShared(ctx context.Context, agent string, in *Consume
 	case b.results == nil || b.results[index].Deferred:
 		return d, false, nil
 	}
-	return Decision{Decision: b.results[index].Decision, Violated: b.results[index].Violated}, true, nil
+	result := &b.results[index]
+	d.Decision = Decision{Decision: result.Decision, Violated: result.Violated}
+	d.window = result.WindowSeconds
+	return d, true, nil
 }
 
 // clone copies an argument, which a caller may change as soon as it has given up.

@@ -61,6 +61,7 @@ type agent struct {
 	unread   []byte // a newer decision, as JSON
 	stopped  bool
 	seen     time.Time
+	windowMS int64 // the length of a single sliding window, which only a grant shows
 	buckets  map[string]*bucket
 }
 
@@ -90,6 +91,11 @@ func (f *Limits) Observe(name string, d *wire.Decision, now time.Time) {
 	a.stopped = d.Reason != ""
 	omitsLimits := known != nil && len(known.decision.Limits) > 0 && len(d.Limits) == 0
 	if d.Allowed || !omitsLimits {
+		windowMS := a.windowMS
+		a.windowMS = 0
+		if !d.Allowed && known != nil && known.decision.NextTokenMS > 0 {
+			a.windowMS = max(windowMS, known.decision.ResetMS)
+		}
 		a.decision = *d
 		a.seen = now
 	}
@@ -99,6 +105,7 @@ func (f *Limits) Observe(name string, d *wire.Decision, now time.Time) {
 func (f *Limits) ObserveGrant(name string, decision []byte, now time.Time) {
 	a := entry(&f.agents, name)
 	a.unread = decision
+	a.windowMS = 0
 	a.stopped = false
 	a.seen = now
 }
@@ -161,9 +168,12 @@ func StatesOf(d *wire.Decision) []wire.LimitState {
 	}
 	single := wire.LimitState{
 		Unit: ratelimit.Tokens, Limit: ratelimit.WholeQuantity(d.Limit), Remaining: ratelimit.WholeQuantity(d.Remaining),
-		ResetMS: d.ResetMS, WouldAllow: d.Allowed,
+		ResetMS: d.ResetMS, WouldAllow: d.Allowed, NextTokenMS: d.NextTokenMS,
 	}
-	if d.Limit > d.Remaining { // Such a decision states no window, but the time in which the rest refills.
+	// Such a decision states no window, but the time in which the rest refills.
+	if d.NextTokenMS > 0 { // After a grant, that is one whole sliding window.
+		single.WindowMS = d.ResetMS
+	} else if d.Limit > d.Remaining {
 		single.WindowMS = int64(float64(d.ResetMS) * float64(d.Limit) / float64(d.Limit-d.Remaining))
 	}
 	return []wire.LimitState{single}
@@ -178,6 +188,9 @@ func (f *Limits) each(a *agent, now time.Time, visit func(*wire.LimitState, *lim
 		buckets := &a.buckets
 		if s.Scope == ratelimit.ScopeGroup {
 			buckets = &f.groups
+		}
+		if s.NextTokenMS > 0 && len(a.decision.Limits) == 0 {
+			s.WindowMS = max(s.WindowMS, a.windowMS)
 		}
 		l := limitOf(&s, a.seen)
 		b := entry(buckets, s.Policy+"/"+s.Name)
@@ -216,7 +229,7 @@ func (f *Limits) Take(name string, need Amounts, now time.Time) (allowed bool, w
 func (f *Limits) Settle(name string, taken, used Amounts, now time.Time) {
 	if a := f.limitsOf(name, now); a != nil {
 		f.each(a, now, func(_ *wire.LimitState, l *limit, b *bucket) {
-			b.level += float64(taken.of(l.unit) - used.of(l.unit))
+			b.add(l, float64(taken.of(l.unit)-used.of(l.unit)))
 		})
 	}
 }

@@ -51,3 +51,20 @@ func TestTimelinesOfOutages(t *testing.T) {
 		}
 	}
 }
+
+func TestASingleSlidingWindowKeepsItsLengthAfterADenial(t *testing.T) {
+	var f Limits
+	f.ObserveGrant("a", []byte(`{"allowed":true,"limit":10,"remaining":0,"reset_ms":60000,"next_token_ms":60000}`), time.Unix(0, 0))
+	for _, second := range []int64{40, 50} {
+		left := (60 - second) * 1000
+		f.Observe("a", &wire.Decision{Limit: 10, ResetMS: left, NextTokenMS: left}, time.Unix(second, 0))
+	}
+	share := Amounts{Tokens: 5}
+	if allowed, _ := f.Take("a", share, time.Unix(60, 0)); !allowed {
+		t.Fatal("the share is denied after the window")
+	}
+	f.Settle("a", share, Amounts{}, time.Unix(61, 0))
+	if allowed, wait := f.Take("a", share, time.Unix(100, 0)); allowed || wait != 20*time.Second {
+		t.Errorf("got %v and a wait of %v, want a denial for 20s", allowed, wait)
+	}
+}
