@@ -4,7 +4,7 @@ import { newKey } from "./http.js";
 import type { Bucket } from "./ledger.js";
 import { type LimitOptions, limitOf, whole } from "./limit.js";
 import { type BillOptions, bill, type Reservation, type ReserveOptions, reserve } from "./reservation.js";
-import type { Amounts, Decision, Limit, TokenClasses, TokenUsage } from "./types.js";
+import type { Amounts, Decision, Limit, RefundOptions, TokenUsage } from "./types.js";
 import { StreamMeter, totalOf } from "./usage.js";
 import { untilGranted } from "./waiting.js";
 import { bodyOf, segment } from "./wire.js";
@@ -50,9 +50,13 @@ export class TokenBucket {
     });
   }
 
-  /** Return tokens that were taken but not needed. The result is how many were returned. */
-  async refund(key: string, tokens: number, classes?: TokenClasses): Promise<number> {
-    const body = bodyOf(whole("tokens", tokens), this.limit, { classes });
+  /**
+   * Return tokens that were taken but not needed. The result is how many were returned. The agent's limits of requests
+   * get back as many calls as `requests` says, and by default none.
+   */
+  async refund(key: string, tokens: number, options?: RefundOptions): Promise<number> {
+    const requests = options?.requests || undefined;
+    const body = { ...bodyOf(whole("tokens", tokens), this.limit, { classes: options }), requests };
     const call = { method: "POST", path: `/v1/agents/${segment(key)}/refund`, body, key: newKey() };
     return (await this.client.http.execute(call)).body.refunded;
   }

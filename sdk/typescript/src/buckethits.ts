@@ -1,32 +1,27 @@
-import { TokenBucket } from "./bucket.js";
-import type { OpenClawClient } from "./client.js";
 import type { Count, Hits } from "./hits.js";
 import { insert } from "./local.js";
-import { fill, peek } from "./quota.js";
+import type { Quota } from "./quota.js";
 import type { Decision } from "./types.js";
 
 /** When the limiter may say that the next call passes. */
 export const waitOf = ({ allowed, resetMs = 0, retryAfterMs }: Decision): number =>
   Math.ceil((allowed ? resetMs : retryAfterMs) ?? resetMs);
 
-/** A window as a bucket that refills steadily. */
+/** Counts hits in a limit on the nodes. */
 export class BucketHits implements Hits {
-  readonly #bucket: TokenBucket;
   /** The hits of each key that this process has denied. Limiters count them, but they have taken no token. */
   readonly #denied = new Map<string, { hits: number; until: number }>();
 
   constructor(
-    client: OpenClawClient,
+    readonly quota: Quota,
     readonly limit: number,
     readonly windowMs: number,
     /** The limiter calls `decrement` for each denial, possibly after a later hit has passed. */
     readonly takesDenialsBack = false,
-  ) {
-    this.#bucket = new TokenBucket(client, { capacity: limit, intervalSeconds: windowMs / 1000 });
-  }
+  ) {}
 
   async increment(key: string): Promise<Count> {
-    const decision = await this.#bucket.tryConsume(key);
+    const decision = await this.quota.take(key);
     const resetTime = new Date(Date.now() + waitOf(decision));
     if (!decision.allowed) return { totalHits: this.limit + this.#addDenied(key, 1), resetTime };
     if (!this.takesDenialsBack) this.#denied.delete(key);
@@ -34,19 +29,19 @@ export class BucketHits implements Hits {
   }
 
   async get(key: string): Promise<Count | undefined> {
-    const { used, limit, resetMs } = await peek(this.#bucket, key);
+    const { used, limit, resetMs } = await this.quota.peek(key);
     const totalHits = used < limit ? this.limit - (limit - used) : this.limit + this.#deniedHits(key);
     return totalHits > 0 ? { totalHits, resetTime: new Date(Date.now() + resetMs) } : undefined;
   }
 
   async decrement(key: string): Promise<void> {
     if (this.#deniedHits(key) > 0) this.#addDenied(key, -1);
-    else await this.#bucket.refund(key, 1);
+    else await this.quota.refund(key, 1);
   }
 
   async reset(key: string): Promise<void> {
     this.#denied.delete(key);
-    await fill(this.#bucket, key);
+    await this.quota.fill(key);
   }
 
   #deniedHits(key: string): number {
@@ -56,7 +51,7 @@ export class BucketHits implements Hits {
 
   #addDenied(key: string, change: number): number {
     const hits = this.#deniedHits(key) + change;
-    insert(this.#denied, key, { hits, until: Date.now() + this.windowMs }, this.#bucket.client.ledger.maxKeys);
+    insert(this.#denied, key, { hits, until: Date.now() + this.windowMs }, this.quota.client.ledger.maxKeys);
     return hits;
   }
 }

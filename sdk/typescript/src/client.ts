@@ -2,7 +2,7 @@ import { ConfigurationError, OpenClawError } from "./errors.js";
 import { type Answer, type Call, Http, mayHaveCounted, newKey, positive, sleep } from "./http.js";
 import { type Bucket, keyOf, Ledger, lineOf } from "./ledger.js";
 import { whole } from "./limit.js";
-import { insert, LocalBuckets, type Need } from "./local.js";
+import { insert, isWindow, LocalBuckets, type Need, windowState } from "./local.js";
 import type { ClientOptions } from "./settings.js";
 import { Sharing } from "./sharing.js";
 import { wholeStatement } from "./statement.js";
@@ -17,6 +17,7 @@ import type {
   Price,
   Statement,
   StatementQuery,
+  Timing,
   UsageEvent,
 } from "./types.js";
 import {
@@ -28,9 +29,9 @@ import {
   renamed,
   segment,
   snake,
+  timingOf,
   tooMuch,
   unavailable,
-  windowOf,
   withReached,
 } from "./wire.js";
 
@@ -267,9 +268,9 @@ export class OpenClawClient {
     for (;;) {
       try {
         const shared = !call.key && !waitMs && (await this.#sharing.decide({ agent, ...body }));
-        if (shared) return this.heard(bucket, tokens, shared, amounts, shared.window_seconds);
+        if (shared) return this.heard(bucket, tokens, shared, amounts, { window: shared.window_seconds });
         const answer = await this.#http.execute({ ...call, waitMs }, fallsBack, wasLost ? 0 : undefined);
-        return this.heard(bucket, tokens, answer.body, amounts, windowOf(answer));
+        return this.heard(bucket, tokens, answer.body, amounts, timingOf(answer));
       } catch (error) {
         if (tooMuch(error)) return denied(agent, tokens, "node");
         if (!fallsBack || !unavailable(error)) throw error;
@@ -343,21 +344,30 @@ export class OpenClawClient {
   }
 
   /** Remember for an outage what each limit has left. A single bucket refills in `seconds`. */
-  #noteLevel(bucket: Bucket, { limits, limit, remaining }: Decision, seconds: number | undefined): void {
+  #noteLevel(bucket: Bucket, decision: Decision, seconds: number | undefined): void {
+    const { limits, limit, remaining, resetMs, nextTokenMs } = decision;
     const at = this.#http.now();
     const { refillRate = limit, intervalSeconds = seconds } = bucket.limit ?? {};
     if (limits?.[0]?.unit) this.#local.observe(keyOf(bucket), { limits, at });
     else if (intervalSeconds && seconds !== 0) {
-      this.#local.observe(keyOf(bucket), { remaining, limit, refillRate, intervalSeconds, at });
+      // The node rounds its window up to whole seconds. A window that differs by more belongs to a stored policy.
+      const length = seconds && seconds !== Math.ceil(intervalSeconds) ? seconds : intervalSeconds;
+      const seen =
+        nextTokenMs || isWindow(bucket.limit)
+          ? { limits: [windowState(limit, length, remaining, resetMs)], at }
+          : { remaining, limit, refillRate, intervalSeconds, at };
+      this.#local.observe(keyOf(bucket), seen);
     }
     if (this.#shareDue !== undefined && this.#shareDue <= at) this.#wake();
   }
 
   /** @internal A decision as a node states it. A stop and a strict limit last here until a node says otherwise. */
-  heard(bucket: Bucket, tokens: number, body: Answer["body"], { session }: Amounts, seconds?: number): Decision {
+  heard(bucket: Bucket, tokens: number, body: Answer["body"], { session }: Amounts, timing: Timing = {}): Decision {
     const { agent } = bucket;
     const decision = decisionOf(agent, tokens, body);
-    this.#noteLevel(bucket, decision, seconds);
+    // Programs compare and log decisions, so the timing is not among the listed members.
+    Object.defineProperty(decision, "timing", { value: { ...timing, algorithm: bucket.limit?.algorithm } });
+    this.#noteLevel(bucket, decision, timing.window);
     const name = keyOf({ agent, limit: undefined });
     this.#stopped.delete(name);
     if (body.reason !== undefined) insert(this.#stopped, name, body.reason, this.#ledger.maxKeys);

@@ -1,10 +1,13 @@
+import { ifPossible } from "./agentstate.js";
 import { Blocks } from "./blocks.js";
 import type { TokenBucket } from "./bucket.js";
 import { BucketHits } from "./buckethits.js";
 import type { OpenClawClient } from "./client.js";
 import { type Count, type Hits, WindowHits } from "./hits.js";
+import { LegacyNames } from "./legacy.js";
 import { insert } from "./local.js";
-import { AgentNames, ifPossible } from "./quota.js";
+import { fitName } from "./names.js";
+import { Quota, type StoreOptions } from "./quota.js";
 
 interface Result {
   current: number;
@@ -39,25 +42,39 @@ function identityOf({ routeInfo, max, timeWindow }: Options): string {
   return [max, timeWindow].map((value) => (typeof value === "function" ? "any" : value)).join("/");
 }
 
+/** The result of a function stays out of the limit's name, so that a caller keeps its count when its limit changes. */
+const termsOf = ({ routeInfo, max, timeWindow }: Options, prefix: string) => ({
+  prefix,
+  route: routeInfo?.url && `${routeInfo.method} ${routeInfo.url}`,
+  ...(typeof max === "function" && { capacity: "any" as const, refillRate: undefined }),
+  ...(typeof timeWindow === "function" && { intervalSeconds: "any" as const }),
+});
+
 const resultOf = (count: Count | undefined): Result => ({
   current: count?.totalHits ?? 0,
   ttl: Math.max(0, (count?.resetTime.getTime() ?? 0) - Date.now()),
 });
 
 /** The `store` option of @fastify/rate-limit. */
-export function fastifyStore(client: OpenClawClient, prefix = "http:"): new (options?: object) => FastifyStore {
+export function fastifyStore(
+  client: OpenClawClient,
+  prefix = "http:",
+  { algorithm }: StoreOptions = {},
+): new (
+  options?: object,
+) => FastifyStore {
   return class Store implements FastifyStore {
     readonly buckets = new Map<string, TokenBucket>();
     readonly #hits = new Map<string, Hits>();
     readonly #options: Options;
-    readonly #names: AgentNames;
+    readonly #legacyNames: LegacyNames;
     /** Only the options that prolong a denial need blocks. */
     readonly #blocks: Blocks | undefined;
 
     constructor(options: Options = {}) {
       this.#options = options;
-      this.#names = new AgentNames(client, prefix, identityOf(options));
-      if (options.continueExceeding || options.exponentialBackoff) this.#blocks = new Blocks(client);
+      this.#legacyNames = new LegacyNames(client, prefix, identityOf(options));
+      if (options.continueExceeding || options.exponentialBackoff) this.#blocks = new Blocks(client, this.#legacyNames);
     }
 
     incr = this.#method(async (hits, name, timeWindow, max) => {
@@ -96,15 +113,23 @@ export function fastifyStore(client: OpenClawClient, prefix = "http:"): new (opt
 
     #hitsFor(timeWindow: number, max: number): Hits {
       const id = `${max}/${timeWindow}`;
-      const hits =
-        this.#hits.get(id) ?? (max ? new BucketHits(client, max, timeWindow) : new WindowHits(client, timeWindow));
+      const hits = this.#hits.get(id) ?? this.#newHits(timeWindow, max);
       insert(this.#hits, id, hits, MAX_LIMITS);
       return hits;
     }
 
+    #newHits(timeWindow: number, max: number): Hits {
+      if (!max) return new WindowHits(client, timeWindow, `#${this.#legacyNames.identity}`);
+      const limit = { capacity: max, intervalSeconds: timeWindow / 1000, algorithm };
+      const quota = new Quota(client, limit, termsOf(this.#options, prefix), this.#legacyNames);
+      return new BucketHits(quota, max, timeWindow);
+    }
+
     #method(work: (hits: Hits, name: string, timeWindow: number, max: number) => Promise<Result>): Method {
       return (key, callback, timeWindow, max) => {
-        const result = this.#names.of(key).then((name) => work(this.#hitsFor(timeWindow, max), name, timeWindow, max));
+        const result = fitName(prefix + key).then((name) =>
+          work(this.#hitsFor(timeWindow, max), name, timeWindow, max),
+        );
         result.then((value) => callback(null, value), callback);
       };
     }

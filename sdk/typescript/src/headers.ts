@@ -17,10 +17,27 @@ function count({ unit }: LimitState, amount: number | string): number {
   return Math.max(0, Math.floor(Number(unit === "money" ? `${amount}e6` : amount)));
 }
 
+type Times = Partial<Pick<LimitState, "fixed">> & {
+  readonly [Name in "retryAfterMs" | "resetMs" | "windowMs" | "nextTokenMs"]?: number | undefined;
+};
+
+/**
+ * The parameter `t` in milliseconds, by the rule of the nodes. For a bucket, it is the time in which the remaining amount
+ * refills, so that a caller who spreads that amount over `t` keeps to the rate.
+ */
+function effectiveWindow(times: Times, limit: number, remaining: number): number | undefined {
+  const { retryAfterMs, resetMs, windowMs, nextTokenMs } = times;
+  if (nextTokenMs) return nextTokenMs;
+  if (!windowMs || !limit) return retryAfterMs || resetMs;
+  if (times.fixed) return resetMs || 1;
+  if (remaining > 0) return (windowMs * Math.min(remaining, limit)) / limit;
+  return retryAfterMs || Math.max(1, (resetMs ?? 0) - (windowMs * (limit - 1)) / limit);
+}
+
 /** The items of one limit in `RateLimit` and in `RateLimit-Policy`. */
 function itemsOf(one: LimitState): [string, string] {
   const name = JSON.stringify(`${one.policy}/${one.name}`.replace(/[^ -~]+/g, encodeURIComponent));
-  const wait = one.retryAfterMs || one.resetMs;
+  const wait = effectiveWindow(one, count(one, one.limit), count(one, one.remaining));
   const reset = wait && one.unit !== "concurrency" ? `;t=${secondsAbove(wait)}` : "";
   const window = one.windowMs ? `;w=${secondsAbove(one.windowMs)}` : "";
   const unit = UNITS[one.unit] ? `;clawd-unit="${UNITS[one.unit]}"` : "";
@@ -37,8 +54,11 @@ export function rateLimitHeaders(decision: Decision): Record<string, string> {
     };
   }
   if (!decision.limit) return {};
-  const wait = decision.allowed ? decision.resetMs : decision.retryAfterMs;
-  const reset = wait === undefined ? "" : `;t=${secondsAbove(wait)}`;
+  const { window = 0, effectiveWindow: stated = 0, algorithm } = decision.timing ?? {};
+  const only = decision.limits?.find((one) => !one.shadow);
+  const times = only ?? { ...decision, windowMs: window * 1000, fixed: algorithm === "fixed-window" };
+  const wait = stated * 1000 || effectiveWindow(times, decision.limit, decision.remaining);
+  const reset = wait ? `;t=${secondsAbove(wait)}` : "";
   return {
     RateLimit: `"default";r=${Math.max(0, decision.remaining)}${reset}`,
     "RateLimit-Policy": `"default";q=${decision.limit}`,

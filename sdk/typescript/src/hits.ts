@@ -32,6 +32,8 @@ export class WindowHits implements Hits {
   constructor(
     readonly client: OpenClawClient,
     windowMs: number,
+    /** Follows each key, and tells limiters with the same prefix and window apart. */
+    readonly suffix = "",
   ) {
     this.#windowMs = positive("windowMs", windowMs);
   }
@@ -75,7 +77,7 @@ export class WindowHits implements Hits {
   }
 
   #path(key: string, window: number): string {
-    return `/v1/kv/${segment(`hits/${this.#windowMs}/${window}/${key}`)}`;
+    return `/v1/kv/${segment(`hits/${this.#windowMs}/${window}/${key}${this.suffix}`)}`;
   }
 
   /** Add to a counter, and return its count. During an outage, `onUnavailable` decides, and the node learns it later. */

@@ -12,6 +12,7 @@ export { type BillOptions, Reservation, type ReserveOptions, type SettleOptions 
 export type { ClientOptions } from "./settings.js";
 export type {
   Agent,
+  Algorithm,
   Amounts,
   Assignment,
   Decision,
@@ -21,6 +22,7 @@ export type {
   OnUnavailable,
   Policy,
   Price,
+  RefundOptions,
   Settlement,
   Source,
   Statement,

@@ -3,9 +3,9 @@ import { ConfigurationError } from "./errors.js";
 import type { Limit } from "./types.js";
 
 /** A limit as a caller writes it. */
-export interface LimitOptions {
+export interface LimitOptions extends Pick<Limit, "algorithm" | "name"> {
   readonly capacity: number;
-  /** Default: the capacity. */
+  /** Default: the capacity. A window takes no other value. */
   readonly refillRate?: number | undefined;
   /** Seconds, or a duration such as `"1h"`. Default: 1. */
   readonly intervalSeconds?: number | string | undefined;
@@ -13,15 +13,15 @@ export interface LimitOptions {
 
 /** Check a limit and fill in its defaults. */
 export function limitOf(options: LimitOptions): Limit {
-  const { capacity, refillRate = capacity } = options;
+  const { capacity, refillRate = capacity, algorithm, name } = options;
   const intervalSeconds = seconds("intervalSeconds", options.intervalSeconds ?? 1);
   whole("capacity", capacity);
-  for (const [name, value] of Object.entries({ capacity, refillRate, intervalSeconds })) {
+  for (const [field, value] of Object.entries({ capacity, refillRate, intervalSeconds })) {
     if (!(value >= 1e-6 && value <= 9_007_199_254)) {
-      throw new ConfigurationError(`${name} must be between 0.000001 and 9007199254, not ${value}`);
+      throw new ConfigurationError(`${field} must be between 0.000001 and 9007199254, not ${value}`);
     }
   }
-  return { capacity, refillRate, intervalSeconds };
+  return { capacity, refillRate, intervalSeconds, ...(algorithm && { algorithm }), ...(name && { name }) };
 }
 
 /** Check a number of tokens. */

@@ -1,6 +1,8 @@
 import type { Limit, LimitState, TokenClasses } from "./types.js";
 
 const LIMITS_PER_KEY = 8;
+/** The calls within one such part of a sliding window return together, which bounds the memory of a bucket. */
+const WINDOW_PARTS = 32;
 const MILLION = 1_000_000n;
 const micros = (value: number): bigint => BigInt(Math.round(value * 1e6));
 
@@ -43,11 +45,20 @@ function amountOf({ state }: Seen, tokens: number, need: Need): number {
 
 const scaleOf = (state?: LimitState): number => (state?.unit === "money" ? 1e6 : 1);
 
+export const isWindow = (limit: Limit | undefined): boolean => Boolean(limit?.algorithm?.endsWith("window"));
+
+/**
+ * Describes an agent's only limit as a sliding window. That also serves for a fixed window, whose beginning this process
+ * may not know: calls that fit into every window fit into the fixed ones, too.
+ */
+export const windowState = (limit: number, seconds: number, remaining = limit, resetMs = 0): LimitState =>
+  ({ unit: "tokens", limit, remaining, resetMs, windowMs: seconds * 1000, nextTokenMs: 1 }) as LimitState;
+
 function seenOf(state: LimitState, at: number): Seen {
   const limit = Math.floor(Number(state.limit) * scaleOf(state));
   const remaining = Math.floor(Number(state.remaining) * scaleOf(state));
   const { windowMs = 0 } = state;
-  const isSteady = windowMs > 0 && !state.fixed && state.unit !== "concurrency";
+  const isSteady = windowMs > 0 && !state.fixed && !state.nextTokenMs && state.unit !== "concurrency";
   return { limit, remaining, refillRate: isSteady ? limit : 0, intervalSeconds: windowMs / 1000 || 1, at, state };
 }
 
@@ -71,18 +82,25 @@ export interface Verdict {
 /**
  * A token bucket that holds `share` (in millionths) of a limit and starts full. Levels are whole numbers of units so
  * small that a microsecond refills a whole number of them: nothing is rounded.
+ *
+ * With a `windowMs`, it is a sliding window: tokens return one window after they were taken, and never earlier. A
+ * settlement does not say when its tokens were taken, so returning them could free the tokens of a later call.
  */
 class LocalBucket {
   readonly #token: bigint;
   readonly #refill: bigint;
   readonly #capacity: bigint;
   readonly #share: bigint;
+  readonly #windowMs: number | undefined;
+  /** When the missing units of a sliding window return, the earliest first. */
+  readonly #returns: { at: number; units: bigint }[] = [];
   #level: bigint;
   #at: bigint;
   seenAt = -1;
   usedAt = 0;
 
-  constructor(limit: Limit, share: bigint, now: number) {
+  constructor(limit: Limit, share: bigint, now: number, windowMs?: number) {
+    this.#windowMs = windowMs;
     this.#token = micros(limit.intervalSeconds) * MILLION * MILLION;
     this.#refill = micros(limit.refillRate) * share;
     this.#share = share;
@@ -98,6 +116,19 @@ class LocalBucket {
       this.#add((at - this.#at) * this.#refill);
       this.#at = at;
     }
+    while (this.#returns[0] && this.#returns[0].at <= now) this.#add(this.#returns.shift()?.units ?? 0n);
+  }
+
+  /** Take units from a sliding window until an instant. */
+  #lend(units: bigint, at: number): void {
+    if (units <= 0n) return;
+    this.#level -= units;
+    const partOf = (instant: number): number => Math.floor((instant * WINDOW_PARTS) / (this.#windowMs ?? 1));
+    const last = this.#returns.at(-1);
+    if (last && partOf(last.at) >= partOf(at)) {
+      last.at = Math.max(last.at, at);
+      last.units += units;
+    } else this.#returns.push({ at, units });
   }
 
   #add(units: bigint): void {
@@ -110,8 +141,12 @@ class LocalBucket {
   waitFor(amount: number, now: number): number {
     this.#advance(now);
     if (!(amount <= this.capacity)) return Number.NaN;
-    const missing = BigInt(amount) * this.#token - this.#level;
+    let missing = BigInt(amount) * this.#token - this.#level;
     if (missing <= 0n) return 0;
+    for (const { at, units } of this.#returns) {
+      missing -= units;
+      if (missing <= 0n) return at - now;
+    }
     return this.#refill ? Number((missing + this.#refill - 1n) / this.#refill) / 1000 : Infinity;
   }
 
@@ -125,7 +160,9 @@ class LocalBucket {
 
   give(tokens: number, now: number): void {
     this.#advance(now);
-    this.#add(BigInt(tokens) * this.#token);
+    const units = BigInt(tokens) * this.#token;
+    if (this.#windowMs) this.#lend(-units, now + this.#windowMs);
+    else this.#add(units);
   }
 
   /** Hold at most the share of what a node had left. */
@@ -135,7 +172,10 @@ class LocalBucket {
     this.#advance(now);
     const elapsed = micros(Math.max(0, now - seen.at) / 1000);
     const level = (BigInt(seen.remaining) * this.#share * this.#token) / MILLION + elapsed * this.#refill;
-    if (level < this.#level) this.#level = level;
+    // A node does not say when each missing token of a sliding window returns, only when the last one does.
+    if (this.#windowMs) this.#lend(this.#level - level, seen.at + (seen.state?.resetMs ?? 0));
+    else if (level < this.#level) this.#level = level;
+    this.#advance(now);
   }
 }
 
@@ -201,6 +241,8 @@ export class LocalBuckets {
     let all: Seen[] | undefined;
     if (last && "limits" in last) {
       all = last.limits.filter(({ shadow, flagged }) => !shadow && !flagged).map((state) => seenOf(state, last.at));
+    } else if (limit && isWindow(limit)) {
+      all = [seenOf(windowState(limit.capacity, limit.intervalSeconds), -1)];
     } else if (limit) {
       // A stored policy may have replaced the limit of the caller.
       all = [{ remaining: 0, at: -1, ...last, ...limit, limit: Math.min(limit.capacity, last?.limit ?? Infinity) }];
@@ -219,7 +261,7 @@ export class LocalBuckets {
     // A fixed limit has refilled, or a node has listed the limit since the last outage.
     const isOutdated = bucket && state && (at > bucket.usedAt || now >= nextReset(seen, bucket.usedAt));
     if (!bucket || isOutdated || !seen.limit) {
-      bucket = new LocalBucket({ ...seen, capacity: seen.limit }, share, now);
+      bucket = new LocalBucket({ ...seen, capacity: seen.limit }, share, now, state?.nextTokenMs && state.windowMs);
     }
     // The calls that had slots at the last decision have probably ended.
     if (state?.unit !== "concurrency" && now < nextReset(seen, at)) bucket.observe(seen, now);

@@ -1,96 +1,115 @@
 // The operations that limiters of web frameworks need, with only the rights of a consumer.
-import type { TokenBucket } from "./bucket.js";
+import { hasStoredLimit, stateOf } from "./agentstate.js";
+import { TokenBucket } from "./bucket.js";
 import type { OpenClawClient } from "./client.js";
-import { APIStatusError } from "./errors.js";
-import { insert } from "./local.js";
-import { fitName } from "./names.js";
-import type { Limit } from "./types.js";
-import { segment, unavailable } from "./wire.js";
+import { hasOldNodes, isOldBucket, type LegacyNames, lacksField, noteOldNode } from "./legacy.js";
+import { type LimitOptions, limitOf } from "./limit.js";
+import { type LimiterTerms, limitName } from "./names.js";
+import type { Algorithm, Decision, Limit } from "./types.js";
 
-interface Level {
-  readonly level: number;
+/** A node returns at most so many requests in one refund. */
+const MAX_REQUESTS = 1_000_000;
+
+export interface StoreOptions {
+  /** How the calls return. Default: `token-bucket`, which refills steadily. */
+  readonly algorithm?: Algorithm | undefined;
+}
+
+/** What an agent has used of a limit. */
+export interface Use {
+  readonly used: number;
   readonly limit: number;
-}
-
-interface AgentState extends Level {
-  readonly policySource: string;
-  readonly policy: { readonly allowInline?: boolean };
   readonly resetMs: number;
-  readonly stopped?: unknown;
-  readonly buckets: readonly (Level & { readonly source: string; readonly policy: Limit })[];
 }
 
-const stateOf = (client: OpenClawClient, agent: string): Promise<AgentState> =>
-  client.request("GET", `/v1/agents/${segment(agent)}`);
+/** The limit of one limiter. It has a name, so it counts apart from the other limits of the same agents. */
+export class Quota {
+  readonly #limit: Limit | undefined;
+  readonly #terms: Partial<LimiterTerms> & { readonly prefix: string };
+  readonly #legacyNames: LegacyNames;
+  #named: TokenBucket | undefined;
 
-const hasStoredLimit = (state: AgentState): boolean =>
-  ["exact", "match"].includes(state.policySource) && !state.policy.allowInline;
-
-/** What a key has used of its bucket. */
-export async function peek(
-  bucket: TokenBucket,
-  agent: string,
-): Promise<{ used: number; limit: number; resetMs: number }> {
-  const state = await stateOf(bucket.client, agent);
-  if (!bucket.limit || hasStoredLimit(state)) {
-    return { used: Math.max(0, state.limit - state.level), limit: state.limit, resetMs: state.resetMs };
-  }
-  const { capacity, refillRate, intervalSeconds } = bucket.limit;
-  // The node may state the same rate with another interval.
-  const own = state.buckets.find(({ source, policy }) => source === "inline" && policy.capacity === capacity);
-  const used = Math.max(0, capacity - (own?.level ?? capacity));
-  return { used, limit: capacity, resetMs: Math.ceil((used * intervalSeconds * 1000) / refillRate) };
-}
-
-/** Fill the bucket of a key by a refund, because only an administrator may reset it. False if it was full. */
-export async function fill(bucket: TokenBucket, agent: string): Promise<boolean> {
-  const { used } = await peek(bucket, agent);
-  if (used > 0) await bucket.refund(agent, used);
-  return used > 0;
-}
-
-/** The first limiter of each prefix in this process. */
-const firstLimiters = new Map<string, string>();
-const MAX_PREFIXES = 10_000;
-const POLICY_CACHE_MS = 10_000;
-
-/**
- * Names the agents of one limiter. The limits that callers send for one agent share its consumption, so only the first
- * limiter of a prefix has the plain names. The others add their identity, unless a stored policy has the plain name.
- */
-export class AgentNames {
-  readonly #suffix: string;
-  readonly #known = new Map<string, { name: string; until: number }>();
-
+  /** Without a limit, the stored policies decide. The `terms` replace or add to the limit's numbers in its name. */
   constructor(
     readonly client: OpenClawClient,
-    readonly prefix: string,
-    identity: string,
+    limit: LimitOptions | undefined,
+    terms: Partial<LimiterTerms> & { readonly prefix: string },
+    legacyNames: LegacyNames,
   ) {
-    if (!firstLimiters.has(prefix)) insert(firstLimiters, prefix, identity, MAX_PREFIXES);
-    this.#suffix = firstLimiters.get(prefix) === identity ? "" : `#${identity}`;
+    this.#limit = limit && limitOf(limit);
+    this.#terms = terms;
+    this.#legacyNames = legacyNames;
   }
 
-  async of(key: string | number): Promise<string> {
-    const plain = await fitName(this.prefix + key);
-    if (!this.#suffix) return plain;
-    const known = this.#known.get(plain);
-    if (known && known.until > Date.now()) return known.name;
-    const state = await ifPossible(this.client, () => stateOf(this.client, plain));
-    if (known && !state) return known.name;
-    const name = state && (hasStoredLimit(state) || state.stopped) ? plain : await fitName(plain + this.#suffix);
-    insert(this.#known, plain, { name, until: Date.now() + POLICY_CACHE_MS }, this.client.ledger.maxKeys);
-    return name;
+  take(agent: string, tokens = 1): Promise<Decision> {
+    return this.#withBucket(agent, (bucket, name) => bucket.tryConsume(name, tokens));
+  }
+
+  /** Undo calls. They also return to a stored limit of requests. */
+  async refund(agent: string, tokens: number, calls = 1): Promise<void> {
+    await this.#withBucket(agent, (bucket, name, isOld) =>
+      bucket.refund(name, tokens, { requests: isOld ? 0 : Math.min(calls, MAX_REQUESTS) }),
+    );
+  }
+
+  /** Fill the bucket by a refund, because only an administrator may reset it. False if it was full. */
+  async fill(agent: string): Promise<boolean> {
+    const { used } = await this.peek(agent);
+    if (used > 0) await this.refund(agent, used, used);
+    return used > 0;
+  }
+
+  peek(agent: string): Promise<Use> {
+    return this.#withBucket(agent, async ({ limit }, name, isOld) => {
+      const state = await stateOf(this.client, name);
+      if (!limit || hasStoredLimit(state)) {
+        return { used: Math.max(0, state.limit - state.level), limit: state.limit, resetMs: state.resetMs };
+      }
+      if (!isOld && state.buckets.some(isOldBucket)) {
+        noteOldNode(this.client);
+        return this.peek(agent);
+      }
+      const { capacity, refillRate, intervalSeconds } = limit;
+      const own = state.buckets.find(
+        (one) => one.source === "inline" && one.limit === capacity && isShownName(one.name, limit.name),
+      );
+      const used = Math.max(0, capacity - (own?.level ?? capacity));
+      return {
+        used,
+        limit: capacity,
+        resetMs: own?.resetMs ?? Math.ceil((used * intervalSeconds * 1000) / refillRate),
+      };
+    });
+  }
+
+  async #withBucket<T>(
+    agent: string,
+    work: (bucket: TokenBucket, name: string, isOld: boolean) => Promise<T>,
+  ): Promise<T> {
+    const { client } = this;
+    const limit = this.#limit;
+    if (!hasOldNodes(client)) {
+      this.#named ??= new TokenBucket(client, limit && { ...limit, name: await this.#nameOf(limit) });
+      try {
+        return await work(this.#named, agent, false);
+      } catch (error) {
+        if (!lacksField(error)) throw error;
+        noteOldNode(client);
+      }
+    }
+    const unnamed = new TokenBucket(client, limit && { ...limit, name: undefined, algorithm: undefined });
+    return work(unnamed, await this.#legacyNames.of(agent), true);
+  }
+
+  async #nameOf(limit: Limit): Promise<string> {
+    return limit.name ?? limitName({ ...limit, ...this.#terms });
   }
 }
 
-/** The result of a call that must not fail a request: undefined without a node, a value or the permission. */
-export async function ifPossible<T>(client: OpenClawClient, call: () => Promise<T>): Promise<T | undefined> {
-  if (client.degraded) return undefined;
-  try {
-    return await call();
-  } catch (error) {
-    if (unavailable(error) || (error instanceof APIStatusError && [403, 404].includes(error.status))) return undefined;
-    throw error;
-  }
+/** A node shows a long name, which only a program can have chosen, as its beginning and a hash. */
+function isShownName(shown: string | undefined, name: string | undefined): boolean {
+  if (shown === name) return true;
+  const beginning = /^(.*)~[0-9a-f]{12}$/s.exec(shown ?? "")?.[1];
+  const isLong = new TextEncoder().encode(name).length > 39;
+  return isLong && beginning !== undefined && Boolean(name?.startsWith(beginning));
 }

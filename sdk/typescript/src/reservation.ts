@@ -8,7 +8,7 @@ import { insert, type Need } from "./local.js";
 import { requestSession } from "./requestsession.js";
 import type { Amounts, Decision, Settlement, TokenClasses, TokenUsage } from "./types.js";
 import { totalOf } from "./usage.js";
-import { bodyOf, denied, needOf, renamed, segment, snake, tooMuch, unavailable, windowOf } from "./wire.js";
+import { bodyOf, denied, needOf, renamed, segment, snake, timingOf, tooMuch, unavailable } from "./wire.js";
 
 export interface ReserveOptions extends Amounts {
   /** Wait so long for the tokens, like `acquire`. Default: 0. */
@@ -121,7 +121,7 @@ export async function reserve(
     if (client.ledger.waitFor(bucket) !== undefined && client.http.usable) await client.ledger.pay();
     const answer = await client.http.execute(call, client.mode !== "raise");
     granted = answer.body;
-    decision = client.heard(bucket, granted.tokens ?? most, granted, amounts, windowOf(answer));
+    decision = client.heard(bucket, granted.tokens ?? most, granted, amounts, timingOf(answer));
     if (granted.call?.money > 0)
       insert(prices, body.call.model, (granted.call.money * 1e6) / granted.tokens, MOST_PRICES);
   } catch (error) {

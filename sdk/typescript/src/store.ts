@@ -2,16 +2,19 @@ import { BucketHits } from "./buckethits.js";
 import type { OpenClawClient } from "./client.js";
 import { ConfigurationError } from "./errors.js";
 import { type Hits, WindowHits } from "./hits.js";
+import { LegacyNames } from "./legacy.js";
 import { fitName } from "./names.js";
-import { AgentNames } from "./quota.js";
+import { Quota, type StoreOptions } from "./quota.js";
 import { segment } from "./wire.js";
 
 export { fastifyStore } from "./fastify.js";
 export { flexibleLimiter, type LimiterResult } from "./flexible.js";
+export type { StoreOptions };
 
 /**
- * A store for express-rate-limit and hono-rate-limiter. A window of `limit` calls becomes a bucket that refills
- * steadily: after 5 of 5 calls in a minute, the next one passes after 12 s.
+ * A store for express-rate-limit and hono-rate-limiter. By default, a window of `limit` calls becomes a bucket that
+ * refills steadily: after 5 of 5 calls in a minute, the next one passes after 12 s. The option `algorithm` chooses a
+ * fixed or a sliding window instead.
  *
  * These limiters do not tell a store the result of a function as `limit`. The store then counts the hits of each key in
  * fixed windows, and the limiter compares the count with its limit.
@@ -20,21 +23,28 @@ export class ClawdStore {
   /** Keys are shared with other processes. */
   readonly localKeys = false;
   #hits: Hits | undefined;
-  #names: AgentNames | undefined;
 
   constructor(
     readonly client: OpenClawClient,
     readonly prefix = "http:",
+    readonly storeOptions: StoreOptions = {},
   ) {}
 
   /** Called by the limiter with its options. */
   init(options: { readonly windowMs: number; readonly limit: unknown; readonly skipFailedRequests?: boolean }): void {
     const { windowMs, limit } = options;
-    const isCapacity = typeof limit === "number" && limit !== 0;
-    this.#hits = isCapacity
-      ? new BucketHits(this.client, limit, windowMs, options.skipFailedRequests)
-      : new WindowHits(this.client, windowMs);
-    this.#names = isCapacity ? new AgentNames(this.client, this.prefix, `${limit}/${windowMs}`) : undefined;
+    const { client, prefix } = this;
+    const { algorithm } = this.storeOptions;
+    if (typeof limit === "number" && limit !== 0) {
+      const own = { capacity: limit, intervalSeconds: windowMs / 1000, algorithm };
+      const quota = new Quota(client, own, { prefix }, new LegacyNames(client, prefix, `${limit}/${windowMs}`));
+      this.#hits = new BucketHits(quota, limit, windowMs, options.skipFailedRequests);
+      return;
+    }
+    if (limit !== 0 && algorithm && algorithm !== "fixed-window") {
+      throw new ConfigurationError(`a ${algorithm} needs a number as limit: state one, or remove the option algorithm`);
+    }
+    this.#hits = new WindowHits(client, windowMs);
   }
 
   async increment(key: string): Promise<{ totalHits: number; resetTime: Date }> {
@@ -55,7 +65,7 @@ export class ClawdStore {
   }
 
   #name(key: string): Promise<string> {
-    return this.#names?.of(key) ?? fitName(this.prefix + key);
+    return fitName(this.prefix + key);
   }
 
   #ready(): Hits {

@@ -4,6 +4,9 @@ export type Source = "node" | "local" | "allow" | "deny";
 /** What a bucket does while no node can be reached. */
 export type OnUnavailable = "local" | "deny" | "allow" | "raise";
 
+/** How a limit returns its tokens: steadily, all at the end of an interval, or each one interval after it was taken. */
+export type Algorithm = "token-bucket" | "fixed-window" | "sliding-window";
+
 /** A limit that the caller brings along. All callers with the same agent and the same numbers share a bucket. */
 export interface Limit {
   /** Largest burst, in tokens. */
@@ -11,6 +14,10 @@ export interface Limit {
   /** Tokens that return in each interval. */
   readonly refillRate: number;
   readonly intervalSeconds: number;
+  /** Default: `token-bucket`. A window allows `capacity` in each interval. */
+  readonly algorithm?: Algorithm | undefined;
+  /** The limit counts only the calls that state this name. An agent's limits without a name count each other's calls. */
+  readonly name?: string | undefined;
 }
 
 /** Parts of a call's tokens, for limits that distinguish them. The call takes at least input and output together. */
@@ -19,6 +26,12 @@ export interface TokenClasses {
   /** Part of the input. */
   readonly cachedInputTokens?: number | undefined;
   readonly outputTokens?: number | undefined;
+}
+
+/** What a refund returns besides tokens. */
+export interface RefundOptions extends TokenClasses {
+  /** Calls that return to the agent's limits of requests. Default: 0. */
+  readonly requests?: number | undefined;
 }
 
 /** What a call takes besides tokens, from agents with several limits. */
@@ -30,6 +43,14 @@ export interface Amounts {
   readonly requests?: number | undefined;
   /** Session of the agent, for limits that count sessions. */
   readonly session?: string | undefined;
+}
+
+/** @internal The parameters `w` and `t` of a node's headers, in seconds. An answer in a shared request has no `t`. */
+export interface Timing {
+  readonly window?: number | undefined;
+  readonly effectiveWindow?: number | undefined;
+  /** The algorithm that the caller has asked for. */
+  readonly algorithm?: Algorithm | undefined;
 }
 
 export interface Decision {
@@ -45,6 +66,10 @@ export interface Decision {
   readonly retryAfterMs?: number | undefined;
   /** Until the bucket is full. */
   readonly resetMs?: number | undefined;
+  /** Until `remaining` rises. Only a sliding window that is not full has it. */
+  readonly nextTokenMs?: number;
+  /** @internal What the node has said about the deciding limit beside the body. */
+  readonly timing?: Timing;
   readonly source: Source;
   /** Each limit's answer, for agents with several limits. */
   readonly limits?: readonly LimitState[];
@@ -81,6 +106,8 @@ export interface LimitState {
   /** The time in which the whole limit refills. A `fixed` limit refills at once, first after `resetMs`. */
   readonly windowMs?: number;
   readonly fixed?: boolean;
+  /** Until `remaining` rises. Only a sliding window that is not full has it. */
+  readonly nextTokenMs?: number;
   readonly mode?: "strict";
   readonly reason?: "rights_elsewhere";
   readonly elsewhere?: readonly { readonly node: string; readonly remaining?: number | string }[];
@@ -151,7 +178,7 @@ export interface Settlement {
 }
 
 /** A stored policy. The [contract](https://github.com/openclaw/clawd/blob/main/api/openapi.yaml) lists all fields. */
-export interface Policy extends Partial<Limit> {
+export interface Policy extends Partial<Omit<Limit, "name">> {
   readonly name?: string;
   /** Glob over the names of agents. */
   readonly match?: string;

@@ -3,13 +3,14 @@ import { APIStatusError, OpenClawError } from "./errors.js";
 import type { Answer } from "./http.js";
 import type { Bucket } from "./ledger.js";
 import { insert, type Need } from "./local.js";
-import type { Amounts, Decision, LimitState } from "./types.js";
+import type { Amounts, Decision, LimitState, Timing } from "./types.js";
 
-/** The seconds in which the bucket of an answer refills; 0 if the answer is about the number of open holds. */
-export function windowOf({ headers }: Answer): number | undefined {
+/** Reads the headers of an answer. The window is 0 if the answer is about the number of open holds. */
+export function timingOf({ headers }: Answer): Timing {
   const found = /;w=(\d+)(.*"holds")?/.exec(headers.get("ratelimit-policy") ?? "");
-  if (!found) return undefined;
-  return found[2] ? 0 : Number(found[1]) || 1;
+  if (!found) return {};
+  const effectiveWindow = Number(/;t=(\d+)/.exec(headers.get("ratelimit") ?? "")?.[1]);
+  return { window: found[2] ? 0 : Number(found[1]) || 1, effectiveWindow };
 }
 
 /** What a call takes from the limits beside its tokens, while no node answers. */
@@ -51,6 +52,7 @@ export function decisionOf(agent: string, tokens: number, body: Answer["body"]):
     source: "node",
   };
   if (body.limits) decision.limits = renamed(body.limits, camel) as LimitState[];
+  if (body.next_token_ms) decision.nextTokenMs = body.next_token_ms;
   if (binding) decision.binding = binding;
   if (reason !== undefined) decision.reason = reason;
   if (cause) Object.assign(decision, { cause, detail });
@@ -68,7 +70,8 @@ export function decisionOf(agent: string, tokens: number, body: Answer["body"]):
 export function withReached(decision: Decision): Decision {
   const { unit } = decision.limits?.find((one) => `${one.policy}/${one.name}` === decision.binding) ?? {};
   const countsCalls = unit === "concurrency" || unit === "requests";
-  return countsCalls ? { ...decision, reached: `has reached its ${unit} limit ${decision.binding}` } : decision;
+  if (countsCalls) Object.assign(decision, { reached: `has reached its ${unit} limit ${decision.binding}` });
+  return decision;
 }
 
 export function denied(

@@ -64,8 +64,8 @@ class AwaitedStore extends ClawdStore {
 }
 
 for (const options of SKIPS) {
-  for (const limit of [3, () => 3]) {
-    test(`express-rate-limit with a ${typeof limit} and ${JSON.stringify(options)}`, (t) =>
+  for (const [limit, algorithm] of [[3], [3, "sliding-window"], [3, "fixed-window"], [() => 3]] as const) {
+    test(`express-rate-limit with a ${algorithm ?? typeof limit} and ${JSON.stringify(options)}`, (t) =>
       compare(async (prefix) => {
         const keyGenerator = (request: express.Request): string => String(request.query.key);
         const limiter = (own: object) =>
@@ -74,7 +74,7 @@ for (const options of SKIPS) {
             keyGenerator,
             ...options,
             ...own,
-            ...(prefix && { store: new AwaitedStore(client, prefix) }),
+            ...(prefix && { store: new AwaitedStore(client, prefix, { algorithm }) }),
           });
         const limiters = { page: limiter({ limit: 6 }), login: limiter({ limit }) };
         const app = express().use("/page", limiters.page).use("/login", limiters.login);

@@ -4,13 +4,11 @@ import { test } from "node:test";
 import { ModelCall } from "../src/call.js";
 import { seconds } from "../src/duration.js";
 import { meteredFetch } from "../src/fetch.js";
-import { rateLimitHeaders } from "../src/headers.js";
 import { remedy, retryAfterMs } from "../src/http.js";
 import { OpenClawClient, type RateLimitError, TokenBucket } from "../src/index.js";
 import { LocalBuckets } from "../src/local.js";
 import { secret, urls } from "../src/settings.js";
 import { generatedBytes, usageOf } from "../src/usage.js";
-import { decisionOf } from "../src/wire.js";
 
 // biome-ignore lint/suspicious/noExplicitAny: the cases that both SDKs share
 type Case = any;
@@ -44,13 +42,6 @@ each("durations", ({ text, seconds: wanted }) => {
 
 const decision = (allowed: boolean, rest: object = {}): Response =>
   Response.json({ allowed, limit: 100, remaining: 10, retry_after_ms: 1500, ...rest }, { status: allowed ? 200 : 429 });
-
-test("headers", () => {
-  assert.ok(vectors.headers?.length);
-  for (const { answer, state, quota } of vectors.headers) {
-    assert.deepEqual(rateLimitHeaders(decisionOf("a", 1, answer)), { RateLimit: state, "RateLimit-Policy": quota });
-  }
-});
 
 test("denials", async () => {
   for (const { answer, message, elsewhere } of vectors.denials ?? []) {
