@@ -18,7 +18,7 @@ from waiting import PATIENT
 def check(responses: list[httpx2.Response]) -> None:
     """Three responses of a bucket of two tokens, of which one returns per hour."""
     assert [one.status_code for one in responses] == [200, 200, 429]
-    for response, (left, seconds) in zip(responses, [(1, 3600), (0, 7200), (0, 3600)], strict=True):
+    for response, (left, seconds) in zip(responses, [(1, 3600), (0, 3600), (0, 3600)], strict=True):
         found = re.fullmatch(r'"default";r=(\d+);t=(\d+)', response.headers["ratelimit"])
         assert found
         assert int(found[1]) == left

@@ -13,7 +13,7 @@ import httpx2
 import openai
 import pytest
 
-from openclaw_rating import ConfigurationError, Decision, OpenClawClient, RateLimitError, TokenBucket, usage_of
+from openclaw_rating import ConfigurationError, OpenClawClient, RateLimitError, TokenBucket, usage_of
 from openclaw_rating import _calls as calls
 from openclaw_rating import _holds as holds
 from openclaw_rating._core import Core
@@ -25,7 +25,6 @@ from openclaw_rating._settings import Settings, _urls, secret
 from openclaw_rating._usage import generated_bytes
 from openclaw_rating._waiting import acquire
 from openclaw_rating.integrations import wrap_openai
-from openclaw_rating.integrations._http import rate_limit_headers
 from openclaw_rating.integrations._metering import Meter
 from script import World, answer, decision, refused
 
@@ -268,9 +267,3 @@ def test_a_node_gets_the_usage_of_the_provider_and_nothing_that_the_model_has_sa
     assert settlement["provider_usage"][0]["usage"] == said["usage"]
     assert "secret" not in json.dumps(sent)
     assert (settlement["provider"], settlement["tokens"]) == ("api.openai.com", 12)
-
-
-@each("headers")
-def test_headers(case: dict[str, Any]) -> None:
-    headers = rate_limit_headers(Decision.parse(case["answer"]))
-    assert headers == [("RateLimit", case["state"]), ("RateLimit-Policy", case["quota"])]

@@ -35,6 +35,7 @@ from ._errors import (
 from ._models import (
     Agent,
     AgentSummary,
+    Algorithm,
     Assignment,
     BatchDecision,
     Budget,
@@ -77,6 +78,7 @@ __all__ = [
     "AboveLimitError",
     "Agent",
     "AgentSummary",
+    "Algorithm",
     "Assignment",
     "AsyncOpenClawClient",
     "AsyncReservation",

@@ -198,10 +198,16 @@ def _check(one: m.Check) -> m.JSON:
 
 
 def refund(
-    agent: str, tokens: int, policy: m.InlinePolicy | None = None, classes: m.TokenUsage | None = None
+    agent: str,
+    tokens: int,
+    policy: m.InlinePolicy | None = None,
+    classes: m.TokenUsage | None = None,
+    requests: int = 0,
 ) -> Call[m.Refund]:
     path = f"/v1/agents/{segment(agent)}/refund"
     body = consume_body(whole(tokens), policy, m.Beside(classes=classes))
+    if requests:
+        body["requests"] = requests
     return _post(path, lambda r: m.Refund.parse(decode(r)), body, keyed=True)
 
 
@@ -312,7 +318,8 @@ def reserve(
         body = {"allowed": True, "agent": agent, "tokens": tokens, "limit": 0, "remaining": 0, **decode(response)}
         quota = response.headers.get("ratelimit-policy", "")
         hold_id = body["id"] if body["allowed"] else None
-        return Reserved(m.Decision.parse(body), hold_id, quota, body.get("call"), body.get("lease_seconds", 0))
+        decision = m.Decision.parse(body, response.headers.get("ratelimit", ""))
+        return Reserved(decision, hold_id, quota, body.get("call"), body.get("lease_seconds", 0))
 
     body = consume_body(tokens, policy, beside)
     if ttl_seconds is not None:

@@ -152,7 +152,8 @@ class Core:
         return decision
 
     def _decision(self, response: Answer, key: BucketKey, beside: Beside | None) -> Decision:
-        decision = self.fallback.remember(Decision.parse(calls.decode(response)), key[0], beside)
+        decision = Decision.parse(calls.decode(response), response.headers.get("ratelimit", ""))
+        self.fallback.remember(decision, key[0], beside)
         self.fallback.note_level(decision, key, response.headers.get("ratelimit-policy", ""))
         return decision
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from dataclasses import replace
 from fractions import Fraction
@@ -10,7 +11,7 @@ from functools import lru_cache
 from . import _calls as calls
 from ._ledger import Ledger
 from ._local import ONE_REQUEST, SECOND, BucketKey, Listed, LocalBuckets, Need, Seen, nanos, per_second
-from ._models import Beside, Decision, Source
+from ._models import Beside, Decision, InlinePolicy, Source
 from ._nodes import Nodes
 from ._settings import DEFAULT_SHARE
 
@@ -46,6 +47,13 @@ class Fallback:
             self.local.observe(key, Listed(decision.limits, self._nodes.now()))
             return
         if '"holds"' in quota:  # The number of open holds says nothing about tokens.
+            return
+        policy = key[1]
+        is_window = decision.next_token_after is not None or (policy is not None and policy.is_window)
+        if is_window and (length := _window_of(quota, policy)):
+            reset_after = decision.reset_after or 0
+            now = self._nodes.now()
+            self.local.observe(key, Seen.of_window(decision.remaining, decision.limit, length, now, reset_after))
             return
         rate = _rate_of(quota) if key[1] is None else per_second(key[1])
         if rate is not None:
@@ -102,6 +110,16 @@ def need_of(beside: Beside | None, slots: int = 0) -> Need:
     if beside is None:
         return Need(slots=slots)
     return Need(1 if beside.requests is None else beside.requests, slots, nanos(beside.money or 0), beside.classes)
+
+
+@lru_cache(maxsize=1024)
+def _window_of(quota: str, policy: InlinePolicy | None) -> float:
+    """The seconds of a window, or 0. A node rounds them up. If they differ by more, a stored policy has decided."""
+    found = _QUOTA.search(quota)
+    stated = int(found[2]) if found else 0
+    if policy is not None and stated in (0, math.ceil(policy.interval_seconds)):
+        return policy.interval_seconds
+    return stated
 
 
 @lru_cache(maxsize=1024)

@@ -7,7 +7,7 @@ how often a bucket is looked at does not change what it holds.
 from __future__ import annotations
 
 import threading
-from collections import OrderedDict
+from collections import OrderedDict, deque
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import lru_cache
@@ -25,6 +25,8 @@ BucketKey = tuple[str, "InlinePolicy | None"]
 _MILLISECOND = SECOND // 1000
 _NEVER = -1
 _LIMITS_PER_KEY = 8
+_WINDOW_PARTS = 32
+"""The calls within one such part of a sliding window return together, which bounds the memory of a bucket."""
 
 
 class LocalBucket:
@@ -93,6 +95,66 @@ class LocalBucket:
         return self._cap // self._token
 
 
+class LocalWindow(LocalBucket):
+    """A sliding window: tokens return one window after they were taken, and never earlier.
+
+    A settlement does not say when its tokens were taken, so returning them could free the tokens of a later call.
+    """
+
+    __slots__ = ("_full_at", "_returns", "_window")
+
+    def __init__(self, capacity: Fraction, window: int, full_at: int, now: int) -> None:
+        super().__init__(capacity, Fraction(0), now)
+        self._window = window
+        self._full_at = full_at
+        self._returns: deque[tuple[int, int]] = deque()  # when the missing units return, the earliest first
+
+    def _advance(self, now: int) -> None:
+        super()._advance(now)
+        while self._returns and self._returns[0][0] <= now:
+            self._level += self._returns.popleft()[1]
+
+    def _lend(self, units: int, until: int) -> None:
+        if units <= 0:
+            return
+        self._level -= units
+        part = max(1, self._window // _WINDOW_PARTS)
+        if self._returns and self._returns[-1][0] // part >= until // part:
+            last, earlier = self._returns.pop()
+            self._returns.append((max(last, until), earlier + units))
+        else:
+            self._returns.append((until, units))
+
+    def take(self, tokens: int, now: int) -> bool:
+        """Take tokens if they are there; a denial takes nothing."""
+        if self.wait_for(tokens, now) != 0:
+            return False
+        self.give(-tokens, now)
+        return True
+
+    def give(self, tokens: int, now: int) -> None:
+        """Take a negative number of tokens, into debt if necessary. A positive number has no effect."""
+        self._advance(now)
+        self._lend(-tokens * self._token, now + self._window)
+
+    def lower_to(self, tokens: Fraction, now: int) -> None:
+        """Lower the level until the node's window is full: a node does not say when each of its tokens returns."""
+        self._lend(self._level - int(tokens * self._token), self._full_at)
+        self._advance(now)
+
+    def wait_for(self, tokens: int, now: int) -> int | None:
+        """Nanoseconds until the bucket has the tokens; None if it never will."""
+        self._advance(now)
+        missing = tokens * self._token - self._level
+        if missing <= 0:
+            return 0
+        for until, units in self._returns:
+            missing -= units
+            if missing <= 0:
+                return until - now
+        return None
+
+
 def nanos(money: str | float) -> int:
     """An amount of money in billionths of its currency."""
     return int(Fraction(money) * 10**9)
@@ -104,8 +166,9 @@ class Seen(NamedTuple):
     Attributes:
         name: tells the limits of an agent apart; empty for an agent with a single bucket.
         shared: the limit is for a group of agents.
-        reset: the nanoseconds after which a fixed limit first refills at once.
-        window: the nanoseconds between its later refills; 0 for any other limit.
+        reset: the nanoseconds after which a fixed limit first refills at once, or a sliding window is full.
+        window: the nanoseconds between the later refills of a fixed limit; 0 for any other limit.
+        sliding: the length of a sliding window in nanoseconds; 0 for any other limit.
     """
 
     remaining: int
@@ -117,6 +180,17 @@ class Seen(NamedTuple):
     shared: bool = False
     reset: int = 0
     window: int = 0
+    sliding: int = 0
+
+    @classmethod
+    def of_window(cls, remaining: int, limit: int, seconds: float, at: int, reset_after: float = 0) -> Seen:
+        """Describe an agent's only limit as a sliding window.
+
+        That also serves for a fixed window, whose beginning this process may not know: calls that fit into every
+        window fit into the fixed ones, too.
+        """
+        reset, length = round(reset_after * SECOND), round(seconds * SECOND)
+        return cls(remaining, limit, Fraction(0), at, name="window", reset=reset, sliding=length)
 
     def next_reset(self, after: int) -> int:
         """When a fixed limit first refills after an instant."""
@@ -125,7 +199,7 @@ class Seen(NamedTuple):
 
     def level(self, now: int) -> Fraction:
         """What would be there if nobody had taken anything since."""
-        if self.window and now >= self.at + self.reset:
+        if (self.window or self.sliding) and now >= self.at + self.reset:
             return Fraction(self.limit)
         return min(Fraction(self.limit), self.remaining + self.refill_per_second * max(0, now - self.at) / SECOND)
 
@@ -151,6 +225,8 @@ class Listed(NamedTuple):
         seen = Seen(remaining, limit, Fraction(0), self.at, unit, name, state["scope"] == "group")
         if state.get("fixed"):
             return seen._replace(reset=reset, window=window)
+        if state.get("next_token_ms"):
+            return seen._replace(reset=reset, sliding=window)
         if window:
             return seen._replace(refill_per_second=Fraction(limit * SECOND, window))
         return seen
@@ -272,7 +348,10 @@ class LocalBuckets:
         seen = self._seen.get(key)
         if isinstance(seen, Listed):
             return [(one, self._bucket(key, one, now, self.share)) for one in seen.read()]
-        if (policy := key[1]) is not None:
+        policy = key[1]
+        if policy is not None and policy.is_window:
+            seen = seen or Seen.of_window(policy.capacity, policy.capacity, policy.interval_seconds, _NEVER)
+        elif policy is not None and not (seen and seen.sliding):
             # A policy on the nodes may have won over the one in the request.
             seen = seen or Seen(policy.capacity, policy.capacity, per_second(policy), _NEVER)
             seen = seen._replace(limit=min(seen.limit, policy.capacity), refill_per_second=per_second(policy))
@@ -285,7 +364,10 @@ class LocalBuckets:
         bucket, synced = self._buckets.pop(name, (None, _NEVER))
         if bucket is None or _is_outdated(bucket, seen, now):
             capacity = max(Fraction(min(1, seen.limit)), seen.limit * share)
-            bucket = LocalBucket(capacity, seen.refill_per_second * share, now)
+            if seen.sliding:
+                bucket = LocalWindow(capacity, seen.sliding, seen.at + seen.reset, now)
+            else:
+                bucket = LocalBucket(capacity, seen.refill_per_second * share, now)
             synced = _NEVER
         # The calls that had slots at the last decision have probably ended.
         if seen.at > synced and seen.unit != "concurrency":

@@ -37,6 +37,9 @@ PRICED_APART = (
     "searches",
 )
 """Members of usage that can have prices of their own."""
+Algorithm = Literal["token-bucket", "fixed-window", "sliding-window"]
+"""How a limit returns its tokens: steadily, all at the end of an interval, or each one interval after it was taken."""
+WINDOWS = ("fixed-window", "sliding-window")
 Source = Literal["node", "local", "allow", "deny"]
 """Who decided: a node; the bucket in this process; or `on_unavailable="allow"` or `"deny"`, which look at nothing."""
 
@@ -50,6 +53,7 @@ class LimitState:
         reset_after: seconds until all of the limit is available again.
         warned: the greatest fraction of `warn_at` that is consumed; 0 when none is.
         exhausted_at: when the node expects the limit to be used up at the present pace; None without such a forecast.
+        next_token_after: seconds until `remaining` rises. Only a sliding window that is not full has a value.
     """
 
     policy: str
@@ -63,6 +67,7 @@ class LimitState:
     warned: float = 0
     exhausted_at: datetime | None = None
     raw: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
+    next_token_after: float | None = None
 
     @classmethod
     def parse(cls, body: Mapping[str, Any]) -> LimitState:
@@ -79,7 +84,12 @@ class LimitState:
             body.get("warned", 0),
             instant(body.get("exhausted_at")),
             raw=body,
+            next_token_after=_next_token_after(body),
         )
+
+
+def _next_token_after(body: Mapping[str, Any]) -> float | None:
+    return body["next_token_ms"] / 1000 if "next_token_ms" in body else None
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,6 +132,8 @@ class Decision:
         cause: why a call of a model was denied, such as `budget`, `holds` or `unpriced`. A denial in an outage has
             `unavailable` if only a node could decide, and `fallback` if the stricter limit of this process has denied.
         detail: the node's explanation of `cause`.
+        next_token_after: seconds until `remaining` rises. Only a sliding window that is not full has a value.
+        rate_field: the node's header `RateLimit`, or empty.
     """
 
     allowed: bool
@@ -140,12 +152,14 @@ class Decision:
     rights_elsewhere: tuple[str, ...] = ()
     cause: str = ""
     detail: str = field(default="", repr=False, compare=False)
+    next_token_after: float | None = field(default=None, repr=False)
+    rate_field: str = field(default="", repr=False, compare=False)
 
     def __bool__(self) -> bool:
         return self.allowed
 
     @classmethod
-    def parse(cls, body: JSON) -> Decision:
+    def parse(cls, body: JSON, rate_field: str = "") -> Decision:
         """Create an instance from a node's JSON."""
         limits = tuple(body.get("limits", ()))
         strict = False
@@ -172,6 +186,8 @@ class Decision:
             tuple(dict.fromkeys(holders)) if holders else (),
             body.get("cause", ""),
             body.get("detail", "") if "cause" in body else "",
+            _next_token_after(body),
+            rate_field,
         )
 
 
@@ -320,13 +336,24 @@ class Check:
 
 @dataclass(frozen=True, slots=True)
 class InlinePolicy:
-    """A limit that the caller sends with its request. Calls with equal numbers share a bucket."""
+    """A limit that the caller sends with its request. Calls with equal fields share a bucket.
+
+    Attributes:
+        refill_rate: the tokens that return in each interval. For a window, it equals the capacity.
+        algorithm: how the tokens return. Default: `token-bucket`.
+        name: the limit counts only the calls that state this name. An agent's limits without a name count each
+            other's calls.
+    """
 
     capacity: int
     refill_rate: float
     interval_seconds: float
+    algorithm: Algorithm | None = None
+    name: str = ""
 
     def __post_init__(self) -> None:
+        if self.algorithm not in (None, "token-bucket", *WINDOWS):
+            raise ValueError(f"algorithm must be token-bucket, fixed-window or sliding-window, not {self.algorithm!r}")
         object.__setattr__(self, "capacity", number("capacity", self.capacity, whole=True))
         for name in ("capacity", "refill_rate", "interval_seconds"):
             value = (seconds if name == "interval_seconds" else number)(name, getattr(self, name))
@@ -334,14 +361,26 @@ class InlinePolicy:
             # Six digits after the point are what a node computes with: less would be a rate of nothing.
             if not 1e-6 <= value <= 9_007_199_254:
                 raise ValueError(f"{name} must be between 0.000001 and 9007199254, not {value!r}")
+        if self.is_window and self.refill_rate != self.capacity:
+            raise ValueError(f"a {self.algorithm} returns its capacity in each interval: remove refill_rate")
+
+    @property
+    def is_window(self) -> bool:
+        """Whether the algorithm is a fixed or a sliding window."""
+        return self.algorithm in WINDOWS
 
     def body(self) -> JSON:
         """Return the JSON for a request."""
-        return {
+        body: JSON = {
             "capacity": self.capacity,
             "refill_rate": decimal(self.refill_rate),
             "interval_seconds": decimal(self.interval_seconds),
         }
+        if self.algorithm:
+            body["algorithm"] = self.algorithm
+        if self.name:
+            body["name"] = self.name
+        return body
 
 
 def decimal(value: float) -> int | float:
@@ -359,6 +398,8 @@ class Policy:
         limits: the further limits, as JSON.
         parent: the policy above, whose limits all agents below it share.
         mode: `strict` when its limits are never exceeded, else `eventual`.
+        algorithm: how its capacity returns, and each of its limits that states no algorithm. A window has the
+            `refill_rate` 0.
     """
 
     name: str
@@ -375,6 +416,7 @@ class Policy:
     etag: str | None = None
     raw: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
     mode: str = "eventual"
+    algorithm: Algorithm = "token-bucket"
 
     @classmethod
     def parse(cls, body: JSON, etag: str | None = None) -> Policy:
@@ -392,6 +434,7 @@ class Policy:
             limits=tuple(body.get("limits", ())),
             parent=body.get("parent", ""),
             mode=body.get("mode") or "eventual",
+            algorithm=body.get("algorithm") or "token-bucket",
             etag=etag,
             raw=body,
         )

@@ -15,7 +15,7 @@ from .._calls import agent_of, covering, held, whole
 from .._errors import APIStatusError
 from .._held import Held
 from .._literal import seconds
-from .._models import Beside, Decision, Estimate, InlinePolicy, Settlement, TokenUsage, UsageEvent
+from .._models import Algorithm, Beside, Decision, Estimate, InlinePolicy, Settlement, TokenUsage, UsageEvent
 from .._waiting import acquire, until_granted
 
 if TYPE_CHECKING:
@@ -41,6 +41,10 @@ class AsyncTokenBucket:
         capacity: the largest burst, in tokens.
         refill_rate: the number of tokens added in each interval.
         interval_seconds: the length of the interval, also as text such as `"1h"`.
+        algorithm: `token-bucket`, the default, refills steadily. A `fixed-window` allows `capacity` in each interval
+            of the clock, and a `sliding-window` in any span of that length. A window needs no `refill_rate`.
+        name: the limit counts only the calls that state this name. An agent's limits without a name count each
+            other's calls.
     """
 
     def __init__(
@@ -49,14 +53,20 @@ class AsyncTokenBucket:
         capacity: int | None = None,
         refill_rate: float | None = None,
         interval_seconds: float | str = 1.0,
+        *,
+        algorithm: Algorithm | None = None,
+        name: str = "",
     ) -> None:
         self.client = client
         self.policy: InlinePolicy | None = None
         if capacity is not None:
             interval = seconds("interval_seconds", interval_seconds)
-            self.policy = InlinePolicy(capacity, capacity if refill_rate is None else refill_rate, interval)
+            rate = capacity if refill_rate is None else refill_rate
+            self.policy = InlinePolicy(capacity, rate, interval, algorithm, name)
         elif refill_rate is not None:
             raise ValueError("refill_rate needs a capacity")
+        elif algorithm or name:
+            raise ValueError("algorithm and name need a capacity; without one, the stored policies decide")
         self._core = client._core
         self._run = client._driver.run
 
@@ -119,9 +129,13 @@ class AsyncTokenBucket:
         tokens, beside = covering(tokens, classes), Beside.of(money, requests, session, classes)
         return await self._run(acquire(self._core, key, whole(tokens), self.policy, wait, beside))
 
-    async def refund(self, key: str, tokens: int, *, classes: TokenUsage | None = None) -> int:
-        """Return unused tokens to the bucket. The result is the number that the node accepted."""
-        refunded = (await self.client.agents.refund(key, tokens, policy=self.policy, classes=classes)).refunded
+    async def refund(self, key: str, tokens: int, *, classes: TokenUsage | None = None, requests: int = 0) -> int:
+        """Return unused tokens to the bucket. The result is the number that the node accepted.
+
+        The agent's limits of requests get back as many calls as `requests` says.
+        """
+        refund = await self.client.agents.refund(key, tokens, policy=self.policy, classes=classes, requests=requests)
+        refunded = refund.refunded
         self._core.note_usage(key, -refunded)
         return refunded
 

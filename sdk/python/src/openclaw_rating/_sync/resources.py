@@ -13,8 +13,10 @@ import httpx2
 from .. import _calls as calls
 from .._errors import ConflictError, NotFoundError
 from .._models import (
+    WINDOWS,
     Agent,
     AgentSummary,
+    Algorithm,
     Assignment,
     BatchDecision,
     Beside,
@@ -85,10 +87,16 @@ class Agents(_Resource):
         return self._call(calls.consume_batch(checks, atomic=atomic, keyed=keyed))
 
     def refund(
-        self, agent: str, tokens: int, *, policy: InlinePolicy | None = None, classes: TokenUsage | None = None
+        self,
+        agent: str,
+        tokens: int,
+        *,
+        policy: InlinePolicy | None = None,
+        classes: TokenUsage | None = None,
+        requests: int = 0,
     ) -> Refund:
-        """Give tokens back, at most what was consumed."""
-        return self._call(calls.refund(agent, tokens, policy, classes))
+        """Give tokens back, at most what was consumed. The agent's limits of requests get `requests` calls back."""
+        return self._call(calls.refund(agent, tokens, policy, classes, requests))
 
     def get(self, agent: str) -> Agent:
         """Return the agent's policy and the state of its limits. Consumes nothing."""
@@ -212,6 +220,7 @@ class Policies(_Resource):
         capacity: int | None = None,
         refill_rate: float | None = None,
         interval_seconds: float | None = None,
+        algorithm: Algorithm | None = None,
         match: str | None = None,
         limits: Sequence[Mapping[str, Any]] | None = None,
         parent: str | None = None,
@@ -236,14 +245,19 @@ class Policies(_Resource):
         "day"}`), or only `limits`. Each limit is a mapping with the fields of the API, such as
         `{"name": "spend", "unit": "money", "capacity": "25", "window": {"unit": "month"},
         "warn_at": [0.8]}`. Pass other fields of the policy in `more`.
+
+        With the `algorithm` `fixed-window` or `sliding-window`, a capacity needs only `interval_seconds`.
         """
         refills: dict[str, Any] = {"capacity": capacity}
+        if algorithm in WINDOWS and refill_rate is None and interval_seconds is not None:
+            refill_rate = capacity
         if capacity is not None and refill_rate is not None and interval_seconds is not None:
             refills = InlinePolicy(capacity, refill_rate, interval_seconds).body()
         elif refill_rate is not None or interval_seconds is not None:
             raise ValueError("refill_rate and interval_seconds go together, with a capacity")
         body: dict[str, Any] = {
             **refills,
+            "algorithm": algorithm,
             "limits": None if limits is None else [dict(one) for one in limits],
             "parent": parent,
             "window": window,

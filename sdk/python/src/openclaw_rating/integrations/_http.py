@@ -36,14 +36,49 @@ def retry_after_seconds(seconds: float) -> int:
     return max(1, math.ceil(seconds))
 
 
+def _amount(limit: Mapping[str, Any], member: str) -> int:
+    """The fields have only whole numbers."""
+    scale = 1_000_000 if limit["unit"] == "money" else 1
+    return max(0, int(Decimal(limit[member]) * scale))
+
+
+def _effective_window(limit: Mapping[str, Any]) -> float:
+    """The parameter `t` in milliseconds, by the rule of the nodes, or 0.
+
+    For a bucket, it is the time in which the remaining amount refills, so that a caller who spreads that amount over
+    `t` keeps to the rate.
+    """
+    capacity, remaining = _amount(limit, "limit"), _amount(limit, "remaining")
+    window: int = limit.get("window_ms", 0)
+    reset: int = limit.get("reset_ms", 0)
+    retry_after: int = limit.get("retry_after_ms", 0)
+    if next_token := limit.get("next_token_ms"):
+        return float(next_token)
+    if not window or not capacity:
+        return retry_after or reset
+    if limit.get("fixed"):
+        return reset or 1
+    if remaining:
+        return window * min(remaining, capacity) / capacity
+    return retry_after or max(1, reset - window * (capacity - 1) / capacity)
+
+
+def _seconds_of(decision: Decision, limits: list[Mapping[str, Any]]) -> int:
+    """The parameter `t` of an agent's only enforced limit, or 0. Only a decision in an outage lacks the node's."""
+    if stated := re.search(r";t=(\d+)$", decision.rate_field):
+        return int(stated[1])
+    if limits:
+        return math.ceil(_effective_window(limits[0]) / 1000)
+    return math.ceil(decision.next_token_after or decision.retry_after or decision.reset_after or 0)
+
+
 def _items(limit: Mapping[str, Any]) -> tuple[str, str]:
     """The items of one limit in `RateLimit` and in `RateLimit-Policy`."""
     name = json.dumps(re.sub("[^ -~]+", lambda found: quote(found[0]), f"{limit['policy']}/{limit['name']}"))
     unit = limit["unit"]
-    scale = 1_000_000 if unit == "money" else 1
-    state = f"{name};r={max(0, int(Decimal(limit['remaining']) * scale))}"
-    quota = f"{name};q={int(Decimal(limit['limit']) * scale)}"
-    wait = limit.get("retry_after_ms") or limit.get("reset_ms")
+    state = f"{name};r={_amount(limit, 'remaining')}"
+    quota = f"{name};q={_amount(limit, 'limit')}"
+    wait = _effective_window(limit)
     if wait and unit != "concurrency":
         state += f";t={math.ceil(wait / 1000)}"
     if window := limit.get("window_ms"):
@@ -61,8 +96,8 @@ def rate_limit_headers(decision: Decision) -> list[tuple[str, str]]:
         return [("RateLimit", ", ".join(states)), ("RateLimit-Policy", ", ".join(quotas))]
     if not decision.limit:
         return []
-    seconds = decision.reset_after if decision.allowed else decision.retry_after
-    reset = "" if seconds is None else f";t={math.ceil(seconds)}"
+    seconds = _seconds_of(decision, limits)
+    reset = f";t={seconds}" if seconds else ""
     return [
         ("RateLimit", f'"default";r={max(0, decision.remaining)}{reset}'),
         ("RateLimit-Policy", f'"default";q={decision.limit}'),

@@ -4,7 +4,7 @@
 
     Limiter(get_remote_address, app=app, storage_uri="clawd://127.0.0.1:8080", strategy="moving-window")
 
-A limit of 5 per minute becomes a bucket that refills steadily: after 5 calls, the next one passes after 12 s. With the
+The strategy `moving-window` uses clawd's sliding window: a limit of 5 per minute admits 5 calls in any 60 s. With the
 strategy `fixed-window`, the counts are in the key-value store, so neither policies nor `on_unavailable` apply.
 """
 
@@ -23,12 +23,15 @@ from limits.storage import MovingWindowSupport, Storage
 from .._async.bucket import AsyncTokenBucket
 from .._async.client import AsyncOpenClawClient
 from .._errors import NotFoundError, OpenClawError, PermissionDeniedError
-from .._models import Agent, Entry, InlinePolicy
+from .._models import Agent, Entry, InlinePolicy, decimal
 from .._sync.bucket import TokenBucket
 from .._sync.client import OpenClawClient
+from ._legacy import Release
 from ._names import fit_name
 
 __all__ = ["AsyncClawdStorage", "ClawdStorage"]
+
+_MAX_REQUESTS = 1_000_000  # A node returns at most so many requests in one refund.
 
 
 def _address(uri: str | None) -> str | None:
@@ -51,27 +54,37 @@ def _has_stored_limit(agent: Agent) -> bool:
     return agent.raw["policy_source"] in ("exact", "match") and not agent.raw["policy"].get("allow_inline")
 
 
-def _used(agent: Agent) -> tuple[int, InlinePolicy | None]:
-    """The refund that fills the bucket of a key. Only an administrator may reset a bucket."""
+def limit_name(limit: int, expiry: float) -> str:
+    """The name of a window, as all adapters form it. `limits` puts its prefix and the route into the key."""
+    return f"{limit}/{decimal(expiry)}s"
+
+
+def _refunds(agent: Agent) -> list[tuple[int, InlinePolicy | None]]:
+    """The refunds that fill the buckets of a key. Only an administrator may reset a bucket."""
     if _has_stored_limit(agent):
-        return max(0, agent.raw["limit"] - agent.raw["level"]), None
+        return [(agent.limit - agent.level, None)] if agent.level < agent.limit else []
+    refunds: dict[str, tuple[int, InlinePolicy | None]] = {}
     for bucket in agent.raw.get("buckets", ()):
-        if bucket["source"] == "inline":
-            terms = (bucket["policy"][name] for name in ("capacity", "refill_rate", "interval_seconds"))
-            return max(0, bucket["limit"] - bucket["level"]), InlinePolicy(*terms)
-    return 0, None
+        if bucket["source"] == "inline" and bucket["level"] < bucket["limit"]:
+            terms, name = bucket["policy"], bucket.get("name", "")
+            rate = terms.get("refill_rate", terms["capacity"])
+            policy = InlinePolicy(terms["capacity"], rate, terms["interval_seconds"], terms.get("algorithm"), name)
+            refunds.setdefault(name, (bucket["limit"] - bucket["level"], policy))  # Equal names share their count.
+    return list(refunds.values())
 
 
 def _window(agent: Agent, limit: int, expiry: int) -> tuple[float, int]:
-    """Start of the window and calls in it, as the bucket of this limit shows them."""
+    """The time of the oldest call in the window, and the number of calls in it."""
     now = time.time()
     if _has_stored_limit(agent):
         return now - expiry + agent.raw["reset_ms"] / 1000, min(limit, max(0, limit - agent.raw["level"]))
     for bucket in agent.raw.get("buckets", ()):
-        # The node may state the same rate with another interval.
-        if bucket["source"] == "inline" and bucket["limit"] == limit:
-            used = min(limit, max(0, limit - int(bucket["level"])))
-            # The bucket is full again, and so the window over, when what was used has returned.
+        used = min(limit, limit - int(bucket["level"]))
+        if bucket["source"] != "inline" or bucket["limit"] != limit or used <= 0:
+            continue
+        if bucket.get("name") == limit_name(limit, expiry):
+            return now - expiry + bucket.get("next_token_ms", 0) / 1000, used
+        if "reset_ms" not in bucket:  # Release 0.9.0 has a token bucket, which is full when the used tokens are back.
             return now - expiry + used * expiry / limit, used
     return now, 0
 
@@ -86,6 +99,7 @@ class ClawdStorage(Storage, MovingWindowSupport):
     ) -> None:
         super().__init__(uri, wrap_exceptions)
         self._forget_idle = forget_idle
+        self._release = Release()
         self._client = OpenClawClient(base_url=_address(uri), **options)
 
     @property
@@ -93,7 +107,14 @@ class ClawdStorage(Storage, MovingWindowSupport):
         return OpenClawError
 
     def acquire_entry(self, key: str, limit: int, expiry: int, amount: int = 1) -> bool:
-        return amount <= limit and TokenBucket(self._client, limit, limit, expiry).consume(self._name(key), amount)
+        if amount > limit:
+            return False
+        if not self._release.is_old:
+            name = limit_name(limit, expiry)
+            window = TokenBucket(self._client, limit, limit, expiry, algorithm="sliding-window", name=name)
+            with self._release.noticing():
+                return window.consume(self._name(key), amount)
+        return TokenBucket(self._client, limit, limit, expiry).consume(self._name(key), amount)
 
     def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
         return _window(self._client.agents.get(self._name(key)), limit, expiry)
@@ -103,9 +124,8 @@ class ClawdStorage(Storage, MovingWindowSupport):
         self._client.close()
 
     def clear(self, key: str) -> None:
-        tokens, policy = _used(self._client.agents.get(self._name(key)))
-        if tokens:
-            self._client.agents.refund(self._name(key), tokens, policy=policy)
+        for tokens, policy in _refunds(self._client.agents.get(self._name(key))):
+            self._refund(self._name(key), tokens, policy)
         with suppress(NotFoundError, PermissionDeniedError):  # Only a fixed window has a counter.
             self._client.kv.delete(_counter(key))
 
@@ -128,6 +148,13 @@ class ClawdStorage(Storage, MovingWindowSupport):
     def _name(self, key: str) -> str:
         return fit_name(key, self._forget_idle)
 
+    def _refund(self, agent: str, tokens: int, policy: InlinePolicy | None) -> None:
+        if not self._release.is_old:
+            with self._release.noticing():
+                self._client.agents.refund(agent, tokens, policy=policy, requests=min(tokens, _MAX_REQUESTS))
+                return
+        self._client.agents.refund(agent, tokens, policy=policy)
+
     def _read(self, key: str) -> Entry | None:
         with suppress(NotFoundError):
             return self._client.kv.get(_counter(key))
@@ -144,6 +171,7 @@ class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
     ) -> None:
         super().__init__(uri, wrap_exceptions)
         self._forget_idle = forget_idle
+        self._release = Release()
         self._client = AsyncOpenClawClient(base_url=_address(uri), **options)
 
     @property
@@ -151,9 +179,14 @@ class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
         return OpenClawError
 
     async def acquire_entry(self, key: str, limit: int, expiry: int, amount: int = 1) -> bool:
-        return amount <= limit and await AsyncTokenBucket(self._client, limit, limit, expiry).consume(
-            self._name(key), amount
-        )
+        if amount > limit:
+            return False
+        if not self._release.is_old:
+            name = limit_name(limit, expiry)
+            window = AsyncTokenBucket(self._client, limit, limit, expiry, algorithm="sliding-window", name=name)
+            with self._release.noticing():
+                return await window.consume(self._name(key), amount)
+        return await AsyncTokenBucket(self._client, limit, limit, expiry).consume(self._name(key), amount)
 
     async def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
         return _window(await self._client.agents.get(self._name(key)), limit, expiry)
@@ -163,9 +196,8 @@ class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
         await self._client.close()
 
     async def clear(self, key: str) -> None:
-        tokens, policy = _used(await self._client.agents.get(self._name(key)))
-        if tokens:
-            await self._client.agents.refund(self._name(key), tokens, policy=policy)
+        for tokens, policy in _refunds(await self._client.agents.get(self._name(key))):
+            await self._refund(self._name(key), tokens, policy)
         with suppress(NotFoundError, PermissionDeniedError):  # Only a fixed window has a counter.
             await self._client.kv.delete(_counter(key))
 
@@ -187,6 +219,13 @@ class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
 
     def _name(self, key: str) -> str:
         return fit_name(key, self._forget_idle)
+
+    async def _refund(self, agent: str, tokens: int, policy: InlinePolicy | None) -> None:
+        if not self._release.is_old:
+            with self._release.noticing():
+                await self._client.agents.refund(agent, tokens, policy=policy, requests=min(tokens, _MAX_REQUESTS))
+                return
+        await self._client.agents.refund(agent, tokens, policy=policy)
 
     async def _read(self, key: str) -> Entry | None:
         with suppress(NotFoundError):

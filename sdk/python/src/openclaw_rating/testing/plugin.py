@@ -13,8 +13,16 @@ from ._upstream import FakeUpstream
 
 @pytest.fixture(scope="session")
 def clawd() -> Iterator[ClawdProcess]:
-    """A running node, the same for all tests: use keys of your own in each."""
+    """A running node, the same for all tests: use keys of your own in each, or use `fresh_clawd`."""
     with ClawdProcess() as node:
+        yield node
+
+
+@pytest.fixture
+def fresh_clawd(monkeypatch: pytest.MonkeyPatch) -> Iterator[ClawdProcess]:
+    """An empty node for one test. `OPENCLAW_URL` names it, so each client that the test creates finds it."""
+    with ClawdProcess() as node:
+        monkeypatch.setenv("OPENCLAW_URL", node.url)
         yield node
 
 
