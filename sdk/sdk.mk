@@ -35,6 +35,6 @@ sdk-mutants: build ## Plant known bugs in both SDKs, one at a time; their tests 
 	@sdk/python/scripts/venv.sh
 	@PATH="$$(sdk/typescript/scripts/install.sh):$$PATH" sdk/mutants.py
 
-clients-test: build ## Clients generated from openapi.yaml for Java, Go and Python, and the programs of the guide to a login
+clients-test: build ## Clients generated from openapi.yaml for Java, Go and Python, and the programs of the guides to a login and to recipes
 	@tools/need.sh python3=python3 node=nodejs npm=npm javac=default-jdk-headless mvn=maven
 	@test/clients/run.sh $(SDKARGS)
