@@ -11,7 +11,7 @@ export interface Bucket {
 
 /** Identifies a bucket here. Nodes take all spellings of Unicode for the same name. Fastly cannot convert them. */
 export function keyOf({ agent, limit }: Bucket): string {
-  const key = `${limit ? `${Object.values(limit)}\0` : ""}${agent}`;
+  const key = `${limit ? JSON.stringify(limit) : ""}\0${agent}`;
   return key.normalize?.("NFC") ?? key;
 }
 
