@@ -146,6 +146,6 @@ def test_the_tests_of_an_application_pass(project: Project, node: ClawdProcess) 
         project.save("test_app", program)
         command, summary = [sys.executable, "-m", "pytest", "-q"], "2 passed"
     env = {**os.environ, "OPENCLAW_URL": node.url}
-    done = subprocess.run(command, cwd=project.directory, env=env, capture_output=True, text=True, timeout=120)
+    done = subprocess.run(command, cwd=project.directory, env=env, capture_output=True, text=True, timeout=120, check=False)
     assert done.returncode == 0, done.stdout
     assert summary in done.stdout
