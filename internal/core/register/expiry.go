@@ -40,9 +40,6 @@ func (s *Store) deadlines(now crdt.Instant, members Members) deadlines {
 	defer tx.End()
 	wall := members.ExpiryTime(tx)
 	proven := min(wall, now.Proven())
-	if s.node.Store.Low() { // live data need the space more than values that have probably expired
-		proven = wall
-	}
 	return deadlines{expiring: wall, lingering: s.FinalTime(wall, members.HeardAll(tx)), unproven: proven}
 }
 

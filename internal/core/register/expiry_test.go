@@ -169,12 +169,10 @@ func TestValuesOfAnEarlierReleaseExpire(t *testing.T) {
 }
 
 func TestADoubtfulClockDelaysOnlyTheDeletion(t *testing.T) {
-	for name, end := range map[string]func(*Host){
-		"the doubt ends":     func(h *Host) { h.World.Now.Unproven = 0 },
-		"space becomes rare": func(h *Host) { h.Node.Store.SetLow(true) },
-	} {
+	for _, isDiskLow := range []bool{false, true} {
 		w := NewWorld(t, 1, PerHour(1000))
 		a := w.Nodes[0]
+		a.Node.Store.SetLow(isDiskLow)
 		s := a.Watch("", "")
 		a.PutFor("evening", "v", 10*time.Hour)
 		a.Flush()
@@ -187,11 +185,11 @@ func TestADoubtfulClockDelaysOnlyTheDeletion(t *testing.T) {
 		if len(s.State) != 0 || valueBytes(a) != 1 {
 			t.Errorf("the watcher knows %v, and %d bytes are stored", s.State, valueBytes(a))
 		}
-		end(a)
+		w.Now.Unproven = 0
 		a.Tick(w.Now)
 		a.Flush()
 		if valueBytes(a) != 0 {
-			t.Errorf("the value stays although %s", name)
+			t.Error("the value stays although the doubt has ended")
 		}
 	}
 }
