@@ -58,6 +58,11 @@ func (p *Policy) simulates(s *LimitSpec) bool {
 // Prepaid reports whether the rule is a prepaid balance.
 func (r *Rule) Prepaid() bool { return r.Budget != nil && r.Budget.prepaid }
 
+// SyncsCredit reports whether the rule is a strict prepaid balance of which a crash must take nothing.
+func (r *Rule) SyncsCredit() bool {
+	return r.Strict && r.Prepaid() && r.Compiled.Limit.Durability == Sync
+}
+
 // Closed reports whether the rule denies every call. A prepaid balance of 0 only waits for its first top-up.
 func (r *Rule) Closed() bool { return r.Size == 0 && !r.Prepaid() }
 
@@ -185,6 +190,9 @@ func newRule(p *Policy, s *LimitSpec, scope string) *Rule {
 	limit := p.limitOf(s)
 	if r.Strict && limit.Durability == Async {
 		limit.Durability = Reserve
+		if s.Prepaid { // Reserve charges up to 1 % after each crash, and credit never renews.
+			limit.Durability = Sync
+		}
 	}
 	if s.isBudget() {
 		r.Budget = newBudget(s)

@@ -89,7 +89,7 @@ type Policy struct {
 	// RefillRate is how many tokens come back in IntervalSeconds.
 	RefillRate      Decimal `json:"refill_rate,omitempty"`
 	IntervalSeconds Decimal `json:"interval_seconds,omitempty"`
-	// Durability defaults to Async.
+	// Durability defaults to Async. A strict limit then has Reserve, or Sync if it is prepaid.
 	Durability Durability `json:"durability,omitempty"`
 	// Floor is the greatest debt in tokens; 0 forgives all. Default: Capacity, and more in a cluster.
 	Floor *int64 `json:"floor,omitempty"`

@@ -164,7 +164,7 @@ func command(t *testing.T, environment []string, args ...string) []byte {
 	return out
 }
 
-func clawd(t *testing.T) string {
+func clawd(t testing.TB) string {
 	t.Helper()
 	binary, err := cluster.Binary()
 	must(t, err)
@@ -179,7 +179,7 @@ func within(t *testing.T) context.Context {
 	return ctx
 }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

@@ -268,7 +268,9 @@ func TestTopUpsNeverLetAStrictBudgetBeExceeded(t *testing.T) {
 		w.tickRights()
 		w.Pass(time.Minute)
 		admitted += int64(w.admitAll(w.Nodes[2], "a"))
-		if granted += 30; admitted > granted || !crashes && admitted < granted { // a crash charges reserve marks
+		granted += 30
+		chargesMarks := crashes && window != nil // Credit has the durability sync instead.
+		if admitted > granted || !chargesMarks && admitted < granted {
 			t.Errorf("seed %d: %d tokens are admitted of %d", seed, admitted, granted)
 		}
 	}
@@ -429,4 +431,32 @@ func TestLateConsumptionOfYesterdayReducesTheRollover(t *testing.T) {
 	}
 	w.Settle()
 	w.drain("after the nodes have met", 2*10-4-1)
+}
+
+func TestACrashTakesNoStrictCredit(t *testing.T) {
+	credit := ratelimit.LimitSpec{Name: "credit", Capacity: ratelimit.WholeQuantity(300), Prepaid: true}
+	credit.Mode = ratelimit.ModeStrict
+	p := ratelimit.Policy{Name: "p", Match: "*", Limits: []ratelimit.LimitSpec{credit}}
+	w := newStrictWorld(t, 1, p)
+	h := w.Nodes[0]
+	settled, cancelled := w.hold(h, 20), w.hold(h, 10)
+	_, afterSettlement, err := h.Holds.Settle(w.Now, &hold.Settlement{Tenant: "default", ID: settled, Used: 5 * Token, Final: true})
+	if err != nil || afterSettlement.None() {
+		t.Errorf("the settlement does not wait for the disk (%v)", err)
+	}
+	if _, wait, err := h.Holds.Cancel(w.Now, "default", cancelled); err != nil || wait.None() {
+		t.Errorf("the cancellation does not wait for the disk (%v)", err)
+	}
+	h.Flush()
+	h.Crash()
+	w.tickRights()
+	if rights := w.usableRights(); rights != 295 {
+		t.Errorf("a crash leaves %d of 295 tokens", rights)
+	}
+
+	p.Durability = ratelimit.Reserve
+	c, _ := ratelimit.NewTable([]ratelimit.Policy{p}, ratelimit.DefaultPolicy()).Lookup("a")
+	if got := c.Plan.Rules[0].Compiled.Limit.Durability; got != ratelimit.Reserve {
+		t.Errorf("a policy that states reserve has %s", got)
+	}
 }

@@ -72,7 +72,12 @@ func (c *cell) leavesAfterSync() bool {
 	if c.kind == crdt.KindCounter {
 		return c.own.Birth == c.own.Seq
 	}
-	return c.kind == crdt.KindUsage || c.policy != nil && c.limit().Durability == ratelimit.Reserve
+	if c.kind == crdt.KindUsage || c.policy == nil {
+		return c.kind == crdt.KindUsage
+	}
+	// Peers would count the row of a call that a crash has left without an answer.
+	isCredit := c.policy.Rule != nil && c.policy.Rule.SyncsCredit()
+	return isCredit || c.limit().Durability == ratelimit.Reserve
 }
 
 // droppedRows has, for each run, the greatest seq of a row that has lately left its cell, by

@@ -103,10 +103,12 @@ func (w *strictWorld) consume(h *Host, q ratelimit.Request) ratelimit.Decision {
 			w.T.Fatal(err)
 		}
 		w.dispatch(h)
+		if out.Again || !out.Wait.None() { // An answer leaves only after its wait.
+			h.Flush()
+		}
 		if !out.Again {
 			return out.Decision
 		}
-		h.Flush()
 	}
 	w.T.Fatal("the request is never decided")
 	return ratelimit.Decision{}

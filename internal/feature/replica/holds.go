@@ -137,9 +137,8 @@ func termsOf(q *hold.Request, held *bucket.Held, owner string) hold.Terms {
 		// The caller may reuse the memory of its strings, so they are taken from the key.
 		Tenant: owner[:len(q.Tenant)], Agent: owner[len(q.Tenant)+1:], Held: hold.Amount{Tokens: q.Tokens},
 		Cancels: cmp.Or(q.OnExpiry, p.OnExpiry) == ratelimit.ExpiryCancel,
-		Durable: p.Durability == ratelimit.Reserve || p.Durability == ratelimit.Sync ||
-			slices.ContainsFunc(held.Policy.Plan.Rules, bucket.LimitsPlaces), // a lost hold would free its place
-		Model: strings.Clone(q.Model), Input: q.Input, Marks: q.Marks,
+		Durable: needsDurableHolds(held.Policy),
+		Model:   strings.Clone(q.Model), Input: q.Input, Marks: q.Marks,
 	}
 	for _, e := range held.Taken {
 		switch {
@@ -152,6 +151,14 @@ func termsOf(q *hold.Request, held *bucket.Held, owner string) hold.Terms {
 		}
 	}
 	return t
+}
+
+// needsDurableHolds reports whether the answers about a hold wait for the disk. A lost hold would
+// free its place in a strict limit of concurrency, and a lost settlement would cost the whole estimate.
+func needsDurableHolds(c *ratelimit.Compiled) bool {
+	isStated := c.Policy.Durability == ratelimit.Reserve || c.Policy.Durability == ratelimit.Sync
+	needsDisk := func(r *ratelimit.Rule) bool { return bucket.LimitsPlaces(r) || r.SyncsCredit() }
+	return isStated || slices.ContainsFunc(c.Plan.Rules, needsDisk)
 }
 
 // maxHolds is the number of holds that an agent may have open.
