@@ -52,11 +52,13 @@ func (a assignments) routes() []route {
 
 // statedAssignment tells a missing value from "" and 0, which would end a plan or deny every call.
 type statedAssignment struct {
-	Agent      string                         `json:"agent"`
-	Policy     *string                        `json:"policy"`
-	Limits     map[string]*ratelimit.Quantity `json:"limits"`
-	MonthStart int                            `json:"month_start"`
-	Problem    string                         `json:"problem"` // ignored, so that an answer can be sent back
+	Agent       string                         `json:"agent"`
+	Policy      *string                        `json:"policy"`
+	Limits      map[string]*ratelimit.Quantity `json:"limits"`
+	MonthStart  int                            `json:"month_start"`
+	PeriodStart string                         `json:"period_start"`
+	KeepLimits  bool                           `json:"keep_limits"`
+	Problem     string                         `json:"problem"` // ignored, so that an answer can be sent back
 }
 
 func (s *statedAssignment) read() (out wire.Assignment, err error) {
@@ -68,10 +70,12 @@ func (s *statedAssignment) read() (out wire.Assignment, err error) {
 		return out, Invalid("policy", "is missing")
 	case *s.Policy == "" && (len(s.Limits) > 0 || s.MonthStart != 0):
 		return out, Invalid("policy", "is empty, but limits and month_start need one")
+	case *s.Policy == "" && s.PeriodStart != "":
+		return out, Invalid("policy", "is empty, but period_start needs one")
 	case *s.Policy != "" && glob.IsPattern(s.Agent):
 		return out, Invalid("agent", "is a pattern: name one agent, or put the pattern into the match of the policy")
 	}
-	out = wire.Assignment{Agent: s.Agent, Policy: *s.Policy, MonthStart: s.MonthStart}
+	out = wire.Assignment{Agent: s.Agent, Policy: *s.Policy, MonthStart: s.MonthStart, PeriodStart: s.PeriodStart, KeepLimits: s.KeepLimits}
 	out.Limits = make(map[string]ratelimit.Quantity, len(s.Limits))
 	for name, amount := range s.Limits {
 		if amount == nil {

@@ -5577,6 +5577,18 @@ components:
           minimum: 0
           maximum: 31
           description: The day on which the agent's monthly budgets begin. 0 is the policy's day.
+        period_start:
+          type: string
+          format: date
+          description: |
+            Only in requests: the date on which the paid period began, in the zone of the limit. If the running month began earlier,
+            it ends on that date, and the usage so far stays in it. Otherwise, no period changes. Its day is the default of
+            `month_start`. A date after tomorrow in UTC is refused.
+        keep_limits:
+          type: boolean
+          description: |
+            Only in requests: if the agent has this policy already, it keeps the own amounts that `limits` does not name. Without
+            this member, the request replaces all amounts.
         problem: { type: string, description: "Why the assignment, or a part of it, has no effect. The node ignores it in requests." }
     Assigned:
       type: object
@@ -5587,9 +5599,12 @@ components:
         policy: { type: string }
         limits: { type: object, additionalProperties: { $ref: "#/components/schemas/LimitAmount" } }
         month_start: { type: integer }
+        period_start: { type: string, description: Never in a response. }
+        keep_limits: { type: boolean, description: Never in a response. }
         problem: { type: string }
         previous: { $ref: "#/components/schemas/Assignment" }
-        changed: { type: boolean, description: False if the agent had exactly this assignment already. }
+        changed: { type: boolean, description: "False if the agent had exactly this assignment already, and no period has ended." }
+        period_ended: { type: boolean, description: "True if `period_start` has ended a running month." }
     AssignmentList:
       type: object
       required: [assignments]

@@ -21,6 +21,8 @@ type Assignment struct {
 	Policy string `json:"policy"`
 	// Ended reports that the agent is back under the policy of its name. Only the sums remain.
 	Ended bool `json:"ended,omitempty"`
+	// LeftUntil is the end of the month that was running when the assignment ended, in unix ms.
+	LeftUntil int64 `json:"left_until,omitempty"`
 	// Amounts replace the capacities of limits, by the keys of those limits.
 	Amounts map[string]Override `json:"amounts,omitempty"`
 	// MonthStart is the day on which the agent's monthly budgets begin; 0 leaves the policy's day.
@@ -31,6 +33,20 @@ type Assignment struct {
 	Parked []Parked `json:"parked,omitempty"`
 
 	cache atomic.Pointer[variant]
+}
+
+// clone returns a copy whose sums and parked budgets the caller may change.
+func (a *Assignment) clone() *Assignment {
+	c := &Assignment{Policy: a.Policy, Ended: a.Ended, LeftUntil: a.LeftUntil, Amounts: a.Amounts, MonthStart: a.MonthStart}
+	c.Parked = slices.Clone(a.Parked)
+	c.Sums = make(map[string]Sum, len(a.Sums))
+	maps.Copy(c.Sums, a.Sums)
+	return c
+}
+
+// IsEmpty reports whether nothing of an assignment needs to be remembered. a may be nil.
+func (a *Assignment) IsEmpty() bool {
+	return a == nil || a.Ended && a.LeftUntil == 0 && len(a.Sums)+len(a.Parked) == 0
 }
 
 // Override is an agent's own amount of a limit.

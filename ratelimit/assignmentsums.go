@@ -1,7 +1,7 @@
 package ratelimit
 
 import (
-	"maps"
+	"reflect"
 	"slices"
 	"time"
 )
@@ -17,18 +17,22 @@ type Sum struct {
 	Since int64 `json:"since,omitempty"`
 	// Past replaces Terms.Past.
 	Past PastPeriods `json:"past,omitzero"`
-	// Credit is the starting amount that a prepaid limit has had under an earlier policy.
+	// Shortened replaces Terms.Shortened.
+	Shortened *Shortened `json:"shortened,omitempty"`
+	// Credit is the starting credit that a prepaid limit keeps of earlier policies; see KeptCredit.
 	Credit Override `json:"credit,omitzero"`
 }
 
+func (s Sum) equals(other Sum) bool { return reflect.DeepEqual(s, other) }
+
 func (s Sum) isValid() bool {
 	hasPeriod := Window{Unit: s.Unit}.Validate() == nil
-	isPlausible := s.Credit.Amount <= maxBudgetOf(s.Credit.Unit)
+	isPlausible := s.Credit.Amount <= maxBudgetOf(s.Credit.Unit) && s.Shortened.isValid()
 	return isPlausible && validLimitName(s.Key) && (s.End == 0 && s.Start == 0 || hasPeriod)
 }
 
 func sumOf(s *LimitSpec) Sum {
-	sum := Sum{Continued: s.Continued}
+	sum := Sum{Continued: s.Continued, Shortened: s.Shortened}
 	sum.Key = s.key()
 	if !s.Since.IsZero() {
 		sum.Since = s.Since.UnixMilli()
@@ -47,9 +51,7 @@ func (s *LimitSpec) setSum(sum Sum) {
 	if sum.Past != (PastPeriods{}) {
 		s.Past = new(sum.Past)
 	}
-	if s.Prepaid && s.Unit == sum.Credit.Unit {
-		s.Capacity = max(s.Capacity, sum.Credit.Amount)
-	}
+	s.Shortened = sum.Shortened
 }
 
 // Parked is a budget that an agent has left before the end of its period.
@@ -101,31 +103,52 @@ func (s *LimitSpec) takeFreeKey(taken map[string]bool) {
 	taken[s.key()] = true
 }
 
-// Continue makes a new assignment of p go on with the sums of before, the policy as it has applied
-// to the agent so far. replaced is the agent's present assignment, or nil.
-func (a *Assignment) Continue(p, before *Policy, replaced *Assignment, now time.Time) {
-	if replaced == nil {
-		replaced = new(Assignment)
+// Change is the situation in which an agent gets a new assignment.
+type Change struct {
+	// Before is the policy as it has applied to the agent so far.
+	Before *Policy
+	// Replaced is the agent's present assignment with its kept credit, or nil.
+	Replaced *Assignment
+	Now      time.Time
+	// PeriodStart has the date on which the paid period began, or is zero.
+	PeriodStart time.Time
+	// Spent returns what calls have used or reserved of a prepaid limit of Before, by its key, in the
+	// smallest amounts of its unit.
+	Spent func(key string) int64
+}
+
+// Continue makes a new assignment of p go on with the agent's sums.
+func (a *Assignment) Continue(p *Policy, ch Change) {
+	if ch.Replaced == nil {
+		ch.Replaced = new(Assignment)
 	}
 	lacksSum := func(s LimitSpec) bool { return !s.hasOwnSum() }
 	limits := slices.DeleteFunc(a.limitsIn(p), lacksSum)
-	had := slices.DeleteFunc(before.allLimits(), lacksSum)
-	for _, budget := range replaced.Parked {
-		if budget.Until > now.UnixMilli() {
+	had := slices.DeleteFunc(ch.Before.allLimits(), lacksSum)
+	if a.Ended {
+		a.LeftUntil = endOfMonths(had, ch.Now)
+	}
+	for _, budget := range ch.Replaced.Parked {
+		if budget.Until > ch.Now.UnixMilli() {
 			budget.Limit.setSum(budget.Sum)
 			had = append(had, budget.Limit)
 		}
 	}
 	usual := slices.Clone(limits)
 	earlier := pair(limits, had, acrossPolicies)
-	a.continueSums(limits, earlier, had, replaced.MonthStart, now)
+	a.continueSums(limits, slices.DeleteFunc(p.allLimits(), lacksSum), earlier, had, &ch)
 
 	a.Sums = make(map[string]Sum)
 	for i := range limits {
-		limits[i].continueRollover(earlier[i], now)
-		sum := sumOf(&limits[i])
-		sum.Credit = a.keptCredit(&usual[i], earlier[i], replaced)
-		if sum != sumOf(&usual[i]) {
+		s := &limits[i]
+		s.endPeriodOn(ch.PeriodStart, ch.Now)
+		s.continueRollover(earlier[i], ch.Now)
+		s.continueTopUps(earlier[i], ch.resumes(earlier[i]), ch.Now)
+		sum := sumOf(s)
+		if s.Prepaid && earlier[i] != nil && !a.replacesCredit(&usual[i], ch.Replaced) {
+			sum.Credit = ch.keptCredit(earlier[i], s.Capacity)
+		}
+		if !sum.equals(sumOf(&usual[i])) {
 			a.Sums[usual[i].key()] = sum
 		}
 	}
@@ -133,24 +156,9 @@ func (a *Assignment) Continue(p, before *Policy, replaced *Assignment, now time.
 		i := slices.Index(earlier, &had[j])
 		goesOn := i >= 0 && !limits[i].hasShorterWindow(&had[j])
 		if had[j].isBudget() && !goesOn && len(a.Parked) < maxParked {
-			a.Parked = append(a.Parked, park(&had[j], now))
+			a.Parked = append(a.Parked, ch.park(&had[j]))
 		}
 	}
-}
-
-// keptCredit returns the starting amount of the earlier limit if a prepaid limit has a smaller one.
-// The agent may have spent that amount, and would otherwise repay it from its purchases. Stating an
-// own amount, or withdrawing it under the same policy, is meant to change the balance.
-func (a *Assignment) keptCredit(s, earlier *LimitSpec, replaced *Assignment) Override {
-	if !s.Prepaid || earlier == nil || earlier.Capacity <= s.Capacity {
-		return Override{}
-	}
-	_, hasOwn := a.overrideOf(s)
-	_, hadOwn := replaced.overrideOf(s)
-	if hasOwn || hadOwn && replaced.Policy == a.Policy {
-		return Override{}
-	}
-	return Override{s.Unit, earlier.Capacity}
 }
 
 // acrossPolicies are the ways to pair the limits of two policies, the closest first.
@@ -163,8 +171,9 @@ var acrossPolicies = []func(s, e *LimitSpec) bool{
 }
 
 // continueSums gives each limit the sum of its earlier one. A limit without one gets a key under
-// which no limit of had has counted, and its element of earlier is nil afterwards.
-func (a *Assignment) continueSums(limits []LimitSpec, earlier []*LimitSpec, had []LimitSpec, formerDay int, now time.Time) {
+// which no limit of had has counted, and its element of earlier is nil afterwards. plain
+// are the limits without the agent's amounts and billing day.
+func (a *Assignment) continueSums(limits, plain []LimitSpec, earlier []*LimitSpec, had []LimitSpec, ch *Change) {
 	taken := make(map[string]bool)
 	// A parked month and a day can have one key. The month keeps it, because it has more to lose.
 	for i, e := range earlier {
@@ -176,7 +185,7 @@ func (a *Assignment) continueSums(limits []LimitSpec, earlier []*LimitSpec, had 
 		}
 		if earlier[i] != nil {
 			limits[i].Continued = Continued{} // A period that the policy continues is not this agent's.
-			limits[i].Continued = a.periodAfterChange(&limits[i], e, formerDay, now)
+			limits[i].Continued = a.periodAfterChange(&limits[i], plain[i], e, ch)
 			limits[i].Continued.Key = e.key()
 		}
 	}
@@ -201,15 +210,15 @@ func (s *LimitSpec) hasShorterWindow(e *LimitSpec) bool {
 	return slices.Index(unitOrder, s.Window.Unit) < slices.Index(unitOrder, e.Window.Unit)
 }
 
-func park(s *LimitSpec, now time.Time) Parked {
-	start, end := newBudget(s).bounds(now.UnixMilli())
+func (ch *Change) park(s *LimitSpec) Parked {
+	start, end := newBudget(s).bounds(ch.Now.UnixMilli())
 	kind := LimitSpec{Name: s.Name, Unit: s.Unit, Scope: s.Scope, Prepaid: s.Prepaid, Models: s.Models}
 	kind.Window = s.Window
 	sum := sumOf(s)
 	if s.Prepaid {
-		sum.Credit = Override{s.Unit, s.Capacity}
+		sum.Credit = ch.keptCredit(s, 0)
 	}
-	if sum.Past = s.pastAt(start, now); sum.Past == (PastPeriods{}) {
+	if sum.Past = s.pastAt(start, ch.Now); sum.Past == (PastPeriods{}) {
 		sum.Since = 0
 	}
 	return Parked{Limit: kind, Sum: sum, Until: end}
@@ -221,16 +230,14 @@ func (a *Assignment) AfterEdit(was, is *Policy, now time.Time) *Assignment {
 	if len(a.Sums) == 0 && a.MonthStart == 0 || !changesWindow(was, is) {
 		return nil
 	}
-	next := &Assignment{Policy: a.Policy, Ended: a.Ended, Amounts: a.Amounts, MonthStart: a.MonthStart, Parked: a.Parked}
-	next.Sums = make(map[string]Sum)
-	maps.Copy(next.Sums, a.Sums)
+	next := a.clone()
 	had, limits := a.limitsIn(was), a.limitsIn(is)
 	a.applySums(had)
 	a.applySums(limits)
 	for i, usual := range is.allLimits() {
 		s := &limits[i]
 		j := slices.IndexFunc(had, func(e LimitSpec) bool { return e.key() == s.key() })
-		if j < 0 || !s.hasOwnSum() {
+		if j < 0 || !s.hasOwnSum() || s.Prepaid {
 			continue
 		}
 		sum := a.Sums[usual.key()]
@@ -246,8 +253,11 @@ func (a *Assignment) AfterEdit(was, is *Policy, now time.Time) *Assignment {
 		case s.Rollover > 0:
 			sum.Since = sumOf(&had[j]).Since
 		}
+		s.Continued = sum.Continued
+		s.continueTopUps(&had[j], false, now)
+		sum.Shortened = s.Shortened
 		next.Sums[usual.key()] = sum
-		if sum == sumOf(&usual) {
+		if sum.equals(sumOf(&usual)) {
 			delete(next.Sums, usual.key())
 		}
 	}

@@ -30,7 +30,7 @@ func TestOnlyANewBillingDayBeginsANewSum(t *testing.T) {
 			renews := false
 			if rapid.Bool().Draw(t, "assigns") {
 				next := &Assignment{Policy: name, MonthStart: rapid.SampledFrom([]int{0, 17, 31}).Draw(t, "day")}
-				next.Continue(plans[name], new(a.Apply(plans[a.Policy])), a, now)
+				next.Continue(plans[name], Change{Before: new(a.Apply(plans[a.Policy])), Replaced: a, Now: now})
 				renews = next.MonthStart != 0 && next.MonthStart != a.MonthStart
 				a = next
 			} else {

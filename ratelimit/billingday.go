@@ -1,37 +1,103 @@
 package ratelimit
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // A sum does not know when its usage happened, so a change of the billing day can only choose the
-// end of the running sum.
+// end of the running sum. An earlier end grants the next budget earlier, so it needs a reason:
+//
+//   - The assignment states the date on which the paid period began. Nothing is guessed then.
+//   - Without a date, a new billing day counts from yesterday on, since a webhook may be a day late.
+//   - A customer who returns renews no later than without its new day. Suppose that its month ends
+//     on 10 March, and that it returns on the 7th with the day 5. It would otherwise wait until April.
 
 // periodAfterChange returns how the running sum of the earlier limit goes on under an assignment.
-// formerDay is the MonthStart of the assignment that it replaces.
-func (a *Assignment) periodAfterChange(s, earlier *LimitSpec, formerDay int, now time.Time) Continued {
-	usual := continuePeriod(s, earlier, now)
-	if a.MonthStart == formerDay || !hasOwnMonth(*s) {
+// plain is s without the billing day.
+func (a *Assignment) periodAfterChange(s *LimitSpec, plain LimitSpec, earlier *LimitSpec, ch *Change) Continued {
+	usual := continuePeriod(s, earlier, ch.Now)
+	if a.MonthStart == ch.Replaced.MonthStart || !hasOwnMonth(*s) {
 		return usual
 	}
-	c := runningSum(earlier, now)
+	c := runningSum(earlier, ch.Now)
 	next := newBudget(s)
+	hasDate := !ch.PeriodStart.IsZero()
 	switch {
-	case a.MonthStart != 0:
-		// A webhook may arrive on the day after the payment.
-		year, month, day := now.In(next.Zone()).Date()
-		yesterday := time.Date(year, month, day-1, 0, 0, 0, 0, next.Zone()).UnixMilli()
-		_, c.End = next.bounds(yesterday - 1)
-		if c.Unit != Monthly && c.End <= c.Start {
+	case hasDate && hasOwnMonth(*earlier): // Only endPeriodOn moves the end.
+	case hasDate:
+		var start int64
+		if start, c.End = next.bounds(ch.Now.UnixMilli()); c.Unit != Monthly && start <= c.Start {
 			return Continued{} // No month has counted under the key of this one.
 		}
+	case a.MonthStart != 0:
+		year, month, day := ch.Now.In(next.Zone()).Date()
+		yesterday := time.Date(year, month, day-1, 0, 0, 0, 0, next.Zone()).UnixMilli()
+		if _, end := next.bounds(yesterday - 1); c.Unit != Monthly && end <= c.Start {
+			return Continued{} // as above
+		}
 		_, c.End = next.bounds(max(yesterday-1, c.Start))
+		if ch.Replaced.Ended {
+			c.End = min(c.End, renewalWithoutDay(plain, earlier, ch.Now))
+		}
 	case !hasOwnMonth(*earlier):
 		return usual
 	}
+	return s.withEnd(c)
+}
+
+// renewalWithoutDay returns when a monthly limit would renew if the agent had no new billing day.
+func renewalWithoutDay(plain LimitSpec, earlier *LimitSpec, now time.Time) int64 {
+	if hasOwnMonth(*earlier) {
+		return runningSum(earlier, now).End
+	}
+	plain.Continued = continuePeriod(&plain, earlier, now)
+	return runningSum(&plain, now).End
+}
+
+// withEnd returns what a monthly limit must store so that its running sum has the bounds of c.
+func (s *LimitSpec) withEnd(c Continued) Continued {
 	c.Due = c.End
-	if start, end := next.bounds(c.Start); c.Unit == Monthly && c.Start == start && c.End == end {
+	calendar := newBudget(s).calendar
+	start, end := calendar.Period(time.UnixMilli(c.Start))
+	if c.Unit == Monthly && c.Start == start.UnixMilli() && c.End == end.UnixMilli() {
 		return Continued{}
 	}
 	return c
+}
+
+// endPeriodOn ends the running sum of a monthly limit on a date, if the sum began earlier. It reports
+// whether it has changed the limit. The date is in the limit's zone, and may be zero.
+func (s *LimitSpec) endPeriodOn(date, now time.Time) bool {
+	if date.IsZero() || !hasOwnMonth(*s) {
+		return false
+	}
+	window, zone := *s.Window, newBudget(s).Zone()
+	window.Anchor.Day = date.Day()
+	began, _ := window.Calendar(zone).Period(time.Date(date.Year(), date.Month(), date.Day(), 23, 59, 59, 0, zone))
+	c, key := runningSum(s, now), s.Continued.Key
+	if began.UnixMilli() <= c.Start || began.UnixMilli() >= c.End {
+		return false
+	}
+	c.End = began.UnixMilli()
+	s.Continued = s.withEnd(c)
+	s.Continued.Key = key
+	return true
+}
+
+// EndsPeriod reports whether PeriodStart ends a running period of Before.
+func (ch *Change) EndsPeriod() bool {
+	return slices.ContainsFunc(ch.Before.allLimits(), func(s LimitSpec) bool { return s.endPeriodOn(ch.PeriodStart, ch.Now) })
+}
+
+// endOfMonths returns the latest end of the running monthly budgets among some limits, or 0.
+func endOfMonths(limits []LimitSpec, now time.Time) (end int64) {
+	for i := range limits {
+		if hasOwnMonth(limits[i]) {
+			end = max(end, runningSum(&limits[i], now).End)
+		}
+	}
+	return end
 }
 
 // runningSum returns the bounds of the sum in which a budget counts now, and the unit in its key.

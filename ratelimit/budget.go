@@ -20,7 +20,8 @@ type Budget struct {
 	rollover  int64 // µ
 	since     int64 // periods before it carry nothing over
 	past      *PastPeriods
-	unit      Unit // of the amounts in past
+	unit      Unit       // of the amounts in past
+	shortened *LimitSpec // nil unless the limit has Shortened
 	now       atomic.Pointer[Period]
 	lookedUp  atomic.Pointer[Period] // the last result of PeriodAt
 }
@@ -31,6 +32,8 @@ type Period struct {
 	// Before are the beginnings of the earlier periods that may carry something over, the latest first.
 	Before [MaxCarry]int64
 	Carry  int // how many of Before there are
+	// Ended are the earlier periods whose top-ups may outlast them, the oldest first; see Shortened.
+	Ended []EndedPeriod
 }
 
 // The period of prepaid balances, in unix ms. Its sum has the key of a month that begins in the first second of 1970.
@@ -64,6 +67,9 @@ func newBudget(s *LimitSpec) *Budget {
 	}
 	b := &Budget{calendar: s.Window.Calendar(zone), continued: s.Continued, rollover: s.Unit.Amount(s.Rollover)}
 	b.past, b.unit = s.Past, s.Unit
+	if s.Shortened != nil {
+		b.shortened = new(*s)
+	}
 	if !s.Since.IsZero() {
 		b.since = s.Since.UnixMilli()
 	}
@@ -72,6 +78,9 @@ func newBudget(s *LimitSpec) *Budget {
 
 // Prepaid reports whether the budget is a balance without periods.
 func (b *Budget) Prepaid() bool { return b.prepaid }
+
+// WasShortened reports whether a period of the budget may have Ended.
+func (b *Budget) WasShortened() bool { return b.shortened != nil }
 
 // Every is the unit of the window. It has no meaning for a prepaid balance.
 func (b *Budget) Every() CalendarUnit { return b.calendar.window.Unit }
@@ -132,6 +141,9 @@ func (b *Budget) PeriodAt(wallMS int64) *Period {
 func (b *Budget) newPeriod(wallMS int64) *Period {
 	p := new(Period)
 	p.Start, p.End = b.bounds(wallMS)
+	if b.shortened != nil {
+		p.Ended = b.shortened.endedBefore(p.Start)
+	}
 	if !b.Rolls() {
 		return p
 	}

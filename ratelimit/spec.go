@@ -80,6 +80,8 @@ type Terms struct {
 	Continued Continued `json:"-"`
 	// Past belongs to the node, which sets it for an agent that has changed its policy.
 	Past *PastPeriods `json:"-"`
+	// Shortened belongs to the node, which sets it when an assignment ends a period early.
+	Shortened *Shortened `json:"-"`
 }
 
 // strict reports whether a limit of the policy is strict.

@@ -21,6 +21,12 @@ type Assignment struct {
 	Limits map[string]ratelimit.Quantity `json:"limits,omitempty"`
 	// MonthStart is the day on which the agent's monthly budgets begin; 0 is the policy's day.
 	MonthStart int `json:"month_start,omitempty"`
+	// PeriodStart is the date on which the paid period began, such as "2027-03-05". A running month
+	// that began earlier ends on that date. Its day is the default of MonthStart. Only for requests.
+	PeriodStart string `json:"period_start,omitempty"`
+	// KeepLimits keeps the own amounts that Limits does not name, if the agent has this policy
+	// already. Only for requests.
+	KeepLimits bool `json:"keep_limits,omitempty"`
 	// Problem says why the assignment, or a part of it, has no effect. Requests leave it empty.
 	Problem string `json:"problem,omitempty"`
 }
@@ -48,16 +54,26 @@ type Assigned struct {
 	Assignment
 	// Previous is the assignment that the agent had, or nil.
 	Previous *Assignment `json:"previous,omitempty"`
-	// Changed is false if the agent had exactly this assignment already.
+	// Changed is false if the agent had exactly this assignment already, and no period has ended.
 	Changed bool `json:"changed"`
+	// PeriodEnded reports that PeriodStart has ended a running month.
+	PeriodEnded bool `json:"period_ended,omitempty"`
 }
 
 // String describes the change in one line.
 func (a *Assigned) String() string {
+	if a.PeriodEnded {
+		return a.termsText() + ", and begins a new month"
+	}
+	return a.termsText()
+}
+
+func (a *Assigned) termsText() string {
+	onlyRenews := a.PeriodEnded && a.Previous != nil && a.Previous.Terms() == a.Terms()
 	switch {
 	case !a.Changed && a.Policy == "":
 		return a.Agent + " has no assignment"
-	case !a.Changed:
+	case !a.Changed, onlyRenews:
 		return a.Agent + " keeps " + a.Terms()
 	case a.Policy == "":
 		return "unassigned " + a.Agent + " from " + a.Previous.Terms()

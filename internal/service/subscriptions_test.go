@@ -44,16 +44,118 @@ func TestRolloverOutlastsAPause(t *testing.T) {
 	}
 }
 
-func TestCreditKeepsItsStartingAmount(t *testing.T) {
-	sell(t, `{"name":"credit","capacity":5,"prepaid":true}`, `{"name":"credit","capacity":0,"prepaid":true}`, func(u seller) {
-		u.use(5)
-		u.move(toPro, "0")
-		u.send(201, "POST budgets/top-ups", `{"id":"1","owner":"c:1","amount":20}`)
-		u.wantLeft("c:1", "20")
-		u.move(`{"policy":"pro","limits":{"credit":50}}`, "65")
-		u.move("", "65")
-		u.move(`{"policy":"pro","limits":{"credit":2}}`, "17")
-		u.move(toPro, "15")
+func TestCreditKeepsOnlyTheStartingAmountThatWasSpent(t *testing.T) {
+	for _, mode := range []string{"eventual", "strict"} {
+		credit := func(start int) string {
+			return fmt.Sprintf(`{"name":"credit","capacity":%d,"prepaid":true,"mode":%q}`, start, mode)
+		}
+		sell(t, credit(5), credit(0), func(u seller) {
+			u.move(toPro, "0") // The welcome credit was not spent.
+			u.move(`{"policy":"pro","limits":{"credit":5000}}`, "5000")
+			u.move("", "5")
+			u.use(5)
+			u.move(toPro, "0")
+			u.topUp("1", 20, "20")
+			u.move(`{"policy":"pro","limits":{"credit":50}}`, "65")
+			u.use(25)
+			u.move("", "20") // The plan has paid for all 30 tokens.
+			u.move(`{"policy":"pro","limits":{"credit":32}}`, "22")
+			u.move("", "20")
+			u.move(toPro, "20")
+			u.use(20)
+			u.send(204, "DELETE agents/c:1", "")
+			u.wantLeft("c:1", "0")
+		})
+	}
+}
+
+func (u seller) topUp(id string, amount int, left string) {
+	u.t.Helper()
+	u.send(201, "POST budgets/top-ups", fmt.Sprintf(`{"id":%q,"owner":"c:1","amount":%d}`, id, amount))
+	u.wantLeft("c:1", left)
+}
+
+func paidOn(date string) string { return fmt.Sprintf(`{"policy":"pro","period_start":%q}`, date) }
+
+func TestAReturningCustomerRenewsNoLater(t *testing.T) {
+	for _, freeWindow := range []string{"month", "day"} {
+		sell(t, tokenBudget("quota", 100, freeWindow), tokenBudget("quota", 500, "month"), func(u seller) {
+			u.after(9, "100")
+			u.move(proFromDay(10), "500")
+			u.use(500)
+			u.after(23, "0")
+			u.move("", "0") // on 2 February
+			u.after(5, map[string]string{"month": "0", "day": "100"}[freeWindow])
+			u.move(proFromDay(5), "0")
+			u.after(3, "500") // on 10 February
+		})
+	}
+	sell(t, tokenBudget("quota", 100, "month"), tokenBudget("quota", 500, "month"), func(u seller) {
+		u.move(toPro, "500") // with calendar months
+		u.use(500)
+		u.move("", "0")
+		u.after(6, "0")
+		u.move(proFromDay(5), "0")
+		u.after(25, "500") // on 1 February
+	})
+}
+
+func TestAStatedDateBeginsThePaidPeriodOnce(t *testing.T) {
+	for _, freeWindow := range []string{"month", "day"} {
+		sell(t, tokenBudget("quota", 100, freeWindow), tokenBudget("quota", 500, "month"), func(u seller) {
+			u.after(6, "100")
+			u.use(100)
+			u.move(paidOn("2000-01-05"), "500")
+			u.use(400)
+			u.move(paidOn("2000-01-05"), "100")
+			u.move(paidOn("1999-12-07"), "100") // An old webhook is no new billing day.
+			u.move(paidOn("2000-01-05"), "100")
+			u.after(28, "100")
+			u.after(1, "500") // on 5 February
+			u.refuses(400, "PUT agents/c:1/policy", paidOn("2000-02-07"), "in the future")
+			u.refuses(400, "PUT agents/c:1/policy", paidOn("2000-02-05T10:00:00Z"), "without a time")
+			u.refuses(400, "POST assignments", `{"assignments":[{"agent":"c:1","policy":"","period_start":"2000-02-05"}]}`, "needs one")
+		})
+	}
+}
+
+func TestAPackOutlastsANewBillingDay(t *testing.T) {
+	for _, free := range []string{
+		tokenBudget("quota", 100, "month"), tokenBudget("quota", 100, "day"), `{"name":"quota","capacity":100,"window":{"unit":"month"},"mode":"strict"}`,
+	} {
+		pro := strings.NewReplacer("100", "500", "day", "month").Replace(free)
+		sell(t, free, pro, func(u seller) {
+			u.after(9, "100")
+			u.topUp("1", 50, "150")
+			u.use(120)
+			u.move(proFromDay(10), "530")
+			u.topUp("2", -10, "520")
+			u.use(520)
+			u.after(31, "500")
+		})
+	}
+	sell(t, tokenBudget("quota", 100, "month"), tokenBudget("quota", 500, "month"), func(u seller) {
+		u.topUp("1", 50, "150")
+		u.move(proFromDay(20), "550")
+		u.use(510)
+		u.after(19, "540")
+		u.send(200, "POST agents/c:1/reset", "")
+		u.wantLeft("c:1", "500")
+	})
+}
+
+func TestOwnAmountsStayWithTheirPlan(t *testing.T) {
+	sell(t, tokenBudget("quota", 100, "month"), tokenBudget("quota", 500, "month"), func(u seller) {
+		const own, keep = `{"policy":"pro","limits":{"quota":5000}}`, `{"policy":"pro","month_start":1,"keep_limits":true}`
+		u.move(own, "5000")
+		u.move(keep, "5000")
+		u.move(`{"policy":"pro","limits":{"quota":7},"keep_limits":true}`, "7")
+		u.move(toPro, "500")
+		u.move(own, "5000")
+		u.move(`{"policy":"free","keep_limits":true}`, "100")
+		u.move(own, "5000")
+		u.move("", "100")
+		u.move(keep, "500")
 	})
 }
 

@@ -97,6 +97,7 @@ func (bn *binder) bindPolicy(c *cell, now crdt.Instant) {
 	c.policy = set.Of(c.key())
 	c.bound = set.Gen
 	bn.bindTopUps(c)
+	c.bindKeptCredit(set)
 	if bn.opts.Refill != nil {
 		bn.bindAdaptive(c, now)
 	}
@@ -134,6 +135,17 @@ func (bn *binder) bindRights(c *cell, now crdt.Instant) {
 func (bn *binder) bindTopUps(c *cell) {
 	if sum := bn.topUps.Of(c.borrowKey()); sum != nil {
 		c.needExtra().topUps = sum
+	}
+}
+
+// bindKeptCredit gives a prepaid balance the starting credit that its agent keeps of earlier policies.
+func (c *cell) bindKeptCredit(set *policy.Set) {
+	var kept int64
+	if rule := c.policy.Rule; rule != nil && rule.Prepaid() {
+		kept = set.KeptCredit(c.borrowKey(), rule)
+	}
+	if kept != c.extra().keptCredit {
+		c.needExtra().keptCredit = kept
 	}
 }
 

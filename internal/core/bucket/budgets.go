@@ -8,13 +8,13 @@ import (
 // measureBudget sets the size and the remainder of a budget, and returns the most that a call can take of it. The size of a prepaid
 // balance is what it had after its last top-up.
 func (d *debit) measureBudget() (most int64) {
-	rule, spent, extra := d.rule, d.c.spent(), d.c.extra().topUps
-	d.left = rule.Budget.Left(rule.Size, d.period, spent, &d.before) + extra.Amount()
+	rule, spent, added := d.rule, d.c.spent(), d.c.addedTo(d.rule)
+	d.left = rule.Budget.Left(rule.Size, d.period, spent, &d.before) + added
 	d.size = d.left + spent
 	if rule.Prepaid() {
-		d.size = max(d.size-min(extra.Spent(), spent), 0)
+		d.size = max(d.size-min(d.c.extra().topUps.Spent(), spent), 0)
 	}
-	return rule.Budget.Most(rule.Size + extra.Amount())
+	return rule.Budget.Most(rule.Size + added)
 }
 
 // noteSpendingLocked is called before the sum of a bucket changes. It keeps the trend of a budget, and has its warnings checked.
@@ -83,6 +83,12 @@ func (t *Table) withLimit(now crdt.Instant, q *ratelimit.Request, d *debit, fn f
 func (t *Table) Budget(now crdt.Instant, q *ratelimit.Request, rule *ratelimit.Rule) (s ratelimit.LimitState, err error) {
 	err = t.withLimit(now, q, &debit{rule: rule, peeks: true}, func(d *debit) { s = t.stateOf(d, now, q.Tenant, false) })
 	return s, err
+}
+
+// Spent returns what calls have used or reserved of one budget of q's agent, as far as this node knows.
+func (t *Table) Spent(now crdt.Instant, q *ratelimit.Request, rule *ratelimit.Rule) (spent int64, err error) {
+	err = t.withLimit(now, q, &debit{rule: rule, peeks: true}, func(d *debit) { spent = d.c.spent() })
+	return spent, err
 }
 
 // SettledBudget is Budget with the amount of the open holds, which then do not count for the forecast.

@@ -85,6 +85,8 @@ type extra struct {
 	trend           *ratelimit.Trend         // of a budget
 	deficits        *deficits                // of a bucket that holds take from
 	topUps          *control.TopUpSum        // of a budget
+	outlasting      int64                    // of a budget; see followEndedPeriods
+	keptCredit      int64                    // of a prepaid balance; see ratelimit.KeptCredit
 	sessions        map[string]*sessionCount // of an agent, by the limit that counts them
 }
 

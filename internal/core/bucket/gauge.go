@@ -165,7 +165,7 @@ func (gs *Gauges) read(c *cell, now crdt.Instant, r *Reading) bool {
 	if rule == nil || rule.Budget == nil {
 		return false
 	}
-	size := max(rule.Size+c.toppedUp(), 0)
+	size := max(c.budgetSize(), 0)
 	*r = Reading{Gauge: Gauge{Key: c.borrowKey(), Used: c.spent()}, Size: size, Most: size}
 	p := rule.Budget.Period(now.Wall)
 	oldest := p.Start

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -91,8 +92,12 @@ func (ho *Handover) editStock(now crdt.Instant, key string, change func(*cell, *
 	if !ok || ho.epochs.Deleted(key) {
 		return nil
 	}
-	return ho.editor.edit(now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {
+	var failed error
+	err := ho.editor.edit(now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {
 		ho.editor.bindIfDueLocked(sh, c, now)
+		if failed = ho.editor.followOwnPeriod(sh, c, now); failed != nil {
+			return false
+		}
 		if c.policy.Strict {
 			ho.binder.strictOf(c, now)
 		} else if c.strict() == nil {
@@ -102,6 +107,7 @@ func (ho *Handover) editStock(now crdt.Instant, key string, change func(*cell, *
 		change(c, c.strict())
 		return true
 	})
+	return cmp.Or(err, failed)
 }
 
 // CedeBudgets empties the stocks that a will hands over, and returns their balances. The caller has called LoadBudgets under the

@@ -283,7 +283,11 @@ func (t *Table) findBucket(d *debit, hash uint64, owner []byte, now crdt.Instant
 		}
 		d.before[i] = c.spent()
 	}
-	return nil
+	wasShortened := len(d.period.Ended) > 0 || d.c.extra().outlasting != 0
+	if !wasShortened || rule.Scope != ratelimit.ScopeAgent {
+		return nil
+	}
+	return t.editor.followEndedPeriods(d.sh, d.c, rule, d.period, now, d.peeks)
 }
 
 // cellOf returns a bucket of the limit of a debit.

@@ -32,7 +32,7 @@ func (t *Table) TakeRightsUsed() bool { return t.strict.used.Swap(false) }
 func (c *cell) strictKind() escrow.Kind { return escrow.KindOf(c.policy) }
 
 func (c *cell) terms() escrow.Terms {
-	return escrow.Terms{Policy: c.policy, Generation: c.bound, ToppedUp: c.toppedUp(), Spent: c.spent()}
+	return escrow.Terms{Policy: c.policy, Generation: c.bound, ToppedUp: c.addedTo(c.policy.Rule), Spent: c.spent()}
 }
 
 // allowStrictLocked allows a request if a strict limit, for which this node has rights, is the only limit

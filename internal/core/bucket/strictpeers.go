@@ -34,6 +34,9 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 			return false
 		}
 		c.used = tickOf(now.Mono)
+		if failed = t.editor.followOwnPeriod(sh, c, now); failed != nil {
+			return false
+		}
 		s := t.binder.strictOf(c, now)
 		var repeated bool
 		a, wait, repeated = t.strict.answers.Recall(to, ask.ID)

@@ -8,7 +8,16 @@ import (
 )
 
 // budgetSize is the amount of a budget that the nodes divide, without the rollover.
-func (c *cell) budgetSize() int64 { return c.policy.Rule.Size + c.toppedUp() }
+func (c *cell) budgetSize() int64 { return c.policy.Rule.Size + c.addedTo(c.policy.Rule) }
+
+// addedTo returns what a budget has beyond the size of its rule: top-ups, and the starting credit
+// that its agent keeps of earlier policies. rule may be nil.
+func (c *cell) addedTo(rule *ratelimit.Rule) int64 {
+	if rule == nil {
+		return c.toppedUp()
+	}
+	return c.toppedUp() + max(c.extra().keptCredit-rule.Size, 0)
+}
 
 // toppedUpStep is what top-ups add to reserveStep: a hundredth of what is left of them. A crash charges it, so it must not grow with
 // all that a prepaid balance has ever received.
@@ -33,6 +42,7 @@ func (t *Table) TopUp(
 	err = t.withLimit(now, q, &debit{rule: rule, peeks: true}, func(d *debit) {
 		u = control.TopUp{Bucket: []byte(d.c.key()), Amount: amount, Spent: d.c.spent(), At: now.Wall}
 		budget.Period = d.period
+		budget.Outlasting = d.c.extra().outlasting
 	})
 	if err != nil {
 		return u, false, wait, err
@@ -58,4 +68,4 @@ func (t *Table) topUpsChanged(tx commit.Tx, key string) {
 	}
 }
 
-func (c *cell) toppedUp() int64 { return c.extra().topUps.Amount() }
+func (c *cell) toppedUp() int64 { return c.extra().topUps.Plus(c.extra().outlasting) }

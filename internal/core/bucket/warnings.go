@@ -23,7 +23,7 @@ type warnings struct {
 
 // reported returns what this node has reported of a limit. One whose size has changed reports again.
 func (d *debit) reported() warnings {
-	w, size := d.c.extra().warnings, d.rule.Size+d.c.toppedUp()
+	w, size := d.c.extra().warnings, d.rule.Size+d.c.addedTo(d.rule)
 	if w.of != size {
 		if w.given > 0 || w.denial {
 			d.c.needExtra().warnings = warnings{watched: w.watched}
@@ -35,7 +35,7 @@ func (d *debit) reported() warnings {
 
 // reached returns the number of fractions in WarnAt that a consumption reaches.
 func (d *debit) reached(used int64) (n uint8) {
-	size := d.rule.Size + d.c.toppedUp()
+	size := d.rule.Size + d.c.addedTo(d.rule)
 	if d.rule.Prepaid() {
 		size = d.size
 	}

@@ -47,11 +47,24 @@ type TopUpSum struct {
 }
 
 // Amount is never negative, although two nodes may each have taken the same top-up back.
-func (s *TopUpSum) Amount() int64 {
+func (s *TopUpSum) Amount() int64 { return s.Plus(0) }
+
+// Plus is Amount with what earlier periods have left of their top-ups. A negative top-up can take
+// those back, too.
+func (s *TopUpSum) Plus(earlier int64) int64 {
 	if s == nil {
-		return 0
+		return earlier
 	}
-	return min(max(s.amount, 0), 2*maxTopUps)
+	return min(max(s.amount+earlier, 0), 2*maxTopUps)
+}
+
+// End returns the latest end that the period had when it got one of the top-ups, in unix ms. It is
+// negative for a prepaid balance, and without top-ups.
+func (s *TopUpSum) End() int64 {
+	if s == nil {
+		return -1
+	}
+	return s.expires - topUpLife.Milliseconds()
 }
 
 // Spent returns the consumption at the last top-up. A prepaid balance shows its use since then.
@@ -165,6 +178,8 @@ type Budget struct {
 	Currency string
 	Rule     *ratelimit.Rule
 	Period   *ratelimit.Period
+	// Outlasting is what earlier periods have left of their top-ups.
+	Outlasting int64
 }
 
 // Put stores a top-up once for each ID. It returns the top-up that has the ID, and whether this
@@ -182,7 +197,7 @@ func (t *TopUps) Put(tx commit.Tx, b Budget, id string, u TopUp) (stored TopUp, 
 		}
 		return stored, false, nil
 	}
-	if err := checkTopUp(b.Currency, b.Rule, t.Of(string(u.Bucket)).Amount(), u.Amount); err != nil {
+	if err := checkTopUp(b.Currency, b.Rule, t.Of(string(u.Bucket)).Plus(b.Outlasting), u.Amount); err != nil {
 		return u, false, err
 	}
 	var reg crdt.Register

@@ -80,8 +80,8 @@ func KindOf(p *ratelimit.Compiled) Kind {
 type Terms struct {
 	Policy     *ratelimit.Compiled
 	Generation uint32 // of the policies
-	ToppedUp   int64
-	Spent      int64 // by all nodes, according to the rows
+	ToppedUp   int64  // with the starting credit that is kept of earlier policies
+	Spent      int64  // by all nodes, according to the rows
 }
 
 // budgetSize is the amount that the nodes divide, without the rollover.

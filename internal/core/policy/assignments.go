@@ -31,9 +31,10 @@ const assignmentShards = 256
 type assignmentShard struct {
 	mu      sync.RWMutex
 	byAgent map[string]*sharedTerms
+	credit  map[string]ratelimit.KeptCredit // of the agents that have some
 }
 
-// sharedTerms is one assignment for all agents that have it.
+// sharedTerms is one assignment for all agents that have it. It has no kept credit.
 type sharedTerms struct {
 	ratelimit.Assignment
 	encoded string
@@ -115,6 +116,31 @@ func (all *Assignments) Of(agent string) *ratelimit.Assignment {
 	return &terms.Assignment
 }
 
+// CreditOf returns the starting credit that an agent keeps of earlier policies.
+func (all *Assignments) CreditOf(agent string) ratelimit.KeptCredit {
+	if all.shards.Load() == nil {
+		return nil
+	}
+	agent = glob.Composed(agent)
+	sh := all.shardOf(agent)
+	sh.mu.RLock()
+	defer sh.mu.RUnlock()
+	return sh.credit[agent]
+}
+
+// KeptCredit returns the least starting credit of a bucket with a prepaid rule, or 0.
+func (s *Set) KeptCredit(key string, rule *ratelimit.Rule) int64 {
+	k, err := crdt.ParseBucketKey(key)
+	if err != nil || k.Limit.Scope != crdt.ScopeAgent {
+		return 0
+	}
+	kept := s.Assignments(k.Tenant).CreditOf(k.Agent).Of(k.Limit.Name)
+	if kept.IsParked || kept.Unit != rule.Unit {
+		return 0
+	}
+	return kept.Unit.Amount(kept.Amount)
+}
+
 // Follow applies the register of an agent. An unreadable register counts as no assignment.
 func (all *Assignments) Follow(agent string, reg *crdt.Register) (readable bool) {
 	all.mu.Lock()
@@ -125,39 +151,67 @@ func (all *Assignments) Follow(agent string, reg *crdt.Register) (readable bool)
 		all.shards.Store(new([assignmentShards]assignmentShard))
 	}
 	var next *sharedTerms
+	var credit ratelimit.KeptCredit
 	if !reg.Deleted {
-		next = all.decodeLocked(reg.Value)
+		next, credit = all.decodeLocked(reg.Value)
 	}
 	all.countLocked(next, 1)
-	all.countLocked(all.shardOf(agent).swap(agent, next), -1)
+	all.countLocked(all.shardOf(agent).swap(agent, next, credit), -1)
 	return reg.Deleted || next != nil
 }
 
-func (sh *assignmentShard) swap(agent string, next *sharedTerms) (replaced *sharedTerms) {
+func (sh *assignmentShard) swap(agent string, next *sharedTerms, credit ratelimit.KeptCredit) (replaced *sharedTerms) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	replaced = sh.byAgent[agent]
+	delete(sh.credit, agent)
 	if next == nil {
 		delete(sh.byAgent, agent)
 		return replaced
 	}
 	if sh.byAgent == nil {
 		sh.byAgent = make(map[string]*sharedTerms)
+		sh.credit = make(map[string]ratelimit.KeptCredit)
 	}
-	sh.byAgent[strings.Clone(agent)] = next // the name may be a part of a whole page
+	agent = strings.Clone(agent) // the name may be a part of a whole page
+	sh.byAgent[agent] = next
+	if len(credit) > 0 {
+		sh.credit[agent] = credit
+	}
 	return replaced
 }
 
-func (all *Assignments) decodeLocked(value []byte) *sharedTerms {
+// decodeLocked returns the shared terms of a stored assignment, or nil, and the agent's own credit.
+func (all *Assignments) decodeLocked(value []byte) (*sharedTerms, ratelimit.KeptCredit) {
 	if terms := all.terms[string(value)]; terms != nil {
-		return terms
+		return terms, nil
 	}
-	terms := &sharedTerms{encoded: string(value)}
-	if json.Unmarshal(value, &terms.Assignment) != nil || terms.Validate() != nil {
-		return nil
+	terms, credit := splitTerms(value)
+	if terms == nil {
+		return nil, nil
+	}
+	if known := all.terms[terms.encoded]; known != nil {
+		return known, credit
 	}
 	all.terms[terms.encoded] = terms
-	return terms
+	return terms, credit
+}
+
+// splitTerms decodes a stored assignment. The terms are nil if it is unreadable.
+func splitTerms(value []byte) (*sharedTerms, ratelimit.KeptCredit) {
+	terms := new(sharedTerms)
+	if json.Unmarshal(value, &terms.Assignment) != nil || terms.Validate() != nil {
+		return nil, nil
+	}
+	credit := terms.TakeCredit()
+	if len(credit) > 0 {
+		var err error
+		if value, err = json.Marshal(&terms.Assignment); err != nil {
+			return nil, nil
+		}
+	}
+	terms.encoded = string(value)
+	return terms, credit
 }
 
 func (all *Assignments) countLocked(terms *sharedTerms, change int) {
@@ -191,11 +245,22 @@ func (all *Assignments) Size() (agents, terms int) {
 	return all.agents, len(all.terms)
 }
 
-// HasTerms reports whether some agent has the assignment with an encoding.
-func (all *Assignments) HasTerms(value []byte) bool {
+// NewTerms returns the terms of a stored assignment if no agent has them yet, and otherwise "".
+func (all *Assignments) NewTerms(value []byte) string {
+	if all.hasTerms(string(value)) {
+		return ""
+	}
+	terms, _ := splitTerms(value)
+	if terms == nil || all.hasTerms(terms.encoded) {
+		return ""
+	}
+	return terms.encoded
+}
+
+func (all *Assignments) hasTerms(encoded string) bool {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	return all.terms[string(value)] != nil
+	return all.terms[encoded] != nil
 }
 
 // Terms returns each different assignment once, in no order.

@@ -10,7 +10,6 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/policy"
-	"github.com/openclaw/clawd/internal/core/register"
 	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -70,14 +69,9 @@ func (d *Draft) movedAgents(all *policy.Assignments) (agents map[string]*ratelim
 
 // continueAssignments rewrites the assignments whose own periods an edit of a window would end.
 // Like a repair of a policy, such a write loses against every later assignment.
-func (cfg *Config) continueAssignments(tx commit.Tx, d *Draft) (err error) {
+func (cfg *Config) continueAssignments(tx commit.Tx, d *Draft) error {
 	all := d.Before.Assignments(d.Tenant)
-	continued := make(map[*ratelimit.Assignment]crdt.Register)
-	for a, next := range d.ContinuedTerms(tx.Now) {
-		if continued[a], err = registerOf(next); err != nil {
-			return err
-		}
-	}
+	continued := d.ContinuedTerms(tx.Now)
 	if len(continued) == 0 {
 		return nil
 	}
@@ -90,11 +84,14 @@ func (cfg *Config) continueAssignments(tx commit.Tx, d *Draft) (err error) {
 	slices.Sort(agents)
 	for _, agent := range agents {
 		key := policy.AssignmentKey(d.Tenant, agent).Encode()
-		var have register.Seen
-		if have, err = cfg.regs.See(key); err != nil {
+		have, err := cfg.regs.See(key)
+		if err != nil {
 			return err
 		}
-		next := continued[all.Of(agent)]
+		next, err := registerOf(continued[all.Of(agent)].WithCredit(all.CreditOf(agent)))
+		if err != nil {
+			return err
+		}
 		succeed(&next, &have.Register)
 		if err := cfg.regs.Offer(tx, key, next, &have); err != nil {
 			return err

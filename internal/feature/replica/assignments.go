@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"time"
@@ -26,6 +28,10 @@ type Assign struct {
 	Policy     string // "" ends the assignment
 	Amounts    map[string]ratelimit.Quantity
 	MonthStart int
+	// PeriodStart has the date on which the paid period began, or is zero.
+	PeriodStart time.Time
+	// KeepAmounts adds the agent's present amounts to Amounts, if it has this policy already.
+	KeepAmounts bool
 }
 
 // AssignOptions apply to all requests of one call.
@@ -38,6 +44,8 @@ type AssignOptions struct {
 // Assigned is the result of an Assign. Before and After are nil if the agent has no record.
 type Assigned struct {
 	Before, After *ratelimit.Assignment
+	// EndsPeriod reports that the stated date has ended a running period.
+	EndsPeriod bool
 
 	key crdt.RegisterKey
 	reg crdt.Register
@@ -63,7 +71,7 @@ func (cfg *Config) Assign(now crdt.Instant, tenant string, list []Assign, o Assi
 	results := make([]Assigned, len(list))
 	for i := range list {
 		var err error
-		if results[i], err = draftAssignment(now, set, tenant, &list[i], &o); err != nil {
+		if results[i], err = cfg.draftAssignment(now, set, tenant, &list[i], &o); err != nil {
 			return nil, commit.Wait{}, &AssignError{i, err}
 		}
 	}
@@ -76,7 +84,10 @@ func (cfg *Config) Assign(now crdt.Instant, tenant string, list []Assign, o Assi
 	for i := range results {
 		r := &results[i]
 		// An unchanged assignment is written again, so that it wins against an earlier change that is
-		// still on its way here.
+		// still on its way here. One that keeps the amounts must not: that change may set an amount.
+		if list[i].KeepAmounts && r.Before == r.After {
+			continue
+		}
 		if err := cfg.regs.Put(tx, r.key.Encode(), r.reg, 0); err != nil {
 			cfg.node.Store.Fail(err) // only the disk fails here, and a part must not reach the peers
 			return nil, commit.Wait{}, err
@@ -85,29 +96,67 @@ func (cfg *Config) Assign(now crdt.Instant, tenant string, list []Assign, o Assi
 	return results, cfg.node.RequestFlush(), nil
 }
 
-func draftAssignment(now crdt.Instant, set *policy.Set, tenant string, in *Assign, o *AssignOptions) (out Assigned, err error) {
-	table := set.Table(tenant)
+func (cfg *Config) draftAssignment(now crdt.Instant, set *policy.Set, tenant string, in *Assign, o *AssignOptions) (out Assigned, err error) {
+	table, all := set.Table(tenant), set.Assignments(tenant)
 	out.key = policy.AssignmentKey(tenant, in.Agent)
 	if err := crdt.ValidName(out.key.Name); err != nil {
 		return out, err
 	}
-	out.Before = set.Assignments(tenant).Of(in.Agent)
-	target, next, err := wantedAssignment(table, in, o)
+	have := all.Of(in.Agent)
+	out.Before = have.WithCredit(all.CreditOf(in.Agent))
+	target, next, err := wantedAssignment(table, in, have, o)
 	if err != nil {
 		return out, err
 	}
+	applied, _ := table.LookupWith(in.Agent, have)
+	change := ratelimit.Change{Before: &applied.Policy, Replaced: out.Before, Now: time.UnixMilli(now.Wall), PeriodStart: in.PeriodStart}
+	var failed error
+	change.Spent = func(key string) int64 {
+		rule := applied.Plan.ByKey(ratelimit.ScopeAgent, key)
+		if rule == nil { // only in a damaged assignment
+			return 0
+		}
+		spent, err := cfg.buckets.Spent(now, &ratelimit.Request{Tenant: tenant, Agent: in.Agent}, rule)
+		failed = cmp.Or(failed, err)
+		return spent
+	}
 	out.After = out.Before
-	if !statesTheSame(out.Before, next) {
-		applied, _ := table.LookupWith(in.Agent, out.Before)
-		next.Continue(&target.Policy, &applied.Policy, out.Before, time.UnixMilli(now.Wall))
+	out.EndsPeriod = change.EndsPeriod()
+	if !statesTheSame(have, next) || out.EndsPeriod {
+		next.Continue(&target.Policy, change)
 		out.After = next
 	}
 	out.reg, err = registerOf(out.After)
-	return out, err
+	return out, cmp.Or(failed, err)
+}
+
+// statedAssignment returns the assignment of a policy that a request states. have may be nil.
+func statedAssignment(p *ratelimit.Policy, in *Assign, have *ratelimit.Assignment) (*ratelimit.Assignment, error) {
+	amounts := make(map[string]ratelimit.Quantity)
+	hasPolicy := have != nil && !have.Ended && have.Policy == p.GroupName()
+	if in.KeepAmounts && hasPolicy {
+		maps.Copy(amounts, have.AmountsIn(p))
+	}
+	maps.Copy(amounts, in.Amounts)
+	if in.MonthStart != 0 || in.PeriodStart.IsZero() {
+		return ratelimit.NewAssignment(p, amounts, in.MonthStart)
+	}
+	// With the policy's day, the agent would renew twice a month: on that day, and on each stated date.
+	day := in.PeriodStart.Day()
+	if endsMonth := in.PeriodStart.AddDate(0, 0, 1).Day() == 1; endsMonth && have != nil {
+		day = max(day, have.MonthStart) // The day 31 falls on 30 April.
+	}
+	next, err := ratelimit.NewAssignment(p, amounts, day)
+	if bad, found := errors.AsType[*ratelimit.FieldError](err); found && bad.Field == "month_start" {
+		bad.Field = "period_start"
+	}
+	return next, err
 }
 
 // wantedAssignment returns the policy that a request asks for, and its assignment without sums.
-func wantedAssignment(table *ratelimit.Table, in *Assign, o *AssignOptions) (*ratelimit.Compiled, *ratelimit.Assignment, error) {
+func wantedAssignment(
+	table *ratelimit.Table, in *Assign, have *ratelimit.Assignment, o *AssignOptions,
+) (*ratelimit.Compiled, *ratelimit.Assignment, error) {
 	byName, _ := table.LookupWith(in.Agent, nil)
 	if in.Policy == "" {
 		return byName, &ratelimit.Assignment{Policy: byName.Policy.GroupName(), Ended: true}, nil
@@ -123,7 +172,7 @@ func wantedAssignment(table *ratelimit.Table, in *Assign, o *AssignOptions) (*ra
 		return nil, nil, fmt.Errorf("%w: %q is a team, whose members share its limits: use clawd team add, or assign another policy",
 			errkind.Conflict, in.Policy)
 	}
-	next, err := ratelimit.NewAssignment(&target.Policy, in.Amounts, in.MonthStart)
+	next, err := statedAssignment(&target.Policy, in, have)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -147,7 +196,7 @@ func statesTheSame(have, next *ratelimit.Assignment) bool {
 
 // registerOf returns a tombstone if nothing of an assignment needs to be remembered.
 func registerOf(a *ratelimit.Assignment) (crdt.Register, error) {
-	if a == nil || a.Ended && len(a.Sums)+len(a.Parked) == 0 {
+	if a.IsEmpty() {
 		return crdt.Register{Deleted: true}, nil
 	}
 	value, err := json.Marshal(a)
@@ -165,8 +214,8 @@ func checkRoom(all *policy.Assignments, results []Assigned) error {
 		if r.Before == nil {
 			newAgents++
 		}
-		if !all.HasTerms(r.reg.Value) {
-			newTerms[string(r.reg.Value)] = true
+		if terms := all.NewTerms(r.reg.Value); terms != "" {
+			newTerms[terms] = true
 		}
 	}
 	switch agents, terms := all.Size(); {
@@ -199,15 +248,24 @@ func Obstacle(table *ratelimit.Table, agent string, a *ratelimit.Assignment) str
 	return fmt.Sprintf("it cannot change the agent's team: give the policies %q and %q the same parent", byName.Policy.Name, assigned.Policy.Name)
 }
 
-// ForgetSums deletes what an ended assignment has left, for an agent that is deleted with its sums.
-// It does not request a flush.
+// ForgetSums deletes an ended assignment and all kept credit, for an agent that is deleted with its
+// sums. It does not request a flush.
 func (cfg *Config) ForgetSums(now crdt.Instant, tenant, agent string) error {
 	tx := cfg.node.Begin(now)
 	defer tx.End()
-	if a := cfg.buckets.Policies().Assignments(tenant).Of(agent); a == nil || !a.Ended {
+	all := cfg.buckets.Policies().Assignments(tenant)
+	a := all.Of(agent)
+	switch {
+	case a == nil, !a.Ended && len(all.CreditOf(agent)) == 0:
 		return nil
+	case a.Ended:
+		a = nil
 	}
-	return cfg.regs.Put(tx, policy.AssignmentKey(tenant, agent).Encode(), crdt.Register{Deleted: true}, 0)
+	reg, err := registerOf(a)
+	if err != nil {
+		return err
+	}
+	return cfg.regs.Put(tx, policy.AssignmentKey(tenant, agent).Encode(), reg, 0)
 }
 
 // EachAssignment calls fn with the stored assignments whose agents have a prefix, in the order of

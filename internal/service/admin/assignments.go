@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
@@ -80,7 +81,14 @@ func (s *Admin) Assign(ctx context.Context, c api.ChangeCall, list []wire.Assign
 	options := replica.AssignOptions{DryRun: c.DryRun, Check: s.keepsKeyLimits(c.Tenant)}
 	requests := make([]replica.Assign, len(list))
 	for i, a := range list {
-		requests[i] = replica.Assign{Agent: a.Agent, Policy: a.Policy, Amounts: a.Limits, MonthStart: a.MonthStart}
+		began, err := parsePeriodStart(a.PeriodStart, s.node.Now().Wall)
+		if err != nil {
+			return nil, &api.ItemError{Index: i, Err: err}
+		}
+		requests[i] = replica.Assign{
+			Agent: s.node.Spelling(c.Tenant, a.Agent), Policy: a.Policy, Amounts: a.Limits, MonthStart: a.MonthStart,
+			PeriodStart: began, KeepAmounts: a.KeepLimits && a.Policy != "",
+		}
 	}
 	done, wait, err := s.replica.Config.Assign(s.node.Now(), c.Tenant, requests, options)
 	if item, found := errors.AsType[*replica.AssignError](err); found {
@@ -95,12 +103,29 @@ func (s *Admin) Assign(ctx context.Context, c api.ChangeCall, list []wire.Assign
 		r := &results[i]
 		r.Agent = glob.Composed(list[i].Agent)
 		r.Changed = done[i].Before != done[i].After
+		r.PeriodEnded = done[i].EndsPeriod
 		r.Previous = describeAssignment(table, r.Agent, done[i].Before)
 		if after := describeAssignment(table, r.Agent, done[i].After); after != nil {
 			r.Assignment = *after
 		}
 	}
 	return results, nil
+}
+
+// parsePeriodStart reads the date on which a paid period began. It accepts no time of day: in the
+// zone of the limit, that could be the day after the billing day, and grant a second budget each month.
+func parsePeriodStart(text string, wallMS int64) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	date, err := time.Parse(time.DateOnly, text)
+	if err != nil || date.Year() < 1970 {
+		return date, api.Invalid("period_start", "is %.40q, but must be a date without a time, such as 2027-03-05", text)
+	}
+	if date.AddDate(0, 0, -1).UnixMilli() > wallMS { // Zones in the east are up to a day ahead.
+		return date, api.Invalid("period_start", "is %s, which is in the future: state the day on which the running period began", text)
+	}
+	return date, nil
 }
 
 // limitsKeys reports whether a pattern's policy has what putKeyLimits stores. A budget for each

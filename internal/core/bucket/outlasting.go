@@ -1,0 +1,112 @@
+package bucket
+
+import (
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// followEndedPeriods gives a budget the unspent top-ups of the periods that an assignment has ended
+// early; see ratelimit.Shortened. With peeks, the buckets of those periods stay out of memory.
+func (e *editor) followEndedPeriods(sh *shard, c *cell, rule *ratelimit.Rule, p *ratelimit.Period, now crdt.Instant, peeks bool) error {
+	var rest int64
+	if len(p.Ended) > 0 {
+		key, err := crdt.ParseBucketKey(c.key())
+		if err != nil {
+			return err
+		}
+		sums := endedSums{editor: e, sh: sh, key: key, now: now, peeks: peeks}
+		sums.names.reset = e.binder.lastReset(rule, c.appendKey(nil))
+		rest = sums.unspentTopUps(rule, p.Ended)
+		if sums.err != nil {
+			return sums.err
+		}
+	}
+	if rest != c.extra().outlasting {
+		c.needExtra().outlasting = rest
+		if s := c.strict(); s != nil {
+			s.Invalidate()
+		}
+	}
+	return nil
+}
+
+// followOwnPeriod is followEndedPeriods for a bucket that no call has selected.
+func (e *editor) followOwnPeriod(sh *shard, c *cell, now crdt.Instant) error {
+	rule := c.policy.Rule
+	if rule == nil || rule.Budget == nil || rule.Scope != ratelimit.ScopeAgent || !rule.Budget.WasShortened() {
+		return nil
+	}
+	start, _ := budgetStart(c.borrowKey())
+	return e.followEndedPeriods(sh, c, rule, rule.Budget.PeriodAt(start), now, false)
+}
+
+// endedSums reads the earlier sums of one budget of an agent, whose shard is locked.
+type endedSums struct {
+	editor *editor
+	sh     *shard
+	key    crdt.BucketKey // of any sum of the budget
+	names  sumNames
+	now    crdt.Instant
+	peeks  bool
+	err    error // the first one of spent
+}
+
+// unspentTopUps returns what some consecutive periods leave of their top-ups. In each period, the
+// allowance is spent first, and then the top-ups that end with the period.
+func (s *endedSums) unspentTopUps(rule *ratelimit.Rule, periods []ratelimit.EndedPeriod) (rest int64) {
+	var restEnd int64
+	for i := range periods {
+		p := &periods[i]
+		if s.names.reset.WallMS() >= p.End { // A reset ends all top-ups.
+			continue
+		}
+		name := s.name(p.Unit[0], max(s.names.between(p.Start, p.End), p.Start/1000))
+		own := s.editor.binder.topUps.Of(string(name[1:]))
+		var lasting int64
+		if restEnd > p.End {
+			lasting += rest
+		}
+		if own.End() > p.End {
+			lasting += own.Amount()
+		}
+		if lasting > 0 {
+			beyondAllowance := max(s.spent(name)-s.allowance(rule, p), 0)
+			lasting = min(lasting, max(own.Plus(rest)-beyondAllowance, 0))
+		}
+		rest, restEnd = lasting, max(restEnd, own.End())
+	}
+	return rest
+}
+
+// allowance returns what a period had without top-ups.
+func (s *endedSums) allowance(rule *ratelimit.Rule, p *ratelimit.EndedPeriod) int64 {
+	var before [ratelimit.MaxCarry]int64
+	for i, past := range p.Past {
+		if start := s.names.between(past.Start, past.End); past.End != 0 && start != forgiven {
+			before[i] = s.spent(s.name(p.Unit[0], start))
+		}
+	}
+	return p.Allowance(rule.Unit, &before)
+}
+
+// name returns the name of the cell of a sum. start is in unix seconds.
+func (s *endedSums) name(unit byte, start int64) []byte {
+	s.key.Limit.Unit, s.key.Limit.Start = unit, start
+	return s.key.Append([]byte{byte(crdt.KindBucket)})
+}
+
+func (s *endedSums) spent(name []byte) int64 {
+	_, hash := s.editor.cells.locate(name)
+	c := s.sh.find(hash, name)
+	switch {
+	case c != nil || s.err != nil:
+	case s.peeks:
+		c, s.err = s.editor.binder.readLocked(s.sh, string(name[1:]), s.now)
+	default:
+		c, s.err = s.editor.cellLocked(s.sh, hash, name, s.now, lookup{create: true})
+	}
+	if s.err != nil {
+		return 0
+	}
+	return c.spent()
+}
