@@ -16,7 +16,7 @@ type (
 )
 
 // Assign makes a policy apply to to.Agent, whatever the agent's name, and replaces its earlier
-// assignment. The agent keeps what it has used.
+// assignment. The agent keeps what it has used, and with to.KeepLimits its own amounts of that policy.
 func (a *Agents) Assign(ctx context.Context, to Assignment) (Assigned, error) {
 	var out Assigned
 	return out, a.t.json(ctx, call{method: http.MethodPut, path: agentPath(to.Agent, "/policy")}, to, &out)

@@ -24,26 +24,34 @@ func (c *cli) assignCommands() []*cobra.Command {
 
 func (c *cli) assignCommand() *cobra.Command {
 	var limits []string
-	var monthStart int
+	var to client.Assignment
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "assign AGENT POLICY",
 		Short: "Give an agent a policy, such as a customer's plan",
 		Long: `The policy applies to the agent as if its pattern matched, so each agent counts
 by itself. The agent keeps what it has used. The command replaces an earlier
-assignment, including its --limit and --month-start.`,
+assignment, including its --limit and --month-start. With --keep-limits, the
+agent's own amounts stay for as long as its policy stays.
+
+--period-start states the date on which the paid period began. If the running
+month began earlier, it ends on that date, and the agent begins a full month.`,
 		Example: `  clawd agents assign customer:42 pro
-  clawd agents assign customer:42 pro --limit monthly=50e6 --month-start 15`,
+  clawd agents assign customer:42 pro --limit monthly=50e6 --month-start 15
+  clawd agents assign customer:42 pro --period-start 2027-01-02 --keep-limits`,
 		Args: cobra.ExactArgs(2),
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
 			amounts, err := parseOwnAmounts(limits)
 			if err != nil {
 				return err
 			}
-			return c.showAssigned(cl.Agents.Assign(ctx, client.Assignment{Agent: args[0], Policy: args[1], Limits: amounts, MonthStart: monthStart}))
+			to.Agent, to.Policy, to.Limits = args[0], args[1], amounts
+			return c.showAssigned(cl.Agents.Assign(ctx, to))
 		}),
 	})
 	cmd.Flags().StringArrayVar(&limits, "limit", nil, "the agent's own amount of a limit, as `NAME=AMOUNT`; can be repeated")
-	cmd.Flags().IntVar(&monthStart, "month-start", 0, "`day` on which the agent's monthly budgets begin, 1 to 31")
+	cmd.Flags().IntVar(&to.MonthStart, "month-start", 0, "`day` on which the agent's monthly budgets begin, 1 to 31")
+	cmd.Flags().StringVar(&to.PeriodStart, "period-start", "", "`date` on which the paid period began, as YYYY-MM-DD; its day is the default of --month-start")
+	cmd.Flags().BoolVar(&to.KeepLimits, "keep-limits", false, "keep the agent's other own amounts if it has this policy already")
 	return cmd
 }
 
@@ -114,7 +122,7 @@ func (c *cli) agentsImportCommand() *cobra.Command {
 		Short: "Assign policies to many agents, as a spreadsheet lists them",
 		Long: `Read a CSV or TSV file with a row for each agent; - reads standard input. The
 file needs the columns agent (or customer) and policy (or plan). It may have
-month start, and a column such as "monthly limit" for each limit.
+month start, period start, and a column such as "monthly limit" for each limit.
 
 An empty cell changes nothing, and none removes an amount, a day or the whole
 assignment. An agent's own amounts end when its policy changes. Agents that the

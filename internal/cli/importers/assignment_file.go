@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cli/tabular"
@@ -18,13 +19,14 @@ import (
 )
 
 // AssignmentColumns are the fixed columns of a file of assignments. Any further column names a limit.
-var AssignmentColumns = []string{"agent", "policy", "month_start"}
+var AssignmentColumns = []string{"agent", "policy", "month_start", "period_start"}
 
 // assignmentHeaders are the keys of the usual headers, the best first.
 var assignmentHeaders = map[string][]string{
-	"agent":       strings.Fields("agent customerid customer accountid account userid user id"),
-	"policy":      strings.Fields("policy plan planname tier"),
-	"month_start": strings.Fields("monthstart billingday"),
+	"agent":        strings.Fields("agent customerid customer accountid account userid user id"),
+	"policy":       strings.Fields("policy plan planname tier"),
+	"month_start":  strings.Fields("monthstart billingday"),
+	"period_start": strings.Fields("periodstart"),
 }
 
 // limitHeader needs the word "limit", because an export may have the usage under a limit's bare name.
@@ -42,8 +44,9 @@ type AssignmentRow struct {
 	Agent  string
 	Policy string // "" ends the assignment
 
-	monthStart *int
-	limits     map[string]*ratelimit.Quantity // by the header's spelling of the name; nil removes the amount
+	monthStart  *int
+	periodStart string
+	limits      map[string]*ratelimit.Quantity // by the header's spelling of the name; nil removes the amount
 }
 
 // AssignmentFile is a file with a row for each agent.
@@ -104,7 +107,7 @@ func (f *AssignmentFile) readHeader(t *tabular.Reader, given map[string]string) 
 		} else if name != "" {
 			i, err = t.Column(name)
 		}
-		if err := cmp.Or(err, checkColumn(t, meaning, i, meaning != "month_start", used)); err != nil {
+		if err := cmp.Or(err, checkColumn(t, meaning, i, meaning == "agent" || meaning == "policy", used)); err != nil {
 			return err
 		}
 		if i >= 0 {
@@ -155,7 +158,7 @@ func (f *AssignmentFile) readRow(row *tabular.Row) error {
 		return fmt.Errorf("%q is also in line %d: keep one row for each agent", r.Agent, first)
 	}
 	f.lineOf[r.Agent] = row.Line
-	if err := cmp.Or(f.readMonthStart(&r, cells["month_start"]), f.readLimits(&r, cells)); err != nil {
+	if err := cmp.Or(f.readMonthStart(&r, cells["month_start"]), r.readPeriodStart(cells["period_start"]), f.readLimits(&r, cells)); err != nil {
 		return err
 	}
 	f.Rows = append(f.Rows, r)
@@ -175,6 +178,17 @@ func (f *AssignmentFile) readMonthStart(r *AssignmentRow, cell string) error {
 		return fmt.Errorf("the month starts on %q: write a day from 1 to 31", cell)
 	}
 	*r.monthStart = int(day)
+	return nil
+}
+
+func (r *AssignmentRow) readPeriodStart(cell string) error {
+	if cell == "" || isNone(cell) {
+		return nil
+	}
+	if _, err := time.Parse(time.DateOnly, cell); err != nil {
+		return fmt.Errorf("the period starts on %q: write a date such as 2027-03-05, or ignore the column with --columns period_start=-", cell)
+	}
+	r.periodStart = cell
 	return nil
 }
 
@@ -205,8 +219,9 @@ func (f *AssignmentFile) readLimits(r *AssignmentRow, cells map[string]string) e
 // Over returns the assignment that results from a row. have is the agent's present assignment, and
 // p is the row's policy. What the row does not state stays, but amounts end with their policy.
 func (r *AssignmentRow) Over(have *wire.Assignment, p *ratelimit.Policy) wire.Assignment {
-	next := wire.Assignment{Agent: r.Agent, Policy: p.Name}
-	if _, err := ratelimit.NewAssignment(p, nil, have.MonthStart); err == nil {
+	next := wire.Assignment{Agent: r.Agent, Policy: p.Name, PeriodStart: r.periodStart}
+	// With a date, the node chooses the day.
+	if _, err := ratelimit.NewAssignment(p, nil, have.MonthStart); err == nil && r.periodStart == "" {
 		next.MonthStart = have.MonthStart
 	}
 	if r.monthStart != nil {

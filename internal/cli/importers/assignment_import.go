@@ -41,21 +41,42 @@ func PlanAssignments(ctx context.Context, cl *client.Client, rows []AssignmentRo
 			}
 			next = row.Over(&have, policies[row.Policy])
 		}
-		if have.Problem == "" && have.Terms() == next.Terms() {
+		if have.Problem == "" && next.PeriodStart == "" && have.Terms() == next.Terms() {
 			plan.Unchanged++
 			continue
 		}
 		plan.Changes = append(plan.Changes, next)
 		plan.lines = append(plan.lines, row.Line)
 	}
-	_, err = plan.eachPart(func(part []wire.Assignment) error {
-		results, err := cl.Agents.CheckAssignments(ctx, part)
-		for i := range min(len(results), maxExamples-len(plan.Examples)) {
-			plan.Examples = append(plan.Examples, results[i].String())
-		}
+	return plan, plan.check(ctx)
+}
+
+// check has a node check the changes. It drops those whose date changes nothing, which only the node knows.
+func (plan *AssignmentImport) check(ctx context.Context) error {
+	var results []wire.Assigned
+	_, err := plan.eachPart(func(part []wire.Assignment) error {
+		more, err := plan.client.Agents.CheckAssignments(ctx, part)
+		results = append(results, more...)
 		return err
 	})
-	return plan, err
+	if err != nil {
+		return err
+	}
+	changes, lines := plan.Changes, plan.lines
+	plan.Changes, plan.lines = nil, nil
+	for i, change := range changes {
+		hasResult := i < len(results)
+		if hasResult && change.PeriodStart != "" && !results[i].Changed {
+			plan.Unchanged++
+			continue
+		}
+		plan.Changes = append(plan.Changes, change)
+		plan.lines = append(plan.lines, lines[i])
+		if hasResult && len(plan.Examples) < maxExamples {
+			plan.Examples = append(plan.Examples, results[i].String())
+		}
+	}
+	return nil
 }
 
 func presentAssignments(ctx context.Context, cl *client.Client) (map[string]wire.Assignment, error) {

@@ -126,6 +126,13 @@ export interface Assignment {
   readonly limits?: Readonly<Record<string, number | string>>;
   /** The day on which the agent's monthly budgets begin. */
   readonly monthStart?: number;
+  /**
+   * Only for requests: the date on which the paid period began, such as "2027-03-05". A running month that began
+   * earlier ends on that date. Its day is the default of `monthStart`.
+   */
+  readonly periodStart?: string;
+  /** Only for requests: if the agent has this policy already, it keeps the own amounts that `limits` does not name. */
+  readonly keepLimits?: boolean;
   /** Why the assignment or a part of it has no effect. */
   readonly problem?: string;
 }

@@ -40,6 +40,14 @@ test("an assignment keeps the names of its limits", async () => {
   assert.deepEqual((await client.agents.assignments("pro").next()).value, { agent: "b", policy: "pro" });
 });
 
+test("an assignment states its date, and keeps own amounts", async () => {
+  await client.policies.put("monthly", { limits: [{ name: "words", capacity: 100, window: { unit: "month" } }] });
+  await client.agents.assign("m", "monthly", { limits: { words: 7 } });
+  await client.agents.assign("m", "monthly", { periodStart: "2020-03-05", keepLimits: true });
+  const expected = { agent: "m", policy: "monthly", limits: { words: 7 }, monthStart: 5 };
+  assert.deepEqual(await client.agents.assignment("m"), expected);
+});
+
 test("a request takes one slot and counts once", async (t) => {
   await client.agents.assign("web", "pro");
   const bucket = new TokenBucket(client);

@@ -926,6 +926,10 @@ class Assignment:
         limits: the agent's own amounts, by the names of the limits. A fraction is a decimal string.
         month_start: the day on which the agent's monthly budgets begin; None for the policy's day.
         problem: why the assignment or a part of it has no effect; otherwise empty.
+        period_start: only for requests, the date on which the paid period began. A running month that
+            began earlier ends on that date. Its day is the default of `month_start`.
+        keep_limits: only for requests. If the agent has this policy already, it keeps the own amounts
+            that `limits` does not name.
     """
 
     agent: str
@@ -933,6 +937,8 @@ class Assignment:
     limits: Mapping[str, int | str] = field(default_factory=dict)
     month_start: int | None = None
     problem: str = ""
+    period_start: date | str | None = None
+    keep_limits: bool = False
 
     @classmethod
     def parse(cls, body: JSON) -> Assignment:
@@ -943,8 +949,14 @@ class Assignment:
 
     def body(self) -> JSON:
         """Return the JSON for a request."""
-        day = {} if self.month_start is None else {"month_start": self.month_start}
-        return {"agent": self.agent, "policy": self.policy, "limits": dict(self.limits), **day}
+        body: JSON = {"agent": self.agent, "policy": self.policy, "limits": dict(self.limits)}
+        if self.month_start is not None:
+            body["month_start"] = self.month_start
+        if self.period_start is not None:
+            body["period_start"] = str(self.period_start)
+        if self.keep_limits:
+            body["keep_limits"] = True
+        return body
 
 
 @dataclass(frozen=True, slots=True)

@@ -129,17 +129,26 @@ class Agents(_Resource):
         self._call(calls.reset_agent(agent))
 
     def delete(self, agent: str) -> None:
-        """Forget the agent and its totals."""
+        """Forget the agent and its totals. It also loses its prepaid credit, which the audit log names."""
         self._call(calls.delete_agent(agent))
 
     def assign(
-        self, agent: str, policy: str, *, limits: Mapping[str, int | str] | None = None, month_start: int | None = None
+        self,
+        agent: str,
+        policy: str,
+        *,
+        limits: Mapping[str, int | str] | None = None,
+        month_start: int | None = None,
+        period_start: date | str | None = None,
+        keep_limits: bool = False,
     ) -> Assignment:
         """Give an agent a policy, such as a customer's plan. The agent keeps its usage.
 
         This replaces the agent's earlier assignment. `Assignment` describes the arguments.
         """
-        body = Assignment(calls.name_of(agent), policy, limits or {}, month_start).body()
+        body = Assignment(
+            calls.name_of(agent), policy, limits or {}, month_start, period_start=period_start, keep_limits=keep_limits
+        ).body()
         return self._call(calls.assignment("PUT", agent, body))
 
     def assign_many(self, assignments: Iterable[Assignment]) -> None:
