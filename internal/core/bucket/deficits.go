@@ -149,11 +149,16 @@ func (t *Table) SpendHoldRights(now crdt.Instant, key string, diff, since int64)
 		t.editor.bindIfDueLocked(sh, c, now)
 		isWithheld := t.WithholdsRests() && since <= t.strict.withheld.Load()
 		if s := c.strict(); s != nil && s.Dormant() && !isWithheld {
-			s.GiveBack(now.Mono, -diff)
+			s.ReturnRest(-diff)
 			return true
 		}
-		if c.policy.Strict && (!isWithheld || t.binder.strictOf(c, now).Kind() != escrow.Periodic) {
+		switch {
+		case !c.policy.Strict:
+		case c.strictKind() != escrow.Periodic:
 			t.adjustRights(now, c, -c.returnable(now, since, -diff))
+		case !isWithheld:
+			t.strict.noteUse()
+			t.binder.strictOf(c, now).ReturnRest(-diff)
 		}
 		return c.policy.Strict
 	})

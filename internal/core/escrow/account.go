@@ -190,6 +190,10 @@ func (s *Account) GiveBack(mono, n int64) {
 	s.bucket.Return(mono, n)
 }
 
+// ReturnRest returns the unused rest of a hold to a budget. The rest may exceed what this node has
+// spent: all nodes have paid for a hold that was opened while the budget was not strict.
+func (s *Account) ReturnRest(n int64) { s.stock.Used -= n }
+
 // Full reports whether a bucket without a record would have the same rights.
 func (s *Account) Full(mono int64) bool {
 	if s.kind != Refilling || s.transfer != nil {

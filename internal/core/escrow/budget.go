@@ -12,6 +12,7 @@ type budgetRights struct {
 	paused   bool  // the budget is not strict at present
 	pausedAt int64 // consumed until then
 	dormant  bool  // no limit has counted here since, so all open holds have spent rights
+	eventual bool  // a limit that is not strict has counted here since, so no hold has returned its rest
 
 	carryFlush uint64 // the flush that has the last move of rights from the period before
 }
@@ -34,6 +35,10 @@ func (s *Account) Pause(t Terms) {
 		s.paused = true
 		s.pausedAt = t.Spent
 	}
+	if s.kind == Periodic && hasLimit && !s.eventual {
+		s.eventual = true
+		s.pausedAt = min(s.pausedAt, t.Spent) // The rest of holds has returned while no limit counted.
+	}
 }
 
 // Start returns the start of a budget's period, in unix ms.
@@ -53,7 +58,7 @@ func (s *Account) CountMissing(t Terms, n int64) {
 // RollOver moves this node's part of what the earlier period leaves to all nodes. The moved rights
 // must not be spent before the given flush is durable. missing is the part that other nodes have.
 func (s *Account) RollOver(earlier *Account, t Terms, whole int64, flush uint64) (moved, missing int64) {
-	whole -= max(s.before-t.Policy.Rule.Size, 0)
+	whole -= max(s.before-t.budgetSize(), 0) // The parts have paid for the rest of s.before.
 	moved, missing = s.stock.Carry(&earlier.stock, earlier.part, s.shares.Budget(s.start, whole, s.unit, s.seed))
 	if moved > 0 {
 		s.carryFlush = flush

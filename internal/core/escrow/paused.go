@@ -61,12 +61,17 @@ func (s *Account) reduction(seats rights.Seats, amount int64) (least, most int64
 // returns to the rights, as it would have before.
 func (s *Account) Dormant() bool { return s.dormant }
 
-// resume takes from the rights what was consumed while the budget was not strict.
+// resume takes from the rights what was consumed while the budget was not strict. If holds have
+// returned more than that, each node adds its part of the difference.
 func (s *Account) resume(t Terms) {
+	hasShrunk := s.eventual && t.Spent < s.pausedAt
 	s.paused = false
 	s.dormant = false
+	s.eventual = false
 	size, left := t.budgetSize(), s.Left(0)
 	switch {
+	case hasShrunk && s.before <= size:
+		s.stock.Used -= s.shares.Part(s.start, s.pausedAt-t.Spent, s.unit, s.seed)
 	case t.Policy.Rule.Budget.Rolls():
 		// The whole remainder depends on earlier periods, so each node pays for its seats.
 		s.stock.Used += s.shares.Part(s.start, max(t.Spent-s.pausedAt, 0), s.unit, s.seed)

@@ -27,6 +27,7 @@ const (
 	strictDivision = usedMark - 11
 	strictUnit     = usedMark - 12 // of a budget of money, which may lose its policy
 	strictDormant  = usedMark - 13
+	strictEventual = usedMark - 14
 )
 
 func isStrictMark(m storage.Mark) bool { return m.Node == strictMark }
@@ -71,6 +72,9 @@ func (s *Account) Write(k *storage.Checkpoint, self crdt.NodeID, mono int64) {
 		if s.dormant {
 			mark(strictDormant, 1)
 		}
+		if s.eventual {
+			mark(strictEventual, 1)
+		}
 		if s.stock.Carried != 0 {
 			mark(strictCarried, s.stock.Carried)
 		}
@@ -109,6 +113,8 @@ func (s *Account) readStock(marks []storage.Mark) (stored rights.Uptime) {
 			s.paused, s.pausedAt = true, value
 		case number == strictDormant:
 			s.dormant = true
+		case number == strictEventual:
+			s.eventual = true
 		case number == strictCarried:
 			s.stock.Carried = value
 		case number == strictRoster:
