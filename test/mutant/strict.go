@@ -42,7 +42,7 @@ var strictLimits = []Mutant{
 	{
 		Name: "restearly", Why: "the rest of a hold returns while another node may still count it into its part of a new division",
 		Edits:  []Edit{{"internal/core/bucket.(*Table).WithholdRests", "Store(openedUntil)", "Store(0 * openedUntil)"}},
-		Breaks: []string{Failed}, Test: "internal/core/bucket.TestANewDivisionReturnsTheRestOfAHoldAtMostOnce", Seeds: 1,
+		Breaks: []string{Failed}, Test: "internal/core/bucket.TestANewDivisionWithASlowNodeReturnsNoRestTwice", Seeds: 1,
 	},
 	strictBug("uptimetwice", "a restart adds the refill of the time before a level was stored",
 		Edit{"internal/core/rights.(*Shares).AtStart", "r.Age -= stored.Age", "r.Age += 0"}),

@@ -145,7 +145,7 @@ func TestARestoredNodeIsNoHeir(t *testing.T) {
 }
 
 // The holds end at each step of the division, on their own nodes or on the other one.
-func TestANewDivisionReturnsTheRestOfAHoldAtMostOnce(t *testing.T) {
+func TestANewDivisionReturnsTheRestOfAHoldOnce(t *testing.T) {
 	const lastStep = 16
 	for step := range lastStep + 1 {
 		for variant := range 4 {
@@ -168,9 +168,43 @@ func TestANewDivisionReturnsTheRestOfAHoldAtMostOnce(t *testing.T) {
 				w.settle(w.Nodes[(larger+i+settler)%2], id, 2)
 			}
 			w.divide()
-			if rights := w.usableRights(); rights > 86 || rights < 86 && (step == 0 || step == lastStep) {
+			w.bookPostponedRests()
+			if rights := w.usableRights(); rights != 86 {
 				t.Errorf("variant %d: holds that end after %d steps leave rights to %d tokens, and 86 are left", variant, step, rights)
 			}
+		}
+	}
+}
+
+func (w *strictWorld) bookPostponedRests() {
+	for _, h := range w.Nodes {
+		h.Tick(w.Now)
+	}
+	w.divide()
+}
+
+// The first node runs out of patience, and books a rest that only the second one then counts.
+func TestANewDivisionWithASlowNodeReturnsNoRestTwice(t *testing.T) {
+	for step := range 12 {
+		w := newStrictWorld(t, 2, dailyOnDisk())
+		w.tickRights()
+		id := w.hold(w.Nodes[0], 26)
+		w.Settle()
+		w.Nodes[0].Rights.Redivide(w.Now)
+		for i := range step {
+			h := w.Nodes[i%2]
+			h.Pull(w.Nodes[1-i%2])
+			if _, err := h.Rights.Tick(w.Now); err != nil {
+				t.Fatal(err)
+			}
+			h.Flush()
+		}
+		w.Pass(11 * time.Second)
+		w.settle(w.Nodes[0], id, 2)
+		w.divide()
+		w.bookPostponedRests()
+		if rights := w.usableRights(); rights > 88 || rights < 64 {
+			t.Errorf("a hold that ends after %d steps leaves rights to %d tokens, and 88 are left", step, rights)
 		}
 	}
 }

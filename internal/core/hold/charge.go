@@ -19,7 +19,7 @@ func (t *Table) trackCharge(mono int64, h *Hold) {
 		return
 	}
 	charge := h.storedCharge()
-	if t.loaded {
+	if t.loaded && !h.isBookedAsHeld() {
 		charge = charge.atLeast(h.targetCharge(mono))
 	}
 	if diff := charge.minus(h.charged); h.tracked && t.loaded && diff != (Amount{}) {
@@ -31,6 +31,9 @@ func (t *Table) trackCharge(mono int64, h *Hold) {
 // storedCharge is the target charge according to the parts, without a clock. The amount of an expired hold returns only
 // when a part has booked that: after a restart with an earlier wall clock, the hold expires again.
 func (h *Hold) storedCharge() Amount {
+	if h.isBookedAsHeld() { // see Postpone
+		return Amount{Tokens: h.Held.Tokens, Money: h.Held.Money}
+	}
 	unexpired := h.targetCharge(math.MinInt64)
 	if booked := h.booked().atLeast(h.Used()); h.Cancels && booked.below(unexpired) {
 		return booked

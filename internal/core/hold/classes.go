@@ -149,6 +149,9 @@ func (t *Table) trackCharges(mono int64, h *Hold) {
 	if h.charged.below(charge) {
 		charge = h.targetCharge(math.MaxInt64)
 	}
+	if h.isBookedAsHeld() {
+		charge = h.Held
+	}
 	h.charged.split = charge.split
 	if !tracked || !t.loaded {
 		return

@@ -105,6 +105,9 @@ func (t *Table) change(now crdt.Instant, rows Rows, h *Hold, change func(p *Part
 	p := h.needPart(t.Node)
 	change(p)
 	diff := h.targetCharge(now.Mono).minus(h.booked())
+	if t.postpones(now.Mono, h) {
+		diff = Amount{}
+	}
 	if err := h.book(now, rows, diff); err != nil {
 		h.Parts, h.due = append(h.Parts[:0], parts...), due
 		return err
@@ -162,7 +165,8 @@ func (t *Table) Correct(now crdt.Instant, rows Rows, members []crdt.NodeID, pres
 			t.noteArchivable(h)
 			continue
 		}
-		if h.corrector(members, present) == t.Node && t.change(now, rows, h, func(*Part) {}) == nil {
+		isDue := h.corrector(members, present) == t.Node && !t.postpones(now.Mono, h)
+		if isDue && t.change(now, rows, h, func(*Part) {}) == nil {
 			h.inCorrection = false
 			t.noteArchivable(h)
 			t.stats.Corrected++
@@ -179,7 +183,7 @@ func (t *Table) NeedsCorrection() bool { return len(t.corrections) > 0 }
 func (t *Table) Missing(mono int64) map[string]int64 {
 	missing := make(map[string]int64)
 	for _, h := range t.corrections {
-		if !h.uncorrected {
+		if !h.uncorrected || h.isBookedAsHeld() { // The rights get a postponed change later.
 			continue
 		}
 		h.eachBucket(h.targetCharge(mono).minus(h.booked()), func(key string, n int64) {

@@ -59,6 +59,9 @@ type Table struct {
 	loaded      bool             // the holds of earlier runs are known, and their usage was counted by those
 	changed     chan struct{}    // closed and replaced when parts arrive from peers
 
+	postponedUntil int64 // see Postpone
+	isPostponed    func(bucket string) bool
+
 	forgotten      int64 // unix ms: holds that expired up to here are forgotten
 	savedForgotten int64 // the value of forgotten that was last written to the disk
 

@@ -35,10 +35,14 @@ func (r *Rosters) Count() {
 	r.changed()
 }
 
-// HearCounts states that all nodes have counted, if they have.
+// HearCounts states that all nodes have counted, and that the counts are final, as far as that is so.
 func (r *Rosters) HearCounts() {
 	if !r.closed && r.own.HeardCounts < r.own.Division && r.HasCounted() && r.countsOf(func(s *Statement) uint64 { return s.Counted }) {
 		r.own.HeardCounts = r.own.Division
+		r.changed()
+	}
+	if !r.closed && r.own.FinalCounts < r.own.Division && r.CountsAreFinal() {
+		r.own.FinalCounts = r.own.Division
 		r.changed()
 	}
 }
@@ -46,4 +50,25 @@ func (r *Rosters) HearCounts() {
 // CountsAreFinal reports whether the rest of the holds from before the last division may return.
 func (r *Rosters) CountsAreFinal() bool {
 	return r.own.Division == 0 || r.HasCounted() && r.countsOf(func(s *Statement) uint64 { return s.HeardCounts })
+}
+
+// AwaitCounts closes the budgets of a division, and of all later ones, until all nodes have counted.
+// A node that counts later would otherwise subtract calls that have already spent new rights.
+func (r *Rosters) AwaitCounts(division uint64) {
+	if r.awaitedFrom != division {
+		r.awaitedFrom = division
+		r.changes++
+	}
+}
+
+func (r *Rosters) awaitsCounts() bool {
+	return r.awaitedFrom != 0 && r.own.Division >= r.awaitedFrom && r.own.HeardCounts < r.own.Division
+}
+
+// AwaitsCounts reports whether the budgets are closed because of [Rosters.AwaitCounts].
+func (s *Shares) AwaitsCounts() bool { return s.counting }
+
+// RestsReturnEverywhere reports whether all nodes have stated that their counts are final.
+func (r *Rosters) RestsReturnEverywhere() bool {
+	return r.own.Division == 0 || r.HasCounted() && r.countsOf(func(s *Statement) uint64 { return s.FinalCounts })
 }

@@ -45,6 +45,8 @@ type Statement struct {
 	// Counted is the last division for which the node has read the spending, and HeardCounts that for which it knows this of all nodes.
 	Counted     uint64 `json:"counted,omitempty"`
 	HeardCounts uint64 `json:"heard_counts,omitempty"`
+	// FinalCounts is the last division in which the rest of older holds returns to this node.
+	FinalCounts uint64 `json:"final_counts,omitempty"`
 
 	heard int64 // when this process received the statement
 }
@@ -103,6 +105,7 @@ type Rosters struct {
 	runs        map[uint64]uint64 // the present processes of the nodes, this one included
 	frozen      bool
 	withheld    bool
+	awaitedFrom uint64 // see AwaitCounts; 0 = no division
 	movesTokens bool
 	concludable Uptime // since when the newest roster waits for releases
 
@@ -550,6 +553,7 @@ func (r *Rosters) Shares(now int64) *Shares {
 		Generation: r.changes, self: r.own.Node, rosters: slices.Clone(r.own.Rosters), counted: now, horizon: r.saved, closed: r.closed,
 		history: r.history, placement: r.places(), frozen: r.frozen, division: r.own.Division, dividing: x != nil && x.Anew && !x.Agreed,
 		holders: r.holders(), seats: r.own.Seats, stopping: r.stopping, restored: r.restored, endless: r.endless(), withheld: r.withheld,
+		counting: r.awaitsCounts(),
 	}
 }
 

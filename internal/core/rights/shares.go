@@ -24,6 +24,7 @@ type Shares struct {
 
 	division uint64
 	dividing bool
+	counting bool
 	withheld bool
 	endless  bool
 
@@ -107,7 +108,7 @@ const Closed = -maxDebt
 // Closed on a suspended, frozen or stopping node and beyond the horizon; see [Rosters.Extend].
 func (s *Shares) Budget(start, size, unit int64, seed uint64) int64 {
 	isUnable := s.closed || s.frozen || s.stopping
-	awaitsDivision := s.dividing || s.withheld
+	awaitsDivision := s.dividing || s.counting || s.withheld
 	if isUnable || awaitsDivision || start >= s.horizon {
 		return Closed
 	}

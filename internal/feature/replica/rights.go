@@ -50,9 +50,10 @@ type Rights struct {
 	excess       excess
 	useCount     uint64
 	vouched      bool
-	noGiftUntil  int64                  // mono ns
-	countedAt    int64                  // mono ns; until this process has counted, its start
-	noCountUntil int64                  // mono ns
+	noGiftUntil  int64 // mono ns
+	countedAt    int64 // mono ns; until this process has counted, its start
+	noCountUntil int64 // mono ns
+	phase        divisionPhase
 	wills        map[string]*storedWill // by name
 	missing      map[string]int64       // by bucket; see noteMissing
 }
@@ -70,6 +71,7 @@ func newRights(r *Replica, o *Options) *Rights {
 		missing: make(map[string]int64),
 	}
 	rk.rosters.MoveTokens()
+	rk.rosters.AwaitCounts(1)
 	if o.Copied {
 		rk.rosters.Suspend()
 	}
@@ -225,6 +227,9 @@ func (rk *Rights) followMembers(tx commit.Tx, m *refill.Members) {
 // advance takes all steps that depend on this node alone, and writes its statement with their results.
 func (rk *Rights) advance(tx commit.Tx) (commit.Wait, error) {
 	rk.saveStatements(tx)
+	if _, divided := rk.buckets.Shares().Division(); !divided {
+		rk.holds.spendCharges(tx) // The new division finds these amounts in the rows.
+	}
 	failed := errors.Join(rk.adoptAndRelease(tx), rk.conclude(tx))
 	if rk.rosters.Frozen() {
 		rk.rosters.Freeze(false)
@@ -396,8 +401,9 @@ func (rk *Rights) CanRedivide(now crdt.Instant) bool {
 
 // Divided reports whether this node uses a division, or a later one.
 func (rk *Rights) Divided(division uint64) bool {
-	number, ok := rk.buckets.Shares().Division()
-	return ok && number >= division
+	shares := rk.buckets.Shares()
+	number, ok := shares.Division()
+	return ok && number >= division && !shares.AwaitsCounts()
 }
 
 // MayForget reports whether this node can know that no other node has taken over the part of a member. That needs a part of its own,

@@ -5,14 +5,58 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
+// In a new division, each node divides a budget minus the spending that it reads in the rows, and the
+// nodes read at different times. A change of the rows in between is in the parts of only some nodes.
+// No node can then return it without exceeding the budget, so it is lost. Suppose that a hold of $9
+// ends at $1 after A has read the rows, and before B and C have: A's third of the $8 is gone.
+//
+// So the rows of strict budgets stand still while the nodes read them:
+//
+//   - The budgets stay closed until all nodes have counted.
+//   - A hold can end, but its node books the difference only when the rest returns on all nodes.
+//
+// Neither rule is needed to keep the limit; withholdRests does that. Both end after divisionPatience,
+// so that a node that fails, or that has an earlier release, cannot block the others.
+
+// divisionPatience is how long a node waits for the others in each phase of a new division.
+const divisionPatience = 10 * time.Second
+
+// divisionPhase is the agreement on a division, or the time after it.
+type divisionPhase struct {
+	division uint64
+	isAgreed bool
+	until    int64 // mono ns: the end of divisionPatience
+}
+
+// stillRows applies the two rules above.
+func (rk *Rights) stillRows(tx commit.Tx) {
+	division, isAgreed := rk.buckets.Shares().Division()
+	if rk.phase.division != division || rk.phase.isAgreed != isAgreed {
+		rk.phase = divisionPhase{division, isAgreed, tx.Now.Mono + divisionPatience.Nanoseconds()}
+	}
+	if isAgreed && rk.rosters.RestsReturnEverywhere() {
+		rk.holds.table.Postpone(0, nil)
+		return
+	}
+	rk.holds.table.Postpone(rk.phase.until, func(bucket string) bool {
+		c := rk.buckets.Policies().Of(bucket)
+		// A budget whose agent has just left its plan has no rule, but may have rights.
+		return c.Limited && (c.Rule == nil || c.Strict && c.Rule.Budget != nil)
+	})
+	if isAgreed && tx.Now.Mono >= rk.phase.until {
+		rk.rosters.AwaitCounts(division + 1)
+	}
+}
+
 // countSpending reads all budgets after a new division, and decides which holds may return their rest; see rights.Rosters.Count. The
 // caller puts the statement under the same tx.
 func (rk *Rights) countSpending(tx commit.Tx) (err error) {
-	if rk.rosters.CountsAreFinal() && !rk.buckets.WithholdsRests() {
+	if rk.rosters.RestsReturnEverywhere() && !rk.buckets.WithholdsRests() {
 		return nil
 	}
 	rk.holds.spendCharges(tx) // these holds have ended under the rule so far
@@ -28,6 +72,8 @@ func (rk *Rights) countSpending(tx commit.Tx) (err error) {
 	}
 	rk.rosters.HearCounts()
 	rk.withholdRests(tx)
+	rk.stillRows(tx)
+	rk.refreshShares(tx)
 	return err
 }
 
@@ -57,6 +103,7 @@ func (rk *Rights) noteMissing(tx commit.Tx) {
 // followDivision is for the instant at which the buckets get new shares. A page can bring a whole division, long before the next
 // countSpending.
 func (rk *Rights) followDivision(tx commit.Tx) {
+	rk.stillRows(tx)
 	_, divided := rk.buckets.Shares().Division()
 	awaitsCount := !divided || !rk.rosters.HasCounted()
 	if awaitsCount && rk.holds.table.Loaded() {
