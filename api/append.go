@@ -133,9 +133,6 @@ func appendLimit(b []byte, s *ratelimit.LimitState) []byte {
 		b = append(b, `,"reason":"`+wire.ReasonRightsElsewhere+`","elsewhere":`...)
 		b = appendJSON(b, holders(r, s.Elsewhere))
 	}
-	if s.Locked {
-		b = appendString(append(b, `,"remedy":`...), wire.LockedRemedy)
-	}
 	return append(b, '}')
 }
 
@@ -201,11 +198,6 @@ func specialDetail(d *Decision) string {
 	case d.Pool != "":
 		return "the pool " + d.Pool + " has no room for the call"
 	}
-	for i := range d.Limits {
-		if l := &d.Limits[i]; l.Locked && l.Rule == d.Binding {
-			return d.Unit.Share(d.Remaining, d.Capacity, d.Currency) + " left, but " + wire.LockedRemedy
-		}
-	}
 	return ""
 }
 
@@ -269,6 +261,8 @@ func LimitStates(states []ratelimit.LimitState) []wire.LimitState {
 		}
 		if s.Locked {
 			out[i].Remedy = wire.LockedRemedy
+		} else if s.SeemsLocked {
+			out[i].Remedy = wire.SeemsLockedRemedy
 		}
 		if s.NoRights {
 			out[i].Reason = wire.ReasonNoRights

@@ -3,10 +3,12 @@ package node
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
@@ -104,7 +106,7 @@ func TestADenialForLackOfRightsHasItsCause(t *testing.T) {
 	})
 }
 
-func TestADenialForLockedCreditNamesTheCommandThatFreesIt(t *testing.T) {
+func TestCreditThatStaysLockedHasARemedy(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		nodes := trio(t)
 		a := nodes[0]
@@ -119,15 +121,31 @@ func TestADenialForLockedCreditNamesTheCommandThatFreesIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		const command = "clawd budget redivide --accept-risk"
-		eventually(t, "the denial names the command", func() bool { return strings.Contains(detailOf(t, a, "bot", 15), command) })
-		if why := whyOf(t, a, "bot"); !strings.Contains(why, command) {
-			t.Errorf("the explanation lacks the command: %s", why)
+		advice := func() (why, status string) {
+			_, health := call[wire.Health](t, http.MethodGet, a.HTTPAddr(), "/readyz?verbose", nil)
+			return whyOf(t, a, "bot"), fmt.Sprint(health.Checks)
+		}
+		detail := detailOf(t, a, "bot", 15)
+		<-time.After(50 * time.Second)
+		if why, status := advice(); strings.Contains(detail+why+status, "redivide") {
+			t.Errorf("the command is recommended before a minute has passed: %s; %s; %s", detail, why, status)
+		}
+		<-time.After(30 * time.Second)
+		if why, status := advice(); !strings.Contains(why, command) || !strings.Contains(status, command) {
+			t.Errorf("the explanation or the status lacks the command: %s; %s", why, status)
+		}
+		if detail := detailOf(t, a, "bot", 15); strings.Contains(detail, "redivide") {
+			t.Errorf("a denial recommends the command: %s", detail)
 		}
 		status, done := call[wire.Redivided](t, http.MethodPost, a.HTTPAddr(), "/v1/budgets/redivide", wire.RedivideRequest{AcceptRisk: true})
 		if status != http.StatusOK {
 			t.Fatalf("the new division is answered with %d %+v", status, done)
 		}
 		eventually(t, "the credit is usable", func() bool { return consume(t, a, "bot", 15) })
+		eventually(t, "the advice ends", func() bool {
+			why, status := advice()
+			return !strings.Contains(why+status, "redivide")
+		})
 		if detail := detailOf(t, a, "bot", 1); detail != "1 tokens asked, 0 of 20 left" {
 			t.Errorf("spent credit denies with %q", detail)
 		}

@@ -63,8 +63,9 @@ type LimitState struct {
 	NoRights bool
 	// LacksRights: the strict limit denied because this node has too few rights, whatever is left of it.
 	LacksRights bool
-	// Locked: the strict budget has enough left, but all nodes have answered that they lack the rights.
-	Locked bool
+	// Locked: for a minute, the nodes have had fewer rights to the strict budget than it has left.
+	// SeemsLocked: the budget denies because they have so now. Only explanations have these two.
+	Locked, SeemsLocked bool
 	// Held is how much of the limit open holds take. Only a limit that denies or has warnings has it, and not in a consume call.
 	Held int64
 	// Rights are the rights of each node to a strict limit, this node first. Only explanations have them.

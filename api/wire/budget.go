@@ -127,6 +127,8 @@ type Redivided struct {
 	Pending bool `json:"pending"`
 }
 
-// LockedRemedy is for a strict budget that has more left than its nodes have rights to. Spending
-// that is still on its way looks the same, so only an operator can decide.
-const LockedRemedy = "no node has the rights to the rest; if that lasts, 'clawd budget redivide --accept-risk' frees it"
+// LockedRemedy is for a strict budget that has had more left for a minute than its nodes have rights to.
+const LockedRemedy = "for over a minute, no node has had the rights to the rest; 'clawd budget redivide --accept-risk' frees it"
+
+// SeemsLockedRemedy precedes LockedRemedy, because spending that is still on its way looks the same.
+const SeemsLockedRemedy = "no node has the rights to the rest at present; that usually ends within seconds, so ask again in a minute"

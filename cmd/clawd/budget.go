@@ -242,7 +242,8 @@ func (c *cli) budgetRedivideCommand() *cobra.Command {
 		Use:   "redivide",
 		Short: "Free strict budgets that show a balance, but deny calls",
 		Long: `Divide the rest of all tenants' strict budgets among the nodes again. All members
-must run. Strict budgets deny calls until the members agree.`,
+must run. Strict budgets deny calls until the members agree. Use the command only
+if clawd explain or clawd status recommends it.`,
 		Args: cobra.NoArgs,
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, _ []string) error {
 			if !acceptRisk {

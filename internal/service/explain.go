@@ -152,6 +152,11 @@ func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, seen *telemetry
 	} else {
 		out = append(out, bucketVerdict(a, q.Tokens/ratelimit.Token))
 	}
+	for i := range a.Limits {
+		if l := &a.Limits[i]; l.Remedy != "" && labelOf(l) != a.Binding {
+			out = append(out, fmt.Sprintf("Limit %q has %s left. But %s.", labelOf(l), l.LeftText(), l.Remedy))
+		}
+	}
 	if a.Level < 0 {
 		out = append(out, debtText(a))
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/denial"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/format/shell"
@@ -111,8 +110,8 @@ func (s *Service) denialText(q *hold.Request, cause ratelimit.Cause, l *ratelimi
 		return fmt.Sprintf("%s may not make calls: limit %s is 0", q.Agent, r.Label)
 	case cause == ratelimit.CauseHolds:
 		return fmt.Sprintf("%s has to wait for open calls, which hold %s: %s", q.Agent, text(l.Held), state)
-	case cause == ratelimit.CauseRights && l.Locked:
-		return state + ", but " + wire.LockedRemedy
+	case cause == ratelimit.CauseRights && len(l.Elsewhere) == 0 && !l.NoRights:
+		return fmt.Sprintf("%s, but no node has the rights to it at present: try again, or see %s", state, shell.Command("clawd explain", q.Agent))
 	case cause == ratelimit.CauseRights:
 		return fmt.Sprintf("the call needs %s of limit %s, which another node holds and has not handed over: try again, or see %s",
 			text(need), r.Label, shell.Command("clawd explain", q.Agent))

@@ -119,7 +119,7 @@ func (k *Keeper) reportRights(before map[uint64]int64) (stopped map[uint64]int64
 			lost = fmt.Sprintf("forgotten nodes had %.0f %% of the running strict budgets, and what they had not spent is "+
 				"unusable until each period ends; 'clawd members forget NAME --accept-risk' divides the rest again", 100*part)
 		}
-		lost = cmp.Or(lost, k.describeGathering(now))
+		lost = cmp.Or(lost, k.describeLocked(), k.describeGathering(now))
 		unusable = k.describeStoppedDeciders()
 	}
 	if len(names) > 0 {
@@ -133,6 +133,17 @@ func (k *Keeper) reportRights(before map[uint64]int64) (stopped map[uint64]int64
 	k.Health.Degrade(health.ReasonRights, unusable)
 	k.Health.Note(health.ReasonRights, lost)
 	return stopped
+}
+
+// describeLocked reports the strict budgets that have stayed locked. It names no agent, because the
+// status is the same for all tenants.
+func (k *Keeper) describeLocked() string {
+	n := k.Replica.Buckets.LockedBudgets()
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf("for over a minute, no node has had the rights to the rest of some strict budgets (at least %d); "+
+		"'clawd budget redivide --accept-risk' frees them", n)
 }
 
 // describeStoppedDeciders names the members without which the strict limits stay closed.

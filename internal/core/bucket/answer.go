@@ -133,8 +133,6 @@ func (t *Table) stateOf(d *debit, now crdt.Instant, tenant string, isDenied bool
 	if d.rights != nil {
 		if s.NoRights = d.rights.Closed(); !s.NoRights {
 			s.Elsewhere = d.rights.Elsewhere()
-			isNowhere := len(s.Elsewhere) == 0 && d.rights.Exhausted(now.Mono)
-			s.Locked = isNowhere && d.rule.Budget != nil && !d.awaitsFlush
 		}
 	}
 	if len(d.rule.WarnAt) > 0 && d.c != nil {

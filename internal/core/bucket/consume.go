@@ -14,6 +14,7 @@ const (
 	allLimits                  // include limits of open holds and of other models, and leave out those of sessions if q names none
 	reporting                  // the caller reports the warnings that are due
 	withPools                  // ask pools, too, and draw nothing
+	withLocks                  // show which strict budgets are locked
 )
 
 // Outcome is the answer, and what has to happen before it may be given.

@@ -17,7 +17,7 @@ func (t *Table) Standing(now crdt.Instant, q *ratelimit.Request) (out ratelimit.
 
 // explainLimits adds to the view of an agent with several limits what they would decide about q.
 func (t *Table) explainLimits(now crdt.Instant, q *ratelimit.Request, v *AgentView) error {
-	own, never, err := t.standing(now, q, admitted|allLimits|withPools, &v.Decision)
+	own, never, err := t.standing(now, q, admitted|allLimits|withPools|withLocks, &v.Decision)
 	if err != nil || own.Single {
 		return err
 	}
@@ -70,8 +70,13 @@ func (t *Table) standing(
 	for i := range out.Limits {
 		s := &out.Limits[i]
 		s.Rights = holders[s.Rule]
+		d := &debits[slices.IndexFunc(debits, func(d debit) bool { return d.rule == s.Rule })]
 		if m&reporting != 0 && (s.Crossed || s.FirstDenial) {
-			debits[slices.IndexFunc(debits, func(d debit) bool { return d.rule == s.Rule })].noteReported(s)
+			d.noteReported(s)
+		}
+		if m&withLocks != 0 && d.c != nil {
+			s.SeemsLocked, s.Locked = t.suspicionOf(d.c)
+			s.SeemsLocked = s.SeemsLocked && s.LacksRights
 		}
 	}
 	return l.own.policy, never, nil

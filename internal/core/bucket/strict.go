@@ -14,6 +14,7 @@ import (
 type strictTable struct {
 	used     atomic.Bool // see TakeRightsUsed
 	answers  escrow.Answers
+	suspects suspects
 	withheld atomic.Int64 // see WithholdRests
 
 	deniedElsewhere, deniedNoRights atomic.Uint64
@@ -138,6 +139,9 @@ func (t *Table) checkStrict(d *debit, now crdt.Instant, q *ratelimit.Request) er
 		d.transfer = nil
 	case missing > 0:
 		s.NoteShortage()
+		if len(s.Shares().Others()) == 0 {
+			t.observeRights(c, s, now)
+		}
 		d.verdict, d.wait, d.rights = denied, t.waitForRights(d, s, now), s
 		d.transfer = t.prepareTransfer(c, d, now, q, missing)
 	case s.AwaitsFlush(t.node.Durable()):

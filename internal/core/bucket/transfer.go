@@ -143,8 +143,12 @@ func (t *Table) EndTransfer(now crdt.Instant, g *escrow.Transfer, results []escr
 		g.Abandon(now.Mono)
 		return
 	}
-	if t.binder.strictOf(c, now).Receive(now, g, results) {
+	s := t.binder.strictOf(c, now)
+	if s.Receive(now, g, results) {
 		t.Cells.markDirtyLocked(sh, c)
 		t.collectDebt(c, now)
+	}
+	if s.AnsweredAt(now.Mono) {
+		t.observeRights(c, s, now)
 	}
 }

@@ -39,6 +39,9 @@ func (s *Account) Holders(self uint64, now crdt.Instant) []ratelimit.Holder {
 	return list
 }
 
+// AnsweredAt reports whether the last question to the other nodes has ended at an instant.
+func (s *Account) AnsweredAt(mono int64) bool { return s.asked == mono }
+
 // Unanswered reports whether a node with a part did not answer the last question.
 func (s *Account) Unanswered() bool {
 	return slices.ContainsFunc(s.elsewhere, func(h ratelimit.Holder) bool { return h.Left == unknownLeft })

@@ -115,6 +115,7 @@ func (r *Replica) Tick(now crdt.Instant) {
 	r.Registers.Expire(now, r.Peers)
 	r.Billing.Rerate(now)
 	r.Config.EndBreaks(now)
+	r.Buckets.ReviewLocks(now)
 	r.Peers.Tick(now)
 }
 

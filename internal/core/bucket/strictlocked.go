@@ -1,0 +1,149 @@
+package bucket
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/escrow"
+)
+
+// A strict budget is locked if its rows leave more than all nodes have rights to. For a moment, that
+// is normal: a peer has spent the last rights, and its row is still on its way. The remedy closes the
+// budgets of all tenants, so one sample must not recommend it.
+//
+// A budget therefore counts as locked only if the nodes have lacked the rights in all their answers
+// for a minute, while its rows and its size stayed the same.
+
+const (
+	lockProof = time.Minute
+	// lockReview is the time after which a node asks its peers about a suspected budget again.
+	lockReview = 10 * time.Second
+	// maxSuspects bounds the list, and the questions. One new division frees all budgets.
+	maxSuspects = 256
+)
+
+// suspects has the budgets that seemed locked when the nodes last answered, by their keys.
+type suspects struct {
+	mu    sync.Mutex // after that of a shard
+	byKey map[string]suspect
+}
+
+type suspect struct {
+	budgetState
+	first, last int64 // mono ns of the answers
+	reviewed    int64 // mono ns
+}
+
+// budgetState is what must not change while a budget is suspected.
+type budgetState struct {
+	spent, size int64
+	division    uint64
+}
+
+func (s suspect) isLocked() bool { return s.last-s.first >= lockProof.Nanoseconds() }
+
+func (c *cell) budgetState(s *escrow.Account) budgetState {
+	division, _ := s.Shares().Division()
+	return budgetState{c.spent(), c.budgetSize(), division}
+}
+
+// observeRights compares the rows of a budget with the rights of all nodes, which have just answered.
+func (t *Table) observeRights(c *cell, s *escrow.Account, now crdt.Instant) {
+	if s.Kind() != escrow.Periodic {
+		return
+	}
+	state, l := c.budgetState(s), &t.strict.suspects
+	isKnown := !s.Closed() && !s.Unanswered()
+	lacksRights := max(s.Left(now.Mono), 0)+s.LeftElsewhere() < state.size-state.spent
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	have, found := l.byKey[c.borrowKey()]
+	switch {
+	case !isKnown || !lacksRights:
+		delete(l.byKey, c.borrowKey())
+	case found && have.budgetState == state:
+		have.last = now.Mono
+		l.byKey[c.key()] = have
+	case found || len(l.byKey) < maxSuspects:
+		if l.byKey == nil {
+			l.byKey = make(map[string]suspect)
+		}
+		l.byKey[c.key()] = suspect{state, now.Mono, now.Mono, now.Mono}
+	}
+}
+
+// suspicionOf reports whether a budget seems locked, and whether it has for a minute.
+func (t *Table) suspicionOf(c *cell) (seems, is bool) {
+	s, l := c.strict(), &t.strict.suspects
+	if s == nil || !c.policy.Strict || c.strictKind() != escrow.Periodic {
+		return false, false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	have, found := l.byKey[c.borrowKey()]
+	seems = found && have.budgetState == c.budgetState(s)
+	return seems, seems && have.isLocked()
+}
+
+// ReviewLocks asks the other nodes again about the budgets that seem locked. Call it once a second.
+func (t *Table) ReviewLocks(now crdt.Instant) {
+	for _, key := range t.strict.suspects.takeDue(now.Mono) {
+		var isSuspected bool
+		// After an error, the next denial suspects the budget again.
+		_ = t.editor.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
+			t.editor.bindIfDueLocked(sh, c, now)
+			if isSuspected, _ = t.suspicionOf(c); !isSuspected {
+				return false
+			}
+			s := t.binder.strictOf(c, now)
+			isSuspected = s.Start() >= c.policy.Rule.Budget.Period(now.Wall).Start // The period still runs.
+			switch {
+			case !isSuspected:
+			case len(s.Shares().Others()) == 0:
+				t.observeRights(c, s, now)
+			case t.Requests.Available():
+				t.Requests.Start(s.Survey(key))
+			}
+			return false
+		})
+		if !isSuspected {
+			t.strict.suspects.forget(key)
+		}
+	}
+}
+
+func (l *suspects) takeDue(mono int64) (keys []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, key := range slices.Sorted(maps.Keys(l.byKey)) {
+		if s := l.byKey[key]; mono-s.reviewed >= lockReview.Nanoseconds() {
+			s.reviewed = mono
+			l.byKey[key] = s
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+func (l *suspects) forget(key string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.byKey, key)
+}
+
+// LockedBudgets counts the strict budgets that this node has found locked since the last division.
+func (t *Table) LockedBudgets() (n int) {
+	division, _ := t.Shares().Division()
+	l := &t.strict.suspects
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range l.byKey {
+		if s.isLocked() && s.division == division {
+			n++
+		}
+	}
+	return n
+}
