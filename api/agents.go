@@ -243,6 +243,25 @@ func (a agents) delete(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	forgets := wire.Change{Reset: &wire.Reset{Owner: agent, Scope: ratelimit.ScopeAgent}} // the budgets of its teams stay
-	return noContent(w, a.effects.around(w, r, forgets, func() error { return a.DeleteAgent(r.Context(), tenantOf(w), agent) }))
+	// The audit log must name destroyed credit, so neither the client nor the tenant's allowance of
+	// time can skip these effects. They need no bills. The budgets of the agent's teams stay.
+	deletion := wire.Change{Reset: &wire.Reset{Owner: agent, Scope: ratelimit.ScopeAgent, Deletes: true}}
+	found, err := a.effects.teams.Change(r.Context(), ChangeCall{Tenant: tenantOf(w), By: callerOf(w), DryRun: true}, deletion)
+	if err != nil {
+		found.Effects = []wire.Effect{effectsUnknown}
+	}
+	if err := a.DeleteAgent(r.Context(), tenantOf(w), agent); err != nil {
+		return err
+	}
+	var lost []string
+	for _, e := range found.Effects {
+		if e.Kind == wire.EffectDestroysCredit {
+			lost = append(lost, e.Text)
+		}
+	}
+	auditChanges(w, lost...)
+	if len(found.Effects) > 0 && !prefers(r.Header, wire.PreferNoEffects) {
+		w.Header().Set(wire.HeaderEffects, effectsHeader(found.Effects))
+	}
+	return noContent(w, nil)
 }

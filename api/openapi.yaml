@@ -273,6 +273,9 @@ paths:
       operationId: deleteAgent
       tags: [limiter]
       summary: Forget an agent and its totals.
+      description: |
+        The agent also loses its prepaid credit and its top-ups. `Clawd-Effects` and the audit log name them. To see them first,
+        send `reset` with `deletes` to `POST /v1/effects`.
       parameters:
         - $ref: "#/components/parameters/prefer"
       responses:
@@ -3784,6 +3787,7 @@ components:
             owner: { $ref: "#/components/schemas/Name" }
             scope: { type: string, enum: [agent, group], description: "Default: `group` for the name of a team." }
             teams: { type: boolean, description: "Also resets the teams above the agent." }
+            deletes: { type: boolean, description: "Asks for the effects of deleting the agent instead. Only for dry runs, with the scope `agent`." }
         prices:
           type: array
           items: { $ref: "#/components/schemas/PriceInput" }
@@ -3859,12 +3863,13 @@ components:
           type: string
           description: |
             `leaves_team`, `limit_ends`, `limit_changes`, `more_models`, `usage_ignored`, `usage_counted`, `forgets`, `revokes_keys`,
-            `no_key`, `bill_rises`, `bill_falls`, `bill_stays`, `stops`, `no_effect`, `no_budget`, `key_stays` or `not_shown`.
+            `no_key`, `bill_rises`, `bill_falls`, `bill_stays`, `stops`, `no_effect`, `no_budget`, `key_stays`,
+            `destroys_credit` or `not_shown`.
             Later versions may add others.
         owner: { type: string, description: "The agent, the policy, the team or the model that the effect is about." }
         team: { type: string, description: "The team that it leaves, or whose spending a reset forgets." }
         text: { type: string, description: "One sentence for people." }
-        amount: { $ref: "#/components/schemas/Money", description: "The money that the text names as spent, or the new amount of a bill." }
+        amount: { $ref: "#/components/schemas/Money", description: "The money that the text names as spent or destroyed, or the new amount of a bill." }
         lifts: { type: boolean, description: "Calls can pass afterwards that a limit would have denied." }
     Policy:
       type: object
@@ -3906,7 +3911,7 @@ components:
           description: |
             What a crash of a node can lose. With `async`, the default, a crash loses about 100 ms of consumption. With `reserve`,
             it loses nothing, but the node may count a little too much afterwards. With `sync`, it loses nothing, but each answer
-            waits for the disk.
+            waits for the disk. A strict limit has at least `reserve`, and a strict prepaid limit has `sync` unless you state `reserve`.
         floor:
           type: integer
           format: int64
@@ -4250,7 +4255,7 @@ components:
           description: |
             Why a strict limit denied the call although it may not be exhausted. `rights_elsewhere`: other nodes have the rights.
             `no_rights`: this node may not use the limit, because its data directory was copied or restored, or the members are changing.
-        remedy: { type: string, description: "What to do if a strict budget has enough left, but no node has the rights to it." }
+        remedy: { type: string, description: "Only in explanations: what to do if a strict budget has more left than the nodes have rights to." }
         elsewhere:
           type: array
           description: The nodes that may have the rights that the call lacks.

@@ -344,6 +344,8 @@ func checkReset(in *wire.Change) error {
 		return Invalid("reset", "does not go with a change of policies: send two requests")
 	case scope != "" && scope != ratelimit.ScopeAgent && scope != ratelimit.ScopeGroup:
 		return Invalid("reset.scope", "must be agent or group")
+	case in.Reset.Deletes && (scope != ratelimit.ScopeAgent || in.Reset.Teams):
+		return Invalid("reset.deletes", "needs the scope agent, and does not go with teams")
 	}
 	return checkName("reset.owner", in.Reset.Owner, MaxNameBytes)
 }

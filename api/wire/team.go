@@ -39,27 +39,30 @@ type Reset struct {
 	Scope string `json:"scope,omitempty"`
 	// Teams also resets the teams above an agent, as POST /v1/agents/{agent}/reset does.
 	Teams bool `json:"teams,omitempty"`
+	// Deletes asks for the effects of deleting the agent instead. It is only for dry runs.
+	Deletes bool `json:"deletes,omitempty"`
 }
 
 // The kinds of effects. Later versions may add others.
 const (
-	EffectLeavesTeam   = "leaves_team"
-	EffectLimitEnds    = "limit_ends"
-	EffectLimitChanges = "limit_changes"
-	EffectMoreModels   = "more_models"
-	EffectUsageIgnored = "usage_ignored"
-	EffectUsageCounted = "usage_counted"
-	EffectForgets      = "forgets"
-	EffectRevokesKeys  = "revokes_keys"
-	EffectNoKey        = "no_key"
-	EffectBillRises    = "bill_rises"
-	EffectBillFalls    = "bill_falls"
-	EffectBillStays    = "bill_stays"
-	EffectStops        = "stops"
-	EffectNone         = "no_effect" // the order does not change the calls that it seems to be about
-	EffectNoBudget     = "no_budget"
-	EffectKeyStays     = "key_stays"
-	EffectNotShown     = "not_shown" // in HeaderEffects, or with PreferBriefEffects: the change has further effects, or may have
+	EffectLeavesTeam     = "leaves_team"
+	EffectLimitEnds      = "limit_ends"
+	EffectLimitChanges   = "limit_changes"
+	EffectMoreModels     = "more_models"
+	EffectUsageIgnored   = "usage_ignored"
+	EffectUsageCounted   = "usage_counted"
+	EffectForgets        = "forgets"
+	EffectRevokesKeys    = "revokes_keys"
+	EffectNoKey          = "no_key"
+	EffectBillRises      = "bill_rises"
+	EffectBillFalls      = "bill_falls"
+	EffectBillStays      = "bill_stays"
+	EffectStops          = "stops"
+	EffectNone           = "no_effect" // the order does not change the calls that it seems to be about
+	EffectNoBudget       = "no_budget"
+	EffectKeyStays       = "key_stays"
+	EffectDestroysCredit = "destroys_credit"
+	EffectNotShown       = "not_shown" // in HeaderEffects, or with PreferBriefEffects: the change has further effects, or may have
 )
 
 // Effect is a consequence of a change that the person who pays should know.

@@ -74,9 +74,11 @@ func (c *cli) agentsDeleteCommand() *cobra.Command {
 	return c.changeCommand(&cobra.Command{
 		Use:   "delete AGENT",
 		Short: "Delete an agent and its totals on all nodes",
-		Args:  cobra.ExactArgs(1),
+		Long: `The agent also loses its prepaid credit and its top-ups. The command names them,
+and asks first on a terminal.`,
+		Args: cobra.ExactArgs(1),
 	}, func(ctx context.Context, t teamChange, args []string) error {
-		forgets := client.Change{Reset: &client.Reset{Owner: args[0], Scope: ratelimit.ScopeAgent}} // the budgets of its teams stay
+		forgets := client.Change{Reset: &client.Reset{Owner: args[0], Scope: ratelimit.ScopeAgent, Deletes: true}} // the budgets of its teams stay
 		return c.announced(ctx, t.client, forgets, t.flags, func() error {
 			if err := t.client.Agents.Delete(ctx, args[0]); err != nil {
 				return err

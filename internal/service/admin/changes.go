@@ -228,6 +228,9 @@ func (s *Admin) countUsage(tenant string, budgets []newBudget, wait commit.Wait)
 
 // reset makes the budgets of one owner, and with in.Teams those of the teams above, begin again.
 func (s *Admin) reset(ctx context.Context, c api.ChangeCall, in *wire.Reset) (out wire.Changed, err error) {
+	if in.Deletes && !c.DryRun {
+		return out, api.Invalid("reset.deletes", "is only for dry runs: delete the agent with DELETE /v1/agents/{agent}")
+	}
 	sp := s.spendingOf(c.Tenant)
 	agent := s.node.Spelling(c.Tenant, in.Owner)
 	matching, _ := sp.Table.Lookup(agent)
@@ -249,7 +252,7 @@ func (s *Admin) reset(ctx context.Context, c api.ChangeCall, in *wire.Reset) (ou
 			return out, fmt.Errorf("%w: %q has no budget of its own that a reset would fill%s", api.ErrNotFound, in.Owner, teamHint(matching))
 		}
 	}
-	if out.Effects, err = sp.forgetting(agent, rules); err != nil {
+	if out.Effects, err = sp.forgetting(agent, rules, in.Deletes); err != nil {
 		return out, translate.Error(err)
 	}
 	if e := sp.stillDenied(agent, rules); e.Kind != "" {

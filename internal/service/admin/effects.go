@@ -403,8 +403,16 @@ func (c *comparison) addNewBudget(ctx context.Context, name string, rule *rateli
 	return nil
 }
 
-// forgetting returns the effects of a reset of some budgets of an agent or a group.
-func (sp *spending) forgetting(agent string, rules []*ratelimit.Rule) (effects []wire.Effect, err error) {
+// forgetting returns the effects of a reset of some budgets of an agent or a group. deletes
+// reports that the agent is deleted, which also ends its prepaid balances.
+func (sp *spending) forgetting(agent string, rules []*ratelimit.Rule, deletes bool) (effects []wire.Effect, err error) {
+	lostTopUp := wire.EffectLimitChanges
+	if deletes {
+		lostTopUp = wire.EffectDestroysCredit
+		if effects, err = sp.destroyedCredit(agent, rules); err != nil {
+			return nil, err
+		}
+	}
 	for _, rule := range rules {
 		if rule.Budget == nil || rule.Prepaid() || rule.Scope == ratelimit.ScopeSession {
 			continue
@@ -418,7 +426,7 @@ func (sp *spending) forgetting(agent string, rules []*ratelimit.Rule) (effects [
 			return nil, err
 		}
 		if b.ToppedUp != "" {
-			effects = append(effects, effectf(wire.EffectLimitChanges, b.Owner, "%s loses its top-up of %s.", b.Owner, b.Text(b.ToppedUp)))
+			effects = append(effects, effectf(lostTopUp, b.Owner, "%s loses its top-up of %s.", b.Owner, b.Text(b.ToppedUp)))
 		}
 		if used == 0 {
 			continue
@@ -430,6 +438,35 @@ func (sp *spending) forgetting(agent string, rules []*ratelimit.Rule) (effects [
 			who = "the team " + rule.Policy
 		}
 		e.Text = fmt.Sprintf("The budget forgets %s that %s has spent %s.", sp.text(rule, used), who, runningPeriod(rule))
+		effects = append(effects, e)
+	}
+	return effects, nil
+}
+
+// destroyedCredit names the prepaid balances that are smaller after the deletion of an agent. These
+// include the balances of earlier plans, which the agent would have found on its return.
+func (sp *spending) destroyedCredit(agent string, rules []*ratelimit.Rule) (effects []wire.Effect, err error) {
+	q := ratelimit.Request{Tenant: sp.Tenant, Agent: agent}
+	all := sp.replica.Buckets.Policies().Assignments(sp.Tenant)
+	parked := all.Of(agent).ParkedCredit()
+	for _, rule := range slices.Concat(rules, parked) {
+		if !rule.Prepaid() {
+			continue
+		}
+		state, err := sp.replica.Buckets.SettledBudget(sp.node.Now(), &q, rule)
+		if err != nil {
+			return nil, err
+		}
+		balance := state.Left + state.Held
+		if slices.Contains(parked, rule) {
+			balance += rule.Unit.Amount(all.CreditOf(agent).Of(rule.Key).Amount)
+		}
+		if balance <= rule.Size {
+			continue
+		}
+		e := effectf(wire.EffectDestroysCredit, agent, "%s loses its prepaid balance of %s in the limit %q, and begins again with %s.",
+			agent, sp.text(rule, balance), rule.Name, sp.text(rule, rule.Size))
+		e.Amount = moneyOf(rule, balance)
 		effects = append(effects, e)
 	}
 	return effects, nil

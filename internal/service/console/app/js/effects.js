@@ -6,8 +6,15 @@ import { Dialog, Notice, tell } from './parts.js';
 
 const lifts = (effects) => effects.some((e) => e.lifts);
 
-const EffectList = ({ effects }) => effects.length > 0 && html`<${Notice} tone=${lifts(effects) ? 'warn' : 'info'}
-  title=${lifts(effects) ? 'This change lifts a limit' : 'Effect of this change'}>${effects.map((e) => html`<span class="effect">${e.text}</span>`)}<//>`;
+const destroysCredit = (effects) => effects.some((e) => e.kind === 'destroys_credit');
+
+function warningOf(effects) {
+  if (destroysCredit(effects)) return 'This change destroys credit';
+  return lifts(effects) ? 'This change lifts a limit' : '';
+}
+
+const EffectList = ({ effects }) => effects.length > 0 && html`<${Notice} tone=${warningOf(effects) ? 'warn' : 'info'}
+  title=${warningOf(effects) || 'Effect of this change'}>${effects.map((e) => html`<span class="effect">${e.text}</span>`)}<//>`;
 
 // Effects shows the effects of a change of policies, which is a body for POST /v1/changes. The request that makes the change reports
 // why it is invalid, so only a conflict appears here.

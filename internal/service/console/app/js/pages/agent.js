@@ -230,7 +230,8 @@ function Act({ agent, act, close, done }) {
       await call('DELETE', path`/v1/agents/${agent}`);
       tell(`${agent} deleted.`);
       location.hash = '#/agents';
-    }}><p>${name} and its totals are deleted on all nodes. With its next request, its own limits are full.</p>${effects}<//>`;
+    }}><p>${name} and its totals are deleted on all nodes. It loses its prepaid credit and its top-ups, and begins again like a new agent.</p>
+      ${wholeTenant && html`<${Effects} change=${{ reset: { ...own.reset, deletes: true } }} />`}<//>`;
   }
   return null;
 }
