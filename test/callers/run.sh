@@ -34,7 +34,7 @@ if [ -n "${SERVERS:-}" ]; then
 else
 	sdk/python/scripts/venv.sh
 	python=$PWD/sdk/python/.venv/bin
-	set -- -test.run TestWhatCallersSee "$@"
+	set -- -test.run 'TestWhatCallersSee|TestCreditFollowsItsLaw' "$@"
 fi
 
 cd "$work"

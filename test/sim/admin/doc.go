@@ -15,5 +15,6 @@
 //
 // Two further tests are about customers, on three nodes that restart in turn. One compares an
 // assigned customer with one whose pattern has the same terms. The other compares a year of
-// subscriptions with a plain ledger.
+// subscriptions with a plain ledger. In that year, webhooks arrive late and in any order, and nodes
+// crash or divide the budgets again while calls run.
 package admin

@@ -125,7 +125,7 @@ func (s *shop) edit(at int, c wire.Change) []wire.Effect {
 
 func (s *shop) subscribe(at int, a wire.Assignment) {
 	a.Agent = payer
-	s.Logf("%v: assign %q", s.now(), a.Terms())
+	s.Logf("%v: assign %s", s.now(), text(a))
 	s.Must(second(s.node(at).Admin.Assign(context.Background(), api.ChangeCall{Tenant: tenant}, []wire.Assignment{a})))
 	s.agree(1)
 }

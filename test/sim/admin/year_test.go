@@ -16,8 +16,8 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
-// A customer subscribes, upgrades, cancels and buys credit for a year. It can spend exactly what a
-// plain ledger says, and the bills of its periods have each call once.
+// A customer subscribes, upgrades, cancels and buys packs and credit for a year. It can spend exactly
+// what a plain ledger says, and the bills of its periods have each call once.
 func TestNoScheduleDeniesWhatACustomerHasPaidFor(t *testing.T) {
 	seen := Seen{}
 	isComplete := eachSeed(t, 25, func(seed uint64, story io.Writer) {
@@ -25,7 +25,11 @@ func TestNoScheduleDeniesWhatACustomerHasPaidFor(t *testing.T) {
 		y.run()
 	})
 	t.Log(seen)
-	for _, event := range []string{"new billing day", "rollover", "late usage", "rolling restart", "all credit spent", "all allowance spent"} {
+	for _, event := range []string{
+		"new billing day", "rollover", "late usage", "rolling restart", "all credit spent", "all allowance spent", "crash", "new division",
+		"late webhook", "stale webhook", "return", "pack that outlasts its period", "starting credit kept", "credit kept by 0.9.0",
+		"own amount kept",
+	} {
 		if isComplete && seen[event] == 0 {
 			t.Errorf("never seen: %s", event)
 		}
@@ -45,6 +49,12 @@ type month struct {
 	offer
 	start, end time.Time
 	used       int64
+	packs      int64     // bought in this month
+	packsEnd   time.Time // the latest end that was promised for one of them
+	// isCancelled is set if the customer has been unassigned in this month.
+	isCancelled bool
+	// beforePacks has the terms that count as spent before the packs, if they differ from offer.
+	beforePacks *offer
 }
 
 // sale is a billed call.
@@ -56,15 +66,20 @@ type sale struct {
 // year is a shop beside the ledger of its customer.
 type year struct {
 	*shop
-	zone  *time.Location
-	plans map[string]offer
+	zone   *time.Location
+	opened time.Time // when the plans were stored
+	plans  map[string]offer
 	// mixesModes is set if a budget may be strict under only some plans.
 	mixesModes bool
 
-	billingDay     int
-	months         []*month
-	welcome, saved int64 // of credit: the starting amount, and the purchases less the spending
-	sales          []sale
+	// hasStrictMonth and hasStrictCredit are set if some plan has such a limit.
+	hasStrictMonth, hasStrictCredit bool
+
+	assigned wire.Assignment // with the own amounts that apply
+	hasLeft  bool            // the last change was an unassignment
+	months   []*month
+	credit   credit
+	sales    []sale
 }
 
 func (y *year) run() {
@@ -75,9 +90,9 @@ func (y *year) run() {
 	y.mixesModes = y.OneIn(4)
 	y.putPlans()
 	now := y.now().In(y.zone)
+	y.opened = now
 	start := time.Date(now.Year(), now.Month(), 1, 0, 0, 0, 0, y.zone)
 	y.months = []*month{{offer: y.plans[freePlan], start: start, end: y.renewalAfter(start)}}
-	y.welcome = y.plans[freePlan].welcome
 	y.Must(y.node(0).Statements.SetUsageClosing(context.Background(), tenant, wire.UsageClosing{Days: 3}))
 	y.wait(2 * day) // A period that ends before its plan exists would carry nothing over.
 	for end := now.AddDate(1, 0, 0); y.now().Before(end); {
@@ -85,7 +100,7 @@ func (y *year) run() {
 		hours := time.Duration(1+y.Rand.IntN(pick(y.world, 2, 48, 600))) * time.Hour
 		y.wait(y.now().Truncate(time.Hour).Add(hours + time.Minute).Sub(y.now()))
 		y.renew()
-		pick(y.world, y.changePlan, y.changePlan, y.chat, y.chat, y.draw, y.buy, y.reportLate)()
+		pick(y.world, y.changePlan, y.changePlan, y.chat, y.chat, y.draw, y.buy, y.buyPack, y.reportLate, y.disturbCalls)()
 		if y.OneIn(30) {
 			y.restartAll()
 		}
@@ -96,12 +111,14 @@ func (y *year) run() {
 
 func (y *year) putPlans() {
 	w := y.world
-	monthMode, creditMode := pick(w, "", ratelimit.ModeStrict), pick(w, "", ratelimit.ModeStrict)
+	monthMode, creditMode := pick(w, "", ratelimit.ModeStrict), pick(w, "", ratelimit.ModeStrict, ratelimit.ModeStrict)
 	for i, name := range []string{freePlan, "pro", "max"} {
 		o := offer{name: name, allowance: []int64{100, 1000, 10_000}[i], hasCredit: !y.OneIn(3)}
 		if y.mixesModes {
 			monthMode, creditMode = pick(w, "", ratelimit.ModeStrict), pick(w, "", ratelimit.ModeStrict)
 		}
+		y.hasStrictMonth = y.hasStrictMonth || monthMode != ""
+		y.hasStrictCredit = y.hasStrictCredit || o.hasCredit && creditMode != ""
 		o.rollover = o.allowance * pick[int64](w, 0, 0, 1, 2, 6) / 2
 		p := ratelimit.Policy{Name: name, Limits: []ratelimit.LimitSpec{{
 			Name: pick(w, "monthly", name), Capacity: ratelimit.WholeQuantity(o.allowance), Models: []string{"chat"},
@@ -111,7 +128,7 @@ func (y *year) putPlans() {
 			},
 		}}}
 		if o.hasCredit {
-			o.welcome = pick[int64](w, 0, 5, 8)
+			o.welcome = pick[int64](w, 0, 5, 8, 100)
 			p.Limits = append(p.Limits, ratelimit.LimitSpec{
 				Name: "credit", Unit: ratelimit.Money, Capacity: ratelimit.WholeQuantity(o.welcome), Prepaid: true,
 				Models: []string{"image"}, Terms: ratelimit.Terms{Mode: creditMode},
@@ -133,8 +150,8 @@ func (y *year) running() *month { return y.months[len(y.months)-1] }
 func (y *year) renewalAfter(t time.Time) time.Time {
 	for t = t.In(y.zone); ; {
 		t = time.Date(t.Year(), t.Month(), t.Day()+1, 0, 0, 0, 0, y.zone)
-		endsShortMonth := t.Day() < y.billingDay && t.AddDate(0, 0, 1).Day() == 1
-		if t.Day() == cmp.Or(y.billingDay, 1) || endsShortMonth {
+		endsShortMonth := t.Day() < y.assigned.MonthStart && t.AddDate(0, 0, 1).Day() == 1
+		if t.Day() == cmp.Or(y.assigned.MonthStart, 1) || endsShortMonth {
 			return t
 		}
 	}
@@ -146,61 +163,63 @@ func (y *year) renew() {
 	}
 }
 
-func (y *year) changePlan() {
-	today := y.now().In(y.zone)
-	a := wire.Assignment{Policy: pick(y.world, "", "pro", "max")}
-	next := y.plans[cmp.Or(a.Policy, freePlan)]
-	if a.Policy != "" {
-		returning := y.running().start.Day()
-		a.MonthStart = pick(y.world, y.billingDay, y.billingDay, returning, today.Day(), today.AddDate(0, 0, -1).Day(), y.Rand.IntN(32))
-	}
-	if a.Policy != "" && y.OneIn(4) {
-		next.allowance = 500 + y.Rand.Int64N(2000)
-		p, _ := shown(y.Machines[0], a.Policy)
-		a.Limits = map[string]ratelimit.Quantity{p.Limits[0].Name: ratelimit.WholeQuantity(next.allowance)}
-	}
-	y.subscribe(y.anyNode(), a)
-
-	isNewDay := a.MonthStart != 0 && a.MonthStart != y.billingDay
-	y.billingDay = a.MonthStart
-	if m := y.running(); isNewDay {
-		y.Seen["new billing day"]++
-		m.end = y.renewalAfter(time.Date(today.Year(), today.Month(), today.Day()-2, 0, 0, 0, 0, y.zone))
-		if !m.end.After(m.start) {
-			m.end = y.renewalAfter(m.start)
-		}
-		y.renew()
-	}
-	y.running().offer = next
-	y.welcome = max(y.welcome, next.welcome)
-}
-
-func (y *year) allowanceLeft() int64 {
-	present, last := y.running(), len(y.months)-1
-	var carried int64
-	for _, m := range y.months[max(last-3, 0):last] {
+// carriedInto returns what the earlier months leave to the i-th one under some terms.
+func (y *year) carriedInto(i int, present offer) (carried int64) {
+	for _, m := range y.months[max(i-3, 0):i] {
 		unused := min(m.allowance, present.allowance) + carried - m.used
 		carried = max(min(unused, m.rollover, present.rollover), 0)
 	}
+	return carried
+}
+
+// earlierPacks returns the unspent part of the packs that were promised beyond their months.
+func (y *year) earlierPacks() (rest int64) {
+	var restEnd time.Time
+	for i, m := range y.months[:len(y.months)-1] {
+		terms := *cmp.Or(m.beforePacks, &m.offer)
+		beyondAllowance := max(m.used-terms.allowance-y.carriedInto(i, terms), 0)
+		var lasting int64
+		if restEnd.After(m.end) {
+			lasting += rest
+		}
+		if m.packsEnd.After(m.end) {
+			lasting += m.packs
+		}
+		rest = max(min(rest+m.packs-beyondAllowance, lasting), 0)
+		if m.packsEnd.After(restEnd) {
+			restEnd = m.packsEnd
+		}
+	}
+	return rest
+}
+
+func (y *year) allowanceLeft() int64 {
+	present := y.running()
+	carried, packs := y.carriedInto(len(y.months)-1, present.offer), y.earlierPacks()
 	if carried > 0 {
 		y.Seen["rollover"]++
 	}
-	return present.allowance + carried - present.used
+	if packs > 0 {
+		y.Seen["pack that outlasts its period"]++
+	}
+	return present.allowance + carried + packs + present.packs - present.used
 }
 
 func (y *year) chat() { y.running().used += y.spend("chat", "allowance", y.allowanceLeft()) }
 
-func (y *year) draw() {
-	if y.running().hasCredit {
-		y.saved -= y.spend("image", "credit", y.welcome+y.saved)
+// buyPack tops up the running month.
+func (y *year) buyPack() {
+	m, amount := y.running(), 1+y.Rand.Int64N(2000)
+	y.Must(y.topUp(y.anyNode(), payer, y.monthlyLimit(m.name), amount))
+	m.packs += amount
+	if m.end.After(m.packsEnd) {
+		m.packsEnd = m.end
 	}
 }
 
-func (y *year) buy() {
-	if amount := 1 + y.Rand.Int64N(50); y.running().hasCredit {
-		y.Must(y.topUp(y.anyNode(), payer, "credit", amount))
-		y.saved += amount
-	}
+func (y *year) monthlyLimit(plan string) string {
+	p, _ := shown(y.Machines[0], plan)
+	return p.Limits[0].Name
 }
 
 // reportLate bills a call of more than a day ago, which may belong to the period before.
@@ -243,11 +262,7 @@ func (y *year) spend(model, balance string, left int64) (spent int64) {
 func (y *year) isServed(model string, amount int64, attempts int) bool {
 	at := y.anyNode()
 	for range attempts {
-		q := ratelimit.Request{Tenant: tenant, Agent: payer, ModelName: model, Tokens: amount * ratelimit.Token, Money: amount * int64(rating.Unit)}
-		d, err := y.node(at).Consume(context.Background(), &q, nil)
-		if !errors.Is(err, api.ErrInvalid) {
-			y.Must(err)
-		}
+		d := y.mayCall(at, model, amount)
 		if d.Cause != ratelimit.CauseRights {
 			return d.Allowed
 		}
@@ -257,11 +272,25 @@ func (y *year) isServed(model string, amount int64, attempts int) bool {
 	return false
 }
 
+func requestFor(model string, amount int64) ratelimit.Request {
+	return ratelimit.Request{Tenant: tenant, Agent: payer, ModelName: model, Tokens: amount * ratelimit.Token, Money: amount * int64(rating.Unit)}
+}
+
+// mayCall asks a node once.
+func (y *year) mayCall(at int, model string, amount int64) ratelimit.Decision {
+	q := requestFor(model, amount)
+	d, err := y.node(at).Consume(context.Background(), &q, nil)
+	if !errors.Is(err, api.ErrInvalid) {
+		y.Must(err)
+	}
+	return d
+}
+
 func (y *year) checkBudgets() {
 	m := y.running()
 	want := map[ratelimit.Unit]string{ratelimit.Tokens: fmt.Sprint(y.allowanceLeft(), " from ", m.start.UTC(), " to ", m.end.UTC())}
 	if m.hasCredit {
-		want[ratelimit.Money] = fmt.Sprint(y.welcome + y.saved)
+		want[ratelimit.Money] = fmt.Sprint(y.creditLeft())
 	}
 	got := make(map[ratelimit.Unit]string)
 	for _, b := range y.budgets(y.anyNode(), payer) {
