@@ -42,9 +42,9 @@ def test_the_guide(upstream: FakeUpstream, monkeypatch: pytest.MonkeyPatch) -> N
         return [client.budgets.of(agent)[0].left for agent in ("allowance:42", "credit:42")]
 
     def subscribe(status: str) -> None:
-        guide["apply_subscription"](42, SimpleNamespace(status=status, billing_day=today))
+        guide["apply_subscription"](42, SimpleNamespace(status=status, billing_day=paid_on.day, period_start=paid_on))
 
-    today = datetime.now(timezone.utc).day
+    paid_on = datetime.now(timezone.utc).date()
     with ClawdProcess() as node:
         monkeypatch.setenv("OPENCLAW_URL", node.url)
         monkeypatch.setenv("OPENAI_BASE_URL", upstream.url)
@@ -60,7 +60,7 @@ def test_the_guide(upstream: FakeUpstream, monkeypatch: pytest.MonkeyPatch) -> N
             assert left() == ["1000", "19.999855"]
 
             subscribe("trialing")
-            assert client.budgets.of("allowance:42")[0].period_start.day == today
+            assert client.budgets.of("allowance:42")[0].period_start.date() == paid_on
             assert chat() == 200
             subscribe("canceled")
             assert left() == ["986", "19.999855"]
@@ -71,6 +71,10 @@ def test_the_guide(upstream: FakeUpstream, monkeypatch: pytest.MonkeyPatch) -> N
             client.agents.consume("allowance:42", 999_986)
             assert chat() == 200
             assert guide["bills"](42) == ["0.000145", "0.00029"]
+
+            client.agents.assign("allowance:42", "pro", limits={"capacity": 5_000_000}, month_start=paid_on.day)
+            subscribe("active")
+            assert left()[0] == "4000000"
 
 
 def call_model(bucket: TokenBucket, upstream: FakeUpstream, agent: str, **labels: Any) -> None:
