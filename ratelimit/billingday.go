@@ -72,14 +72,18 @@ func (s *LimitSpec) endPeriodOn(date, now time.Time) bool {
 	if date.IsZero() || !hasOwnMonth(*s) {
 		return false
 	}
-	window, zone := *s.Window, newBudget(s).Zone()
+	window, calendar := *s.Window, newBudget(s).calendar
 	window.Anchor.Day = date.Day()
-	began, _ := window.Calendar(zone).Period(time.Date(date.Year(), date.Month(), date.Day(), 23, 59, 59, 0, zone))
+	evening := time.Date(date.Year(), date.Month(), date.Day(), 23, 59, 59, 0, calendar.zone)
+	began, _ := window.Calendar(calendar.zone).Period(evening)
 	c, key := runningSum(s, now), s.Continued.Key
 	if began.UnixMilli() <= c.Start || began.UnixMilli() >= c.End {
 		return false
 	}
-	c.End = began.UnixMilli()
+	// If the billing day has come since the date, the days between them would be an unused period,
+	// which could carry a whole allowance over.
+	billingDay, _ := calendar.Period(now)
+	c.End = max(began.UnixMilli(), billingDay.UnixMilli())
 	s.Continued = s.withEnd(c)
 	s.Continued.Key = key
 	return true

@@ -126,6 +126,7 @@ func TestAPackOutlastsANewBillingDay(t *testing.T) {
 		pro := strings.NewReplacer("100", "500", "day", "month").Replace(free)
 		sell(t, free, pro, func(u seller) {
 			u.after(9, "100")
+			u.divideStrictLimits() // No task extends the rights to later periods here.
 			u.topUp("1", 50, "150")
 			u.use(120)
 			u.move(proFromDay(10), "530")

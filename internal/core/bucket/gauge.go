@@ -172,6 +172,9 @@ func (gs *Gauges) read(c *cell, now crdt.Instant, r *Reading) bool {
 	if p.Carry > 0 {
 		oldest, r.Most = p.Before[p.Carry-1], rule.Budget.Most(size)
 	}
+	if len(p.Ended) > 0 { // Their use decides what is left of their top-ups.
+		oldest = min(oldest, p.Ended[0].Start)
+	}
 	k, err := crdt.ParseBucketKey(r.Key)
 	return err == nil && k.Limit.Start*1000 >= oldest
 }

@@ -73,6 +73,9 @@ func (y *year) followBillingDay(a wire.Assignment, paidOn time.Time, next offer)
 	case paidOn.After(m.start):
 		y.Seen["late webhook"]++
 		m.end = paidOn
+		for !y.now().Before(y.renewalAfter(m.end)) { // No month lies wholly before the webhook.
+			m.end = y.renewalAfter(m.end)
+		}
 	case !paidOn.IsZero():
 		y.Seen["stale webhook"]++
 	case isNewDay:
