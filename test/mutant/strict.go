@@ -68,7 +68,7 @@ var strictLimits = []Mutant{
 		Breaks: []string{Failed}, Test: "internal/core/bucket.TestStrictFilesCopiedBackHaveNoRights", Seeds: 1,
 	},
 	strictBug("placesunsaved", "a hold under a strict limit of concurrency is answered before it is on disk",
-		Edit{"internal/feature/replica.termsOf", "slices.ContainsFunc(held.Policy.Plan.Rules, bucket.LimitsPlaces)", "false"}),
+		Edit{"internal/feature/replica.needsDurableHolds", "bucket.LimitsPlaces(r) || ", ""}),
 	strictBug("placesbywall", "after a restart, the wall clock decides whether a hold still occupies its place",
 		Edit{"internal/core/hold.(*Table).resumePlace", "own != nil && !own.Late", "own != nil && false"}),
 	{
