@@ -75,6 +75,10 @@ func (s *Account) resume(t Terms) {
 	case t.Policy.Rule.Budget.Rolls():
 		// The whole remainder depends on earlier periods, so each node pays for its seats.
 		s.stock.Used += s.shares.Part(s.start, max(t.Spent-s.pausedAt, 0), s.unit, s.seed)
+	case left < 0 && s.pausedAt < t.Spent && t.Spent <= size:
+		// A debt shrinks by the same fraction as the rights below. Otherwise, the nodes together would
+		// have less than is left, and the debt would swallow the rest of this node's holds.
+		s.stock.Used -= MulDiv(-left, t.Spent-s.pausedAt, size-s.pausedAt)
 	case left <= 0:
 	case t.Spent > s.pausedAt, s.before > size:
 		// All nodes reduce their rights by the same fraction, so that together they have what is left.

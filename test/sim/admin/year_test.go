@@ -14,6 +14,7 @@ import (
 	"github.com/openclaw/clawd/internal/format/literal"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
+	"github.com/openclaw/clawd/test/sim/rig"
 )
 
 // A customer subscribes, upgrades, cancels and buys packs and credit for a year. It can spend exactly
@@ -33,6 +34,20 @@ func TestNoScheduleDeniesWhatACustomerHasPaidFor(t *testing.T) {
 		if isComplete && seen[event] == 0 {
 			t.Errorf("never seen: %s", event)
 		}
+	}
+}
+
+// A call runs while its credit becomes strict again, on a node that a lower starting credit has left in debt.
+func TestADebtSwallowsNoRestOfACall(t *testing.T) {
+	const seed = 820311
+	var err error
+	func() {
+		defer rig.Catch(seed, &err)
+		y := &year{shop: openShop(seed, Seen{}, nil), plans: make(map[string]offer)}
+		y.run()
+	}()
+	if err != nil {
+		t.Error(err)
 	}
 }
 
