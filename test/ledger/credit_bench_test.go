@@ -14,7 +14,8 @@ import (
 )
 
 // BenchmarkPrepaidCall reports what the durability sync adds to a call under strict credit. One
-// caller takes turns between a policy with the default and one that states reserve, on one node.
+// caller on one node takes turns between three policies: strict with the default durability, strict
+// with reserve, and not strict, which waits for no disk.
 func BenchmarkPrepaidCall(b *testing.B) {
 	nodes := cluster.New(clawd(b), b.TempDir())
 	b.Cleanup(func() { must(b, nodes.Close()) })
@@ -22,9 +23,11 @@ func BenchmarkPrepaidCall(b *testing.B) {
 	must(b, err)
 	must(b, nodes.StartAll(b.Context()))
 	credit := ratelimit.LimitSpec{Name: "credit", Unit: ratelimit.Money, Capacity: ratelimit.WholeQuantity(1_000_000), Prepaid: true}
-	credit.Mode = ratelimit.ModeStrict
-	for name, durability := range map[string]ratelimit.Durability{"sync": "", "reserve": ratelimit.Reserve} {
-		_, err := n.Client.Policies.Put(b.Context(), client.Policy{Name: name, Durability: durability, Limits: []ratelimit.LimitSpec{credit}})
+	strict := ratelimit.Terms{Mode: ratelimit.ModeStrict}
+	policies := []client.Policy{{Name: "sync", Terms: strict}, {Name: "reserve", Terms: strict, Durability: ratelimit.Reserve}, {Name: "async"}}
+	for _, p := range policies {
+		p.Limits = []ratelimit.LimitSpec{credit}
+		_, err := n.Client.Policies.Put(b.Context(), p)
 		must(b, err)
 	}
 	dollar := &wire.Amounts{Money: new(ratelimit.WholeQuantity(1))}
@@ -44,19 +47,19 @@ func BenchmarkPrepaidCall(b *testing.B) {
 		b.Run(kind, func(b *testing.B) {
 			times := make(map[string][]time.Duration)
 			for b.Loop() {
-				for _, agent := range []string{"sync", "reserve"} {
+				for _, p := range policies {
 					began := time.Now()
-					must(b, call(b.Context(), agent))
-					times[agent] = append(times[agent], time.Since(began))
+					must(b, call(b.Context(), p.Name))
+					times[p.Name] = append(times[p.Name], time.Since(began))
 				}
 			}
 			median := func(agent string) float64 {
 				slices.Sort(times[agent])
 				return times[agent][len(times[agent])/2].Seconds() * 1000
 			}
-			b.ReportMetric(median("sync"), "ms-sync")
-			b.ReportMetric(median("reserve"), "ms-reserve")
-			b.ReportMetric(median("sync")/median("reserve"), "ratio")
+			b.ReportMetric(median("async"), "ms-async")
+			b.ReportMetric(median("sync")/median("async"), "sync/async")
+			b.ReportMetric(median("reserve")/median("async"), "reserve/async")
 		})
 	}
 }
