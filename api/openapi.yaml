@@ -1728,7 +1728,8 @@ paths:
       description: |
         During a partition, two nodes may accept different contents for one event ID. Afterwards, one claim remains billed; this
         list shows both. Each call examines a bounded number of events, so that a page may be short or empty before the last
-        one. Events that are not yet on disk are missing.
+        one. Events that are not yet on disk are missing. A node gives an event without a time the time of its arrival, so reports
+        that differ only in their times are not listed if one of those times lies in the minute before its report.
       parameters:
         - $ref: "#/components/parameters/after"
         - $ref: "#/components/parameters/limit"
@@ -3359,7 +3360,7 @@ components:
     Unauthorized:
       description: |
         A valid API key is needed, and there was none in the request. The text is the same for no key, a wrong one, one
-        that has expired and one that was revoked.
+        that has expired and one that was revoked. A node that is not ready yet answers 503 instead, because it may not know the key.
       headers:
         WWW-Authenticate:
           description: Bearer.
@@ -4975,7 +4976,7 @@ components:
         allowance: { type: boolean, description: "`money` is an allowance, which the call can exceed." }
         priced_like: { type: string, description: "The model whose price replaces a missing one." }
         pool: { type: string, description: "The pool of the call, which then needs a turn." }
-        reads_usage: { type: boolean, description: "The settlement may have `provider_usage`, `partial_usage`, `tools` and `estimated`." }
+        reads_usage: { type: boolean, description: "The settlement may have `provider_usage`, `partial_usage`, `tools` and `estimated`. Only SDKs up to 0.9.0 read this." }
     HoldEstimate:
       type: object
       required: [output_tokens, source, samples]
