@@ -149,9 +149,9 @@ func (p *process) flush(ctx context.Context, _ commit.Wait) (err error) {
 	return err
 }
 
-func (p *process) Peers() (peers []decider.Member, all bool) {
+func (p *process) Peers() (peers []decider.Member) {
 	p.net.locked(func() { peers = slices.Clone(p.alive) })
-	return peers, true
+	return peers
 }
 
 // call runs a request on a peer. The request arrives even after its sender has given up.
