@@ -128,7 +128,7 @@ type Redivided struct {
 }
 
 // LockedRemedy is for a strict budget that has had more left for a minute than its nodes have rights to.
-const LockedRemedy = "for over a minute, no node has had the rights to the rest; 'clawd budget redivide --accept-risk' frees it"
+const LockedRemedy = "no node has the rights to the rest; if that lasts, 'clawd budget redivide --accept-risk' frees it"
 
 // SeemsLockedRemedy precedes LockedRemedy, because spending that is still on its way looks the same.
 const SeemsLockedRemedy = "no node has the rights to the rest at present; that usually ends within seconds, so ask again in a minute"
