@@ -56,13 +56,13 @@ func TestASlidingWindowHoldsAcrossARestart(t *testing.T) {
 		began := time.Now()
 		for range 3 {
 			consume(t, n, "bot", 1)
-			time.Sleep(100 * time.Second)
+			time.Sleep(100 * time.Second) // of the bubble
 		}
 		closeNode(t, n)
 		n = openReady(t, o)
 		var passed []int
 		for _, second := range []time.Duration{599, 601, 699, 701, 801} {
-			time.Sleep(time.Until(began.Add(second * time.Second)))
+			time.Sleep(time.Until(began.Add(second * time.Second))) // of the bubble
 			passed = append(passed, admittedOf(t, n, 3, `{}`))
 		}
 		if want := []int{0, 1, 0, 1, 1}; !slices.Equal(passed, want) {
@@ -89,7 +89,7 @@ func TestThreeNodesKeepASlidingWindowTogether(t *testing.T) {
 			if consume(t, nodes[i%3], "bot", 1) {
 				passed = append(passed, time.Now())
 			}
-			time.Sleep(5 * time.Millisecond)
+			time.Sleep(5 * time.Millisecond) // of the bubble
 		}
 		most, share := mostInAnyWindow(passed, window), float64(len(passed))/(limit*windows)
 		t.Logf("at most %d calls in one window, and %.3f of an exact log", most, share)
@@ -118,7 +118,7 @@ func TestEachKindOfLimitCanBeAWindow(t *testing.T) {
 				}
 				var passed []int
 				for _, pause := range []time.Duration{0, 59, 2} { // a token bucket would admit 4, 3 and 1
-					time.Sleep(pause * time.Second)
+					time.Sleep(pause * time.Second) // of the bubble
 					passed = append(passed, admittedOf(t, n, 6, c.call))
 				}
 				if want := []int{4, 0, 4}; !slices.Equal(passed, want) {
@@ -136,7 +136,7 @@ func TestAFixedWindowReturnsItsTokensAtTheFullMinute(t *testing.T) {
 		fullMinute := time.Now().Truncate(time.Minute).Add(2 * time.Minute)
 		var passed []int
 		for _, second := range []time.Duration{-30, -1, 1} {
-			time.Sleep(time.Until(fullMinute.Add(second * time.Second)))
+			time.Sleep(time.Until(fullMinute.Add(second * time.Second))) // of the bubble
 			passed = append(passed, admittedOf(t, n, 6, body))
 		}
 		if want := []int{4, 0, 4}; !slices.Equal(passed, want) {
@@ -150,11 +150,11 @@ func TestACancelledReservationDoesNotEraseALaterCall(t *testing.T) {
 		nodes := trio(t)
 		putJSON(t, nodes[0], "/v1/policies/p", `{"match":"bot","capacity":1000,"interval_seconds":60,"algorithm":"sliding-window"}`)
 		hold := openHold(t, nodes[0], map[string]int{"tokens": 500, "ttl_seconds": 600})
-		time.Sleep(50 * time.Second)
+		time.Sleep(50 * time.Second) // of the bubble
 		consume(t, nodes[0], "bot", 500)
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // of the bubble
 		settledAt(t, nodes[0], hold.ID, map[string]int{"tokens": 0})
-		time.Sleep(10 * time.Second)
+		time.Sleep(10 * time.Second) // of the bubble
 		for _, n := range nodes {
 			if _, a := call[wire.Agent](t, http.MethodGet, n.HTTPAddr(), "/v1/agents/bot", nil); a.Level != 500 {
 				t.Errorf("%s has %d tokens left, although a call of 500 is 15 s old", n.Name(), a.Level)

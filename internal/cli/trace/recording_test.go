@@ -286,7 +286,7 @@ func FuzzSource(f *testing.F) {
 // Both readers of request counts agree about the committed traces.
 func TestCountsAgree(t *testing.T) {
 	for _, name := range []string{"azure_llm_2023_conv_1s.csv.gz", "servegen_msmall_agents_1s.csv.gz"} {
-		file := filepath.Join("..", "..", "testdata", "traces", name)
+		file := filepath.Join("..", "..", "..", "testdata", "traces", name)
 		points, err := Open(file)
 		if err != nil {
 			t.Fatal(err)

@@ -101,6 +101,7 @@ def test_slow_failing_and_unreachable_models(
 def test_clawd_unavailable(upstream: FakeUpstream) -> None:
     with FakeUpstream(Reply(break_after=0)) as node, _sidecar(node.root, upstream) as url:
         for ask in (_ask_openai, _ask_anthropic):
-            with pytest.raises((openai.RateLimitError, anthropic.RateLimitError), match="clawd cannot be reached"):
+            with pytest.raises((openai.APIStatusError, anthropic.APIStatusError), match="cannot be reached") as refusal:
                 ask(url, 60)
+            assert refusal.value.status_code == 503  # An outage is no exceeded quota.
     assert not upstream.requests

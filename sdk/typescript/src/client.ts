@@ -130,8 +130,11 @@ export class OpenClawClient {
   readonly agents = {
     get: (agent: string): Promise<Agent> => this.request("GET", `/v1/agents/${segment(agent)}`),
     /** Give an agent a policy, such as a customer's plan, in place of its earlier assignment. It keeps its usage. */
-    assign: (agent: string, policy: string, own?: Omit<Assignment, "agent" | "policy" | "problem">): Promise<Assignment> =>
-      this.request("PUT", `/v1/agents/${segment(agent)}/policy`, { body: { ...own, policy } }),
+    assign: (
+      agent: string,
+      policy: string,
+      own?: Omit<Assignment, "agent" | "policy" | "problem">,
+    ): Promise<Assignment> => this.request("PUT", `/v1/agents/${segment(agent)}/policy`, { body: { ...own, policy } }),
     /** Store up to 1000 assignments, all or none. An empty policy ends an assignment. */
     assignMany: (assignments: readonly Assignment[]): Promise<{ results: Assignment[] }> =>
       this.request("POST", "/v1/assignments", { body: { assignments } }),
