@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// The algorithms by which a limit that is no budget returns its tokens.
+// The algorithms by which a limit returns its tokens. Budgets have calendar periods instead.
 const (
 	// TokenBucket refills continuously, and allows a burst of its capacity. It is the default.
 	TokenBucket = "token-bucket"

@@ -19,7 +19,7 @@ var ErrInvalidInline = errors.New("invalid inline policy")
 // inlineName is the name of a policy that a caller sent with its request.
 const inlineName = "inline"
 
-// The key of a bucket has room for so many bytes of a limit's name. Release 0.9.0 rejects longer keys.
+// maxInlineName bounds a limit's name in the key of a bucket, because release 0.9.0 rejects longer keys.
 const maxInlineName = 39
 
 // namedMark begins the form of a limit with a name. It is no valid varint, so versions without names

@@ -38,7 +38,7 @@ var otherWords = map[string][]string{
 	"strategy":    {"algorithm"},
 }
 
-// suggestByMeaning proposes the fields that begin or end with a name, and those of otherWords.
+// suggestByMeaning proposes the fields that begin or end with a name, or that otherWords lists for it.
 func suggestByMeaning(name string, known []string) string {
 	word := strings.ToLower(name)
 	var meant []string
