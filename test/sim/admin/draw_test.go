@@ -38,6 +38,9 @@ func (d *dice) plan(parent string, limits []ratelimit.LimitSpec) ratelimit.Polic
 		}
 		if kind == "rate" {
 			p.RefillRate, p.IntervalSeconds = ratelimit.Whole(10), ratelimit.Whole(10)
+			if p.Algorithm = d.algorithm(); p.Algorithm != "" {
+				p.RefillRate = 0
+			}
 			p.Pool = maybe(d, "api")
 			p.MinRate, p.MaxRate = maybe(d, ratelimit.Whole(1)), maybe(d, ratelimit.Whole(2))
 		}
@@ -63,11 +66,19 @@ func (d *dice) limit(name string) ratelimit.LimitSpec {
 		}
 		if kind == "rate" {
 			s.RefillRate, s.IntervalSeconds = ratelimit.WholeQuantity(10), ratelimit.Whole(3600)
+			if s.Algorithm = d.algorithm(); s.Algorithm != "" {
+				s.RefillRate = 0
+			}
 		}
 		if (ratelimit.Policy{Limits: []ratelimit.LimitSpec{s}}).Validate() == nil {
 			return s
 		}
 	}
+}
+
+// algorithm draws a window, which needs no refill rate, or "" for a token bucket.
+func (d *dice) algorithm() string {
+	return anyOf(d, "", "", ratelimit.FixedWindow, ratelimit.SlidingWindow)
 }
 
 func (d *dice) terms(isBudget bool) ratelimit.Terms {
