@@ -183,12 +183,14 @@ func (w *strictWorld) bookPostponedRests() {
 	w.divide()
 }
 
-// The first node runs out of patience, and books a rest that only the second one then counts.
+// One node runs out of patience, and books a rest that only the other one then counts. Either node
+// can be the first to count.
 func TestANewDivisionWithASlowNodeReturnsNoRestTwice(t *testing.T) {
-	for step := range 12 {
-		w := newStrictWorld(t, 2, dailyOnDisk())
+	for variant := range 24 {
+		w, step := newStrictWorld(t, 2, dailyOnDisk()), variant/2
+		opener := w.Nodes[variant%2]
 		w.tickRights()
-		id := w.hold(w.Nodes[0], 26)
+		id := w.hold(opener, 26)
 		w.Settle()
 		w.Nodes[0].Rights.Redivide(w.Now)
 		for i := range step {
@@ -200,7 +202,7 @@ func TestANewDivisionWithASlowNodeReturnsNoRestTwice(t *testing.T) {
 			h.Flush()
 		}
 		w.Pass(11 * time.Second)
-		w.settle(w.Nodes[0], id, 2)
+		w.settle(opener, id, 2)
 		w.divide()
 		w.bookPostponedRests()
 		if rights := w.usableRights(); rights > 88 || rights < 64 {
