@@ -272,6 +272,26 @@ async function limits(page) {
   });
 }
 
+async function windows() {
+  const page = await open();
+  await step('a sliding window is made in the form', page, async () => {
+    await go(page, 'policies', 'Policies');
+    await go(page, 'policies/new', 'New policy');
+    await page.getByLabel('Name', { exact: true }).fill('sliding');
+    await page.getByLabel('Algorithm').selectOption('sliding-window');
+    await page.getByLabel('Capacity, tokens').fill('5');
+    await page.getByRole('button', { name: 'Review and save' }).click();
+    await page.getByRole('button', { name: 'Create policy' }).click();
+    await page.waitForURL(/policies\/sliding/);
+    const stored = await (await fetch(`${stage.urls[0]}/v1/policies/sliding`)).json();
+    check(stored.algorithm === 'sliding-window' && stored.capacity === 5 && stored.refill_rate === undefined, JSON.stringify(stored));
+    await go(page, 'policies', 'Policies');
+    await see(page, '5/h, sliding window');
+    clawd('policy', 'delete', 'sliding', '--yes');
+  });
+  await page.context().close();
+}
+
 async function assignments() {
   const page = await open();
   await step('a customer gets a plan with an amount of its own, and loses it again', page, async () => {
@@ -917,6 +937,7 @@ await run(async () => {
     await reference({ theme: 'dark' }, 'dark');
     await assignments();
     await spending();
+    await windows();
     await onlyReading();
   } else {
     await everyPage({ theme: 'light' }, 'light');
@@ -928,6 +949,7 @@ await run(async () => {
     await clicks();
     await assignments();
     await spending();
+    await windows();
     await trouble();
     await keys();
   }
