@@ -52,16 +52,16 @@ func TestASlidingWindowHoldsAcrossARestart(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		o := peered(t, "a")
 		n := openReady(t, o)
-		putJSON(t, n, "/v1/policies/p", `{"match":"bot","capacity":3,"interval_seconds":600,"algorithm":"sliding-window"}`)
+		putJSON(t, n, "/v1/policies/p", `{"match":"bot","capacity":3,"interval_seconds":30,"algorithm":"sliding-window"}`)
 		began := time.Now()
 		for range 3 {
 			consume(t, n, "bot", 1)
-			time.Sleep(100 * time.Second) // of the bubble
+			time.Sleep(4 * time.Second) // of the bubble
 		}
 		closeNode(t, n)
 		n = openReady(t, o)
 		var passed []int
-		for _, second := range []time.Duration{599, 601, 699, 701, 801} {
+		for _, second := range []time.Duration{29, 31, 33, 35, 39} {
 			time.Sleep(time.Until(began.Add(second * time.Second))) // of the bubble
 			passed = append(passed, admittedOf(t, n, 3, `{}`))
 		}
@@ -100,7 +100,7 @@ func TestThreeNodesKeepASlidingWindowTogether(t *testing.T) {
 }
 
 func TestEachKindOfLimitCanBeAWindow(t *testing.T) {
-	const sliding = `"capacity":4,"interval_seconds":60,"algorithm":"sliding-window"`
+	const sliding = `"capacity":4,"interval_seconds":8,"algorithm":"sliding-window"`
 	for name, c := range map[string]struct {
 		policies []string
 		call     string
@@ -117,7 +117,7 @@ func TestEachKindOfLimitCanBeAWindow(t *testing.T) {
 					putJSON(t, n, fmt.Sprint("/v1/policies/p", i), policy)
 				}
 				var passed []int
-				for _, pause := range []time.Duration{0, 59, 2} { // a token bucket would admit 4, 3 and 1
+				for _, pause := range []time.Duration{0, 7, 2} { // a token bucket would admit 4, 3 and 1
 					time.Sleep(pause * time.Second) // of the bubble
 					passed = append(passed, admittedOf(t, n, 6, c.call))
 				}
@@ -129,14 +129,14 @@ func TestEachKindOfLimitCanBeAWindow(t *testing.T) {
 	}
 }
 
-func TestAFixedWindowReturnsItsTokensAtTheFullMinute(t *testing.T) {
+func TestAFixedWindowReturnsItsTokensWhenItsIntervalEnds(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		n := openReady(t, peered(t, "a"))
-		const body = `{"policy":{"capacity":4,"interval_seconds":60,"algorithm":"fixed-window"}}`
-		fullMinute := time.Now().Truncate(time.Minute).Add(2 * time.Minute)
+		const body = `{"policy":{"capacity":4,"interval_seconds":10,"algorithm":"fixed-window"}}`
+		end := time.Now().Truncate(10 * time.Second).Add(20 * time.Second)
 		var passed []int
-		for _, second := range []time.Duration{-30, -1, 1} {
-			time.Sleep(time.Until(fullMinute.Add(second * time.Second))) // of the bubble
+		for _, second := range []time.Duration{-5, -1, 1} {
+			time.Sleep(time.Until(end.Add(second * time.Second))) // of the bubble
 			passed = append(passed, admittedOf(t, n, 6, body))
 		}
 		if want := []int{4, 0, 4}; !slices.Equal(passed, want) {
@@ -148,16 +148,16 @@ func TestAFixedWindowReturnsItsTokensAtTheFullMinute(t *testing.T) {
 func TestACancelledReservationDoesNotEraseALaterCall(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		nodes := trio(t)
-		putJSON(t, nodes[0], "/v1/policies/p", `{"match":"bot","capacity":1000,"interval_seconds":60,"algorithm":"sliding-window"}`)
+		putJSON(t, nodes[0], "/v1/policies/p", `{"match":"bot","capacity":1000,"interval_seconds":8,"algorithm":"sliding-window"}`)
 		hold := openHold(t, nodes[0], map[string]int{"tokens": 500, "ttl_seconds": 600})
-		time.Sleep(50 * time.Second) // of the bubble
+		time.Sleep(6 * time.Second) // of the bubble
 		consume(t, nodes[0], "bot", 500)
-		time.Sleep(5 * time.Second) // of the bubble
+		time.Sleep(time.Second) // of the bubble
 		settledAt(t, nodes[0], hold.ID, map[string]int{"tokens": 0})
-		time.Sleep(10 * time.Second) // of the bubble
+		time.Sleep(2 * time.Second) // of the bubble
 		for _, n := range nodes {
 			if _, a := call[wire.Agent](t, http.MethodGet, n.HTTPAddr(), "/v1/agents/bot", nil); a.Level != 500 {
-				t.Errorf("%s has %d tokens left, although a call of 500 is 15 s old", n.Name(), a.Level)
+				t.Errorf("%s has %d tokens left, although a call of 500 is 3 s old", n.Name(), a.Level)
 			}
 		}
 	})
