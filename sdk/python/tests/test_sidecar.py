@@ -103,5 +103,6 @@ def test_clawd_unavailable(upstream: FakeUpstream) -> None:
         for ask in (_ask_openai, _ask_anthropic):
             with pytest.raises((openai.APIStatusError, anthropic.APIStatusError), match="cannot be reached") as refusal:
                 ask(url, 60)
+            assert isinstance(refusal.value, (openai.APIStatusError, anthropic.APIStatusError))
             assert refusal.value.status_code == 503  # An outage is no exceeded quota.
     assert not upstream.requests
