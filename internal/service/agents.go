@@ -214,6 +214,7 @@ func (s *Service) Refund(ctx context.Context, q *ratelimit.Request, once *api.On
 			LevelUnit: levelUnit(bucket.Level{Unit: d.Unit, Currency: d.Currency, Left: d.Remaining, Size: d.Capacity}),
 		}
 	}
+	s.awaitStillRows(ctx, q.Tenant, q.Agent)
 	var given int64
 	var out bucket.Outcome
 	var err error

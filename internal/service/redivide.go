@@ -3,11 +3,13 @@ package service
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/platform/task"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // Redivide implements api.Budgets.
@@ -40,4 +42,25 @@ func awaitDivision(ctx context.Context, hasEnded func() bool) bool {
 		task.Sleep(ctx, 20*time.Millisecond)
 	}
 	return hasEnded()
+}
+
+// changePatience is how long a refund or a usage event waits for a new division. Its client must not give up meanwhile.
+const changePatience = 2 * time.Second
+
+// awaitStillRows delays a change of an agent's strict budgets while the nodes read them for a new division. Some nodes would
+// otherwise count the change and others not, and a part of it would stay locked. The change goes ahead in any case, because
+// locked credit has a remedy and lost usage has none.
+func (s *Service) awaitStillRows(ctx context.Context, tenant string, agents ...string) {
+	if !s.replica.Rights.RowsStandStill(s.Now()) {
+		return
+	}
+	hasStrictBudget := func(agent string) bool {
+		applied, _ := s.replica.Buckets.Policies().Table(tenant).Lookup(agent)
+		return slices.ContainsFunc(applied.Plan.Rules, func(r *ratelimit.Rule) bool { return r.Strict && r.Budget != nil })
+	}
+	if slices.ContainsFunc(agents, hasStrictBudget) {
+		ctx, cancel := context.WithTimeout(ctx, changePatience)
+		defer cancel()
+		awaitDivision(ctx, func() bool { return !s.replica.Rights.RowsStandStill(s.Now()) })
+	}
 }

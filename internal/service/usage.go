@@ -18,6 +18,9 @@ func (s *Service) RecordUsage(ctx context.Context, tenant string, events []ratin
 	if err := s.publishPricesOf(tenant, events); err != nil {
 		return err
 	}
+	if s.replica.Rights.RowsStandStill(s.Now()) {
+		s.awaitStillRows(ctx, tenant, consumersOf(events)...)
+	}
 	var last commit.Wait
 	for i := range events {
 		res, wait, err := s.replica.Billing.RecordUsage(s.Now(), tenant, &events[i])
@@ -29,6 +32,16 @@ func (s *Service) RecordUsage(ctx context.Context, tenant string, events []ratin
 	}
 	s.RequestFlush(last.Flush)
 	return s.Wait(ctx, last)
+}
+
+// consumersOf returns the agents whose events count in their limits.
+func consumersOf(events []rating.Event) (agents []string) {
+	for i := range events {
+		if events[i].Consume {
+			agents = append(agents, events[i].Agent)
+		}
+	}
+	return agents
 }
 
 // takesMoney reports whether an event counts in a limit of money.

@@ -13,11 +13,7 @@ func (t *Table) refundRights(now crdt.Instant, c *cell, n int64) {
 		return
 	}
 	s := t.binder.strictOf(c, now)
-	var ownUse int64
-	if !t.WithholdsRests() {
-		ownUse = c.ownNet()
-	}
-	rest := s.Refund(now.Mono, n, ownUse)
+	rest := s.Refund(now.Mono, n, c.ownNet())
 	if rest == 0 || len(t.View().Peers) == 0 || !t.Requests.Enabled() {
 		return
 	}

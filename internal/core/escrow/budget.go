@@ -71,13 +71,27 @@ func (s *Account) AwaitsFlush(durable uint64) bool { return s.carryFlush > durab
 
 // FollowDivision voids the stock if the nodes have divided the running periods again. They then divide the budget minus
 // the recorded consumption.
+//
+// Each node counts as having spent what that consumption takes from its part, so that a refund can still return it. Suppose that
+// three nodes divide 900 tokens, of which 300 are consumed. Each then has 200 left and counts 100 as spent, and a later refund of
+// the 300 returns 100 to each. Two refunds of the same tokens cannot return more than that.
 func (s *Account) FollowDivision(t Terms, shares *rights.Shares) {
 	if number, ok := shares.Division(); ok && number > s.roster {
 		s.roster = number
 		s.stock = rights.Stock{}
 		s.before = t.Spent
 		s.pausedAt = t.Spent
+		s.stock.Inherit(rights.Balance{Used: s.spentPart(t, shares)})
 	}
+}
+
+// spentPart returns how much smaller this node's part is because of the consumption before the division.
+func (s *Account) spentPart(t Terms, shares *rights.Shares) int64 {
+	if !t.Policy.Strict {
+		return shares.Part(s.start, s.before, s.unit, s.seed) // The size of a paused budget is unknown.
+	}
+	size := t.budgetSize()
+	return shares.Part(s.start, size, s.unit, s.seed) - shares.Part(s.start, size-s.before, s.unit, s.seed)
 }
 
 // divideBudget sets this node's part.

@@ -16,10 +16,11 @@ func (s *Account) Refundable(mono int64) int64 {
 }
 
 // Refund returns up to n to this node, and returns the rest. ownUse is what this process has
-// consumed of a budget, which includes the time before the budget became strict.
+// consumed of a budget, which includes the time before the budget became strict. It no longer
+// counts after a new division, which has spread that consumption over all nodes.
 func (s *Account) Refund(mono, n, ownUse int64) (rest int64) {
 	here := s.Refundable(mono)
-	if s.kind == Periodic {
+	if isDividedAgain := s.roster > 0; s.kind == Periodic && !isDividedAgain {
 		here = max(here, min(ownUse, s.stock.Used+s.before))
 	}
 	s.GiveBack(mono, min(n, here))

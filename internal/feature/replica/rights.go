@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -39,6 +40,7 @@ type Rights struct {
 	doubted    bool          // see Options.Unconfirmed
 	rightsDue  chan struct{} // signals that Tick has something to publish
 	rightsTick sync.Mutex    // held by one tick at a time
+	stillUntil atomic.Int64  // mono ns; see RowsStandStill
 
 	// The state lock guards these.
 	rosters      *rights.Rosters

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
@@ -19,8 +20,9 @@ import (
 //
 //   - The budgets stay closed until all nodes have counted.
 //   - A hold can end, but its node books the difference only when the rest returns on all nodes.
+//   - Refunds and usage events wait for that moment, too; see RowsStandStill.
 //
-// Neither rule is needed to keep the limit; withholdRests does that. Both end after divisionPatience,
+// None of these rules is needed to keep the limit; withholdRests does that. All end after divisionPatience,
 // so that a node that fails, or that has an earlier release, cannot block the others.
 
 // divisionPatience is how long a node waits for the others in each phase of a new division.
@@ -33,16 +35,18 @@ type divisionPhase struct {
 	until    int64 // mono ns: the end of divisionPatience
 }
 
-// stillRows applies the two rules above.
+// stillRows applies the rules above.
 func (rk *Rights) stillRows(tx commit.Tx) {
 	division, isAgreed := rk.buckets.Shares().Division()
 	if rk.phase.division != division || rk.phase.isAgreed != isAgreed {
 		rk.phase = divisionPhase{division, isAgreed, tx.Now.Mono + divisionPatience.Nanoseconds()}
 	}
 	if isAgreed && rk.rosters.RestsReturnEverywhere() {
+		rk.stillUntil.Store(0)
 		rk.holds.table.Postpone(0, nil)
 		return
 	}
+	rk.stillUntil.Store(rk.phase.until)
 	rk.holds.table.Postpone(rk.phase.until, func(bucket string) bool {
 		c := rk.buckets.Policies().Of(bucket)
 		// A budget whose agent has just left its plan has no rule, but may have rights.
@@ -52,6 +56,9 @@ func (rk *Rights) stillRows(tx commit.Tx) {
 		rk.rosters.AwaitCounts(division + 1)
 	}
 }
+
+// RowsStandStill reports whether the nodes are reading the rows of strict budgets for a new division.
+func (rk *Rights) RowsStandStill(now crdt.Instant) bool { return now.Mono < rk.stillUntil.Load() }
 
 // countSpending reads all budgets after a new division, and decides which holds may return their rest; see rights.Rosters.Count. The
 // caller puts the statement under the same tx.
