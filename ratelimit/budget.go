@@ -177,6 +177,9 @@ func (b *Budget) bounds(wallMS int64) (start, end int64) {
 	if p := b.past.at(wallMS); p != nil {
 		return p.Start, p.End
 	}
+	if p := b.shortenedAt(wallMS); p != nil {
+		return p.Start, p.End
+	}
 	from, to := b.calendar.Period(time.UnixMilli(wallMS))
 	start, end = from.UnixMilli(), to.UnixMilli()
 	switch {

@@ -75,6 +75,20 @@ func (s *LimitSpec) endedBefore(start int64) []EndedPeriod {
 	return list
 }
 
+// shortenedAt returns the listed period of an instant, or nil. Late usage must count in the sum of
+// that period, from which the unspent part of its top-ups is computed.
+func (b *Budget) shortenedAt(wallMS int64) *EndedPeriod {
+	if b.shortened == nil {
+		return nil
+	}
+	for i := range b.shortened.Shortened.Ended {
+		if p := &b.shortened.Shortened.Ended[i]; p.Start <= wallMS && wallMS < p.End && p.Unit[0] == b.Unit() {
+			return p
+		}
+	}
+	return nil
+}
+
 // ended describes the period of an instant, if it ends with an allowance and a rollover.
 func (s *LimitSpec) ended(b *Budget, wallMS int64, capacity, rollover Quantity) EndedPeriod {
 	at := time.UnixMilli(wallMS)

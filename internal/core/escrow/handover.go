@@ -60,6 +60,7 @@ func (s *Account) Inherit(t Terms, had *rights.Shares, seats rights.Seats, b rig
 		b.Beyond += most
 	}
 	switch {
+	case !t.Policy.Strict && s.differsOnlyInReading(b.Basis):
 	case t.Policy.Strict:
 		size := t.budgetSize()
 		b.Beyond += s.portion(seats, size-subtracted) - s.portion(seats, size-s.before)
@@ -71,6 +72,15 @@ func (s *Account) Inherit(t Terms, had *rights.Shares, seats rights.Seats, b rig
 		b.Beyond -= most
 	}
 	s.stock.Inherit(b)
+}
+
+// differsOnlyInReading reports whether two nodes have each divided a paused budget as of their own
+// reading of the rows, and have spent no rights since. A limit that is not strict goes on counting
+// during a new division, so one node may read 149 and another 169. A seat then has its portion of
+// what the reading of its present node leaves, because resume starts from that reading.
+func (s *Account) differsOnlyInReading(other *rights.Basis) bool {
+	isOwnReading := s.paused && s.before == s.pausedAt
+	return isOwnReading && other != nil && other.Paused && other.Before == other.PausedAt
 }
 
 // adopt makes a node without seats divide a budget as their giver has. Nothing is rounded between

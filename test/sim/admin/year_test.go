@@ -37,17 +37,21 @@ func TestNoScheduleDeniesWhatACustomerHasPaidFor(t *testing.T) {
 	}
 }
 
-// A call runs while its credit becomes strict again, on a node that a lower starting credit has left in debt.
-func TestADebtSwallowsNoRestOfACall(t *testing.T) {
-	const seed = 820311
-	var err error
-	func() {
-		defer rig.Catch(seed, &err)
-		y := &year{shop: openShop(seed, Seen{}, nil), plans: make(map[string]offer)}
-		y.run()
-	}()
-	if err != nil {
-		t.Error(err)
+func TestYearsThatHaveFoundAFault(t *testing.T) {
+	for seed, story := range map[uint64]string{
+		820311: "a call runs while its credit becomes strict again, on a node that a lower starting credit has left in debt",
+		900323: "the nodes read different sums in a new division of credit that is not strict, restart, and make it strict again",
+		900433: "late usage belongs to the earlier of two shortened periods",
+	} {
+		var err error
+		func() {
+			defer rig.Catch(seed, &err)
+			y := &year{shop: openShop(seed, Seen{}, nil), plans: make(map[string]offer)}
+			y.run()
+		}()
+		if err != nil {
+			t.Errorf("%s: %v", story, err)
+		}
 	}
 }
 
