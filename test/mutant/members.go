@@ -18,6 +18,13 @@ var memberChanges = []Mutant{
 		Breaks: []string{Failed},
 		Test:   "test/sim/whole.TestReturningMembersFormNoSecondMajority", Seeds: 1,
 	},
+	{
+		Name:   "stoppedvote",
+		Why:    "a returning member leaves the stopped members out when it counts its group",
+		Edits:  []Edit{{"internal/core/replication.Census.admits", "c.Members()", "c.Serving()"}},
+		Breaks: []string{Failed},
+		Test:   "test/sim/whole.TestMembersThatReturnOnOppositeSidesFormNoTwoMajorities", Seeds: 1,
+	},
 	ofMembers("twodivisions", "merged clusters keep both divisions of their strict budgets",
 		Edit{"internal/core/rights.(*Rosters).Overdivided", "2+rounding", "100+rounding"}),
 	ofMembers("spentexcess", "merged clusters spend both budgets while a member cannot write",

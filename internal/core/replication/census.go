@@ -166,17 +166,35 @@ func (c Census) Tolerated() int {
 	return min(alive-c.Votes(), c.Reachable()-c.Majority())
 }
 
-// admits reports whether this node has caught up with enough members to know every confirmed write.
+// admits reports whether this node may vote. It must know every confirmed write, and it must not
+// give a second group of nodes a majority. Having caught up with most voters ensures both.
+//
+// A node that returns with its data needs less in two cases:
+//
+//   - Only one voter is missing. No voter has confirmed a write alone, so any two of three nodes can
+//     start after a full stop.
+//   - It has caught up with half of the voters, which have every confirmed write between them, and its
+//     group has most of all members. Suppose that two of five nodes are down, and a third restarts.
+//     The remaining two are half of the four voters, and the three together are most of five.
+//
+// In the second case, stopped members count. Suppose that two of six nodes stop, a partition divides
+// the four voters evenly, and one stopped node returns on each side. Each returning node takes the
+// other for stopped. If it left that one out, it would count three of five members, and both sides
+// would get a majority, and grant the same lock. Three of six is not enough.
 func (c Census) admits(isCaughtUp func(*MemberInfo) bool) bool {
 	voters := c.poll((*MemberInfo).Votes, isCaughtUp)
 	if voters.members == 0 || voters.most() {
 		return true
 	}
-	// No voter has confirmed a write alone, so any two of three nodes can start after a full stop.
-	// A blank node cannot have the second copy.
 	hadData := func(m *MemberInfo) bool { return m.Serves() && !m.Newcomer }
+	if !hadData(&c[0]) {
+		return false // A blank node cannot have the second copy of a write.
+	}
 	serving := c.poll(hadData, isCaughtUp)
-	return hadData(&c[0]) && voters.reached == voters.members-1 && serving.most()
+	lacksOneVoter := voters.reached == voters.members-1
+	hasHalfOfVoters := 2*voters.reached >= voters.members
+	hasMostMembers := 2*serving.reached > c.Members()
+	return lacksOneVoter && serving.most() || hasHalfOfVoters && hasMostMembers
 }
 
 // mayStopWaiting reports whether collection may pass over overdue members. Only one side of a

@@ -263,7 +263,7 @@ func TestGeneratedChangesOfMembersKeepTheLedger(t *testing.T) {
 		h := newPlainHistory(w, chance)
 		defer h.explainFailure()
 		steps := []func(*site){h.cut, h.cut, h.grow, h.leave, h.restart, h.merge, h.fill}
-		scaling := []func(*site){h.grow, h.scaleIn, h.scaleIn, h.scaleOut, h.lose, h.repair, h.coldStart}
+		scaling := []func(*site){h.grow, h.scaleIn, h.scaleIn, h.scaleOut, h.lose, h.repair, h.coldStart, h.restartInOutage}
 		steps = pick(chance, steps, scaling, slices.Concat(steps, scaling))
 		beginnings := []func(*site){h.beginBudget, h.beginPool, h.beginTeam, h.beginSlots}
 		var at *site

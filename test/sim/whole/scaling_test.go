@@ -164,6 +164,33 @@ func (h *history) stopAll(order []*site) {
 	}
 }
 
+// restartInOutage restarts a survivor while a region with a minority is down. The survivors must
+// keep their majority, unless stopped members leave them too few.
+func (h *history) restartInOutage(s *site) {
+	h.repair(s)
+	if len(h.sites) < 5 {
+		h.grow(s)
+	}
+	h.demandMajority()
+	pass(10 * time.Second) // so that all nodes know of the new votes
+	all := slices.Clone(h.sites)
+	survivors := slices.DeleteFunc(slices.Clone(all), func(other *site) bool { return other.Name[:2] == s.Name[:2] })
+	if 2*len(survivors) <= len(all) {
+		if len(survivors) == 0 {
+			return // All nodes are in one region.
+		}
+		s = survivors[0]
+		survivors = slices.DeleteFunc(slices.Clone(all), func(other *site) bool { return other.Name[:2] == s.Name[:2] })
+	}
+	h.cut(s)
+	h.restart(pick(h.chance, survivors...))
+	if 2*len(survivors) > len(all)+len(h.stopped) {
+		h.sites = survivors
+		h.demandMajority()
+		h.sites = all
+	}
+}
+
 // scene runs fixed steps on three nodes without a policy.
 func scene(t *testing.T, steps func(*history)) {
 	virtual.Test(t, func(t *testing.T) {
@@ -247,6 +274,32 @@ func TestReturningMembersFormNoSecondMajority(t *testing.T) {
 		h.resume(returning...)
 		pass(20 * time.Second)
 		h.serve()
+	})
+}
+
+func TestThreeOfFiveNodesKeepTheirMajorityWhenOneRestarts(t *testing.T) {
+	scene(t, func(h *history) {
+		h.add(h.sites[1])
+		h.add(h.sites[2])
+		h.restartInOutage(h.sites[2])
+	})
+}
+
+func TestMembersThatReturnOnOppositeSidesFormNoTwoMajorities(t *testing.T) {
+	scene(t, func(h *history) {
+		h.grow(h.sites[2])
+		h.add(h.sites[0])
+		h.demandMajority()
+		pass(10 * time.Second)
+		returning := slices.Clone(h.sites[4:]) // one in the region that is cut off, and one outside
+		h.stopAll(returning)
+		pass(10 * time.Second)
+		h.cut(h.sites[2])
+		h.resume(returning...)
+		pass(20 * time.Second)
+		if winners, _ := h.serve(); len(winners) > 0 {
+			h.t.Errorf("%v have granted a lock with half of the members", winners)
+		}
 	})
 }
 
