@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // Gate authenticates requests.
@@ -18,6 +19,8 @@ type Gate interface {
 	// Identify is called for every request, and must return in well under a microsecond. local is whether the caller is
 	// on this machine; now is unix ms.
 	Identify(token []byte, local bool, now int64) (*access.Caller, access.Verdict)
+	// CountRejection counts a call that is refused because Identify has rejected its token.
+	CountRejection(token []byte, now int64)
 }
 
 // ErrUnauthorized rejects callers without a valid key. Its text does not distinguish missing, wrong, expired and revoked keys.
@@ -98,6 +101,7 @@ func Admits(g Gate, r *http.Request, needs access.Right, now time.Time) error {
 func identify(g Gate, r *http.Request, now time.Time) (*access.Caller, error) {
 	local, proxied := isLocal(r.RemoteAddr), isForwarded(r.Header)
 	caller, verdict := g.Identify(tokenOf(r), local && !proxied, now.UnixMilli())
+	countRejection(g, verdict, tokenOf(r), now)
 	if verdict == access.Closed && local {
 		return nil, errProxied
 	}
@@ -114,6 +118,21 @@ func identify(g Gate, r *http.Request, now time.Time) (*access.Caller, error) {
 		return nil, errCross
 	}
 	return caller, nil
+}
+
+// countRejection counts a call that gets 401, or the like in another protocol.
+func countRejection(g Gate, verdict access.Verdict, token []byte, now time.Time) {
+	if verdict == access.Unknown || verdict == access.Closed {
+		g.CountRejection(token, now.UnixMilli())
+	}
+}
+
+// countForbidden counts a call that fails for the role or the scope of its caller. An error about a
+// field of a policy is a denial by a list of models, which the limiter has counted.
+func countForbidden(caller *access.Caller, err error) {
+	if _, isDenial := errors.AsType[*ratelimit.FieldError](err); !isDenial && errors.Is(err, ErrForbidden) {
+		caller.CountForbidden()
+	}
 }
 
 // lacks returns the error for a caller without the required right.

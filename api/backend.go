@@ -13,6 +13,7 @@ type PublicBackend interface {
 	MessageBatches
 	Billing
 	Agents
+	Enforcement
 	Policies
 	Assignments
 	Teams

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/net/fastpath"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -30,6 +31,7 @@ func (c *consumer) answerShared(ctx context.Context, call *batchCall) error {
 	call.contentType = typeJSON
 	call.shown = 0
 	allowed := true
+	ctx = fastpath.Tentative(ctx)
 	out := append(call.out[:0], `{"results":`...)
 	for i := range call.checks {
 		d, decided := c.decideShared(ctx, call.caller, call.checks[i:i+1])

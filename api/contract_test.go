@@ -233,7 +233,10 @@ func TestContractSchemas(t *testing.T) {
 		"StopRequest": wire.StopRequest{}, "StopList": wire.StopList{},
 		"Assignment": wire.Assignment{}, "Assigned": wire.Assigned{}, "AssignmentList": wire.AssignmentList{}, "AssignedList": wire.AssignedList{},
 		"ResumeResponse": wire.ResumeResponse{},
-		"Amounts":        wire.Amounts{}, "LimitState": wire.LimitState{}, "RightsHolder": wire.RightsHolder{},
+		"Episode":        wire.Episode{}, "Refusals": wire.Refusals{}, "DenyingLimit": wire.DenyingLimit{}, "EndedKey": wire.EndedKey{},
+		"Enforcement": wire.Enforcement{}, "EnforcementOff": wire.EnforcementOff{},
+		"EnforcementOffRequest": wire.EnforcementOffRequest{}, "EnforcementOnRequest": wire.EnforcementOnRequest{},
+		"Amounts": wire.Amounts{}, "LimitState": wire.LimitState{}, "RightsHolder": wire.RightsHolder{},
 		"Weights": ratelimit.Weights{}, "TokenClasses": wire.TokenClasses{}, "Limit": ratelimit.LimitSpec{}, "Window": ratelimit.Window{},
 		"WindowAnchor": ratelimit.WindowAnchor{}, "MessageBatch": wire.MessageBatch{}, "ToolUse": rating.ToolUse{},
 	}

@@ -65,18 +65,31 @@ func (g *Gateway) Identify(key []byte, local bool, now time.Time) (*access.Calle
 	if g.gate == nil {
 		return nil, nil
 	}
-	caller, verdict := g.gate.Identify(key, local, corrected(now, g.correction).UnixMilli())
+	now = corrected(now, g.correction)
+	caller, verdict := g.gate.Identify(key, local, now.UnixMilli())
+	countRejection(g.gate, verdict, key, now)
 	if err := refusalOf(verdict); err != nil {
 		return nil, err
 	}
 	return caller, nil
 }
 
+// KeylessCaller returns who a connection is before it has sent a key, or false if it needs one. It refuses no call, so it counts none.
+func (g *Gateway) KeylessCaller(local bool) (*access.Caller, bool) {
+	if g.gate == nil {
+		return nil, true
+	}
+	caller, verdict := g.gate.Identify(nil, local, g.Date().UnixMilli())
+	return caller, verdict == access.Admitted
+}
+
 // Admit authorises one request of a caller, and counts it against the rate of the tenant. It returns the tenant.
 // While the node loads, it admits only the requests that need no more than a known caller.
 func (g *Gateway) Admit(caller *access.Caller, needs access.Right, now time.Time) (tenant string, err error) {
 	tenant, err = authorise(caller, needs, now)
-	if err == nil && needs != access.Known {
+	if err != nil {
+		countForbidden(caller, err)
+	} else if needs != access.Known {
 		err = g.CheckLoaded()
 	}
 	return tenant, err

@@ -32,6 +32,8 @@ func (k keyedGate) Identify(_ []byte, local bool, now int64) (*access.Caller, ac
 	return k.gate.Identify([]byte(k.key), local, now)
 }
 
+func (k keyedGate) CountRejection(_ []byte, now int64) { k.gate.CountRejection([]byte(k.key), now) }
+
 // HTTPStatus returns the status with which the API answers an error.
 func HTTPStatus(err error) int {
 	p, _ := problemOf(err)

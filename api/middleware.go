@@ -125,6 +125,7 @@ func (s *server) wrap(rt route) http.Handler {
 			err = rt.serve(rec, r)
 		}
 		if err != nil {
+			countForbidden(rec.caller, err)
 			rec.turn.End()
 			s.await(rec, r, err)
 			s.fail(rec, r, err)

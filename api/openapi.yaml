@@ -463,6 +463,100 @@ paths:
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/refusals:
+    get:
+      operationId: listRefusals
+      tags: [limiter]
+      summary: Show which calls all nodes have refused in the last five minutes, and why.
+      responses:
+        "200":
+          description: The causes, the limits that deny, and the ended API keys that are still in use.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Refusals" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/enforcement:
+    get:
+      operationId: getEnforcement
+      tags: [limiter]
+      summary: Show for which policies enforcement is off.
+      responses:
+        "200":
+          description: Where enforcement is off.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Enforcement" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/enforcement/off:
+    post:
+      operationId: turnEnforcementOff
+      tags: [limiter]
+      summary: Let calls pass their limits for a stated time.
+      description: |
+        Calls pass although they exceed a limit, and are still counted and billed. Stops, limits of 0, allowed models and pools stay
+        in force. So do strict limits, limits of money and prepaid credit, unless `also` names them. When the time is over, each rate
+        limit that was off starts full. A repeated call replaces the time. The answer is 409 while a node runs release 0.9.0.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/EnforcementOffRequest" }
+            examples:
+              tenant: { value: { for_seconds: 1800, reason: "wrong limit since 14:00" } }
+      responses:
+        "200":
+          description: Where enforcement is off now.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Enforcement" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/enforcement/on:
+    post:
+      operationId: turnEnforcementOn
+      tags: [limiter]
+      summary: Enforce limits again before the stated time is over.
+      description: While enforcement is off for the whole tenant, a request that names policies gets 409.
+      requestBody:
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/EnforcementOnRequest" }
+            examples:
+              tenant: { value: {} }
+      responses:
+        "200":
+          description: Where enforcement is still off.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Enforcement" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /v1/agents/{agent}/policy:
     parameters:
       - $ref: "#/components/parameters/agent"
@@ -5692,6 +5786,12 @@ components:
           items: { $ref: "#/components/schemas/PolicyMatch" }
           description: Those that match the name, the one in force first, at most 20.
         last_denial: { $ref: "#/components/schemas/LastDenial" }
+        episodes:
+          type: array
+          items: { $ref: "#/components/schemas/Episode" }
+          description: The denials and expired reservations of the last seven days on all nodes, the latest first, at most 1,000.
+        episodes_lost_until: { type: string, format: date-time, description: "Earlier episodes may have been displaced by those of other agents." }
+        unanswered: { type: array, items: { type: string }, description: "The nodes whose episodes are missing." }
         degraded:
           type: array
           items: { type: string }
@@ -5708,8 +5808,8 @@ components:
       type: object
       required: [at, age_ms, tokens, remaining, policy, retry_after_ms, count]
       description: |
-        The last time this node denied the agent. A node remembers some thousand agents, in memory; other nodes have
-        denials of their own.
+        The last time this node denied the agent. A node remembers some thousand agents, in memory. If this one has no such
+        denial, the object stands for the latest episode on any node.
       properties:
         at: { type: string, format: date-time }
         age_ms: { type: integer, format: int64, minimum: 0 }
@@ -5725,8 +5825,103 @@ components:
             The rule that denied: `rate`, `budget`, `holds`, `rights`, `too_large`, `pool`, `queue`, `max_holds`, `max_money`,
             `stopped`, `model`, `unpriced` or `unbounded`. Later versions may add causes.
         detail: { type: string, description: "The message that the caller received, if any." }
+        from_episode: { type: boolean, description: "Only the time, the limit, the cause and the count are known." }
         passes: { type: boolean, description: "Would the same call pass now? Absent if the limit that denied cannot tell." }
         passes_in_ms: { type: integer, format: int64, minimum: 0, description: "When it passes, if no other call consumes tokens meanwhile." }
+    Episode:
+      type: object
+      required: [cause, first, last, count]
+      description: The denials of one agent by one limit for one cause. An episode ends after 15 minutes without a denial.
+      properties:
+        limit: { type: string, description: "The limit or the pool that denied, such as `pro/monthly`." }
+        cause: { type: string, description: "As in `LastDenial`, or `expired` for reservations that nobody settled in time." }
+        first: { type: string, format: date-time }
+        last: { type: string, format: date-time }
+        count: { type: integer, format: int64, minimum: 1 }
+        tokens: { type: integer, format: int64, minimum: 0, description: "What the expired reservations were charged." }
+        money: { type: string, description: "The same in money, if the agent has a limit of money." }
+    Refusals:
+      type: object
+      required: [limits, ended_keys]
+      properties:
+        calls:
+          type: object
+          additionalProperties: { type: integer, format: int64, minimum: 0 }
+          description: The refused calls of all tenants, by cause. Only the roles `admin` and `operator` get them.
+        limits:
+          type: array
+          items: { $ref: "#/components/schemas/DenyingLimit" }
+          description: What has denied agents of this tenant, with the most agents first, at most 20.
+        ended_keys:
+          type: array
+          items: { $ref: "#/components/schemas/EndedKey" }
+          description: The revoked and expired API keys of this tenant that are still in use.
+        unanswered: { type: array, items: { type: string }, description: "The nodes whose refusals are missing." }
+    DenyingLimit:
+      type: object
+      required: [cause, agents, example, since, last]
+      properties:
+        limit: { type: string }
+        cause: { type: string, description: "As in `LastDenial`." }
+        agents: { type: integer, minimum: 1, description: "The number of denied agents. Above 100, it is a lower bound." }
+        example: { type: string, description: "One of these agents." }
+        since: { type: string, format: date-time }
+        last: { type: string, format: date-time }
+    EndedKey:
+      type: object
+      required: [id, cause, calls, since, last]
+      properties:
+        id: { type: string }
+        name: { type: string }
+        cause: { type: string, description: "`revoked_key` or `expired_key`." }
+        calls: { type: integer, format: int64, minimum: 1 }
+        since: { type: string, format: date-time }
+        last: { type: string, format: date-time }
+    Enforcement:
+      type: object
+      required: ["off"]
+      properties:
+        "off":
+          type: array
+          items: { $ref: "#/components/schemas/EnforcementOff" }
+          description: Empty while all limits are enforced.
+    EnforcementOff:
+      type: object
+      required: [since, until]
+      properties:
+        policy: { type: string, description: "Absent for the whole tenant." }
+        also: { type: array, items: { type: string } }
+        reason: { type: string }
+        by: { type: string, description: "Prefix of the caller's API key, as in the audit log." }
+        since: { type: string, format: date-time }
+        until: { type: string, format: date-time }
+    EnforcementOffRequest:
+      type: object
+      additionalProperties: false
+      required: [for_seconds]
+      properties:
+        for_seconds: { type: integer, format: int64, minimum: 1, maximum: 604800 }
+        policies:
+          type: array
+          maxItems: 100
+          items: { type: string, minLength: 1 }
+          description: |
+            The policies whose limits allow every call; without any, all limits of the tenant do. The name `default` selects the
+            node's default policy, and `inline` the limits that callers send.
+        also:
+          type: array
+          items: { type: string, enum: [strict, money, credit] }
+          description: "`credit` adds prepaid balances, `money` the other limits of money, and `strict` the other strict limits."
+        reason: { type: string, maxLength: 512 }
+    EnforcementOnRequest:
+      type: object
+      additionalProperties: false
+      properties:
+        policies:
+          type: array
+          maxItems: 100
+          items: { type: string, minLength: 1 }
+          description: Without any, enforcement returns for the whole tenant.
     AgentSummary:
       type: object
       required: [agent, tenant, policy, level, limit, consumed, refunded]

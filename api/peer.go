@@ -274,6 +274,11 @@ type PeerAudit interface {
 	AuditLog(ctx context.Context, r PeerRequest, w io.Writer) error
 }
 
+// PeerRefusals tells other nodes which calls this one has refused. A [PeerBackend] may implement it.
+type PeerRefusals interface {
+	Refusals(ctx context.Context, r PeerRequest, w io.Writer) error
+}
+
 // PeerRights answers the questions of other nodes for rights to strict limits and for tokens of pools. A [PeerBackend] may implement it.
 type PeerRights interface {
 	// Rights returns the answer to a question, both as JSON.

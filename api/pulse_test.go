@@ -250,3 +250,5 @@ func TestLatencyOfLately(t *testing.T) {
 		t.Errorf("p50 %v, p99 %v", at[0], at[1])
 	}
 }
+
+func (gateOf) CountRejection([]byte, int64) {}

@@ -89,6 +89,8 @@ type Client struct {
 	Tenants  *Tenants
 	Audit    *Audit
 
+	Enforcement *Enforcement
+
 	t *transport
 }
 
@@ -105,21 +107,22 @@ func New(baseURL string, o Options) (*Client, error) {
 	t.addresses = addresses{urls: urls, failed: make(map[string]failure), checked: make(map[string]time.Time)}
 	t.background.ctx, t.background.stop = context.WithCancel(context.Background())
 	return &Client{
-		Agents:   &Agents{t},
-		Budgets:  &Budgets{t},
-		Policies: &Policies{t},
-		Teams:    &Teams{t},
-		Pools:    &Pools{t},
-		Prices:   &Prices{t},
-		Usage:    &Usage{t},
-		Holds:    &Holds{t},
-		KV:       &KV{t: t},
-		Cluster:  &Cluster{t},
-		Health:   &Health{t},
-		Keys:     &Keys{t},
-		Tenants:  &Tenants{t},
-		Audit:    &Audit{t},
-		t:        t,
+		Agents:      &Agents{t},
+		Budgets:     &Budgets{t},
+		Enforcement: &Enforcement{t},
+		Policies:    &Policies{t},
+		Teams:       &Teams{t},
+		Pools:       &Pools{t},
+		Prices:      &Prices{t},
+		Usage:       &Usage{t},
+		Holds:       &Holds{t},
+		KV:          &KV{t: t},
+		Cluster:     &Cluster{t},
+		Health:      &Health{t},
+		Keys:        &Keys{t},
+		Tenants:     &Tenants{t},
+		Audit:       &Audit{t},
+		t:           t,
 	}, nil
 }
 

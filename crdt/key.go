@@ -155,6 +155,7 @@ const (
 	SpaceTopUp      byte = 'b' // top-ups of budgets: the hash of the ID
 	SpaceWill       byte = 'w' // strict budgets that a node hands over: node, dot, term; for a page also slash, number
 	SpaceAssignment byte = 'z' // the policy that is assigned to an agent: the agent's composed name
+	SpaceWaiver     byte = '0' // times without enforcement: slash, policy; without a policy for the whole tenant
 )
 
 // GroupResetName is the name of the register that resets the group limits of a policy. It is longer

@@ -319,6 +319,8 @@ func (n *Node) startLoops() {
 		{"members", n.exchange.MemberLoop},
 		{"readiness", n.becomeReady},
 		{"tick", n.tickLoop},
+		{"refusals", n.refusalsLoop},
+		{"episodes", n.episodesLoop},
 		{"processors", n.processorsLoop},
 		{"refill", n.newPlanner().run},
 		{"strict limits", n.rights.Run},

@@ -87,6 +87,7 @@ func (n *Node) openEdge(ctx context.Context) (err error) {
 	n.cleanups.add("last report", n.edge.LastReport)
 	n.group.Go("reports", n.edge.Run)
 	n.group.Go("search", n.edge.Search)
+	n.group.Go("refusals", n.refusalsLoop)
 	n.group.Go("processors", n.processorsLoop)
 	if err := n.servePublic(s); err != nil {
 		return err

@@ -206,8 +206,8 @@ func TestAnEdgeNodeDecidesEventualLimitsAndForwardsTheRest(t *testing.T) {
 				t.Errorf("%s has consumed %d tokens, want %d", agent, got, want)
 			}
 		}
-		if got := full.home.Counts(); got[0] != 4 || got[1] != 1 {
-			t.Errorf("the activity of the home includes %d allowed and %d denied calls of the edge node, want 4 and 1", got[0], got[1])
+		if got := full.home.Counts(); got[0] != 4 || got[1] != 2 {
+			t.Errorf("the activity of the home includes %d allowed and %d denied calls of the edge node, want 4 and 2", got[0], got[1])
 		}
 		c.want(200, e, "POST /v1/agents/eventual/reset")
 		c.await(200, e, "POST /v1/agents/eventual/consume?tokens=10")

@@ -13,6 +13,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cluster/clock"
+	"github.com/openclaw/clawd/internal/cluster/episode"
 	"github.com/openclaw/clawd/internal/cluster/flush"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
@@ -126,6 +127,8 @@ type Node struct {
 	registry      *telemetry.Registry
 	refusals      *resp.Refusals
 	telemetry     *telemetry.Recorder
+	refused       *telemetry.Refusals
+	episodes      *episode.File
 	metrics       *metrics
 	statistics    *peering.ClusterStatistics
 	latency       *api.Latency

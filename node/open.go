@@ -122,6 +122,7 @@ func (n *Node) openAuditor() error {
 	}
 	n.auditor = auditlog.NewRecorder(file, n.log, n.telemetry.AuditLogLost.Inc, func() int64 { return n.now().Mono })
 	n.cleanups.add("audit log", func(context.Context) error { return file.Close() })
+	n.openEpisodes()
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/peering"
+	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/service"
 	"github.com/openclaw/clawd/internal/service/auditlog"
@@ -53,7 +54,9 @@ func (n *Node) otherMembers() []membership.Member {
 }
 
 func (n *Node) makeProcess() {
+	n.refused = &telemetry.Refusals{Recorder: n.telemetry, Guard: n.guard}
 	n.process = n.newProcess()
+	n.exportRefusals()
 	n.served = public{Process: n.process, n: n}
 }
 
@@ -64,6 +67,7 @@ func (n *Node) newProcess() *service.Process {
 		Now: n.now, Wait: n.wait, Guard: n.guard, Telemetry: n.telemetry, Shadows: shadows, Logger: n.log, Name: n.Name,
 		AuditLog: func() *auditlog.Log { return n.auditor.File },
 		Audit:    func(e wire.AuditEntry) { n.auditor.Record(e) }, AskAuditLog: n.client.AuditLog,
+		AskRefusals: n.client.Refusals, Refusals: n.refused, LogsDenials: n.options.AccessLog > 0,
 		Notify: n.webhook.Send, Degraded: n.health.Details, FlushFails: func() bool { return n.health.IsDegraded(health.ReasonFlush) },
 		WritesAreSlow: func() bool { return n.health.IsDegraded(health.ReasonSlow) },
 		StrictAuth:    n.options.StrictAuth, Solitary: n.options.Solitary, BecameReady: n.health.Ready(),

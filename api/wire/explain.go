@@ -10,8 +10,15 @@ type Explanation struct {
 	State Agent    `json:"state"`
 	// Policies are the matching policies, the effective one first. The others contain the reason why they are not effective.
 	Policies []PolicyMatch `json:"policies"`
-	// LastDenial is the last denial that the node remembers. It keeps those of some thousand agents in memory.
+	// LastDenial is the last denial on the responding node, which keeps those of some thousand agents in memory. If it has none,
+	// LastDenial stands for the latest of the Episodes.
 	LastDenial *LastDenial `json:"last_denial,omitempty"`
+	// Episodes are the denials and expired reservations of the last seven days on all nodes, the latest first.
+	Episodes []Episode `json:"episodes,omitempty"`
+	// EpisodesLostUntil is set if earlier episodes may have been displaced by those of other agents.
+	EpisodesLostUntil Time `json:"episodes_lost_until,omitzero"`
+	// Unanswered names the nodes whose episodes are missing.
+	Unanswered []string `json:"unanswered,omitempty"`
 	// Degraded lists the current restrictions of the node, as in /readyz?verbose.
 	Degraded []string `json:"degraded"`
 }
@@ -37,6 +44,8 @@ type LastDenial struct {
 	Detail string `json:"detail,omitempty"`
 	// Pool is set if the limits allowed the call, and this pool had no room.
 	Pool string `json:"pool,omitempty"`
+	// FromEpisode reports that only the time, the limit, the cause and the count are known.
+	FromEpisode bool `json:"from_episode,omitempty"`
 	// Count is the number of denials that the node remembers.
 	Count uint64 `json:"count"`
 	// Passes is whether the same request would pass now, and PassesInMS when it would, without other consumption. Both are

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -77,9 +78,12 @@ func (b *bench) ownNode(ctx context.Context, t *target) error {
 	if kind.body != "" {
 		t.load.body = kind.body
 	}
-	switch kind.script {
-	case "":
-	case batchScript:
+	switch {
+	case kind.denied:
+		t.load.denied, t.load.agents, t.load.script = true, kind.agents, cmp.Or(kind.script, t.load.script)
+		return n.meet(ctx, kind.prefix, kind.agents) // takes the only token that each agent has
+	case kind.script == "":
+	case kind.script == batchScript:
 		t.load = t.load.inBatches()
 	default:
 		t.load.script = kind.script

@@ -17,7 +17,9 @@ func versions(ctx context.Context, b *bench) (section, error) {
 		"Ratios are the median with the interval it is in with a probability of 95 %%.", b.clawd, b.before, betweenLoad, times)}
 	s.head("call", "CPU µs/request before", "now", "now ÷ before")
 	batch := &target{name: "batch", label: "a batch of 1,000 calls", load: wrkLoad{prefix: fullAgents, script: batchScript}}
-	for _, kind := range append(callsByKind(), batch) {
+	denied := &target{name: "denied", label: "denied", load: wrkLoad{prefix: emptyAgents, denied: true, agents: b.agents}}
+	flood := &target{name: "flood", label: "denied, for a million agents", load: wrkLoad{prefix: emptyAgents, denied: true, agents: million, script: "uniform"}}
+	for _, kind := range append(callsByKind(), batch, denied, flood) {
 		before, now := *kind, *kind
 		if err := b.ownNodeOf(ctx, b.before, &before); err != nil {
 			return section{}, err

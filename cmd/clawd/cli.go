@@ -123,7 +123,8 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 	add(groupNode, c.serveCommand(), c.configCommand(), c.backupCommand(), c.restoreCommand(), c.healthcheckCommand())
 	add(groupCap, c.runCommand(), c.withArgCheck(c.capCommand()), c.statuslineCommand())
 	add(groupLimit, c.consumeCommand(), c.holdCommand(), c.peekCommand(), c.explainCommand(), c.refundCommand(), c.resetCommand(),
-		c.agentsCommand(), c.policyCommand(), c.poolCommand(), c.applyCommand(), c.replayCommand(), c.surgeCommand(), c.sidecarCommand())
+		c.agentsCommand(), c.policyCommand(), c.poolCommand(), c.applyCommand(), c.enforcementCommand(), c.replayCommand(),
+		c.surgeCommand(), c.sidecarCommand())
 	add(groupMoney, c.teamCommand(), c.budgetCommand(), c.priceCommand(), c.usageCommand())
 	add(groupStore, c.kvCommand())
 	add(groupCluster, c.topCommand(), c.statusCommand(), c.membersCommand(), c.verifyCommand(), c.debugCommand())

@@ -19,8 +19,9 @@ func (c *cli) explainCommand() *cobra.Command {
 		Short: "Explain the decisions for an agent, without consuming tokens",
 		Long: `Explain in sentences what determines the decisions of a node for an agent: the
 level of the bucket, the policy and why it applies, the last denial and when the
-same request would pass, and the consumption that each node has reported. With
-TOKENS, check whether a request for them would pass now; exit code 3 = no.`,
+same request would pass, and the consumption that each node has reported. It
+also lists the denials of the last seven days, on all nodes. With TOKENS, check
+whether a request for them would pass now; exit code 3 = no.`,
 		Example: `  clawd explain agent-42
   clawd explain agent-42 250`,
 		Args: cobra.RangeArgs(1, 2),
@@ -62,6 +63,12 @@ func (c *cli) showExplanation(x client.Explanation) error {
 			c.printf("%s%s", []string{"- ", "  "}[min(i, 1)], part)
 		}
 	}
+	if len(x.Episodes) > 0 {
+		c.printf("\nDenials and expired reservations of the last seven days, on all nodes")
+		if err := c.showTable(episodeTable(x.Episodes)); err != nil {
+			return err
+		}
+	}
 	if len(x.Policies) > 1 {
 		c.printf("\nPolicies that match the name")
 		if err := c.showTable(matchTable(x.Policies, a.Assigned)); err != nil {
@@ -73,6 +80,14 @@ func (c *cli) showExplanation(x client.Explanation) error {
 	}
 	c.printf("\nRows, by node and run")
 	return c.showTable(originTable(a.Origins))
+}
+
+func episodeTable(list []client.Episode) *table {
+	t := newTable("first", "last", "limit", "cause", "calls")
+	for _, e := range list {
+		t.add(text(timeText(int64(e.First))), text(timeText(int64(e.Last))), text(cmp.Or(e.Limit, "-")), text(e.Cause), num(utoa(e.Count)))
+	}
+	return t
 }
 
 func matchTable(list []client.PolicyMatch, isAssigned bool) *table {

@@ -4,13 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/cli/launch/terms"
 )
 
 func (c *cli) membersCommand() *cobra.Command {
@@ -173,76 +170,4 @@ func recoveryText(f client.Forgotten) (text string) {
 		text += fmt.Sprintf("\nlost       up to %.0f %% of the running strict budgets; --accept-risk divides them again", 100*r.LostBudgets)
 	}
 	return text
-}
-
-// status is the JSON output of the command status.
-type status struct {
-	Addr    string             `json:"addr"`
-	Cluster client.ClusterInfo `json:"cluster"`
-	Health  client.HealthInfo  `json:"health"`
-	// BrokenReferences are those of the caller's tenant.
-	BrokenReferences []client.BrokenReference `json:"broken_references,omitempty"`
-	WithoutBudget    []string                 `json:"without_budget,omitempty"`
-}
-
-// teamWarnings returns a list without teams, for its warnings. A caller that may not list teams gets
-// none, but still sees the number of broken references.
-func teamWarnings(ctx context.Context, cl *client.Client) client.TeamList {
-	teams, _ := cl.Teams.List(ctx, client.ListOptions{Limit: 1, Prefix: "*"}) // a team would cost a month's statement
-	return teams
-}
-
-func (c *cli) statusCommand() *cobra.Command {
-	return c.nodeCommand(&cobra.Command{
-		Use:   "status",
-		Short: "Show the health of a node and its cluster",
-		RunE: c.withClient(func(ctx context.Context, cl *client.Client, _ []string) error {
-			info, err := cl.Cluster.Get(ctx)
-			if err != nil {
-				return err
-			}
-			health, err := cl.Health.Check(ctx)
-			if err != nil {
-				return err
-			}
-			if warning := terms.OldPrices(ctx, cl, time.Now()); warning != "" {
-				fmt.Fprintln(c.stderr, "note: "+warning)
-			}
-			teams := teamWarnings(ctx, cl)
-			s := status{cl.BaseURL(), info, health, teams.BrokenReferences, teams.WithoutBudget}
-			return c.show(s, func(w io.Writer) error { return c.writeStatus(w, s) })
-		}),
-	})
-}
-
-var healthColours = map[string]colour{
-	client.HealthOK: green, client.HealthDegraded: yellow, client.HealthFailed: red,
-}
-
-func (c *cli) writeStatus(w io.Writer, s status) error {
-	fmt.Fprintf(w, "%s at %s, cluster %s: %s\n", printable(s.Cluster.Self), s.Addr, printable(s.Cluster.Name),
-		c.coloured(s.Health.Status, healthColours[s.Health.Status]))
-	for _, check := range s.Health.Checks {
-		if check.Status != client.HealthOK {
-			fmt.Fprintf(w, "%s  %s: %s\n", c.coloured(check.Status, healthColours[check.Status]), check.Name, printable(check.Detail))
-		} else if check.Detail != "" && check.Name != "phase" {
-			fmt.Fprintf(w, "%s  %s: %s\n", c.coloured("warning", yellow), check.Name, printable(check.Detail))
-		}
-	}
-	for _, b := range s.BrokenReferences {
-		fmt.Fprintf(w, "%s  %s; to repair it: %s\n", c.coloured("denied", red), printable(b.Cause), printable(b.Repair))
-	}
-	if n := len(s.WithoutBudget); n > 0 {
-		fmt.Fprintf(w, "%s  no budget limits %s; set one with clawd team set\n", c.coloured("warning", yellow), firstNames(s.WithoutBudget[:min(n, 20)], n))
-	}
-	if n := s.Cluster.UnpricedUsage; n > 0 {
-		fmt.Fprintf(w, "%s  usage events without a price since this node started: %d; clawd usage names the models\n",
-			c.coloured("note", yellow), n)
-	}
-	fmt.Fprintln(w)
-	if err := c.showTable(memberTable(s.Cluster)); err != nil || len(s.Cluster.Edges) == 0 {
-		return err
-	}
-	fmt.Fprintln(w)
-	return c.showTable(edgeTable(s.Cluster))
 }

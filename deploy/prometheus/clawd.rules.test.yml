@@ -249,3 +249,25 @@ tests:
               summary: '2 edge nodes of clawd get no answer from a full node'
               description: 'Each of them admits calls without seeing the others until its grace ends, and then answers 503.'
               runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdedgecutoff
+  - name: mistakes of an operator
+    interval: 1m
+    input_series:
+      - {series: 'clawd_agents_locked_out{job="wrong-limit",instance="a:8080",group="1"}', values: '3x20'}
+      - {series: 'clawd_agents_locked_out{job="wrong-limit",instance="b:8080",group="2"}', values: '2x20'}
+      - {series: 'clawd_agents_locked_out{job="same-agents",instance="a:8080",group="1"}', values: '3x20'}
+      - {series: 'clawd_agents_locked_out{job="same-agents",instance="b:8080",group="1"}', values: '3x20'}
+      - {series: 'clawd_refused_calls_total{job="only-key",instance="a:8080",cause="revoked_key"}', values: '0+60x20'}
+      - {series: 'clawd_limiter_decisions_total{job="only-key",instance="a:8080",result="allowed"}', values: '9x20'}
+      - {series: 'clawd_refused_calls_total{job="one-key",instance="a:8080",cause="expired_key"}', values: '0+60x20'}
+      - {series: 'clawd_limiter_decisions_total{job="one-key",instance="b:8080",result="allowed"}', values: '0+9x20'}
+      - {series: 'clawd_refused_calls_total{job="scanner",instance="a:8080",cause="unknown_key"}', values: '0+60x20'}
+      - {series: 'clawd_enforcement_off{job="off",instance="a:8080"}', values: '1x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname, job) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="ClawdAgentsLockedOut",job="wrong-limit"}', value: 1}
+          - {labels: '{alertname="ClawdEndedKeyInUse",job="only-key"}', value: 1}
+          - {labels: '{alertname="ClawdEndedKeyStopsAllCalls",job="only-key"}', value: 1}
+          - {labels: '{alertname="ClawdEndedKeyInUse",job="one-key"}', value: 1}
+          - {labels: '{alertname="ClawdEnforcementOff",job="off"}', value: 1}

@@ -23,6 +23,39 @@ groups:
         expr: '(sum by (job) (rate(clawd_http_requests_total{code=~"5.."}[6h])) or 0 * sum by (job) (rate(clawd_http_requests_total[6h]))) / (sum by (job) (rate(clawd_http_requests_total[6h])) > 0)'
   - name: clawd.alerts
     rules:
+      # Each node decides by itself whether most of its agents are refused. An agent has the same group on all nodes, so it counts once.
+      - alert: ClawdAgentsLockedOut
+        expr: 'sum by (job) (max by (job, group) (clawd_agents_locked_out)) >= 5'
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.job }} refuses {{ $value }} agents that it had served'
+          description: 'Most of the recently served agents were refused at once. A changed policy is the usual cause.'
+          runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdagentslockedout
+      - alert: ClawdEndedKeyInUse
+        expr: 'sum by (job) (increase(clawd_refused_calls_total{cause=~"revoked_key|expired_key"}[5m])) > 0'
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A caller of {{ $labels.job }} still uses a revoked or expired API key'
+          description: 'Its calls get 401. clawd status names the key.'
+          runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdendedkeyinuse
+      # A single call with an old key in a quiet night wakes nobody.
+      - alert: ClawdEndedKeyStopsAllCalls
+        expr: 'sum by (job) (increase(clawd_refused_calls_total{cause=~"revoked_key|expired_key"}[2m])) >= 3 unless on (job) (rate(clawd_limiter_decisions_total{result="allowed"}[2m]) > 0 or rate(clawd_http_requests_total{route=~"/v1/(kv|usage).*",code=~"2.."}[2m]) > 0 or rate(clawd_gateway_requests_total{result="answered"}[2m]) > 0)'
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: 'No call of {{ $labels.job }} passes, and a revoked or expired API key is in use'
+          description: 'Probably the key of your program has ended. clawd status names it.'
+          runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdendedkeystopsallcalls
+      - alert: ClawdEnforcementOff
+        expr: 'max by (job) (clawd_enforcement_off) > 0'
+        labels: {severity: warning}
+        annotations:
+          summary: 'Enforcement is off for some limits of {{ $labels.job }}'
+          description: 'Calls pass these limits until the stated time. clawd enforcement shows who has turned it off.'
+          runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdenforcementoff
       - alert: ClawdNodeDown
         expr: 'up{job=~"clawd.*"} == 0'
         for: 2m

@@ -84,6 +84,7 @@ type Guard struct {
 	suspensions  atomic.Pointer[Suspensions]
 	shared       atomic.Bool   // there is more than one tenant
 	largeWork    chan struct{} // see LargeWork
+	refusals     refusals
 
 	bounded atomic.Pointer[map[string]*Tenant]
 	// Callers without a key, as long as no key exists: on this machine, the owner of the node on this machine (with a pass),
@@ -136,6 +137,7 @@ func NewGuard(o Options) *Guard {
 		opts: o, facts: make(map[string]facts), static: make(map[string]facts), fileAdmins: make(map[string]FileAdmin),
 		entries: make(map[string]*entry), tenants: make(map[string]*Tenant), largeWork: make(chan struct{}, 1),
 	}
+	g.refusals.ended = make(map[string]*EndedKey)
 	g.localCaller = &Caller{Role: Admin, Tenant: g.tenant(DefaultTenant), rights: Admin.rights()}
 	g.owner = &Caller{Role: Admin, Tenant: g.localCaller.Tenant, rights: g.localCaller.rights, Owner: true}
 	g.remoteCaller = &Caller{Role: Admin, Tenant: g.tenant(DefaultTenant), rights: Admin.rights() &^ (1<<Issue | 1<<Govern | 1<<Inspect)}

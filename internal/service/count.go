@@ -2,10 +2,13 @@ package service
 
 import (
 	"cmp"
+	"context"
 	"errors"
 
+	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
+	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -25,6 +28,7 @@ func (s *Service) countTold(q *ratelimit.Request, d *ratelimit.Decision, detail 
 		s.recordDenial(s.Now(), q, d, detail)
 		return
 	}
+	s.Telemetry.Lockout.Count(q.Tenant, q.Agent, true)
 	s.Telemetry.Allowed.Inc()
 	s.Telemetry.AllowedTokens.Add(float64(q.Tokens) / ratelimit.Token)
 }
@@ -42,15 +46,36 @@ func (s *Service) recordDenial(now crdt.Instant, q *ratelimit.Request, d *rateli
 		Cause: d.Cause, Detail: cmp.Or(detail, d.Reason), Unit: d.Unit, Remaining: d.Remaining,
 		RetryAfter: d.RetryAfter, Policy: d.Policy, Pool: d.Pool, Inline: inline,
 	})
+	s.recordEpisode(now, q, d)
+	s.Telemetry.Lockout.Count(q.Tenant, q.Agent, false)
 	if counter := s.Telemetry.DeniedByCause[d.Cause]; counter != nil {
 		counter.Inc()
 	}
 }
 
-// recordBan records the error of a request as a denial, if a list of models has caused it.
-func (s *Service) recordBan(q *ratelimit.Request, err error) {
+// countError counts the error of a request as a denial, if a policy has caused it: by its list of
+// models, or by a limit that is smaller than the call.
+func (s *Service) countError(ctx context.Context, q *ratelimit.Request, err error) {
+	if api.IsTentative(ctx) {
+		return
+	}
 	if ban, ok := errors.AsType[*ratelimit.FieldError](err); ok && errors.Is(ban, errkind.Forbidden) {
 		s.recordDenial(s.Now(), q, &ratelimit.Decision{Cause: ratelimit.CauseModel}, ban.Field+" "+ban.Reason)
+	}
+	if limit, ok := errors.AsType[*bucket.LimitError](err); ok {
+		rule := limit.Rule
+		d := ratelimit.Decision{Cause: ratelimit.CauseTooLarge, Policy: rule.Label, Unit: rule.Unit, Capacity: rule.Size}
+		if !rule.Own() {
+			d.Binding = rule
+		}
+		s.countTold(q, &d, "the call asked for "+limit.Error())
+	}
+}
+
+// countBatchError is countError for the request of a batch that has caused an error.
+func (s *Service) countBatchError(ctx context.Context, qs []ratelimit.Request, err error) {
+	if bad, ok := errors.AsType[*bucket.BatchError](err); ok {
+		s.countError(ctx, &qs[bad.Index], err)
 	}
 }
 
@@ -65,6 +90,7 @@ func (s *Service) countBatch(qs []ratelimit.Request, out []ratelimit.Decision) {
 			s.countLimits(&qs[i], &out[i])
 		}
 		if out[i].Allowed {
+			s.Telemetry.Lockout.Count(qs[i].Tenant, qs[i].Agent, true)
 			allowed++
 			tokens += qs[i].Tokens / ratelimit.Token
 			continue

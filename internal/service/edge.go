@@ -56,13 +56,14 @@ func hasOneSpelling(name string) bool {
 }
 
 // Consume implements api.Limiter.
-func (e Edge) Consume(_ context.Context, q *ratelimit.Request, once *api.Once) (ratelimit.Decision, error) {
+func (e Edge) Consume(ctx context.Context, q *ratelimit.Request, once *api.Once) (ratelimit.Decision, error) {
 	now := e.Local.Now()
 	if once != nil || !e.asked && !e.decides(now, q) {
 		return ratelimit.Decision{}, errForFullNode
 	}
 	var out bucket.Outcome
 	if err := e.Local.replica.Buckets.Consume(now, q, &out); err != nil {
+		e.Local.countError(ctx, q, err)
 		return ratelimit.Decision{}, translate.Error(err)
 	}
 	if out.Again { // the policy has changed this very moment
@@ -74,7 +75,7 @@ func (e Edge) Consume(_ context.Context, q *ratelimit.Request, once *api.Once) (
 }
 
 // ConsumeBatch implements api.Limiter. It decides all requests or none.
-func (e Edge) ConsumeBatch(_ context.Context, qs []ratelimit.Request, atomic bool, once *api.Once, out []ratelimit.Decision) (int, error) {
+func (e Edge) ConsumeBatch(ctx context.Context, qs []ratelimit.Request, atomic bool, once *api.Once, out []ratelimit.Decision) (int, error) {
 	now := e.Local.Now()
 	for i := range qs {
 		if once != nil || !e.asked && !e.decides(now, &qs[i]) {
@@ -90,6 +91,7 @@ func (e Edge) ConsumeBatch(_ context.Context, qs []ratelimit.Request, atomic boo
 	*outs = slices.Grow((*outs)[:0], len(qs))[:len(qs)]
 	b, err := e.Local.replica.Buckets.ConsumeBatch(now, qs, atomic, nil, *outs)
 	if err != nil {
+		e.Local.countBatchError(ctx, qs, err)
 		return -1, batchError(err)
 	}
 	if b.Again {

@@ -35,6 +35,7 @@ func (s *Service) ExplainAgent(ctx context.Context, q *ratelimit.Request) (wire.
 		return wire.Explanation{}, err
 	}
 	x.Why = append(teamText(&state), s.why(&x, q, &seen)...)
+	x.Why = append(x.Why, s.addEpisodes(ctx, &x)...)
 	if a := state.Assignment; a != nil && a.Problem != "" {
 		x.Why = append(x.Why, fmt.Sprintf("The assignment of the policy %q %s.", a.Policy, a.Problem))
 	}
@@ -147,6 +148,7 @@ func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, seen *telemetry
 	if a.Broken != "" {
 		out = append(out, fmt.Sprintf("The chain of policies is broken: %s.", a.Broken))
 	}
+	out = append(out, s.enforcementTexts(a)...)
 	if len(a.Limits) > 0 {
 		out = append(out, limitsVerdict(a, callText(q.Tokens, q.Money, currency)))
 	} else {
@@ -157,6 +159,7 @@ func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, seen *telemetry
 			out = append(out, fmt.Sprintf("Limit %q has %s left. But %s.", labelOf(l), l.LeftText(), l.Remedy))
 		}
 	}
+	out = append(out, s.reservationTexts(a)...)
 	if a.Level < 0 {
 		out = append(out, debtText(a))
 	}
@@ -211,6 +214,8 @@ func limitsVerdict(a *wire.Agent, call string) string {
 		return denies + " The call can pass after a top-up."
 	case l.Limit == 0:
 		return fmt.Sprintf("Limit %q is 0, so it denies every call until it is raised.", a.Binding)
+	case l.Unit == ratelimit.Concurrency:
+		return denies + " The call can pass when an open reservation ends."
 	case l.RetryAfterMS >= millisUp(ratelimit.Never):
 		return fmt.Sprintf("The call exceeds the capacity of limit %q (%s), so it can never be allowed.", a.Binding,
 			l.Unit.Text(l.Unit.Amount(l.Limit), l.Currency))
@@ -250,17 +255,22 @@ func debtText(a *wire.Agent) string {
 
 // callText names a call by its amounts.
 func callText(tokens, money int64, currency string) string {
+	if tokens <= 0 && money <= 0 {
+		return "a call"
+	}
+	return "a call for " + amountsText(tokens, money, currency)
+}
+
+// amountsText names tokens and money. It omits an amount of 0, unless both are.
+func amountsText(tokens, money int64, currency string) string {
 	var amounts []string
-	if tokens > 0 {
+	if tokens > 0 || money <= 0 {
 		amounts = append(amounts, ratelimit.Tokens.Text(tokens, ""))
 	}
 	if money > 0 {
 		amounts = append(amounts, ratelimit.Money.Text(money, currency))
 	}
-	if len(amounts) == 0 {
-		return "a call"
-	}
-	return "a call for " + strings.Join(amounts, " and ")
+	return strings.Join(amounts, " and ")
 }
 
 func denialText(x *wire.Explanation, seen *telemetry.Denial, currency string) string {
@@ -284,6 +294,8 @@ func denialText(x *wire.Explanation, seen *telemetry.Denial, currency string) st
 		return text + " The latest call had another limit."
 	case *d.Passes:
 		return text + " The same call would pass now."
+	case seen.Unit == ratelimit.Concurrency:
+		return text + " It can pass when an open reservation ends."
 	case seen.Cause == ratelimit.CauseRights:
 		return text + " This node lacked the rights to it."
 	case slices.ContainsFunc(x.State.Limits, func(l wire.LimitState) bool { return labelOf(&l) == d.Policy && l.Period == wire.PeriodNone }):

@@ -154,7 +154,7 @@ func (s *Service) moneyLeft(p *pricedCall) rating.Nano {
 	}
 	for _, r := range p.quote.Rules {
 		switch {
-		case r.Unit != ratelimit.Money || !r.Strict:
+		case r.Unit != ratelimit.Money || !r.Strict || s.replica.Buckets.Waivers.Covers(p.request.Tenant, r):
 		case r.Budget != nil:
 			left = min(left, rating.Nano(s.budgetOf(p.request, r).Remaining))
 		default:
@@ -178,7 +178,7 @@ func (s *Service) tooSmallLimit(p *pricedCall, o *modelcall.Offer) *ratelimit.Ru
 	for _, r := range p.quote.Rules {
 		denies := r.Size > 0 && !r.Shadow && !r.Flag && (r.Strict || !r.Own())
 		amount := o.Amount(p.request.Request, r)
-		if denies && amount > mostOf(r) && amount > s.mostWithTopUps(p.request, r) {
+		if denies && !s.replica.Buckets.Waivers.Covers(p.request.Tenant, r) && amount > mostOf(r) && amount > s.mostWithTopUps(p.request, r) {
 			return r
 		}
 	}

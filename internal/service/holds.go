@@ -29,7 +29,7 @@ func (s *Service) OpenHold(ctx context.Context, q *hold.Request, once *api.Once)
 	}
 	out, err := open(ctx, q, once)
 	if err != nil {
-		s.recordBan(&q.Request, err)
+		s.countError(ctx, &q.Request, err)
 		return out, err
 	}
 	s.countTold(&q.Request, &out.Decision, out.Detail)

@@ -26,7 +26,7 @@ func (s *Service) Consume(ctx context.Context, q *ratelimit.Request, once *api.O
 		d, err = s.consume(ctx, q)
 	}
 	if err != nil {
-		s.recordBan(q, err)
+		s.countError(ctx, q, err)
 		return ratelimit.Decision{}, translate.Error(err)
 	}
 	s.count(q, &d)
@@ -97,9 +97,7 @@ func (s *Service) ConsumeBatch(
 		binding, err = s.consumeBatch(ctx, qs, atomic, *outs, out)
 	}
 	if err != nil {
-		if bad, ok := errors.AsType[*bucket.BatchError](err); ok {
-			s.recordBan(&qs[bad.Index], err)
-		}
+		s.countBatchError(ctx, qs, err)
 		return -1, batchError(err)
 	}
 	s.countBatch(qs, out)

@@ -31,10 +31,12 @@ func (p *pipeline) Consume(ctx context.Context, q *ratelimit.Request) (*ratelimi
 	}
 	q.Agent = p.Spelling(q.Tenant, q.Agent)
 	if err := p.decide(ctx, &p.now, q, &p.out); err != nil {
+		p.countError(ctx, q, err)
 		return nil, translate.Error(err)
 	}
 	d := &p.out.Decision
 	if d.Allowed && len(d.Limits) == 0 && inlineApplied(q, d) {
+		p.Telemetry.Lockout.Count(q.Tenant, q.Agent, true)
 		p.allowed++
 		p.tokens += float64(q.Tokens) / ratelimit.Token
 	} else {

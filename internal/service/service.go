@@ -49,6 +49,11 @@ type Options struct {
 	Audit       func(wire.AuditEntry)
 	AskAuditLog func(ctx context.Context, m membership.Member, query []byte) ([]byte, error)
 
+	// AskRefusals calls AnswerRefusals of a peer. Default: only the refusals of this node are shown.
+	AskRefusals func(ctx context.Context, m membership.Member, query []byte) ([]byte, error)
+	LogsDenials bool                // writes a line for each denial, as a part of the access log
+	Refusals    *telemetry.Refusals // default: refused calls are not counted by cause
+
 	StrictAuth bool // reject API keys while the node does not reach a majority
 	// Solitary is node.Options.Solitary.
 	Solitary    bool
@@ -149,6 +154,7 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 	s.Queues = s.newQueues()
 	tx := r.Node.Begin(p.Now())
 	r.Billing.WatchCharges(tx, p.Telemetry.Charges.Add)
+	r.Holds.WatchExpiries(tx, s.recordExpiry)
 	tx.End()
 	p.service.Store(s)
 	close(p.loaded)

@@ -38,7 +38,7 @@ var packages = []packageRule{
 	{path: "node", job: "the process: it assembles, starts and stops the parts of a node", imports: []string{
 		"api", "api/wire", "crdt", "internal/access", "internal/platform/atomicfile", "internal/cluster/clock", "internal/cluster/collector",
 		"internal/cluster/deciding", "internal/cluster/discovery", "internal/cluster/edge", "internal/cluster/edge/tunnel",
-		"internal/cluster/flush", "internal/cluster/health", "internal/cluster/membership", "internal/cluster/peering",
+		"internal/cluster/episode", "internal/cluster/flush", "internal/cluster/health", "internal/cluster/membership", "internal/cluster/peering",
 		"internal/cluster/poolqueue", "internal/cluster/rebuild", "internal/cluster/rightskeeper", "internal/cluster/telemetry",
 		"internal/net/connlimit", "internal/core/antientropy", "internal/core/bucket", "internal/core/commit", "internal/core/hold",
 		"internal/core/refill", "internal/core/replication", "internal/cluster/datadir", "internal/net/fastpath", "internal/feature/repair",
@@ -55,7 +55,7 @@ var packages = []packageRule{
 	{path: "node/webhook", job: "the released name of the type of `node.Options.Webhook`", imports: []string{"internal/service/webhook"}},
 	{path: "internal/service", job: "implements the interfaces of `api` for decisions, and assembles the packages with the others", imports: []string{
 		"api", "api/wire", "crdt", "internal/access", "internal/catalog", "internal/cluster/deciding", "internal/cluster/edge",
-		"internal/cluster/health", "internal/cluster/membership", "internal/cluster/poolqueue", "internal/cluster/telemetry",
+		"internal/cluster/episode", "internal/cluster/health", "internal/cluster/membership", "internal/cluster/poolqueue", "internal/cluster/telemetry",
 		"internal/core/bucket", "internal/core/commit", "internal/core/control", "internal/core/directory", "internal/core/hold",
 		"internal/core/peerqueue", "internal/core/refill", "internal/core/replication", "internal/cluster/denial", "internal/feature/billing",
 		"internal/feature/keyvalue", "internal/feature/modelcall", "internal/feature/replica", "internal/service/admin",
@@ -159,7 +159,7 @@ var packages = []packageRule{
 	{path: "internal/cluster/waiting", job: "the order in which waiting calls pass a limit or a pool", imports: []string{"internal/access", "api/wire", "mlrefill"}, stdlib: true},
 	{path: "internal/platform/task", job: "goroutines with an owner, and waiting", stdlib: true},
 	{path: "internal/cluster/telemetry", job: "records what a node does: metrics, activity samples, busiest agents, denials, traces", imports: []string{
-		"internal/cluster/denial",
+		"internal/cluster/denial", "internal/cluster/episode",
 		"internal/access", "api", "api/wire", "crdt", "internal/buildinfo", "internal/cluster/health", "internal/core/refill", "internal/core/replication", "internal/feature/replica", "ratelimit", "rating", "storage",
 	}},
 	{
@@ -210,6 +210,9 @@ var packages = []packageRule{
 	}},
 	{path: "internal/core/directory", job: "core: lists the names in the table of buckets", pure: true, imports: []string{
 		"crdt", "ratelimit", "storage", "internal/core/bucket",
+	}},
+	{path: "internal/cluster/episode", job: "remembers the denials of one node for seven days", imports: []string{
+		"crdt", "internal/platform/atomicfile",
 	}},
 	{path: "internal/cluster/denial", job: "the table of the causes of denials", pure: true, imports: []string{
 		"api/wire", "ratelimit",

@@ -163,15 +163,19 @@ const pollEvery = 25 * time.Millisecond
 func Until(ctx context.Context, holds func(context.Context) error) error {
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
+	var reason error
 	for {
 		err := holds(ctx)
 		if err == nil {
 			return nil
 		}
+		if reason == nil || ctx.Err() == nil { // A poll that the end of ctx has cut short says nothing about the condition.
+			reason = err
+		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", ctx.Err(), err)
+			return fmt.Errorf("%w: %w", ctx.Err(), reason)
 		}
 	}
 }

@@ -6,7 +6,13 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-func TestTheConsoleSparesANodeWithManyCustomers(t *testing.T) {
+func TestTheConsoleSparesANodeWithManyCustomers(t *testing.T) { walkOnOneNode(t, "customers.mjs") }
+
+func TestTheConsoleShowsAnOperatorsMistakes(t *testing.T) { walkOnOneNode(t, "mistakes.mjs") }
+
+// walkOnOneNode runs a script of the browser against a new node.
+func walkOnOneNode(t *testing.T, script string) {
+	t.Helper()
 	w := newWalk(t)
 	s := &Stage{cluster: cluster.New(w.Clawd, t.TempDir())}
 	defer s.end(t)
@@ -17,5 +23,5 @@ func TestTheConsoleSparesANodeWithManyCustomers(t *testing.T) {
 	if err := s.cluster.StartAll(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	w.run(t.Context(), t, "customers.mjs")
+	w.run(t.Context(), t, script)
 }

@@ -221,6 +221,12 @@ type prometheus struct{ url string }
 // startPrometheus runs Prometheus with the committed file-based job and rules, and with intervals of one or two seconds.
 func startPrometheus(t *testing.T, ctx context.Context, f *cluster.Cluster) *prometheus {
 	t.Helper()
+	return startPrometheusFor(t, ctx, map[string][]*cluster.Node{"clawd": f.Nodes()})
+}
+
+// startPrometheusFor scrapes the nodes of several clusters, each under the name of a job.
+func startPrometheusFor(t *testing.T, ctx context.Context, jobs map[string][]*cluster.Node) *prometheus {
+	t.Helper()
 	dir := t.TempDir()
 	content, err := os.ReadFile(filepath.Join(root, "deploy/prometheus/prometheus.yml"))
 	must(t, err)
@@ -231,11 +237,15 @@ func startPrometheus(t *testing.T, ctx context.Context, f *cluster.Cluster) *pro
 	rulesPath, err := filepath.Abs(filepath.Join(root, dashboards.Rules))
 	must(t, err)
 	config["rule_files"] = []string{rulesPath}
-	var addrs []string
-	for _, n := range f.Nodes() {
-		addrs = append(addrs, n.HTTP)
+	var groups []map[string]any
+	for job, nodes := range jobs {
+		var addrs []string
+		for _, n := range nodes {
+			addrs = append(addrs, n.HTTP)
+		}
+		groups = append(groups, map[string]any{"targets": addrs, "labels": map[string]string{"job": job}})
 	}
-	targets, err := json.Marshal([]map[string]any{{"targets": addrs}})
+	targets, err := json.Marshal(groups)
 	must(t, err)
 	must(t, os.MkdirAll(filepath.Join(dir, "targets"), 0o750))
 	must(t, os.WriteFile(filepath.Join(dir, "targets/clawd.yml"), targets, 0o600))

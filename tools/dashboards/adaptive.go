@@ -47,7 +47,7 @@ func adaptive() Dashboard {
 					},
 				},
 				{
-					Title: "Denied tokens by reason", About: "Unavoidable: the pool had no tokens. Avoidable: " +
+					Title: "Denied calls by reason", About: "Unavoidable: the pool had no tokens. Avoidable: " +
 						"the tokens were reserved for guarantees. Ceiling: the maximum rate of the agent.", Kind: Series, Unit: "ops", Stack: true,
 					Asks: []Ask{{Expr: ofPool(perSecond("clawd_refill_pool_throttled_total", "kind")), Legend: "{{kind}}"}},
 				},

@@ -41,6 +41,34 @@ func overview() Dashboard {
 					Asks: ask("max(clawd_replica_overshoot_bound_tokens{@})", ""),
 				},
 			}},
+			{Title: "Refusals and mistakes", Panels: []Panel{
+				{
+					Title: "Refused calls by cause", About: "Calls per second that a limit, an API key or a quota has refused, on all listeners.",
+					Kind: Series, Unit: "ops", Stack: true,
+					Asks: ask(perSecond("clawd_refused_calls_total", "cause"), "{{cause}}"),
+				},
+				{
+					Title: "Locked-out agents", About: "Agents that were served, until most of them were refused at once. " +
+						"Enforcement off counts the tenants and policies whose limits deny nothing.", Kind: Series, Unit: "short",
+					Asks: []Ask{
+						{Expr: "sum(max by (group) (clawd_agents_locked_out{@}))", Legend: "locked out"},
+						{Expr: "max(clawd_agents_served{@})", Legend: "served by the busiest node"},
+						{Expr: "max(clawd_enforcement_off{@})", Legend: "enforcement off"},
+					},
+				},
+				{
+					Title: "Unsettled reservations", About: "An expired reservation counts as used, and has no bill.", Kind: Series, Unit: "short",
+					Asks: []Ask{
+						{Expr: "max(clawd_holds_open{@})", Legend: "open"},
+						{Expr: perSecond("clawd_holds_expired_total", ""), Legend: "expired per second"},
+					},
+				},
+				{
+					Title: "Usage without a price", About: "Usage events per second whose model had no price. They cost nothing until it has one.",
+					Kind: Series, Unit: "ops",
+					Asks: ask(perSecond("clawd_usage_unpriced_total", ""), "unpriced"),
+				},
+			}},
 			{Title: "Decisions", Panels: []Panel{
 				{
 					Title: "Decisions by result", About: "Decisions per second.", Kind: Series, Unit: "ops", Stack: true,

@@ -12,7 +12,7 @@ import (
 // configSpaces are the spaces of the registers that a decision under eventual limits reads, in ascending order.
 var configSpaces = slices.Sorted(slices.Values([]byte{
 	crdt.SpaceAgent, crdt.SpaceAPIKey, crdt.SpacePolicy, crdt.SpaceReset, crdt.SpaceStop, crdt.SpaceTenant, crdt.SpaceTopUp,
-	crdt.SpaceAssignment,
+	crdt.SpaceAssignment, crdt.SpaceWaiver,
 	crdt.SpacePrice, // for the currency
 }))
 

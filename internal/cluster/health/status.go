@@ -69,11 +69,17 @@ const (
 	ReasonUDP         Reason = "udp"         // gossip reaches members over TCP only; only a note, since data travel over TCP
 	ReasonBackup      Reason = "backup"      // scheduled backups fail; only a note, since the node serves as well as before
 	ReasonRedis       Reason = "redis"       // commands or scripts of Redis clients were refused; only a note, since the clients are at fault
+
+	// These are only notes, since the node does what an operator has told it.
+	ReasonLockout     Reason = "lockout"     // most of the agents that were served are refused
+	ReasonKeys        Reason = "keys"        // callers still use API keys that have ended
+	ReasonEnforcement Reason = "enforcement" // enforcement is off
 )
 
 var reasons = []Reason{
 	ReasonFlush, ReasonSlow, ReasonDisk, ReasonAlone, ReasonClock, ReasonRejected, ReasonIdentity, ReasonMembers, ReasonSkew, ReasonDefaults,
 	ReasonRights, ReasonReferences, ReasonCertificate, ReasonUDP, ReasonBackup, ReasonRedis, ReasonStore, ReasonTotals, ReasonDelay,
+	ReasonLockout, ReasonKeys, ReasonEnforcement,
 }
 
 // Status is the condition of one node.

@@ -34,8 +34,11 @@ const (
 	oldestRelease  = "0.9.0"
 )
 
-// RevisionWindows is the first revision that knows the algorithm of a limit.
-const RevisionWindows = 6
+// The first revisions that know a feature.
+const (
+	RevisionWindows = 6 // the algorithm of a limit
+	RevisionWaivers = 6 // times without enforcement
+)
 
 // ErrOutdated reports a running node of a release that this one cannot work beside.
 var ErrOutdated = errors.New("this version works only beside release " + oldestRelease + " or later")

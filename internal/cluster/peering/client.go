@@ -134,6 +134,11 @@ func (c *Client) AuditLog(ctx context.Context, m membership.Member, query []byte
 	return c.ask(ctx, m, "/v1/audit-log", query)
 }
 
+// Refusals asks a peer which calls it has refused.
+func (c *Client) Refusals(ctx context.Context, m membership.Member, query []byte) ([]byte, error) {
+	return c.ask(ctx, m, "/v1/refusals", query)
+}
+
 // ask sends a request whose answer is one message.
 func (c *Client) ask(ctx context.Context, m membership.Member, path string, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, PullSilence)

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/openclaw/clawd/internal/cluster/denial"
+	"github.com/openclaw/clawd/internal/cluster/episode"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -24,9 +25,12 @@ type Recorder struct {
 	HoldEstimates, HoldEstimatesCovered prometheus.Counter
 	FeedbackReports                     prometheus.Counter
 	AuditLogLost                        prometheus.Counter
+	ExpiredHolds                        prometheus.Counter
 
 	TopAgents    *TopAgents
 	Denials      *Denials
+	Episodes     *episode.Table
+	Lockout      *Lockout
 	Activity     *Activity
 	TenantTokens *Sums // admitted µtok, by tenant
 	Charges      *Sums // rating.Nano, by currency
@@ -64,9 +68,12 @@ func NewRecorder(r *Registry, topAgents int) *Recorder {
 		HoldEstimatesCovered: r.Counter("clawd_hold_estimates_covered_total", "Estimated holds that were large enough."),
 		FeedbackReports:      r.Counter("clawd_refill_feedback_reports_total", "Accepted reports about downstream services."),
 		AuditLogLost:         r.Counter("clawd_audit_log_lost_total", "Entries of the audit log that could not be written."),
+		ExpiredHolds:         r.Counter("clawd_holds_expired_total", "Holds opened on this node that expired without a settlement."),
 
 		TopAgents:    NewTopAgents(topAgents),
 		Denials:      newDenials(),
+		Episodes:     episode.NewTable(episode.Capacity),
+		Lockout:      new(Lockout),
 		Activity:     newActivity(),
 		TenantTokens: newSums(maxTenantSeries),
 		Charges:      newSums(maxTenantSeries),

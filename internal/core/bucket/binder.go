@@ -17,10 +17,11 @@ import (
 // binder gives one cell the limit that the present policies, shares and resets define. Each of these
 // is replaced as a whole, and a cell follows when it is used next. The caller has locked the cell.
 type binder struct {
-	node   *commit.Node
-	opts   *Options
-	epochs *control.Epochs
-	topUps *control.TopUps
+	node    *commit.Node
+	opts    *Options
+	epochs  *control.Epochs
+	topUps  *control.TopUps
+	waivers *control.Waivers
 
 	policies  atomic.Pointer[policy.Set]
 	view      atomic.Pointer[ratelimit.View]
@@ -37,6 +38,7 @@ func (bn *binder) bindLocked(c *cell, now crdt.Instant) {
 		return
 	}
 	bn.rebindLocked(c, now, set.Since)
+	bn.fillAfterWaiver(c, now)
 }
 
 // reassignLocked is bindLocked for a cell whose agent has just got another policy.

@@ -53,7 +53,7 @@ func (t *Table) consume(now crdt.Instant, q *ratelimit.Request, m mode, effects 
 func (t *Table) decideLocked(
 	sh *shard, hash uint64, c *cell, now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect, out *Outcome,
 ) error {
-	if c.policy.Single {
+	if c.policy.Single && !t.isSingleLimitWaived(q.Tenant, c) {
 		return t.decideSingleLocked(sh, hash, c, now, q, effects, out)
 	}
 	if c.policy.Strict && t.allowStrictLocked(sh, c, now, q, effects, out) {

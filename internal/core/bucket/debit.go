@@ -9,8 +9,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// checkLocked checks a debit against its limit. It takes nothing.
-func (t *Table) checkLocked(d *debit, now crdt.Instant, q *ratelimit.Request) error {
+// checkLimitLocked is checkLocked while the limit is enforced.
+func (t *Table) checkLimitLocked(d *debit, now crdt.Instant, q *ratelimit.Request) error {
 	rule := d.rule
 	if rule == nil {
 		return nil
@@ -212,7 +212,7 @@ func (t *Table) checkUnclassified(d *debit, now crdt.Instant, q *ratelimit.Reque
 	if d.rule.Unit == ratelimit.Money {
 		d.amount = 1
 	}
-	err := t.checkLocked(d, now, q)
+	err := t.checkLimitLocked(d, now, q)
 	d.amount = 0
 	return err
 }

@@ -148,7 +148,7 @@ func (t *Table) explainBucket(now crdt.Instant, key string, tokens int64) (View,
 		return b, nil
 	}
 	b.Level = c.bucket.Level(now.Mono, c.limit(), view)
-	b.Decision = c.bucket.Describe(now.Mono, c.policy, view, tokens, b.Level >= tokens)
+	b.Decision = c.bucket.Describe(now.Mono, c.policy, view, tokens, b.Level >= tokens || c.policy.Single && t.isSingleLimitWaived(k.Tenant, c))
 	if a := c.adaptive(); a != nil {
 		could, room, wait := a.Could(now.Mono, tokens, view)
 		b.Decision.Allowed = b.Decision.Allowed && could

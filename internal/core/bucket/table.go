@@ -47,6 +47,7 @@ func (o *Options) groupShards() int { return min(16, o.Shards) }
 // has pointers only to earlier parts, and none to the table.
 type Table struct {
 	Stops    *control.Stops
+	Waivers  *control.Waivers
 	Epochs   *control.Epochs
 	TopUps   *control.TopUps
 	Requests *peerqueue.Queue
@@ -71,13 +72,14 @@ type Table struct {
 func New(node *commit.Node, regs *register.Store, o Options, now crdt.Instant) *Table {
 	t := &Table{node: node, regs: regs, opts: o}
 	t.Stops = control.NewStops(regs, &t.binder.policies)
+	t.Waivers = control.NewWaivers(node, regs, t.waiverEnded)
 	t.Epochs = control.NewEpochs(node, regs)
 	t.TopUps = control.NewTopUps(regs, t.topUpsChanged)
 	t.Requests = peerqueue.New()
 
 	t.Cells = Cells{node: node, opts: &t.opts, shards: make([]shard, o.Shards+o.groupShards())}
 	t.Cells.inlineOnDisk.next = newBloom()
-	t.binder = binder{node: node, opts: &t.opts, epochs: t.Epochs, topUps: t.TopUps, startMono: now.Mono}
+	t.binder = binder{node: node, opts: &t.opts, epochs: t.Epochs, topUps: t.TopUps, waivers: t.Waivers, startMono: now.Mono}
 	t.editor = editor{node: node, epochs: t.Epochs, cells: &t.Cells, binder: &t.binder}
 	t.Counters = Counters{node: node, epochs: t.Epochs, cells: &t.Cells, editor: &t.editor}
 	t.Flusher = Flusher{node: node, cells: &t.Cells, binder: &t.binder, editor: &t.editor, urgentRows: make(chan struct{}, 1)}
@@ -91,7 +93,7 @@ func New(node *commit.Node, regs *register.Store, o Options, now crdt.Instant) *
 	return t
 }
 
-// Spaces returns the spaces of the registers that top up budgets, and that assign, delete, reset and stop agents.
+// Spaces returns the spaces of the registers that top up budgets, that turn enforcement off, and that assign, delete, reset and stop agents.
 func (t *Table) Spaces() []register.Space {
 	return []register.Space{
 		{ID: crdt.SpaceAssignment, Load: true, Changed: t.assignmentChanged}, // before any bucket is loaded
@@ -99,6 +101,7 @@ func (t *Table) Spaces() []register.Space {
 		{ID: crdt.SpaceAgent, Load: true, Changed: t.agentChanged},
 		{ID: crdt.SpaceReset, Load: true, Changed: t.agentChanged},
 		t.Stops.Space(),
+		t.Waivers.Space(),
 	}
 }
 

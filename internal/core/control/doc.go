@@ -1,5 +1,5 @@
 // Package control knows what operators have done to agents: which agents are stopped, suspended,
-// reset, deleted or topped up. The package reads and writes registers, and knows no cell.
+// reset, deleted or topped up, and for which limits enforcement is off. The package reads and writes registers, and knows no cell.
 //
 // All methods are safe for concurrent use. Those that a decision calls take no lock. A change is
 // durable after the commit.Wait that its call returns.

@@ -15,6 +15,9 @@ func (t *Table) Expire(mono int64) {
 		t.vacatePlace(h)
 		t.updateState(mono, h)
 		t.addUsage(h, t.estimate(h))
+		if t.OnExpiry != nil && h.Opener == t.Node {
+			t.OnExpiry(h.Tenant, new(h.View(mono)))
+		}
 	}
 }
 

@@ -25,6 +25,8 @@ type Config struct {
 	GroupsOf func(tenant, agent string) []string
 	// LimitsPlaces reports whether an agent has a strict limit of concurrency.
 	LimitsPlaces func(tenant, agent string) bool
+	// OnExpiry gets each hold that this node has opened, when it expires without a settlement. It may be nil.
+	OnExpiry func(tenant string, v *View)
 }
 
 // Table has the holds that one node knows: all open ones, and those that ended lately.

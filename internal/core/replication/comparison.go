@@ -29,12 +29,15 @@ const (
 // ErrBehind reports that a peer lacks changes that it must have before a comparison.
 var ErrBehind = errors.New("the peer has not stored the recent changes of this node")
 
+// usedSpaces are the spaces of registers that package crdt defines.
+const usedSpaces = "0abcdefghijklmnopqrstuvwxyz"
+
 // Ranges returns all that a comparison walks over.
 func (s *State) Ranges() (all []antientropy.Range) {
 	for _, kind := range crdt.RowKinds {
 		all = append(all, antientropy.Range{Kind: kind})
 	}
-	for space := byte('a'); space <= 'z'; space++ {
+	for _, space := range []byte(usedSpaces) {
 		if s.regs.ComparesSpace(space) {
 			all = append(all, antientropy.Range{Kind: crdt.KindRegister, Prefix: string(space)})
 		}

@@ -53,6 +53,11 @@ func (b *Holds) init(r *Replica, o *Options, now crdt.Instant) {
 	b.peers.Add(replication.Hooks{BeforeFlush: b.seal, Pending: func(commit.Tx) bool { return b.table.Dirty() }, Tick: b.tick})
 }
 
+// WatchExpiries sets hold.Config.OnExpiry. fn runs under the state lock.
+func (b *Holds) WatchExpiries(_ commit.Tx, fn func(tenant string, v *hold.View)) {
+	b.table.OnExpiry = fn
+}
+
 // holdRows books the amounts of holds in the buckets of this node. It implements hold.Rows.
 type holdRows struct{ holds *Holds }
 

@@ -26,7 +26,7 @@ func Error(err error) error {
 		return &api.QuotaError{Tenant: bound.Tenant, Quota: bound.Quota.String(), Wait: bound.Wait}
 	}
 	if limit, ok := errors.AsType[*bucket.LimitError](err); ok {
-		return &api.FieldError{Field: amountFields[limit.Rule.Unit], Reason: "is " + err.Error(), Kind: api.ErrAboveLimit}
+		return aboveLimit{&api.FieldError{Field: amountFields[limit.Rule.Unit], Reason: "is " + err.Error(), Kind: api.ErrAboveLimit}, limit}
 	}
 	switch {
 	case errors.Is(err, bucket.ErrSession):
@@ -36,3 +36,14 @@ func Error(err error) error {
 	}
 	return err
 }
+
+// aboveLimit is the error about a field, and keeps the limit for those who count denials.
+type aboveLimit struct {
+	field *api.FieldError
+	limit *bucket.LimitError
+}
+
+func (e aboveLimit) Error() string { return e.field.Error() }
+
+// Unwrap returns both errors.
+func (e aboveLimit) Unwrap() []error { return []error{e.field, e.limit} }

@@ -2,6 +2,7 @@
 import { html, render, useEffect, useRef, useState, useStore } from './dom.js';
 import { can, scoped, session, signIn, signOut } from './session.js';
 import { live } from './live.js';
+import { EnforcementOff } from './refusals.js';
 import { Dialog, Empty, Fault, Field, Icon, Loading, Notice, Toasts } from './parts.js';
 import { key } from './api.js';
 
@@ -187,6 +188,7 @@ function Troubles({ s }) {
   return html`<div class="notices" aria-live="polite">
     ${lost && html`<${Notice} tone="bad" title="Disconnected">The node does not respond. The page shows the last known state and reconnects automatically.<//>`}
     ${!lost && l.last?.degraded?.map((d) => html`<${Notice} tone="warn" key=${d} title="This node is degraded">${d}<//>`)}
+    ${!lost && can('read') && !scoped(s.who) && html`<${EnforcementOff} />`}
     ${!can('manage') && !can('store') && !s.who.lead && html`<${Notice}>Read-only: this key does not permit changes.<//>`}
   </div>`;
 }

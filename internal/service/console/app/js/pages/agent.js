@@ -6,6 +6,7 @@ import { useLoad } from '../load.js';
 import { call, get, path, query } from '../api.js';
 import { Chart } from '../chart.js';
 import { Badge, Card, Confirm, Dialog, Empty, Facts, Field, Loaded, Meter, Notice, Page, Table, tell } from '../parts.js';
+import { Episodes } from '../refusals.js';
 import { Holds } from '../holds.js';
 import { Assign, ownTerms } from '../assignments.js';
 import { Halt, StopNotice } from '../stop.js';
@@ -81,6 +82,7 @@ function View({ x, levels, asked, ask, reload }) {
       ${refilling(a) && html`<${Card} wide="w6" title="Refill" actions=${html`<${Badge}>${refills[a.refill.source] || a.refill.source}<//>`}><${Refill} r=${a.refill} limit=${a.policy.capacity ?? a.limit} /><//>`}
     </div>
     ${a.limits?.length > 0 && html`<${Card} flush title="Limits" hint="a call passes all limits or takes nothing"><${Standing} a=${a} /><//>`}
+    <${Episodes} x=${x} />
     <${Holds} agent=${a.agent} done=${reload} />
     <${Card} flush title="Consumption by node"><${Rows} a=${a} /><//>
     ${a.buckets.length > 1 && html`<${Card} flush title="Buckets" hint="of the policy, and of limits in requests"><${Buckets} a=${a} /><//>`}`;
@@ -150,7 +152,7 @@ function Ask({ a, asked, ask }) {
 
 function Denial({ x }) {
   const d = x.last_denial;
-  if (!d) return html`<p class="hint">No recent denial on this node.</p>`;
+  if (!d || d.from_episode) return html`<p class="hint">No recent denial on this node.</p>`;
   const now = d.passes === undefined ? '' : d.passes ? 'The same call would be allowed.' : `The same call would be allowed in ${span(d.passes_in_ms)}, if no other call consumes tokens.`;
   return html`<h3>Last denial</h3>
     <${Facts} of=${[

@@ -10,6 +10,7 @@ import { Age, Badge, Card, Empty, Loaded, Loading, Notice, Page, Segments, Table
 import { AgentLevel } from '../budgets.js';
 import { count, millis, percent, rate, span } from '../format.js';
 import { Providers } from '../providers.js';
+import { Refused } from '../refusals.js';
 import { FirstSteps } from '../first.js';
 import { MonthTiles, amountOf, useNearestBudgets, useSummary } from '../spending.js';
 
@@ -19,7 +20,7 @@ export default function Overview() {
   const l = useStore(live);
   const hint = l.node ? `Spending of this month, and the last five minutes of node ${l.node}.` : 'Spending of this month, and the last five minutes.';
   return html`<${Page} title="Overview" hint=${hint}>
-    ${can('read') && !scoped(session.get().who) && html`<${Money} />`}
+    ${can('read') && !scoped(session.get().who) && html`<${Refused} /><${Money} />`}
     ${can('view') && !scoped(session.get().who) ? html`<${Figures} l=${l} />` : html`<section class="card"><${Empty} icon="overview" title="No live data with this key">Live data requires permission to view the cluster, and a key without a scope.<//></section>`}
     ${can('read') && html`<${Busiest} />`}
   <//>`;

@@ -1,0 +1,41 @@
+package api_test
+
+import (
+	"context"
+
+	"github.com/openclaw/clawd/api/wire"
+)
+
+// RecentRefusals always has one limit and one key.
+func (d *double) RecentRefusals(_ context.Context, _ string, withCalls bool) (wire.Refusals, error) {
+	leave, err := d.enter(false)
+	defer leave()
+	out := wire.Refusals{
+		Limits:    []wire.DenyingLimit{{Limit: "free", Cause: "rate", Agents: 2, Example: "a", Since: noon, Last: noon}},
+		EndedKeys: []wire.EndedKey{{ID: "0123456789ab", Cause: "revoked_key", Calls: 3, Since: noon, Last: noon}},
+	}
+	if withCalls {
+		out.Calls = map[string]uint64{"rate": 7}
+	}
+	return out, err
+}
+
+func (d *double) EnforcementOf(context.Context, string) (wire.Enforcement, error) {
+	leave, err := d.enter(false)
+	defer leave()
+	return wire.Enforcement{Off: []wire.EnforcementOff{}}, err
+}
+
+// TurnEnforcementOff begins at noon.
+func (d *double) TurnEnforcementOff(_ context.Context, _, by string, in wire.EnforcementOffRequest) (wire.Enforcement, error) {
+	leave, err := d.enter(true)
+	defer leave()
+	off := wire.EnforcementOff{Also: in.Also, Reason: in.Reason, By: by, Since: noon, Until: noon + wire.Time(in.ForSeconds*1000)}
+	return wire.Enforcement{Off: []wire.EnforcementOff{off}}, err
+}
+
+func (d *double) TurnEnforcementOn(context.Context, string, []string) (wire.Enforcement, error) {
+	leave, err := d.enter(true)
+	defer leave()
+	return wire.Enforcement{Off: []wire.EnforcementOff{}}, err
+}

@@ -1,0 +1,68 @@
+package bucket
+
+import (
+	"errors"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// This file applies the waivers of package control, which turn enforcement off, to decisions and buckets.
+
+// checkLocked checks a debit against its limit. It takes nothing. If enforcement is off for the
+// limit, a debit that exceeds it passes as debt.
+func (t *Table) checkLocked(d *debit, now crdt.Instant, q *ratelimit.Request) error {
+	err := t.checkLimitLocked(d, now, q)
+	isRefused := d.verdict == denied || err != nil && errors.Is(err, ErrLimit)
+	if !isRefused || !t.Waivers.Covers(q.Tenant, d.rule) {
+		return err
+	}
+	d.verdict, d.wait = flagged, 0
+	d.transfer, d.rights, d.awaitsFlush = nil, nil, false
+	return nil
+}
+
+// isSingleLimitWaived reports whether enforcement is off for the only limit of an agent.
+func (t *Table) isSingleLimitWaived(tenant string, c *cell) bool {
+	return t.Waivers.AnyRuns() && t.Waivers.Covers(tenant, c.policy.Plan.Rules[0])
+}
+
+// waiverEnded makes every bucket bind its policy again, which calls fillAfterWaiver.
+func (t *Table) waiverEnded(tx commit.Tx) {
+	set, _ := t.Policies().With(tx.Now.Mono)
+	t.SetPolicies(tx, set)
+}
+
+// fillAfterWaiver fills the bucket of a rate limit once after a waiver that has covered it.
+func (bn *binder) fillAfterWaiver(c *cell, now crdt.Instant) {
+	lastEnd := bn.waivers.LastEnd()
+	if lastEnd == 0 || c.kind != crdt.KindBucket {
+		return
+	}
+	rule := c.rule()
+	if rule == nil || rule.Budget != nil || rule.Unit == ratelimit.Concurrency {
+		return
+	}
+	// After this time, the refill alone has repaid the largest debt and has filled the bucket.
+	recovery := 2 * c.limit().TimeToFill().Milliseconds()
+	if now.Wall-lastEnd > recovery {
+		return
+	}
+	if k, err := crdt.ParseBucketKey(c.key()); err == nil {
+		c.followReset(now, bn.waivers.ResetOf(k.Tenant, rule))
+	}
+}
+
+// rule returns the limit whose level a bucket has, or nil if the bucket only counts for its agent.
+func (c *cell) rule() *ratelimit.Rule {
+	if c.policy.Rule != nil || c.policy.Plan == nil {
+		return c.policy.Rule
+	}
+	for _, r := range c.policy.Plan.Rules {
+		if r.Own() {
+			return r
+		}
+	}
+	return nil
+}

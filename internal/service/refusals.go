@@ -1,0 +1,223 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/cluster/episode"
+	"github.com/openclaw/clawd/internal/cluster/membership"
+	"github.com/openclaw/clawd/internal/cluster/telemetry"
+)
+
+// Each node knows only the calls that it has refused itself. This file asks all nodes, and adds up their answers.
+
+const (
+	// refusalsPatience is how long an explanation or the status waits for the other nodes.
+	refusalsPatience = 2 * time.Second
+	// These bound the answer of one node.
+	maxDenyingLimits = 20
+	maxNamedAgents   = 100
+	maxEndedKeys     = 20
+)
+
+// refusalsQuery asks a node for the episodes of one agent, or without an agent for its recent refusals.
+// Names of agents are bytes, because they need not be UTF-8.
+type refusalsQuery struct {
+	Tenant string `json:"tenant"`
+	Agent  []byte `json:"agent,omitempty"`
+	// Policies are those of the agent, for nodeRefusals.LostUntil.
+	Policies []string `json:"policies,omitempty"`
+}
+
+// nodeRefusals is the answer of one node.
+type nodeRefusals struct {
+	Episodes  []agentEpisode `json:"episodes,omitempty"`
+	LostUntil int64          `json:"lost_until,omitempty"` // unix ms; earlier episodes may have been displaced
+
+	Calls     map[string]uint64 `json:"calls,omitempty"`
+	Limits    []denyingLimit    `json:"limits,omitempty"`
+	EndedKeys []wire.EndedKey   `json:"ended_keys,omitempty"`
+}
+
+// denyingLimit has the names of some denied agents, so that an agent that calls several nodes counts once.
+type denyingLimit struct {
+	wire.DenyingLimit
+	Names []string `json:"names"`
+}
+
+// AnswerRefusals writes what a peer asks for.
+func (s *Service) AnswerRefusals(query []byte, w io.Writer) error {
+	var q refusalsQuery
+	if err := json.Unmarshal(query, &q); err != nil {
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
+	}
+	return json.NewEncoder(w).Encode(s.ownRefusals(&q))
+}
+
+func (s *Service) ownRefusals(q *refusalsQuery) *nodeRefusals {
+	if len(q.Agent) > 0 {
+		return &nodeRefusals{Episodes: s.episodesOf(q.Tenant, string(q.Agent)), LostUntil: s.Telemetry.Episodes.LostUntil(q.Tenant, q.Policies)}
+	}
+	now := s.Now().Wall
+	own := &nodeRefusals{Limits: denyingLimitsOf(s.keptEpisodes(q.Tenant, "", now-telemetry.RecentRefusals.Milliseconds()))}
+	if s.Refusals != nil {
+		own.Calls = s.Refusals.Recent()
+	}
+	for _, k := range s.Guard.EndedKeysInUse(now) {
+		if k.Tenant == q.Tenant && len(own.EndedKeys) < maxEndedKeys {
+			own.EndedKeys = append(own.EndedKeys, wire.EndedKey{
+				ID: k.ID, Name: k.Name, Cause: access.RefusalNames[k.Cause], Calls: k.Calls, Since: wire.Time(k.First), Last: wire.Time(k.Last),
+			})
+		}
+	}
+	return own
+}
+
+type limitCause struct {
+	Limit string `json:"limit,omitempty"`
+	Cause string `json:"cause"`
+}
+
+func denyingLimitsOf(episodes []episode.Episode) []denyingLimit {
+	byLimit := make(map[limitCause]*denyingLimit)
+	for i := range episodes {
+		e := &episodes[i]
+		if e.Cause == episode.CauseExpired {
+			continue
+		}
+		l := byLimit[limitCause{e.Limit, e.Cause}]
+		if l == nil {
+			l = &denyingLimit{DenyingLimit: wire.DenyingLimit{Limit: e.Limit, Cause: e.Cause, Example: e.Agent, Since: wire.Time(e.First)}}
+			byLimit[limitCause{e.Limit, e.Cause}] = l
+		}
+		l.Agents++
+		l.Since, l.Last = min(l.Since, wire.Time(e.First)), max(l.Last, wire.Time(e.Last))
+		if len(l.Names) < maxNamedAgents {
+			l.Names = append(l.Names, e.Agent)
+		}
+	}
+	return withMostAgents(byLimit)
+}
+
+func withMostAgents(byLimit map[limitCause]*denyingLimit) (list []denyingLimit) {
+	for _, l := range byLimit {
+		list = append(list, *l)
+	}
+	slices.SortFunc(list, func(a, b denyingLimit) int {
+		return cmp.Or(cmp.Compare(b.Agents, a.Agents), cmp.Compare(a.Limit, b.Limit), cmp.Compare(a.Cause, b.Cause))
+	})
+	return list[:min(len(list), maxDenyingLimits)]
+}
+
+// RecentRefusals implements api.Enforcement.
+func (s *Service) RecentRefusals(ctx context.Context, tenant string, withCalls bool) (wire.Refusals, error) {
+	answers, unanswered := s.askAllNodes(ctx, &refusalsQuery{Tenant: tenant})
+	out := wire.Refusals{Limits: mergeDenyingLimits(answers), EndedKeys: mergeEndedKeys(answers), Unanswered: unanswered}
+	if withCalls {
+		out.Calls = make(map[string]uint64)
+		for _, a := range answers {
+			for cause, count := range a.Calls {
+				out.Calls[cause] += count
+			}
+		}
+	}
+	return out, nil
+}
+
+func mergeDenyingLimits(answers []*nodeRefusals) []wire.DenyingLimit {
+	byLimit := make(map[limitCause]*denyingLimit)
+	for _, a := range answers {
+		for _, l := range a.Limits {
+			sum := byLimit[limitCause{l.Limit, l.Cause}]
+			if sum == nil {
+				byLimit[limitCause{l.Limit, l.Cause}] = &l
+				continue
+			}
+			sum.Names = slices.Compact(slices.Sorted(slices.Values(append(sum.Names, l.Names...))))
+			sum.Agents = max(sum.Agents, l.Agents, len(sum.Names))
+			sum.Since, sum.Last = min(sum.Since, l.Since), max(sum.Last, l.Last)
+		}
+	}
+	list := []wire.DenyingLimit{}
+	for _, l := range withMostAgents(byLimit) {
+		list = append(list, l.DenyingLimit)
+	}
+	return list
+}
+
+func mergeEndedKeys(answers []*nodeRefusals) []wire.EndedKey {
+	byID := make(map[string]wire.EndedKey)
+	for _, a := range answers {
+		for _, k := range a.EndedKeys {
+			if other, found := byID[k.ID]; found {
+				k.Calls += other.Calls
+				k.Since, k.Last = min(k.Since, other.Since), max(k.Last, other.Last)
+			}
+			byID[k.ID] = k
+		}
+	}
+	list := slices.AppendSeq([]wire.EndedKey{}, maps.Values(byID))
+	slices.SortFunc(list, func(a, b wire.EndedKey) int { return cmp.Or(cmp.Compare(b.Calls, a.Calls), cmp.Compare(a.ID, b.ID)) })
+	return list
+}
+
+// askAllNodes returns the answers of this node and of the others, and the names of those that gave
+// none. An edge node never answers, because it accepts no connections from its peers.
+func (s *Service) askAllNodes(ctx context.Context, q *refusalsQuery) (answers []*nodeRefusals, unanswered []string) {
+	answers = []*nodeRefusals{s.ownRefusals(q)}
+	if s.AskRefusals == nil {
+		return answers, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, refusalsPatience)
+	defer cancel()
+	others := slices.DeleteFunc(s.Others(), func(m membership.Member) bool { return m.Presence != membership.Alive })
+	ofOthers := make([]*nodeRefusals, len(others))
+	var asking sync.WaitGroup
+	for i, m := range others {
+		asking.Go(func() { ofOthers[i] = s.askRefusals(ctx, m, q) })
+	}
+	asking.Wait()
+	hasAnswered := make(map[crdt.NodeID]bool)
+	for i, m := range others {
+		if ofOthers[i] != nil {
+			hasAnswered[m.Node] = true
+			answers = append(answers, ofOthers[i])
+		}
+	}
+	for _, m := range s.recordedMembers() {
+		if !m.Self && m.Gone == "" && !hasAnswered[m.Node] {
+			unanswered = append(unanswered, cmp.Or(m.Name, m.Node.String()))
+		}
+	}
+	for _, e := range s.Edges() {
+		unanswered = append(unanswered, e.Name)
+	}
+	slices.Sort(unanswered)
+	return answers, slices.Compact(unanswered)
+}
+
+// askRefusals returns nil if a peer gives no answer.
+func (s *Service) askRefusals(ctx context.Context, m membership.Member, q *refusalsQuery) *nodeRefusals {
+	query, _ := json.Marshal(q) // a query has a JSON form
+	answer := new(nodeRefusals)
+	body, err := s.AskRefusals(ctx, m, query)
+	if err == nil {
+		err = json.Unmarshal(body, answer)
+	}
+	if err != nil {
+		s.Logger.Debug("cannot read the refusals of a peer", "peer", m.Name, "error", err)
+		return nil
+	}
+	return answer
+}

@@ -1,0 +1,45 @@
+// An operator finds a wrong limit on the first page, and turns enforcement off and on.
+import { execFileSync } from 'node:child_process';
+import { accessible, check, fits, open, picture, run, see, stage, step } from './browser.mjs';
+
+const [node] = stage.urls;
+const clawd = (...args) => execFileSync(stage.clawd, [...args, '--addr', node], { encoding: 'utf8' });
+const consume = async (agent) => (await fetch(`${node}/v1/agents/${agent}/consume`, { method: 'POST' })).status;
+
+await run(async () => {
+  clawd('policy', 'set', 'free', '--match', 'customer:*', '--limit', 'tokens=1/month,name=allowance');
+  for (let i = 0; i < 12; i++) await consume(`customer:${i % 3}`);
+  const page = await open();
+
+  await step('the first page names the cause and the limit', page, async () => {
+    await page.goto(`${node}/ui/`);
+    await see(page, 'budget: 9');
+    await see(page, 'free/allowance');
+    await accessible(page, 'the first page');
+    await picture(page, 'refused');
+  });
+
+  await step('the page of an agent has its past denials', page, async () => {
+    await page.getByRole('table', { name: 'Limits that deny calls' }).getByRole('link').click();
+    const row = await page.getByRole('table', { name: 'Past denials' }).getByRole('row').last().innerText();
+    check(/free\/allowance\s+budget\s+3/.test(row), row);
+    await accessible(page, 'the page of an agent');
+  });
+
+  await step('every page says that enforcement is off', page, async () => {
+    clawd('enforcement', 'off', 'free', '--for', '1h', '--reason', '<b>wrong</b> limit');
+    await see(page, 'Enforcement is off');
+    await see(page, '(<b>wrong</b> limit)');
+    check(await consume('customer:0') === 200, 'a call is denied');
+    await page.setViewportSize({ width: 390, height: 800 });
+    await fits(page, 'the notice', false);
+    await picture(page, 'enforcement-off');
+  });
+
+  await step('its button turns enforcement on', page, async () => {
+    await page.getByRole('button', { name: 'Turn on' }).click();
+    await page.getByRole('dialog').getByRole('button', { name: 'Turn on' }).click();
+    await page.getByText('Enforcement is off', { exact: true }).waitFor({ state: 'detached' });
+    check(await consume('customer:0') === 429, 'a call passes');
+  });
+});
