@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -119,8 +120,8 @@ func (c *cli) writeRefusals(w io.Writer, r *client.Refusals) {
 		fmt.Fprintf(w, "%s  calls in the last five minutes, by cause: %s\n", c.coloured("refused", yellow), strings.Join(causes, ", "))
 	}
 	for _, k := range r.EndedKeys {
-		fmt.Fprintf(w, "%s  %s %s (%s), since %s: %d calls\n", c.coloured("refused", red), strings.ReplaceAll(printable(k.Cause), "_", " "),
-			printable(k.ID), printable(cmp.Or(k.Name, "no name")), timeText(int64(k.Since)), k.Calls)
+		fmt.Fprintf(w, "%s  %s %s (%s), since %s: %s\n", c.coloured("refused", red), strings.ReplaceAll(printable(k.Cause), "_", " "),
+			printable(k.ID), printable(cmp.Or(k.Name, "no name")), timeText(int64(k.Since)), counted(int(min(k.Calls, math.MaxInt32)), "call"))
 	}
 	for _, l := range r.Limits[:min(len(r.Limits), maxStatusLimits)] {
 		agents := printable(l.Example)
