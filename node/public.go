@@ -32,6 +32,7 @@ func (n *Node) public() *public { return &n.served }
 // serve builds the service of a loaded replica, and lets the listeners admit the requests that need it.
 func (n *Node) serve(r *replica.Replica) {
 	n.service = n.process.Load(n.id.node, r, n.refill)
+	n.service.Store.RunProgram = n.redisProgramRunner()
 	n.served.Public = n.service.Public()
 	close(n.up)
 }

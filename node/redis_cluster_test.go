@@ -61,7 +61,8 @@ func TestFirstCountsOfAllNodesAddUp(t *testing.T) {
 func TestARefusedScriptIsShownToTheOperator(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		a, onA, _ := redisPair(t)
-		onA.eval("overwrites", `redis.call('SET', KEYS[1], (redis.call('GET', KEYS[1]) or 100) - 1)`, "k")
+		onA.expect("INCR k -> 1")
+		onA.eval("overwrites", `redis.call('SET', KEYS[1], redis.call('GET', KEYS[1]) - 1)`, "k")
 		eventually(t, "the status names the client", func() bool {
 			return slices.ContainsFunc(a.health.Checks(), func(c wire.HealthCheck) bool {
 				return c.Name == "redis" && strings.Contains(c.Detail, onA.LocalAddr().String()) && strings.Contains(c.Detail, "overwrites")

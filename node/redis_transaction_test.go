@@ -224,7 +224,7 @@ func TestScriptsAndWaitOnACluster(t *testing.T) {
 		onB.expect("EVALSHA " + name + " 0 -> 7\nSCAN 0 -> [0 [k]]")
 
 		const refusal = "overwrites a value that it has read"
-		onA.eval(refusal, `local n = redis.call('GET', KEYS[1]) or 0 pcall(redis.call, 'SET', KEYS[1], n + 1)`, "n")
+		onA.eval(refusal, `local n = redis.call('GET', KEYS[1]) or redis.call('INCR', KEYS[1]) pcall(redis.call, 'SET', KEYS[1], n + 1)`, "n")
 		onA.eval(refusal, `if redis.call('DECR', KEYS[1]) < 0 then redis.call('SET', KEYS[1], 0) end`, "n")
 		onA.expect("EXISTS n -> 0")
 

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -15,6 +16,22 @@ func (n *Node) redisStore() resp.Store {
 		return asyncStore{n.public()}
 	}
 	return n.public()
+}
+
+// redisProgramRunner runs the scripts and transactions that other nodes send to this one. It is made
+// at the first call, so that only then its metrics exist.
+func (n *Node) redisProgramRunner() api.ProgramRunner {
+	runner := sync.OnceValues(func() (api.ProgramRunner, error) {
+		o, err := n.redisOptions()
+		return resp.NewProgramRunner(n.group.Context(), o), err
+	})
+	return func(tenant string, program []byte, tx api.Transaction) ([]byte, bool, error) {
+		run, err := runner()
+		if err != nil {
+			return nil, false, err
+		}
+		return run(tenant, program, tx)
+	}
 }
 
 // asyncStore answers writes before their flush.

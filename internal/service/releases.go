@@ -2,6 +2,7 @@ package service
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/cluster/membership"
@@ -27,4 +28,12 @@ func (p *Process) needRevision(needed int, what string) error {
 		}
 	}
 	return nil
+}
+
+// allRunPrograms reports whether each live member can be the deciding node of a Redis script.
+func (p *Process) allRunPrograms() bool {
+	isEarlier := func(m membership.Member) bool {
+		return m.Presence == membership.Alive && m.Revision < membership.RevisionPrograms
+	}
+	return p.Others == nil || !slices.ContainsFunc(p.Others(), isEarlier)
 }

@@ -137,6 +137,7 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 		Now: p.Now, Wait: p.Wait, Logger: p.Logger, Go: p.Go, BecameReady: p.BecameReady,
 		FlushFails: p.FlushFails, WritesAreSlow: p.WritesAreSlow,
 		HasPeers: p.HasPeers, Pull: p.Pull, WantConfirmations: p.WantConfirmations, Deciders: p.Deciders,
+		AllRunPrograms: p.allRunPrograms,
 	}, r)
 	s.Statements = statements.New(statements.Node{Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger}, r)
 	s.Admin = admin.New(admin.Node{

@@ -17,7 +17,7 @@ const answerTimeout = 4 * time.Second
 const (
 	maxQuestions      = 2 // to one member at a time
 	maxQuestionWrites = 128
-	maxQuestionBytes  = 1 << 20 // of values, after the first one
+	maxQuestionBytes  = 1 << 20 // of values and of replies, unless the question has one write
 )
 
 // outbox has the writes that wait for a question to one member.
@@ -96,11 +96,12 @@ func (n *Node) take(to decider.Member, box *outbox) (list []*forwarded) {
 	defer n.mu.Unlock()
 	bytes := 0
 	for _, f := range box.waiting {
-		if len(list) == maxQuestionWrites || bytes >= maxQuestionBytes {
+		bytes += max(len(f.write.Value), f.write.ReplyBytes)
+		isFull := len(list) == maxQuestionWrites || bytes > maxQuestionBytes
+		if isFull && len(list) > 0 {
 			break
 		}
 		list = append(list, f)
-		bytes += len(f.write.Value)
 	}
 	box.waiting = slices.Delete(box.waiting, 0, len(list))
 	if len(list) == 0 {

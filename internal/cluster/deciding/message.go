@@ -37,9 +37,13 @@ type Answer struct {
 	Results  []Result `json:"results,omitempty"`
 }
 
-// OpSetNew is SET with NX of Redis, which accepts a key of any type. The other operations are
-// wire.OpPut and wire.OpDelete.
-const OpSetNew = "set_new"
+// The operations of clients of Redis. The others are wire.OpPut and wire.OpDelete.
+const (
+	// OpSetNew is SET with NX, which accepts a key of any type.
+	OpSetNew = "set_new"
+	// OpProgram runs the value as the program of an api.DecidedWrite. Release 0.9.0 refuses it.
+	OpProgram = "program"
+)
 
 // Write is a write with a condition.
 type Write struct {
@@ -54,6 +58,8 @@ type Write struct {
 	Replicas    api.Replicas  `json:"replicas,omitempty"`
 	// After is the position of what the sender knows of the key.
 	After string `json:"after,omitempty"`
+	// ReplyBytes is about the longest reply of a program. The sender bounds an answer with it.
+	ReplyBytes int `json:"-"`
 }
 
 func (w *Write) name() string { return w.Tenant + "\x00" + w.Key }
@@ -80,6 +86,7 @@ type Result struct {
 	Created    bool     `json:"created,omitempty"`
 	Replicated bool     `json:"replicated,omitempty"` // as many nodes have the write as it asks for
 	Failure    *Failure `json:"failure,omitempty"`
+	Reply      []byte   `json:"reply,omitempty"` // of a program
 
 	// Position covers the result.
 	Position string `json:"-"`

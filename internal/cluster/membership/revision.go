@@ -37,6 +37,9 @@ const (
 // RevisionWindows is the first revision that knows the algorithm of a limit.
 const RevisionWindows = 6
 
+// RevisionPrograms is the first revision whose deciding nodes run the scripts of Redis clients.
+const RevisionPrograms = 6
+
 // ErrOutdated reports a running node of a release that this one cannot work beside.
 var ErrOutdated = errors.New("this version works only beside release " + oldestRelease + " or later")
 

@@ -28,6 +28,9 @@ type Txn struct {
 	Position *Position
 	// Async lets Commit leave the writes to the next periodic flush, as long as the disk keeps up. It does not go with a Position.
 	Async bool
+	// Decided reports that no other node runs the same reads and writes at this time. Set then
+	// stores every number as a value; see beginsWindow.
+	Decided bool
 
 	store     *Store
 	tenant    string

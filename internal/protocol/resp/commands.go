@@ -17,6 +17,7 @@ type command struct {
 	least, most int          // arguments, with the name; most 0 = any number
 	needs       access.Right // Open: no key is needed
 	keys        keyArguments
+	effects     effects // see effectsOf
 	// run answers the command. Without it, do answers in a transaction of its own.
 	run func(c *conn, tenant string, args [][]byte)
 	// do answers the command as a part of a transaction or script. keys are the names of its keys in the store. If it returns an error,
@@ -48,51 +49,51 @@ var commands map[string]*command
 func init() { // not a literal, because commands refer to it
 	commands = map[string]*command{}
 	for names, cmd := range map[string]*command{
-		"CL.THROTTLE": {5, 6, access.Consume, noKeys, runThrottle, nil},
+		"CL.THROTTLE": {5, 6, access.Consume, noKeys, 0, runThrottle, nil},
 
-		"GET":                             {2, 2, access.Read, firstKey, nil, doGet},
-		"STRLEN":                          {2, 2, access.Read, firstKey, nil, doLength},
-		"MGET":                            {2, 0, access.Read, allKeys, nil, doMultiGet},
-		"EXISTS":                          {2, 0, access.Read, allLimited, nil, doExists},
-		"TYPE":                            {2, 2, access.Read, oneLimited, nil, doType},
-		"TTL PTTL EXPIRETIME PEXPIRETIME": {2, 2, access.Read, oneLimited, nil, doTTL},
-		"SCAN":                            {2, 0, access.Read, noKeys, runScan, nil},
+		"GET":                             {2, 2, access.Read, firstKey, reads, nil, doGet},
+		"STRLEN":                          {2, 2, access.Read, firstKey, reads, nil, doLength},
+		"MGET":                            {2, 0, access.Read, allKeys, reads, nil, doMultiGet},
+		"EXISTS":                          {2, 0, access.Read, allLimited, reads, nil, doExists},
+		"TYPE":                            {2, 2, access.Read, oneLimited, reads, nil, doType},
+		"TTL PTTL EXPIRETIME PEXPIRETIME": {2, 2, access.Read, oneLimited, reads, nil, doTTL},
+		"SCAN":                            {2, 0, access.Read, noKeys, 0, runScan, nil},
 
-		"SET":                               {3, 0, access.Store, firstKey, nil, doSet},
-		"SETEX PSETEX":                      {4, 4, access.Store, firstKey, nil, doSetExpiring},
-		"SETNX":                             {3, 3, access.Store, firstKey, nil, doSetNew},
-		"MSET":                              {3, 0, access.Store, keyPairs, nil, doMultiSet},
-		"MSETNX":                            {3, 0, access.Store, keyPairs, nil, doSetNew},
-		"GETSET":                            {3, 3, access.Store, firstKey, nil, doGetSet},
-		"GETDEL":                            {2, 2, access.Store, firstKey, nil, doGetDelete},
-		"GETEX":                             {2, 0, access.Store, firstKey, nil, doGetExpire},
-		"DEL UNLINK":                        {2, 0, access.Store, allLimited, nil, doDelete},
-		"INCR DECR":                         {2, 2, access.Store, firstKey, nil, doIncrement},
-		"INCRBY DECRBY":                     {3, 3, access.Store, firstKey, nil, doIncrement},
-		"INCRBYFLOAT":                       {3, 3, access.Store, firstKey, nil, doIncrementFloat},
-		"EXPIRE PEXPIRE EXPIREAT PEXPIREAT": {3, 0, access.Store, firstKey, nil, doExpire},
-		"PERSIST":                           {2, 2, access.Store, firstKey, nil, doPersist},
-		"WAIT":                              {3, 3, access.Store, noKeys, runWait, nil},
+		"SET":                               {3, 0, access.Store, firstKey, writes, nil, doSet},
+		"SETEX PSETEX":                      {4, 4, access.Store, firstKey, writes, nil, doSetExpiring},
+		"SETNX":                             {3, 3, access.Store, firstKey, reads | writes, nil, doSetNew},
+		"MSET":                              {3, 0, access.Store, keyPairs, writes, nil, doMultiSet},
+		"MSETNX":                            {3, 0, access.Store, keyPairs, reads | writes, nil, doSetNew},
+		"GETSET":                            {3, 3, access.Store, firstKey, reads | writes, nil, doGetSet},
+		"GETDEL":                            {2, 2, access.Store, firstKey, reads | writes, nil, doGetDelete},
+		"GETEX":                             {2, 0, access.Store, firstKey, reads | writes, nil, doGetExpire},
+		"DEL UNLINK":                        {2, 0, access.Store, allLimited, writes, nil, doDelete},
+		"INCR DECR":                         {2, 2, access.Store, firstKey, limits, nil, doIncrement},
+		"INCRBY DECRBY":                     {3, 3, access.Store, firstKey, limits, nil, doIncrement},
+		"INCRBYFLOAT":                       {3, 3, access.Store, firstKey, limits, nil, doIncrementFloat},
+		"EXPIRE PEXPIRE EXPIREAT PEXPIREAT": {3, 0, access.Store, firstKey, writes, nil, doExpire},
+		"PERSIST":                           {2, 2, access.Store, firstKey, writes, nil, doPersist},
+		"WAIT":                              {3, 3, access.Store, noKeys, 0, runWait, nil},
 
-		"EVAL EVALSHA EVAL_RO EVALSHA_RO": {3, 0, access.Read, noKeys, runEval, doEval},
-		"SCRIPT":                          {2, 0, access.Read, noKeys, runScript, nil},
-		"MULTI":                           {1, 1, access.Open, noKeys, runMulti, nil},
-		"EXEC":                            {1, 1, access.Open, noKeys, runExec, nil},
-		"DISCARD":                         {1, 1, access.Open, noKeys, runDiscard, nil},
-		"WATCH":                           {2, 0, access.Open, noKeys, runWatch, nil},
-		"UNWATCH":                         {1, 1, access.Known, noKeys, nil, doUnwatch},
+		"EVAL EVALSHA EVAL_RO EVALSHA_RO": {3, 0, access.Read, noKeys, 0, runEval, doEval},
+		"SCRIPT":                          {2, 0, access.Read, noKeys, 0, runScript, nil},
+		"MULTI":                           {1, 1, access.Open, noKeys, 0, runMulti, nil},
+		"EXEC":                            {1, 1, access.Open, noKeys, 0, runExec, nil},
+		"DISCARD":                         {1, 1, access.Open, noKeys, 0, runDiscard, nil},
+		"WATCH":                           {2, 0, access.Open, noKeys, 0, runWatch, nil},
+		"UNWATCH":                         {1, 1, access.Known, noKeys, 0, nil, doUnwatch},
 
-		"HELLO":   {1, 0, access.Open, noKeys, runHello, nil},
-		"AUTH":    {2, 3, access.Open, noKeys, runAuth, nil},
-		"QUIT":    {1, 1, access.Open, noKeys, runQuit, nil},
-		"PING":    {1, 2, access.Known, noKeys, nil, doPing},
-		"ECHO":    {2, 2, access.Known, noKeys, nil, doPing},
-		"TIME":    {1, 1, access.Known, noKeys, nil, doTime},
-		"SELECT":  {2, 2, access.Known, noKeys, runSelect, nil},
-		"CLIENT":  {2, 0, access.Known, noKeys, runClient, nil},
-		"COMMAND": {1, 0, access.Known, noKeys, runCommand, nil},
-		"INFO":    {1, 0, access.Known, noKeys, runInfo, nil},
-		"CONFIG":  {2, 0, access.Known, noKeys, runConfig, nil},
+		"HELLO":   {1, 0, access.Open, noKeys, 0, runHello, nil},
+		"AUTH":    {2, 3, access.Open, noKeys, 0, runAuth, nil},
+		"QUIT":    {1, 1, access.Open, noKeys, 0, runQuit, nil},
+		"PING":    {1, 2, access.Known, noKeys, 0, nil, doPing},
+		"ECHO":    {2, 2, access.Known, noKeys, 0, nil, doPing},
+		"TIME":    {1, 1, access.Known, noKeys, 0, nil, doTime},
+		"SELECT":  {2, 2, access.Known, noKeys, 0, runSelect, nil},
+		"CLIENT":  {2, 0, access.Known, noKeys, 0, runClient, nil},
+		"COMMAND": {1, 0, access.Known, noKeys, 0, runCommand, nil},
+		"INFO":    {1, 0, access.Known, noKeys, 0, runInfo, nil},
+		"CONFIG":  {2, 0, access.Known, noKeys, 0, runConfig, nil},
 	} {
 		for name := range strings.FieldsSeq(names) {
 			commands[name] = cmd
@@ -146,10 +147,12 @@ func (c *conn) execute(args [][]byte) {
 	if c.keys, err = c.keysOf(cmd, args, c.keys[:0]); err == nil {
 		err = c.server.Gateway.AdmitMore(c.caller, len(c.keys)-1, c.now) // each key counts as a request
 	}
-	if err == nil && c.decideLater(c.keys, args) {
+	if err == nil && c.decideLater(cmd, c.keys, args) {
 		return
 	}
-	c.decideQueued()
+	if err != nil || !isEval(name) { // a script may join the queue
+		c.decideQueued()
+	}
 	switch {
 	case err != nil:
 		c.refuse(err)
@@ -188,12 +191,27 @@ func (c *conn) keysOf(cmd *command, args [][]byte, keys []string) ([]string, err
 	keys = slices.Grow(keys, (end-1)/step)
 	for i := 1; i < end; i += step {
 		key := storeNames.name(string(args[i]), c.database)
-		if err := api.PermitKey(c.caller, key, use); err != nil && (cmd.keys < oneLimited || !c.onlyThrottles(key, args[i])) {
+		if err := c.permitKey(key, use); err != nil && (cmd.keys < oneLimited || !c.onlyThrottles(key, args[i])) {
 			return keys, err
 		}
 		keys = append(keys, key)
 	}
 	return keys, nil
+}
+
+func (c *conn) permitKey(key string, use api.KeyUse) error {
+	if c.remote != nil {
+		return c.remote.permitKey(key, use)
+	}
+	return api.PermitKey(c.caller, key, use)
+}
+
+// reachesKey reports whether the scope of the client includes a key of the store.
+func (c *conn) reachesKey(key string) bool {
+	if c.remote != nil {
+		return c.remote.reaches(key)
+	}
+	return c.caller.ReachesKey(key)
 }
 
 // reject replies that a command is invalid.

@@ -65,19 +65,21 @@ type conn struct {
 	database string      // the suffix of the names in the selected database
 	keys     []string    // of the present command
 
-	tx      api.Transaction // nil outside a transaction
-	step    func() error    // what the present transaction does
-	enter   func(api.Transaction) error
-	wrote   bool // the present command has changed the store
-	unsaved unsaved
-	newKeys newKeys
-	multi   multi
+	tx        api.Transaction // nil outside a transaction
+	step      func() error    // what the present transaction does
+	enter     func(api.Transaction) error
+	wrote     bool // the present command has changed the store
+	unsaved   unsaved
+	decisions decisions
+	multi     multi
 
 	running    *evaluation // nil outside a script
 	evaluation evaluation  // its memory
 	deadline   time.Time   // of the scripts of the present EXEC
 
 	throttle throttle
+
+	remote *remoteClient // on a deciding node: the client whose program runs
 
 	forwarded forwarded // on an edge node
 	firstHome string    // on an edge node: the process that has answered the first forwarded commands

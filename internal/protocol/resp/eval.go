@@ -20,7 +20,7 @@ var (
 		tooLarge("transaction", "has scripts that ran for more than %v, and changed nothing: divide it", maxScriptsTime), budgetRefusal, "",
 	}
 	errOverwrite = &refusalError{&abortError{codedError{"ERR", "the script overwrites a value that it has read, which on a cluster would erase what other " +
-		"nodes have counted: count with INCRBY, or use CL.THROTTLE for a token bucket"}}, overwriteRefusal, ""}
+		"nodes have counted: either change the key only with increments, or store it only with SET and remove all increments from the script"}}, overwriteRefusal, ""}
 )
 
 // maxScriptsTime, from the start of an EXEC, is the deadline of all its scripts, including the time to compile them.
@@ -36,15 +36,29 @@ type evaluation struct {
 	read     []string // the keys on whose values its writes may depend
 	missed   []string // the keys that it has found absent, if it counts
 	windows  []window
+	updates  updates  // on a deciding node
 	keys     []string // of the present command
 	out      reply    // of the present command
 }
 
+func isEval(name []byte) bool { return bytes.HasPrefix(name, []byte("EVAL")) }
+
+func isReadOnlyEval(name []byte) bool { return bytes.HasSuffix(name, []byte("_RO")) }
+
 // runEval answers EVAL, EVALSHA and their variants with _RO: script numkeys key... arg...
 func runEval(c *conn, _ string, args [][]byte) {
-	start := len(c.out.b)
 	p, keys, argv, err := c.parseEval(args)
-	readOnly := bytes.HasSuffix(args[0], []byte("_RO"))
+	if err == nil && p.effectsOfCall(args[0]).needDecider() && c.mayUseDecider() {
+		if !c.answerIfNumberExists(p, keys, argv) {
+			var r request
+			c.addScript(&r, p, args, keys)
+			c.queueDecision(decision{request: r})
+		}
+		return
+	}
+	c.decideQueued()
+	start := len(c.out.b)
+	readOnly := isReadOnlyEval(args[0])
 	switch {
 	case err != nil:
 	case p.native != nil && readOnly:
@@ -58,11 +72,24 @@ func runEval(c *conn, _ string, args [][]byte) {
 	c.finish(start, err)
 }
 
+// isLate reports whether the scripts of the present EXEC have used their time.
+func (c *conn) isLate() bool { return time.Now().After(c.deadline) }
+
 // doEval is runEval within EXEC. A script that fails after a write ends the transaction, which undoes the write.
 func doEval(c *conn, _ []string, args [][]byte) error {
-	if time.Now().After(c.deadline) {
+	if c.isLate() {
 		return errSlowMulti
 	}
+	c.evaluation.wrote = false
+	err := c.evaluateCall(args)
+	if coded, ok := errors.AsType[*codedError](err); ok && c.evaluation.wrote {
+		return &abortError{codedError{"EXECABORT", "Transaction discarded because a script failed: " + coded.text}}
+	}
+	return err
+}
+
+// evaluateCall answers one of the commands of runEval in the present transaction.
+func (c *conn) evaluateCall(args [][]byte) error {
 	p, keys, argv, err := c.parseEval(args)
 	if err != nil {
 		return err
@@ -70,11 +97,7 @@ func doEval(c *conn, _ []string, args [][]byte) error {
 	if p.native != nil {
 		return &abortError{codedError{"ERR", "this script uses a token bucket, which cannot be part of a transaction: send it on its own"}}
 	}
-	err = c.evaluate(p, keys, argv, bytes.HasSuffix(args[0], []byte("_RO")))
-	if coded, ok := errors.AsType[*codedError](err); ok && c.evaluation.wrote {
-		return &abortError{codedError{"EXECABORT", "Transaction discarded because a script failed: " + coded.text}}
-	}
-	return err
+	return c.evaluate(p, keys, argv, isReadOnlyEval(args[0]))
 }
 
 func (c *conn) parseEval(args [][]byte) (p *program, keys, argv [][]byte, err error) {
@@ -107,6 +130,9 @@ func (c *conn) evaluate(p *program, keys, argv [][]byte, readOnly bool) error {
 		err = e.shareWindows(q)
 	}
 	c.running = nil
+	if c.remote != nil {
+		c.remote.report.Requests += max(e.requests-1, 0)
+	}
 	if cap(e.out.b) > smallBuffer || cap(e.read)+cap(e.keys)+cap(e.missed)+cap(e.windows) > greeting.args {
 		e.missed = nil
 		e.windows = nil
@@ -140,7 +166,12 @@ func (e *evaluation) Call(args [][]byte) (_ []byte, err error) {
 	} else {
 		e.requests += max(len(e.keys), 1)
 		e.wrote = e.wrote || cmd.writes()
-		err = c.attempt(cmd, e.keys, args)
+		if c.remote != nil {
+			err = e.updates.note(effectsOf(cmd, args), e.keys)
+		}
+		if err == nil {
+			err = c.attempt(cmd, e.keys, args)
+		}
 	}
 	e.out, c.out = c.out, client
 	return e.out.b, err

@@ -58,7 +58,9 @@ func (c *conn) readValue(key string) (rec api.Record, found bool, err error) {
 	if found && rec.Counter {
 		rec.Value = strconv.AppendInt(nil, rec.Number, 10)
 	}
-	c.running.noteRead(key, found)
+	if c.remote == nil || rec.Counter { // a deciding node orders the writes of values, but not increments
+		c.running.noteRead(key, found)
+	}
 	return rec, found, err
 }
 
@@ -341,7 +343,7 @@ func doDelete(c *conn, keys []string, args [][]byte) error {
 
 func (c *conn) delete(key string) (found bool, err error) {
 	switch {
-	case !c.caller.ReachesKey(key): // the scope has only the agent of that name
+	case !c.reachesKey(key): // the scope has only the agent of that name
 		return false, nil
 	case c.tx != nil:
 		return c.tx.Delete(key)

@@ -25,9 +25,9 @@ var knownScripts = sync.OnceValue(func() map[digest]*program {
 	refund.size = 0 // all nodes have it
 	of := func(text string) digest { return digest([]byte(text)) }
 	return map[digest]*program{
-		of("f52a5b566060d79fd321d695df55bc918339c4aa"): {native: allowAll},  // go-redis/redis_rate 10: AllowN
-		of("054143318f521948424aa25df61d7f7ba835a9d7"): {native: allowSome}, // go-redis/redis_rate 10: AllowAtMost
-		of("c43d1245d5500bac51b51a1703d337401846a9fc"): refund,              // @fastify/rate-limit 11: decr
+		of("f52a5b566060d79fd321d695df55bc918339c4aa"): {native: allowAll, effects: limits},  // go-redis/redis_rate 10: AllowN
+		of("054143318f521948424aa25df61d7f7ba835a9d7"): {native: allowSome, effects: limits}, // go-redis/redis_rate 10: AllowAtMost
+		of("c43d1245d5500bac51b51a1703d337401846a9fc"): refund,                               // @fastify/rate-limit 11: decr
 	}
 })
 

@@ -71,7 +71,7 @@ func (r *Refusals) Warning(now time.Time) string {
 // explanations are for the operator. The reply itself may contain data of a tenant.
 var explanations = map[refusalKind]string{
 	unknownCommandRefusal: "a command that clawd does not support",
-	overwriteRefusal:      "a script that overwrites what it has read, which loses counts on a cluster",
+	overwriteRefusal:      "a script that overwrites what it has read, in a way that a cluster cannot order",
 	scriptRefusal:         "a script that does not compile or that fails",
 	budgetRefusal:         "a script that needs too much time or memory",
 }
@@ -79,6 +79,9 @@ var explanations = map[refusalKind]string{
 // note records an error reply to a connection, if it is a refusal.
 func (r *Refusals) note(c *conn, err error) {
 	refusal, refused := errors.AsType[*refusalError](err)
+	if refused && c.remote != nil { // the node that has the client records it
+		c.remote.report.Refusal, c.remote.report.Subject = refusal.kind, refusal.subject
+	}
 	if r == nil || !refused || !c.known {
 		return
 	}
@@ -90,10 +93,10 @@ func (r *Refusals) note(c *conn, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.lastAt = c.now
-	r.last = fmt.Sprintf("the Redis client %s has sent %s, so its limiter may allow every request: see the guide for Redis clients", client, what)
+	r.last = fmt.Sprintf("the Redis client %s has sent %s, so its limiter, lock or cache may not work: see the guide for Redis clients", client, what)
 	if key := [2]string{string(refusal.kind), refusal.subject}; !r.logged[key] {
 		r.logged[key] = true
-		r.log.Warn("refused a Redis client, whose limiter may now allow every request", "kind", refusal.kind, "cause", what, "client", client)
+		r.log.Warn("refused a Redis client, whose limiter, lock or cache may not work", "kind", refusal.kind, "cause", what, "client", client)
 	}
 }
 

@@ -21,8 +21,11 @@ type replyMemory struct {
 }
 
 // acquireReplyMemory counts the unsent replies. Call it while the present command can still fail without an effect.
-func (c *conn) acquireReplyMemory() error {
-	more := int64(len(c.out.b)-freeReplyBytes) - c.unsent.bytes
+func (c *conn) acquireReplyMemory() error { return c.reserveReplyMemory(0) }
+
+// reserveReplyMemory is acquireReplyMemory that includes a reply which has yet to arrive.
+func (c *conn) reserveReplyMemory(coming int) error {
+	more := int64(len(c.out.b)+coming-freeReplyBytes) - c.unsent.bytes
 	if more <= 0 {
 		return nil
 	}

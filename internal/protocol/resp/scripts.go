@@ -16,13 +16,16 @@ type digest = [40]byte
 
 // program is a script that is ready to run.
 type program struct {
-	script      *script.Script
-	native      func(c *conn, keys, argv [][]byte) error // runs instead of the script
-	refusal     error                                    // why it cannot run, although it compiles
-	counts      bool                                     // it increments keys
-	countsCalls bool                                     // it has the command INCR
-	countsDown  bool                                     // it has DECR or DECRBY
-	size        int                                      // in the cache
+	script          *script.Script
+	source          []byte
+	effects         effects
+	checksExistence bool                                     // it has EXISTS
+	native          func(c *conn, keys, argv [][]byte) error // runs instead of the script
+	refusal         error                                    // why it cannot run, although it compiles
+	counts          bool                                     // it increments keys
+	countsCalls     bool                                     // it has the command INCR
+	countsDown      bool                                     // it has DECR or DECRBY
+	size            int                                      // in the cache
 
 	sharedAt atomic.Int64 // when this node last gave it to the others, in unix ms
 }
@@ -32,8 +35,13 @@ func compile(source []byte) (*program, error) {
 	if err != nil {
 		return nil, &refusalError{&codedError{"ERR", err.Error()}, scriptRefusal, ""}
 	}
-	p := &program{script: s, size: len(source) + s.Bytes() + programOverhead}
-	for _, name := range s.Commands() {
+	p := &program{script: s, source: slices.Clone(source), effects: effectsOfScript(s), size: len(source) + s.Bytes() + programOverhead}
+	for _, call := range s.Outline().Calls {
+		name := call.Words[0]
+		p.checksExistence = p.checksExistence || name == "EXISTS"
+		if call.Protected { // the script expects that the command may fail
+			continue
+		}
 		// A script may need a command only when a window ends. Its user should learn of that at the first call.
 		if !commands[name].inScripts() && p.refusal == nil {
 			p.refusal = notInScripts([]byte(name))

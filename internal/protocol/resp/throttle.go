@@ -139,11 +139,11 @@ func (c *conn) decide(tenant string, key []byte, limit *ratelimit.Limit, tokens 
 }
 
 // redis-cell keeps a bucket in a key that expires when the bucket is full. So EXISTS, TYPE and TTL see such a bucket, and DEL fills it.
-// Scripts cannot call CL.THROTTLE, and do not see its keys.
+// Scripts cannot call CL.THROTTLE, and do not see its keys. Nor does a deciding node; see transactionUsesBucket.
 
 // throttledAgent returns the agent of a key, if the caller could send CL.THROTTLE for it.
 func (c *conn) throttledAgent(key []byte) (agent string, ok bool) {
-	if c.running != nil {
+	if c.running != nil || c.remote != nil {
 		return "", false
 	}
 	agent = agentNames.name(string(key), c.database)
@@ -153,12 +153,12 @@ func (c *conn) throttledAgent(key []byte) (agent string, ok bool) {
 // onlyThrottles reports whether the scope of the caller has a key as an agent, and not in the store.
 func (c *conn) onlyThrottles(name string, key []byte) bool {
 	_, ok := c.throttledAgent(key)
-	return ok && !c.caller.ReachesKey(name)
+	return ok && !c.reachesKey(name)
 }
 
 // readOrThrottled reads a key of the store by its name. If there is none, it describes the bucket of the key.
 func (c *conn) readOrThrottled(name string, key []byte) (rec api.Record, found bool, err error) {
-	if c.caller.ReachesKey(name) {
+	if c.reachesKey(name) {
 		if rec, found, err = c.readHead(name); found || err != nil {
 			return rec, found, err
 		}

@@ -283,15 +283,28 @@ func runExec(c *conn, _ string, _ [][]byte) {
 		c.forwardTransaction()
 		return
 	}
-	start := len(c.out.b)
 	err := c.identify() // the API key may have ended since MULTI
 	if err == nil {
 		err = c.server.Gateway.CheckLoaded()
 	}
-	if err == nil {
-		err = c.transactOrView(true, c.executeQueued)
+	if err != nil {
+		c.refuse(err)
+		return
 	}
-	c.finish(start, err)
+	c.deadline = time.Now().Add(maxScriptsTime) // placeTransaction compiles the scripts
+	r, needsDecider := c.placeTransaction()
+	switch {
+	case c.isLate() && slices.ContainsFunc(c.multi.commands, func(q queued) bool { return isEval(q.args[0]) }):
+		c.refuse(errSlowMulti)
+	case !needsDecider:
+		start := len(c.out.b)
+		c.finish(start, c.transactOrView(true, c.executeQueued))
+	case len(r.commands.b) > maxProgramBytes:
+		c.refuse(errLongProgram)
+	default:
+		c.queueDecision(decision{request: r})
+		c.decideQueued()
+	}
 }
 
 func (c *conn) executeQueued() error {

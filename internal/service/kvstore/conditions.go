@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/openclaw/clawd/api"
@@ -56,37 +57,55 @@ func (s *Store) leadingConditions(ops []api.Operation) int {
 
 // decideAll executes conditional writes of different keys. After an error, none has begun.
 func (s *Store) decideAll(ctx context.Context, tenant string, ops []api.Operation, out []api.Outcome) error {
-	sess := s.sessionOf(ctx)
+	writes := make([]deciding.Write, len(ops))
+	keys := make([]string, len(ops))
 	for i := range ops {
-		if _, _, err := s.replica.KV.Read(s.node.Now(), tenant, ops[i].Put.Key, &sess.position); err != nil {
-			return translate.Error(err)
+		writes[i] = writeOf(ops[i].Op, &ops[i].Put)
+		keys[i] = ops[i].Put.Key
+	}
+	results, err := s.decideWrites(ctx, tenant, writes, keys)
+	for i, r := range results {
+		//nolint:gosec // out has an element for each operation
+		out[i] = api.Outcome{Written: api.Written{Version: r.Version, Created: r.Created}, Err: r.Failure.Err()}
+	}
+	return err
+}
+
+func writeOf(op string, put *api.Put) deciding.Write {
+	return deciding.Write{
+		Op: op, Key: put.Key, Value: put.Value, ContentType: put.ContentType, TTL: put.TTL, Match: put.Cond.Match, NoneMatch: put.Cond.NoneMatch,
+	}
+}
+
+// decideWrites sends writes to their deciding nodes at once. Those nodes first learn what this node
+// knows of the keys. After an error, no write has begun.
+func (s *Store) decideWrites(ctx context.Context, tenant string, writes []deciding.Write, keys []string) ([]deciding.Result, error) {
+	sess := s.sessionOf(ctx)
+	for _, key := range keys {
+		if _, _, err := s.replica.KV.ReadHead(s.node.Now(), tenant, key, &sess.position); err != nil {
+			return nil, translate.Error(err)
 		}
 	}
 	if err := s.coverReads(ctx, &sess.position); err != nil {
-		return err
+		return nil, err
 	}
 	after := sess.Position()
-	results := make([]deciding.Result, len(ops))
+	results := make([]deciding.Result, len(writes))
 	decide := func(i int) {
-		put := &ops[i].Put
-		results[i] = s.decideWrite(ctx, &deciding.Write{
-			Op: ops[i].Op, Tenant: tenant, Key: put.Key, Value: put.Value, ContentType: put.ContentType, TTL: put.TTL,
-			Match: put.Cond.Match, NoneMatch: put.Cond.NoneMatch, Replicas: sess.replicas, After: after,
-		})
+		w := &writes[i]
+		w.Tenant, w.Replicas, w.After = tenant, sess.replicas, after
+		results[i] = s.decideWrite(ctx, w)
 	}
 	var others sync.WaitGroup
-	for i := 1; i < len(ops); i++ {
+	for i := 1; i < len(writes); i++ {
 		others.Go(func() { decide(i) })
 	}
 	decide(0)
 	others.Wait()
 	for i := range results {
-		r := &results[i]
-		//nolint:gosec // out has an element for each operation
-		out[i] = api.Outcome{Written: api.Written{Version: r.Version, Created: r.Created}, Err: r.Failure.Err()}
-		sess.noteResult(r)
+		sess.noteResult(&results[i])
 	}
-	return nil
+	return results, nil
 }
 
 // decideWrite executes a write on its deciding node, or else on this one.
@@ -124,23 +143,38 @@ func (s *session) noteResult(r *deciding.Result) {
 	s.decided = cmp.Or(s.decided, wire.DecidedByCluster)
 }
 
-// SetNew stores values unless their keys exist, for SET with NX of Redis. The keys differ, and their
-// deciding nodes execute the writes. The error of a key that exists is api.ErrPrecondition.
-func (s *Store) SetNew(ctx context.Context, tenant string, puts []api.Put) []error {
-	ops := make([]api.Operation, len(puts))
-	for i := range puts {
-		ops[i] = api.Operation{Op: deciding.OpSetNew, Put: puts[i]}
-	}
+// Decide executes the writes of a Redis client on their deciding nodes. Their keys differ.
+func (s *Store) Decide(ctx context.Context, tenant string, list []api.DecidedWrite) []api.DecidedOutcome {
 	sess := s.sessionOf(ctx)
-	out := make([]api.Outcome, len(ops))
-	err := s.decideAll(sess, tenant, ops, out)
-	s.sessionless.add(s.replica.KV, sess.Position())
-	errs := make([]error, len(ops))
-	for i := range out {
-		errs[i] = cmp.Or(err, out[i].Err)
+	writes := make([]deciding.Write, len(list))
+	var keys []string
+	for i := range list {
+		if w := &list[i]; w.Program == nil {
+			writes[i] = writeOf(deciding.OpSetNew, &w.Put)
+			keys = append(keys, w.Put.Key)
+		} else {
+			writes[i] = deciding.Write{Op: deciding.OpProgram, Key: w.Put.Key, Value: w.Program, ReplyBytes: w.ReplyBytes}
+			keys = append(keys, w.Keys...)
+		}
 	}
-	return errs
+	if slices.ContainsFunc(list, func(w api.DecidedWrite) bool { return w.Program != nil }) {
+		// A script may read keys that it does not name, and must find what its client has written.
+		s.replica.KV.Saved(&sess.position)
+		s.sessionless.addReached(s.replica.KV, &sess.position)
+	}
+	results, err := s.decideWrites(sess, tenant, writes, keys)
+	s.sessionless.add(s.replica.KV, sess.Position())
+	out := make([]api.DecidedOutcome, len(list))
+	for i := range out {
+		if out[i].Err = err; err == nil {
+			out[i] = api.DecidedOutcome{Reply: results[i].Reply, Err: results[i].Failure.Err()}
+		}
+	}
+	return out
 }
+
+// AllRunPrograms reports whether all live members can run the program of an api.DecidedWrite.
+func (s *Store) AllRunPrograms() bool { return s.node.AllRunPrograms == nil || s.node.AllRunPrograms() }
 
 // sharedPosition covers what other nodes have written for the clients of this node that have no
 // session. WAIT of Redis includes these writes.
@@ -163,4 +197,16 @@ func (p *sharedPosition) addTo(position *keyvalue.Position) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.text != "" && position.Parse(p.text) == nil
+}
+
+// addReached is addTo, unless this node lacks some of those writes. Their deciding node may have
+// failed before it sent them, and then no other node could reach the position either.
+func (p *sharedPosition) addReached(store *keyvalue.Store, position *keyvalue.Position) {
+	var decided keyvalue.Position
+	if !p.addTo(&decided) {
+		return
+	}
+	if _, arrival := store.Missing(&decided); arrival == nil {
+		_ = position.Parse(store.Text(&decided)) // this node has written the text
+	}
 }

@@ -118,7 +118,11 @@ type decidedBatch struct {
 	wanted  []api.Replicas // by result
 }
 
-var errLeaseEnded = errors.New("the lease has ended")
+// The errors that discard the transaction of a write.
+var (
+	errLeaseEnded = errors.New("the lease has ended")
+	errUndone     = errors.New("the program has failed, and its reply has the cause")
+)
 
 // Apply implements deciding.Batch.
 func (b *decidedBatch) Apply(w *deciding.Write, r *deciding.Result, inTime func() bool) bool {
@@ -131,26 +135,36 @@ func (b *decidedBatch) Apply(w *deciding.Write, r *deciding.Result, inTime func(
 		return true
 	}
 	var out api.Outcome
+	var reply []byte
 	_ = b.session.position.Parse(w.After) // the replicas must have what the client has seen, too
 	wait, err := b.s.transact(w.Tenant, &b.session.position, func(t *keyvalue.Txn) error {
 		put := api.Put{Key: w.Key, Value: w.Value, ContentType: w.ContentType, TTL: w.TTL}
 		put.Cond = api.Condition{Match: w.Match, NoneMatch: w.NoneMatch}
-		if w.Op == deciding.OpSetNew {
+		commits := true
+		switch w.Op {
+		case deciding.OpSetNew:
 			out.Err = setNew(transaction{t}, w)
-		} else {
+		case deciding.OpProgram:
+			t.Decided = true
+			reply, commits, out.Err = b.s.RunProgram(w.Tenant, w.Value, transaction{t})
+		default:
 			b.s.applyWrite(t, &api.Operation{Op: w.Op, Put: put}, &out)
 		}
 		if !inTime() {
 			return errLeaseEnded
+		}
+		if !commits {
+			return errUndone
 		}
 		return nil
 	})
 	if errors.Is(err, errLeaseEnded) {
 		return false
 	}
-	if err == nil {
+	if err == nil || errors.Is(err, errUndone) {
 		err = out.Err
 	}
+	r.Reply = reply
 	r.Version = out.Written.Version
 	r.Created = out.Written.Created
 	r.Failure = deciding.FailureOf(err)

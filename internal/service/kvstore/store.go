@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/deciding"
 	"github.com/openclaw/clawd/internal/core/commit"
@@ -31,12 +32,18 @@ type Node struct {
 	Pull              func(context.Context, crdt.NodeID) error
 	WantConfirmations func(mono int64) (coming []crdt.NodeID, answered <-chan struct{})
 	Deciders          deciding.Cluster
+	// AllRunPrograms is Store.AllRunPrograms. Default: they do.
+	AllRunPrograms func() bool
 }
 
 // Store is the key-value store of one node.
 type Store struct {
 	node    Node
 	replica *replica.Replica
+
+	// RunProgram runs the programs of Redis clients whose keys this node decides. Set it before the
+	// node serves its peers or its clients.
+	RunProgram api.ProgramRunner
 
 	// Conditions has the part of this node in conditional writes.
 	Conditions   *deciding.Node

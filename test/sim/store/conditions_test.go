@@ -251,7 +251,7 @@ func (c *contest) appendMark(p *process) error {
 // useLock releases its lock even if the outcome of taking it is unknown.
 func (c *contest) useLock(p *process) error {
 	key := "lock" + c.newMark()
-	taken := p.SetNew(p.ctx, tenant, []api.Put{{Key: key, Value: []byte("mine")}})[0]
+	taken := p.Decide(p.ctx, tenant, []api.DecidedWrite{{Put: api.Put{Key: key, Value: []byte("mine")}}})[0].Err
 	if errors.Is(taken, api.ErrPrecondition) {
 		c.t.Errorf("%s was executed twice", key)
 	}

@@ -35,7 +35,7 @@ const (
 // Script is a compiled script.
 type Script struct {
 	proto    *lua.FunctionProto
-	commands []string
+	outline  Outline
 	readOnly bool
 	bytes    int
 }
@@ -46,8 +46,8 @@ func (s *Script) ReadOnly() bool { return s.readOnly }
 // Bytes returns about what the compiled script takes in memory.
 func (s *Script) Bytes() int { return s.bytes }
 
-// Commands returns the commands that the script names literally in redis.call, in upper case.
-func (s *Script) Commands() []string { return s.commands }
+// Outline returns what the text of the script says about its commands.
+func (s *Script) Outline() *Outline { return &s.outline }
 
 // Compile checks and compiles a script.
 func Compile(source []byte) (*Script, error) {
@@ -85,7 +85,10 @@ func compile(source []byte) (_ *Script, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Script{proto: proto, commands: r.commands, readOnly: readOnly, bytes: shrink(proto)}, confine(proto)
+	if !r.outline.Indirect {
+		r.outline.Words = nil
+	}
+	return &Script{proto: proto, outline: r.outline, readOnly: readOnly, bytes: shrink(proto) + r.outline.bytes()}, confine(proto)
 }
 
 // cutShebang removes a first line such as #!lua flags=no-writes, and leaves its line break. The other flags of Redis concern states that
@@ -160,10 +163,10 @@ func confine(p *lua.FunctionProto) error {
 
 // rewriter inserts the calls that pay for memory into a syntax tree.
 type rewriter struct {
-	depth    int
-	tooDeep  bool
-	direct   bool // the script declares no variable named redis
-	commands []string
+	depth   int
+	tooDeep bool
+	direct  bool // the script declares no variable named redis
+	outline Outline
 }
 
 // enter begins a level of syntax, and reports whether it is allowed. The caller ends the level with leave in both cases.
@@ -282,11 +285,23 @@ func (r *rewriter) expression(expr ast.Expr) ast.Expr {
 		return expr
 	}
 	switch e := expr.(type) {
+	case *ast.StringExpr:
+		r.outline.noteWord(e)
+	case *ast.IdentExpr:
+		r.outline.Indirect = r.outline.Indirect || e.Value == "redis"
 	case *ast.AttrGetExpr:
+		if member := redisMember(e); member != "" {
+			r.outline.Indirect = r.outline.Indirect || callsCommand(member)
+			break
+		}
 		e.Object, e.Key = r.expression(e.Object), r.expression(e.Key)
 	case *ast.FuncCallExpr:
-		r.noteCommand(e)
-		e.Func, e.Receiver = r.expression(e.Func), r.expression(e.Receiver)
+		switch {
+		case !r.outline.noteCall(e):
+			e.Func, e.Receiver = r.expression(e.Func), r.expression(e.Receiver)
+		case r.direct && redisMember(e.Func) == "call":
+			e.Func = at(e, &ast.IdentExpr{Value: callCommand})
+		}
 		r.expressions(e.Args)
 	case *ast.LogicalOpExpr:
 		e.Lhs, e.Rhs = r.expression(e.Lhs), r.expression(e.Rhs)
@@ -315,26 +330,6 @@ func (r *rewriter) expression(expr ast.Expr) ast.Expr {
 		return call(e, callCreated, e)
 	}
 	return expr
-}
-
-// noteCommand records the command of a call such as redis.call('INCR', …), and shortens the call if it can.
-func (r *rewriter) noteCommand(e *ast.FuncCallExpr) {
-	f, ok := e.Func.(*ast.AttrGetExpr)
-	if !ok || len(e.Args) == 0 {
-		return
-	}
-	object, _ := f.Object.(*ast.IdentExpr)
-	method, _ := f.Key.(*ast.StringExpr)
-	command, _ := e.Args[0].(*ast.StringExpr)
-	if object == nil || method == nil || command == nil || object.Value != "redis" || method.Value != "call" {
-		return
-	}
-	if r.direct {
-		e.Func = at(e, &ast.IdentExpr{Value: callCommand})
-	}
-	if name := strings.ToUpper(command.Value); !slices.Contains(r.commands, name) {
-		r.commands = append(r.commands, name)
-	}
 }
 
 // call returns the call of a global function with one result.

@@ -3,8 +3,8 @@ package script
 import (
 	"bytes"
 	"errors"
+	"reflect"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -183,10 +183,25 @@ func TestBytesCoversTheMemoryOfAScript(t *testing.T) {
 	}
 }
 
-func TestCommands(t *testing.T) {
-	s, err := Compile([]byte(`if redis.call('get', 'a') then redis.call("INCR", redis.call('GET', 'b')) end redis.call(ARGV[1]) redis.pcall('X')`))
-	if err != nil || !slices.Equal(s.Commands(), []string{"GET", "INCR"}) {
-		t.Errorf("got %v, %v", s, err)
+func TestOutline(t *testing.T) {
+	for source, want := range map[string]Outline{
+		`if redis.call('get', KEYS[1]) then redis.pcall("Set", 'a', tostring(1), 'nx') end -- as in redis`: {
+			Calls: []Call{{Words: []string{"GET", ""}}, {Words: []string{"SET", "A", "", "NX"}, Protected: true}},
+		},
+		`redis.log(redis.LOG_DEBUG, redis.call('del', unpack(KEYS)))`: {Calls: []Call{{Words: []string{"DEL", ""}, Open: true}}},
+
+		`redis.call(ARGV[1], 'a')`:            {Indirect: true, Words: []string{"A"}},
+		`pcall(redis.call, 'incr')`:           {Indirect: true, Words: []string{"INCR"}},
+		`local r = redis; r.call(ARGV[1])`:    {Indirect: true, Words: []string{"CALL"}},
+		`redis[ARGV[1]](ARGV[2], unpack({}))`: {Indirect: true},
+	} {
+		s, err := Compile([]byte(source))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := *s.Outline(); !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v, want %+v", source, got, want)
+		}
 	}
 }
 
