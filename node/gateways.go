@@ -26,6 +26,9 @@ type Gateways struct {
 	// RedisWindows has items PREFIX=DURATION. If a single command increments a key with such a prefix, and the key has no expiry, it gets
 	// one after that duration. So the window of a limiter ends although the EXPIRE that should follow never arrives.
 	RedisWindows []string
+	// RedisAllowFlush permits FLUSHDB in database 0, where it also deletes the keys of the HTTP API. Other databases, and API keys with
+	// a prefix of the store, need no permission.
+	RedisAllowFlush bool
 	// Check is for HTTP gateways that ask before they forward a request.
 	Check string
 	// Sidecar is for programs that call language models through the node.
@@ -185,7 +188,7 @@ func (n *Node) redisOptions() (resp.Options, error) {
 	p := n.options.Patience
 	return resp.Options{
 		Gateway: gateway, Limiter: n.public(), Store: n.redisStore(), Logger: n.log, Version: n.options.Version,
-		Refusals: n.refusals, WindowLengths: windows,
+		Refusals: n.refusals, WindowLengths: windows, AllowFlush: n.options.Gateways.RedisAllowFlush,
 		FirstTimeout: p.Header, RestTimeout: p.Body, WriteTimeout: p.Answer,
 		LargeBuffers: n.options.MaxHeldBytes / 4, LargeReplies: n.options.MaxHeldBytes,
 		MaxConnections: n.gatewayBounds().Total, OnFailure: n.group.Fail,

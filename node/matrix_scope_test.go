@@ -183,7 +183,9 @@ var gatewayMatrix = map[string]map[string]gatewayCall{
 		"EXISTS": byRedis(selfReaders, "EXISTS mine/k NAME/k"), "TYPE": byRedis(selfReaders, "TYPE NAME/k"),
 		"TTL": byRedis(selfReaders, "TTL NAME/k"), "PTTL": byRedis(selfReaders, "PTTL NAME/k"),
 		"SCAN": byRedis(selfReaders, "SCAN 0 MATCH NAME/*"),
-		"SET":  byRedis(spenders, "SET NAME/k 1"), "DEL": byRedis(spenders, "DEL mine/k NAME/k"),
+		"KEYS": byRedis(selfReaders, "KEYS NAME/*"), "DBSIZE": byRedis(selfReaders, "DBSIZE"),
+		"FLUSHDB": byRedis(spenders, "FLUSHDB"),
+		"SET":     byRedis(spenders, "SET NAME/k 1"), "DEL": byRedis(spenders, "DEL mine/k NAME/k"),
 		"INCR": byRedis(spenders, "INCR NAME/n"), "INCRBY": byRedis(spenders, "INCRBY NAME/n 2"),
 		"DECR": byRedis(spenders, "DECR NAME/n"), "DECRBY": byRedis(spenders, "DECRBY NAME/n 2"),
 		"EXPIRE": byRedis(spenders, "EXPIRE NAME/k 9"), "PEXPIRE": byRedis(spenders, "PEXPIRE NAME/k 9"),
@@ -231,7 +233,7 @@ func answerAsModel(w http.ResponseWriter, _ *http.Request) {
 // Every call of every gateway, without a key, with each role, and with a scope for names inside and outside of it.
 func TestRolesAndScopesByGateway(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		g := withAllListeners(t, answerAsModel)
+		g := withAllListeners(t, answerAsModel, func(o *Options) { o.Gateways.RedisAllowFlush = true })
 		commands := dialRedis(t, g.node)
 		commands.expect(fmt.Sprintf("AUTH %s -> OK\nCOMMAND COUNT -> %d", g.key(own, access.Metrics), len(gatewayMatrix["redis"])))
 		bound := map[access.Role]string{}

@@ -276,7 +276,7 @@ func TestKeysForClientsOfRedis(t *testing.T) {
 		SET fixed 0 EX 60 NX -> nil
 		SELECT 0 -> OK
 		SELECT -1 -> -ERR DB index is out of range…
-		KEYS * -> -ERR unknown command "KEYS": use SCAN
+		RANDOMKEY -> -ERR unknown command "RANDOMKEY": use SCAN
 		EVAL x 0 -> -ERR the script does not compile…
 		NONSENSE -> -ERR unknown command "NONSENSE": this is not Redis…
 		CONFIG GET save -> []
@@ -328,7 +328,7 @@ func TestScan(t *testing.T) {
 		SCAN x -> -ERR invalid cursor
 		SCAN 0 COUNT 0 -> -ERR COUNT must be a positive number
 		SCAN 0 MATCH -> -ERR syntax error in SCAN…
-		SCAN 0 MATCH [a] -> -ERR the pattern has…
+		SCAN 0 MATCH user:[^0-1][13] COUNT 100 -> [0 [user:21 user:23]]
 	`)
 	cursor, pages := "0", 0
 	for cursor != "0" || pages == 0 { // each page on another connection, as clients with a pool do

@@ -13,6 +13,7 @@ func registerGateways(f *pflag.FlagSet, g *node.Gateways) {
 		"when a write by a client of Redis is answered: sync (when it is on disk) or async (at once; a crash loses about one --flush-interval)")
 	f.StringSliceVar(&g.RedisWindows, "redis-windows", nil,
 		"PREFIX=DURATION: a key with this prefix that INCR finds without an expiry gets one, in case the client's EXPIRE is lost; can be repeated")
+	f.BoolVar(&g.RedisAllowFlush, "redis-allow-flushdb", false, "allow FLUSHDB in database 0, where it also deletes the keys of the HTTP API")
 	f.StringVar(&g.Check, "check-addr", "", "listen address for HTTP gateways that ask before they forward a request (default: none)")
 	registerSidecarGateway(f, &g.Sidecar)
 	f.StringVar(&g.Envoy, "envoy-addr", "", "listen address of the rate limit service for Envoy, gRPC (default: none)")

@@ -276,7 +276,7 @@ var packages = []packageRule{
 	{path: "internal/net/readloop", job: "accepts connections, and reads their requests with one system call each", stdlib: true},
 	{
 		path: "internal/protocol/resp", job: "serves clients of Redis: translates their commands into operations of the API", imports: []string{
-			"internal/access", "api", "internal/net/readloop", "internal/protocol/resp/script", "api/wire", "ratelimit", "internal/format/glob",
+			"internal/access", "api", "internal/net/readloop", "internal/protocol/resp/script", "api/wire", "ratelimit",
 		}, stdlib: true,
 	},
 	{path: "internal/protocol/resp/script", job: "runs the Lua scripts of Redis clients within bounds on instructions, time and memory"},

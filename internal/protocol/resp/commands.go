@@ -58,6 +58,8 @@ func init() { // not a literal, because commands refer to it
 		"TYPE":                            {2, 2, access.Read, oneLimited, reads, nil, doType},
 		"TTL PTTL EXPIRETIME PEXPIRETIME": {2, 2, access.Read, oneLimited, reads, nil, doTTL},
 		"SCAN":                            {2, 0, access.Read, noKeys, 0, runScan, nil},
+		"KEYS":                            {2, 2, access.Read, noKeys, 0, runKeys, nil},
+		"DBSIZE":                          {1, 1, access.Read, noKeys, 0, runDatabaseSize, nil},
 
 		"SET":                               {3, 0, access.Store, firstKey, writes, nil, doSet},
 		"SETEX PSETEX":                      {4, 4, access.Store, firstKey, writes, nil, doSetExpiring},
@@ -73,6 +75,7 @@ func init() { // not a literal, because commands refer to it
 		"INCRBYFLOAT":                       {3, 3, access.Store, firstKey, limits, nil, doIncrementFloat},
 		"EXPIRE PEXPIRE EXPIREAT PEXPIREAT": {3, 0, access.Store, firstKey, writes, nil, doExpire},
 		"PERSIST":                           {2, 2, access.Store, firstKey, writes, nil, doPersist},
+		"FLUSHDB":                           {1, 2, access.Store, noKeys, 0, runFlush, nil},
 		"WAIT":                              {3, 3, access.Store, noKeys, 0, runWait, nil},
 
 		"EVAL EVALSHA EVAL_RO EVALSHA_RO": {3, 0, access.Read, noKeys, 0, runEval, doEval},
@@ -110,8 +113,8 @@ var alternatives = func() map[string]string {
 			"ZADD", "ZCARD", "ZREMRANGEBYSCORE", "ZREMRANGEBYRANK", "ZCOUNT", "ZRANGE", "ZRANGEBYSCORE", "LINDEX", "LRANGE", "LTRIM", "LPUSH",
 		},
 		"nodes cannot move a counter that others increment; choose the fixed window of your library, or CL.THROTTLE": {"RENAME"},
-		"use SCAN":         {"KEYS", "DBSIZE", "RANDOMKEY"},
-		"use SCAN and DEL": {"FLUSHDB", "FLUSHALL"},
+		"use SCAN":                     {"RANDOMKEY"},
+		"use FLUSHDB in each database": {"FLUSHALL"},
 		"store the whole value with SET; for a token bucket, use CL.THROTTLE": {
 			"HSET", "HGET", "HGETALL", "HMGET", "HMSET", "HINCRBY", "RPUSH", "APPEND", "SETRANGE",
 		},

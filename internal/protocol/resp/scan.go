@@ -6,9 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-
-	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/internal/format/glob"
 )
 
 // cursors are the positions of unfinished scans. A cursor of Redis is a number, a position in the store is a name.
@@ -85,24 +82,25 @@ func runScan(c *conn, tenant string, args [][]byte) {
 		c.reject("invalid cursor")
 		return
 	}
-	page, by := api.Page{Tenant: tenant, Limit: defaultCount}, scanner{tenant, c.caller.Scope().KVPrefix}
-	if id != 0 {
-		var found bool
-		if page.After, found = c.server.cursors.find(by, id); !found {
-			c.reject("unknown cursor: it is too old or of another node; begin again with SCAN 0")
-			return
-		}
-	}
-	pattern, kind, ok := c.parseScan(args[2:], &page)
-	if !ok {
-		return
-	}
-	page.Limit = min(page.Limit, max(maxMatchWork/(len(pattern)-len(page.Prefix)+1), 1)) // COUNT is only a hint
-	if page.Prefix, err = api.PermitPrefix(c.caller, page.Prefix); err != nil {
+	o, err := parseScan(args[2:])
+	if err != nil {
 		c.refuse(err)
 		return
 	}
-	list, more, err := c.server.Store.ListKeys(c.server.ctx, page, false)
+	l, err := c.newListing(o.pattern, o.count) // COUNT is only a hint
+	if err != nil {
+		c.refuse(err)
+		return
+	}
+	by := scanner{tenant, c.caller.Scope().KVPrefix}
+	if id != 0 {
+		var found bool
+		if l.page.After, found = c.server.cursors.find(by, id); !found {
+			c.reject("unknown cursor: it is too old or of another node; begin again with SCAN 0, and send a whole scan to one node")
+			return
+		}
+	}
+	list, more, err := c.server.Store.ListKeys(c.server.ctx, l.page, false)
 	if err != nil {
 		c.refuse(err)
 		return
@@ -114,53 +112,49 @@ func runScan(c *conn, tenant string, args [][]byte) {
 	start := len(c.out.b)
 	c.out.array(2)
 	c.out.text(strconv.FormatUint(next, 10))
-	names := make([]string, 0, len(list))
+	keys := make([]string, 0, len(list))
 	for i := range list {
-		key, here := keyOf(list[i].Key, c.database)
-		sameType := kind == "" || strings.EqualFold(kind, typeOf(&list[i].Record))
-		if here && !list[i].Ended && sameType && (pattern == "" || glob.Match(pattern, key)) && !strings.HasPrefix(key, sharedScripts) {
-			names = append(names, key)
+		key, included := l.keyOf(&list[i])
+		sameType := o.kind == "" || strings.EqualFold(o.kind, typeOf(&list[i].Record))
+		if included && sameType {
+			keys = append(keys, key)
 		}
 	}
-	c.out.array(len(names))
-	for _, name := range names {
-		c.out.text(name)
+	c.out.array(len(keys))
+	for _, key := range keys {
+		c.out.text(key)
 	}
 	c.finish(start, nil)
 }
 
-// parseScan reads the options of SCAN. kind is the type of keys that the client wants, or empty.
-func (c *conn) parseScan(options [][]byte, page *api.Page) (pattern, kind string, ok bool) {
+// scanOptions are the options of SCAN.
+type scanOptions struct {
+	pattern pattern
+	count   int
+	kind    string // the type of keys that the client wants, or empty
+}
+
+func parseScan(options [][]byte) (scanOptions, error) {
+	o := scanOptions{pattern: "*", count: defaultCount}
 	for ; len(options) >= 2; options = options[2:] {
 		value := string(options[1])
 		switch option(options[0]) {
 		case "MATCH":
-			if strings.ContainsAny(value, `[\`) {
-				c.reject(`the pattern has [ or \: only * and ? are supported`)
-				return "", "", false
-			}
-			if len(value) > maxMatchWork {
-				c.reject("the pattern is longer than %d bytes", maxMatchWork)
-				return "", "", false
-			}
-			pattern, page.Prefix = value, namePrefix(glob.Prefix(value))
+			o.pattern = pattern(value)
 		case "COUNT":
 			n, err := strconv.Atoi(value)
 			if err != nil || n < 1 {
-				c.reject("COUNT must be a positive number")
-				return "", "", false
+				return o, &codedError{"ERR", "COUNT must be a positive number"}
 			}
-			page.Limit = min(n, maxCount)
+			o.count = min(n, maxCount)
 		case "TYPE":
-			kind = value
+			o.kind = value
 		default:
-			c.reject("SCAN has the options MATCH, COUNT and TYPE only")
-			return "", "", false
+			return o, &codedError{"ERR", "SCAN has the options MATCH, COUNT and TYPE only"}
 		}
 	}
 	if len(options) > 0 {
-		c.reject("syntax error in SCAN: an option has no value")
-		return "", "", false
+		return o, &codedError{"ERR", "syntax error in SCAN: an option has no value"}
 	}
-	return pattern, kind, true
+	return o, nil
 }

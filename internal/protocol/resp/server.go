@@ -39,6 +39,8 @@ type Store interface {
 	api.Sessions
 	// HeadKey is GetKey without a large value.
 	HeadKey(ctx context.Context, tenant, key string) (api.Record, error)
+	// FetchFromPeers fetches what the other members have now, as far as they answer in time.
+	FetchFromPeers(ctx context.Context)
 	// Clustered reports whether the cluster has another member, even one that is unreachable.
 	Clustered() bool
 }
@@ -54,6 +56,8 @@ type Options struct {
 	Refusals *Refusals
 	// WindowLengths end the windows of limiters that send INCR and EXPIRE as two commands. It may be nil.
 	WindowLengths WindowLengths
+	// AllowFlush lets a client without a scope empty database 0, which the HTTP API shares.
+	AllowFlush bool
 
 	// FirstTimeout is how long the first command of a connection may take to arrive, RestTimeout the rest of a command that
 	// has begun, and WriteTimeout how long the client may take to accept replies. Connections may be idle for ever, as with

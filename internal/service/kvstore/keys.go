@@ -239,7 +239,7 @@ func (s *Store) RemoveMembers(ctx context.Context, tenant, key string, members [
 // DeleteKeys implements api.Keyspace. A deletion by prefix has no record that could apply to keys that arrive later, so the node first
 // fetches what the other members have.
 func (s *Store) DeleteKeys(ctx context.Context, tenant, prefix string, limit int) (deleted int, more bool, err error) {
-	s.catchUp(ctx)
+	s.FetchFromPeers(ctx)
 	err = s.update(ctx, tenant, func(t *keyvalue.Txn) (err error) {
 		deleted, more, err = t.DeletePrefix(prefix, limit)
 		return err

@@ -214,8 +214,8 @@ func (s *Store) pullUntil(
 	return true
 }
 
-// catchUp fetches what the other members have now, as far as they answer in time.
-func (s *Store) catchUp(ctx context.Context) {
+// FetchFromPeers fetches what the other members have now, as far as they answer in time.
+func (s *Store) FetchFromPeers(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, s.FarTimeout(positionPatience))
 	defer cancel()
 	tx := s.replica.Node.Read()

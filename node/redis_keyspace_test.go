@@ -1,0 +1,109 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/test/virtual"
+)
+
+// fill stores the keys PREFIX0000, PREFIX0001 and so on, and returns them.
+func (c *redisConn) fill(prefix string, count int) (keys []string) {
+	c.t.Helper()
+	command := []string{"MSET"}
+	for i := range count {
+		keys = append(keys, fmt.Sprintf("%s%04d", prefix, i))
+		command = append(command, keys[i], "x")
+	}
+	if got := c.send(command...); got != "OK" {
+		c.t.Fatal(got)
+	}
+	return keys
+}
+
+func TestCommandsAboutAllKeysStayInTheirDatabaseTenantAndScope(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := gatedOn(t, withRedis(t, "a"))
+		dial := func(key string) *redisConn {
+			c := dialRedis(t, g.node)
+			c.expect("AUTH " + key + " -> OK")
+			return c
+		}
+		whole, other := dial(g.key(own, access.Consumer)), dial(g.key(foreign, access.Consumer))
+		scoped := dial(g.issue(own, wire.NewAPIKey{Role: string(access.Consumer), KVPrefix: "mine/"}).Key)
+		other.expect("SELECT 1 -> OK\nSET page x -> OK")
+		whole.expect("MSET mine/a x session x -> OK\nSELECT 11 -> OK\nSET page x -> OK\nSELECT 1 -> OK\nINCR mine/n -> 1")
+		pages := whole.fill("page", 2500) // several pages of the store
+		if got, want := whole.do("KEYS page*"), "["+strings.Join(pages, " ")+"]"; got != want {
+			t.Errorf("KEYS lists %.100s", got)
+		}
+		whole.expect("DBSIZE -> 2501\nKEYS *249[89] -> [page2498 page2499]\nKEYS none -> []\nFLUSHDB NOW -> -ERR syntax error…")
+		dial(g.key(own, access.ReadOnly)).expect("SELECT 1 -> OK\nDBSIZE -> 2501\nFLUSHDB -> -NOPERM…")
+		scoped.expect(`
+		KEYS * -> [mine/a]
+		FLUSHDB -> OK
+		DBSIZE -> 0
+		SELECT 1 -> OK
+		DBSIZE -> 1`)
+		whole.expect(`
+		FLUSHDB ASYNC -> OK
+		DBSIZE -> 0
+		INCR mine/n -> 1
+		SELECT 11 -> OK
+		KEYS * -> [page]
+		SELECT 0 -> OK`)
+		refusal := whole.do("FLUSHDB")
+		for _, remedy := range []string{"database 1", "--kv-prefix", "--redis-allow-flushdb"} {
+			if !strings.Contains(refusal, remedy) {
+				t.Errorf("%s does not name %s", refusal, remedy)
+			}
+		}
+		whole.expect("KEYS * -> [session]")
+		other.expect("KEYS * -> [page]")
+		eventually(t, "the status shows the refusal, which Laravel and Rails hide", func() bool {
+			return slices.ContainsFunc(g.node.health.Checks(), func(c wire.HealthCheck) bool { return strings.Contains(c.Detail, "FLUSHDB") })
+		})
+	})
+}
+
+func TestFlushSparesTheKeysOfTheNodes(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		o := withRedis(t, "a")
+		o.Gateways.RedisAllowFlush = true
+		n := openReady(t, o)
+		for _, key := range []string{wire.WarningPrefix + "a", "rest"} {
+			if _, err := n.service.Store.PutKey(t.Context(), put(key, "x")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		dialRedis(t, n).expect(`
+		KEYS * -> [rest]
+		SCAN 0 -> [0 [rest]]
+		FLUSHDB -> OK
+		DBSIZE -> 0
+		KEYS clawd/* -> [clawd/warnings/a]`)
+	})
+}
+
+func TestFlushDeletesKeysThatOnlyAPeerHas(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		a := openReady(t, withRedis(t, "a"))
+		o := withRedis(t, "b", a)
+		o.PullInterval = 10 * time.Minute
+		b := openReady(t, o)
+		meet(t, a, b)
+		onA, onB := dialRedis(t, a), dialRedis(t, b)
+		onA.expect("SELECT 1 -> OK")
+		onB.expect("SELECT 1 -> OK")
+		for range 20 {
+			onA.fill("page", 1000) // its push takes longer than its reply
+			onB.expect("FLUSHDB -> OK\nWAIT 1 0 -> 1")
+			onA.expect("DBSIZE -> 0")
+		}
+	})
+}
