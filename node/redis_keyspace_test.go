@@ -9,6 +9,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/test/faults"
 	"github.com/openclaw/clawd/test/virtual"
 )
 
@@ -92,18 +93,22 @@ func TestFlushSparesTheKeysOfTheNodes(t *testing.T) {
 
 func TestFlushDeletesKeysThatOnlyAPeerHas(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		a := openReady(t, withRedis(t, "a"))
-		o := withRedis(t, "b", a)
-		o.PullInterval = 10 * time.Minute
-		b := openReady(t, o)
-		meet(t, a, b)
-		onA, onB := dialRedis(t, a), dialRedis(t, b)
-		onA.expect("SELECT 1 -> OK")
-		onB.expect("SELECT 1 -> OK")
-		for range 20 {
-			onA.fill("page", 1000) // its push takes longer than its reply
-			onB.expect("FLUSHDB -> OK\nWAIT 1 0 -> 1")
-			onA.expect("DBSIZE -> 0")
+		links := faults.NewNetwork(testNetwork)
+		start := func(name string, join ...*Node) (*Node, *redisConn) {
+			o := withRedis(t, name, join...)
+			o.Network, o.PullInterval = links.Host(name), 10*time.Minute
+			n := openReady(t, o)
+			c := dialRedis(t, n)
+			c.expect("SELECT 1 -> OK")
+			return n, c
 		}
+		a, onA := start("a")
+		b, onB := start("b", a)
+		meet(t, a, b)
+		links.Cut("a", "b")
+		onA.expect("SET page old -> OK\nWAIT 1 50 -> 0")
+		links.Heal()
+		onB.expect("EXISTS page -> 0\nFLUSHDB -> OK\nWAIT 1 0 -> 1")
+		onA.expect("EXISTS page -> 0")
 	})
 }

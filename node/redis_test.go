@@ -323,7 +323,7 @@ func TestScan(t *testing.T) {
 		SET other x -> OK
 		SCAN 0 MATCH user:0? COUNT 100 -> [0 [user:00 user:01 user:02 user:03 user:04 user:05 user:06 user:07 user:08 user:09]]
 		SCAN 0 MATCH *:24 COUNT 100 -> [0 [user:24]]
-		SCAN 0 TYPE hash -> [1 []]
+		SCAN 0 TYPE hash COUNT 100 -> [0 []]
 		SCAN 99 -> -ERR unknown cursor…
 		SCAN x -> -ERR invalid cursor
 		SCAN 0 COUNT 0 -> -ERR COUNT must be a positive number

@@ -39,14 +39,15 @@ type conn struct {
 	endedAt time.Time                     // when the server found that its key has ended, under the server's lock
 	payer   *access.Caller                // the caller whose tenant pays for a large buffer
 
-	in     []byte // n bytes have arrived and are not answered yet
-	n      int
-	need   int // how many bytes the command that has begun needs at least
-	parser parser
-	args   [][]byte
-	out    reply
-	unsent replyMemory
-	closes bool // after the replies
+	in      []byte // n bytes have arrived and are not answered yet
+	n       int
+	need    int // how many bytes the command that has begun needs at least
+	parser  parser
+	skipper skipper
+	args    [][]byte
+	out     reply
+	unsent  replyMemory
+	closes  bool // after the replies
 
 	known   bool // the client has authenticated, or needs no key
 	armed   bool // there is a read deadline
@@ -192,10 +193,15 @@ func (c *conn) makeRoom() bool {
 	if c.need <= len(c.in) || c.resize(max(c.need, min(2*len(c.in), full.total))) {
 		return true
 	}
-	c.out.fail("TRYAGAIN", "too many large commands are in progress: repeat the command")
-	_ = c.send()
-	return false
+	if c.n == 0 { // no command has begun; see resume
+		c.need = 0
+		return true
+	}
+	c.refuseUnread(errBusyBuffers)
+	return c.Received(0)
 }
+
+var errBusyBuffers = fmt.Errorf("%w: too many large commands are in progress: repeat the command", api.ErrUnavailable)
 
 // resize replaces the buffer, unless the large ones of the tenant would exceed its share. 0 frees it.
 func (c *conn) resize(size int) bool {
@@ -250,6 +256,13 @@ func (c *conn) answer() {
 // answerFirst executes the first command in b, or several equal ones, and returns their size. It returns 0 if the command is
 // incomplete or malformed.
 func (c *conn) answerFirst(b []byte) (size int) {
+	if c.skipper.active {
+		size, err := c.skipper.skip(b)
+		if err != nil {
+			c.failProtocol(err)
+		}
+		return size
+	}
 	if size := c.repeatThrottles(b); size > 0 {
 		c.need = 0
 		c.parser = parser{}
@@ -260,19 +273,29 @@ func (c *conn) answerFirst(b []byte) (size int) {
 		most = &greeting
 	}
 	var err error
-	if c.args, size, c.need, err = c.parser.parse(b, c.args[:0], most); err != nil {
-		if !c.known {
-			err = fmt.Errorf("%w; send AUTH before longer commands", err)
-		}
-		c.forward()
-		c.out.fail("ERR", err.Error())
-		c.counts[api.GatewayRejected]++
-		c.closes = true
-	} else if size > 0 && len(c.args) > 0 {
+	c.args, size, c.need, err = c.parser.parse(b, c.args[:0], most)
+	switch {
+	case err == nil && size > 0 && len(c.args) > 0:
 		c.execute(c.args)
 		c.caller.NoteWork(size + c.multi.bytes + len(c.out.b))
+	case err == nil:
+	case !c.known:
+		c.failProtocol(fmt.Errorf("%w; send AUTH before longer commands", err))
+	case errors.Is(err, api.ErrTooLarge):
+		c.refuseUnread(err)
+		return c.answerFirst(b)
+	default:
+		c.failProtocol(err)
 	}
 	return size
+}
+
+// failProtocol ends the connection with an error, because it is unknown where the next command begins.
+func (c *conn) failProtocol(err error) {
+	c.forward()
+	c.out.fail("ERR", err.Error())
+	c.counts[api.GatewayRejected]++
+	c.closes = true
 }
 
 // identify finds the sender of the present commands.
@@ -339,14 +362,14 @@ func (c *conn) became(result api.GatewayResult) {
 // codeOf returns the code by which clients of Redis recognise the kind of an error.
 func codeOf(err error) string {
 	switch {
+	case errors.Is(err, api.ErrOutcomeUnknown): // whatever its cause, because clients repeat a command after TRYAGAIN
+		return "UNKNOWN"
 	case errors.Is(err, api.ErrUnauthorized):
 		return "NOAUTH"
 	case errors.Is(err, api.ErrForbidden):
 		return "NOPERM"
 	case errors.Is(err, api.ErrUnavailable):
 		return "TRYAGAIN"
-	case errors.Is(err, api.ErrOutcomeUnknown):
-		return "UNKNOWN"
 	}
 	return "ERR"
 }

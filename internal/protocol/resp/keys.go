@@ -352,6 +352,7 @@ func (c *conn) delete(key string) (found bool, err error) {
 		found, err = c.tx.Delete(key)
 		return err
 	})
+	c.wrote = c.wrote || found && err == nil // also if the store answers before the disk
 	return found, err
 }
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// errProtocol is the kind of all errors of parse. The connection cannot continue after one.
+// errProtocol is the kind of error after which the connection cannot continue. The other errors of parse are api.ErrTooLarge.
 var errProtocol = errors.New("Protocol error") //nolint:staticcheck // as Redis writes it
 
 // bounds limit a command.
@@ -56,7 +56,7 @@ func (p *parser) parseRest(b []byte, args [][]byte, most *bounds) (list [][]byte
 		}
 		end := start + length
 		if end+2 > most.total {
-			return args, 0, 0, fmt.Errorf("%w: the command is longer than %d bytes", errProtocol, most.total)
+			return args, 0, 0, tooLarge("command", "is longer than %d bytes: divide it", most.total)
 		}
 		if end+2 > len(b) {
 			return args, 0, end + 2, nil
@@ -127,8 +127,11 @@ func header(b []byte, at int, kind byte, most int) (n, next int, err error) {
 		if c != '\r' || i == first {
 			return 0, 0, fmt.Errorf("%w: invalid length after '%c'", errProtocol, kind)
 		}
+		if n > most && kind == '*' {
+			return 0, 0, tooLarge("number of arguments", "is above %d: divide the command", most)
+		}
 		if n > most {
-			return 0, 0, fmt.Errorf("%w: the length %d after '%c' is above %d", errProtocol, n, kind, most)
+			return 0, 0, tooLarge("length of an argument", "is above %d bytes: compress the value, or divide it", most)
 		}
 		if i+1 == len(b) {
 			return 0, 0, nil

@@ -54,7 +54,7 @@ func TestParse(t *testing.T) {
 		{"*99999999999\r\n", "invalid length"},
 		{"*99999\r\n", "above 16384"},
 		{"*1\r\n$1048577\r\n", "above 1048576"},
-		{"*2\r\n$1048576\r\n" + strings.Repeat("x", 1<<20) + "\r\n$1048576\r\n", "the command is longer than"},
+		{"*2\r\n$1048576\r\n" + strings.Repeat("x", 1<<20) + "\r\n$1048576\r\n", "command is longer than"},
 	} {
 		args, size, need, err := new(parser).parse([]byte(c.in), nil, &full)
 		got := string(bytes.Join(args, []byte(",")))
@@ -182,6 +182,26 @@ func FuzzRepeatedThrottle(f *testing.F) {
 		want[1] = key
 		if args, parsed, _, err := new(parser).parse(b, nil, &full); err != nil || parsed != size || !slices.EqualFunc(args, want, bytes.Equal) {
 			t.Errorf("%q matches with the key %q and %d bytes, but is %q with %d bytes, %v", b, key, size, args, parsed, err)
+		}
+	})
+}
+
+// The skipper ends where the parser would, however the command is fragmented.
+func FuzzSkip(f *testing.F) {
+	f.Add(append(encode("SET", "k", "*1\r\n$4\r\nPING\r\n", ""), "PING\r\n"...), uint8(0))
+	f.Add(append(encode("SET", "k", strings.Repeat("x", 100)), encode("PING")...), uint8(6))
+	f.Fuzz(func(t *testing.T, b []byte, fragment uint8) {
+		s, skipped := skipper{active: true}, 0
+		var err error
+		for arrived := 0; s.active && err == nil && arrived < len(b); {
+			arrived = min(arrived+1+int(fragment), len(b))
+			var n int
+			n, err = s.skip(b[skipped:arrived])
+			skipped += n
+		}
+		_, size, _, _ := new(parser).parse(b, nil, &full)
+		if isArray := size > 0 && b[0] == '*' && b[1] != '-'; isArray && (skipped != size || s.active || err != nil) {
+			t.Errorf("skipped %d of %d bytes: %v", skipped, size, err)
 		}
 	})
 }

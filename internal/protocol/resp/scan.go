@@ -2,6 +2,7 @@ package resp
 
 import (
 	"cmp"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +29,9 @@ type cursor struct {
 const (
 	maxOwnCursors = 1024
 	maxCursors    = 16 * maxOwnCursors
+	// Each process numbers its cursors from a random start below maxFirstCursor. Otherwise, a cursor of another node would continue
+	// an unrelated scan, and skip keys. Some clients keep a cursor in a floating-point number, which is exact up to 2^53.
+	maxFirstCursor = 1 << 52
 )
 
 // add returns the cursor for a position. If there are too many, it removes the oldest one of the scanner that has the most.
@@ -36,6 +40,7 @@ func (s *cursors) add(by scanner, after string) uint64 {
 	defer s.mu.Unlock()
 	if s.of == nil {
 		s.of = make(map[scanner][]cursor)
+		s.count = rand.Uint64N(maxFirstCursor) //nolint:gosec // a cursor is no secret
 	}
 	s.count++
 	s.total++

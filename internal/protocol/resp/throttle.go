@@ -114,6 +114,7 @@ func (c *conn) decide(tenant string, key []byte, limit *ratelimit.Limit, tokens 
 		q.Calls = 0
 		if err = api.PermitRefund(c.caller); err == nil {
 			_, err = limiter.Refund(ctx, q, nil)
+			err = c.refundError(err)
 		}
 	}
 	if err != nil {
@@ -136,6 +137,15 @@ func (c *conn) decide(tenant string, key []byte, limit *ratelimit.Limit, tokens 
 		t.states = d.Limits
 	}
 	return d, err
+}
+
+// refundError returns the error of a refund for the client. A refund that misses the disk stays in memory. An edge node refunds
+// nothing, and leaves the command to its home.
+func (c *conn) refundError(err error) error {
+	if errors.Is(err, api.ErrUnavailable) && c.server.Edge == nil {
+		return afterWrite(err)
+	}
+	return err
 }
 
 // redis-cell keeps a bucket in a key that expires when the bucket is full. So EXISTS, TYPE and TTL see such a bucket, and DEL fills it.
@@ -189,7 +199,7 @@ func (c *conn) deleteThrottled(key []byte) (found bool, err error) {
 func (c *conn) refillThrottled() error {
 	for _, agent := range c.throttle.refills {
 		if err := c.server.Limiter.FillSent(c.server.ctx, c.tenant, agent); err != nil {
-			return err
+			return c.refundError(err)
 		}
 	}
 	c.throttle.refills = nil

@@ -100,6 +100,9 @@ func (c *conn) finish(start int, err error) {
 	}
 	switch {
 	case err != nil:
+		if c.wrote {
+			err = afterWrite(err)
+		}
 		c.dropReply(start)
 		c.throttle.refills = nil
 		c.refuse(err)
@@ -107,6 +110,15 @@ func (c *conn) finish(start int, err error) {
 		c.unsaved.replies = append(c.unsaved.replies, span{start, len(c.out.b)})
 	}
 	c.wrote = false
+}
+
+// afterWrite returns the error of a command that has failed after it changed the store. Every other
+// error promises that the command has had no effect.
+func afterWrite(err error) error {
+	if errors.Is(err, api.ErrOutcomeUnknown) {
+		return err
+	}
+	return fmt.Errorf("%w: the command may have taken effect, in whole or in part: %w", api.ErrOutcomeUnknown, err)
 }
 
 // awaitDisk waits until the writes so far are on disk. If the disk fails, it replaces their replies by the error.
@@ -120,7 +132,7 @@ func (c *conn) awaitDisk() {
 		c.out.b = nil
 		for _, r := range u.replies {
 			c.out.b, at = append(c.out.b, all[at:r.start]...), r.end
-			c.refuse(err)
+			c.became(c.fail(afterWrite(err)))
 		}
 		c.out.b = append(c.out.b, all[at:]...)
 	}

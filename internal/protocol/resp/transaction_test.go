@@ -31,8 +31,8 @@ func TestAWriteThatMissesTheDiskIsNotAcknowledged(t *testing.T) {
 	c.in = []byte("ECHO a\nINCR n\nECHO b\nMULTI\nINCR n\nEXEC\nECHO c\n")
 	c.n = len(c.in)
 	c.answer()
-	text, _ := gateway.Explain(t.Context(), api.ErrUnavailable)
-	failure := "-TRYAGAIN " + text + "\r\n"
+	// The increments stay in memory, so a client that repeated them would count twice.
+	failure := "-UNKNOWN outcome unknown: the command may have taken effect, in whole or in part: unavailable\r\n"
 	if want := "$1\r\na\r\n" + failure + "$1\r\nb\r\n+OK\r\n+QUEUED\r\n" + failure + "$1\r\nc\r\n"; string(c.out.b) != want {
 		t.Errorf("got %q, want %q", c.out.b, want)
 	}
