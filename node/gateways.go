@@ -20,8 +20,9 @@ import (
 type Gateways struct {
 	// Redis is for clients of Redis.
 	Redis string
-	// RedisDurability is when the Redis listener answers a write: ratelimit.Sync when it is on disk, ratelimit.Async at once. With
-	// Async, a crash loses the writes since the last completed flush began, see Options.FlushInterval. Default: Sync.
+	// RedisDurability is when the Redis listener answers a write: ratelimit.Sync when it is on disk, ratelimit.Async at once, and
+	// RedisAsyncCounters at once only for counters. Of the writes that are answered at once, a crash loses those since the last completed
+	// flush began, see Options.FlushInterval. Default: Sync.
 	RedisDurability ratelimit.Durability
 	// RedisWindows has items PREFIX=DURATION. If a single command increments a key with such a prefix, and the key has no expiry, it gets
 	// one after that duration. So the window of a limiter ends although the EXPIRE that should follow never arrives.
@@ -59,8 +60,8 @@ func (g *Gateways) list() []gateway {
 // validate checks the addresses. protected and protection are those of the public listener.
 func (g Gateways) validate(c *complaints, protected bool, protection string) {
 	g.Sidecar.validate(c)
-	if d := g.RedisDurability; d != "" && d != ratelimit.Sync && d != ratelimit.Async {
-		c.add("redis durability is %q: use sync or async", d)
+	if d := g.RedisDurability; d != "" && d != ratelimit.Sync && d != ratelimit.Async && d != RedisAsyncCounters {
+		c.add("redis durability is %q: use sync, async-counters or async", d)
 	}
 	if _, err := resp.ParseWindowLengths(g.RedisWindows); err != nil {
 		c.add("redis windows: %v", err)

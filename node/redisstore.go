@@ -10,10 +10,14 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// RedisAsyncCounters is the value of Gateways.RedisDurability with which only changes of counters and
+// of their expiries are answered before they are on disk.
+const RedisAsyncCounters ratelimit.Durability = "async-counters"
+
 // redisStore returns the store of the Redis listener, with the configured durability.
 func (n *Node) redisStore() resp.Store {
-	if n.options.Gateways.RedisDurability == ratelimit.Async {
-		return asyncStore{n.public()}
+	if d := n.options.Gateways.RedisDurability; d != ratelimit.Sync {
+		return asyncStore{public: n.public(), onlyCounters: d == RedisAsyncCounters}
 	}
 	return n.public()
 }
@@ -35,11 +39,14 @@ func (n *Node) redisProgramRunner() api.ProgramRunner {
 }
 
 // asyncStore answers writes before their flush.
-type asyncStore struct{ *public }
+type asyncStore struct {
+	*public
+	onlyCounters bool
+}
 
 // Transact implements api.Transactor.
 func (s asyncStore) Transact(tenant string, fn func(api.Transaction) error) (api.Commit, error) {
-	return s.TransactAsync(tenant, fn)
+	return s.TransactAsync(tenant, s.onlyCounters, fn)
 }
 
 // AwaitReplicas implements api.Sessions.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -72,6 +73,44 @@ func TestWhatACrashLosesOfAsynchronousWrites(t *testing.T) {
 		expect(c, "GET stopped", "6")
 		closeNode(t, n)
 	})
+}
+
+func TestWithAsyncCountersOnlyCountersAreAnsweredBeforeTheDisk(t *testing.T) {
+	for _, clustered := range []bool{false, true} {
+		t.Run(fmt.Sprint("clustered=", clustered), func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				o := withRedis(t, "a")
+				o.Gateways.RedisDurability, o.FlushInterval = RedisAsyncCounters, 10*time.Second
+				n := openReady(t, o)
+				if clustered {
+					meet(t, n, openReady(t, peered(t, "b", n)))
+				}
+				c := dialRedis(t, n)
+				for _, step := range []struct {
+					commands string
+					waits    bool
+				}{
+					{"INCR n -> 1", false},
+					{"EXPIRE n 600 -> 1", false},
+					{"MULTI -> OK\nSET w 0 EX 600 NX -> QUEUED\nDECRBY w 2 -> QUEUED\nEXEC -> [OK -2]", false},
+					{"EVAL redis.call('INCR','s');redis.call('PEXPIRE','s',600000) 0 -> nil", false},
+					{"SETEX session 600 user -> OK", true},
+					{"SET number 5 EX 600 -> OK", true},
+					{"EXPIRE session 900 -> 1", true},
+					{"MULTI -> OK\nINCR n -> QUEUED\nSET session other -> QUEUED\nEXEC -> [2 OK]", true},
+					{"DEL session -> 1", true},
+					{"DEL n -> 1", true},
+				} {
+					c.expect("WAIT 0 0 -> …") // ends the flushes so far
+					next := n.replica.Node.NextFlush()
+					c.expect(step.commands)
+					if waited := n.replica.Node.Durable() >= next; waited != step.waits {
+						t.Errorf("%q: on disk at the reply: %v", step.commands, waited)
+					}
+				}
+			})
+		})
+	}
 }
 
 // Otherwise, a crash would lose all writes since the disk stopped working.

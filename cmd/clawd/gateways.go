@@ -10,7 +10,8 @@ import (
 func registerGateways(f *pflag.FlagSet, g *node.Gateways) {
 	f.StringVar(&g.Redis, "redis-addr", "", "listen address for clients of Redis (default: none)")
 	f.StringVar((*string)(&g.RedisDurability), "redis-durability", "sync",
-		"when a write by a client of Redis is answered: sync (when it is on disk) or async (at once; a crash loses about one --flush-interval)")
+		"when a write by a client of Redis is answered: sync (when it is on disk), async (at once; a crash loses about one "+
+			"--flush-interval) or async-counters (at once only for increments and their expiries)")
 	f.StringSliceVar(&g.RedisWindows, "redis-windows", nil,
 		"PREFIX=DURATION: a key with this prefix that INCR finds without an expiry gets one, in case the client's EXPIRE is lost; can be repeated")
 	f.BoolVar(&g.RedisAllowFlush, "redis-allow-flushdb", false, "allow FLUSHDB in database 0, where it also deletes the keys of the HTTP API")

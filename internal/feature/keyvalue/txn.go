@@ -2,6 +2,7 @@ package keyvalue
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -369,13 +370,16 @@ func (t *Txn) isOneStep() bool {
 	return hasOneKey && !t.first.written && t.first.delta.Fraction == 0
 }
 
+// OnlyCounts reports whether the transaction has changed counters or their expiries, and nothing else.
+func (t *Txn) OnlyCounts() bool {
+	changesOther := func(it *item) bool { return it.changed() && !it.entry.Counter }
+	return t.writes() && len(t.members) == 0 && !slices.ContainsFunc(t.items, changesOther)
+}
+
+func (it *item) changed() bool { return it.written || it.counted || it.expiryWritten }
+
 func (t *Txn) writes() bool {
-	for _, it := range t.items {
-		if it.written || it.counted || it.expiryWritten {
-			return true
-		}
-	}
-	return len(t.members) > 0
+	return slices.ContainsFunc(t.items, (*item).changed) || len(t.members) > 0
 }
 
 func (t *Txn) apply(tx commit.Tx) error {
@@ -405,7 +409,7 @@ func (t *Txn) applyItem(tx commit.Tx, it *item) error {
 		}
 	}
 	overtaken := t.clustered && s.regs.Overtaken(tx, it.name, &it.seen)
-	if overtaken && (it.written || it.expiryWritten || it.counted) {
+	if overtaken && it.changed() {
 		have, _, err := s.regs.Head(it.name)
 		if err != nil {
 			return err

@@ -9,13 +9,14 @@ import (
 
 // TransactAsync is Transact for a caller that answers before the writes are on disk. While the disk fails or does not keep up, it
 // returns a commit to wait for nevertheless, so that a crash loses only a short time.
-func (s *Store) TransactAsync(tenant string, fn func(api.Transaction) error) (api.Commit, error) {
+// With onlyCounters, it also returns such a commit if the transaction has changed anything but counters and their expiries.
+func (s *Store) TransactAsync(tenant string, onlyCounters bool, fn func(api.Transaction) error) (api.Commit, error) {
 	t := s.replica.KV.Begin(tenant, s.node.Now)
 	defer t.End()
-	t.Async = true
 	if err := fn(transaction{t}); err != nil {
 		return 0, err
 	}
+	t.Async = !onlyCounters || t.OnlyCounts()
 	wait, err := t.Commit()
 	return api.Commit(wait.Flush), err
 }
