@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -110,5 +111,43 @@ func TestFlushDeletesKeysThatOnlyAPeerHas(t *testing.T) {
 		links.Heal()
 		onB.expect("EXISTS page -> 0\nFLUSHDB -> OK\nWAIT 1 0 -> 1")
 		onA.expect("EXISTS page -> 0")
+	})
+}
+
+func TestInfoCountsInTheBackgroundForTheWholeTenant(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g := gatedOn(t, withRedis(t, "a"))
+		dial := func(key string) *redisConn {
+			c := dialRedis(t, g.node)
+			c.expect("AUTH " + key + " -> OK")
+			return c
+		}
+		c, other := dial(g.key(own, access.Consumer)), dial(g.key(foreign, access.Consumer))
+		scoped := dial(g.issue(own, wire.NewAPIKey{Role: string(access.Consumer), KVPrefix: "mine/"}).Key)
+		other.expect("SET foreign x -> OK")
+		c.fill("page", 1500)
+		c.expect("INCR n -> 1\nDEL page0000 -> 1\nSELECT 20 -> OK\nSET session x EX 1000 -> OK")
+		shows := func(lines ...string) func() bool {
+			return func() bool {
+				info := c.do("INFO")
+				return !slices.ContainsFunc(lines, func(line string) bool { return !strings.Contains(info, "\n"+line) })
+			}
+		}
+		if !shows("clawd_keyspace:counting\r", "connected_clients:2\r", "total_commands_processed:7\r", "used_memory:", "loading:0\r")() {
+			t.Errorf("the first INFO lacks a line, or has waited for the keys. The second is %s", c.do("INFO"))
+		}
+		eventually(t, "INFO has the keys", shows("db0:keys=1500,expires=0,avg_ttl=0\r", "db20:keys=1,expires=1,avg_ttl=99"))
+		c.expect("CONFIG GET databases -> [databases 21]\nINFO replication -> # Replication…\nFLUSHDB -> OK\nSET a x -> OK")
+		eventually(t, "INFO has the change", shows("db20:keys=1,expires=0,"))
+
+		for _, reader := range []*redisConn{scoped, dial(g.key(own, access.Metrics))} {
+			info := reader.do("INFO")
+			if !strings.Contains(info, "redis_version:") || regexp.MustCompile("keys|clients|memory|commands").MatchString(info) {
+				t.Errorf("a caller that may not read the whole tenant gets %s", info)
+			}
+			reader.expect("CONFIG GET data* -> [databases 16]")
+			reader.expect("QUIT -> OK")
+		}
+		eventually(t, "INFO has the closed connections", shows("connected_clients:1\r", "total_connections_received:3\r"))
 	})
 }

@@ -387,17 +387,3 @@ func runCommand(c *conn, _ string, args [][]byte) {
 		c.out.array(0)
 	}
 }
-
-func runInfo(c *conn, _ string, _ [][]byte) {
-	c.out.text("# Server\r\nredis_version:" + redisVersion + "\r\nredis_mode:standalone\r\nclawd_version:" + c.server.Version +
-		"\r\n\r\n# Persistence\r\nloading:0\r\n\r\n# Replication\r\nrole:master\r\n")
-}
-
-// runConfig answers CONFIG GET: no setting of Redis exists.
-func runConfig(c *conn, _ string, args [][]byte) {
-	if option(args[1]) != "GET" {
-		c.reject("settings cannot be changed here: use the flags of clawd serve")
-		return
-	}
-	c.out.pairs(0)
-}

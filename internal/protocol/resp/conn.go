@@ -37,6 +37,7 @@ type conn struct {
 
 	holder  atomic.Pointer[access.Caller] // the caller whose tenant has a place for the connection; the server reads this field
 	endedAt time.Time                     // when the server found that its key has ended, under the server's lock
+	census  *tenantCensus                 // of the holder
 	payer   *access.Caller                // the caller whose tenant pays for a large buffer
 
 	in      []byte // n bytes have arrived and are not answered yet
@@ -119,20 +120,26 @@ func (c *conn) release() {
 
 // takePlace counts the connection for the tenant of a caller, if its share allows that.
 func (c *conn) takePlace(caller *access.Caller) bool {
-	if caller == nil {
-		return true
-	}
-	if old := c.holder.Load(); old == nil || old.Tenant != caller.Tenant {
+	if old := c.holder.Load(); caller != nil && (old == nil || old.Tenant != caller.Tenant) {
 		if !c.server.connections.TakeAs(caller, 1) {
 			return false
 		}
 		c.leavePlace()
 	}
 	c.holder.Store(caller)
+	if c.census == nil {
+		c.census = c.server.census.of(caller.TenantName())
+		c.census.clients.Add(1)
+		c.census.connections.Add(1)
+	}
 	return true
 }
 
 func (c *conn) leavePlace() {
+	if c.census != nil {
+		c.census.clients.Add(-1)
+		c.census = nil
+	}
 	if old := c.holder.Swap(nil); old != nil {
 		c.server.connections.Give(old.TenantName(), 1)
 	}
@@ -376,8 +383,13 @@ func codeOf(err error) string {
 
 // count adds the commands that arrived together to the metrics.
 func (c *conn) count() {
+	total := 0
 	for result, n := range c.counts {
 		c.server.Gateway.Count(api.GatewayResult(result), n)
+		total += n
+	}
+	if c.census != nil {
+		c.census.commands.Add(int64(total))
 	}
 	c.counts = [4]int{}
 }

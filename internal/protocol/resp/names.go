@@ -44,6 +44,16 @@ func databaseSuffix(database int) string {
 	return markDatabase + strconv.Itoa(database)
 }
 
+// databaseOf returns the database of a name. ok is false for a name of the HTTP API that only looks as if it had one.
+func databaseOf(name string) (database int, ok bool) {
+	_, number, marked := strings.Cut(name, markDatabase)
+	if !marked {
+		return 0, true
+	}
+	database, err := strconv.Atoi(number)
+	return database, err == nil && database > 0 && database < databases && number == strconv.Itoa(database)
+}
+
 // name returns the name of a key in the database with a suffix. The result may share the memory of the key.
 func (n *namespace) name(key, suffix string) string {
 	plain := key

@@ -80,11 +80,14 @@ type Server struct {
 	Options
 	cursors cursors
 	scripts scriptCache
+	census  census
+	started time.Time
 
 	listener             net.Listener
 	ctx                  context.Context // of the commands; ends when Stop gives up
 	cancel               context.CancelFunc
 	stopSweep            func()
+	stopCensus           context.CancelFunc
 	draining             atomic.Bool
 	stopping             <-chan struct{} // takes the place of draining in the server of FromEdges
 	throttled            atomic.Bool     // an edge node has decided a CL.THROTTLE
@@ -104,6 +107,9 @@ func Serve(l net.Listener, o Options) *Server {
 	s := newServer(ctx, o)
 	s.listener, s.cancel = l, cancel
 	s.stopSweep = api.Watch(o.Gateway.Now, nil, s.closeEnded, nil)
+	counting, stopCensus := context.WithCancel(ctx)
+	s.stopCensus = stopCensus
+	s.wg.Go(func() { s.runCensus(counting) })
 	s.wg.Add(1)
 	go s.accept()
 	return s
@@ -111,6 +117,7 @@ func Serve(l net.Listener, o Options) *Server {
 
 func newServer(ctx context.Context, o Options) *Server {
 	return &Server{
+		census: census{asked: make(chan struct{}, 1)}, started: o.Gateway.Now(),
 		Options: o, ctx: ctx, conns: make(map[*conn]struct{}), replies: access.NewShares(o.LargeReplies),
 		buffers: access.NewShares(o.LargeBuffers), connections: access.NewShares(int64(cmp.Or(o.MaxConnections, math.MaxInt32))),
 	}
@@ -187,6 +194,7 @@ func (s *Server) end(c *conn) {
 // it closes them.
 func (s *Server) Stop(ctx context.Context) error {
 	s.stopSweep()
+	s.stopCensus()
 	s.mu.Lock()
 	s.draining.Store(true)
 	for c := range s.conns {
