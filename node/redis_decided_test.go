@@ -7,10 +7,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/test/faults"
 	"github.com/openclaw/clawd/test/virtual"
 )
 
@@ -165,6 +167,56 @@ func TestALimiterFindsItsOpenWindowWithoutTheDecidingNode(t *testing.T) {
 		c.expect("INCR window -> 1\nSET lock token -> OK")
 		expectPrograms("window", "nil", 0)
 		expectPrograms("lock", "nil", 1) // another node may have released it
+	})
+}
+
+// The limiter of Laravel opens its window with a script, and counts with a separate command.
+func TestCountsAddUpInAWindowThatADecidedScriptHasOpened(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		_, onA, onB := redisPair(t)
+		const add = `return redis.call('EXISTS', KEYS[1]) < 1 and redis.call('SETEX', KEYS[1], 600, 0)`
+		for i := range manyKeys {
+			key := fmt.Sprint("window", i)
+			race([]*redisConn{onA, onB}, []string{"EVAL", add, "1", key}, []string{"INCR", key})
+			eventually(t, "both nodes have both calls", func() bool { return onA.do("GET "+key) == "2" && onB.do("GET "+key) == "2" })
+			if left := onA.do("TTL " + key); left[0] == '-' {
+				t.Errorf("the window has the TTL %s", left)
+			}
+		}
+	})
+}
+
+func TestALimiterDoesNotPauseAndALockGoesOnWhenANodeIsCutOff(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		links := faults.NewNetwork(testNetwork)
+		var nodes []*Node
+		for _, name := range []string{"a", "b", "c"} {
+			o := withRedis(t, name, nodes...)
+			o.Network = links.Host(name)
+			nodes = append(nodes, openReady(t, o))
+		}
+		meet(t, nodes...)
+		majority := []*redisConn{dialRedis(t, nodes[0]), dialRedis(t, nodes[1])}
+		const lock = `return redis.call('SETNX', KEYS[1], 'me')`
+		for i := range manyKeys {
+			majority[0].eval("1", lock, fmt.Sprint("early", i))
+		}
+		majority[0].expect("WAIT 2 0 -> 2")
+		links.Isolate("c", "a", "b")
+		began := time.Now()
+		for i := range manyKeys {
+			majority[0].eval("1", `return redis.call('GET', KEYS[1]) or redis.call('INCR', KEYS[1])`, fmt.Sprint("calls", i))
+		}
+		if paused := time.Since(began); paused > time.Second { // of the bubble
+			t.Errorf("the limiter has paused for %v", paused)
+		}
+		for i := range manyKeys {
+			majority[1].eval("0", lock, fmt.Sprint("early", i))
+			if got := race(majority, []string{"EVAL", lock, "1", fmt.Sprint("late", i)}); !slices.Equal(got, []string{"0", "1"}) {
+				t.Errorf("the majority answers %v", got)
+			}
+		}
+		links.Heal()
 	})
 }
 

@@ -40,6 +40,8 @@ type swappers struct {
 	t     *testing.T
 	since func() time.Duration
 	query string
+	// redis has the address of each node for clients of Redis. If it is set, the clients swap with scripts.
+	redis map[*cluster.Node]string
 
 	balancer sync.RWMutex
 	nodes    []*cluster.Node
@@ -67,6 +69,10 @@ func (s *swappers) call(method, path, body string, header http.Header) (status i
 func (s *swappers) swap(client int) {
 	key := fmt.Sprint("key", rand.IntN(8))
 	in := swap{next: fmt.Sprint(rand.Uint64())}
+	if s.redis != nil {
+		s.swapByScript(client, key, in)
+		return
+	}
 	condition := http.Header{"If-None-Match": {"*"}}
 	if status, value, header := s.call(http.MethodGet, key, "", http.Header{}); status == http.StatusOK {
 		in.expected = value
@@ -79,12 +85,54 @@ func (s *swappers) swap(client int) {
 	if decided := header.Get(wire.HeaderDecided); decided != wire.DecidedByCluster || !won && status != http.StatusPreconditionFailed {
 		s.t.Errorf("status %d after %v, decided %q: %s", status, s.since()-began, decided, text)
 	}
+	s.record(key, op)
+}
+
+func (s *swappers) record(key string, op porcupine.Operation) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.histories[key] = append(s.histories[key], op)
-	if won {
+	if op.Output.(bool) {
 		s.wins++
 	}
+}
+
+// swapScript takes, hands over or releases a lock.
+const swapScript = `
+if (redis.call('GET', KEYS[1]) or '') ~= ARGV[1] then return 0 end
+if ARGV[2] == '' then redis.call('DEL', KEYS[1]) else redis.call('SET', KEYS[1], ARGV[2], 'PX', 3600000) end
+return 1`
+
+func (s *swappers) swapByScript(client int, key string, in swap) {
+	if rand.IntN(4) == 0 {
+		in.next = ""
+	}
+	in.expected = s.callRedis("GET", key)
+	began := s.since()
+	reply := s.callRedis("EVAL", swapScript, "1", key, in.expected, in.next)
+	if reply != ":0" && reply != ":1" {
+		s.t.Errorf("the script got %q after %v", reply, s.since()-began)
+	}
+	s.record(key, porcupine.Operation{ClientId: client, Input: in, Output: reply == ":1", Call: int64(began), Return: int64(s.since())})
+}
+
+// callRedis returns the last line of a reply, or "" for a missing key.
+func (s *swappers) callRedis(args ...string) string {
+	s.balancer.RLock()
+	defer s.balancer.RUnlock()
+	conn, err := new(net.Dialer).DialContext(s.t.Context(), "tcp", s.redis[s.nodes[rand.IntN(len(s.nodes))]])
+	if err != nil {
+		return err.Error()
+	}
+	defer conn.Close()
+	command := fmt.Sprintf("*%d\r\n", len(args))
+	for _, arg := range args {
+		command += fmt.Sprintf("$%d\r\n%s\r\n", len(arg), arg)
+	}
+	_, _ = io.WriteString(conn, command+"QUIT\r\n")
+	replies, _ := io.ReadAll(conn)
+	reply := strings.TrimSuffix(string(replies), "\r\n+OK\r\n")
+	return strings.TrimPrefix(reply[strings.LastIndexByte(reply, '\n')+1:], "$-1")
 }
 
 func (s *swappers) route(nodes ...*cluster.Node) {
@@ -132,20 +180,46 @@ func (s *swappers) during(happen func()) {
 	}
 }
 
-func TestRedisClientsAndBatchesRaceForOneWinner(t *testing.T) {
-	t.Parallel()
-	f := newCluster(t)
-	var addrs []string
+// startedWithRedis returns three running nodes, and their addresses for clients of Redis.
+func startedWithRedis(t *testing.T) (*cluster.Cluster, map[*cluster.Node]string) {
+	t.Helper()
+	f, addrs := newCluster(t), map[*cluster.Node]string{}
 	for _, name := range []string{"a", "b", "c"} {
 		addr, err := process.FreeAddr()
 		must(t, err)
-		addrs = append(addrs, addr)
-		add(t, f, name, "--redis-addr", addr)
+		addrs[add(t, f, name, "--redis-addr", addr, "--redis-durability", "async-counters")] = addr
 	}
 	must(t, f.StartAll(within(t, patience)))
+	return f, addrs
+}
+
+func TestAScriptHasOneWinnerWhileNodesRestartInTurn(t *testing.T) {
+	t.Parallel()
+	f, addrs := startedWithRedis(t)
+	nodes := f.Nodes()
+	s := &swappers{t: t, since: f.Since, nodes: nodes, redis: addrs, histories: map[string][]porcupine.Operation{}}
+	s.during(func() {})
+	s.restartInTurn(nodes)
+	t.Logf("%d scripts have won", s.wins)
+}
+
+func (s *swappers) restartInTurn(nodes []*cluster.Node) {
+	for i, n := range nodes[:shortly(3, 2)] {
+		s.during(func() {
+			s.route(slices.Delete(slices.Clone(nodes), i, i+1)...)
+			must(s.t, n.Stop())
+			must(s.t, n.Start(within(s.t, time.Minute)))
+			s.route(nodes...)
+		})
+	}
+}
+
+func TestRedisClientsAndBatchesRaceForOneWinner(t *testing.T) {
+	t.Parallel()
+	f, addrs := startedWithRedis(t)
 	var claims []func(key string) bool
 	for i, n := range f.Nodes() {
-		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", addrs[i])
+		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", addrs[n])
 		must(t, err)
 		t.Cleanup(func() { _ = conn.Close() })
 		claims = append(claims, func(key string) bool {
@@ -188,14 +262,7 @@ func TestAConditionHasOneWinnerDuringRestartsAJoinAndAfterACrash(t *testing.T) {
 	f, nodes := started(t, "a", "b", "c")
 	s := &swappers{t: t, since: f.Since, nodes: nodes, histories: map[string][]porcupine.Operation{}}
 	s.during(func() {})
-	for i, n := range nodes[:shortly(3, 2)] {
-		s.during(func() {
-			s.route(slices.Delete(slices.Clone(nodes), i, i+1)...)
-			must(t, n.Stop())
-			must(t, n.Start(within(t, time.Minute)))
-			s.route(nodes...)
-		})
-	}
+	s.restartInTurn(nodes)
 	s.during(func() {
 		must(t, add(t, f, "d").Start(within(t, time.Minute)))
 		s.route(f.Nodes()...)

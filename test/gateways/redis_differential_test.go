@@ -179,6 +179,41 @@ func TestCommandSequencesGiveTheRepliesOfRedis(t *testing.T) {
 	})
 }
 
+func TestPatternsListTheKeysThatRedisLists(t *testing.T) {
+	t.Parallel()
+	redis, clawd := connectRedis(t, startRealRedis(t)), connectRedis(t, startRedisNodes(t, 1)[0])
+	random := rand.New(rand.NewPCG(1, 2))
+	text := func(alphabet string) string {
+		b := make([]byte, 1+random.IntN(6))
+		for i := range b {
+			b[i] = alphabet[random.IntN(len(alphabet))]
+		}
+		return string(b)
+	}
+	fill := [][]string{{"SELECT", "1"}}
+	for range 300 {
+		fill = append(fill, []string{"SET", text("aabbc*]-^\\\x01"), "x"})
+	}
+	redis.pipeline(fill)
+	clawd.pipeline(fill)
+	list := func(c *redisClient, pattern string) (keys []string) {
+		for _, key := range c.do("KEYS", pattern).([]any) {
+			keys = append(keys, key.(string))
+		}
+		slices.Sort(keys)
+		return keys
+	}
+	for range 3000 {
+		pattern := text("abc**?[[]]^-\\\x01")
+		if got, want := list(clawd, pattern), list(redis, pattern); !slices.Equal(got, want) {
+			t.Errorf("KEYS %q: got %q, want %q", pattern, got, want)
+		}
+	}
+	if got, want := clawd.do("DBSIZE"), redis.do("DBSIZE"); got != want {
+		t.Errorf("DBSIZE: got %v, want %v", got, want)
+	}
+}
+
 func TestScriptsGiveTheRepliesOfRedis(t *testing.T) {
 	t.Parallel()
 	redis, clawd := connectRedis(t, startRealRedis(t)), connectRedis(t, startRedisNodes(t, 1)[0])

@@ -109,7 +109,8 @@ func startRedisNodes(t *testing.T, count int) (addrs []string) {
 	t.Helper()
 	var join []string
 	for i := range count {
-		n := startRedisNode(t, node.Options{Name: "n" + strconv.Itoa(i), Join: join})
+		asInTheGuide := node.Gateways{RedisDurability: node.RedisAsyncCounters}
+		n := startRedisNode(t, node.Options{Name: "n" + strconv.Itoa(i), Join: join, Gateways: asInTheGuide})
 		join, addrs = append(join, n.GossipAddr()), append(addrs, n.Gateways().Redis)
 	}
 	for _, addr := range addrs {
