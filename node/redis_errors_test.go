@@ -47,6 +47,9 @@ func TestACommandThatIsTooLargeFailsAlone(t *testing.T) {
 				c.expectPipeline("MULTI\r\nDEL session\r\n"+large+"EXEC\r\n"+get, "OK", "QUEUED", refusal, "-EXECABORT", "valid")
 			}
 		}
+		if warning := full.refusals.Warning(time.Now()); !strings.Contains(warning, "above a size limit") {
+			t.Errorf("the operator sees %q", warning)
+		}
 	})
 }
 

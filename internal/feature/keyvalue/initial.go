@@ -35,8 +35,8 @@ const maxWindowStart = 1 << 53
 // beginsWindow reports whether Set begins a counter that the nodes share: the caller has found the key absent, and stores a number
 // that expires. If it stored a value, each node would count from its own one, and all but the last would lose their counts.
 func (t *Txn) beginsWindow(it *item, value []byte, expiresAt int64) (n int64, ok bool) {
-	mayHaveRivals := t.clustered && !t.Decided
-	if !mayHaveRivals || it.found || !it.missed || expiresAt == 0 {
+	hasNoRivals := !t.clustered || t.Decided
+	if hasNoRivals || it.found || !it.missed || expiresAt == 0 {
 		return 0, false
 	}
 	n, ok = wholeNumber(value)

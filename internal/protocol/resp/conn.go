@@ -289,7 +289,7 @@ func (c *conn) answerFirst(b []byte) (size int) {
 	case !c.known:
 		c.failProtocol(fmt.Errorf("%w; send AUTH before longer commands", err))
 	case errors.Is(err, api.ErrTooLarge):
-		c.refuseUnread(err)
+		c.refuseUnread(&refusalError{err, unknownCommandRefusal, "above a size limit"}) // caches hide this error
 		return c.answerFirst(b)
 	default:
 		c.failProtocol(err)

@@ -16,7 +16,7 @@ import (
 // This file recognises the patterns of limiter libraries that would lose counts on a cluster if they ran as they are written.
 
 // knownScripts are the replacements of scripts that overwrite what they have read. A new version of such a script has another digest,
-// and a cluster refuses it until it is added here.
+// and runs as it is written until it is added here.
 var knownScripts = sync.OnceValue(func() map[digest]*program {
 	refund, err := compile([]byte(refundScript))
 	if err != nil {

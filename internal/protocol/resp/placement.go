@@ -162,7 +162,8 @@ func (c *conn) effectsOfTransaction() (all effects) {
 		if e == reads && len(replaced) > 0 && slices.Equal(q.keys, replaced) {
 			continue
 		}
-		if all |= e; all&limits != 0 {
+		all |= e
+		if all&limits != 0 {
 			break
 		}
 		replaced = nil
@@ -228,7 +229,8 @@ func (c *conn) answerIfNumberExists(p *program, keys, argv [][]byte) (answered b
 		return false
 	}
 	if len(c.decisions.list) > 0 {
-		if c.decideQueued(); !c.holdsNumber(name) { // an earlier request has changed the key
+		c.decideQueued()
+		if !c.holdsNumber(name) { // an earlier request has changed the key
 			return false
 		}
 	}

@@ -37,7 +37,8 @@ func (s *skipper) skip(b []byte) (size int, err error) {
 		if next == 0 {
 			return size, err
 		}
-		if size = next; s.begun {
+		size = next
+		if s.begun {
 			s.args--
 			s.bytes = n + len("\r\n")
 		} else {

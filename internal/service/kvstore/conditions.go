@@ -166,7 +166,8 @@ func (s *Store) Decide(ctx context.Context, tenant string, list []api.DecidedWri
 	s.sessionless.add(s.replica.KV, sess.Position())
 	out := make([]api.DecidedOutcome, len(list))
 	for i := range out {
-		if out[i].Err = err; err == nil {
+		out[i].Err = err
+		if err == nil {
 			out[i] = api.DecidedOutcome{Reply: results[i].Reply, Err: results[i].Failure.Err()}
 		}
 	}
