@@ -298,7 +298,7 @@ func TestScriptsStayLocalBesideTheLastRelease(t *testing.T) {
 		meet(t, a, old)
 		c := dialRedis(t, a)
 		const bucket = `return redis.call('SET', KEYS[1], (redis.call('GET', KEYS[1]) or 100) - 1)`
-		c.eval("overwrites a value that it has read", bucket, "k")
+		c.eval("upgrade that member", bucket, "k")
 		if decidesElsewhere(t, a, func(key string) { c.expect("GETSET " + key + " x -> nil") }) {
 			t.Error("a node of the last release has received a program")
 		}

@@ -116,6 +116,14 @@ func (s *Store) Saved(p *Position) {
 	p.unsaved = false
 }
 
+// NoteOwn adds what this process has written to its disk. Unlike Saved, it adds no change of a peer,
+// so every node can reach the position by a pull from this one, even if that peer has failed.
+func (s *Store) NoteOwn(p *Position) {
+	tx := s.node.Read()
+	defer tx.End()
+	p.Note(s.node.Run, s.peers.Written(tx))
+}
+
 // noteDisplaced records a register of a peer that replaces a write of this node before its flush. No seq of this node stands for that
 // write, so positions need the register.
 func (s *Store) noteDisplaced(have, next *crdt.Register) {

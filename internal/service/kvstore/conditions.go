@@ -159,7 +159,7 @@ func (s *Store) Decide(ctx context.Context, tenant string, list []api.DecidedWri
 	}
 	if slices.ContainsFunc(list, func(w api.DecidedWrite) bool { return w.Program != nil }) {
 		// A script may read keys that it does not name, and must find what its client has written.
-		s.replica.KV.Saved(&sess.position)
+		s.replica.KV.NoteOwn(&sess.position)
 		s.sessionless.addReached(s.replica.KV, &sess.position)
 	}
 	results, err := s.decideWrites(sess, tenant, writes, keys)
