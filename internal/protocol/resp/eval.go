@@ -20,7 +20,7 @@ var (
 		tooLarge("transaction", "has scripts that ran for more than %v, and changed nothing: divide it", maxScriptsTime), budgetRefusal, "",
 	}
 	errOverwrite = &refusalError{&abortError{codedError{"ERR", "the script overwrites a value that it has read, which on a cluster would erase what other " +
-		"nodes have counted: either change the key only with increments, or store it only with SET and remove all increments from the script"}}, overwriteRefusal, ""}
+		"nodes have counted: either change the key only with increments, or write it only with scripts that have no increment"}}, overwriteRefusal, ""}
 	errOverwriteInUpgrade = &refusalError{&abortError{codedError{"ERR", "the script overwrites a value that it has read, which needs a deciding " +
 		"node, and a member still runs clawd 0.9.0: upgrade that member"}}, overwriteRefusal, "beside 0.9.0"}
 )

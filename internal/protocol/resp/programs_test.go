@@ -31,7 +31,8 @@ func (r *recordingTransaction) Set(key string, _ []byte, _ int64) error      { r
 func (r *recordingTransaction) Increment(key string, _ int64) (int64, error) { return 1, r.use(key) }
 func (r *recordingTransaction) CountOnce(key string, _ int64) error          { return r.use(key) }
 func (r *recordingTransaction) Expire(key string, _ int64) (bool, error)     { return false, r.use(key) }
-func (r *recordingTransaction) Delete(key string) (bool, error)              { return false, r.use(key) }
+
+func (r *recordingTransaction) Delete(key string) (bool, error) { return false, r.use(key) }
 
 type clusteredStore struct{ Store }
 
