@@ -40,6 +40,9 @@ const (
 	RevisionWaivers = 6 // times without enforcement
 )
 
+// RevisionPrograms is the first revision whose deciding nodes run the scripts of Redis clients.
+const RevisionPrograms = 6
+
 // ErrOutdated reports a running node of a release that this one cannot work beside.
 var ErrOutdated = errors.New("this version works only beside release " + oldestRelease + " or later")
 

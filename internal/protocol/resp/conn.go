@@ -37,16 +37,18 @@ type conn struct {
 
 	holder  atomic.Pointer[access.Caller] // the caller whose tenant has a place for the connection; the server reads this field
 	endedAt time.Time                     // when the server found that its key has ended, under the server's lock
+	census  *tenantCensus                 // of the holder
 	payer   *access.Caller                // the caller whose tenant pays for a large buffer
 
-	in     []byte // n bytes have arrived and are not answered yet
-	n      int
-	need   int // how many bytes the command that has begun needs at least
-	parser parser
-	args   [][]byte
-	out    reply
-	unsent replyMemory
-	closes bool // after the replies
+	in      []byte // n bytes have arrived and are not answered yet
+	n       int
+	need    int // how many bytes the command that has begun needs at least
+	parser  parser
+	skipper skipper
+	args    [][]byte
+	out     reply
+	unsent  replyMemory
+	closes  bool // after the replies
 
 	known   bool // the client has authenticated, or needs no key
 	armed   bool // there is a read deadline
@@ -65,19 +67,21 @@ type conn struct {
 	database string      // the suffix of the names in the selected database
 	keys     []string    // of the present command
 
-	tx      api.Transaction // nil outside a transaction
-	step    func() error    // what the present transaction does
-	enter   func(api.Transaction) error
-	wrote   bool // the present command has changed the store
-	unsaved unsaved
-	newKeys newKeys
-	multi   multi
+	tx        api.Transaction // nil outside a transaction
+	step      func() error    // what the present transaction does
+	enter     func(api.Transaction) error
+	wrote     bool // the present command has changed the store
+	unsaved   unsaved
+	decisions decisions
+	multi     multi
 
 	running    *evaluation // nil outside a script
 	evaluation evaluation  // its memory
 	deadline   time.Time   // of the scripts of the present EXEC
 
 	throttle throttle
+
+	remote *remoteClient // on a deciding node: the client whose program runs
 
 	forwarded forwarded // on an edge node
 	firstHome string    // on an edge node: the process that has answered the first forwarded commands
@@ -116,20 +120,26 @@ func (c *conn) release() {
 
 // takePlace counts the connection for the tenant of a caller, if its share allows that.
 func (c *conn) takePlace(caller *access.Caller) bool {
-	if caller == nil {
-		return true
-	}
-	if old := c.holder.Load(); old == nil || old.Tenant != caller.Tenant {
+	if old := c.holder.Load(); caller != nil && (old == nil || old.Tenant != caller.Tenant) {
 		if !c.server.connections.TakeAs(caller, 1) {
 			return false
 		}
 		c.leavePlace()
 	}
 	c.holder.Store(caller)
+	if c.census == nil {
+		c.census = c.server.census.of(caller.TenantName())
+		c.census.clients.Add(1)
+		c.census.connections.Add(1)
+	}
 	return true
 }
 
 func (c *conn) leavePlace() {
+	if c.census != nil {
+		c.census.clients.Add(-1)
+		c.census = nil
+	}
 	if old := c.holder.Swap(nil); old != nil {
 		c.server.connections.Give(old.TenantName(), 1)
 	}
@@ -190,10 +200,15 @@ func (c *conn) makeRoom() bool {
 	if c.need <= len(c.in) || c.resize(max(c.need, min(2*len(c.in), full.total))) {
 		return true
 	}
-	c.out.fail("TRYAGAIN", "too many large commands are in progress: repeat the command")
-	_ = c.send()
-	return false
+	if c.n == 0 { // no command has begun; see resume
+		c.need = 0
+		return true
+	}
+	c.refuseUnread(errBusyBuffers)
+	return c.Received(0)
 }
+
+var errBusyBuffers = fmt.Errorf("%w: too many large commands are in progress: repeat the command", api.ErrUnavailable)
 
 // resize replaces the buffer, unless the large ones of the tenant would exceed its share. 0 frees it.
 func (c *conn) resize(size int) bool {
@@ -248,6 +263,13 @@ func (c *conn) answer() {
 // answerFirst executes the first command in b, or several equal ones, and returns their size. It returns 0 if the command is
 // incomplete or malformed.
 func (c *conn) answerFirst(b []byte) (size int) {
+	if c.skipper.active {
+		size, err := c.skipper.skip(b)
+		if err != nil {
+			c.failProtocol(err)
+		}
+		return size
+	}
 	if size := c.repeatThrottles(b); size > 0 {
 		c.need = 0
 		c.parser = parser{}
@@ -258,19 +280,29 @@ func (c *conn) answerFirst(b []byte) (size int) {
 		most = &greeting
 	}
 	var err error
-	if c.args, size, c.need, err = c.parser.parse(b, c.args[:0], most); err != nil {
-		if !c.known {
-			err = fmt.Errorf("%w; send AUTH before longer commands", err)
-		}
-		c.forward()
-		c.out.fail("ERR", err.Error())
-		c.counts[api.GatewayRejected]++
-		c.closes = true
-	} else if size > 0 && len(c.args) > 0 {
+	c.args, size, c.need, err = c.parser.parse(b, c.args[:0], most)
+	switch {
+	case err == nil && size > 0 && len(c.args) > 0:
 		c.execute(c.args)
 		c.caller.NoteWork(size + c.multi.bytes + len(c.out.b))
+	case err == nil:
+	case !c.known:
+		c.failProtocol(fmt.Errorf("%w; send AUTH before longer commands", err))
+	case errors.Is(err, api.ErrTooLarge):
+		c.refuseUnread(&refusalError{err, unknownCommandRefusal, "above a size limit"}) // caches hide this error
+		return c.answerFirst(b)
+	default:
+		c.failProtocol(err)
 	}
 	return size
+}
+
+// failProtocol ends the connection with an error, because it is unknown where the next command begins.
+func (c *conn) failProtocol(err error) {
+	c.forward()
+	c.out.fail("ERR", err.Error())
+	c.counts[api.GatewayRejected]++
+	c.closes = true
 }
 
 // identify finds the sender of the present commands.
@@ -337,22 +369,27 @@ func (c *conn) became(result api.GatewayResult) {
 // codeOf returns the code by which clients of Redis recognise the kind of an error.
 func codeOf(err error) string {
 	switch {
+	case errors.Is(err, api.ErrOutcomeUnknown): // whatever its cause, because clients repeat a command after TRYAGAIN
+		return "UNKNOWN"
 	case errors.Is(err, api.ErrUnauthorized):
 		return "NOAUTH"
 	case errors.Is(err, api.ErrForbidden):
 		return "NOPERM"
 	case errors.Is(err, api.ErrUnavailable):
 		return "TRYAGAIN"
-	case errors.Is(err, api.ErrOutcomeUnknown):
-		return "UNKNOWN"
 	}
 	return "ERR"
 }
 
 // count adds the commands that arrived together to the metrics.
 func (c *conn) count() {
+	total := 0
 	for result, n := range c.counts {
 		c.server.Gateway.Count(api.GatewayResult(result), n)
+		total += n
+	}
+	if c.census != nil {
+		c.census.commands.Add(int64(total))
 	}
 	c.counts = [4]int{}
 }

@@ -58,7 +58,9 @@ func (c *conn) readValue(key string) (rec api.Record, found bool, err error) {
 	if found && rec.Counter {
 		rec.Value = strconv.AppendInt(nil, rec.Number, 10)
 	}
-	c.running.noteRead(key, found)
+	if c.remote == nil || rec.Counter { // a deciding node orders the writes of values, but not increments
+		c.running.noteRead(key, found)
+	}
 	return rec, found, err
 }
 
@@ -248,7 +250,7 @@ func (c *conn) set(key string, value []byte, s *setting) (done bool, err error) 
 		return false, nil
 	}
 	if c.running.overwrites(key) && c.server.Store.Clustered() {
-		return false, errOverwrite
+		return false, c.running.overwriteError()
 	}
 	if s.expiry == "KEEPTTL" && found {
 		s.expiresAt = old.ExpiresAt
@@ -341,7 +343,7 @@ func doDelete(c *conn, keys []string, args [][]byte) error {
 
 func (c *conn) delete(key string) (found bool, err error) {
 	switch {
-	case !c.caller.ReachesKey(key): // the scope has only the agent of that name
+	case !c.reachesKey(key): // the scope has only the agent of that name
 		return false, nil
 	case c.tx != nil:
 		return c.tx.Delete(key)
@@ -350,6 +352,7 @@ func (c *conn) delete(key string) (found bool, err error) {
 		found, err = c.tx.Delete(key)
 		return err
 	})
+	c.wrote = c.wrote || found && err == nil // also if the store answers before the disk
 	return found, err
 }
 

@@ -16,7 +16,7 @@ import (
 // This file recognises the patterns of limiter libraries that would lose counts on a cluster if they ran as they are written.
 
 // knownScripts are the replacements of scripts that overwrite what they have read. A new version of such a script has another digest,
-// and a cluster refuses it until it is added here.
+// and runs as it is written until it is added here.
 var knownScripts = sync.OnceValue(func() map[digest]*program {
 	refund, err := compile([]byte(refundScript))
 	if err != nil {
@@ -25,9 +25,9 @@ var knownScripts = sync.OnceValue(func() map[digest]*program {
 	refund.size = 0 // all nodes have it
 	of := func(text string) digest { return digest([]byte(text)) }
 	return map[digest]*program{
-		of("f52a5b566060d79fd321d695df55bc918339c4aa"): {native: allowAll},  // go-redis/redis_rate 10: AllowN
-		of("054143318f521948424aa25df61d7f7ba835a9d7"): {native: allowSome}, // go-redis/redis_rate 10: AllowAtMost
-		of("c43d1245d5500bac51b51a1703d337401846a9fc"): refund,              // @fastify/rate-limit 11: decr
+		of("f52a5b566060d79fd321d695df55bc918339c4aa"): {native: allowAll, effects: limits},  // go-redis/redis_rate 10: AllowN
+		of("054143318f521948424aa25df61d7f7ba835a9d7"): {native: allowSome, effects: limits}, // go-redis/redis_rate 10: AllowAtMost
+		of("c43d1245d5500bac51b51a1703d337401846a9fc"): refund,                               // @fastify/rate-limit 11: decr
 	}
 })
 

@@ -39,6 +39,8 @@ type Store interface {
 	api.Sessions
 	// HeadKey is GetKey without a large value.
 	HeadKey(ctx context.Context, tenant, key string) (api.Record, error)
+	// FetchFromPeers fetches what the other members have now, as far as they answer in time.
+	FetchFromPeers(ctx context.Context)
 	// Clustered reports whether the cluster has another member, even one that is unreachable.
 	Clustered() bool
 }
@@ -54,6 +56,8 @@ type Options struct {
 	Refusals *Refusals
 	// WindowLengths end the windows of limiters that send INCR and EXPIRE as two commands. It may be nil.
 	WindowLengths WindowLengths
+	// AllowFlush lets a client without a scope empty database 0, which the HTTP API shares.
+	AllowFlush bool
 
 	// FirstTimeout is how long the first command of a connection may take to arrive, RestTimeout the rest of a command that
 	// has begun, and WriteTimeout how long the client may take to accept replies. Connections may be idle for ever, as with
@@ -76,11 +80,14 @@ type Server struct {
 	Options
 	cursors cursors
 	scripts scriptCache
+	census  census
+	started time.Time
 
 	listener             net.Listener
 	ctx                  context.Context // of the commands; ends when Stop gives up
 	cancel               context.CancelFunc
 	stopSweep            func()
+	stopCensus           context.CancelFunc
 	draining             atomic.Bool
 	stopping             <-chan struct{} // takes the place of draining in the server of FromEdges
 	throttled            atomic.Bool     // an edge node has decided a CL.THROTTLE
@@ -100,6 +107,9 @@ func Serve(l net.Listener, o Options) *Server {
 	s := newServer(ctx, o)
 	s.listener, s.cancel = l, cancel
 	s.stopSweep = api.Watch(o.Gateway.Now, nil, s.closeEnded, nil)
+	counting, stopCensus := context.WithCancel(ctx)
+	s.stopCensus = stopCensus
+	s.wg.Go(func() { s.runCensus(counting) })
 	s.wg.Add(1)
 	go s.accept()
 	return s
@@ -107,6 +117,7 @@ func Serve(l net.Listener, o Options) *Server {
 
 func newServer(ctx context.Context, o Options) *Server {
 	return &Server{
+		census: census{asked: make(chan struct{}, 1)}, started: o.Gateway.Now(),
 		Options: o, ctx: ctx, conns: make(map[*conn]struct{}), replies: access.NewShares(o.LargeReplies),
 		buffers: access.NewShares(o.LargeBuffers), connections: access.NewShares(int64(cmp.Or(o.MaxConnections, math.MaxInt32))),
 	}
@@ -183,6 +194,7 @@ func (s *Server) end(c *conn) {
 // it closes them.
 func (s *Server) Stop(ctx context.Context) error {
 	s.stopSweep()
+	s.stopCensus()
 	s.mu.Lock()
 	s.draining.Store(true)
 	for c := range s.conns {
