@@ -74,12 +74,12 @@ func (g *Gateway) Identify(key []byte, local bool, now time.Time) (*access.Calle
 	return caller, nil
 }
 
-// KeylessCaller returns who a connection is before it has sent a key, or false if it needs one. It refuses no call, so it counts none.
-func (g *Gateway) KeylessCaller(local bool) (*access.Caller, bool) {
+// Recognise is Identify for a connection that has not sent a call yet. It refuses nothing, so it counts no rejection.
+func (g *Gateway) Recognise(key []byte, local bool) (caller *access.Caller, isAdmitted bool) {
 	if g.gate == nil {
 		return nil, true
 	}
-	caller, verdict := g.gate.Identify(nil, local, g.Date().UnixMilli())
+	caller, verdict := g.gate.Identify(key, local, g.Date().UnixMilli())
 	return caller, verdict == access.Admitted
 }
 

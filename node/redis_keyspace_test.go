@@ -85,7 +85,7 @@ func TestFlushSparesTheKeysOfTheNodes(t *testing.T) {
 		}
 		dialRedis(t, n).expect(`
 		KEYS * -> [rest]
-		SCAN 0 -> [0 [rest]]
+		SCAN 0 -> [0 [clawd/warnings/a rest]]
 		FLUSHDB -> OK
 		DBSIZE -> 0
 		KEYS clawd/* -> [clawd/warnings/a]`)

@@ -36,12 +36,10 @@ const (
 
 // The first revisions that know a feature.
 const (
-	RevisionWindows = 6 // the algorithm of a limit
-	RevisionWaivers = 6 // times without enforcement
+	RevisionWindows  = 6 // the algorithm of a limit
+	RevisionWaivers  = 6 // times without enforcement
+	RevisionPrograms = 6 // scripts of Redis clients on deciding nodes
 )
-
-// RevisionPrograms is the first revision whose deciding nodes run the scripts of Redis clients.
-const RevisionPrograms = 6
 
 // ErrOutdated reports a running node of a release that this one cannot work beside.
 var ErrOutdated = errors.New("this version works only beside release " + oldestRelease + " or later")

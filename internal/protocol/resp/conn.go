@@ -101,7 +101,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 // serve answers commands until the connection ends.
 func (c *conn) serve() {
 	c.in = make([]byte, smallBuffer)
-	if caller, isAdmitted := c.server.Gateway.KeylessCaller(c.local); isAdmitted && c.takePlace(caller) {
+	if caller, isAdmitted := c.server.Gateway.Recognise(nil, c.local); isAdmitted && c.takePlace(caller) {
 		c.known = true
 	} else {
 		c.armed = true

@@ -181,7 +181,7 @@ func (c *conn) resume(r *http.Request) error {
 	// Unread bytes of a request hold up the other requests of its tunnel, so the first command waits for as many as fit.
 	c.in, c.need = make([]byte, smallBuffer), int(min(r.ContentLength, int64(full.total)))
 	// With a key that has ended, each command gets the error.
-	if caller, err := c.server.Gateway.Identify(key, c.local, c.server.Gateway.Now()); err == nil && !c.takePlace(caller) {
+	if caller, isAdmitted := c.server.Gateway.Recognise(key, c.local); isAdmitted && !c.takePlace(caller) {
 		return errHomeRefuses
 	}
 	return nil

@@ -35,8 +35,8 @@ type listing struct {
 	page     api.Page
 	pattern  pattern
 	database string
-	// showsReserved includes the keys of the nodes. Caches delete whatever they list, and may not
-	// delete those keys, so only a pattern that names them gets them.
+	// showsReserved includes the keys of the nodes. Caches delete whatever KEYS lists, and may not
+	// delete those keys, so KEYS lists them only for a pattern that names them.
 	showsReserved bool
 }
 

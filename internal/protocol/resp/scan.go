@@ -97,6 +97,7 @@ func runScan(c *conn, tenant string, args [][]byte) {
 		c.refuse(err)
 		return
 	}
+	l.showsReserved = true // as in all releases: programs find the warnings of their budgets this way
 	by := scanner{tenant, c.caller.Scope().KVPrefix}
 	if id != 0 {
 		var found bool

@@ -298,5 +298,5 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} refuses what a Redis client sends: {{ $labels.kind }}'
-          description: 'Most limiter libraries allow a request after an error, so a limit may be missing.'
+          description: 'Many libraries hide the errors of Redis, so a limit may be missing, or a cache may not have been cleared.'
           runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdredisclientrefused
