@@ -30,7 +30,7 @@ type AccessControl interface {
 	DeleteTenant(ctx context.Context, name string) error
 	// AuditEntries returns up to limit entries that the caller may see, newest first, with a seq lower than before (0 = all). Errors:
 	// ErrUnavailable.
-	AuditEntries(ctx context.Context, by *access.Caller, before uint64, limit int) (page wire.AuditPage, more bool, err error)
+	AuditEntries(ctx context.Context, by *access.Caller, f wire.AuditFilter, before uint64, limit int) (page wire.AuditPage, more bool, err error)
 	// ClusterAudit is AuditEntries for all nodes. The cursor is wire.AuditNewest, or Next of a page.
-	ClusterAudit(ctx context.Context, by *access.Caller, cursor string, limit int) (wire.AuditPage, error)
+	ClusterAudit(ctx context.Context, by *access.Caller, f wire.AuditFilter, cursor string, limit int) (wire.AuditPage, error)
 }

@@ -138,7 +138,6 @@ func (a assignments) assignOne(w http.ResponseWriter, r *http.Request, in wire.A
 	if err != nil {
 		return err
 	}
-	auditAssigned(w, results)
 	return respond(w, http.StatusOK, results[0], nil)
 }
 
@@ -156,7 +155,6 @@ func (a assignments) putMany(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return inAssignment(err)
 	}
-	auditAssigned(w, results)
 	return respond(w, http.StatusOK, wire.AssignedList{Results: results}, nil)
 }
 
@@ -196,16 +194,6 @@ func inAssignment(err error) error {
 		return &FieldError{Field: element, Reason: "has a " + err.Error(), Kind: ErrConflict}
 	}
 	return within(element, item.Err)
-}
-
-func auditAssigned(w http.ResponseWriter, results []wire.Assigned) {
-	var lines []string
-	for i := range results {
-		if results[i].Changed {
-			lines = append(lines, results[i].String())
-		}
-	}
-	auditChanges(w, lines...)
 }
 
 // list answers GET /v1/assignments.

@@ -1,9 +1,11 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -38,41 +40,55 @@ func auditAs(w http.ResponseWriter, target, detail string) {
 	}
 }
 
-// maxAuditChanges bounds the bytes of the changes in an entry. Further entries have the rest.
-const maxAuditChanges = 16 << 10
-
-// auditChanges sets what a call has changed.
+// auditChanges adds lines about what a call has done beside changing objects; see NoteChanges.
 func auditChanges(w http.ResponseWriter, lines ...string) {
-	rec, ok := w.(*recorder)
-	if !ok {
-		return
-	}
-	var text strings.Builder
-	rec.changes = nil
-	for i, line := range lines {
-		text.WriteString(plainText(line) + "\n")
-		if text.Len() > maxAuditChanges || i == len(lines)-1 {
-			rec.changes = append(rec.changes, strings.TrimSpace(text.String()))
-			text.Reset()
+	if rec := recorderOf(w); rec != nil {
+		for _, line := range lines {
+			rec.changes = append(rec.changes, plainText(line))
 		}
 	}
 }
 
-// auditChanged is auditChanges for a change of teams or members.
+// auditChanged logs what a change of teams or members has done to keys and budgets.
 func auditChanged(w http.ResponseWriter, done *wire.Changed) {
-	var lines []string
-	for _, e := range done.Edits {
-		lines = append(lines, e.String())
+	auditEffects(w, done.Effects)
+	for _, key := range done.NewKeys() {
+		auditKeyChange(w, fmt.Sprintf("%s gets the API key %s.", key.Name, key.Prefix))
 	}
-	for _, e := range done.Effects {
-		if e.Kind == wire.EffectRevokesKeys || e.Kind == wire.EffectForgets {
-			lines = append(lines, e.Text)
+}
+
+// auditEffects logs the effects that no undo can reverse.
+func auditEffects(w http.ResponseWriter, effects []wire.Effect) {
+	for _, e := range effects {
+		switch e.Kind {
+		case wire.EffectRevokesKeys:
+			auditKeyChange(w, e.Text)
+		case wire.EffectForgets:
+			auditChanges(w, e.Text)
 		}
 	}
-	for _, key := range done.NewKeys() {
-		lines = append(lines, fmt.Sprintf("%s gets the API key %s.", key.Name, key.Prefix))
+}
+
+func auditKeyChange(w http.ResponseWriter, line string) {
+	if rec := recorderOf(w); rec != nil {
+		rec.changesKeys = true
+		auditChanges(w, line)
 	}
-	auditChanges(w, lines...)
+}
+
+// auditPrefixDeletion logs a call of the store that has deleted keys, although its route is not audited.
+func auditPrefixDeletion(w http.ResponseWriter, prefix string, deleted int) {
+	rec := recorderOf(w)
+	if rec == nil || deleted == 0 {
+		return
+	}
+	rec.target = prefix
+	rec.deletedKeys = deleted
+	keys := "keys"
+	if deleted == 1 {
+		keys = "key"
+	}
+	auditChanges(w, fmt.Sprintf("deleted %d %s with the prefix %s", deleted, keys, prefix))
 }
 
 // auditDryRun keeps a call out of the log unless it fails, because a preview would look like a second change.
@@ -85,15 +101,21 @@ func auditDryRun(w http.ResponseWriter) {
 
 // audit logs a finished call. It skips unauthenticated callers, which could fill the log.
 func (s *server) audit(rec *recorder, r *http.Request, rt *route) {
-	if s.Audit == nil || !rt.audited() || s.Gate != nil && rec.caller == nil {
+	isLogged := rt.audited() || rec.deletedKeys > 0
+	isAnonymous := s.Gate != nil && rec.caller == nil
+	if s.Audit == nil || !isLogged || isAnonymous {
 		return
 	}
 	if rec.dryRun && rec.status == http.StatusOK {
 		return
 	}
+	if rec.id == "" { // Only audited routes get an ID in advance.
+		rec.id = s.RequestID()
+	}
 	e := wire.AuditEntry{
 		At: s.date().UTC().Format(time.RFC3339Nano), Remote: r.RemoteAddr, Action: rt.method + " " + rt.template,
 		Target: plainText(rec.target), Detail: plainText(rec.detail), Status: rec.status, Result: wire.AuditDone, RequestID: rec.id,
+		ChangesKeys: rec.changesKeys, DeletedKeys: rec.deletedKeys,
 	}
 	if e.Target == "" {
 		e.Target = plainText(pathTarget(r, rt.template))
@@ -111,12 +133,8 @@ func (s *server) audit(rec *recorder, r *http.Request, rt *route) {
 	case rec.status >= 400:
 		e.Result = wire.AuditRefused
 	}
-	if len(rec.changes) == 0 {
-		s.Audit(e)
-	}
-	for _, part := range rec.changes {
-		e.Changes = part
-		s.Audit(e)
+	for _, part := range rec.auditEntries(e) {
+		s.Audit(part)
 	}
 }
 
@@ -155,7 +173,7 @@ func (a auditLog) routes() []route {
 
 // list answers GET /v1/audit.
 func (a auditLog) list(w http.ResponseWriter, r *http.Request) error {
-	q, err := query(r, "before", "cursor", "limit")
+	q, err := query(r, "before", "cursor", "limit", "request", "search", "result")
 	if err != nil {
 		return err
 	}
@@ -167,15 +185,19 @@ func (a auditLog) list(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	filter, err := auditFilter(q)
+	if err != nil {
+		return err
+	}
 	if cursor := q.Get("cursor"); cursor != "" {
 		if before != 0 {
 			return Invalid("before", "is for the log of one node, and does not go with cursor")
 		}
-		page, err := a.ClusterAudit(r.Context(), callerOf(w), cursor, int(limit))
+		page, err := a.ClusterAudit(r.Context(), callerOf(w), filter, cursor, int(limit))
 		page.Entries = orEmpty(page.Entries)
 		return respond(w, http.StatusOK, page, err)
 	}
-	page, more, err := a.AuditEntries(r.Context(), callerOf(w), uint64(before), int(limit))
+	page, more, err := a.AuditEntries(r.Context(), callerOf(w), filter, uint64(before), int(limit))
 	if err != nil {
 		return err
 	}
@@ -185,4 +207,12 @@ func (a auditLog) list(w http.ResponseWriter, r *http.Request) error {
 	}
 	writeJSON(w, http.StatusOK, page)
 	return nil
+}
+
+func auditFilter(q url.Values) (wire.AuditFilter, error) {
+	f := wire.AuditFilter{Request: q.Get("request"), Search: q.Get("search"), Result: q.Get("result")}
+	if !slices.Contains([]string{"", wire.AuditDone, wire.AuditRefused, wire.AuditFailed}, f.Result) {
+		return f, Invalid("result", "must be done, refused or failed")
+	}
+	return f, cmp.Or(checkPrefix("request", f.Request, MaxNameBytes), checkPrefix("search", f.Search, maxAuditText))
 }

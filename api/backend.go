@@ -21,6 +21,7 @@ type PublicBackend interface {
 	Cluster
 	Health
 	AccessControl
+	Undoer
 }
 
 // Page selects part of a listing ordered by name.
@@ -38,6 +39,8 @@ type Page struct {
 type Written struct {
 	Version string // opaque: no quotes, spaces or control characters; the ETag contains it
 	Created bool   // the name did not exist before
-	// Edit says for the audit log what differs, if the backend knows.
+	// Edit is ignored.
+	//
+	// Deprecated: A backend tells the audit log what differs with NoteChanges.
 	Edit string
 }

@@ -213,6 +213,7 @@ func TestContractSchemas(t *testing.T) {
 		"Cluster": wire.Cluster{}, "Member": wire.Member{}, "JoinRequest": wire.JoinRequest{},
 		"JoinResponse": wire.JoinResponse{}, "LeaveResponse": wire.LeaveResponse{}, "ForgetRequest": wire.ForgetRequest{},
 		"AuditPage": wire.AuditPage{}, "AuditEntry": wire.AuditEntry{},
+		"AuditObject": wire.AuditObject{}, "Undone": wire.Undone{},
 		"GossipKeys": wire.GossipKeys{}, "RotateGossipKey": wire.RotateGossipKey{},
 		"StrictState": wire.StrictState{}, "Recovery": wire.Recovery{},
 		"ForgetResponse": wire.ForgetResponse{}, "Health": wire.Health{}, "HealthCheck": wire.HealthCheck{},

@@ -562,12 +562,12 @@ func (d *double) RotateGossipKey(_ context.Context, r wire.RotateGossipKey) (wir
 	return wire.GossipKeys{Keys: []wire.GossipKey{{ID: "00c0ffee", Nodes: 2, InUse: 2}}, Nodes: 2, Answered: 2, Absent: []string{"n2"}}, err
 }
 
-func (d *double) ClusterAudit(ctx context.Context, by *access.Caller, _ string, limit int) (wire.AuditPage, error) {
-	page, _, err := d.AuditEntries(ctx, by, 0, limit)
+func (d *double) ClusterAudit(ctx context.Context, by *access.Caller, f wire.AuditFilter, _ string, limit int) (wire.AuditPage, error) {
+	page, _, err := d.AuditEntries(ctx, by, f, 0, limit)
 	return page, err
 }
 
-func (d *double) AuditEntries(_ context.Context, _ *access.Caller, before uint64, limit int) (wire.AuditPage, bool, error) {
+func (d *double) AuditEntries(_ context.Context, _ *access.Caller, _ wire.AuditFilter, before uint64, limit int) (wire.AuditPage, bool, error) {
 	leave, err := d.enter(false)
 	defer leave()
 	page := wire.AuditPage{Node: "n1"}

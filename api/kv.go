@@ -224,6 +224,7 @@ func (k keys) deletePrefix(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	deleted, more, err := k.DeleteKeys(r.Context(), tenantOf(w), prefix, MaxPrefixDeletion)
+	auditPrefixDeletion(w, prefix, deleted)
 	return respond(w, http.StatusOK, wire.DeletedKeys{Deleted: deleted, More: more}, err)
 }
 

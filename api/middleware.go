@@ -40,6 +40,10 @@ type recorder struct {
 	mono    int64 // when the request was admitted
 	now     func() time.Time
 
+	journal     *journal // nil unless the route is audited
+	changesKeys bool     // see auditKeyChange
+	deletedKeys int      // see auditPrefixDeletion
+
 	session Session // of a request to the store
 
 	memory *memoryBudget
@@ -114,6 +118,8 @@ func (s *server) wrap(rt route) http.Handler {
 		}
 		if rt.audited() {
 			s.name(rec) // the audit log contains the request ID
+			rec.journal = new(journal)
+			r = r.WithContext(context.WithValue(r.Context(), journalKey{}, rec.journal))
 		}
 		if s.tracing() {
 			if rec.trace = s.traceparent(r.Header); rec.trace.known {

@@ -2917,10 +2917,14 @@ paths:
       summary: Get the audit log of this node or of the cluster, newest first.
       description: |
         Each call that changes configuration, access or membership has an entry, also if it was rejected. A tenant's administrator sees those of the
-        tenant. Each node has its own log of bounded size, without calls of consume, usage and the store.
+        tenant. Each node has its own log of bounded size, without calls of consume and usage. Of the store, it has only deletions by prefix.
+        A page may have fewer entries than `limit` although more follow.
       parameters:
         - { name: cursor, in: query, description: "Asks all nodes: `newest`, or `next` of the page before. Not with `before`.", schema: { type: string } }
         - { name: before, in: query, description: Entries before this seq; `next` of the page before., schema: { type: integer, minimum: 1 } }
+        - { name: request, in: query, description: Only the entries with this request ID., schema: { type: string } }
+        - { name: search, in: query, description: "Only the entries that contain this text, in capitals or not.", schema: { type: string } }
+        - { name: result, in: query, description: Only the entries with this result., schema: { type: string, enum: [done, refused, failed] } }
         - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 100 } }
       responses:
         "200":
@@ -2931,6 +2935,32 @@ paths:
         "400": { $ref: "#/components/responses/Invalid" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/audit/{request}/undo:
+    post:
+      operationId: undo
+      tags: [access]
+      summary: Reverse the changes of policies, pools, prices, teams and assignments that have one request ID.
+      description: |
+        The node reads the entries of the caller's tenant from all nodes. Requests that have sent the same `X-Request-Id` are reversed together.
+        If an object has changed since, or if nothing can be reversed, the answer is 409 and nothing changes. An object that has its earlier value
+        already is skipped, so the call can be repeated.
+      parameters:
+        - { name: request, in: path, required: true, description: The `request_id` of the entries., schema: { type: string }, example: 5c1f0a9e77b2 }
+        - { name: dry_run, in: query, description: Only say what would change., schema: { type: boolean } }
+      responses:
+        "200":
+          description: What the undo changes, and what stays.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Undone" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
@@ -3865,7 +3895,7 @@ components:
           description: |
             `leaves_team`, `limit_ends`, `limit_changes`, `more_models`, `usage_ignored`, `usage_counted`, `forgets`, `revokes_keys`,
             `no_key`, `bill_rises`, `bill_falls`, `bill_stays`, `stops`, `no_effect`, `no_budget`, `key_stays`,
-            `destroys_credit` or `not_shown`.
+            `destroys_credit`, `not_shown`, `not_undone`, `moves_agents`, `other_limit` or `denies`.
             Later versions may add others.
         owner: { type: string, description: "The agent, the policy, the team or the model that the effect is about." }
         team: { type: string, description: "The team that it leaves, or whose spending a reset forgets." }
@@ -6153,10 +6183,31 @@ components:
         status: { type: integer, format: int64 }
         result: { type: string, enum: [done, refused, failed] }
         request_id: { type: string }
-        suppressed: { type: integer, format: int64, description: Refused attempts before this one that were too many to be written. }
+        suppressed: { type: integer, format: int64, description: "Refused attempts, or small deletions by prefix, before this one that were too many to be written." }
         key_name: { type: string, description: "The name of the caller's key." }
-        changes: { type: string, description: "What the call did to teams, members and limits, with one change on each line. A long list continues in further entries." }
+        changes: { type: string, description: "What the call did, with one change on each line. A long list continues in further entries." }
         node: { type: string, description: "With `cursor`: the node that has logged the entry." }
+        objects: { type: array, items: { $ref: "#/components/schemas/AuditObject" }, description: "What the call has changed. Absent for calls about other things, and in entries of release 0.9.0." }
+        objects_omitted: { type: integer, description: "The number of objects of a call that has changed more than 8 MiB." }
+        changes_keys: { type: boolean, description: A change of teams has also issued or revoked API keys. }
+        deleted_keys: { type: integer, description: The number of keys that a deletion by prefix has removed. }
+    AuditObject:
+      type: object
+      required: [kind, name]
+      properties:
+        kind: { type: string, description: "policy (also for teams and members), pool, price, assignment or suspension. Later versions may add others." }
+        name: { type: string }
+        before: { type: object, description: Absent if the change has created the object. }
+        after: { type: object, description: Absent if the change has deleted the object. }
+        state: { type: object, description: "What a node needs to find the object's usage and credit again. Its format is internal." }
+        masked: { type: boolean, description: "The object contained the secret of an API key, which was removed." }
+    Undone:
+      type: object
+      required: [objects, changes, effects]
+      properties:
+        objects: { type: array, items: { $ref: "#/components/schemas/AuditObject" }, description: Empty if everything is as before the change already. }
+        changes: { type: array, items: { type: string }, description: One line for each object. }
+        effects: { type: array, items: { $ref: "#/components/schemas/Effect" }, description: "The kind `not_undone` names a part that stays, with its remedy." }
     GossipKeys:
       type: object
       required: [keys, nodes, answered, absent]

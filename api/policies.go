@@ -130,7 +130,6 @@ func put[T interface{ Validate() error }](w http.ResponseWriter, r *http.Request
 	if err != nil {
 		return err
 	}
-	auditChanges(w, written.Edit)
 	w.Header().Set("ETag", etag(written.Version))
 	writeJSON(w, createdOr(http.StatusOK, written), body)
 	return nil

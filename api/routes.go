@@ -71,7 +71,7 @@ func publicRoutes(o Options) ([]route, error) {
 		corrections{b, effects}.routes(), messageBatches{b}.routes(), closings{b}.routes(), policies{b, effects}.routes(),
 		teams{b, o.Sidecar}.routes(), pools{b}.routes(), keys{b}.routes(w, b), cluster{b}.routes(),
 		apiKeys{b}.routes(), tenants{b}.routes(), auditLog{b}.routes(), newPulse(b, o).routes(), streams.routes(),
-		assignments{b}.routes())
+		assignments{b}.routes(), undoing{b}.routes())
 	routes = append(routes, []route{
 		{http.MethodGet, "/v1/whoami", needs(access.Known).scoped(noTenantData).atGateway(), forwarded | whileLoading, o.serveIdentity},
 		{http.MethodGet, "/openapi.yaml", needs(access.Open).atGateway(), everywhere, serveContract},

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -44,10 +43,5 @@ func (a *Audit) List(ctx context.Context, before string, limit int) (AuditPage, 
 // OfCluster is List for the entries of all nodes. cursor is AuditPage.Next of the previous page, or
 // "".
 func (a *Audit) OfCluster(ctx context.Context, cursor string, limit int) (AuditPage, error) {
-	q := url.Values{"cursor": {cmp.Or(cursor, wire.AuditNewest)}}
-	if limit > 0 {
-		q.Set("limit", strconv.Itoa(limit))
-	}
-	var out AuditPage
-	return out, a.t.json(ctx, call{method: http.MethodGet, path: "/v1/audit", query: q}, nil, &out)
+	return a.Search(ctx, AuditFilter{}, cursor, limit)
 }

@@ -184,6 +184,9 @@ func (t *transport) send(ctx context.Context, c call, after position) (*http.Res
 	if key := c.idempotencyKey(ctx); key != "" {
 		req.Header.Set("Idempotency-Key", `"`+key+`"`)
 	}
+	if id, found := ctx.Value(requestID{}).(string); found {
+		req.Header.Set("X-Request-Id", id)
+	}
 	if len(after) > 0 {
 		req.Header.Set(wire.HeaderAfter, after.String())
 	}

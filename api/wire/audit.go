@@ -15,15 +15,24 @@ type AuditEntry struct {
 	Status    int    `json:"status"`
 	Result    string `json:"result"` // done, refused or failed
 	RequestID string `json:"request_id"`
-	// Suppressed is the number of rejected calls before this one that were not
-	// logged, because of their rate.
+	// Suppressed is the number of rejected calls, or of deletions by prefix, before this one that were
+	// not logged, because of their rate.
 	Suppressed int64 `json:"suppressed,omitempty"`
 	// KeyName is the name of the caller's key.
 	KeyName string `json:"key_name,omitempty"`
-	// Changes says what the call did to teams, members and limits, with one change on each line.
+	// Changes says what the call did, with one change on each line.
 	Changes string `json:"changes,omitempty"`
 	// Node is the node that has logged the entry. It is set in the log of a cluster.
 	Node string `json:"node,omitempty"`
+	// Objects has what the call has changed; see ChangedObjects. It is nil for calls about other things,
+	// and in the entries of release 0.9.0. It is a pointer so that entries stay comparable.
+	Objects *[]AuditObject `json:"objects,omitempty"`
+	// ObjectsOmitted is the number of objects of a call that exceeds MaxUndoBytes.
+	ObjectsOmitted int `json:"objects_omitted,omitempty"`
+	// ChangesKeys reports that a change of teams has also issued or revoked API keys.
+	ChangesKeys bool `json:"changes_keys,omitempty"`
+	// DeletedKeys is the number of keys that a deletion by prefix has removed from the store.
+	DeletedKeys int `json:"deleted_keys,omitempty"`
 }
 
 // Results of an AuditEntry.

@@ -17,6 +17,7 @@ import (
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/cli/importers"
 	"github.com/openclaw/clawd/internal/format/document"
+	"github.com/openclaw/clawd/internal/format/jsondiff"
 )
 
 // The lists that a file of apply can have.
@@ -298,7 +299,7 @@ func (r resource[T]) plan(stored map[string]T, wanted []T, prune bool) (changes 
 			ch.before = before
 		}
 		delete(left, ch.name)
-		if fields, err := differences(ch.before, ch.after); err != nil {
+		if fields, err := jsondiff.Compare(ch.before, ch.after); err != nil {
 			return nil, err
 		} else if len(fields) > 0 {
 			changes = append(changes, ch)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -17,13 +18,15 @@ func (c *cli) auditCommand() *cobra.Command {
 	var before string
 	var limit int
 	var follow bool
+	var filter client.AuditFilter
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "audit",
 		Short: "Show the audit log of the cluster, newest entries first",
 		Long: `Show who changed configuration, access or membership, newest entries first.
-A warning names the nodes that do not answer.`,
+A warning names the nodes that do not answer. With --request, the command also
+shows each changed field before and after. clawd undo reverses a request.`,
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, _ []string) error {
-			log := &auditReader{client: cl, stderr: c.stderr}
+			log := &auditReader{client: cl, stderr: c.stderr, filter: filter}
 			if follow {
 				return c.followAudit(ctx, log, limit)
 			}
@@ -35,6 +38,11 @@ A warning names the nodes that do not answer.`,
 				if err := c.showTable(auditTable(page.Entries)); err != nil {
 					return err
 				}
+				if filter.Request != "" {
+					if err := c.printEntryObjects(page.Entries); err != nil {
+						return err
+					}
+				}
 				if page.Next != "" {
 					c.printf("\nolder entries: --before %s", page.Next)
 				}
@@ -45,24 +53,41 @@ A warning names the nodes that do not answer.`,
 	cmd.Flags().StringVar(&before, "before", "", "show entries before this one")
 	cmd.Flags().IntVar(&limit, "limit", 50, "maximum number of entries")
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "print new entries as they are written, oldest first")
+	cmd.Flags().StringVar(&filter.Search, "search", "", "show only entries that contain this `text`, such as the name of a policy or a key")
+	cmd.Flags().StringVar(&filter.Request, "request", "", "show only the entries with this request `ID`, and their objects")
+	cmd.Flags().StringVar(&filter.Result, "result", "", "show only entries with this result: done, refused or failed")
 	cmd.MarkFlagsMutuallyExclusive("follow", "before")
 	return cmd
+}
+
+// printEntryObjects prints the objects of some entries, in the order in which they were changed.
+func (c *cli) printEntryObjects(entries []client.AuditEntry) error {
+	for _, e := range slices.Backward(entries) {
+		if err := c.printObjects(e.ChangedObjects()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // auditReader reads the log of the cluster, and says once what it lacks.
 type auditReader struct {
 	client *client.Client
 	stderr io.Writer
+	filter client.AuditFilter
 	lacks  string
 }
 
 // page returns a page of the log. A number as before means the log of one node.
 func (r *auditReader) page(ctx context.Context, before string, limit int) (client.AuditPage, error) {
 	if _, err := strconv.ParseUint(before, 10, 64); err == nil {
+		if r.filter != (client.AuditFilter{}) {
+			return client.AuditPage{}, usagef("a filter does not go with a number in --before: use the value that the page before has printed")
+		}
 		return r.client.Audit.List(ctx, before, limit)
 	}
 	lacks := ""
-	page, err := r.client.Audit.OfCluster(ctx, before, limit)
+	page, err := r.client.Audit.Search(ctx, r.filter, before, limit)
 	if len(page.Unreachable) > 0 {
 		lacks = fmt.Sprintf("warning: the entries of these nodes are missing, because they do not answer: %s\n",
 			printable(strings.Join(page.Unreachable, ", ")))

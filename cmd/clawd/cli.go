@@ -127,7 +127,7 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 	add(groupMoney, c.teamCommand(), c.budgetCommand(), c.priceCommand(), c.usageCommand())
 	add(groupStore, c.kvCommand())
 	add(groupCluster, c.topCommand(), c.statusCommand(), c.membersCommand(), c.verifyCommand(), c.debugCommand())
-	add(groupAccess, c.keyCommand(), c.tenantCommand(), c.caCommand(), c.gossipKeyCommand(), c.auditCommand())
+	add(groupAccess, c.keyCommand(), c.tenantCommand(), c.caCommand(), c.gossipKeyCommand(), c.auditCommand(), c.undoCommand())
 	root.AddCommand(c.costCommand(), c.versionCommand(), c.manCommand())
 	eachCommand(root, func(cmd *cobra.Command) {
 		addAliases(cmd)
@@ -280,8 +280,12 @@ func inHeader(s string) bool {
 func (c *cli) withClient(verb func(ctx context.Context, cl *client.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		c.chooseSource(cmd)
+		ctx := cmd.Context()
+		if cmd.Name() != "sidecar" { // The sidecar makes the calls of others.
+			ctx = withOneRequestID(ctx)
+		}
 		if c.addr == runAddr {
-			return withRunState(cmd.Context(), func(cl *client.Client) error { return verb(cmd.Context(), cl, args) })
+			return withRunState(cmd.Context(), func(cl *client.Client) error { return verb(ctx, cl, args) })
 		}
 		cl, err := c.client()
 		if err != nil {
@@ -290,7 +294,7 @@ func (c *cli) withClient(verb func(ctx context.Context, cl *client.Client, args 
 		if len(cl.Addresses()) > 1 && cmd.Name() != "sidecar" {
 			return usagef("only the sidecar takes a list of nodes: name one node with --addr")
 		}
-		return verb(cmd.Context(), cl, args)
+		return verb(ctx, cl, args)
 	}
 }
 

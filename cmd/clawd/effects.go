@@ -73,7 +73,8 @@ func (c *cli) askConsent() error {
 }
 
 func needsConsent(e client.Effect) bool {
-	return e.Lifts || slices.Contains([]string{wire.EffectBillRises, wire.EffectDestroysCredit, wire.EffectNotShown}, e.Kind)
+	risky := []string{wire.EffectBillRises, wire.EffectDestroysCredit, wire.EffectNotShown, wire.EffectNotUndone, wire.EffectDenies}
+	return e.Lifts || slices.Contains(risky, e.Kind)
 }
 
 // findEffects asks for the effects of a change.

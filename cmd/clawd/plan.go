@@ -1,20 +1,18 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/spf13/pflag"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/format/jsondiff"
 )
 
 // change is one write that brings the cluster closer to the files of an apply command.
@@ -71,63 +69,12 @@ func compareOrder(a, b change) int {
 	return cmp.Or(cmp.Compare(phase(&a), phase(&b)), cmp.Compare(a.stage, b.stage))
 }
 
-// fieldChange is a field that differs, with its values as JSON. A missing value is empty.
-type fieldChange struct {
-	Field  string          `json:"field"` // a path such as limits[0].capacity
-	Before json.RawMessage `json:"before,omitempty"`
-	After  json.RawMessage `json:"after,omitempty"`
-}
-
-// differences compares the JSON forms of two values, either of which may be nil.
-func differences(before, after any) (list []fieldChange, err error) {
-	var fields [2]map[string]json.RawMessage
-	for i, v := range []any{before, after} {
-		fields[i] = make(map[string]json.RawMessage)
-		if v == nil {
-			continue
-		}
-		var text bytes.Buffer
-		enc := json.NewEncoder(&text)
-		enc.SetEscapeHTML(false)
-		if err := enc.Encode(v); err != nil {
-			return nil, err
-		}
-		flatten(fields[i], "", bytes.TrimSpace(text.Bytes()))
-	}
-	all := maps.Clone(fields[0])
-	maps.Copy(all, fields[1])
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if from, to := fields[0][name], fields[1][name]; !bytes.Equal(from, to) {
-			list = append(list, fieldChange{name, from, to})
-		}
-	}
-	return list, nil
-}
-
-// flatten adds the values below path to fields. A list without objects is one value.
-func flatten(fields map[string]json.RawMessage, path string, value json.RawMessage) {
-	var members map[string]json.RawMessage
-	var items []json.RawMessage
-	switch {
-	case value[0] == '{' && json.Unmarshal(value, &members) == nil:
-		for name, member := range members {
-			flatten(fields, strings.TrimPrefix(path+"."+name, "."), member)
-		}
-	case bytes.HasPrefix(value, []byte("[{")) && json.Unmarshal(value, &items) == nil:
-		for i, item := range items {
-			flatten(fields, fmt.Sprintf("%s[%d]", path, i), item)
-		}
-	default:
-		fields[path] = value
-	}
-}
-
 // shownChange is a change in the output.
 type shownChange struct {
-	Kind   string        `json:"kind"`
-	Name   string        `json:"name"`
-	Action string        `json:"action"`
-	Fields []fieldChange `json:"fields"`
+	Kind   string           `json:"kind"`
+	Name   string           `json:"name"`
+	Action string           `json:"action"`
+	Fields []jsondiff.Field `json:"fields"`
 }
 
 // policyChange returns the changes of policies and team names as one change.
@@ -180,7 +127,7 @@ func (c *cli) carryOut(ctx context.Context, cl *client.Client, changes []change,
 	shown, count := make([]shownChange, len(changes)), make(map[string]int)
 	for i := range changes {
 		ch := &changes[i]
-		fields, err := differences(ch.before, ch.after)
+		fields, err := jsondiff.Compare(ch.before, ch.after)
 		if err != nil {
 			return err
 		}
@@ -188,7 +135,10 @@ func (c *cli) carryOut(ctx context.Context, cl *client.Client, changes []change,
 		count[ch.action()]++
 		c.printChange(&shown[i])
 	}
-	effects := []client.Effect{}
+	effects := append([]client.Effect{}, beyondUndo(changes)...)
+	if err := c.confirmEffects(effects, flags.changeFlags, nil); err != nil {
+		return err
+	}
 	if prices := publishedPrices(changes); len(prices) > 0 {
 		found, err := c.announce(ctx, cl, client.Change{Prices: prices}, flags.changeFlags, nil)
 		if err != nil {
@@ -222,12 +172,31 @@ func (c *cli) carryOut(ctx context.Context, cl *client.Client, changes []change,
 	return c.showResult(result, summary, count[actionCreate], count[actionUpdate], count[actionDelete], unchanged)
 }
 
+// beyondUndo warns of changes that are too large for clawd undo. No node can tell, because each change
+// is a request of its own.
+func beyondUndo(changes []change) []client.Effect {
+	size := 0
+	for i := range changes {
+		for _, object := range []any{changes[i].before, changes[i].after} {
+			text, _ := jsondiff.Encode(object) // the comparison has reported any error
+			size += len(text)
+		}
+	}
+	if size <= wire.MaxUndoBytes {
+		return nil
+	}
+	text := fmt.Sprintf("These changes are larger than the %d MiB that clawd undo can reverse. Apply them in parts, or take a backup first.",
+		wire.MaxUndoBytes>>20)
+	return []client.Effect{{Kind: wire.EffectNotUndone, Text: text}}
+}
+
 func (c *cli) printChange(ch *shownChange) {
 	added, removed := c.coloured("+", green), c.coloured("-", red)
 	sign := map[string]string{actionCreate: added, actionUpdate: c.coloured("~", yellow), actionDelete: removed}[ch.Action]
 	c.printf("%s %s %s", sign, ch.Kind, printable(ch.Name))
 	for _, f := range ch.Fields {
-		if f.Field == "name" {
+		isRename := f.Before != nil && f.After != nil
+		if f.Field == "name" && !isRename {
 			continue
 		}
 		if f.Before != nil {

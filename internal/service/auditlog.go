@@ -33,22 +33,26 @@ type auditQuery struct {
 	Tenant     string `json:"tenant"`
 	Before     uint64 `json:"before,omitempty"`
 	Limit      int    `json:"limit"`
+	wire.AuditFilter
 }
 
-func auditQueryOf(by *access.Caller, before uint64, limit int) auditQuery {
-	return auditQuery{by.Role.ClusterWide(), by.Tenant.Name(), before, limit}
+func auditQueryOf(by *access.Caller, f wire.AuditFilter, before uint64, limit int) auditQuery {
+	return auditQuery{by.Role.ClusterWide(), by.Tenant.Name(), before, limit, f}
 }
 
 func (p *Process) readAudit(q auditQuery) (part auditlog.Part, err error) {
-	part.Entries, part.More, err = p.AuditLog().Page(q.Before, q.Limit, func(e *wire.AuditEntry) bool {
+	part.Entries, part.More, err = p.AuditLog().Search(q.AuditFilter, q.Before, q.Limit, func(e *wire.AuditEntry) bool {
 		return q.AllTenants || e.Tenant == q.Tenant
 	})
+	if n := len(part.Entries); n > 0 {
+		part.Cut = p.AuditLog().BeginsAfterGap(part.Entries[n-1].Seq)
+	}
 	return part, err
 }
 
 // AuditEntries implements api.AccessControl.
-func (p *Process) AuditEntries(_ context.Context, by *access.Caller, before uint64, limit int) (wire.AuditPage, bool, error) {
-	part, err := p.readAudit(auditQueryOf(by, before, limit))
+func (p *Process) AuditEntries(_ context.Context, by *access.Caller, f wire.AuditFilter, before uint64, limit int) (wire.AuditPage, bool, error) {
+	part, err := p.readAudit(auditQueryOf(by, f, before, limit))
 	return wire.AuditPage{Node: p.Name(), Entries: part.Entries}, part.More, err
 }
 
@@ -67,14 +71,22 @@ func (p *Process) AnswerAudit(query []byte, w io.Writer) error {
 }
 
 // ClusterAudit implements api.AccessControl.
-func (p *Process) ClusterAudit(ctx context.Context, by *access.Caller, text string, limit int) (wire.AuditPage, error) {
+func (p *Process) ClusterAudit(ctx context.Context, by *access.Caller, f wire.AuditFilter, cursor string, limit int) (wire.AuditPage, error) {
+	page, _, err := p.clusterAudit(ctx, by, f, cursor, limit)
+	return page, err
+}
+
+// clusterAudit also reports whether the part of some node is auditlog.Part.Cut.
+func (p *Process) clusterAudit(
+	ctx context.Context, by *access.Caller, f wire.AuditFilter, text string, limit int,
+) (page wire.AuditPage, isCut bool, err error) {
 	cursor, err := auditlog.ParseCursor(text)
 	if err != nil {
-		return wire.AuditPage{}, api.Invalid("cursor", "must be %s, or next of the page before", wire.AuditNewest)
+		return page, false, api.Invalid("cursor", "must be %s, or next of the page before", wire.AuditNewest)
 	}
-	own, err := p.readAudit(auditQueryOf(by, cursor[p.Name()], limit))
+	own, err := p.readAudit(auditQueryOf(by, f, cursor[p.Name()], limit))
 	if err != nil {
-		return wire.AuditPage{}, err
+		return page, false, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, auditPatience)
 	defer cancel()
@@ -82,7 +94,7 @@ func (p *Process) ClusterAudit(ctx context.Context, by *access.Caller, text stri
 	answers := make([]*auditlog.Part, len(others))
 	var asking sync.WaitGroup
 	for i, m := range others {
-		asking.Go(func() { answers[i] = p.askAudit(ctx, m, auditQueryOf(by, cursor[m.Name], limit)) })
+		asking.Go(func() { answers[i] = p.searchPeer(ctx, m, auditQueryOf(by, f, cursor[m.Name], limit)) })
 	}
 	asking.Wait()
 	parts := map[string]*auditlog.Part{p.Name(): &own}
@@ -103,11 +115,14 @@ func (p *Process) ClusterAudit(ctx context.Context, by *access.Caller, text stri
 			parts[m.Name] = nil
 		}
 	}
-	page := auditlog.Merge(parts, cursor, limit)
+	for _, part := range parts {
+		isCut = isCut || part != nil && part.Cut
+	}
+	page = auditlog.Merge(parts, cursor, limit)
 	page.Node = p.Name()
 	slices.Sort(lost)
 	page.Lost = slices.Compact(lost)
-	return page, nil
+	return page, isCut, nil
 }
 
 // recordedMembers includes the members that gossip has forgotten, because they are down.
@@ -116,6 +131,24 @@ func (p *Process) recordedMembers() []replication.MemberInfo {
 		return s.replica.Peers.Members(p.Now())
 	}
 	return nil
+}
+
+// searchPeer is askAudit for a query with a filter. A peer of release 0.9.0 ignores the filter, so this
+// node applies it, and reads on until it has found an entry.
+func (p *Process) searchPeer(ctx context.Context, m membership.Member, q auditQuery) *auditlog.Part {
+	isUnwanted := func(e wire.AuditEntry) bool { return !auditlog.Matches(q.AuditFilter, &e) }
+	for {
+		part := p.askAudit(ctx, m, q)
+		if part == nil || len(part.Entries) == 0 {
+			return part
+		}
+		q.Before = part.Entries[len(part.Entries)-1].Seq
+		q.Limit = maxAuditEntries
+		part.Entries = slices.DeleteFunc(part.Entries, isUnwanted)
+		if len(part.Entries) > 0 || !part.More {
+			return part
+		}
+	}
 }
 
 // askAudit returns nil if a peer gives no answer.

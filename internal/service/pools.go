@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"strings"
 
 	"github.com/openclaw/clawd/api"
@@ -46,8 +47,10 @@ func (s *Service) ListPools(_ context.Context, page api.Page) ([]wire.Pool, bool
 func (s *Service) PutPool(ctx context.Context, tenant string, pool wire.Pool, cond api.Condition) (api.Written, error) {
 	now := s.Now()
 	s.refill.SetMembers(now.Mono, s.replica.Peers.RefillMembers(now))
-	version, created, wait, err := s.replica.Config.PutPool(now, tenant, pool, s.poolCondition(cond, tenant, pool.Name))
+	change := api.ObjectChange{Kind: wire.ObjectPool, Name: pool.Name, After: pool}
+	version, created, wait, err := s.replica.Config.PutPool(now, tenant, pool, s.poolCondition(cond, tenant, &change))
 	if err == nil {
+		notePoolChange(ctx, change)
 		// The same flush stores the founding members, so that the pool can be used immediately.
 		if w, needed := s.refill.Begin(tenant, pool.Name); needed {
 			wait, err = s.replica.Config.PublishRefill(now, w)
@@ -59,14 +62,36 @@ func (s *Service) PutPool(ctx context.Context, tenant string, pool wire.Pool, co
 	return api.Written{Version: translate.Revision(version, s.node), Created: created}, nil
 }
 
-// poolCondition adapts a condition of the API to the current write of a pool.
-func (s *Service) poolCondition(c api.Condition, tenant, name string) replica.Cond {
-	return translate.Condition(c, func() (crdt.NodeID, error) { return s.replica.Config.PoolWriter(tenant, name) })
+// poolCondition adapts a condition of the API to the current write of a pool. It also gives a change
+// the pool that it replaces, because no other write comes between the condition and the change.
+func (s *Service) poolCondition(c api.Condition, tenant string, change *api.ObjectChange) replica.Cond {
+	check := translate.Condition(c, func() (crdt.NodeID, error) { return s.replica.Config.PoolWriter(tenant, change.Name) })
+	return func(have crdt.HLC, found bool) error {
+		if pool, _, err := s.replica.Config.Pool(tenant, change.Name); err == nil {
+			change.Before = pool
+		}
+		if check == nil {
+			return nil
+		}
+		return check(have, found)
+	}
+}
+
+func notePoolChange(ctx context.Context, change api.ObjectChange) {
+	if reflect.DeepEqual(change.Before, change.After) {
+		api.NoteChanges(ctx)
+		return
+	}
+	api.NoteChanges(ctx, change)
 }
 
 // DeletePool implements api.Pools.
 func (s *Service) DeletePool(ctx context.Context, tenant, name string, cond api.Condition) error {
-	wait, err := s.replica.Config.DeletePool(s.Now(), tenant, name, s.poolCondition(cond, tenant, name))
+	change := api.ObjectChange{Kind: wire.ObjectPool, Name: name}
+	wait, err := s.replica.Config.DeletePool(s.Now(), tenant, name, s.poolCondition(cond, tenant, &change))
+	if err == nil {
+		notePoolChange(ctx, change)
+	}
 	return s.Durably(ctx, wait, err)
 }
 

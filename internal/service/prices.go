@@ -95,12 +95,27 @@ func (s *Service) PriceAt(_ context.Context, tenant, model string, at time.Time)
 
 // PutPrice implements api.Billing.
 func (s *Service) PutPrice(ctx context.Context, tenant string, price wire.Price) (wire.Price, bool, error) {
-	stored, created, wait, err := s.replica.Billing.PutPrice(s.Now(), tenant, price)
+	now := s.Now()
+	replaced := s.replica.Billing.ReplacedBy(now, tenant, &price)
+	stored, created, wait, err := s.replica.Billing.PutPrice(now, tenant, price)
+	isRepeated := !created && replaced != nil && replaced.SameAmounts(&stored)
+	if err == nil && isRepeated {
+		api.NoteChanges(ctx)
+	} else if err == nil {
+		api.NoteChanges(ctx, translate.PriceChange(replaced, &stored))
+	}
 	return stored, created, s.Durably(ctx, wait, err)
 }
 
 // DeletePrice implements api.Billing.
 func (s *Service) DeletePrice(ctx context.Context, tenant, model string) error {
-	wait, err := s.replica.Billing.DeletePrice(s.Now(), tenant, model)
+	now := s.Now()
+	versions := s.replica.Billing.Versions(tenant, model)
+	wait, err := s.replica.Billing.DeletePrice(now, tenant, model)
+	for i := range versions {
+		if err == nil && int64(versions[i].EffectiveFrom) > now.Wall {
+			api.NoteChanges(ctx, translate.PriceChange(&versions[i], nil))
+		}
+	}
 	return s.Durably(ctx, wait, err)
 }

@@ -144,7 +144,8 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 		Audit:      func(e wire.AuditEntry) { p.Audit(e) },
 		StrictAuth: p.StrictAuth, BecameReady: p.BecameReady, PollInterval: p.pollInterval,
 		NeedRevision: p.needRevision,
-		Lines:        &p.lines, PrepareStrict: s.prepareStrict, Spelling: s.Spelling, ListAgents: s.ListAgents,
+		FindChange:   p.findChange, Pools: s, PutPrice: s.PutPrice,
+		Lines: &p.lines, PrepareStrict: s.prepareStrict, Spelling: s.Spelling, ListAgents: s.ListAgents,
 	}, r, s.Statements)
 	s.Queues = s.newQueues()
 	tx := r.Node.Begin(p.Now())

@@ -26,7 +26,7 @@ var packages = []packageRule{
 	{
 		path: "cmd/clawd", job: "the command line: flags, environment and configuration file for `clawd serve`, and the commands for operators",
 		imports: []string{
-			"internal/platform/atomicfile",
+			"internal/platform/atomicfile", "internal/format/jsondiff",
 			"internal/access", "internal/format/glob", "internal/net/pki", "node", "internal/platform/gcpacer", "internal/service/owner", "client", "api/wire", "ratelimit", "rating", "internal/catalog", "internal/cli/replay",
 			"internal/cli/cost", "internal/cli/verify", "sidecar", "internal/buildinfo", "internal/cli/progress", "internal/cli/top",
 			"internal/service/backup", "internal/platform/memlimit", "internal/format/keyfile",
@@ -77,10 +77,11 @@ var packages = []packageRule{
 		"api", "api/wire", "crdt", "internal/access", "internal/catalog", "internal/cluster/membership", "internal/core/commit",
 		"internal/core/control", "internal/core/policy", "internal/core/replication", "internal/feature/billing", "internal/feature/replica",
 		"internal/format/glob", "internal/llm/modelname", "internal/service/statements", "internal/service/translate", "internal/platform/task",
-		"internal/cluster/waiting", "ratelimit", "rating",
+		"internal/cluster/waiting", "ratelimit", "rating", "internal/format/jsondiff", "internal/core/directory",
 	}},
 	{path: "internal/service/translate", job: "converts between the terms of the replica and those of the API", imports: []string{
 		"api", "api/wire", "crdt", "internal/access", "internal/core/bucket", "internal/core/hold", "internal/feature/replica", "ratelimit",
+		"rating",
 	}},
 	{path: "internal/service/restore", job: "starts a node from a backup", imports: []string{
 		"api/wire", "crdt", "internal/cluster/flush", "internal/cluster/health", "internal/cluster/membership", "internal/core/commit",
@@ -177,7 +178,7 @@ var packages = []packageRule{
 	}},
 	{path: "internal/feature/billing", job: "the ledger: usage events, prices, corrections, statements", pure: true, stdlib: true, imports: []string{
 		"crdt", "ratelimit", "rating", "storage", "internal/core/commit", "internal/core/register", "internal/core/bucket", "internal/core/replication", "internal/feature/claim", "internal/core/hold",
-		"internal/core/policy",
+		"internal/format/glob", "internal/core/policy",
 	}},
 	{path: "internal/feature/keyvalue", job: "the key-value store, with the feed of its changes", pure: true, stdlib: true, imports: []string{
 		"internal/access", "crdt", "storage", "internal/core/commit", "internal/core/register", "internal/core/bucket", "internal/core/replication", "internal/core/quota",
@@ -266,7 +267,7 @@ var packages = []packageRule{
 
 	{path: "api", job: "the REST interface, also over the hold stream: routes, parsing, errors and the OpenAPI document", imports: []string{
 		"internal/access", "internal/net/fastpath", "internal/net/holdstream", "api/wire", "internal/format/jsonlex", "internal/format/literal", "internal/format/textfile", "internal/core/hold",
-		"internal/catalog", "internal/format/keyfile", "ratelimit", "rating", "internal/format/glob",
+		"internal/catalog", "internal/format/keyfile", "ratelimit", "rating", "internal/format/glob", "internal/format/jsondiff",
 	}},
 	{
 		path: "internal/net/fastpath", job: "serves the most frequent calls on the raw connection and passes all others to `net/http`",
@@ -422,6 +423,7 @@ var packages = []packageRule{
 	{path: "internal/format/glob", job: "matches names against patterns", pure: true},
 	{path: "internal/format/textfile", job: "reads the short texts that users pass: keys, addresses, PEM files, variables", stdlib: true},
 	{path: "internal/format/shell", job: "quotes the names in commands that people paste; every package may import it", pure: true, stdlib: true},
+	{path: "internal/format/jsondiff", job: "finds the fields in which two JSON values differ", pure: true, stdlib: true},
 	{path: "internal/format/keyfile", job: "defines the file with a member's key", imports: []string{"internal/format/textfile"}, stdlib: true},
 	{path: "internal/format/literal", job: "parses the values that users write: numbers, sizes, durations, rates, dates", pure: true, stdlib: true},
 	{path: "internal/format/document", job: "reads YAML and JSON files and says where an error is", imports: []string{

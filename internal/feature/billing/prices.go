@@ -340,9 +340,7 @@ func (b *Ledger) DeletePrice(now crdt.Instant, tenant, pattern string) (wait com
 		if int64(p.EffectiveFrom) <= now.Wall {
 			continue
 		}
-		_, wait, err = b.regs.Update(now, priceKey(tenant, pattern, p.EffectiveFrom), func(crdt.Register, bool) (crdt.Register, error) {
-			return crdt.Register{Deleted: true}, nil
-		})
+		wait, err = b.WithdrawVersion(now, tenant, pattern, p.EffectiveFrom)
 		if err != nil {
 			return commit.Wait{}, err
 		}

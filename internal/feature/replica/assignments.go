@@ -32,6 +32,8 @@ type Assign struct {
 	PeriodStart time.Time
 	// KeepAmounts adds the agent's present amounts to Amounts, if it has this policy already.
 	KeepAmounts bool
+	// Restores, unless it is nil, replaces all other members but Agent.
+	Restores *Restoration
 }
 
 // AssignOptions apply to all requests of one call.
@@ -104,6 +106,10 @@ func (cfg *Config) draftAssignment(now crdt.Instant, set *policy.Set, tenant str
 	}
 	have := all.Of(in.Agent)
 	out.Before = have.WithCredit(all.CreditOf(in.Agent))
+	if in.Restores != nil {
+		err := in.Restores.restore(table, in.Agent, o, &out)
+		return out, err
+	}
 	target, next, err := wantedAssignment(table, in, have, o)
 	if err != nil {
 		return out, err

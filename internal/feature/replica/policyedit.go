@@ -27,6 +27,9 @@ type Edit struct {
 	RevokesKeys bool
 	// CountsUsage reports that the caller fills each budget of money with a new period from the bill.
 	CountsUsage bool
+	// Restores reports that the policies to put are earlier forms with their policy.State. Their limits
+	// count under the keys that they had then, instead of continuing the present limits.
+	Restores bool
 }
 
 // Draft is a valid edit with the policies before and after it.
@@ -115,6 +118,9 @@ func (d *draft) put(p ratelimit.Policy) error {
 	if err := cmp.Or(p.Validate(), crdt.ValidName(p.Name)); err != nil {
 		return err
 	}
+	if d.Restores {
+		return d.restore(p)
+	}
 	have, found := d.policies[p.Name]
 	isStored := func(pattern string) bool { return slices.Contains(have.AllowedModels, pattern) }
 	if err := ratelimit.CheckModelPatterns(slices.DeleteFunc(slices.Clone(p.AllowedModels), isStored)); err != nil {
@@ -132,6 +138,18 @@ func (d *draft) put(p ratelimit.Policy) error {
 			d.restartPeriods(&p, &have)
 		}
 		p.SetSince(&have, d.now)
+	}
+	d.set(p)
+	return nil
+}
+
+// restore puts an earlier form of a policy. Two policies must never count under one name.
+func (d *draft) restore(p ratelimit.Policy) error {
+	if have, found := d.policies[p.Name]; found {
+		p.CountsAs = have.CountsAs
+	} else if heir := d.Before.Table(d.Tenant).ByGroup(p.GroupName()); heir != nil {
+		return fmt.Errorf("%w: the policy %q has taken over the spending of the deleted policy %q: delete it first, or create %[3]q anew",
+			errkind.Conflict, heir.Policy.Name, p.Name)
 	}
 	d.set(p)
 	return nil

@@ -1,6 +1,6 @@
 // Package admin implements the interfaces of package api that decide who may spend what: policies, budgets, teams and API
 // keys. They share one package because a team is a policy, and no key may outlive the policy with its budget. So each change of
-// policies passes checkDraft.
+// policies passes checkDraft. The package also undoes the changes that the audit log has.
 //
 // An [Admin] is safe for concurrent use. A change is on disk when its call returns.
 package admin
@@ -41,6 +41,11 @@ type Node struct {
 
 	// NeedRevision returns an error if another node runs a release that would misread a change.
 	NeedRevision func(needed int, what string) error
+
+	// Undo reads the audit log, and writes pools and prices, through these.
+	FindChange func(ctx context.Context, by *access.Caller, request string) (LoggedChange, error)
+	Pools      api.Pools
+	PutPrice   func(ctx context.Context, tenant string, price wire.Price) (wire.Price, bool, error)
 
 	// These belong to the limiter.
 	Lines         *waiting.Lines

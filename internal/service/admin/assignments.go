@@ -78,7 +78,6 @@ func (s *Admin) CountAssigned(tenant string) []wire.AssignedCount {
 
 // Assign implements api.Assignments.
 func (s *Admin) Assign(ctx context.Context, c api.ChangeCall, list []wire.Assignment) ([]wire.Assigned, error) {
-	options := replica.AssignOptions{DryRun: c.DryRun, Check: s.keepsKeyLimits(c.Tenant)}
 	requests := make([]replica.Assign, len(list))
 	for i, a := range list {
 		began, err := parsePeriodStart(a.PeriodStart, s.node.Now().Wall)
@@ -90,26 +89,54 @@ func (s *Admin) Assign(ctx context.Context, c api.ChangeCall, list []wire.Assign
 			PeriodStart: began, KeepAmounts: a.KeepLimits && a.Policy != "",
 		}
 	}
+	results, _, err := s.assign(ctx, c, requests)
+	return results, err
+}
+
+// assign makes some assignments unless the call is a dry run. changes has those that differ afterwards.
+func (s *Admin) assign(ctx context.Context, c api.ChangeCall, requests []replica.Assign) (results []wire.Assigned, changes []api.ObjectChange, err error) {
+	options := replica.AssignOptions{DryRun: c.DryRun, Check: s.keepsKeyLimits(c.Tenant)}
 	done, wait, err := s.replica.Config.Assign(s.node.Now(), c.Tenant, requests, options)
 	if item, found := errors.AsType[*replica.AssignError](err); found {
-		return nil, &api.ItemError{Index: item.Index, Err: item.Err}
+		return nil, nil, &api.ItemError{Index: item.Index, Err: item.Err}
 	}
-	if err := s.node.Durably(ctx, wait, err); err != nil {
-		return nil, err
+	if err != nil {
+		return nil, nil, translate.Error(err)
 	}
 	table := s.replica.Buckets.Policies().Table(c.Tenant)
-	results := make([]wire.Assigned, len(done))
+	results = make([]wire.Assigned, len(done))
 	for i := range done {
 		r := &results[i]
-		r.Agent = glob.Composed(list[i].Agent)
+		r.Agent = glob.Composed(requests[i].Agent)
 		r.Changed = done[i].Before != done[i].After
 		r.PeriodEnded = done[i].EndsPeriod
 		r.Previous = describeAssignment(table, r.Agent, done[i].Before)
-		if after := describeAssignment(table, r.Agent, done[i].After); after != nil {
+		after := describeAssignment(table, r.Agent, done[i].After)
+		if after != nil {
 			r.Assignment = *after
 		}
+		if r.Changed {
+			changes = append(changes, api.ObjectChange{
+				Kind: wire.ObjectAssignment, Name: r.Agent, Before: r.Previous, After: after, Text: assignedText(r),
+				State: replica.Restoration{Earlier: done[i].Before, Later: done[i].After},
+			})
+		}
 	}
-	return results, nil
+	if !c.DryRun {
+		api.NoteChanges(ctx, changes...)
+	}
+	if err := s.node.Durably(ctx, wait, nil); err != nil {
+		return nil, nil, err
+	}
+	return results, changes, nil
+}
+
+// assignedText also covers an undo that changes only the sums of an agent without an assignment.
+func assignedText(r *wire.Assigned) string {
+	if r.Policy == "" && r.Previous == nil {
+		return r.Agent + " has no assignment"
+	}
+	return r.String()
 }
 
 // parsePeriodStart reads the date on which a paid period began. It accepts no time of day: in the

@@ -39,11 +39,20 @@ type derivation struct {
 	// basis has the policies that were read. The change fails if another one has written the same policies since.
 	basis  *policy.Set
 	fields *policy.Fields
+	// restores is replica.Edit.Restores.
+	restores bool
+}
+
+func (from derivation) edit(in *wire.Change) replica.Edit {
+	return replica.Edit{
+		Rename: in.Rename, Put: in.Put, Delete: in.Delete, Fields: from.fields, RevokesKeys: in.RevokeKeys, CountsUsage: in.CountUsage,
+		Restores: from.restores,
+	}
 }
 
 // change checks a change of policies, finds its effects, and makes it unless the call is a dry run.
 func (s *Admin) change(ctx context.Context, c api.ChangeCall, in wire.Change, from derivation) (out wire.Changed, err error) {
-	edit := replica.Edit{Rename: in.Rename, Put: in.Put, Delete: in.Delete, Fields: from.fields, RevokesKeys: in.RevokeKeys, CountsUsage: in.CountUsage}
+	edit := from.edit(&in)
 	keys := s.liveKeys(c.Tenant)
 	var ending []access.Key
 	if in.RevokeKeys {
@@ -58,12 +67,17 @@ func (s *Admin) change(ctx context.Context, c api.ChangeCall, in wire.Change, fr
 		return s.checkDraft(d, keys)
 	}
 	found, err := s.preview(ctx, c, edit, check)
+	if err == nil {
+		err = found.findActiveAgents(ctx)
+	}
 	if err != nil {
 		return wire.Changed{}, translate.Error(err)
 	}
 	out.Effects = append(found.effects, out.Effects...)
 	out.Effects = append(out.Effects, s.keysMadeBy(c.Tenant, in.Delete)...)
-	out.Edits = s.edits(found.draft)
+	edits, changes := s.describeDraft(found.draft)
+	out.Edits = edits
+	out.Effects = append(out.Effects, beyondUndo(changes)...)
 	if c.DryRun {
 		return out, nil
 	}
@@ -74,7 +88,7 @@ func (s *Admin) change(ctx context.Context, c api.ChangeCall, in wire.Change, fr
 		return wire.Changed{}, err
 	}
 	suspended := s.suspendedAmong(c.Tenant, in.Delete)
-	_, wait, err := s.replica.Config.EditPolicies(s.node.Now(), c.Tenant, edit, check)
+	_, wait, err := s.editPolicies(ctx, c.Tenant, edit, check)
 	if err == nil && in.CountUsage {
 		wait, err = s.countUsage(c.Tenant, found.newBudgets, wait)
 	}
@@ -82,6 +96,29 @@ func (s *Admin) change(ctx context.Context, c api.ChangeCall, in wire.Change, fr
 		err = s.writeEach(ctx, c.Tenant, suspended, s.replica.Buckets.Stops.EndSuspension)
 	}
 	return out, s.node.Durably(ctx, wait, err)
+}
+
+// editPolicies applies an edit, and notes its policies for the audit log.
+func (s *Admin) editPolicies(ctx context.Context, tenant string, e replica.Edit, check func(*replica.Draft) error) (*replica.Draft, commit.Wait, error) {
+	d, wait, err := s.replica.Config.EditPolicies(s.node.Now(), tenant, e, check)
+	if err == nil {
+		_, changes := s.describeDraft(d)
+		api.NoteChanges(ctx, changes...)
+	}
+	return d, wait, err
+}
+
+// beyondUndo warns of a change that is too large for the audit log.
+func beyondUndo(changes []api.ObjectChange) []wire.Effect {
+	objects := make([]wire.AuditObject, len(changes))
+	for i := range changes {
+		objects[i] = changes[i].Object()
+	}
+	if !api.ExceedsUndoSize(objects) {
+		return nil
+	}
+	return []wire.Effect{effectf(wire.EffectNotUndone, "",
+		"The change is larger than the %d MiB that clawd undo can reverse. Make it in parts, or take a backup first.", wire.MaxUndoBytes>>20)}
 }
 
 // recount adds to each budget of money what it lacks of the bill of its period.

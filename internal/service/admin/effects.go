@@ -81,14 +81,14 @@ func (c *comparison) servesMany(p *ratelimit.Policy) bool {
 	return c.replica.Buckets.Policies().ServesMany(c.Tenant, p)
 }
 
-// rulesAfter returns the limits of an agent after the change, with its own amounts and periods.
-func (c *comparison) rulesAfter(agent string) []*ratelimit.Rule {
+// appliedAfter returns the policy of an agent after the change, with its own amounts and periods.
+func (c *comparison) appliedAfter(agent string) *ratelimit.Compiled {
 	if c.continued == nil && c.draft != nil {
 		c.continued = c.draft.ContinuedTerms(c.node.Now())
 	}
 	a := c.replica.Buckets.Policies().Assignments(c.Tenant).Of(agent)
 	applied, _ := c.after.LookupWith(agent, cmp.Or(c.continued[a], a))
-	return applied.Plan.Rules
+	return applied
 }
 
 // view is what applies to the agents of a policy on one side of a change.
@@ -122,6 +122,9 @@ func (c *comparison) comparePolicy(name string, p *ratelimit.Policy) error {
 	was, is := viewOfAgent(c.before, agent), viewOfAgent(c.after, agent)
 	if formerName := c.draft.NameBefore(name); c.before.IsParent(formerName) {
 		was, is = viewOfTeam(c.before, formerName), viewOfTeam(c.after, name)
+	} else if later := c.draft.Later(name); later != nil && glob.IsPattern(p.Match) && later.Match != p.Match {
+		c.movesAgents(name, p.Match, callingName(later))
+		is = viewOfAgent(c.after, callingName(later)) // The policy keeps its limits, for other agents.
 	}
 	if c.servesMany(p) {
 		agent = "" // the spending of one agent says nothing about the others
@@ -149,6 +152,18 @@ func (c *comparison) comparePolicy(name string, p *ratelimit.Policy) error {
 		c.compareModels(name, was.allowLists, is.allowLists)
 	}
 	return nil
+}
+
+// movesAgents adds the effect of a new pattern, and says what the agents of the earlier one get.
+func (c *comparison) movesAgents(name, earlier, later string) {
+	e := wire.Effect{Kind: wire.EffectMovesAgents, Owner: name}
+	heir, _ := c.after.Lookup(earlier)
+	if heir.Policy.Name == name {
+		c.add(e, "%s applies to %s instead of %s.", name, later, earlier)
+		return
+	}
+	e.Lifts = true
+	c.add(e, "%s applies to %s instead of %s. Agents that match only %[3]s get the policy %s.", name, later, earlier, heir.Policy.Name)
 }
 
 // successorOf returns the rule that goes on with the buckets of an earlier one, or nil.
@@ -320,7 +335,7 @@ func (c *comparison) newOwners(ctx context.Context, p *ratelimit.Policy, rule *r
 		}
 	}
 	for _, agent := range agents {
-		for _, own := range c.rulesAfter(agent) {
+		for _, own := range c.appliedAfter(agent).Plan.Rules {
 			isSameLimit := own.Policy == rule.Policy && own.Name == rule.Name && own.Scope == rule.Scope
 			if isSameLimit && !counted(agent, own) {
 				owners = append(owners, newBudget{owner: agent, rule: own})

@@ -29,8 +29,10 @@ type priceComparison struct {
 	// past has all statements. They change by a correction, and by a price for usage that had none or an assumed one. An included price
 	// also applies before its date, so the date of a version does not bound its effect.
 	past billChanges
-	// kept has the usage since the beginning of a backdated price that stays at the version under which it was billed.
-	kept map[keptVersion]rating.Nano
+	// kept has the usage that stays at the version under which it was billed, although the caller may expect otherwise. That is the
+	// usage since the beginning of a backdated price, and the usage of the versions in regretted.
+	kept      map[keptVersion]rating.Nano
+	regretted map[keptVersion]bool
 	// coming has the usage from the day firstSampled on, as if it occurred at the instant. It is nil if no version is published.
 	coming       billChanges
 	firstSampled uint32
@@ -74,6 +76,7 @@ func (s *Admin) priceEffects(ctx context.Context, tenant string, in *wire.Change
 	if len(in.Prices) > 0 {
 		c.coming = billChanges{}
 		c.isBackdated = draft.Earliest < now.Wall
+		c.regretted = s.regrettedVersions(tenant, in.Prices, now.Wall)
 	}
 	oldest := rating.DayOf(max(now.Wall-billing.UsageLife.Milliseconds(), 0))
 	days := billing.StatementRange{
@@ -102,6 +105,36 @@ func (s *Admin) priceEffects(ctx context.Context, tenant string, in *wire.Change
 	), nil
 }
 
+// regrettedVersions returns the versions in force that new prices lower or revert at once. Whoever
+// does that may be repairing a mistake, and must not believe that the bills are repaired, too.
+func (s *Admin) regrettedVersions(tenant string, prices []wire.Price, wall int64) map[keptVersion]bool {
+	regretted := make(map[keptVersion]bool)
+	isComing := func(p rating.Price) bool { return int64(p.EffectiveFrom) > wall }
+	for _, p := range prices {
+		if p.Included() || isComing(p) {
+			continue
+		}
+		versions := slices.DeleteFunc(s.replica.Billing.Versions(tenant, p.Model), isComing)
+		if len(versions) == 0 {
+			continue
+		}
+		current := &versions[len(versions)-1]
+		reverts := len(versions) > 1 && p.SameAmounts(&versions[len(versions)-2]) && !p.SameAmounts(current)
+		if reverts || isLower(&p, current) {
+			regretted[keptVersion{current.Model, current.EffectiveFrom}] = true
+		}
+	}
+	return regretted
+}
+
+// isLower reports whether a price lowers one of the main amounts of another, and raises none.
+func isLower(p, other *rating.Price) bool {
+	differences := []rating.Nano{
+		p.InputPerMillion - other.InputPerMillion, p.OutputPerMillion - other.OutputPerMillion, p.PerRequest - other.PerRequest,
+	}
+	return slices.Min(differences) < 0 && slices.Max(differences) <= 0
+}
+
 // addAgent rates the lines of an agent under both books. It overwrites the lines.
 func (c *priceComparison) addAgent(lines []rating.Line) error {
 	// A draft has no reported costs, which no price changes.
@@ -120,16 +153,14 @@ func (c *priceComparison) addAgent(lines []rating.Line) error {
 	return c.coming.add(c.PriceDraft, lines, repriced, c.firstSampled)
 }
 
-// findKept finds the usage that would get a backdated price if it were billed again, and keeps another one.
+// findKept adds the lines of an agent to kept.
 func (c *priceComparison) findKept(lines []rating.Line) error {
-	if !c.isBackdated {
+	if !c.isBackdated && len(c.regretted) == 0 {
 		return nil
 	}
 	return c.After.EachRated(lines, func(r *rating.Rated) error {
-		again := c.After.Repriced(r.Line, min(rating.DayStart(r.Day+1)-1, c.instant))
-		_, existed := c.Before.Version(again.Pattern, again.From)
 		billed := keptVersion{rating.Stem(r.Price.Model), r.Price.EffectiveFrom}
-		if r.Priced && again.Pattern != "" && !existed && billed != (keptVersion{rating.Stem(again.Pattern), rating.UnixMS(again.From)}) {
+		if r.Priced && (c.regretted[billed] || c.missesBackdated(r, billed)) {
 			total := c.kept[billed]
 			total.Add(r.Charge.Total)
 			c.kept[billed] = total
@@ -138,18 +169,32 @@ func (c *priceComparison) findKept(lines []rating.Line) error {
 	})
 }
 
+// missesBackdated reports whether usage would get a backdated price if it were billed again, and keeps another one.
+func (c *priceComparison) missesBackdated(r *rating.Rated, billed keptVersion) bool {
+	if !c.isBackdated {
+		return false
+	}
+	again := c.After.Repriced(r.Line, min(rating.DayStart(r.Day+1)-1, c.instant))
+	_, existed := c.Before.Version(again.Pattern, again.From)
+	return again.Pattern != "" && !existed && billed != (keptVersion{rating.Stem(again.Pattern), rating.UnixMS(again.From)})
+}
+
 // keptEffects names the command that changes each version in kept.
 func (c *priceComparison) keptEffects(currency string) (effects []wire.Effect) {
 	versions := slices.SortedFunc(maps.Keys(c.kept), func(a, b keptVersion) int {
 		return cmp.Or(cmp.Compare(c.kept[b], c.kept[a]), cmp.Compare(a.pattern, b.pattern), cmp.Compare(a.from, b.from))
 	})
 	for _, v := range versions[:min(len(versions), MaxBillEffects)] {
-		from := time.UnixMilli(int64(v.from)).UTC().Format(time.RFC3339Nano)
 		text := fmt.Sprintf("The usage of %s that is already billed stays at %s. To change it, run %s with the new amounts.",
-			v.pattern, ratelimit.Money.Text(int64(c.kept[v]), currency), shell.Command("clawd price correct --from "+from, v.pattern))
+			v.pattern, ratelimit.Money.Text(int64(c.kept[v]), currency), correctionCommand(v.pattern, v.from))
 		effects = append(effects, wire.Effect{Kind: wire.EffectBillStays, Owner: v.pattern, Amount: new(c.kept[v]), Text: text})
 	}
 	return effects
+}
+
+// correctionCommand returns the command that changes one version of a price, without its amounts.
+func correctionCommand(pattern string, from rating.UnixMS) string {
+	return shell.Command("clawd price correct --from "+time.UnixMilli(int64(from)).UTC().Format(time.RFC3339Nano), pattern)
 }
 
 // add adds the amounts from a day on: those of some lines under the earlier prices, and those of the same usage under the later prices.

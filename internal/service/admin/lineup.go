@@ -50,7 +50,7 @@ func (s *Admin) ApplyLineup(ctx context.Context, c api.ChangeCall, in wire.Lineu
 		}
 	}
 	if len(plan.change.Put)+len(plan.change.Delete) > 0 {
-		if out, err = s.change(ctx, c, plan.change, derivation{plan.set, &plan.fields}); err != nil {
+		if out, err = s.change(ctx, c, plan.change, derivation{basis: plan.set, fields: &plan.fields}); err != nil {
 			return out, err
 		}
 	}

@@ -35,11 +35,7 @@ func (s *Admin) PutPolicy(ctx context.Context, tenant string, policy wire.Policy
 		return api.Written{}, err
 	}
 	_, version, _ := d.After.Policy(tenant, policy.Name)
-	written := api.Written{Version: translate.Revision(version, s.node.ID), Created: d.Earlier(policy.Name) == nil}
-	if edits := s.edits(d); len(edits) > 0 {
-		written.Edit = edits[0].String()
-	}
-	return written, nil
+	return api.Written{Version: translate.Revision(version, s.node.ID), Created: d.Earlier(policy.Name) == nil}, nil
 }
 
 // DeletePolicy implements api.Policies.
@@ -51,7 +47,7 @@ func (s *Admin) DeletePolicy(ctx context.Context, tenant, name string, cond api.
 // editPolicy applies an edit of one policy, under a condition about that policy.
 func (s *Admin) editPolicy(ctx context.Context, tenant, name string, e replica.Edit, cond api.Condition) (*replica.Draft, error) {
 	keys := s.liveKeys(tenant)
-	d, wait, err := s.replica.Config.EditPolicies(s.node.Now(), tenant, e, func(d *replica.Draft) error {
+	d, wait, err := s.editPolicies(ctx, tenant, e, func(d *replica.Draft) error {
 		if err := s.policyCondition(cond, tenant, name).OnPolicy(name)(d); err != nil {
 			return err
 		}

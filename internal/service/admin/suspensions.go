@@ -14,6 +14,8 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/control"
+	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/format/shell"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
@@ -53,10 +55,30 @@ func callingName(p *ratelimit.Policy) string { return cmp.Or(p.Match, p.Name) }
 type suspensions struct {
 	named, absent, end []string
 	edits              []wire.Edit
-	kept               []wire.Effect // about listed people whom an administrator has suspended
+	changes            []api.ObjectChange // one for each edit
+	kept               []wire.Effect      // about listed people whom an administrator has suspended
 }
 
 func (p *suspensions) begin() []string { return slices.Concat(p.named, p.absent) }
+
+// suspension is how the audit log states that a person is suspended.
+type suspension struct {
+	// ByName reports that an administrator has named the person, so that no import ends the suspension.
+	ByName bool `json:"by_name"`
+}
+
+// suspensionOf returns nil unless a stop includes a suspension.
+func suspensionOf(stop control.Stop) *suspension {
+	if stop.SuspendedAt == 0 {
+		return nil
+	}
+	return &suspension{ByName: stop.ByName}
+}
+
+func (p *suspensions) record(edit wire.Edit, agent string, before, after *suspension) {
+	p.edits = append(p.edits, edit)
+	p.changes = append(p.changes, api.ObjectChange{Kind: wire.ObjectSuspension, Name: agent, Before: before, After: after, Text: edit.String()})
+}
 
 // planSuspensions needs the right to revoke the keys, because a suspension ends in that.
 func (s *Admin) planSuspensions(plan *lineupPlan) (out suspensions, err error) {
@@ -73,16 +95,16 @@ func (s *Admin) planSuspensions(plan *lineupPlan) (out suspensions, err error) {
 				p.Name, translate.Time(int64(RemovalAfter(stop.SuspendedAt))), ResumeCommand(agent)))
 		case isListed && isSuspended:
 			out.end = append(out.end, agent)
-			out.edits = append(out.edits, wire.Edit{Kind: wire.EditResumed, Name: p.Name})
+			out.record(wire.Edit{Kind: wire.EditResumed, Name: p.Name}, agent, suspensionOf(stop), nil)
 		case plan.suspended[p.Name] && !stop.ByName:
 			if isSuspended {
 				begins.Detail = "team " + p.Parent + "; an import no longer ends the suspension"
 			}
 			out.named = append(out.named, agent)
-			out.edits = append(out.edits, begins)
+			out.record(begins, agent, suspensionOf(stop), &suspension{ByName: true})
 		case plan.prunes(&p) && !isSuspended:
 			out.absent = append(out.absent, agent)
-			out.edits = append(out.edits, begins)
+			out.record(begins, agent, nil, &suspension{})
 		}
 	}
 	_, _, err = s.takeKeys(plan.call, s.liveKeys(tenant), out.begin())
@@ -102,6 +124,7 @@ func (s *Admin) withoutEndedStops(tenant string, effects []wire.Effect, resumed 
 
 func (s *Admin) writeSuspensions(ctx context.Context, tenant string, p *suspensions) error {
 	stops := s.replica.Buckets.Stops
+	api.NoteChanges(ctx, p.changes...) // first, because an error may follow some of the writes
 	if err := s.writeEach(ctx, tenant, p.named, stops.Suspend); err != nil {
 		return err
 	}
@@ -156,12 +179,15 @@ func (s *Admin) RemoveSuspended(ctx context.Context) {
 			s.node.Logger.Warn("cannot remove suspended people", "tenant", tenant, "error", err)
 			continue
 		}
-		s.auditRemovals(tenant, removal.Delete)
+		s.auditRemovals(set, tenant, removal.Delete)
 	}
 }
 
-func (s *Admin) auditRemovals(tenant string, names []string) {
-	for _, name := range names {
+// auditRemovals logs each removal under a request ID of its own, so that each can be undone.
+func (s *Admin) auditRemovals(before *policy.Set, tenant string, names []string) {
+	for i, name := range names {
+		removed, _, _ := before.Policy(tenant, name)
+		change := api.ObjectChange{Kind: wire.ObjectPolicy, Name: name, Before: removed, State: policy.StateOf(removed)}
 		changes := []string{"removed " + name}
 		for _, e := range s.keysMadeBy(tenant, []string{name}) {
 			changes = append(changes, e.Text)
@@ -169,6 +195,7 @@ func (s *Admin) auditRemovals(tenant string, names []string) {
 		s.node.Audit(wire.AuditEntry{
 			At: time.UnixMilli(s.node.Now().Wall).UTC().Format(time.RFC3339Nano), Tenant: tenant, Remote: s.node.Name(), Action: "end of suspension",
 			Target: name, Status: http.StatusOK, Result: wire.AuditDone, Changes: strings.Join(changes, "\n"),
+			RequestID: fmt.Sprintf("%v-%d-%d", s.node.ID, s.node.Now().Wall, i), Objects: &[]wire.AuditObject{change.Object()}, ChangesKeys: true,
 		})
 	}
 }

@@ -240,7 +240,7 @@ func (s *Admin) PutTeam(ctx context.Context, c api.ChangeCall, name string, in w
 		return wire.Changed{}, err
 	}
 	change.Put = []wire.Policy{p}
-	return s.change(ctx, c, change, derivation{set, statedFields(in.Budget, in.Models, in.Parent != nil)})
+	return s.change(ctx, c, change, derivation{basis: set, fields: statedFields(in.Budget, in.Models, in.Parent != nil)})
 }
 
 // teamToPut returns the policy of a team, or that with which a new one begins.
@@ -334,7 +334,7 @@ func (s *Admin) PutMember(ctx context.Context, c api.ChangeCall, team, name stri
 	}
 	onlyMoves := in.Budget == nil && in.Models == nil && !in.NewKey // any other request names the team only to address the member
 	change := wire.Change{Put: []wire.Policy{p}, CountUsage: !in.IgnoreUsage}
-	out, err := s.change(ctx, c, change, derivation{set, statedFields(in.Budget, in.Models, onlyMoves)})
+	out, err := s.change(ctx, c, change, derivation{basis: set, fields: statedFields(in.Budget, in.Models, onlyMoves)})
 	out.Effects = append(out.Effects, s.keysOfMovers(set, c.Tenant, change.Put)...)
 	if in.NewKey {
 		out.Effects = append(out.Effects, s.uselessKeys(c.Tenant, []string{p.Name}, nil)...)

@@ -37,7 +37,7 @@ func FuzzArchiveRestoresEachEntryOnceAndInOrder(f *testing.F) {
 		for i, l := range logs {
 			sources[strconv.Itoa(i)] = func(before uint64) Part {
 				entries, more, _ := l.Page(before, 2, anyEntry)
-				return Part{entries, more}
+				return Part{Entries: entries, More: more}
 			}
 		}
 		var archive bytes.Buffer

@@ -196,14 +196,26 @@ func (l *Log) Close() error {
 // Page returns up to limit entries with a lower seq for which keep returns true, newest first; seq 0 = all. more reports
 // whether older ones exist.
 func (l *Log) Page(before uint64, limit int, keep func(*wire.AuditEntry) bool) (entries []wire.AuditEntry, more bool, err error) {
-	return l.page(limit, func(first uint64) bool { return before != 0 && first >= before }, func(e *entry) bool {
-		return (before == 0 || e.Seq < before) && keep(&e.AuditEntry)
+	return l.Search(wire.AuditFilter{}, before, limit, keep)
+}
+
+// Search is Page for the entries that a filter selects.
+func (l *Log) Search(f wire.AuditFilter, before uint64, limit int, keep func(*wire.AuditEntry) bool) ([]wire.AuditEntry, bool, error) {
+	return l.page(limit, func(first uint64) bool { return before != 0 && first >= before }, sieve(f), func(e *entry) bool {
+		return (before == 0 || e.Seq < before) && Matches(f, &e.AuditEntry) && keep(&e.AuditEntry)
 	})
+}
+
+// BeginsAfterGap reports whether an entry is the oldest that the log has, and earlier ones were deleted.
+func (l *Log) BeginsAfterGap(seq uint64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return seq > 1 && seq == l.first[0]
 }
 
 // PageOf is Page for the entries of one tenant, with their numbers for that tenant.
 func (l *Log) PageOf(tenant string, before uint64, limit int) (entries []wire.AuditEntry, more bool, err error) {
-	return l.page(limit, func(uint64) bool { return false }, func(e *entry) bool {
+	return l.page(limit, func(uint64) bool { return false }, sieve(wire.AuditFilter{}), func(e *entry) bool {
 		if e.Seq = e.TenantSeq; e.Seq == 0 {
 			e.Seq = microseconds(&e.AuditEntry)
 		}
@@ -211,9 +223,15 @@ func (l *Log) PageOf(tenant string, before uint64, limit int) (entries []wire.Au
 	})
 }
 
+// maxPageBytes ends a page early, because one entry can have many objects.
+const maxPageBytes = 4 << 20
+
 // page returns up to limit entries for which keep returns true, newest first. skip reports that the file with the first seq
-// has none.
-func (l *Log) page(limit int, skip func(first uint64) bool, keep func(*entry) bool) (entries []wire.AuditEntry, more bool, err error) {
+// has none, and mayKeep returns false for lines that need no decoding.
+func (l *Log) page(
+	limit int, skip func(first uint64) bool, mayKeep func(line []byte) bool, keep func(*entry) bool,
+) (entries []wire.AuditEntry, more bool, err error) {
+	size := 0
 	l.mu.Lock()
 	files := slices.Clone(l.first)
 	l.mu.Unlock()
@@ -231,12 +249,13 @@ func (l *Log) page(limit int, skip func(first uint64) bool, keep func(*entry) bo
 		lines := slices.Collect(bytes.Lines(content))
 		for _, line := range slices.Backward(lines) {
 			var e entry
-			if json.Unmarshal(line, &e) != nil || !keep(&e) {
+			if !mayKeep(line) || json.Unmarshal(line, &e) != nil || !keep(&e) {
 				continue
 			}
-			if len(entries) == limit {
+			if len(entries) == limit || size > maxPageBytes {
 				return entries, true, nil
 			}
+			size += len(line)
 			entries = append(entries, e.AuditEntry)
 		}
 	}

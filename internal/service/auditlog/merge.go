@@ -14,6 +14,8 @@ import (
 type Part struct {
 	Entries []wire.AuditEntry `json:"entries"`
 	More    bool              `json:"more,omitempty"`
+	// Cut reports that the last entry is the oldest of the log, and that earlier ones were deleted.
+	Cut bool `json:"cut,omitempty"`
 }
 
 // Within returns the first entries whose JSON fits into some bytes, and at least one entry.
@@ -22,7 +24,7 @@ func (p Part) Within(bytes int) Part {
 		text, _ := json.Marshal(&p.Entries[i]) // an entry has a JSON form
 		bytes -= len(text)
 		if bytes < 0 && i > 0 {
-			return Part{p.Entries[:i], true}
+			return Part{Entries: p.Entries[:i], More: true}
 		}
 	}
 	return p

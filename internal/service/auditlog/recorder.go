@@ -3,6 +3,7 @@ package auditlog
 import (
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 )
@@ -15,32 +16,40 @@ type Recorder struct {
 	lost func()       // counts an entry that is not on disk
 	now  func() int64 // ns
 
-	mu      sync.Mutex
-	refused map[string]*refusals // by tenant
+	mu    sync.Mutex
+	rates map[rateID]*rate
 }
 
-// Rejected calls are cheap for their caller. Their entries have a maximum rate per
-// tenant, or they would displace the others from the bounded file.
+// Some calls are cheap for their caller: rejected ones, and a program's routine deletions by prefix.
+// Their entries have a maximum rate, or they would displace the others from the bounded file.
 const (
-	refusalBurst    = 30
-	refusalInterval = int64(1e9) // ns per entry after the burst
-	maxRefusals     = 4096       // maximum number of tenants with a rate of their own
+	rateBurst        = 30
+	refusalInterval  = int64(time.Second) // per entry of a tenant after the burst
+	deletionInterval = int64(time.Minute) // per entry of an API key after the burst
+	largeDeletion    = 1000               // keys; such a deletion is always logged
+	maxRates         = 4096               // maximum number of rates in memory
 )
 
-// refusals is a token bucket, stored as the time at which it is full again.
-type refusals struct {
+// rateID names the refusals of a tenant, or the deletions of one of its keys.
+type rateID struct {
+	tenant, key string
+	interval    int64
+}
+
+// rate is a token bucket, stored as the time at which it is full again.
+type rate struct {
 	full       int64
 	suppressed int64
 }
 
 // NewRecorder returns a recorder. now is a monotonic clock in ns.
 func NewRecorder(file *Log, log *slog.Logger, lost func(), now func() int64) *Recorder {
-	return &Recorder{File: file, log: log, lost: lost, now: now, refused: make(map[string]*refusals)}
+	return &Recorder{File: file, log: log, lost: lost, now: now, rates: make(map[rateID]*rate)}
 }
 
-// Record writes an entry, unless it is a rejection beyond the rate of its tenant.
+// Record writes an entry, unless it is a rejection or a small deletion by prefix beyond its rate.
 func (rec *Recorder) Record(e wire.AuditEntry) {
-	if e.Result == wire.AuditRefused && !rec.mayRefuse(&e) {
+	if id, isLimited := rateOf(&e); isLimited && !rec.admits(id, &e) {
 		return
 	}
 	seq, err := rec.File.Append(e)
@@ -53,24 +62,33 @@ func (rec *Recorder) Record(e wire.AuditEntry) {
 		"key_name", e.KeyName, "changes", e.Changes)
 }
 
-func (rec *Recorder) mayRefuse(e *wire.AuditEntry) bool {
+// rateOf returns the rate that limits an entry. A call that was refused halfway has changed objects,
+// and is always logged.
+func rateOf(e *wire.AuditEntry) (id rateID, isLimited bool) {
+	if e.DeletedKeys > 0 {
+		return rateID{e.Tenant, e.Key, deletionInterval}, e.DeletedKeys < largeDeletion
+	}
+	return rateID{tenant: e.Tenant, interval: refusalInterval}, e.Result == wire.AuditRefused && len(e.ChangedObjects()) == 0
+}
+
+func (rec *Recorder) admits(id rateID, e *wire.AuditEntry) bool {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
-	r := rec.refused[e.Tenant]
+	r := rec.rates[id]
 	if r == nil {
-		if len(rec.refused) >= maxRefusals {
-			clear(rec.refused)
+		if len(rec.rates) >= maxRates {
+			clear(rec.rates)
 		}
-		r = &refusals{}
-		rec.refused[e.Tenant] = r
+		r = &rate{}
+		rec.rates[id] = r
 	}
 	now := rec.now()
 	r.full = max(r.full, now)
-	if r.full-now >= refusalBurst*refusalInterval {
+	if r.full-now >= rateBurst*id.interval {
 		r.suppressed++
 		return false
 	}
-	r.full += refusalInterval
+	r.full += id.interval
 	e.Suppressed, r.suppressed = r.suppressed, 0
 	return true
 }

@@ -28,7 +28,29 @@ func TestRefusalsAreWrittenAtABoundedRate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(entries) != refusalBurst+3 || entries[0].Suppressed != 1000-refusalBurst || entries[2].Tenant != "quiet" {
+	if len(entries) != rateBurst+3 || entries[0].Suppressed != 1000-rateBurst || entries[2].Tenant != "quiet" {
 		t.Errorf("%d entries, the last %+v", len(entries), entries[0])
+	}
+}
+
+// A program that often deletes a few keys by prefix hides neither a large deletion nor that of another API key.
+func TestSmallDeletionsAreWrittenAtABoundedRate(t *testing.T) {
+	file, err := Open(t.TempDir(), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = file.Close() }()
+	a := NewRecorder(file, slog.New(slog.DiscardHandler), t.Fail, func() int64 { return 0 })
+	for range 1000 {
+		a.Record(wire.AuditEntry{Key: "program", Result: wire.AuditDone, DeletedKeys: 2})
+	}
+	a.Record(wire.AuditEntry{Key: "program", Result: wire.AuditDone, DeletedKeys: largeDeletion})
+	a.Record(wire.AuditEntry{Key: "operator", Result: wire.AuditDone, DeletedKeys: 2, Target: "<Ärger>"})
+	all := func(*wire.AuditEntry) bool { return true }
+	if entries, _, err := file.Page(0, 1000, all); err != nil || len(entries) != rateBurst+2 {
+		t.Errorf("the log has %d entries: %v", len(entries), err)
+	}
+	if found, _, err := file.Search(wire.AuditFilter{Search: "<äRG"}, 0, 1000, all); err != nil || len(found) != 1 {
+		t.Errorf("a search has found %d entries: %v", len(found), err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/feature/billing"
 	"github.com/openclaw/clawd/internal/feature/claim"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/rating"
 )
 
@@ -35,6 +36,13 @@ func (s *Statements) CorrectUsage(ctx context.Context, tenant string, ch api.Usa
 // CorrectPrice implements api.Billing.
 func (s *Statements) CorrectPrice(ctx context.Context, tenant string, p wire.Price, reason, by string) (wire.Price, error) {
 	stored, wait, err := s.replica.Billing.CorrectPrice(s.node.Now(), tenant, p, rating.PriceCorrection{Reason: reason, By: by})
+	if err == nil {
+		former := stored.Corrections[len(stored.Corrections)-1].Former
+		former.Model = stored.Model
+		former.Source = stored.Source
+		former.EffectiveFrom = stored.EffectiveFrom
+		api.NoteChanges(ctx, translate.PriceCorrection(&former, &stored))
+	}
 	return stored, s.node.Durably(ctx, wait, err)
 }
 

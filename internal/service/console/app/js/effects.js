@@ -10,10 +10,11 @@ const destroysCredit = (effects) => effects.some((e) => e.kind === 'destroys_cre
 
 function warningOf(effects) {
   if (destroysCredit(effects)) return 'This change destroys credit';
+  if (effects.some((e) => e.kind === 'denies')) return 'This change denies active agents';
   return lifts(effects) ? 'This change lifts a limit' : '';
 }
 
-const EffectList = ({ effects }) => effects.length > 0 && html`<${Notice} tone=${warningOf(effects) ? 'warn' : 'info'}
+export const EffectList = ({ effects }) => effects.length > 0 && html`<${Notice} tone=${warningOf(effects) ? 'warn' : 'info'}
   title=${warningOf(effects) || 'Effect of this change'}>${effects.map((e) => html`<span class="effect">${e.text}</span>`)}<//>`;
 
 // Effects shows the effects of a change of policies, which is a body for POST /v1/changes. The request that makes the change reports
@@ -25,8 +26,8 @@ export function Effects({ change }) {
 }
 
 // ChangeDialog makes a change of a team or a member. request is {method, path, body, headers}, or null while the form is incomplete.
-// If a dry run shows that the change lifts a limit or revokes a key, the dialog shows its effects and asks again, unless its own
-// text has announced them.
+// If a dry run shows that the change lifts a limit, revokes a key or denies active agents, the dialog shows its effects and asks
+// again, unless its own text has announced them.
 export function ChangeDialog({ title, verb, danger, announced, request, done, close, children }) {
   const [shown, show] = useState(null); // {request, effects}
   const [fault, setFault] = useState('');
@@ -40,7 +41,7 @@ export function ChangeDialog({ title, verb, danger, announced, request, done, cl
     setFault('');
     try {
       const { effects } = asked ? shown : await send('?dry_run=true');
-      if (!asked && !announced && effects.some((e) => e.lifts || e.kind === 'revokes_keys')) {
+      if (!asked && !announced && effects.some((e) => e.lifts || e.kind === 'revokes_keys' || e.kind === 'denies')) {
         show({ request: text, effects });
       } else {
         const result = await send('');

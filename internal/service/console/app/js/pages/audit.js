@@ -1,9 +1,14 @@
 // The audit log of the cluster.
 import { html, useState } from '../dom.js';
 import { get, query } from '../api.js';
-import { Badge, Card, Empty, Fault, Icon, Loading, Notice, Page, Table } from '../parts.js';
+import { Badge, Card, Empty, Fault, Icon, Loading, Notice, Page, Search, Segments, Table } from '../parts.js';
+import { Diff } from '../editor.js';
+import { can } from '../session.js';
+import { UndoDialog } from '../undo.js';
 import { usePages } from '../virtual.js';
 import { count, lately } from '../format.js';
+
+const results = [['', 'All'], ['done', 'Done'], ['refused', 'Refused'], ['failed', 'Failed']];
 
 const tones = { refused: 'warn', failed: 'bad' };
 
@@ -22,32 +27,53 @@ function Author({ e }) {
 // openLines is the number of changes that an entry shows without a click.
 const openLines = 3;
 
-function Changes({ e }) {
+const textOf = (value) => (value ? JSON.stringify(value, null, 2) : '');
+
+// Objects compares the objects of an entry only when the reader opens them, because a page can have thousands.
+function Objects({ of }) {
+  const [isOpen, setOpen] = useState(false);
+  return html`<details onToggle=${(event) => setOpen(event.target.open)}><summary>Before and after</summary>
+    ${isOpen && of.map((o) => html`<div class="soft">${o.kind} ${o.name}</div><${Diff} before=${textOf(o.before)} after=${textOf(o.after)} />`)}</details>`;
+}
+
+function Changes({ e, undo }) {
   const lines = e.changes ? e.changes.split('\n').map((line) => html`<div>${line}</div>`) : [];
   return html`${lines.slice(0, openLines)}
     ${lines.length > openLines && html`<details><summary>More changes</summary>${lines.slice(openLines)}</details>`}
     ${!lines.length && html`<div><code>${deed(e)}</code> <span class="soft">${e.detail}</span></div>`}
     ${e.result !== 'done' && html`<${Badge} tone=${tones[e.result]}>${e.result} ${e.status}<//>`}
-    ${e.suppressed > 0 && html` <span class="soft">after ${count(e.suppressed)} refusals without an entry</span>`}`;
+    ${e.suppressed > 0 && html` <span class="soft">after ${count(e.suppressed)} ${e.deleted_keys ? 'deletions' : 'refusals'} without an entry</span>`}
+    ${e.objects?.length > 0 && html`<${Objects} of=${e.objects} />`}
+    ${e.objects?.length > 0 && can('manage') && html`<button class="button small" onClick=${() => undo(e.request_id)}>Undo</button>`}`;
 }
 
 export default function Audit() {
   const [missing, setMissing] = useState([]);
+  const [search, setSearch] = useState('');
+  const [result, setResult] = useState('');
+  const [undoing, undo] = useState('');
+  const isFiltered = Boolean(search.trim() || result);
   const pages = usePages(async (cursor, signal) => {
-    const d = await get(`/v1/audit${query({ cursor: cursor || 'newest', limit: 200 })}`, { signal });
+    const d = await get(`/v1/audit${query({ cursor: cursor || 'newest', limit: 200, search: search.trim(), result })}`, { signal });
     setMissing([...(d.unreachable || []), ...(d.lost || []).map((name) => `${name} (removed, or with a new disk)`)]);
     return { rows: d.entries, next: d.next };
-  }, []);
+  }, [search.trim(), result]);
   const again = html`<button class="button" onClick=${pages.reload}><${Icon} name="refresh" />Refresh</button>`;
   return html`<${Page} title="Audit log" hint="Attempts to change configuration, access or membership, newest first." actions=${again}>
     ${missing.length > 0 && html`<${Notice} tone="warn" title="The log is incomplete">${`The entries of ${missing.join(', ')} are missing.`}<//>`}
+    <div class="toolbar">
+      <${Search} label="Search the audit log" placeholder="Policy, agent, key…" value=${search} search=${setSearch} />
+      <${Segments} label="Result" value=${result} choose=${setResult} options=${results} />
+    </div>
     <${Card} flush wide="audit">
       ${pages.rows.length > 0 && html`<${Table} caption="Audit log" rows=${pages.rows} rowKey=${(e) => `${e.node} ${e.seq}`} columns=${[
         { name: 'When and who', cell: (e) => html`<${Author} e=${e} />` },
-        { name: 'What', cell: (e) => html`<${Changes} e=${e} />` }]} />`}
+        { name: 'What', cell: (e) => html`<${Changes} e=${e} undo=${undo} />` }]} />`}
       ${pages.loading && html`<${Loading} />`}
       ${pages.error && html`<${Fault} error=${pages.error} retry=${pages.again} />`}
-      ${pages.done && !pages.rows.length && html`<${Empty} icon="audit" title="No entries yet">Changes to policies, pools, prices, keys, tenants and members appear here.<//>`}
+      ${pages.done && !pages.rows.length && isFiltered && html`<${Empty} icon="search" title="No entry matches">Try a shorter text, or all results.<//>`}
+      ${pages.done && !pages.rows.length && !isFiltered && html`<${Empty} icon="audit" title="No entries yet">Changes to policies, pools, prices, keys, tenants and members appear here.<//>`}
       ${pages.next && html`<div class="status-line"><button class="button small" onClick=${pages.more}>Older entries</button></div>`}<//>
+    ${undoing && html`<${UndoDialog} request=${undoing} done=${pages.reload} close=${() => undo('')} />`}
   <//>`;
 }

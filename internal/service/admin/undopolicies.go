@@ -1,0 +1,104 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/core/policy"
+	"github.com/openclaw/clawd/internal/format/shell"
+	"github.com/openclaw/clawd/internal/service/translate"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// planPolicies restores policies, teams and members in one edit, which passes the same checks as any
+// other. A member that the change has added is removed with its keys, as by clawd team remove.
+func (u *undo) planPolicies(ctx context.Context, objects []wire.AuditObject) error {
+	set := u.replica.Buckets.Policies()
+	change := wire.Change{Rename: make(map[string]string), RevokeKeys: true}
+	for i := range objects {
+		if err := u.revertPolicy(set, &objects[i], &change); err != nil {
+			return err
+		}
+	}
+	if len(change.Put)+len(change.Delete) == 0 {
+		return nil
+	}
+	if err := u.keepLaterKeys(set, change.Delete); err != nil {
+		return err
+	}
+	from := derivation{basis: set, restores: true}
+	found, err := u.change(ctx, u.dryRun(), change, from)
+	if err != nil {
+		return err
+	}
+	draft, err := u.replica.Config.DraftPolicies(u.node.Now(), u.call.Tenant, from.edit(&change))
+	if err != nil {
+		return translate.Error(err)
+	}
+	_, changes := u.describeDraft(draft)
+	u.out.Changes = append(u.out.Changes, changes...)
+	u.out.Effects = append(u.out.Effects, found.Effects...)
+	u.writes = append(u.writes, func(ctx context.Context) error {
+		_, err := u.change(ctx, u.call, change, from)
+		return err
+	})
+	return nil
+}
+
+// revertPolicy adds the earlier form of one policy to a change.
+func (u *undo) revertPolicy(set *policy.Set, o *wire.AuditObject, change *wire.Change) error {
+	earlier, err := decode[ratelimit.Policy](o.Before)
+	if err != nil {
+		return err
+	}
+	isRenamed := earlier != nil && earlier.Name != o.Name
+	current := u.storedPolicy(set, o.Name)
+	if current == nil && isRenamed {
+		current = u.storedPolicy(set, earlier.Name) // An earlier undo may have renamed it back.
+	}
+	if must, err := u.mustRevert(o, current); !must {
+		return err
+	}
+	if earlier == nil {
+		change.Delete = append(change.Delete, o.Name)
+		return nil
+	}
+	state, err := decode[policy.State](o.State)
+	if err != nil {
+		return err
+	}
+	if state != nil {
+		state.Restore(earlier)
+	}
+	if isRenamed && current != nil {
+		change.Rename[o.Name] = earlier.Name
+	}
+	change.Put = append(change.Put, *earlier)
+	return nil
+}
+
+// storedPolicy returns nil if the tenant has no such policy.
+func (u *undo) storedPolicy(set *policy.Set, name string) *ratelimit.Policy {
+	if p, _, found := set.Policy(u.call.Tenant, name); found {
+		return &p
+	}
+	return nil
+}
+
+// keepLaterKeys refuses to remove a member who has got a key since the change. That key is a later
+// change, and no undo could bring it back.
+func (u *undo) keepLaterKeys(set *policy.Set, deleted []string) error {
+	keys := u.liveKeys(u.call.Tenant)
+	for _, name := range deleted {
+		for _, k := range keys[name] {
+			if k.Created > u.endedAt && u.storedPolicy(set, name).Parent != "" {
+				return fmt.Errorf("%w: %q has got the API key %s since, so nothing was undone: revoke it first with %s",
+					api.ErrConflict, name, access.PrefixOf(k.ID), shell.Command("clawd key revoke", k.ID))
+			}
+		}
+	}
+	return nil
+}
