@@ -48,6 +48,7 @@ func (u undoing) undo(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if !call.DryRun {
+		NoteChanges(r.Context()) // The entry has a list of objects even if the undo has found nothing to do.
 		auditEffects(w, done.Effects)
 	}
 	var shown journal

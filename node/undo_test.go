@@ -1,16 +1,19 @@
 package node
 
 import (
+	secure "crypto/rand"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/test/virtual"
 )
 
@@ -70,6 +73,19 @@ func decoded[T any](t *testing.T, body string) (value T) {
 func (o *operator) withKey(n *Node, settings string) *operator {
 	key := decoded[wire.APIKey](o.t, o.want(http.StatusCreated, n, "POST /v1/keys "+settings)).Key
 	return &operator{edgeCaller: edgeCaller{t: o.t, key: key}, changes: o.changes + 1000}
+}
+
+func openWithAdmin(t *testing.T) (*Node, *operator) {
+	options := peered(t, "a")
+	options.AdminKeyFile = t.TempDir() + "/admin"
+	key, err := access.NewSecret(secure.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(options.AdminKeyFile, []byte(key.Reveal()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return openReady(t, options), &operator{edgeCaller: edgeCaller{t: t, key: key.Reveal()}}
 }
 
 var undoAgents = []string{"c:1", "c:2", "ada", "bob"}
@@ -191,14 +207,13 @@ func TestUndoRefusesWhatHasChangedSince(t *testing.T) {
 
 func TestUndoNamesWhatStays(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		n := openReady(t, peered(t, "a"))
-		o := (&operator{edgeCaller: edgeCaller{t: t}}).withKey(n, `{"role":"admin"}`)
+		n, o := openWithAdmin(t)
 
 		first := o.change(n, `PUT /v1/prices/m {"currency":"USD","input_per_million":"3"}`)
-		o.undo(http.StatusConflict, n, first, "had no price before", "clawd price correct --from")
+		o.undo(http.StatusConflict, n, first, "had no price before", "clawd price correct m --from")
 		wrong := o.change(n, `PUT /v1/prices/m {"currency":"USD","input_per_million":"3000"}`)
 		o.change(n, `POST /v1/usage {"event_id":"1","agent":"ada","model":"m","input_tokens":1000000}`)
-		o.undo(http.StatusOK, n, wrong, "already billed stays at $3000.00", "clawd price correct --from")
+		o.undo(http.StatusOK, n, wrong, "already billed stays at $3000.00", "clawd price correct m --from")
 		coming := o.change(n, `PUT /v1/prices/m {"currency":"USD","input_per_million":"77","effective_from":"2100-01-01T00:00:00Z"}`)
 		o.undo(http.StatusOK, n, o.change(n, "DELETE /v1/prices/m"), "created price m")
 		o.undo(http.StatusOK, n, coming, "removed price m")
@@ -230,14 +245,13 @@ func TestUndoNamesWhatStays(t *testing.T) {
 
 func TestUndoStaysWithinTheRightsOfItsCaller(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		n := openReady(t, peered(t, "a"))
-		admin := (&operator{edgeCaller: edgeCaller{t: t}}).withKey(n, `{"role":"admin"}`)
+		n, admin := openWithAdmin(t)
 		acme := admin.withKey(n, `{"role":"tenant-admin","tenant":"acme"}`)
 		const pool = `PUT /v1/pools/p {"capacity_per_second":5}`
 		ofAdmin, ofAcme := admin.change(n, pool), acme.change(n, pool)
 		acme.undo(http.StatusNotFound, n, ofAdmin)
 		admin.undo(http.StatusForbidden, n, ofAcme, "key of that tenant")
-		admin.withKey(n, `{"role":"tenant-admin","tenant":"acme","agents":"x*"}`).undo(http.StatusForbidden, n, ofAcme)
+		admin.withKey(n, `{"role":"tenant-admin","tenant":"acme","agents":["x*"]}`).undo(http.StatusForbidden, n, ofAcme)
 		acme.undo(http.StatusOK, n, ofAcme)
 		acme.want(http.StatusNotFound, n, "GET /v1/pools/p")
 		admin.want(http.StatusOK, n, "GET /v1/pools/p")
@@ -281,5 +295,24 @@ func TestAPreviewCountsTheActiveAgentsOfAllNodes(t *testing.T) {
 		o.change(b, "PUT /v1/policies/free "+free("c:*", budget(100)), "POST /v1/agents/c:calm/consume?tokens=40")
 		preview(free("c:*", budget(40)), "1 would be denied, such as c:calm")
 		preview(free("c:*", budget(41)), "none would be denied")
+	})
+}
+
+func TestUndoOfAnAssignmentKeepsWhatHappenedSince(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n, o := openReady(t, peered(t, "a")), &operator{edgeCaller: edgeCaller{t: t}}
+		o.change(n, `PUT /v1/policies/free {"match":"c:*","limits":[{"name":"credit","capacity":5,"prepaid":true}]}`,
+			`PUT /v1/policies/pro {"limits":[{"name":"credit","capacity":50,"prepaid":true}]}`)
+		wrong := o.change(n, `PUT /v1/agents/c:1/policy {"policy":"pro"}`)
+		o.change(n, "POST /v1/agents/c:1/consume?tokens=2")
+		o.undo(http.StatusOK, n, wrong, "unassigned c:1 from pro")
+		o.expect(n, "GET /v1/agents/c:1", `"limit":5,"remaining":3,`)
+
+		// The credit that a deletion has destroyed does not return with an earlier record.
+		o.change(n, `PUT /v1/agents/c:2/policy {"policy":"pro"}`, "DELETE /v1/agents/c:2/policy")
+		moved := o.change(n, `PUT /v1/agents/c:2/policy {"policy":"free"}`)
+		o.change(n, "DELETE /v1/agents/c:2")
+		o.undo(http.StatusOK, n, moved, "unassigned c:2 from free")
+		o.expect(n, "GET /v1/agents/c:2", `"limit":5,"remaining":5,`)
 	})
 }

@@ -43,7 +43,7 @@ func TestPreviewsDoNotWaitForALongStatement(t *testing.T) {
 
 		plan("customer:*", budget+","+rate): nil,
 		plan("customer:*", daily):           {wire.EffectLimitChanges, wire.EffectNotShown},
-		plan("c*", budget):                  {wire.EffectNotShown},
+		plan("c*", budget):                  {wire.EffectMovesAgents, wire.EffectNotShown},
 	} {
 		if got := kinds(brief, body); !slices.Equal(got, want) {
 			t.Errorf("%s has the effects %v, want %v", body, got, want)

@@ -39,6 +39,8 @@ type Assign struct {
 // AssignOptions apply to all requests of one call.
 type AssignOptions struct {
 	DryRun bool
+	// AwaitsPolicies makes a dry run of restorations ignore the present policies, which the caller will restore first.
+	AwaitsPolicies bool
 	// Check may refuse to take an agent from the policy of its name.
 	Check func(agent string, byName *ratelimit.Compiled) error
 }
@@ -107,7 +109,12 @@ func (cfg *Config) draftAssignment(now crdt.Instant, set *policy.Set, tenant str
 	have := all.Of(in.Agent)
 	out.Before = have.WithCredit(all.CreditOf(in.Agent))
 	if in.Restores != nil {
-		err := in.Restores.restore(table, in.Agent, o, &out)
+		if in, err = restore(table, in, o, &out); err != nil {
+			return out, err
+		}
+	}
+	if in == nil { // The restoration needs no ordinary request.
+		out.reg, err = registerOf(out.After)
 		return out, err
 	}
 	target, next, err := wantedAssignment(table, in, have, o)

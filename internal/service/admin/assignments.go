@@ -89,21 +89,23 @@ func (s *Admin) Assign(ctx context.Context, c api.ChangeCall, list []wire.Assign
 			PeriodStart: began, KeepAmounts: a.KeepLimits && a.Policy != "",
 		}
 	}
-	results, _, err := s.assign(ctx, c, requests)
+	results, _, err := s.assign(ctx, c.Tenant, requests, replica.AssignOptions{DryRun: c.DryRun})
 	return results, err
 }
 
-// assign makes some assignments unless the call is a dry run. changes has those that differ afterwards.
-func (s *Admin) assign(ctx context.Context, c api.ChangeCall, requests []replica.Assign) (results []wire.Assigned, changes []api.ObjectChange, err error) {
-	options := replica.AssignOptions{DryRun: c.DryRun, Check: s.keepsKeyLimits(c.Tenant)}
-	done, wait, err := s.replica.Config.Assign(s.node.Now(), c.Tenant, requests, options)
+// assign makes some assignments unless it is a dry run. changes has those that differ afterwards.
+func (s *Admin) assign(
+	ctx context.Context, tenant string, requests []replica.Assign, options replica.AssignOptions,
+) (results []wire.Assigned, changes []api.ObjectChange, err error) {
+	options.Check = s.keepsKeyLimits(tenant)
+	done, wait, err := s.replica.Config.Assign(s.node.Now(), tenant, requests, options)
 	if item, found := errors.AsType[*replica.AssignError](err); found {
 		return nil, nil, &api.ItemError{Index: item.Index, Err: item.Err}
 	}
 	if err != nil {
 		return nil, nil, translate.Error(err)
 	}
-	table := s.replica.Buckets.Policies().Table(c.Tenant)
+	table := s.replica.Buckets.Policies().Table(tenant)
 	results = make([]wire.Assigned, len(done))
 	for i := range done {
 		r := &results[i]
@@ -122,7 +124,7 @@ func (s *Admin) assign(ctx context.Context, c api.ChangeCall, requests []replica
 			})
 		}
 	}
-	if !c.DryRun {
+	if !options.DryRun {
 		api.NoteChanges(ctx, changes...)
 	}
 	if err := s.node.Durably(ctx, wait, nil); err != nil {

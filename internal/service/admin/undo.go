@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
@@ -29,9 +30,14 @@ type undo struct {
 	call    api.ChangeCall
 	request string
 	endedAt int64 // when the change ended, in unix ms
+	// objects are those of the change, by their kinds.
+	objects map[string][]wire.AuditObject
 
-	out    api.Reversal
-	writes []func(context.Context) error
+	out api.Reversal
+	// lastWrites follow all writes.
+	writes, lastWrites []func(context.Context) error
+	// putsPolicies reports that the writes restore policies, which restored assignments may need.
+	putsPolicies bool
 	// hasSkipped reports that some object has its earlier value already.
 	hasSkipped bool
 }
@@ -43,8 +49,7 @@ func (s *Admin) Undo(ctx context.Context, c api.ChangeCall, request string) (api
 		return api.Reversal{}, err
 	}
 	u := &undo{Admin: s, call: c, request: request}
-	objects, err := u.read(&logged)
-	if err != nil {
+	if u.objects, err = u.read(&logged); err != nil {
 		return api.Reversal{}, err
 	}
 	// The writes follow in this order. A policy may name a pool, and a limit of money needs its prices.
@@ -58,17 +63,19 @@ func (s *Admin) Undo(ctx context.Context, c api.ChangeCall, request string) (api
 		{wire.ObjectAssignment, u.planAssignments},
 		{wire.ObjectSuspension, u.planResumptions},
 	}
+	unplanned := maps.Clone(u.objects)
 	for _, step := range steps {
-		if list := objects[step.kind]; len(list) > 0 {
+		if list := u.objects[step.kind]; len(list) > 0 {
 			if err := step.plan(ctx, list); err != nil {
 				return api.Reversal{}, err
 			}
 		}
-		delete(objects, step.kind)
+		delete(unplanned, step.kind)
 	}
-	for kind := range objects {
+	for kind := range unplanned {
 		return api.Reversal{}, fmt.Errorf("%w: a later release has logged an object of the kind %q: call a node with that release", api.ErrConflict, kind)
 	}
+	u.writes = append(u.writes, u.lastWrites...)
 	if len(u.writes) == 0 && !u.hasSkipped {
 		return api.Reversal{}, u.nothingToUndo()
 	}
@@ -134,7 +141,7 @@ func normalized(v any) any {
 
 func changedSince(o *wire.AuditObject) error {
 	return fmt.Errorf("%w: the %s %q has changed since, so nothing was undone: undo the later change first, which %s shows",
-		api.ErrConflict, o.Kind, o.Name, shell.Command("clawd audit --search", o.Name))
+		api.ErrConflict, o.Kind, o.Name, "clawd audit --search "+shell.Quote(o.Name))
 }
 
 // decode returns nil for an absent member of a logged object.

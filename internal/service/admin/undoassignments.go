@@ -7,7 +7,9 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // planAssignments restores the records of assignments, all in one write.
@@ -23,14 +25,14 @@ func (u *undo) planAssignments(ctx context.Context, objects []wire.AuditObject) 
 		}
 		requests[i] = replica.Assign{Agent: u.node.Spelling(u.call.Tenant, o.Name), Restores: restoration}
 	}
-	assign := func(ctx context.Context, call api.ChangeCall) ([]api.ObjectChange, error) {
-		_, changes, err := u.assign(ctx, call, requests)
+	assign := func(ctx context.Context, options replica.AssignOptions) ([]api.ObjectChange, error) {
+		_, changes, err := u.assign(ctx, u.call.Tenant, requests, options)
 		if item, found := errors.AsType[*api.ItemError](err); found && errors.Is(err, replica.ErrReassigned) {
 			return nil, changedSince(&objects[item.Index])
 		}
 		return changes, err
 	}
-	changes, err := assign(ctx, u.dryRun())
+	changes, err := assign(ctx, replica.AssignOptions{DryRun: true, AwaitsPolicies: u.putsPolicies})
 	if err != nil {
 		return err
 	}
@@ -38,9 +40,20 @@ func (u *undo) planAssignments(ctx context.Context, objects []wire.AuditObject) 
 	u.out.Changes = append(u.out.Changes, changes...)
 	if len(changes) > 0 {
 		u.writes = append(u.writes, func(ctx context.Context) error {
-			_, err := assign(ctx, u.call)
+			_, err := assign(ctx, replica.AssignOptions{})
 			return err
 		})
 	}
 	return nil
+}
+
+// endsAllAssignmentsOf reports whether a policy is assigned, and only by the change that is undone.
+func (u *undo) endsAllAssignmentsOf(set *policy.Set, p *ratelimit.Policy) bool {
+	all, ending := set.Assignments(u.call.Tenant), 0
+	for _, o := range u.objects[wire.ObjectAssignment] {
+		if a := all.Of(o.Name); a != nil && !a.Ended && a.Policy == p.GroupName() {
+			ending++
+		}
+	}
+	return ending > 0 && ending == all.Count(p)
 }

@@ -119,7 +119,10 @@ var remedies = map[string]string{
 	"POST /v1/changes":              forgottenUsage,
 	"DELETE /v1/keys/{id}":          "A revoked API key stays revoked. Create a new one with clawd key create, or with clawd team key for a member.",
 	"POST /v1/keys":                 "Undo does not revoke the new API key. Revoke it with clawd key revoke.",
-	"POST /v1/agents/{agent}/stop":  "Undo does not end a stop. End it with clawd agents resume.",
+	"POST /v1/budgets/top-ups": "A top-up cannot be taken back. That of a budget ends with its period. " +
+		"To end a prepaid balance, delete the agent with clawd agents delete, and add the right amount again.",
+	"POST /v1/agents/{agent}/resume": "Undo does not begin a stop again. Begin it with clawd agents stop.",
+	"POST /v1/agents/{agent}/stop":   "Undo does not end a stop. End it with clawd agents resume.",
 }
 
 // remedyFor returns what undo cannot reverse of an entry, or "".
@@ -128,14 +131,14 @@ func remedyFor(e *wire.AuditEntry) string {
 	case e.ChangesKeys:
 		return "The change has also issued or revoked API keys. A revoked key stays revoked: give its member a new one with clawd team key. " +
 			"A new key of a member who stays remains valid: end it with clawd key revoke."
-	case e.Result == wire.AuditRefused, e.Objects != nil && changesObjects(e):
+	case e.Result == wire.AuditRefused, changesObjects(e):
 		return ""
 	case remedies[e.Action] != "" && e.Detail != "recount":
 		return remedies[e.Action]
 	case e.Objects != nil:
 		return ""
 	}
-	return fmt.Sprintf("Undo reverses changes of policies, pools, prices, teams and assignments, and not %s. Make the opposite change by hand.", e.Action)
+	return fmt.Sprintf("Undo reverses changes of policies, pools, prices, teams and assignments, and not %s.", e.Action)
 }
 
 // stays tells the caller once about a part of the change that is not reversed.

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
@@ -23,13 +24,19 @@ func (u *undo) planPolicies(ctx context.Context, objects []wire.AuditObject) err
 			return err
 		}
 	}
-	if len(change.Put)+len(change.Delete) == 0 {
-		return nil
-	}
 	if err := u.keepLaterKeys(set, change.Delete); err != nil {
 		return err
 	}
 	from := derivation{basis: set, restores: true}
+	isStillAssigned := func(name string) bool { return u.endsAllAssignmentsOf(set, u.storedPolicy(set, name)) }
+	if slices.ContainsFunc(change.Delete, isStillAssigned) {
+		u.deleteLast(change.Delete, from)
+		change.Delete = nil
+	}
+	if len(change.Put)+len(change.Delete) == 0 {
+		return nil
+	}
+	u.putsPolicies = len(change.Put) > 0
 	found, err := u.change(ctx, u.dryRun(), change, from)
 	if err != nil {
 		return err
@@ -46,6 +53,17 @@ func (u *undo) planPolicies(ctx context.Context, objects []wire.AuditObject) err
 		return err
 	})
 	return nil
+}
+
+// deleteLast plans deletions that must wait until the undo has ended the assignments of their policies.
+func (u *undo) deleteLast(names []string, from derivation) {
+	for _, name := range names {
+		u.out.Changes = append(u.out.Changes, api.ObjectChange{Kind: wire.ObjectPolicy, Name: name, Before: u.storedPolicy(from.basis, name)})
+	}
+	u.lastWrites = append(u.lastWrites, func(ctx context.Context) error {
+		_, err := u.change(ctx, u.call, wire.Change{Delete: names}, from)
+		return err
+	})
 }
 
 // revertPolicy adds the earlier form of one policy to a change.

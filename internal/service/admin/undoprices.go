@@ -32,13 +32,14 @@ type pricePlan struct {
 
 func (u *undo) planPrices(ctx context.Context, objects []wire.AuditObject) error {
 	plan := &pricePlan{undo: u}
-	var inForce []priceEdit
+	var inForce, corrections []priceEdit
 	for i := range objects {
 		e, isCorrection, err := readPriceEdit(&objects[i])
 		switch {
 		case err != nil:
 		case e.before == nil && e.after == nil: // The change has withdrawn what it had published.
 		case isCorrection:
+			corrections = append(corrections, e)
 			err = plan.correctBack(e)
 		case int64(e.from()) > u.node.Now().Wall:
 			err = plan.revertComing(e)
@@ -50,6 +51,9 @@ func (u *undo) planPrices(ctx context.Context, objects []wire.AuditObject) error
 		if err != nil {
 			return err
 		}
+	}
+	for _, correction := range corrections {
+		inForce = plan.withCopiesOf(correction, inForce)
 	}
 	for _, e := range inForce {
 		if err := plan.supersede(e); err != nil {
@@ -87,6 +91,25 @@ func withLatest(list []priceEdit, e priceEdit) []priceEdit {
 		list[i].before = e.before
 	}
 	return list
+}
+
+// withCopiesOf keeps the amounts of an undone correction from staying in force in a later version.
+//
+// Suppose that a price of 9 is corrected to 196, and that a new version of 77 is published and undone.
+// That undo has published a copy of the 196. Correcting the first version back to 9 is then not enough.
+func (p *pricePlan) withCopiesOf(correction priceEdit, inForce []priceEdit) []priceEdit {
+	model := correction.object.Name
+	if i := slices.IndexFunc(inForce, func(e priceEdit) bool { return e.object.Name == model }); i >= 0 {
+		if correction.beginningAt(inForce[i].before) != nil {
+			inForce[i].before = correction.before
+		}
+		return inForce
+	}
+	latest := p.latestVersion(model, rating.UnixMS(p.node.Now().Wall))
+	if latest != nil && latest.EffectiveFrom > correction.from() && latest.SameAmounts(correction.after) {
+		return append(inForce, priceEdit{correction.object, correction.before, latest})
+	}
+	return inForce
 }
 
 // latestVersion returns the last version of a model that begins at or before a time, or nil.
