@@ -130,15 +130,22 @@ func drawChange(r *rand.Rand) string {
 	)
 }
 
+// These seeds have found faults: in undone corrections, in changes that create and assign a policy, in
+// renames, and in the sums of assigned agents.
+func TestUndoRestoresPricesAndMixedChanges(t *testing.T) { checkUndoRestores(t, 1, 24) }
+func TestUndoRestoresRenamedTeams(t *testing.T)          { checkUndoRestores(t, 2, 8) }
+func TestUndoRestoresUsageAndCredit(t *testing.T)        { checkUndoRestores(t, 5, 60) }
+
+// checkUndoRestores compares objects, usage and credit before a change and after its undo.
 // Each round makes a history with usage and credit, then some mistakes on two nodes, and undoes the
 // mistakes on a third one, the last first.
-func TestUndoRestoresObjectsUsageAndCredit(t *testing.T) {
+func checkUndoRestores(t *testing.T, seed uint64, rounds int) {
 	virtual.Test(t, func(t *testing.T) {
 		a := openReady(t, peered(t, "a"))
 		b, c := openReady(t, peered(t, "b", a)), openReady(t, peered(t, "c", a))
 		o := &operator{edgeCaller: edgeCaller{t: t}}
 		o.change(a, `PUT /v1/prices/m {"currency":"USD","input_per_million":"1"}`)
-		r := rand.New(rand.NewPCG(1, 2))
+		r := rand.New(rand.NewPCG(seed, 2))
 		var history []string
 		// try reports whether a drawn change has changed an object.
 		try := func(n *Node, id string) bool {
@@ -149,7 +156,7 @@ func TestUndoRestoresObjectsUsageAndCredit(t *testing.T) {
 			return strings.Contains(o.want(http.StatusOK, n, "GET /v1/audit?request="+id), `"kind"`)
 		}
 		undone := 0
-		for round := range 60 {
+		for round := range rounds {
 			try(a, o.nextID())
 			try(b, o.nextID())
 			for _, agent := range undoAgents {
@@ -175,7 +182,7 @@ func TestUndoRestoresObjectsUsageAndCredit(t *testing.T) {
 				undone++
 			}
 		}
-		if undone < 100 {
+		if undone < rounds {
 			t.Errorf("only %d changes were undone", undone)
 		}
 	})

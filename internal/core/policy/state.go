@@ -9,13 +9,10 @@ type State struct {
 	CountsAs  string                         `json:"counts_as,omitempty"`
 }
 
-// StateOf returns nil for a policy whose limits all count under their own names.
-func StateOf(p ratelimit.Policy) *State {
+// StateOf returns the state of a stored policy.
+func StateOf(p ratelimit.Policy) State {
 	stored := Store(p)
-	if len(stored.Continued) == 0 && stored.CountsAs == "" {
-		return nil
-	}
-	return &State{Continued: stored.Continued, CountsAs: stored.CountsAs}
+	return State{Continued: stored.Continued, CountsAs: stored.CountsAs}
 }
 
 // Restore gives the state to a policy that was read from its JSON.

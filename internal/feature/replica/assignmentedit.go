@@ -72,6 +72,7 @@ func (d *Draft) movedAgents(all *policy.Assignments) (agents map[string]*ratelim
 func (cfg *Config) continueAssignments(tx commit.Tx, d *Draft) error {
 	all := d.Before.Assignments(d.Tenant)
 	continued := d.ContinuedTerms(tx.Now)
+	d.rewritten = continued
 	if len(continued) == 0 {
 		return nil
 	}
@@ -114,7 +115,13 @@ func (d *Draft) ContinuedTerms(now crdt.Instant) map[*ratelimit.Assignment]*rate
 		if was == nil || is == nil {
 			continue
 		}
-		if next := a.AfterEdit(&was.Policy, is, time.UnixMilli(now.Wall)); next != nil {
+		var next *ratelimit.Assignment
+		if rewrites, isRestored := d.Restores[is.Name]; isRestored && !rewrites.TooMany {
+			next = rewrites.rewind(a)
+		} else {
+			next = a.AfterEdit(&was.Policy, is, time.UnixMilli(now.Wall))
+		}
+		if next != nil {
 			continued[a] = next
 		}
 	}

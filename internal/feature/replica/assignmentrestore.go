@@ -14,8 +14,8 @@ import (
 // starting credit is moved by mistake to a plan with $50. An agent keeps the starting credit of its
 // earlier plans, so the customer would still have $50 after being moved back.
 //
-// The earlier sums are right only while the agent still has the later record. A renewal, an edit of a
-// window or the deletion of the agent gives it other sums under the same terms. A restoration then
+// The earlier sums are right only while the agent still has the later record. A renewal, a later edit
+// of a window or the deletion of the agent gives it other sums under the same terms. A restoration then
 // assigns the earlier terms in the ordinary way, which continues the present sums.
 type Restoration struct {
 	// Earlier and Later are the records before and after a change. A nil record is none.

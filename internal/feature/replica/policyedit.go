@@ -27,9 +27,9 @@ type Edit struct {
 	RevokesKeys bool
 	// CountsUsage reports that the caller fills each budget of money with a new period from the bill.
 	CountsUsage bool
-	// Restores reports that the policies to put are earlier forms with their policy.State. Their limits
-	// count under the keys that they had then, instead of continuing the present limits.
-	Restores bool
+	// Restores has the names of the policies to put that are earlier forms with their policy.State. Their
+	// limits count under the keys that they had then, and the rewrites of their assignments are rewound.
+	Restores map[string]Rewrites
 }
 
 // Draft is a valid edit with the policies before and after it.
@@ -42,6 +42,8 @@ type Draft struct {
 
 	changes []policy.Change
 	version crdt.HLC
+	// rewritten has the result of ContinuedTerms, once the edit is applied.
+	rewritten map[*ratelimit.Assignment]*ratelimit.Assignment
 }
 
 // draft is a Draft in the making.
@@ -118,7 +120,7 @@ func (d *draft) put(p ratelimit.Policy) error {
 	if err := cmp.Or(p.Validate(), crdt.ValidName(p.Name)); err != nil {
 		return err
 	}
-	if d.Restores {
+	if _, isRestored := d.Restores[p.Name]; isRestored {
 		return d.restore(p)
 	}
 	have, found := d.policies[p.Name]

@@ -40,7 +40,7 @@ type derivation struct {
 	basis  *policy.Set
 	fields *policy.Fields
 	// restores is replica.Edit.Restores.
-	restores bool
+	restores map[string]replica.Rewrites
 }
 
 func (from derivation) edit(in *wire.Change) replica.Edit {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/format/jsondiff"
 	"github.com/openclaw/clawd/ratelimit"
@@ -36,7 +35,7 @@ func (s *Admin) describeDraft(d *replica.Draft) (edits []wire.Edit, changes []ap
 		if was != nil {
 			stored, _, _ := d.Before.Policy(d.Tenant, formerName) // with the names that it and its parent had then
 			change.Before = stored
-			change.State = policy.StateOf(stored)
+			change.State = loggedState(stored, d.RewritesOf(stored.GroupName()))
 		}
 		edits = append(edits, edit)
 		changes = append(changes, change)

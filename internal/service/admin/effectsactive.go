@@ -30,7 +30,8 @@ type limitPair struct {
 	was, is *ratelimit.Compiled
 	// newRules are the limits that were different or absent before.
 	newRules []*ratelimit.Rule
-	differs  bool
+	// changed is the policy of the first limit that differs, which may be a team. It is "" if none does.
+	changed string
 }
 
 // pairKey has all that decides which limits an agent has.
@@ -101,10 +102,13 @@ func (c *comparison) shiftsOf(ctx context.Context, active []*directory.Active) (
 			return nil, err
 		}
 		pair := c.pairOf(agent.Agent, pairs)
-		if !pair.differs {
+		if pair.changed == "" {
 			continue
 		}
 		names := [2]string{c.draft.NameAfter(pair.was.Policy.Name), pair.is.Policy.Name}
+		if names[0] == names[1] { // All members of a changed team share one shift.
+			names = [2]string{pair.changed, pair.changed}
+		}
 		s := byPolicies[names]
 		if s == nil {
 			s = &shift{from: names[0], to: names[1], limits: c.limitsText(agent.Agent)}
@@ -120,7 +124,8 @@ func (c *comparison) shiftsOf(ctx context.Context, active []*directory.Active) (
 	// Whoever edits the policy of one agent knows that this agent gets other limits.
 	isObvious := func(s *shift) bool {
 		p := c.draft.Later(s.to)
-		return s.denied == 0 && p != nil && !c.servesMany(p) && slices.Contains(c.draft.Names, s.to)
+		isOfOneAgent := p != nil && !c.servesMany(p) && !c.after.IsParent(s.to)
+		return s.denied == 0 && isOfOneAgent && slices.Contains(c.draft.Names, s.to)
 	}
 	return slices.DeleteFunc(shifts, isObvious), nil
 }
@@ -144,15 +149,23 @@ func (c *comparison) pairOf(agent string, known map[pairKey]*limitPair) *limitPa
 	}
 	pair := &limitPair{is: c.appliedAfter(agent)}
 	pair.was, _ = c.before.LookupWith(agent, key.assignment)
-	for _, rule := range pair.is.Plan.Rules {
-		isSame := func(earlier *ratelimit.Rule) bool { return termsOf(pair.was, earlier) == termsOf(pair.is, rule) }
-		if !slices.ContainsFunc(pair.was.Plan.Rules, isSame) {
-			pair.newRules = append(pair.newRules, rule)
-		}
+	pair.newRules = rulesOnlyIn(pair.is, pair.was)
+	if differing := slices.Concat(pair.newRules, rulesOnlyIn(pair.was, pair.is)); len(differing) > 0 {
+		pair.changed = c.draft.NameAfter(differing[0].Policy)
 	}
-	pair.differs = len(pair.newRules) > 0 || len(pair.was.Plan.Rules) != len(pair.is.Plan.Rules)
 	known[key] = pair
 	return pair
+}
+
+// rulesOnlyIn returns the limits of one policy that another one does not have with the same terms.
+func rulesOnlyIn(one, other *ratelimit.Compiled) (rules []*ratelimit.Rule) {
+	for _, rule := range one.Plan.Rules {
+		isSame := func(r *ratelimit.Rule) bool { return termsOf(other, r) == termsOf(one, rule) }
+		if !slices.ContainsFunc(other.Plan.Rules, isSame) {
+			rules = append(rules, rule)
+		}
+	}
+	return rules
 }
 
 // ruleTerms are what decides how much a limit allows.

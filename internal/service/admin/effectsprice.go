@@ -32,13 +32,21 @@ type priceComparison struct {
 	// kept has the usage that stays at the version under which it was billed, although the caller may expect otherwise. That is the
 	// usage since the beginning of a backdated price, and the usage of the versions in regretted.
 	kept      map[keptVersion]rating.Nano
-	regretted map[keptVersion]bool
+	regretted map[keptVersion]regret
 	// coming has the usage from the day firstSampled on, as if it occurred at the instant. It is nil if no version is published.
 	coming       billChanges
 	firstSampled uint32
 	instant      int64
 	isBackdated  bool
 }
+
+// regret is how a new price takes back the version in force.
+type regret int
+
+const (
+	lowered regret = iota + 1
+	reverted
+)
 
 // keptVersion is a version of a price.
 type keptVersion struct {
@@ -97,6 +105,9 @@ func (s *Admin) priceEffects(ctx context.Context, tenant string, in *wire.Change
 	if err != nil {
 		return nil, err
 	}
+	if !c.isBackdated && !c.coming.falls() { // A lower price can cost more, if it omits a discount.
+		maps.DeleteFunc(c.kept, func(v keptVersion, _ rating.Nano) bool { return c.regretted[v] == lowered })
+	}
 	currency := draft.After.Currency()
 	return slices.Concat(
 		c.past.effects(currency, "Statements will show the past usage of %s at %s instead of %s."),
@@ -107,8 +118,8 @@ func (s *Admin) priceEffects(ctx context.Context, tenant string, in *wire.Change
 
 // regrettedVersions returns the versions in force that new prices lower or revert at once. Whoever
 // does that may be repairing a mistake, and must not believe that the bills are repaired, too.
-func (s *Admin) regrettedVersions(tenant string, prices []wire.Price, wall int64) map[keptVersion]bool {
-	regretted := make(map[keptVersion]bool)
+func (s *Admin) regrettedVersions(tenant string, prices []wire.Price, wall int64) map[keptVersion]regret {
+	regretted := make(map[keptVersion]regret)
 	isComing := func(p rating.Price) bool { return int64(p.EffectiveFrom) > wall }
 	for _, p := range prices {
 		if p.Included() || isComing(p) {
@@ -120,8 +131,10 @@ func (s *Admin) regrettedVersions(tenant string, prices []wire.Price, wall int64
 		}
 		current := &versions[len(versions)-1]
 		reverts := len(versions) > 1 && p.SameAmounts(&versions[len(versions)-2]) && !p.SameAmounts(current)
-		if reverts || isLower(&p, current) {
-			regretted[keptVersion{current.Model, current.EffectiveFrom}] = true
+		if version := (keptVersion{current.Model, current.EffectiveFrom}); reverts {
+			regretted[version] = reverted
+		} else if isLower(&p, current) {
+			regretted[version] = lowered
 		}
 	}
 	return regretted
@@ -160,7 +173,7 @@ func (c *priceComparison) findKept(lines []rating.Line) error {
 	}
 	return c.After.EachRated(lines, func(r *rating.Rated) error {
 		billed := keptVersion{rating.Stem(r.Price.Model), r.Price.EffectiveFrom}
-		if r.Priced && (c.regretted[billed] || c.missesBackdated(r, billed)) {
+		if r.Priced && (c.regretted[billed] != 0 || c.missesBackdated(r, billed)) {
 			total := c.kept[billed]
 			total.Add(r.Charge.Total)
 			c.kept[billed] = total
@@ -219,6 +232,16 @@ func (b billChanges) add(d *billing.PriceDraft, before, after []rating.Line, fro
 		return err
 	}
 	return rate(d.After, after, func(c *billChange) *billedAmount { return &c.after })
+}
+
+// falls reports whether the usage of some model costs less afterwards.
+func (b billChanges) falls() bool {
+	for _, c := range b {
+		if c.after.total < c.before.total {
+			return true
+		}
+	}
+	return false
 }
 
 func (a *billedAmount) add(other billedAmount) {

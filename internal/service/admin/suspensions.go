@@ -16,6 +16,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/internal/core/policy"
+	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/format/shell"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
@@ -187,7 +188,7 @@ func (s *Admin) RemoveSuspended(ctx context.Context) {
 func (s *Admin) auditRemovals(before *policy.Set, tenant string, names []string) {
 	for i, name := range names {
 		removed, _, _ := before.Policy(tenant, name)
-		change := api.ObjectChange{Kind: wire.ObjectPolicy, Name: name, Before: removed, State: policy.StateOf(removed)}
+		change := api.ObjectChange{Kind: wire.ObjectPolicy, Name: name, Before: removed, State: loggedState(removed, replica.Rewrites{})}
 		changes := []string{"removed " + name}
 		for _, e := range s.keysMadeBy(tenant, []string{name}) {
 			changes = append(changes, e.Text)

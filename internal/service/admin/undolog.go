@@ -2,7 +2,6 @@ package admin
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,8 +9,6 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/feature/replica"
-	"github.com/openclaw/clawd/rating"
 )
 
 // This file turns the entries of a change into the objects to restore, and says what stays.
@@ -31,8 +28,7 @@ func (u *undo) read(logged *LoggedChange) (map[string][]wire.AuditObject, error)
 	if err != nil {
 		return nil, err
 	}
-	objects := make(map[string][]wire.AuditObject)
-	positions := make(map[objectID]int)
+	net := newNetChange()
 	for i := range entries {
 		e := &entries[i]
 		if err := checkComplete(e); err != nil {
@@ -43,24 +39,14 @@ func (u *undo) read(logged *LoggedChange) (map[string][]wire.AuditObject, error)
 		}
 		u.stays(remedyFor(e))
 		for _, o := range e.ChangedObjects() {
-			before, after := identities(&o)
-			at, isRepeated := positions[before]
-			if isRepeated {
-				delete(positions, before)
-				o = joined(objects[o.Kind][at], o)
-				objects[o.Kind][at] = o
-			} else {
-				at = len(objects[o.Kind])
-				objects[o.Kind] = append(objects[o.Kind], o)
-			}
-			positions[after] = at
+			net.add(o)
 		}
 	}
 	if len(logged.Silent) > 0 {
 		u.stays(fmt.Sprintf("The logs of these nodes are missing, because they do not answer: %s. "+
 			"If they have made a part of the change, repeat the undo when they are back.", strings.Join(logged.Silent, ", ")))
 	}
-	return objects, nil
+	return net.objects, nil
 }
 
 // ownEntries returns the entries of the caller's tenant. An administrator also reads the entries of
@@ -159,32 +145,4 @@ func (u *undo) nothingToUndo() error {
 		texts = append(texts, e.Text)
 	}
 	return fmt.Errorf("%w: nothing was undone. %s", api.ErrConflict, strings.Join(texts, " "))
-}
-
-// objectID identifies an object. Each version of a price is an object of its own.
-type objectID struct {
-	kind, name string
-	version    rating.UnixMS
-}
-
-// identities returns what identifies an object before and after its change. They differ after a rename.
-func identities(o *wire.AuditObject) (before, after objectID) {
-	var was, is struct {
-		Name    string        `json:"name"`
-		Version rating.UnixMS `json:"effective_from"`
-	}
-	_ = json.Unmarshal(o.Before, &was) // An absent value has neither member, and the plans report a damaged one.
-	_ = json.Unmarshal(o.After, &is)
-	version := cmp.Or(is.Version, was.Version)
-	return objectID{o.Kind, cmp.Or(was.Name, o.Name), version}, objectID{o.Kind, o.Name, version}
-}
-
-// joined returns the single change that equals two changes of one object.
-func joined(first, second wire.AuditObject) wire.AuditObject {
-	both := wire.AuditObject{Kind: second.Kind, Name: second.Name, Before: first.Before, After: second.After, State: first.State}
-	var earlier, later replica.Restoration
-	if both.Kind == wire.ObjectAssignment && json.Unmarshal(first.State, &earlier) == nil && json.Unmarshal(second.State, &later) == nil {
-		both.State, _ = json.Marshal(replica.Restoration{Earlier: earlier.Earlier, Later: later.Later}) // it was JSON before
-	}
-	return both
 }

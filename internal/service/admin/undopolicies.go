@@ -1,33 +1,51 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/core/policy"
+	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/format/shell"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
+
+// policyState is the wire.AuditObject.State of a policy.
+type policyState struct {
+	policy.State
+	Rewrites replica.Rewrites `json:"rewrites,omitzero"`
+}
+
+// loggedState returns nil for a policy that its JSON describes completely.
+func loggedState(before ratelimit.Policy, rewrites replica.Rewrites) *policyState {
+	state := &policyState{policy.StateOf(before), rewrites}
+	if reflect.ValueOf(*state).IsZero() {
+		return nil
+	}
+	return state
+}
 
 // planPolicies restores policies, teams and members in one edit, which passes the same checks as any
 // other. A member that the change has added is removed with its keys, as by clawd team remove.
 func (u *undo) planPolicies(ctx context.Context, objects []wire.AuditObject) error {
 	set := u.replica.Buckets.Policies()
 	change := wire.Change{Rename: make(map[string]string), RevokeKeys: true}
+	from := derivation{basis: set, restores: make(map[string]replica.Rewrites)}
 	for i := range objects {
-		if err := u.revertPolicy(set, &objects[i], &change); err != nil {
+		if err := u.revertPolicy(from, &objects[i], &change); err != nil {
 			return err
 		}
 	}
 	if err := u.keepLaterKeys(set, change.Delete); err != nil {
 		return err
 	}
-	from := derivation{basis: set, restores: true}
 	isStillAssigned := func(name string) bool { return u.endsAllAssignmentsOf(set, u.storedPolicy(set, name)) }
 	if slices.ContainsFunc(change.Delete, isStillAssigned) {
 		u.deleteLast(change.Delete, from)
@@ -67,7 +85,8 @@ func (u *undo) deleteLast(names []string, from derivation) {
 }
 
 // revertPolicy adds the earlier form of one policy to a change.
-func (u *undo) revertPolicy(set *policy.Set, o *wire.AuditObject, change *wire.Change) error {
+func (u *undo) revertPolicy(from derivation, o *wire.AuditObject, change *wire.Change) error {
+	set := from.basis
 	earlier, err := decode[ratelimit.Policy](o.Before)
 	if err != nil {
 		return err
@@ -84,13 +103,13 @@ func (u *undo) revertPolicy(set *policy.Set, o *wire.AuditObject, change *wire.C
 		change.Delete = append(change.Delete, o.Name)
 		return nil
 	}
-	state, err := decode[policy.State](o.State)
+	state, err := decode[policyState](o.State)
 	if err != nil {
 		return err
 	}
-	if state != nil {
-		state.Restore(earlier)
-	}
+	state = cmp.Or(state, new(policyState))
+	state.Restore(earlier)
+	from.restores[earlier.Name] = state.Rewrites
 	if isRenamed && current != nil {
 		change.Rename[o.Name] = earlier.Name
 	}
