@@ -7,7 +7,7 @@ const clawd = (...args) => execFileSync(stage.clawd, [...args, '--addr', node], 
 const markup = '<img src=x onerror=alert(1)>';
 
 await run(async () => {
-  clawd('policy', 'set', 'free', '--match', 'customer:*', '--refill', '1000/1h');
+  clawd('policy', 'set', 'free', '--match', 'customer:*', '--refill', '5000/1h');
   clawd('consume', 'customer:1', '5');
   clawd('policy', 'set', 'free', '--match', 'customer-*');
   clawd('pool', 'set', 'search', '--capacity', '100');
