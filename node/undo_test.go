@@ -231,7 +231,7 @@ func TestUndoNamesWhatStays(t *testing.T) {
 		o.undo(http.StatusOK, n, o.change(n, `PUT /v1/teams/red/members/bob {"new_key":true}`), "The API key of bob is revoked")
 		added := o.change(n, "PUT /v1/teams/red/members/cy {}")
 		o.change(n, `PUT /v1/teams/red/members/cy {"new_key":true}`)
-		o.undo(http.StatusConflict, n, added, "has got the API key")
+		o.undo(http.StatusConflict, n, added, "has received the API key")
 		pruned := o.change(n, `POST /v1/lineup {"prune":true,"members":[{"name":"cy"}]}`)
 		o.want(http.StatusTooManyRequests, n, "POST /v1/agents/ada/consume")
 		o.undo(http.StatusOK, n, pruned, "resumed ada")

@@ -111,7 +111,8 @@ func (s *activeSearch) addRow(key string, slot storage.Slot) {
 	k, err := crdt.ParseBucketKey(key)
 	isBudget := k.Limit.Unit != 0
 	isOther := k.Inline != "" || k.Limit.Excess || k.Limit.Scope == crdt.ScopeSession
-	if agent != nil && err == nil && !isBudget && !isOther {
+	isOwnRate := err == nil && !isBudget && !isOther
+	if agent != nil && isOwnRate {
 		name := strings.Clone(k.Limit.Name)
 		agent.Rows[name] = append(agent.Rows[name], slot)
 	}

@@ -101,12 +101,11 @@ var remedies = map[string]string{
 		"and copy the keys with clawd kv export and clawd kv import, as \"Undo a deletion\" in docs/operate/operations.md shows.",
 	"DELETE /v1/agents/{agent}": "A deleted agent does not get its usage or its credit back. " +
 		"The entry names any credit that the agent has lost: add it again with clawd budget top-up.",
-	"POST /v1/agents/{agent}/reset": forgottenUsage,
-	"POST /v1/changes":              forgottenUsage,
-	"DELETE /v1/keys/{id}":          "A revoked API key stays revoked. Create a new one with clawd key create, or with clawd team key for a member.",
-	"POST /v1/keys":                 "Undo does not revoke the new API key. Revoke it with clawd key revoke.",
-	"POST /v1/budgets/top-ups": "A top-up cannot be taken back. That of a budget ends with its period. " +
-		"To end a prepaid balance, delete the agent with clawd agents delete, and add the right amount again.",
+	"POST /v1/agents/{agent}/reset":  forgottenUsage,
+	"POST /v1/changes":               forgottenUsage,
+	"DELETE /v1/keys/{id}":           "A revoked API key stays revoked. Create a new one with clawd key create, or with clawd team key for a member.",
+	"POST /v1/keys":                  "Undo does not revoke the new API key. Revoke it with clawd key revoke.",
+	"POST /v1/budgets/top-ups":       "Undo does not reverse a top-up. Subtract it with clawd budget top-up --take-back, or add it again.",
 	"POST /v1/agents/{agent}/resume": "Undo does not begin a stop again. Begin it with clawd agents stop.",
 	"POST /v1/agents/{agent}/stop":   "Undo does not end a stop. End it with clawd agents resume.",
 }

@@ -125,14 +125,14 @@ func (u *undo) storedPolicy(set *policy.Set, name string) *ratelimit.Policy {
 	return nil
 }
 
-// keepLaterKeys refuses to remove a member who has got a key since the change. That key is a later
-// change, and no undo could bring it back.
+// keepLaterKeys refuses to remove a member who has received a key since the change. The removal
+// would revoke that key, and no undo could bring it back.
 func (u *undo) keepLaterKeys(set *policy.Set, deleted []string) error {
 	keys := u.liveKeys(u.call.Tenant)
 	for _, name := range deleted {
 		for _, k := range keys[name] {
 			if k.Created > u.endedAt && u.storedPolicy(set, name).Parent != "" {
-				return fmt.Errorf("%w: %q has got the API key %s since, so nothing was undone: revoke it first with %s",
+				return fmt.Errorf("%w: %q has received the API key %s since, so nothing was undone: revoke it first with %s",
 					api.ErrConflict, name, access.PrefixOf(k.ID), shell.Command("clawd key revoke", k.ID))
 			}
 		}
