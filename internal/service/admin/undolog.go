@@ -108,6 +108,8 @@ var remedies = map[string]string{
 	"POST /v1/budgets/top-ups":       "Undo does not reverse a top-up. Subtract it with clawd budget top-up --take-back, or add it again.",
 	"POST /v1/agents/{agent}/resume": "Undo does not begin a stop again. Begin it with clawd agents stop.",
 	"POST /v1/agents/{agent}/stop":   "Undo does not end a stop. End it with clawd agents resume.",
+	"POST /v1/enforcement/off":       "Undo does not turn enforcement on. Turn it on with clawd enforcement on.",
+	"POST /v1/enforcement/on":        "Undo does not turn enforcement off again. Turn it off with clawd enforcement off.",
 }
 
 // remedyFor returns what undo cannot reverse of an entry, or "".
