@@ -157,7 +157,7 @@ func startCluster(t *testing.T, ctx context.Context, flags ...string) (_ *cluste
 	}
 	backups := t.TempDir()
 	for _, name := range []string{"a", "b", "c"} {
-		add(name, "--backup-to", backups)
+		add(name, "--backup-to", backups, "--redis-addr", "127.0.0.1:0") // so that the metrics of gateways exist
 	}
 	must(t, f.StartAll(ctx))
 	edge = add("edge", "--role", "edge")
