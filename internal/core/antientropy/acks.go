@@ -6,8 +6,9 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// Acks has the last acknowledgement of each member. It is in memory only: after a restart, a member counts as
-// having nothing until its next acknowledgement, which delays collection and has no other effect.
+// Acks has the last acknowledgement of each member. It is in memory only: after a restart, a
+// member counts as having nothing until its next acknowledgement, which delays collection and has
+// no other effect.
 type Acks struct {
 	of map[crdt.NodeID]ack
 }
@@ -17,8 +18,8 @@ type ack struct {
 	at      int64 // mono ns
 }
 
-// Record replaces the acknowledgement of a member. Its vector only grows, unless it has lost its disk, so the
-// last one is right. The caller must not modify durable any more.
+// Record replaces the acknowledgement of a member. Its vector only grows, unless it has lost its
+// disk, so the last one is right. The caller must not modify durable any more.
 func (a *Acks) Record(node crdt.NodeID, durable crdt.VersionVector, at int64) {
 	if a.of == nil {
 		a.of = make(map[crdt.NodeID]ack)
@@ -32,8 +33,8 @@ func (a *Acks) Of(node crdt.NodeID, origin crdt.Origin) uint64 { return a.of[nod
 // Heard reports whether a node has sent an acknowledgement since the start.
 func (a *Acks) Heard(node crdt.NodeID) bool { _, ok := a.of[node]; return ok }
 
-// Min returns the seq of a run that all given members have acknowledged; the greatest seq if there are no
-// members.
+// Min returns the seq of a run that all given members have acknowledged; the greatest seq if there
+// are no members.
 func (a *Acks) Min(origin crdt.Origin, members []crdt.NodeID) uint64 {
 	least := ^uint64(0)
 	for _, m := range members {
@@ -42,7 +43,8 @@ func (a *Acks) Min(origin crdt.Origin, members []crdt.NodeID) uint64 {
 	return least
 }
 
-// Agree reports whether each of the members has acknowledged exactly seq of a run, at since or later.
+// Agree reports whether each of the members has acknowledged exactly seq of a run, at since or
+// later.
 func (a *Acks) Agree(origin crdt.Origin, seq uint64, members []crdt.NodeID, since int64) bool {
 	for _, m := range members {
 		t, heard := a.of[m]
@@ -53,8 +55,9 @@ func (a *Acks) Agree(origin crdt.Origin, seq uint64, members []crdt.NodeID, sinc
 	return true
 }
 
-// Known returns the time of the oldest of the members' last acknowledgements, if this replica has everything that
-// they contain. have returns the seq that it has of a run. Without members, everything is known.
+// Known reports whether this replica has everything that the members named in their last
+// acknowledgements. If so, at is the time of the oldest of these acknowledgements. have returns
+// the seq up to which this replica has a run. Without members, known is true.
 func (a *Acks) Known(have func(crdt.Origin) uint64, members []crdt.NodeID) (at int64, known bool) {
 	at = math.MaxInt64
 	for _, m := range members {

@@ -6,6 +6,15 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
+// On a slow link, pushes pile up at the sender, and most of them repeat the rows of the same busy
+// keys. A row contains its earlier counts, so only its newest state has to travel.
+//
+// Suppose that three pushes from A wait for B, with the seqs 11, 12 and 13, and with 5, 7 and 9
+// tokens in the same row. Condense makes one session from 10 to 13, which has only the row with 9.
+// The invariant is that the receiver ends with the same data and the same vector. So Condense
+// joins only complete sessions that follow each other without a gap. Across a gap, the joined
+// session would move the vector past changes that it does not carry.
+
 // Condense joins consecutive sessions of one run into one, with only the newest state of each key.
 // The receiver then gets what one longer flush would have pushed. Condense leaves sessions as they
 // are if it saves less than a quarter of their entries, because short ones move the vector sooner.

@@ -1,17 +1,17 @@
-// Package antientropy is the sync protocol between replicas without the network: the messages, and the
-// rules by which a replica accepts a page.
+// Package antientropy is the sync protocol between replicas without the network: the messages, and
+// the rules by which a replica accepts a page.
 //
-// Every run (one start of one process, see crdt.Origin) numbers its changes. The version vector of a
-// replica has for each run the sequence number up to which the replica knows all changes; it requests
-// the others from its peers. Three rules keep the vector correct if messages are lost, repeated or
-// reordered:
+// Every run (one start of one process, see crdt.Origin) numbers its changes. The version vector of
+// a replica has for each run the sequence number up to which the replica knows all changes; it
+// requests the others from its peers. Three rules keep the vector correct if messages are lost,
+// repeated or reordered:
 //
-//   - A page must not begin after the receiver's vector ends. Otherwise there is a gap, and the receiver
-//     rejects the page ([GapError]).
-//   - Only the last page of a session advances the vector; the pages before it only add rows. A session is
-//     read from one consistent view, and its pages are accepted in order ([Receiver]).
+//   - A page must not begin after the receiver's vector ends. Otherwise there is a gap, and the
+//     receiver rejects the page ([GapError]).
+//   - Only the last page of a session advances the vector; the pages before it only add rows. A
+//     session is read from one consistent view, and its pages are accepted in order ([Receiver]).
 //   - A replica acknowledges its vector on disk, not the one in memory ([Acks]).
 //
-// The package reads no clock, starts no goroutine and does no I/O. Nothing in it is safe for concurrent
-// use.
+// The package reads no clock, starts no goroutine and does no I/O. Nothing in it is safe for
+// concurrent use.
 package antientropy

@@ -8,8 +8,8 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// Limits of one message. A message that exceeds them is rejected, so that its length bounds the memory that it can
-// take.
+// Limits of one message. A message that exceeds them is rejected, so that its length bounds the
+// memory that it can take.
 const (
 	// MaxPageEntries is the maximum number of entries in a page.
 	MaxPageEntries = 4096
@@ -25,31 +25,32 @@ const (
 var (
 	// ErrForeignCluster reports that the message belongs to another cluster.
 	ErrForeignCluster = errors.New("message of another cluster")
-	// ErrMalformed reports that the bytes are not a message of this protocol, or its fields contradict each
-	// other.
+	// ErrMalformed reports that the bytes are not a message of this protocol, or its fields
+	// contradict each other.
 	ErrMalformed = errors.New("malformed message")
 	// ErrOwnOrigin reports that a peer sent rows of the receiving process's own run.
 	ErrOwnOrigin = errors.New("rows of the receiver's own run")
-	// ErrForeignOrigin reports that a push has rows of a run of another node than the sender. Only answers to
-	// pulls may relay rows.
+	// ErrForeignOrigin reports that a push has rows of a run of another node than the sender. Only
+	// answers to pulls may relay rows.
 	ErrForeignOrigin = errors.New("push of a run of another node than the sender")
-	// ErrForgotten reports that the cluster has forgotten the sender, which must start again under a new
-	// identity.
+	// ErrForgotten reports that the cluster has forgotten the sender, which must start again under
+	// a new identity.
 	ErrForgotten = errors.New("sender was forgotten by the cluster")
-	// ErrCollected rejects a push from a run that was collected, because a newer run of the sender's node exists.
+	// ErrCollected rejects a push from a run that was collected, because a newer run of the
+	// sender's node exists.
 	ErrCollected = errors.New("push of a collected run: a newer process of the sender's node exists")
 	// ErrTooManyRuns reports that a peer has sent more new runs than processes can start.
 	ErrTooManyRuns = errors.New("too many new runs from one peer")
 )
 
-// GapError reports that changes between the receiver's vector and the page are missing. The receiver has all changes of Origin
-// up to Have, and requests the others with a pull.
+// GapError reports that changes between the receiver's vector and the page are missing. The
+// receiver has all changes of Origin up to Have, and requests the others with a pull.
 type GapError struct {
 	Origin crdt.Origin
 	Have   uint64
 	From   uint64
-	// Relayed is set if the page is not from the run's own node, which keeps the receiver up to date. There
-	// may be no gap. See Receiver.NeedsNoRelay.
+	// Relayed is set if the page is not from the run's own node, which keeps the receiver up to
+	// date. There may be no gap. See Receiver.NeedsNoRelay.
 	Relayed bool
 }
 
@@ -60,12 +61,13 @@ func (e *GapError) Error() string {
 	return fmt.Sprintf("gap in origin %s: have %d, page starts at %d", e.Origin, e.Have, e.From)
 }
 
-// PrefaceSession is the session of a page that the receiver examines, but need not merge: its entries follow again in the same answer.
-// Earlier releases merge it as the first page of a session that never ends.
+// PrefaceSession is the session of a page that the receiver examines, but need not merge: its
+// entries follow again in the same answer. Earlier releases merge it as the first page of a
+// session that never ends.
 const PrefaceSession = math.MaxUint64
 
-// Page has consecutive changes of one run: all with a seq after AfterSeq, up to the last entry, or up to Upto if it is
-// Complete.
+// Page has consecutive changes of one run: all with a seq after AfterSeq, up to the last entry, or
+// up to Upto if it is Complete.
 type Page struct {
 	Cluster string
 	From    crdt.NodeID // the sender: the run's node, or a relay
@@ -78,14 +80,14 @@ type Page struct {
 	FromSeq  uint64
 	AfterSeq uint64
 	// Upto and Stable are valid if the page is Complete: the receiver then has all changes of the
-	// run up to the seq Upto, and up to the time Stable by the run's clock (unix ms). Entries may have
-	// a seq beyond Upto: a sender that received only the first pages of a session has rows beyond its
-	// vector, and may be the only node that has them.
+	// run up to the seq Upto, and up to the time Stable by the run's clock (unix ms). Entries may
+	// have a seq beyond Upto: a sender that received only the first pages of a session has rows
+	// beyond its vector, and may be the only node that has them.
 	Upto     uint64
 	Stable   int64
 	Complete bool
-	// Collected is set if every member has all of this sealed run, and the sender has collected it. The
-	// receiver may do the same.
+	// Collected is set if every member has all of this sealed run, and the sender has collected
+	// it. The receiver may do the same.
 	Collected bool
 
 	Entries []crdt.Entry
@@ -167,17 +169,18 @@ type Pull struct {
 	Durable crdt.VersionVector // on disk: an acknowledgement
 }
 
-// Digest sums everything that a replica has, for the consistency check: if two replicas have equal vectors, their
-// buckets must be equal, too.
+// Digest sums everything that a replica has, for the consistency check: if two replicas have equal
+// vectors, their buckets must be equal, too.
 type Digest struct {
 	From    crdt.NodeID
 	Vector  crdt.VersionVector
 	Buckets []DigestBucket
 }
 
-// Comparable reports whether a difference between the buckets shows an error: the vectors must be equal for all runs
-// that both digests list. A run in only one of them is about to be collected on the other node, or unknown there. A
-// repair ignores its rows, so it does not prevent the comparison of the others.
+// Comparable reports whether a difference between the buckets shows an error: the vectors must be
+// equal for all runs that both digests list. A run in only one of them is about to be collected on
+// the other node, or unknown there. A repair ignores its rows, so it does not prevent the
+// comparison of the others.
 func (d *Digest) Comparable(o *Digest) bool {
 	if len(d.Buckets) != len(o.Buckets) {
 		return false

@@ -7,15 +7,28 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// Vector is what a replica knows of one run: all changes up to Seq, and up to the time Stable by the run's
-// clock (unix ms).
+// A replica asks its peers only for the changes beyond its vector. So the invariant is that the
+// vector of a run covers no change that the replica lacks. Two rules keep it.
+//
+// A session must not begin after the vector ends. Suppose that B has A's changes up to sequence
+// number (seq) 10, the push with 11 and 12 is lost, and the push with 13 and 14 arrives. B rejects
+// it with a GapError, and pulls. If B moved its vector to 14, it would never ask for 11 and 12.
+//
+// Only the last page of a session moves the vector. A sender has only the latest state of each
+// row, under the seq of its latest change. Suppose that A changed a row at seq 11 and again at seq
+// 19, and answers B's pull with two pages, of which the first ends at seq 15. The row is in the
+// second page. If B moved its vector to 15 and that page were lost, B would acknowledge change 11
+// without having it. For the same reason, B accepts the pages of a session only in their order.
+
+// Vector is what a replica knows of one run: all changes up to Seq, and up to the time Stable by
+// the run's clock (unix ms).
 type Vector struct {
 	Seq    uint64
 	Stable int64
 }
 
-// maxSessions bounds the number of sessions with several pages that a receiver follows. A session that is
-// dropped is sent again.
+// maxSessions bounds the number of sessions with several pages that a receiver follows. A session
+// that is dropped is sent again.
 const maxSessions = 1024
 
 // sessionKey identifies a session. Each sender has its own numbers.
@@ -27,7 +40,8 @@ type sessionKey struct {
 
 func sessionOf(p *Page) sessionKey { return sessionKey{p.From, p.Session, p.Run.Origin} }
 
-// Receiver has the vectors of a replica, and decides whether a page is accepted and how it moves them.
+// Receiver has the vectors of a replica, and decides whether a page is accepted and how it moves
+// them.
 type Receiver struct {
 	vectors map[crdt.Origin]Vector
 	cursors map[sessionKey]uint64
@@ -60,7 +74,7 @@ func (r *Receiver) Version() crdt.VersionVector {
 	return vv
 }
 
-// Set replaces the vector of a run. The process of the run advances it so.
+// Set replaces the vector of a run. A process uses it to advance the vector of its own run.
 func (r *Receiver) Set(origin crdt.Origin, v Vector) { r.vectors[origin] = v }
 
 // Forget removes the vector of a collected run.
@@ -69,20 +83,20 @@ func (r *Receiver) Forget(origin crdt.Origin) {
 	delete(r.direct, origin)
 }
 
-// NoteDirect remembers when a run's own node sent the last page of a session: this replica then had all
-// changes of the run.
+// NoteDirect remembers when a run's own node sent the last page of a session: this replica then
+// had all changes of the run.
 func (r *Receiver) NoteDirect(p *Page, mono int64) {
 	if p.Complete && p.From == p.Run.Node {
 		r.direct[p.Run.Origin] = mono
 	}
 }
 
-// RelayAfter is how long the node of a run must have been silent before this replica accepts the run's
-// changes from others. Idle nodes send a page every second.
+// RelayAfter is how long the node of a run must have been silent before this replica accepts the
+// run's changes from others. Idle nodes send a page every second.
 const RelayAfter = 3 * time.Second
 
-// NeedsNoRelay reports whether p is relayed although the run's own node keeps this replica up to date. Such
-// a page has nothing new and may be forged.
+// NeedsNoRelay reports whether p is relayed although the run's own node keeps this replica up to
+// date. Such a page has nothing new and may be forged.
 func (r *Receiver) NeedsNoRelay(p *Page, mono int64) bool {
 	last, heard := r.direct[p.Run.Origin]
 	return p.From != p.Run.Node && heard && mono-last < RelayAfter.Nanoseconds()
@@ -94,8 +108,8 @@ func (r *Receiver) FellSilent(origin crdt.Origin, mono int64) bool {
 	return heard && mono-last >= RelayAfter.Nanoseconds()
 }
 
-// Admit returns an error if the rows of p must not be joined now. A page of a session that this replica does
-// not follow any more is a gap, so that the sender starts the session again.
+// Admit returns an error if the rows of p must not be joined now. A page of a session that this
+// replica does not follow any more is a gap, so that the sender starts the session again.
 func (r *Receiver) Admit(p *Page) error {
 	have := r.vectors[p.Run.Origin].Seq
 	follows := p.AfterSeq == p.FromSeq
@@ -109,8 +123,8 @@ func (r *Receiver) Admit(p *Page) error {
 	return nil
 }
 
-// Done records that the rows of an admitted page were joined. If the page ends its session, Done advances the
-// vector. It reports whether the vector has a higher seq or a later stable time now.
+// Done records that the rows of an admitted page were joined. If the page ends its session, Done
+// advances the vector. It reports whether the vector has a higher seq or a later stable time now.
 func (r *Receiver) Done(p *Page) (news bool) {
 	k := sessionOf(p)
 	if !p.Complete {

@@ -2,8 +2,8 @@ package antientropy
 
 import "github.com/openclaw/clawd/crdt"
 
-// Pager cuts the changes of one run into the pages of one session. The changes must come from one consistent view, in
-// ascending order of their seqs.
+// Pager cuts the changes of one run into the pages of one session. The changes must come from one
+// consistent view, in ascending order of their seqs.
 type Pager struct {
 	// Head has the common fields of all pages.
 	Head Page
@@ -28,7 +28,8 @@ func (g *Pager) Add(e crdt.Entry) error {
 	return nil
 }
 
-// Cut takes the place of Add if all entries of the session are in one list. The pages are parts of that list, so Emit may keep them.
+// Cut takes the place of Add if all entries of the session are in one list. The pages are parts of
+// that list, so Emit may keep them.
 func (g *Pager) Cut(entries []crdt.Entry) error {
 	for i := range entries {
 		if err := g.makeRoom(&entries[i]); err != nil {

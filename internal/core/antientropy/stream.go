@@ -10,12 +10,14 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// shortPageVersion begins a page without its sender and its run, which are those of the previous page of the stream. The numbers
-// of its head are varints of their differences from that page. The entries follow, and the checksum is that of the whole page.
+// shortPageVersion begins a page without its sender and its run, which are those of the previous
+// page of the stream. The numbers of its head are varints of their differences from that page. The
+// entries follow, and the checksum is that of the whole page.
 const shortPageVersion = 0x13
 
-// headNumbers are the numbers of an encoded page before its entries. The clock lies between the sender and the run. The session
-// follows the run, and has eight bytes like the clock. The others are varints.
+// headNumbers are the numbers of an encoded page before its entries. The clock lies between the
+// sender and the run. The session follows the run, and has eight bytes like the clock. The others
+// are varints.
 type headNumbers [7]uint64
 
 const (
@@ -25,8 +27,8 @@ const (
 	fixedBytes = 8
 )
 
-// Stream removes from the messages of one connection what they repeat. Each end has its own, and passes every message through it
-// in order.
+// Stream removes from the messages of one connection what they repeat. Each end has its own, and
+// passes every message through it in order.
 type Stream struct {
 	sender, run []byte        // as the last whole page encodes them
 	head        headNumbers   // of the last page
@@ -81,8 +83,8 @@ func (s *Stream) Expand(b, frames []byte, limit int) ([]byte, error) {
 	return b, err
 }
 
-// split returns the numbers of the head of a page, and what follows them. ok is false unless the page has the sender and the run of
-// the last whole one.
+// split returns the numbers of the head of a page, and what follows them. ok is false unless the
+// page has the sender and the run of the last whole one.
 func (s *Stream) split(page []byte) (head headNumbers, rest []byte, ok bool) {
 	rest = page
 	for i, repeated := range [...][]byte{headClock: s.sender, headSession: s.run} {
@@ -137,11 +139,13 @@ func EachFrame(frames []byte, do func(message []byte) error) error {
 	return nil
 }
 
-// shortAckVersion begins an acknowledgement with the sender and the runs of the previous one. It has the difference of the clock, and for
-// each entry that has changed, its position in the order of the runs and its difference.
+// shortAckVersion begins an acknowledgement with the sender and the runs of the previous one. It
+// has the difference of the clock, and for each entry that has changed, its position in the order
+// of the runs and its difference.
 const shortAckVersion = 0x22
 
-// AppendAck appends an acknowledgement to b, without the parts that it repeats. The caller must not change its vector afterwards.
+// AppendAck appends an acknowledgement to b, without the parts that it repeats. The caller must
+// not change its vector afterwards.
 func (s *Stream) AppendAck(b []byte, a *Ack) []byte {
 	gone := func(run crdt.Origin) bool { _, stays := a.Durable[run]; return !stays }
 	if a.From != s.ack.From || len(a.Durable) != len(s.runs) || slices.ContainsFunc(s.runs, gone) {

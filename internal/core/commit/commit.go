@@ -1,8 +1,10 @@
-// Package commit orders the changes of a replica into flushes. It has the state lock, the generations of flushes, and [Wait].
+// Package commit orders the changes of a replica into flushes. It has the state lock, the
+// generations of flushes, and [Wait].
 //
-// A function that needs the state lock takes a [Tx], which only a [Node] gives out. What changes under one Tx enters one flush.
-// Locks are taken in this order: the flush gate ([Node.Group]), the state lock, the shards of agents in ascending order, the
-// shards of groups in ascending order, the buffer of registers.
+// A function that needs the state lock takes a [Tx], which only a [Node] gives out. What changes
+// under one Tx enters one flush. Locks are taken in this order: the flush gate ([Node.Group]), the
+// state lock, the shards of agents in ascending order, the shards of groups in ascending order,
+// the buffer of registers.
 //
 // All methods are safe for concurrent use. Nothing here writes to the disk.
 package commit
@@ -16,10 +18,22 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// ErrBacklog reports that the disk does not keep up, and that the memory for unwritten changes is full.
+// A call often makes several changes that must survive a crash together, and its answer must not
+// leave before they are on the disk. One fsync for each call would be too slow, so calls change
+// only the memory, and a flush writes the changes of all calls in one batch.
+//
+// Flushes are numbered, and the number of a flush is its generation. The invariant is that the
+// changes under one Tx, or in one Group, enter the same flush. Suppose that a call charges 10
+// tokens and records its idempotency key while NextFlush is 8. It returns a Wait for flush 8, and
+// its caller answers when Durable has reached 8. If flush 8 could begin between the two changes, a
+// crash could keep the charge and lose the key, and the repeated call would pay twice.
+
+// ErrBacklog reports that the disk does not keep up, and that the memory for unwritten changes is
+// full.
 var ErrBacklog = errkind.New(errkind.Unavailable, "write backlog is full")
 
-// Node is what all parts of one replica share: its identity, its disk, its clock, and the order of its flushes.
+// Node is what all parts of one replica share: its identity, its disk, its clock, and the order of
+// its flushes.
 type Node struct {
 	ID    crdt.NodeID
 	Run   crdt.Origin
@@ -44,7 +58,8 @@ func NewNode(id crdt.NodeID, run crdt.Origin, store *storage.Store) *Node {
 	return n
 }
 
-// Tx proves that its holder has the state lock, which guards the registers, the holds and what the node knows of the cluster.
+// Tx proves that its holder has the state lock, which guards the registers, the holds and what the
+// node knows of the cluster.
 type Tx struct {
 	Now  crdt.Instant
 	lock *sync.Mutex
@@ -62,7 +77,8 @@ func (n *Node) Read() Tx { return n.Begin(crdt.Instant{}) }
 // End releases the state lock.
 func (tx Tx) End() { tx.lock.Unlock() }
 
-// Group keeps flushes from beginning, so that several steps enter one flush. Unlike a Tx, it lets other calls proceed.
+// Group keeps flushes from beginning, so that several steps enter one flush. Unlike a Tx, it lets
+// other calls proceed.
 type Group struct{ gate *sync.RWMutex }
 
 // Group begins a group. The caller must not hold a Tx.
@@ -74,7 +90,8 @@ func (n *Node) Group() Group {
 // End lets flushes begin again.
 func (g Group) End() { g.gate.RUnlock() }
 
-// Exclusively calls fn while no Group and no other Tx is open. A flush takes its changes in this way.
+// Exclusively calls fn while no Group and no other Tx is open. A flush takes its changes in this
+// way.
 func (n *Node) Exclusively(now crdt.Instant, fn func(Tx)) {
 	n.gate.Lock()
 	defer n.gate.Unlock()
@@ -86,7 +103,7 @@ func (n *Node) Exclusively(now crdt.Instant, fn func(Tx)) {
 // NextFlush returns the generation of the flush that will take what changes now.
 func (n *Node) NextFlush() uint64 { return n.next.Load() }
 
-// Advance ends a number of generations.
+// Advance raises the generation of the next flush.
 func (n *Node) Advance(_ Tx, generations uint64) { n.next.Add(generations) }
 
 // Durable returns the generation of the last flush that is on disk.
@@ -104,7 +121,8 @@ func (n *Node) SetLagging() { n.lagging.Store(true) }
 // Lagging reports whether no flush has reached the disk since SetLagging.
 func (n *Node) Lagging() bool { return n.lagging.Load() }
 
-// FlushRequests signals that a call waits for a flush, or that so much has changed that memory would grow.
+// FlushRequests signals that a call waits for a flush, or that so much has changed that memory
+// would grow.
 func (n *Node) FlushRequests() <-chan struct{} { return n.requested }
 
 // RequestFlush starts the next flush before its time, and returns the wait for it.
@@ -119,7 +137,8 @@ func (n *Node) RequestFlush() Wait {
 // WaitForNext returns the wait for the next flush, and does not request it.
 func (n *Node) WaitForNext() Wait { return Wait{Flush: n.NextFlush()} }
 
-// RequestFull makes the next flush a full one, which also writes the deferred rows of peers. Call it before the change that needs it.
+// RequestFull makes the next flush a full one, which also writes the deferred rows of peers. Call
+// it before the change that needs it.
 func (n *Node) RequestFull() { n.fullDue.Store(true) }
 
 // FullRequested reports whether the next flush has to be a full one.
@@ -137,8 +156,9 @@ type Wait struct {
 // None reports whether there is nothing to wait for.
 func (w Wait) None() bool { return w == Wait{} }
 
-// Join returns a wait for both flushes. Of two transfers, it keeps the later one: a call that is repeated while the other is
-// still open waits again.
+// Join returns a wait for the flushes of both waits. If both also wait for peers, it keeps only
+// the peers of later. A call that is repeated before the other peers have answered then waits
+// again.
 func (w Wait) Join(later Wait) Wait {
 	if later.Peers == nil {
 		later.Peers = w.Peers

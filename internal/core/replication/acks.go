@@ -9,14 +9,22 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// Ack is what this replica acknowledges: the version vector of its last flush.
+// A node deletes rows, and confirms replicated writes, because its peers have acknowledged them.
+// An acknowledgement must therefore survive a crash: it is the version vector on the disk, and
+// never the one in memory.
+//
+// Suppose that B has merged the changes of A's run up to sequence number (seq) 20, and has stored
+// them up to 10. B acknowledges 10. If B acknowledged 20 and then crashed, A would count on a copy
+// of the changes 11 to 20 that no longer exists, and could later delete rows that B still lacks.
+
+// Ack returns what this replica acknowledges: the version vector of its last flush.
 func (s *State) Ack(now crdt.Instant) antientropy.Ack {
 	tx := s.node.Begin(now)
 	defer tx.End()
 	return antientropy.Ack{From: s.self, Clock: s.node.Clock.Now(now.Wall), Durable: s.acknowledged(tx)}
 }
 
-// NoteAck takes an acknowledgement from a peer.
+// NoteAck records the acknowledgement of a peer, and what it shows about the peer's clock.
 func (s *State) NoteAck(now crdt.Instant, a *antientropy.Ack) {
 	s.node.Clock.Observe(a.Clock, now.Wall)
 	defer s.node.Begin(now).End()
@@ -31,9 +39,10 @@ func (s *State) NoteAck(now crdt.Instant, a *antientropy.Ack) {
 	s.contacted = true
 }
 
-// acknowledged is the version vector on disk without the runs that the members must not
-// collect yet: those with rows beyond the vector, and sealed ones with rows in memory only.
-// It also leaves out runs that this node has collected.
+// acknowledged returns the version vector on disk, without the runs that the members must not
+// collect yet. These are the runs of which this node has rows beyond its vector, and the sealed
+// runs of which it has rows in memory only. The result also leaves out the runs that this node has
+// collected.
 func (s *State) acknowledged(commit.Tx) crdt.VersionVector {
 	out := make(crdt.VersionVector, len(s.runs.all))
 	for o, seq := range s.durableVV {
@@ -66,13 +75,16 @@ func (s *State) AllHave(_ commit.Tx, run crdt.Origin, seq uint64) bool {
 	return s.acks.Min(run, s.otherMembers()) >= seq || s.runs.isCollected(run)
 }
 
-// CaughtUp returns an instant, mono ns, at which this node had everything that the given members had. ok is false if there is none.
+// CaughtUp reports whether this node has everything that the given members named in their last
+// acknowledgements. If so, mono is the time, in mono ns, at which the oldest of these
+// acknowledgements arrived.
 func (s *State) CaughtUp(tx commit.Tx, members ...crdt.NodeID) (mono int64, ok bool) {
 	return s.acks.Known(func(o crdt.Origin) uint64 { return s.knownUpTo(tx, o) }, members)
 }
 
-// AcknowledgedSince returns an instant, mono ns, up to which the given members have acknowledged everything that this node has
-// written, in this run and in earlier ones.
+// AcknowledgedSince returns an instant, in mono ns, such that the given members have acknowledged
+// everything that this node wrote before it. The result is math.MinInt64 while a member lacks
+// changes of an earlier run of this node.
 func (s *State) AcknowledgedSince(_ commit.Tx, members []crdt.NodeID) (mono int64) {
 	for o, run := range s.runs.all {
 		earlier := run.Node == s.self && o != s.node.Run && !s.runs.everyMemberHas(o)

@@ -9,6 +9,26 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// A cell has one row for each run that has used it, so old rows must be deleted, or collected. The
+// cell's total keeps their amounts. But a node merges a row by adding the difference from the row
+// that it has, so it cannot merge a newer state of a row that it has deleted.
+//
+// The invariant is that a node deletes a row only when every member has it, and no newer state of
+// it can arrive. For a live run, the run's stable time proves that; see ownrun.go. For a sealed
+// run, whose process has ended, the members prove it by acknowledging the same seq; see runDue.
+//
+// Suppose that A has consumed 50 tokens in a run that has ended. B has the row as of seq 6, with
+// 30 tokens, and C has it as of seq 9, with 50. If B deleted its row now, it could only ignore C's
+// row and stay at 30, or add it and count 80. So B waits until it has seq 9 itself, and A and C
+// have acknowledged exactly 9.
+//
+// There is one exception, because a member may never return. After Options.ForgetAfter, 30 days by
+// default, a majority of the voters stops waiting. A member that then lacks rows is too old to
+// catch up by pulling; see receipts.go.
+//
+// A sealed run can also have registers, which must outlive its rows. A running process writes them
+// again under its own run before the sealed run is purged; see republish.
+
 // sweep is the position of the walk over all cells, which begins again at their end.
 type sweep struct {
 	kind int // index of crdt.RowKinds
@@ -89,8 +109,8 @@ func (c *cellPass) step(budget int) error {
 	return c.s.purgeRuns(c.now, done)
 }
 
-// advance moves the walk behind the last key, or to the next kind if last is "". It reports whether the
-// walk has ended. The runs that were due all the time have no rows left then.
+// advance moves the walk behind the last key, or to the next kind if last is "". It reports
+// whether the walk has ended. The runs that were due all the time have no rows left then.
 func (s *sweep) advance(last string, due map[crdt.Origin]bool) (ended bool) {
 	if s.due == nil {
 		s.due = due
@@ -109,7 +129,8 @@ func (s *sweep) advance(last string, due map[crdt.Origin]bool) (ended bool) {
 	return s.kind == len(crdt.RowKinds)
 }
 
-// collect deletes the due rows of one cell.
+// collect deletes the due rows of one cell. If some are due only by a stable time that is not
+// stored yet, it first has the next flush store that time.
 func (c *cellPass) collect(kind crdt.Kind, key string, hasStoredRows bool) error {
 	if err := c.s.buckets.Collector.Forget(c.now, kind, key); err != nil {
 		return err
@@ -127,8 +148,8 @@ func (c *cellPass) collect(kind crdt.Kind, key string, hasStoredRows bool) error
 	return err
 }
 
-// dropRows deletes the due rows of one cell. It leaves rows that are young by the stable time on disk; ahead reports that there
-// are some.
+// dropRows deletes the due rows of one cell. It keeps the rows that are not yet due by the saved
+// stable time, and ahead reports whether there are such rows.
 func (c *cellPass) dropRows(kind crdt.Kind, key string) (ahead bool, err error) {
 	c.idle = bucket.RowLife(kind, key, c.s.opts.Idle)
 	err = c.s.buckets.Collector.DropRows(c.now, kind, key, c.row, func(o crdt.Origin, row *crdt.Row) bool {
@@ -148,11 +169,13 @@ func (c *cellPass) dropRows(kind crdt.Kind, key string) (ahead bool, err error) 
 	return ahead, err
 }
 
-// stableTime is the time up to which this node has all rows of a run: now, and as stored.
+// stableTime is the time up to which this node has all rows of a run. now is the value in memory,
+// and saved is the value that is on the disk or enters the next flush.
 type stableTime struct{ now, saved int64 }
 
-// collectable decides which rows are collected: of live runs by their stable times, and all rows of
-// the runs that are due.
+// collectable decides which rows may be deleted. A row of a live run may be deleted when it is
+// idle by the stable time of that run. All rows of a sealed run may be deleted when runDue says
+// so.
 type collectable struct {
 	idle   time.Duration // of the present key
 	stable map[crdt.Origin]stableTime
@@ -229,9 +252,9 @@ func (s *State) runDue(tx commit.Tx, run *knownRun, members []crdt.NodeID) bool 
 	return have != 0 && s.durableVV[o] == have && run.incomplete == 0 && s.acks.Agree(o, have, members, quiet)
 }
 
-// purgeRuns ends collected runs whose rows are deleted: the index and the vector go. The
-// description stays for a while, so that late rows are rejected. Registers that refer to
-// the run are republished first.
+// purgeRuns deletes the index and the vector of collected runs whose rows are deleted. The
+// description of such a run stays for a while, so that this node rejects late rows. If registers
+// still refer to a run, purgeRuns republishes them instead, and a later walk purges the run.
 func (s *State) purgeRuns(now crdt.Instant, runs map[crdt.Origin]bool) error {
 	for _, o := range sortedKeys(runs) {
 		keys, err := s.indexedRegisters(o)
@@ -272,8 +295,8 @@ func (s *State) stagedOf(o crdt.Origin) (found bool) {
 // registerBatch is how many registers are republished at a time.
 const registerBatch = 1000
 
-// indexedRegisters lists the registers in the index of a run. A row that is still there
-// counts, with an empty key.
+// indexedRegisters lists the keys of the registers in the index of a run. For each row that is
+// still in the index, the list has an empty key, so that the caller does not purge the run.
 func (s *State) indexedRegisters(o crdt.Origin) (keys []string, err error) {
 	err = s.node.Store.Index(o, 0, func(_ uint64, kind crdt.Kind, key string) bool {
 		if kind != crdt.KindRegister {
@@ -285,9 +308,10 @@ func (s *State) indexedRegisters(o crdt.Origin) (keys []string, err error) {
 	return keys, err
 }
 
-// republish moves registers of a collected run to the run of this process, if this node is
-// the successor: the value and the version stay, the place in the index is new. A member
-// that was away would never receive a register that was deleted with its run.
+// republish moves registers of a collected run to the run of this process, if that is the duty of
+// this node; see isSuccessor. Each register keeps its value and its version, and gets a new seq.
+// Pulls find changes by their run, so a member that was away would otherwise never receive the
+// register.
 func (s *State) republish(now crdt.Instant, o crdt.Origin, keys []string) {
 	tx := s.node.Begin(now)
 	defer tx.End()

@@ -14,9 +14,24 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// Two nodes under traffic never have equal vectors. So a comparison subtracts from each total what
-// the other node's vector does not cover; the rest must be equal. The comparison walks over the keys
-// in steps, each with its own short-lived views, and the peer sends only records that differ.
+// A bug or a disk fault can lose a change that a node's version vector covers, and no pull would
+// ever bring that change again. The consistency check finds such losses by comparing the data of
+// two nodes. But two nodes under traffic never have equal vectors, so their totals differ even if
+// nothing is lost.
+//
+// Each total is therefore reduced by the changes that the other node's vector does not cover. The
+// invariant is that the remainders are equal.
+//
+// Suppose that A has a total of 30 for a key: 10 in B's row, and 20 in its own row, as of seq 7. B
+// has A's changes up to seq 6, where A's row had 15, so B's total is 25. A subtracts the 5 that B
+// has yet to receive, and finds 25 on both sides. If B's vector covered seq 7, nothing would be
+// subtracted: B would have lost a change, and would merge A's row in its own next comparison.
+//
+// A comparison walks over the keys in steps, each with its own short-lived view of the store:
+//
+//  1. BeginStep reads some keys, and hashes about eight records into each sum.
+//  2. The peer's AnswerStep returns the records of the sums that differ.
+//  3. EndStep compares those records, and merges what this node has lost.
 
 const (
 	stepKeys   = antientropy.MaxCompared / peerFactor
@@ -121,8 +136,9 @@ func (s *State) readStep(now crdt.Instant, r antientropy.Range, factor int) (*St
 	})
 }
 
-// addRegister adds the record of a head. It leaves out a head without its value, so that a peer
-// which has the value sends its record.
+// addRegister adds the record of a register. reg is its head, which omits a large value. If the
+// store has lost that value, addRegister adds no record, so that the sums differ and the peer
+// sends its own record.
 func (st *Step) addRegister(view *storage.SyncedView, key string, reg crdt.Register) (err error) {
 	reg.Value = bytes.Clone(reg.Value)
 	if reg.Omitted != 0 {
@@ -145,7 +161,8 @@ func sumsOf(records []antientropy.Record, count int) []uint64 {
 	for i := range records {
 		r := &records[i]
 		b = crdt.AppendTotal(crdt.AppendString(b[:0], r.Key), r.Total)
-		// Without the seqs, a total that is too high would equal a right total with a further change.
+		// Without the seqs, a total that is too high would equal a right total with a further
+		// change.
 		var seqs uint64
 		for _, row := range r.Rows {
 			seqs += row.Seq * uint64(row.Origin|1)
@@ -169,16 +186,16 @@ func differing(records []antientropy.Record, ours, theirs []uint64) []antientrop
 // Findings are the result of a step.
 type Findings struct {
 	Repaired int
-	// Unequal has the keys whose totals differed. A deletion on its way can cause that, and a repair
-	// can end it, so the caller looks at these keys again.
+	// Unequal has the keys whose totals differed. A deletion on its way can cause that, and a
+	// repair can end it, so the caller looks at these keys again.
 	Unequal []string
 	// HasMore and HasLess report whether this node has the greater or the smaller of such totals.
 	HasMore, HasLess bool
 }
 
 // EndStep compares the answer of a peer, and repairs the entries that this node has lost. The peer
-// must have reached floor, a version that this node had stored before the comparison began. Otherwise,
-// a peer that was restored from a backup could bring deleted keys back.
+// must have reached floor, a version that this node had stored before the comparison began.
+// Otherwise, a peer that was restored from a backup could bring deleted keys back.
 func (s *State) EndStep(
 	now crdt.Instant, st *Step, peer crdt.NodeID, theirs *antientropy.Differences, floor crdt.VersionVector,
 ) (f Findings, err error) {

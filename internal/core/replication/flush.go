@@ -13,15 +13,34 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// Flush is everything that changed up to one instant: a batch for the store and pages for the peers. The caller commits the batch
-// with sync and then calls EndFlush. It may send the pages before the commit if PushEarly is set, else only after it.
+// A flush writes the changes of this node to the disk, and gives them the sequence numbers (seqs)
+// under which the peers receive them. Peers send only what lies beyond a node's version vector, so
+// a vector that covers a lost row would hide that loss for good.
+//
+// The invariant is that a vector reaches the disk in the same batch as the rows that it covers, or
+// later. To save writes, the rows of peers may be deferred: they wait in memory until a full
+// flush, and only a full flush writes the vectors of other runs.
+//
+// Suppose that B has stored A's changes up to seq 10, and has merged 11 to 20 as deferred rows. B
+// flushes its own changes, and crashes. It starts again with 10 for A, and pulls 11 to 20 once
+// more. If that flush had written the vector 20, B would never ask for these rows.
+//
+// In the other direction, this node may push its rows before its own fsync, so that the peers
+// learn of consumption sooner. That is safe because a restarted node begins a new run, and pulls
+// the rows of its earlier run like those of any other. A flush with an own register is pushed only
+// after the fsync: features rely on a node never forgetting a register that its peers have seen.
+
+// Flush is everything that changed up to one instant: a batch for the store and pages for the
+// peers. The caller commits the batch with sync and then calls EndFlush. It may send the pages
+// before the commit if PushEarly is set, else only after it.
 type Flush struct {
 	Gen       uint64
 	Began     crdt.Instant
 	Batch     *storage.Batch
 	Pages     []*antientropy.Page
 	PushEarly bool
-	// Full reports that the flush contains the deferred rows of other runs, and the version vectors that cover them.
+	// Full reports that the flush contains the deferred rows of other runs, and the version
+	// vectors that cover them.
 	Full      bool
 	Cells     bucket.Changes
 	Registers register.Changes
@@ -40,7 +59,7 @@ type Flush struct {
 // LastSeq returns the last seq of this run that the flush covers.
 func (f *Flush) LastSeq() uint64 { return f.upto }
 
-// flushState is what flushes leave to each other.
+// flushState is the state that one flush passes on to the next.
 type flushState struct {
 	flushing      *Flush
 	receipts      map[crdt.Origin]*storage.Receipt // that have changed since the last completed flush
@@ -64,8 +83,9 @@ func (s *State) Flushing() bool {
 // Importing reports whether the data came from a donor, and no peer knows of this node yet.
 func (s *State) Importing(commit.Tx) bool { return s.importOpen && !s.contacted }
 
-// SyncBeforePush keeps the rows of the next flush on this node until its fsync. It is for a change of an own row that follows from the
-// register of a peer: after a crash, that register arrives again, and the peers must not have the change already.
+// SyncBeforePush keeps the rows of the next flush on this node until its fsync. Call it when the
+// register of a peer makes this node change one of its own rows. After a crash, that register
+// arrives again and causes the change again, so the peers must not have the first change.
 func (s *State) SyncBeforePush(commit.Tx) { s.syncFirst = true }
 
 // BeginFlush takes what has changed up to now. It never waits for the disk.
@@ -78,8 +98,9 @@ func (s *State) BeginFlush(now crdt.Instant) *Flush {
 	return f
 }
 
-// BeginLastFlush is BeginFlush for a clean stop, after which nothing is admitted. All consumption is in its rows, so the same batch
-// deletes the reserve marks: they would charge the next start for consumption that never was.
+// BeginLastFlush is BeginFlush for a clean stop, after which nothing is admitted. All consumption
+// is in its rows, so the same batch deletes the reserve marks: they would charge the next start
+// for consumption that never was.
 //
 // The error reports that some marks may stay; the flush is complete without them.
 func (s *State) BeginLastFlush(now crdt.Instant) (*Flush, error) {
@@ -88,8 +109,8 @@ func (s *State) BeginLastFlush(now crdt.Instant) (*Flush, error) {
 	return f, s.buckets.Flusher.DeleteMarks(f.Cells, f.Batch)
 }
 
-// takeDeferred adds the deferred cells to the flush if a full one is due. Rows that are merged from then on are not deferred, so
-// that the flush has all rows that its vectors cover.
+// takeDeferred adds the deferred cells to the flush if a full one is due. Rows that are merged
+// from then on are not deferred, so that the flush has all rows that its vectors cover.
 func (s *State) takeDeferred(now crdt.Instant) (full bool) {
 	tx := s.node.Begin(now)
 	full = s.opts.MergeInterval <= 0 || s.node.FullRequested() || now.Mono-s.lastFullFlush >= s.opts.MergeInterval.Nanoseconds()
@@ -136,7 +157,8 @@ func (s *State) takeChanges(tx commit.Tx, f *Flush) {
 	s.flushing = f
 }
 
-// stamp advances the time of the own rows, and returns what the next ones depend on.
+// stamp advances the time that this run writes into its rows, and returns it with the other facts
+// that the next rows depend on.
 func (s *State) stamp(tx commit.Tx) bucket.Stamp {
 	s.own.rowTime = max(s.own.rowTime, tx.Now.Wall)
 	return bucket.Stamp{Time: s.own.rowTime, Stable: s.own.stable, AckedByAll: s.own.ackedByAll, NoPeers: len(s.peers) == 0}
@@ -180,7 +202,8 @@ func (s *State) assemble(f *Flush, now crdt.Instant) {
 		f.Pages = s.ownPages(tx, rows, f.upto)
 	}
 	if len(f.Pages) > 1 {
-		// If a crash undid the flush, receivers of the first pages would keep rows that no vector covers.
+		// If a crash undid the flush, receivers of the first pages would keep rows that no vector
+		// covers.
 		f.PushEarly = false
 	}
 	if f.PushEarly {
@@ -188,8 +211,8 @@ func (s *State) assemble(f *Flush, now crdt.Instant) {
 	}
 }
 
-// FreeDeleted gives back the space of deleted values, for a flush that the changes of peers have
-// made too large for a full disk. Call it before EndFlush.
+// FreeDeleted frees the disk space of the values that a flush deletes. Call it before EndFlush, if
+// the changes of peers have made the flush too large for a full disk.
 func (s *State) FreeDeleted(f *Flush) error {
 	return s.regs.FreeDeleted(f.Registers, func(head *crdt.Register) bool {
 		tx := s.node.Read()
@@ -199,7 +222,8 @@ func (s *State) FreeDeleted(f *Flush) error {
 	})
 }
 
-// EndFlush ends f after its batch was committed with sync. If the commit failed, everything in it becomes part of the next flush.
+// EndFlush ends f after its batch was committed with sync. If the commit failed, everything in it
+// becomes part of the next flush.
 func (s *State) EndFlush(f *Flush, now crdt.Instant, err error) {
 	s.synced.Thaw(f.Gen)
 	if err != nil {
@@ -248,8 +272,8 @@ func (s *State) restamp(tx commit.Tx) {
 	s.own.advance(tx.Now, s.acks.Min(s.node.Run, s.otherMembers()), s.opts.Idle, s.opts.MessageLife)
 }
 
-// revert returns everything in a failed flush to the next one. uncertain means that the data may be on the disk although the
-// commit failed.
+// revert returns everything in a failed flush to the next one. uncertain means that the data may
+// be on the disk although the commit failed.
 func (s *State) revert(f *Flush, uncertain bool) {
 	if f.Full {
 		s.node.RequestFull()
@@ -265,8 +289,9 @@ func (s *State) revert(f *Flush, uncertain bool) {
 		s.runs.dirty[run.Origin] = true
 	}
 	if !f.PushEarly {
-		// No peer has received these rows. Peers would collect the earlier versions that they have by a later stable time, so it
-		// stands still until the rows have arrived.
+		// No peer has received these rows, and the peers may have earlier states of them. If the
+		// stable time advanced, the peers could collect those states. The earlier row time holds
+		// the stable time where it is until the members have acknowledged the rows.
 		f.rowTime = min(f.rowTime, s.own.stable-s.opts.Idle.Milliseconds()+1)
 	}
 	s.own.written(f.upto, f.rowTime)

@@ -53,7 +53,8 @@ func (s *State) Load(tx commit.Tx) error {
 		if run.Node != s.self {
 			s.peerFromDisk(tx, run.Run)
 		} else if stable := vectors[o].Stable; stable > s.latestFlush.Wall {
-			// The clock may have gone back since that run. The stable time is shortly before the run's latest flush.
+			// The clock may have gone back since that run. The stable time is shortly before the
+			// run's latest flush.
 			s.latestFlush = crdt.Instant{Wall: stable, Mono: tx.Now.Mono}
 		}
 		if err := s.loadIncomplete(tx, run); err != nil {
@@ -63,8 +64,8 @@ func (s *State) Load(tx commit.Tx) error {
 	return s.loadDonor(tx)
 }
 
-// loadDonor makes a peer of the node whose state this one has imported. Collection waits for that
-// member, even if it has not been heard since.
+// loadDonor makes a peer of the donor, which is the node whose snapshot this store was copied
+// from. Collection waits for the donor, even if this node has not heard from it since.
 func (s *State) loadDonor(tx commit.Tx) error {
 	donor, found, err := s.node.Store.Donor()
 	if err == nil && found && donor != s.self && s.peers[donor] == nil {
@@ -111,8 +112,9 @@ func (s *State) loadIncomplete(_ commit.Tx, run *knownRun) error {
 	})
 }
 
-// Recover charges what the last run may have admitted under reserve marks without storing it. The charges and the deletion of the
-// marks are one flush, which Recover commits.
+// Recover charges what the last run may have admitted without storing it. Under a limit with
+// reserve durability, a run stores a mark ahead of its consumption, and admits only up to that
+// mark. The charges and the deletion of the marks are one flush, which Recover commits.
 func (s *State) Recover(now crdt.Instant) error {
 	tx := s.node.Begin(now)
 	last := s.lastRun(tx)
@@ -132,8 +134,9 @@ func (s *State) Recover(now crdt.Instant) error {
 	return nil
 }
 
-// lastRun returns the run that wrote the marks: the last one of this node before this run. A start
-// in between that ended before it charged the marks has written no rows.
+// lastRun returns the run that wrote the reserve marks, which is the last stored run of this node
+// before the present one. A process that ended before it had charged the marks wrote no rows, so
+// the store does not list its run.
 func (s *State) lastRun(commit.Tx) crdt.Origin {
 	var last crdt.Run
 	for _, run := range s.runs.all {

@@ -13,6 +13,19 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// Collection waits until every member has acknowledged a row, so a member that never returns would
+// delay it. A membership therefore ends explicitly: the node leaves, or an operator has the
+// cluster forget it. Either is one register under the node's ID, which replicates like any other.
+//
+// The invariant is that a former member never returns under its identity, because no node has kept
+// rows for it since. Its runs are sealed, and its peers refuse its pages and its pulls. Only the
+// process that has left may go on, so that it can hand over its last changes.
+//
+// Suppose that C has 30 tokens in a row of A, and is then cut off and forgotten. A raises the row
+// to 50. A day after B has acknowledged that, A and B delete the row, and keep the 50 in their
+// totals. If C came back with its disk, no pull could bring it the missing 20. So C gets
+// ErrForgotten, and must start again with empty data and a new identity.
+
 // ErrSelf reports that an operation is not possible on the node itself.
 var ErrSelf = errkind.New(errkind.Conflict, "cannot be done to the node itself")
 
@@ -22,7 +35,7 @@ const (
 	memberForgotten = "forgotten"
 )
 
-// formerMembers has the former members, from the control registers.
+// formerMembers has the nodes that have left or were forgotten, according to their registers.
 type formerMembers struct {
 	left      map[crdt.NodeID]crdt.HLC // when
 	forgotten map[crdt.NodeID]crdt.HLC
@@ -55,7 +68,7 @@ func (m *formerMembers) reason(n crdt.NodeID) string {
 	return ""
 }
 
-// follow takes a member's control register, and reports whether it ends a membership.
+// follow applies the register of a member, and reports whether it ends the membership.
 func (m *formerMembers) follow(n crdt.NodeID, reg *crdt.Register, now crdt.Instant) (ended bool) {
 	delete(m.left, n)
 	if reg.Deleted {
@@ -106,8 +119,8 @@ func KnownMembers(s *storage.Store, self crdt.NodeID) ([]crdt.NodeID, error) {
 	return nodes, nil
 }
 
-// Forget removes a member that is permanently lost: collection no longer waits for it, and it may not return under its
-// identity. Its rows stay until they are idle.
+// Forget removes a member that is permanently lost: collection no longer waits for it, and it may
+// not return under its identity. Its rows stay until they are idle.
 func (s *State) Forget(now crdt.Instant, n crdt.NodeID) (wait commit.Wait, err error) {
 	if n == s.self {
 		return commit.Wait{}, fmt.Errorf("forget: %w", ErrSelf)
@@ -121,8 +134,8 @@ func (s *State) Forget(now crdt.Instant, n crdt.NodeID) (wait commit.Wait, err e
 	return s.regs.Set(now, memberKey(n), crdt.Register{Value: []byte(memberForgotten)})
 }
 
-// Leave declares that this node leaves permanently. A node that only restarts must not call it: its data would have to
-// start again under a new identity.
+// Leave declares that this node leaves permanently. A node that only restarts must not call it:
+// its data would have to start again under a new identity.
 func (s *State) Leave(now crdt.Instant) (wait commit.Wait, err error) {
 	return s.regs.Set(now, memberKey(s.self), crdt.Register{Value: []byte(memberLeft)})
 }
@@ -161,7 +174,7 @@ func (s *State) IsForgotten(n crdt.NodeID) bool {
 	return s.former.forgotten[n] != 0
 }
 
-// learnRun takes the description of a run.
+// learnRun records the description of a run, and notices if that run replaces this process.
 func (s *State) learnRun(tx commit.Tx, run crdt.Run) {
 	if !s.runs.learn(run) {
 		return
@@ -180,7 +193,8 @@ func (s *State) learnRun(tx commit.Tx, run crdt.Run) {
 // data. All members take this process for dead and ignore what it consumes, so it must stop.
 func (s *State) Replaced() bool { return s.replaced.Load() }
 
-// WrittenOnCopy reports whether another process of this node has written a register after this process had started.
+// WrittenOnCopy reports whether another process of this node has written a register after this
+// process had started.
 func (s *State) WrittenOnCopy(_ commit.Tx, reg *crdt.Register) bool {
 	if reg.Origin == s.node.Run || s.runs.of(reg.Origin).Node != s.self {
 		return false
@@ -210,7 +224,8 @@ func (s *State) RefillMembers(now crdt.Instant) refill.Members {
 	return m
 }
 
-// PresentRuns returns the last known process of this node and of each peer, by node. It is 0 if it is unknown.
+// PresentRuns returns the last known process of this node and of each peer, by node. It is 0 if it
+// is unknown.
 func (s *State) PresentRuns(commit.Tx) map[uint64]uint64 {
 	runs := map[uint64]uint64{uint64(s.self): uint64(s.node.Run)}
 	for id, p := range s.peers {
@@ -222,10 +237,12 @@ func (s *State) PresentRuns(commit.Tx) map[uint64]uint64 {
 // heardLately is the maximum age of a peer's last page at which the peer counts as seen.
 const heardLately = 10 * time.Second
 
-// Others returns the other members in the order of their IDs: serving and stopped ones. Collection waits for all of them.
+// Others returns the other members in the order of their IDs: serving and stopped ones. Collection
+// waits for all of them.
 func (s *State) Others(commit.Tx) []crdt.NodeID { return s.otherMembers() }
 
-// Peers returns all other nodes that this process knows in the order of their IDs, former members among them.
+// Peers returns all other nodes that this process knows in the order of their IDs, former members
+// among them.
 func (s *State) Peers(commit.Tx) []crdt.NodeID { return sortedKeys(s.peers) }
 
 // Former returns the former members, also those that were never peers of this process.
@@ -233,13 +250,14 @@ func (s *State) Former(commit.Tx) []crdt.NodeID {
 	return append(sortedKeys(s.former.left), sortedKeys(s.former.forgotten)...)
 }
 
-// Ended returns when a node left permanently or was forgotten, in unix ms. former is false for a member.
+// Ended returns when a node left permanently or was forgotten, in unix ms. former is false for a
+// member.
 func (s *State) Ended(_ commit.Tx, n crdt.NodeID) (wall int64, former bool) {
 	return s.former.since(n), s.former.has(n)
 }
 
-// Heard returns when this node last knew all changes of another member, in mono ns, and whether that member is alive. ok is false
-// for all other nodes.
+// Heard returns when this node last knew all changes of another member, in mono ns, and whether
+// that member is alive. ok is false for all other nodes.
 func (s *State) Heard(_ commit.Tx, n crdt.NodeID) (mono int64, alive, ok bool) {
 	p := s.peers[n]
 	if p == nil || s.former.has(n) {

@@ -12,6 +12,23 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
+// Pages can arrive twice, late, or from a node other than their writer. Each change must count
+// exactly once nevertheless.
+//
+// A row has the sum of all that its run has consumed under a key, so a merge adds only the
+// difference from the row that this node has. Suppose that B has A's row with 30 tokens, and a
+// page brings the row with 50 and seq 9. B adds 20 to its total, and a second copy of the page
+// adds nothing. After B has collected the row, a late copy would look new, and add 50. B ignores
+// it, because its vector of A's run covers seq 9.
+//
+// This relies on the invariant that the vector moves only after all entries that it covers are
+// joined. If the store fails in the middle of a page, the vector stays, and the page comes again.
+//
+// A peer may relay the changes of a third node in the answer to a pull, so that they spread when
+// that node is down. But a compromised peer could forge them. So this node refuses the relayed
+// pages of a live run as long as the run's own node has sent a complete page within the last 3 s.
+// doubt.go deals with the registers that this node misses in that way.
+
 // MergePush is MergePushed, followed by Ack.
 func (s *State) MergePush(now crdt.Instant, p *antientropy.Page) (antientropy.Ack, error) {
 	if err := s.MergePushed(now, p); err != nil {
@@ -160,8 +177,9 @@ func (m *merger) finish(p *antientropy.Page) {
 	if news {
 		s.noteVector(o, before)
 	}
-	// A sealed run says nothing of what its node consumes now. If it counted as heard, the
-	// rows of the newer run could not claim the refill that was forfeited meanwhile.
+	// A bucket gives up refill while a peer is silent, because that peer may be spending it, and
+	// the peer's rows later claim that refill. A page of a sealed run says nothing about what its
+	// node consumes now, so it must not end the silence before the rows of the newer run arrive.
 	direct := p.From == p.Run.Node
 	if !s.runs.of(o).Sealed() && (news || p.Complete && direct) {
 		m.heard(direct)
@@ -169,8 +187,9 @@ func (m *merger) finish(p *antientropy.Page) {
 	s.stats.pages.Add(1)
 }
 
-// mergeCollected takes a page of a run that was collected, here or at the sender. All
-// members had its rows, so only its registers count, until they are republished.
+// mergeCollected merges a page of a run that this node or the sender has collected. All members
+// had the rows of that run, so mergeCollected joins only the registers, which refer to the run
+// until a running process republishes them.
 func (s *State) mergeCollected(tx commit.Tx, p *antientropy.Page) error {
 	run := s.runs.all[p.Run.Origin]
 	before := run.stage >= runCollected
@@ -238,7 +257,8 @@ func (m *merger) heard(direct bool) {
 func (m *merger) join(e *crdt.Entry) error {
 	late := !m.from.Repair && e.Seq() <= m.from.Known
 	if late && e.Kind == crdt.KindCounter {
-		// If the counter was deleted and its tombstone has ended, the row would begin it again at 0.
+		// If the counter was deleted and its tombstone has ended, the row would begin it again at
+		// 0.
 		if _, live, err := m.s.buckets.Cells.Total(e.Kind, e.Key); err != nil || !live {
 			return err
 		}

@@ -6,6 +6,20 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
+// All nodes delete a row of a live run when it has been idle for Options.Idle, 24 hours by
+// default. If each node judged that by its own clock, one could delete a row that another still
+// lacks, or that its run is about to continue.
+//
+// So the writer decides. It announces a stable time in its pages, and every node deletes a row
+// only when that time is Idle past the row's last change; see bucket.Outdated. By the same test,
+// the writer begins a new generation of the row instead of continuing it. The invariant is that
+// the stable time stays less than Idle ahead of every row that some member has not acknowledged.
+//
+// Suppose that A raises a row from 3 to 5 tokens on Monday at 10:00, while C is cut off. A's
+// stable time follows its flushes until one millisecond before Tuesday 10:00, and stops there. A
+// and B thus keep the row, and C gets it when it returns on Friday. If they had deleted it on
+// Tuesday, their totals would be 5, and C's total would stay 3.
+
 // ownRun is what a replica keeps of the run that it writes. The state lock guards it.
 type ownRun struct {
 	seq        uint64 // last seq given out
@@ -76,11 +90,13 @@ func (o *ownRun) mergeUnacked() {
 	o.unacked = kept
 }
 
-// advance moves the stable time as far as possible: to the start of the last completed flush, but not so far that a row
-// could be collected that some member has not acknowledged. acked is the last seq that all members have acknowledged.
+// advance moves the stable time as far as possible: to the start of the last completed flush, but
+// not so far that a row could be collected which some member has not acknowledged. acked is the
+// last seq that all members have acknowledged.
 //
-// A candidate must have been possible for the lifetime of a message: when a partition heals, the acknowledgements of the
-// members known here arrive together with the registers of members that have joined meanwhile.
+// A new stable time takes effect only after it has been a candidate for the lifetime of a message.
+// When a partition heals, the known members may acknowledge everything before this node learns of
+// a member that has joined on the other side, and that lacks the rows.
 func (o *ownRun) advance(now crdt.Instant, acked uint64, idle, messageLife time.Duration) {
 	stable := o.flushStart
 	for _, w := range o.unacked {
@@ -106,8 +122,9 @@ func (o *ownRun) advance(now crdt.Instant, acked uint64, idle, messageLife time.
 	}
 }
 
-// followAcks takes the last seq that all members have acknowledged, and returns when the last flush
-// began that they have. It lags a little, since it follows one flush at a time.
+// followAcks returns the start of a flush that all members have acknowledged. acked is the last
+// seq that they all have. The result may be older than necessary, because followAcks remembers
+// only one unacknowledged flush at a time.
 func (o *ownRun) followAcks(acked uint64) (mono int64) {
 	if acked >= o.followed.upto {
 		o.acknowledged, o.followed = o.followed.began, flushTime{o.seq, o.flushBegan}

@@ -10,7 +10,8 @@ import (
 
 func bySeq(a, b crdt.Entry) int { return cmp.Compare(a.Seq(), b.Seq()) }
 
-// pageOf is the head of a page about a run. Every session has a number of its own.
+// pageOf returns the head of the pages of a new session, which has the changes of a run after the
+// seq from.
 func (s *State) pageOf(now crdt.Instant, run crdt.Run, from uint64) antientropy.Page {
 	return antientropy.Page{
 		Cluster: s.opts.Cluster, From: s.self, Clock: s.node.Clock.Now(now.Wall), Run: run,
@@ -43,9 +44,9 @@ func (s *State) sessionOf(tx commit.Tx, from uint64, rows []crdt.Entry, upto uin
 	return pages
 }
 
-// IdlePage is an empty complete page: it reports that this node has consumed nothing since
-// the last one, and lets the stable time advance. While rows wait for the disk, the page is
-// not complete. Peers then count this node as silent and predict its consumption.
+// IdlePage returns an empty page. It normally is complete: it tells the peers that this node has
+// consumed nothing since the last page, and carries the stable time. While rows wait for the disk,
+// the page is not complete. Peers then count this node as silent and predict its consumption.
 func (s *State) IdlePage(now crdt.Instant) *antientropy.Page {
 	defer s.node.Begin(now).End()
 	page := s.pageOf(now, s.runs.of(s.node.Run), s.own.pushed)

@@ -11,9 +11,23 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// ExpiryTime returns the wall time by which values become tombstones: that of this node, but no later than what the clocks of
-// more than half of the members show. If a node whose clock is ahead went by that clock alone, others could receive the
-// tombstone of a value that is live, and never the value.
+// Under an eventual limit, a bucket predicts what a silent peer consumes, and holds that share of
+// the limit back. If the peer has crashed, the share is wasted, so the other nodes release it
+// after Options.ReleaseAfter, 10 s by default. But a node cannot tell a crash from a partition.
+//
+// The rule is that only the side with the majority releases shares. Suppose that C is cut off from
+// A and B. Ten seconds after gossip has reported the failure, A and B, which are two of three,
+// release C's share. C reaches only itself, and goes on holding back the shares of A and B. If C
+// released them, too, each side would admit the whole limit.
+//
+// This does not concern strict limits, whose parts never move because of silence; see package
+// rights.
+
+// ExpiryTime returns the wall time by which expired values become tombstones. That is the time of
+// this node, but no later than the time that more than half of the members' clocks have reached.
+// If the clocks of three nodes show 12:00, 12:00 and 13:00, all three use 12:00. The third node
+// would otherwise replace a value that expires at 12:30 by a tombstone, and the others could
+// receive that tombstone and never the value.
 func (s *State) ExpiryTime(tx commit.Tx) int64 {
 	starting := tx.Now.Mono-s.startMono < s.opts.MessageLife.Nanoseconds()
 	clocks := []int64{tx.Now.Wall}
@@ -136,8 +150,8 @@ func (t *memberTable) countMembers() {
 	}
 }
 
-// otherMembers returns the nodes whose acknowledgement collection waits for: all that have neither left permanently nor
-// been forgotten.
+// otherMembers returns the nodes whose acknowledgement collection waits for: all that have neither
+// left permanently nor been forgotten.
 func (t *memberTable) otherMembers() []crdt.NodeID {
 	nodes := make([]crdt.NodeID, 0, len(t.peers))
 	for n := range t.peers {
@@ -170,8 +184,9 @@ func (s *State) releaseShares(tx commit.Tx, after time.Duration) (released uint6
 	return released
 }
 
-// isSuccessor reports whether a node has to republish the registers of another one: its own
-// earlier runs', and as the alive member with the smallest ID those of former members.
+// isSuccessor reports whether this node must republish the registers of a node's collected runs.
+// Each node does so for its own earlier runs. For a former member, the live member with the
+// smallest ID does.
 func (t *memberTable) isSuccessor(of crdt.NodeID) bool {
 	if of == t.self {
 		return true
@@ -200,8 +215,9 @@ func (s *State) peerOf(tx commit.Tx, node crdt.NodeID, name string) *peer {
 	return p
 }
 
-// peerFromDisk makes the peer of a run that an earlier run of this node knew. Whether it
-// counts for the majority depends on when its own clock last said that it was there.
+// peerFromDisk makes a peer of the node of a stored run. The stable time of that run serves as the
+// time at which the peer was last alive, which decides whether the peer counts for the majority
+// that releases shares.
 func (s *State) peerFromDisk(tx commit.Tx, run crdt.Run) {
 	p := s.peerOf(tx, run.Node, run.Name)
 	p.facts.Heard.Store(0)

@@ -8,8 +8,15 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// The answer to a pull can begin with a preface: registers by which a feature of the asking node sees that it must not merge the answer
-// yet. The registers follow again at their places in the index.
+// Some nodes must not merge the answer to a pull yet. Suppose that A deletes a key, all members
+// acknowledge the tombstone, and A drops it. C then starts from a backup that still has the key.
+// The answer to C's pull would move C's vector past the deletion without carrying it, and C would
+// keep the key.
+//
+// So an answer can begin with a preface: registers from which a feature of the asking node sees
+// that it must refuse the rest. In the example, that is the register in which A states which
+// tombstones it has dropped. The asking node only examines a preface, and merges nothing of it.
+// The same registers follow again in the order of their seqs.
 
 // preface sends the registers that the features name, if the asking replica lacks them.
 func (a *answer) preface(known []offer) error {
@@ -39,7 +46,8 @@ func (a *answer) preface(known []offer) error {
 	return nil
 }
 
-// askFeatures returns an error if a feature refuses a page. To the sender of a push, that is a gap, after which this node pulls.
+// askFeatures returns an error if a feature refuses a page. For a pushed page, the error is a
+// GapError, so that this node pulls the changes later.
 func (s *State) askFeatures(tx commit.Tx, p *antientropy.Page, pushed bool) error {
 	for i := range s.hooks {
 		admit := s.hooks[i].Admit

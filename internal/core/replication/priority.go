@@ -10,8 +10,8 @@ import (
 // maxPriorityBytes bounds the memory of AnswerPriority. Further registers arrive with the pull.
 const maxPriorityBytes = 8 << 20
 
-// AnswerPriority emits the registers of some spaces that the asking replica lacks, ahead of its pull.
-// The pages move no vector, so the pull brings their entries again.
+// AnswerPriority emits the registers of some spaces that the asking replica lacks, ahead of its
+// pull. The pages move no vector, so the pull brings their entries again.
 func (s *State) AnswerPriority(now crdt.Instant, q *antientropy.Pull, spaces []byte, emit func(*antientropy.Page) error) error {
 	if q.Cluster != s.opts.Cluster {
 		return s.reject(antientropy.ErrForeignCluster)

@@ -9,9 +9,12 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// The methods of this file tell a feature how far changes have spread.
+// The methods of this file tell a feature how far changes have spread. They name a change by its
+// run and its sequence number (seq), and a set of changes by a version, which has one seq for each
+// run. A vector that is in doubt counts only up to its certain part; see doubt.go.
 
-// Reached reports whether this node has the changes of a run up to a seq, or what has replaced them.
+// Reached reports whether this node has the changes of a run up to a seq, or what has replaced
+// them.
 func (s *State) Reached(tx commit.Tx, run crdt.Origin, seq uint64) bool {
 	return s.doubts.limit(run, s.knownUpTo(tx, run)) >= seq
 }
@@ -22,7 +25,8 @@ func (s *State) Running(_ commit.Tx, run crdt.Origin) bool {
 	return known != nil && !known.Sealed()
 }
 
-// Visible returns a version that covers all that a reader can see on this node, except the own changes that no flush has taken yet.
+// Visible returns a version that covers all that a reader can see on this node, except the own
+// changes that no flush has taken yet.
 func (s *State) Visible(commit.Tx) crdt.VersionVector {
 	version := s.recv.Version()
 	for o, run := range s.runs.all {
@@ -61,10 +65,12 @@ func (s *State) Acknowledged(_ commit.Tx, member crdt.NodeID, run crdt.Origin, s
 	return s.acks.Of(member, run) >= seq || s.runs.everyMemberHas(run)
 }
 
-// flushAllowance is how long a change may have waited for the disk of a member, so that its acknowledgement did not name it.
+// flushAllowance is how long a change may wait for the disk of a member. An acknowledgement names
+// only stored changes, so it may omit those of this last interval.
 const flushAllowance = time.Second
 
-// HeardAll returns a wall time up to which this node has all that the members wrote, or 0.
+// HeardAll returns a wall time such that this node has everything that the members wrote before
+// it. It returns 0 if it knows no such time.
 func (s *State) HeardAll(tx commit.Tx) int64 {
 	mono, ok := s.CaughtUp(tx, s.otherMembers()...)
 	if !ok {
@@ -73,7 +79,8 @@ func (s *State) HeardAll(tx commit.Tx) int64 {
 	return tx.Now.Wall - max(0, tx.Now.Mono-(mono-flushAllowance.Nanoseconds()))/int64(time.Millisecond)
 }
 
-// hurryFor starts a full flush if the asking node may be waiting for this node to acknowledge its writes.
+// hurryFor starts a full flush if the asking node may be waiting for this node to acknowledge its
+// writes.
 func (s *State) hurryFor(_ commit.Tx, q *antientropy.Pull) {
 	if o := q.Run.Origin; s.durableVV[o] < q.Durable[o] && s.dirtyVectors[o] {
 		s.node.RequestFull()

@@ -9,16 +9,27 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// A full or stalled disk must not keep the peers from learning what this node admits: they
-// would admit it once more. So rows of buckets are also published without a
-// flush. The next flush that the disk accepts writes them.
+// Rows normally reach the peers with a flush. A node whose disk is full or stalled goes on
+// admitting calls, so its peers must learn of them in another way. Suppose that A and B share a
+// limit of 100 tokens, and A admits 60 while it cannot flush. If B did not learn of them, it could
+// admit 100 instead of 40.
 //
-// Registers are not published that way, since a register leaves the node only after its
-// fsync. Neither are usage rows and counters, which belong to their claims and expiries, nor
-// rows under a reserve mark, for which the next start charges the mark.
+// So A publishes the rows of its buckets without a flush, and the next flush that the disk accepts
+// writes them. The invariant is that a page moves the receiver's vector only if the receiver then
+// has all changes up to that seq. Suppose that a stalled flush has a register with seq 11, and a
+// row then gets seq 12. A sends the row in a partial page: B counts its tokens, but B's vector
+// stays at 10.
 //
-// Rows that were published before their agent was deleted are published again: the deletion is
-// not on the disk either, and would be lost with this process.
+// Some changes are never published in this way:
+//
+//   - A register leaves the node only after its fsync.
+//   - Usage rows and counters must stay together with their claims and expiries, which are
+//     registers.
+//   - A row under a reserve mark would count twice, because the next start charges the mark.
+//     PublishAll makes an exception.
+//
+// Rows that were published before their agent was deleted are published again. The deletion is not
+// on the disk either, and would be lost with this process.
 
 // Publication is what the peers have to learn while the disk accepts nothing.
 type Publication struct {
@@ -35,20 +46,23 @@ type Publication struct {
 // a flush does not return, but never at the same time as BeginFlush or EndFlush.
 func (s *State) Publish(now crdt.Instant) *Publication { return s.publish(now, false) }
 
-// NoteLostPush makes a publication repeat the rows of the earlier ones. Their pages may move no vector, so the peer sees no gap and would
-// lack the rows until its next periodic pull.
+// NoteLostPush makes a later publication repeat the rows of the earlier ones. A partial page moves
+// no vector, so a peer that misses one sees no gap, and would lack the rows until its next
+// periodic pull.
 func (s *State) NoteLostPush() { s.pushLost.Store(true) }
 
 // repeatPause is the minimum time between two such repetitions.
 const repeatPause = int64(time.Second)
 
-// publish leaves out the rows that have to wait for the disk. last states that the process ends.
+// publish is Publish. It leaves out the rows that have to wait for the disk. last is set if the
+// process is about to end.
 func (s *State) publish(now crdt.Instant, last bool) *Publication {
 	tx := s.node.Begin(now)
 	what := bucket.Publishing{Stamp: s.stamp(tx), Last: last}
 	f, seq, silent := s.flushing, s.own.seq, what.Stamp.NoPeers || s.node.Store.Tainted()
-	// The pages of a flush that waits for its fsync come before those of the next one. Until they are sent, no page can say that
-	// the peers have everything. Nor can it if the disk may have a flush that no peer will ever receive.
+	// A complete page says that the peers have everything up to its seq. That is untrue while a
+	// flush waits for its fsync with unsent pages. It is also untrue if a failed flush may have
+	// reached the disk, because no peer has received that flush.
 	what.Complete = (f == nil || f.PushEarly) && !s.own.uncertain
 	repeat := now.Mono-s.repeated >= repeatPause && s.pushLost.Swap(false)
 	if repeat {
@@ -82,7 +96,8 @@ func (s *State) publish(now crdt.Instant, last bool) *Publication {
 	return p
 }
 
-// completePages cover everything up to the last seq given out.
+// completePages returns pages that move the peers' vectors to the last seq that this run has
+// assigned.
 func (s *State) completePages(tx commit.Tx, rows []crdt.Entry, rowTime int64) []*antientropy.Page {
 	upto := s.own.seq
 	if upto == s.own.pushed {
@@ -95,10 +110,10 @@ func (s *State) completePages(tx commit.Tx, rows []crdt.Entry, rowTime int64) []
 	if renumbered { // the first page would cover the earlier seq of a row that is only in a later page
 		return pages
 	}
-	// Each page is a session of its own. If one were lost, and then this process, peers would
-	// otherwise keep rows that no vector covers. A scan of the store must not do that; here it
-	// is right, since a peer with everything that was pushed before lacks no older row of
-	// these keys.
+	// Each page becomes a session of its own. Otherwise, if a later page were lost and this
+	// process then crashed, the peers would keep rows that no vector covers. The answer to a pull
+	// must not do this, but here it is safe: a peer that has all earlier pushes lacks no older
+	// state of these rows.
 	for i, page := range pages[:len(pages)-1] {
 		page.Complete, page.Upto, page.Stable = true, page.LastSeq(), s.own.stable
 		next := pages[i+1]
@@ -107,7 +122,8 @@ func (s *State) completePages(tx commit.Tx, rows []crdt.Entry, rowTime int64) []
 	return pages
 }
 
-// partialPages contain rows without saying that these are all: no vector moves, and this node counts as silent.
+// partialPages returns pages that carry rows without claiming that these are all. They move no
+// vector, and the peers go on counting this node as silent.
 func (s *State) partialPages(tx commit.Tx, from uint64, rows []crdt.Entry) []*antientropy.Page {
 	pages := s.sessionOf(tx, from, rows, 0)
 	last := pages[len(pages)-1]
@@ -140,7 +156,8 @@ func (s *State) sendUnstored(now crdt.Instant, q *antientropy.Pull, emit func(*a
 	return nil
 }
 
-// unstoredPages are for a peer that has everything on this disk, and all own rows up to have.
+// unstoredPages returns the own rows that were published and are not on the disk. The receiver
+// must have everything that is on this disk, and all own rows up to the seq have.
 func (s *State) unstoredPages(now crdt.Instant, have uint64, last bool) []*antientropy.Page {
 	tx := s.node.Begin(now)
 	from := max(s.durableVV[s.node.Run], have)

@@ -11,6 +11,27 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// Pushes can be lost, and a node that was down has missed them all. A pull repairs both: the
+// asking node sends its version vector, and the peer answers with the latest state of every row
+// and register that has changed since, whichever node wrote it.
+//
+// Suppose that A has crashed after its seq 12. B has stored all of A's changes, and C has them up
+// to 10. The changes 11 and 12 raised the same row, from 5 to 7 and then to 9. C pulls from B,
+// which sends one entry, the row with 9 tokens, and ends the session at 12.
+//
+// The invariant is that the asking node has everything up to the seq at which a session ends. So
+// the peer reads the entries and the vectors from one view of its store. If B read the row before
+// it had stored change 12, and the vector afterwards, C would move to 12 with a row of 7, and
+// would never ask again.
+//
+// An answer has these parts, in this order:
+//
+//  1. the description of a newer run of the asking node, if there is one;
+//  2. the preface; see preface.go;
+//  3. the registers that still refer to collected runs;
+//  4. the changes of all other runs, the sealed ones first;
+//  5. the own rows that are not on the disk yet; see publish.go.
+
 // PullRequest asks for everything that this replica lacks. It names collected runs as long as
 // their vectors are kept, since registers may refer to them, but does not acknowledge them.
 func (s *State) PullRequest(now crdt.Instant) *antientropy.Pull {
@@ -67,7 +88,8 @@ func (s *State) AnswerPull(now crdt.Instant, q *antientropy.Pull, emit func(*ant
 		if o.run.Origin == q.Run.Origin || o.stage >= runCollected {
 			continue // its own run, or answered above
 		}
-		// An entry beyond the vector may have replaced one of another run, so it is sent to a replica with a later vector, too.
+		// An entry beyond the vector may have replaced one of another run, so it is sent to a
+		// replica with a later vector, too.
 		if nothingNew := !listed || q.Have[o.run.Origin] > v.Seq; nothingNew && !o.incomplete {
 			continue
 		}
@@ -90,8 +112,9 @@ type offer struct {
 	incomplete bool // there are rows beyond its vector, or rows and no vector
 }
 
-// offers lists the known runs, sealed ones first: a page of a live run shows that its node was heard. By then, the rows of the
-// node's earlier runs must have claimed their part of the refill that was forfeited meanwhile.
+// offers lists the known runs, the sealed ones first. A page of a live run tells the receiver that
+// the silence of its node has ended. The rows of that node's earlier runs must arrive before, so
+// that they can claim the refill which the receiver's buckets gave up during the silence.
 func (s *State) offers(commit.Tx) []offer {
 	list := make([]offer, 0, len(s.runs.all))
 	for _, run := range s.runs.all {
@@ -150,10 +173,10 @@ func (a *answer) newerRun(known []offer) error {
 	return a.emit(&page)
 }
 
-// collectedRun reports that a run was collected here, if the asking replica has it: that
-// would otherwise wait for this node to acknowledge the run. It also sends the registers that
-// still refer to the run. Until its successor has republished them, a node that never knew the
-// run would lack them, and for ever if the successor were lost.
+// collectedRun tells the asking replica that this node has collected a run. That replica would
+// otherwise wait for this node to acknowledge the run. collectedRun also sends the registers that
+// still refer to the run. A node that never knew the run would otherwise lack them until they are
+// republished, and for ever if the node that must republish them were lost.
 func (a *answer) collectedRun(o *offer) error {
 	have, asked := a.q.Have[o.run.Origin]
 	if o.stage == runPurged && !asked {
@@ -174,7 +197,8 @@ func (a *answer) lacks(o *offer) bool {
 	return a.q.Have[o.run.Origin] < a.vectors[o.run.Origin].Seq || o.incomplete
 }
 
-// runs sends the changes of several runs. No session ends before the entries of all runs are sent; see doubt.go.
+// runs sends the changes of several runs. No session ends before the entries of all runs are sent;
+// see doubt.go.
 func (a *answer) runs(list []*offer) error {
 	var open []*antientropy.Pager
 	for i, o := range list {
@@ -236,9 +260,9 @@ func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
 
 // A node that leaves permanently hands over what it wrote, since no node can pull from it later.
 
-// CanInherit reports whether a member has a version on its disk, as far as the cluster could lose it
-// with this node. That includes the changes of failed and former members, which this node may be
-// the last to have.
+// CanInherit reports whether a member has stored all changes of a version that the cluster could
+// lose when this node leaves. These are the changes of this node, and the changes of failed and
+// former members, which this node may be the last to have.
 func (s *State) CanInherit(member crdt.NodeID, version crdt.VersionVector) bool {
 	tx := s.node.Read()
 	defer tx.End()

@@ -18,15 +18,16 @@ import (
 // aheadEntryBytes is about what an entry that was read ahead takes beside its key and its value.
 const aheadEntryBytes = 200
 
-// AheadPatience bounds the time for which one side of a pull keeps the other waiting, so that no
-// timeout ends the pulls of a slow disk.
+// AheadPatience is the longest time for which one side of a pull reads ahead while the other side
+// waits. Without this bound, the pulls of a node with a slow disk could time out.
 const AheadPatience = 5 * time.Second
 
-// SetStopwatch gives answers the time by which they keep to AheadPatience. Call it before the first.
+// SetStopwatch sets the clock by which answers measure AheadPatience. Call it before the first
+// answer.
 func (s *State) SetStopwatch(now func() crdt.Instant) { s.stopwatch = now }
 
-// ReadAhead lends the memory for reading ahead, which only one pull has at a time. The others get
-// 0 bytes. The caller calls release.
+// ReadAhead lends the memory for reading ahead to one pull at a time, and returns its size. While
+// the memory is lent, other callers get 0 bytes. The caller must call release.
 func (s *State) ReadAhead() (bytes int, release func()) {
 	if s.readingAhead.Swap(true) {
 		return 0, func() {}

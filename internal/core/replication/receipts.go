@@ -10,11 +10,24 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A pull cannot bring rows that the peer has collected. So each store keeps receipts of what its
-// totals contain, and package repair compares them. A vector must stay true for that: a node gets
-// nothing of a run from a peer that has dropped rows which the node lacks.
+// A pull cannot bring rows that the peer has collected, because only the peer's totals still
+// contain them. A node that has missed such rows must notice that, or its totals stay too low.
+//
+// So each store keeps a receipt for each run, with the greatest seq of a row that it has dropped.
+// The invariant is that a vector never passes a row that its node lacks: a peer sends nothing of a
+// run if it has dropped rows beyond the asking node's vector.
+//
+// Suppose that B has A's changes up to seq 100, and has dropped rows up to seq 90. C starts from a
+// backup that ends at seq 40, and pulls from B. If B sent the rows that it still has, C's vector
+// would move to 100, and would hide that C lacks the dropped rows. Instead, B leaves the run out,
+// and C's vector stays at 40. Package repair then finds from the receipts that C is too old, and
+// has C rebuild its store.
+//
+// A receipt also outlives the description of its run, so that late rows of that run do not count a
+// second time; see forgotRun.
 
-// beginReceipts adds to the first batch of a process since when the store has kept receipts.
+// beginReceipts adds to the first batch of a process the time since which the store has kept
+// receipts.
 func (s *State) beginReceipts(tx commit.Tx, b *storage.Batch) (err error) {
 	s.receiptsSince, err = ReceiptsSince(s.node.Store.Queries, tx.Now)
 	b.PutReceiptsSince(s.receiptsSince, s.node.Run)
@@ -39,8 +52,9 @@ func (s *State) editReceipt(o crdt.Origin) *storage.Receipt {
 	return s.receipts[o]
 }
 
-// closeReceipt precedes the deletion of a run's vector. An earlier release may have deleted it
-// already; how much the store has of that run is then unknown.
+// closeReceipt copies the vector of a run into its receipt, before a flush deletes that vector. An
+// earlier release may have deleted the vector already. It is then unknown how much of the run the
+// store has.
 func (s *State) closeReceipt(_ commit.Tx, run crdt.Run) {
 	r := s.editReceipt(run.Origin)
 	r.Node = run.Node

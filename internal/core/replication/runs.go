@@ -7,6 +7,20 @@ import (
 	"github.com/openclaw/clawd/internal/core/antientropy"
 )
 
+// A run is one process of a node, from its start to its exit. Each run has its own rows and its
+// own sequence numbers (seqs), and the invariant is that no process ever continues those of
+// another one.
+//
+// Suppose that A pushes a row with 50 tokens and seq 10 to B, and crashes while its disk has the
+// row with 40 tokens and seq 9. If A continued that run and admitted 5 more, it would send 45 with
+// seq 10. B would keep the greater count, 50, although A has admitted 55. Instead, A's new run
+// begins a row of its own with 5, and pulls the 50 from B.
+//
+// Each start thus leaves a run behind, which passes through the stages of runStage until nothing
+// of it is left. A run is sealed when a newer run of the same node exists, or when its node has
+// left or was forgotten. Silence does not seal a run, because its process may be cut off and still
+// admit calls. collect.go decides when the rows of a sealed run may be deleted.
+
 // Runs returns the descriptions of all known runs.
 func (s *State) Runs() map[crdt.Origin]crdt.Run {
 	defer s.node.Read().End()
@@ -63,7 +77,7 @@ type knownRun struct {
 	dropped uint64
 }
 
-// on moves the run to its next stage, and reports whether that is another one.
+// on applies an event to the run, and reports whether its stage has changed.
 func (u *knownRun) on(e runEvent) (moved bool) {
 	next, moved := runTransitions[u.stage][e]
 	if moved {
@@ -179,8 +193,8 @@ func (t *runTable) sealAll(n crdt.NodeID, at int64) {
 	}
 }
 
-// seal ends a run: nothing is written under it any more. Final is what this node knows of
-// it; joins keep the greatest.
+// seal records that a run has ended. Final becomes the last seq of the run that this node has.
+// When two descriptions of the run are joined, the greater Final wins.
 func (t *runTable) seal(u *knownRun, at int64) {
 	if u.Origin == t.current {
 		return
@@ -197,8 +211,8 @@ func startedAfter(a, b crdt.Run) bool {
 	return a.Started > b.Started || a.Started == b.Started && a.Origin > b.Origin
 }
 
-// noteIncomplete notes that entries up to last are here. Beyond the vector they belong to a
-// session whose end is missing; the entries that follow will complete it.
+// noteIncomplete records that the entries of a run up to the seq last have arrived. If last is
+// beyond the vector, the end of their session is still missing.
 func (t *runTable) noteIncomplete(o crdt.Origin, last uint64) {
 	u := t.all[o]
 	if last = max(last, u.incomplete); last > t.vectors.Vector(o).Seq {

@@ -9,12 +9,28 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
+// A node that shuts down cleanly may restart in a minute, or may have been replaced for good. If
+// it went on counting, majorities would depend on nodes that never return. If it simply stopped
+// counting, it could take with it a write that no other node has.
+//
+// So the node announces its stop in a register, in its last flush. The invariant is that a member
+// which has this announcement also has all writes of the node, because a run's changes arrive in
+// order. The node then counts as stopped. A crashed node has announced nothing, and goes on
+// counting.
+//
+// Suppose that D and E of five nodes stop. A majority is then two of A, B and C, so writes go on
+// if C crashes, too. If D and E still counted, a majority would need three nodes, and the writes
+// would fail. When D returns, it withdraws the announcement, and waits for its vote; see votes.go.
+
 // Standing is how a node counts in the cluster:
 //
-//	         votes, replicas   a position with its writes   its rights and open holds   collection
-//	Serving  counts            waits for them               stay with it                waits for it
-//	Stopped  does not count    is reached                   belong to its heir          waits for it
-//	Former   does not count    is reached, or is lost       see package rights          does not wait
+//	         majorities and copies   a read that needs its writes    collection
+//	Serving  counts                  waits for them                  waits for it
+//	Stopped  does not count          has them                        waits for it
+//	Former   does not count          has them, or they are lost      does not wait
+//
+// A serving member keeps its rights to strict limits and its open holds. A member that stops or
+// leaves hands them to another node if it can; see package rights.
 //
 // Two floors apply, so that stops cannot shrink a quorum to one node: see minVoters and minCopies.
 type Standing uint8
@@ -22,7 +38,8 @@ type Standing uint8
 const (
 	// Serving members run, or have crashed.
 	Serving Standing = iota
-	// Stopped members have stopped in order, and have handed over their data. They may return with their disks.
+	// Stopped members have stopped in order, and have handed over their data. They may return with
+	// their disks.
 	Stopped
 	// Former members have left permanently, or were forgotten.
 	Former
@@ -33,9 +50,11 @@ func (s Standing) String() string { return [...]string{"serving", "stopped", "re
 
 // A member writes two registers about its own stop. Each is deleted when the member is back.
 const (
-	// awaySuffix follows the node ID in the name of the register that a member writes with its last flush.
+	// awaySuffix follows the node ID in the name of the register that a member writes with its
+	// last flush.
 	awaySuffix = ".away"
-	// stoppedSuffix does the same for the register that exists while a member abstains. Earlier versions know only this one.
+	// stoppedSuffix does the same for the register that exists while a member abstains. Earlier
+	// versions know only this one.
 	stoppedSuffix = ".stopped"
 )
 
@@ -52,7 +71,8 @@ type stopFlag struct {
 	version crdt.HLC
 }
 
-// last returns the register that describes the last stop or return. An earlier version sets only abstains.
+// last returns the register that describes the last stop or return. An earlier version sets only
+// abstains.
 func (r stopRecord) last() stopFlag {
 	if r.abstains.set && r.abstains.version > r.away.version {
 		return r.abstains
@@ -64,7 +84,8 @@ func stopKey(n crdt.NodeID, suffix string) string {
 	return crdt.RegisterKey{Space: crdt.SpaceMember, Name: n.String() + suffix}.Encode()
 }
 
-// followStop takes a register about the stop of a member, and reports whether the name is that of such a register.
+// followStop applies a register in which a member announces its stop, its abstention or its wait
+// for a vote. It returns false if the name belongs to another kind of register.
 func (s *State) followStop(tx commit.Tx, name string, reg *crdt.Register) bool {
 	id, suffix, _ := strings.Cut(name, ".")
 	n, err := crdt.ParseNodeID(id)
@@ -93,11 +114,12 @@ func (s *State) followStop(tx commit.Tx, name string, reg *crdt.Register) bool {
 	return true
 }
 
-// returnPatience is how long after its start a member counts again although it has not said that it is back. A member that was
-// downgraded never says so.
+// returnPatience is how long after its start a member counts again although it has not said that
+// it is back. A member that was downgraded never says so.
 const returnPatience = time.Minute
 
-// ageStops does what is due by time alone for the members that have stopped or returned.
+// ageStops applies the two timeouts of members that have stopped or returned: gossipDelay and
+// returnPatience.
 func (s *State) ageStops(tx commit.Tx) {
 	for n, record := range s.stops {
 		if tx.Now.Mono-record.returnedAt >= gossipDelay.Nanoseconds() {
@@ -128,11 +150,18 @@ func (s *State) Serving(tx commit.Tx) []crdt.NodeID {
 	return slices.DeleteFunc(s.otherMembers(), func(n crdt.NodeID) bool { return s.Standing(tx, n) != Serving })
 }
 
-// gossipDelay is how long gossip may still list a member as left after the member has said that it is back.
+// gossipDelay is how long gossip may still list a member as left after the member has said that it
+// is back.
 const gossipDelay = 3 * time.Second
 
-// Lost reports whether changes of a run up to a seq can never arrive: their node was forgotten, and this node lacks them although it
-// has all that the serving members had at an instant, in mono ns, or later.
+// Lost reports whether the changes of a run up to a seq can never arrive. That is so if all of the
+// following hold:
+//
+//   - The node of the run is a former member. An unknown run counts as such if the cluster has
+//     forgotten any node.
+//   - This node lacks the changes.
+//   - The serving members lack them, too: each has sent an acknowledgement at the instant since,
+//     in mono ns, or later, and this node has everything that those acknowledgements name.
 func (s *State) Lost(tx commit.Tx, run crdt.Origin, seq uint64, since int64) bool {
 	writer := s.runs.of(run).Node
 	forgotten := s.former.has(writer) || writer == 0 && len(s.former.forgotten) > 0
@@ -143,8 +172,10 @@ func (s *State) Lost(tx commit.Tx, run crdt.Origin, seq uint64, since int64) boo
 	return known && caughtUp >= since
 }
 
-// Stop states, with the next flush, that this node stops in order, and reports whether there is a member to tell. That flush must be
-// the last one, so that a member which has the statement also has all writes of this node. The node may never return.
+// Stop announces in the next flush that this node shuts down cleanly. It returns false, and
+// announces nothing, if this node has left or reaches no other member. That flush must be the last
+// one, so that a member which has the announcement also has all writes of this node. The node may
+// never return.
 func (s *State) Stop(now crdt.Instant) (stated bool, err error) {
 	tx := s.node.Begin(now)
 	defer tx.End()
@@ -158,8 +189,9 @@ func (s *State) Stop(now crdt.Instant) (stated bool, err error) {
 	return true, s.regs.Put(tx, stopKey(s.self, awaySuffix), crdt.Register{Value: []byte("away")}, 0)
 }
 
-// BeginCatchUp tells the buckets since when this node has missed the rows of its peers. Resume ends the
-// catch-up. After a crash, the last time on the disk stands for the end of the previous process.
+// BeginCatchUp tells the buckets since when this node has missed the rows of its peers. Resume
+// ends the catch-up. After a crash, the last time on the disk stands for the end of the previous
+// process.
 func (s *State) BeginCatchUp(now crdt.Instant) {
 	tx := s.node.Begin(now)
 	defer tx.End()
@@ -169,8 +201,9 @@ func (s *State) BeginCatchUp(now crdt.Instant) {
 	}
 }
 
-// Resume states that this node is back after a stop in order, and waits for its vote. The wait is for
-// that flush, and is none if there was no such stop. The caller has tried to catch up with a peer.
+// Resume announces that this node is back after a clean stop, and that it waits for its vote. It
+// returns the wait for the flush with that announcement, or no wait if there was no such stop. The
+// caller has tried to catch up with a peer.
 func (s *State) Resume(now crdt.Instant) (wait commit.Wait, err error) {
 	tx := s.node.Begin(now)
 	defer tx.End()

@@ -23,7 +23,8 @@ type Options struct {
 	Seed                           uint64
 }
 
-// Hooks are the calls from replication to a feature. All may be nil. They run in the order in which they were added.
+// Hooks are the calls from replication to a feature. All may be nil. They run in the order in
+// which they were added.
 type Hooks struct {
 	// BeforeFlush is the last chance to change something that enters a flush.
 	BeforeFlush func(commit.Tx)
@@ -31,7 +32,8 @@ type Hooks struct {
 	Pending func(commit.Tx) bool
 	// Durable is called when a flush is on disk, without the state lock.
 	Durable func(*Flush)
-	// Preface returns the registers that precede the answer to a pull by a peer with the given version. It has no state lock.
+	// Preface returns the registers that precede the answer to a pull by a peer with the given
+	// version. It has no state lock.
 	Preface func(disk *storage.Queries, have crdt.VersionVector) ([]crdt.Entry, error)
 	// Admit sees the entries of a peer's page before they are merged. An error refuses the page.
 	Admit func(commit.Tx, []crdt.Entry) error
@@ -45,8 +47,8 @@ type Hooks struct {
 	Tick func(commit.Tx)
 }
 
-// State is what this node knows of the members, of their runs, and of who has which changes. It decides which changes to send, and
-// which rows no member needs any more.
+// State is what this node knows of the members, of their runs, and of who has which changes. It
+// decides which changes to send, and which rows no member needs any more.
 type State struct {
 	node          *commit.Node
 	regs          *register.Store
@@ -56,9 +58,11 @@ type State struct {
 	stopwatch     func() crdt.Instant // see SetStopwatch
 	startMono     int64
 	receiptsSince int64 // see storage.Batch.PutReceiptsSince
-	// latestFlush is the flush with the latest proven time, which Load estimates for earlier runs; the state lock guards it.
+	// latestFlush is the flush with the latest proven time, which Load estimates for earlier runs;
+	// the state lock guards it.
 	latestFlush crdt.Instant
-	// ranUntil is the latest time on the disk at the start, in unix ms. The previous process ran at least until then.
+	// ranUntil is the latest time on the disk at the start, in unix ms. The previous process ran
+	// at least until then.
 	ranUntil int64
 	synced   storage.SyncedViews
 	sweep    sweep // has one caller at a time
@@ -73,7 +77,8 @@ type State struct {
 	doubts    doubts
 	merging   bool // the entries of a page are being merged
 	contacted bool // a peer has sent an acknowledgement
-	// importOpen is set while the data came from a donor and no peer knows of this node. If it restarts, it begins a new import.
+	// importOpen is set while the data came from a donor and no peer knows of this node. If it
+	// restarts, it begins a new import.
 	importOpen bool
 
 	sessions     atomic.Uint64 // of pages
@@ -82,7 +87,8 @@ type State struct {
 	stats        struct{ pages, releases, repaired, echoes, gaps, foreign, malformed, refused atomic.Uint64 }
 }
 
-// New returns the state of a node that knows no peers. The caller adds hooks, and then calls Load and Recover.
+// New returns the state of a node that knows no peers. The caller adds hooks, and then calls Load
+// and Recover.
 func New(node *commit.Node, regs *register.Store, buckets *bucket.Table, o Options, now crdt.Instant) *State {
 	s := &State{
 		node: node, regs: regs, buckets: buckets, opts: o, startMono: now.Mono, runs: newRunTable(node.Run), vectorState: newVectorState(),
@@ -116,7 +122,8 @@ func (s *State) call(tx commit.Tx, hook func(*Hooks) func(commit.Tx)) {
 	}
 }
 
-// Tick does what is due by time alone: it releases the shares of failed peers, advances the stable time, and calls the features.
+// Tick does what is due by time alone: it releases the shares of failed peers, advances the stable
+// time, and calls the features.
 func (s *State) Tick(now crdt.Instant) {
 	tx := s.node.Begin(now)
 	defer tx.End()

@@ -7,6 +7,14 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
+// Rows normally reach the peers with the next flush. Close to a limit, that delay causes
+// overshoot: if 10 tokens are left and A admits them, B can admit the same 10 until A's row
+// arrives. So this node pushes the rows of such buckets at once, and leaves it to the next flush
+// to write them.
+//
+// The invariant is that a row never leaves before a register to which it belongs; see
+// mayPublishAlone.
+
 // PublishUrgent takes the rows of buckets that are close to their limits, without the disk. If the
 // rows must not leave without a flush, it takes none and reports needsFlush. The caller must not
 // call it at the same time as BeginFlush, EndFlush or Publish.

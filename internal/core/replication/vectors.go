@@ -29,7 +29,7 @@ func newVectorState() vectorState {
 // must not cost an fsync.
 const savedStableStep = int64(time.Minute / time.Millisecond)
 
-// noteVector has the next full flush write a vector that has moved.
+// noteVector marks a vector that has moved, so that the next full flush writes it.
 func (s *vectorState) noteVector(o crdt.Origin, before antientropy.Vector) {
 	after := s.recv.Vector(o)
 	if after.Seq != before.Seq || after.Stable-s.savedStable[o] >= savedStableStep {
@@ -60,9 +60,9 @@ func (s *vectorState) takeVectors(own crdt.Origin, full bool) map[crdt.Origin]an
 	return taken
 }
 
-// saveStable has the next flush write the stable times by which rows are collected. If a
-// row were deleted on disk while the stored stable time still said that it is young, a
-// consistency check after a restart would take it for lost, and count it twice.
+// saveStable makes the next flush write the stable times by which rows are collected. Suppose that
+// a row were deleted on the disk while the stored stable time still showed it as young. After a
+// restart, a consistency check would take the row for lost, merge it again, and count it twice.
 func (s *vectorState) saveStable(stable map[crdt.Origin]stableTime) {
 	for o, st := range stable {
 		if st.now > st.saved {

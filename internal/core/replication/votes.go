@@ -7,10 +7,19 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// A new or returning member serves at once, but has no vote, and its copies count for no majority.
-// Otherwise, such nodes beside a member that is cut off would form a second majority. The member
-// says so in a register, which it deletes when it has caught up with enough voters. A member without
-// that register is a voter, so members of earlier releases keep their votes.
+// Nodes learn of new members at different times, so two groups of nodes can disagree on the size
+// of a majority. Suppose that C is cut off from A and B, and that D and E start beside C. If they
+// could vote at once, C, D and E would be three of five, while A and B are two of the three that
+// they know. Both sides could then grant the same lock.
+//
+// So a new or returning member serves at once, but has no vote, and its copies count for no
+// majority. It gets its vote only when it has caught up with enough voters; Census.admits has the
+// rule. The invariant is that a new voter has every confirmed write, and gives no second group a
+// majority. In the example, D and E reach only one of the three voters, so they wait until the
+// partition ends.
+//
+// A member says in a register that it waits, and deletes that register to take its vote. A member
+// without the register is a voter.
 
 // newSuffix follows the node ID in the name of that register.
 const newSuffix = ".new"
@@ -21,7 +30,8 @@ const (
 	waitsAsReturned = "back"
 )
 
-// voteSilence is the maximum age of a peer's last page at which the peer counts for a change of votes.
+// voteSilence is the maximum age of a peer's last page at which the peer counts for a change of
+// votes.
 const voteSilence = 3 * time.Second
 
 func (s *State) awaitsVote() bool { return s.stops[s.self].waitsAs != "" }
@@ -45,7 +55,8 @@ func (s *State) AwaitsVote() bool {
 	return s.awaitsVote()
 }
 
-// Admit gives this node its vote with the next flush, if that is due. Each tick does so, too.
+// Admit gives this node its vote with the next flush, if it has caught up with enough voters. Each
+// tick makes the same check.
 func (s *State) Admit(now crdt.Instant) {
 	tx := s.node.Begin(now)
 	defer tx.End()
@@ -67,8 +78,9 @@ func (s *State) admit(tx commit.Tx) {
 	_ = s.regs.Put(tx, stopKey(s.self, newSuffix), crdt.Register{Deleted: true}, 0) // the next tick tries again
 }
 
-// abstain takes a node that stops in order out of the majority for revocation. If the node returns,
-// it counts again only after it has reached a majority of the others, which know all revocations.
+// abstain takes this node, which is shutting down cleanly, out of the majority that revokes API
+// keys. If the node returns, it counts again only after it has reached a majority of the others,
+// which know all revocations.
 func (s *State) abstain(tx commit.Tx) error {
 	if c := s.Census(tx); c[0].Abstains || !c.mayAbstain() {
 		return nil
