@@ -3,11 +3,16 @@ package rights
 import "slices"
 
 // While a member is down, no new roster becomes agreed, so a node that joins gets no places of its
-// own. It borrows them instead: it uses the roster of its peers, with a part of zero.
+// own under a limit of concurrency. It borrows them instead: it uses the roster of its peers, with
+// a part of zero, and asks them for free places.
 //
-// The next division of places must wait until the borrower has stated its open holds, or a place
-// would have two owners. Each release waits for the nodes of every roster that it has heard of; see
-// unplaced. So a node borrows only if a lender has announced a pending roster that lists the node.
+// Suppose that A, B and C have 2 places each of a limit of 6, C is down, and D joins. A lends D a
+// place, and D opens a hold. The next agreed roster ends all transfers. If the others then divided
+// all 6 places without having heard of D's hold, there could be 7 holds.
+//
+// The invariant is that the places are divided again only after each borrower has stated its open
+// holds. A node waits for the nodes of every roster that it has heard of; see unplaced. So a node
+// borrows only if a lender has announced a pending roster that lists it.
 
 // pending returns the first roster that the node has adopted and does not know as agreed, or nil.
 func (s *Statement) pending() *Roster {
@@ -45,7 +50,8 @@ func (r *Rosters) lentRoster() *Roster {
 	return nil
 }
 
-// borrowers returns the other nodes whose open holds, unless they are leases, occupy borrowed places.
+// borrowers returns the other nodes whose open holds, unless they are leases, occupy borrowed
+// places.
 func (r *Rosters) borrowers() (nodes []uint64) {
 	for i := range r.peers {
 		if s := &r.peers[i]; s.joins() && !slices.Contains(r.gone, s.Node) {

@@ -6,13 +6,20 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Bucket has the rights of one node to a refilling limit: a token bucket with the node's part of the
-// capacity and of the refill.
+// Under a refilling limit, each node has a token bucket with its part of the capacity and of the
+// refill, and can get tokens from the others. The invariant is that the tokens in all buckets,
+// plus those on their way between nodes, never exceed the capacity of the limit.
 //
-// Tokens on their way from another node must have room at the receiver from the moment at which they
-// leave the sender; else the sender refills meanwhile, and all buckets together contain more than the
-// capacity. So a node reserves the room before it asks, and frees it when the answer arrives or when
-// it gives up. Tokens that arrive later are lost, which is safe.
+// Suppose that A and B each have a part of 200, and B gives 100 tokens to A. While the answer is
+// delayed, both buckets could refill to 200, and the limit of 400 would then admit a burst of 500.
+// So A reserves room for 100 tokens before it asks, and its refill stops at 100. A frees the room
+// when the answer arrives, or when it gives up. Tokens that arrive later are lost, which is safe.
+//
+// B stores its new level before it answers. If it crashed after the answer and started again with
+// 200, the 100 tokens would exist twice.
+
+// Bucket has the rights of one node to a refilling limit: a token bucket with the node's part of
+// the capacity and of the refill.
 type Bucket struct {
 	tokens   ratelimit.Bucket
 	limit    ratelimit.Limit // this node's part, without the reserved room
@@ -34,7 +41,8 @@ func (b *Bucket) SetLimit(now int64, l ratelimit.Limit) {
 	b.relimit(now, l)
 }
 
-// release is SetLimit for a new division. It notes how many tokens were missing in the capacity that the bucket loses, and its debt.
+// release is SetLimit for a change of the roster. If the bucket loses capacity, release records
+// its shortfall: the tokens that were missing in the lost capacity, plus any debt.
 func (b *Bucket) release(now int64, l ratelimit.Limit, division uint64) {
 	lost, before := b.capacity-l.Capacity, max(b.Left(now), 0)
 	b.SetLimit(now, l)
@@ -83,8 +91,9 @@ func (b *Bucket) Reserve(now, n int64) (room int64) {
 	return room
 }
 
-// Receive frees reserved room and spends need tokens, of which got have arrived from other nodes for
-// this request. It returns false if there are too few. Tokens that are not spent fill the room.
+// Receive frees reserved room, and spends need tokens. got tokens have arrived from other nodes,
+// and the bucket supplies the remainder. Receive returns false, and spends nothing, if both
+// together are too few. Tokens that have arrived and are not spent fill the room.
 func (b *Bucket) Receive(now, room, got, need int64) bool {
 	b.reserved -= room
 	b.relimit(now, b.limit)

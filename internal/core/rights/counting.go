@@ -2,15 +2,29 @@ package rights
 
 import "slices"
 
-// After a new division, each node divides a budget minus the spending that it reads in the rows. The rest of an older hold that ends
-// before a node has read the rows is in that node's part already, and must not return to the rights as well. So such a rest returns only
-// after these steps:
+// An operator can have the running budgets divided again, for example to recover the part of a
+// lost node. That begins a new division, in which each node takes its part of the budget minus the
+// spending that it reads in the rows. Nodes read at different times, and a hold that ends in
+// between lowers the spending by its unused rest.
 //
-//	division agreed ──► each node reads all budgets ──► each node has heard that of all ──► the rest of older holds returns
+// Suppose that A and B divide a budget of 900. The rows show 300, of which 100 are in an open hold
+// of A. A reads 300, and takes 300 as its part. The hold ends with 60, so B reads 260, and takes
+// 320. If A also regained the rest of 40, both would have 660, although only 640 are left.
 //
-// The second statement of a node follows every settlement of that node which another one may have read.
+// The invariant is that a rest which some node may have counted into its part does not return to
+// the rights as well. So the rest of a hold from before the division returns only after these
+// steps:
+//
+//  1. Each node reads the spending of all budgets, and states that in Counted.
+//  2. Each node hears that of all nodes, and states so in HeardCounts. This statement follows
+//     every settlement of that node which another node may have read.
+//  3. A node that has all those statements lets such rests return, and states so in FinalCounts.
+//
+// So that the 40 tokens are not lost either, the caller keeps the rows still during these steps.
+// It closes the budgets with AwaitCounts, and postpones the booking of holds that end.
 
-// countsOf reports whether each node that takes part in the last division has a count for it.
+// countsOf reports whether each node that takes part in the last division has reached a step for
+// it. count returns the last division for which a statement has reached that step.
 func (r *Rosters) countsOf(count func(*Statement) uint64) bool {
 	at := slices.IndexFunc(r.own.Rosters, func(x Roster) bool { return x.Anew && x.Division == r.own.Division })
 	if at < 0 {
@@ -29,13 +43,15 @@ func (r *Rosters) countsOf(count func(*Statement) uint64) bool {
 // HasCounted reports whether this node has read the spending for the last division.
 func (r *Rosters) HasCounted() bool { return r.own.Counted >= r.own.Division }
 
-// Count states that this node has read the spending of all budgets. The statement and the stocks must reach the disk together.
+// Count states that this node has read the spending of all budgets. The statement and the stocks
+// must reach the disk together.
 func (r *Rosters) Count() {
 	r.own.Counted = r.own.Division
 	r.changed()
 }
 
-// HearCounts states that all nodes have counted, and that the counts are final, as far as that is so.
+// HearCounts takes the second and the third step, as far as the statements of the other nodes
+// allow.
 func (r *Rosters) HearCounts() {
 	if !r.closed && r.own.HeardCounts < r.own.Division && r.HasCounted() && r.countsOf(func(s *Statement) uint64 { return s.Counted }) {
 		r.own.HeardCounts = r.own.Division
@@ -52,8 +68,9 @@ func (r *Rosters) CountsAreFinal() bool {
 	return r.own.Division == 0 || r.HasCounted() && r.countsOf(func(s *Statement) uint64 { return s.HeardCounts })
 }
 
-// AwaitCounts closes the budgets of a division, and of all later ones, until all nodes have counted.
-// A node that counts later would otherwise subtract calls that have already spent new rights.
+// AwaitCounts closes the budgets of a division, and of all later ones, until all nodes have
+// counted. A node that counts later would otherwise subtract calls that have already spent new
+// rights.
 func (r *Rosters) AwaitCounts(division uint64) {
 	if r.awaitedFrom != division {
 		r.awaitedFrom = division

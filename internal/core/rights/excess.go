@@ -4,10 +4,16 @@ import (
 	"slices"
 )
 
+// Two clusters that merge have each divided every budget among their own nodes. If A and B each
+// ran alone under a budget of 900, they have parts of 900 each, and could admit 1,800 together.
+// Only a new division of the running periods repairs that; see Rosters.Redivide. It needs every
+// member, so until then, each node that sees the excess closes its budgets.
+
 // Overdivided reports whether the parts of the running budgets add up to more than the whole. Two
 // clusters that have merged each bring a whole division.
 //
-// Statements of different ages can count one seat twice, so the caller must confirm that they are current.
+// Statements of different ages can count one seat twice, so the caller must confirm that they are
+// current.
 func (r *Rosters) Overdivided(wall int64) bool {
 	const rounding = 1e-6
 	var weight float64

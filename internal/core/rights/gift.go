@@ -6,11 +6,22 @@ import (
 	"slices"
 )
 
-// Wills make parts unequal: after a rolling restart, one node would have most of the running budgets and another one none. A new node
-// has none either. So a node that runs gives seats to a member that has less.
-// A gift is a [Will] for some seats, and its heir treats it like any other.
+// A node that stops hands its parts of the running budgets, its seats, to another node; see
+// will.go. After a rolling restart, one node would thus have most of every budget. The others
+// would have to ask it for each call, and a crash of that node would block most of the budget. A
+// new node has no part either.
+//
+// So a running node gives seats to a member that has less. Such a handover is called a gift. It is
+// a [Will] for some of the seats, and the receiver treats it like any other. The invariant is the
+// same: the giver has lost the seats on its disk before one receiver gains them.
+//
+// The seats go with the same fraction of what the giver has left of each budget. Suppose that A
+// has all seats, and 400 tokens left of a budget of 600. A gives B half of the seats, and 200
+// tokens. If the seats brought their full 300, A would keep only 100, and would be in debt under
+// every budget of which it has spent more than half.
 
-// giftBit distinguishes the ID of a gift from the terms of its node. A gift ends no term, so that its node stays an heir for others.
+// giftBit distinguishes the ID of a gift from the ID of a will, which is a term of its node. A
+// gift ends no term, so its node can still accept the wills that name it.
 const giftBit = 1 << 62
 
 // share returns the part of the budgets whose period begins at start, from 0 to 1.
@@ -28,7 +39,8 @@ func (s Seats) Cover(start int64) bool {
 	return slices.ContainsFunc(s, func(seat Seat) bool { return seat.covers(start) })
 }
 
-// surplus divides the seats that a node can give into those that are due to another node, and the rest.
+// surplus divides the seats that a node can give into those that are due to another node, and the
+// rest.
 func (r *Rosters) surplus(giver, taker *Statement) (given, kept Seats) {
 	s := spread{
 		giver: giver.allSeats(), taker: taker.allSeats(), movable: giver.Seats,
@@ -49,7 +61,8 @@ func (r *Rosters) isNeeded(horizon int64) func(Seat) bool {
 
 func (s *Statement) lastFrom() int64 { return s.Rosters[len(s.Rosters)-1].From }
 
-// keepOnly replaces the node's seats, and the parts that its rosters give it before an instant.
+// keepOnly makes seats the node's only parts of the periods that begin before until. Its rosters
+// then apply only from that instant on.
 func (r *Rosters) keepOnly(seats Seats, until int64) {
 	for i := range r.own.Rosters {
 		if x := &r.own.Rosters[i]; x.From < until {
@@ -70,8 +83,8 @@ func (r *Rosters) exchangesGifts(s *Statement) bool {
 	return s.Revision >= revisionOfGifts && s.Division == r.own.Division && s.Horizon > 0 && x.lists(s.Node) && r.serves(s)
 }
 
-// Gift returns the seats that this node should give away, and changes nothing. It passes over the nodes that expect a will, whose
-// statements do not show their parts yet.
+// Gift returns the seats that this node should give away, and changes nothing. It passes over the
+// nodes for which a will is waiting, because their statements do not show their parts yet.
 func (r *Rosters) Gift(wall int64, expectsWill func(node uint64) bool) (w Will, due bool) {
 	if r.own.Revision < revisionOfSplits || !r.exchangesGifts(&r.own) {
 		return w, false
@@ -96,14 +109,16 @@ func (r *Rosters) giftOf(seats Seats, heirs []Heir) Will {
 	return w
 }
 
-// Give gives up the seats of a result of Gift. The statement, the gift and the reduced stocks must reach the disk together.
+// Give removes the seats of a result of Gift from this node. The statement, the gift and the
+// reduced stocks must reach the disk together.
 func (r *Rosters) Give(w *Will) {
 	_, kept := r.surplus(&r.own, r.statement(w.Heirs[0].Node))
 	r.keepOnly(kept, r.own.lastFrom())
 }
 
-// GiveToSecondHeir is Gift and Give for a part of a will, if only two nodes stay. The first heir
-// would otherwise have most of the budgets, and might stop before it has passed any on.
+// GiveToSecondHeir splits a will if only two nodes stay, and returns the piece for the second heir
+// as a gift. If A stops with 60 tokens left, and B and C have equal parts, each gets 30. The first
+// heir would otherwise have most of the budgets, and might stop before it has passed any on.
 func (r *Rosters) GiveToSecondHeir(w *Will) (gift Will, due bool) {
 	hasTwoHeirs := len(w.Heirs) == 3 && w.Heirs[2].Node == r.own.Node
 	if !hasTwoHeirs || !r.PassesHolds(w) {

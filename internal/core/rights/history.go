@@ -6,10 +6,16 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A bucket learns of changed shares when it is next used. It must then refill by the part that the node
-// had at each time: the other nodes have refilled the rest.
+// A bucket learns of a new roster only when it is next used. It must then refill, for each stretch
+// of time, at the rate that this node had during that stretch, because the other nodes have
+// refilled the remainder. So the node keeps a history of its parts, and replays it.
+//
+// Suppose that A, B and C share a refill of 6 tokens a second. A's bucket is empty at second 0, C
+// leaves at second 10, and the next call comes at second 20. A's refill is 10 × 2 + 10 × 3 = 50
+// tokens. At its present rate, A would count 60, of which 10 were C's.
 
-// division is how the refilling limits were divided from an instant of this process on.
+// division is one entry of that history: how the refilling limits were divided from an instant of
+// this process on. It is unrelated to Roster.Division, which concerns budgets.
 type division struct {
 	number  uint64 // from 1
 	since   int64
@@ -49,7 +55,8 @@ func lastDivision(history []division) uint64 {
 	return history[len(history)-1].number
 }
 
-// Shortfall returns what was missing in the capacity that a bucket has released with the last change of these shares.
+// Shortfall returns what was missing in the capacity that a bucket has released with the last
+// change of these shares.
 func (s *Shares) Shortfall(b *Bucket) int64 {
 	if b.releasedIn != lastDivision(s.history) {
 		return 0
@@ -74,7 +81,8 @@ func (s *Shares) Resume(start, level int64, whole *ratelimit.Limit, unit int64, 
 	return b
 }
 
-// replay applies the division with the number known from an instant on, and then all later ones.
+// replay brings a bucket up to date. The bucket has followed the history up to the instant since,
+// at which the entry with the number known applied. replay applies that entry and all later ones.
 func (s *Shares) replay(b *Bucket, since int64, known uint64, whole *ratelimit.Limit, unit int64, seed uint64) {
 	if len(s.history) == 0 || s.history[0].number > known {
 		b.SetLimit(since, part{}.limit(whole))

@@ -6,11 +6,22 @@ import (
 	"time"
 )
 
-// A node that stops in order cannot know whether it returns, so it first leaves the roster:
+// A node that shuts down cleanly cannot know whether it returns. Suppose that C stops while it
+// shares a limit of 600 with A and B. If C stayed in the roster, its 200 tokens would be unusable,
+// and no later roster could be agreed without its announcement. So C first leaves the roster,
+// while it still runs:
 //
-//	it states that it is leaving ──► the others create a roster without it ──► it agrees on that roster ──► it stops
+//  1. C states that it is leaving.
+//  2. The others create a roster without C.
+//  3. C adopts that roster, and learns that it is agreed. A and B now have 300 each.
+//  4. C hands over its parts of the running budgets (see will.go), and stops.
 //
-// It is then outside: it has no part, and later rosters do not need its announcement. If it returns, it is like a new member.
+// C is then outside. The invariant is that a later roster does without a node's announcement only
+// if that node has stated an agreed roster without itself, for all periods to which the later
+// roster applies; see hasLeft. If C returns, it is like a new member.
+//
+// C cannot simply resign without waiting, because a roster that is created at the same moment may
+// still list it.
 
 // SetReachable sets the members that respond, this node among them.
 func (r *Rosters) SetReachable(nodes []uint64) {
@@ -35,9 +46,9 @@ func (r *Rosters) stays(s *Statement) bool {
 // shrinkingTime is how long a cluster has run with fewer nodes before that counts as its size.
 const shrinkingTime = int64(time.Hour)
 
-// WouldGather reports whether a node that may return should keep its rights, because no other node
-// stays, or only one of three or more. That node probably stops next, and may be the one that does
-// not start again.
+// WouldGather reports whether a handover would gather the rights of the cluster on one node, or on
+// none. That is so if no other node stays, or only one of three or more. That node probably stops
+// next, and may be the one that does not start again. So a node that may return keeps its rights.
 func (r *Rosters) WouldGather(reachable []uint64) bool {
 	staying := 0
 	for i := range r.peers {
@@ -76,7 +87,8 @@ func (r *Rosters) mayLeave() bool {
 	return r.Complete() && r.current() && slices.ContainsFunc(r.peers, func(s Statement) bool { return r.serves(&s) })
 }
 
-// Complete reports whether all nodes with a part respond. They can then agree on a roster, however many members have stopped.
+// Complete reports whether all nodes with a part respond. They can then agree on a roster, however
+// many members have stopped.
 func (r *Rosters) Complete() bool {
 	absent := func(id uint64) bool { return !r.responds(id) }
 	return r.Known() && !slices.ContainsFunc(r.own.inUse(), func(x Roster) bool { return slices.ContainsFunc(x.Nodes, absent) })
@@ -98,8 +110,9 @@ func (r *Rosters) serves(s *Statement) bool {
 	return s.Leaving == 0 && !s.Stopped && r.reaches(s.Node) && !slices.Contains(r.gone, s.Node)
 }
 
-// Leaving reports whether a node that has called Leave should still wait. The roster must be a later one than it knew then: one that
-// was created before might list it again.
+// Leaving reports whether a node that has called Leave should still wait. It needs a roster that
+// is later than the newest one that it knew at that call, because a roster that was created before
+// might list it again.
 func (r *Rosters) Leaving() bool {
 	if r.own.Leaving == 0 || r.closed {
 		return false
@@ -111,7 +124,8 @@ func (r *Rosters) Leaving() bool {
 	return r.mayLeave() || !x.Agreed && !x.lists(r.own.Node)
 }
 
-// Joining reports whether this node serves but has no part yet, although the others can agree on a roster with it.
+// Joining reports whether this node serves but has no part yet, although the others can agree on a
+// roster with it.
 func (r *Rosters) Joining() bool {
 	x := r.newest()
 	if x == nil || r.closed || r.own.Leaving != 0 || !r.mayLeave() {
@@ -128,7 +142,8 @@ func (s *Statement) outside() *Roster {
 	return nil
 }
 
-// hasLeft reports whether a node has given up its part in the roster of a version, for all periods to which x applies.
+// hasLeft reports whether a node has given up its part in the roster of a version, for all periods
+// to which x applies.
 func (r *Rosters) hasLeft(node, version uint64, x *Roster) bool {
 	s := r.statement(node)
 	if s == nil {
@@ -147,8 +162,9 @@ func (r *Rosters) staying(nodes []uint64, version uint64, x *Roster) []uint64 {
 	return slices.DeleteFunc(slices.Clone(nodes), left)
 }
 
-// deciders returns the members that must announce a roster which replaces one with a gone node. Nodes outside are not needed if this
-// node has a part, because a competing roster then needs the announcement of this node.
+// deciders returns the members that must announce a roster which replaces one with a gone node.
+// Nodes outside are not needed if this node has a part, because a competing roster then needs the
+// announcement of this node.
 func (r *Rosters) deciders(x *Roster) []uint64 {
 	if !r.Agreed() || r.own.outside() != nil {
 		return r.members
@@ -177,7 +193,8 @@ func (r *Rosters) StoppedDeciders() (nodes []uint64) {
 	return nodes
 }
 
-// wanted returns the nodes that the roster after x should list, ascending, and whether one waits for a roster in order to stop.
+// wanted returns the nodes that the roster after x should list, in ascending order. awaited
+// reports that some node waits for that roster in order to stop.
 func (r *Rosters) wanted(x *Roster) (nodes []uint64, awaited bool) {
 	for _, id := range slices.Concat(r.members, x.Nodes) {
 		s := r.statement(id)
@@ -196,7 +213,8 @@ func (r *Rosters) wanted(x *Roster) (nodes []uint64, awaited bool) {
 	return slices.Compact(nodes), awaited
 }
 
-// settled reports whether all nodes of a roster use it. A node that skipped it would lose the tokens that come with it.
+// settled reports whether all nodes of a roster use it. A node that skipped it would lose the
+// tokens that come with it.
 func (r *Rosters) settled(x *Roster) bool {
 	return x.Agreed && (!r.movesTokens || !slices.ContainsFunc(x.Nodes, func(id uint64) bool {
 		if id == r.own.Node || slices.Contains(r.gone, id) {
@@ -207,7 +225,8 @@ func (r *Rosters) settled(x *Roster) bool {
 	}))
 }
 
-// earliestFrom returns the earliest From of a roster that needs no announcement of the nodes outside.
+// earliestFrom returns the earliest From of a roster that needs no announcement of the nodes
+// outside.
 func (r *Rosters) earliestFrom() (from int64) {
 	for s := range r.statements {
 		if z := s.outside(); z != nil && z.From != math.MaxInt64 && !slices.Contains(r.gone, s.Node) {

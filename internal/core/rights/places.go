@@ -7,19 +7,30 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Places is what a node states about limits of concurrency. An open hold occupies a place of the node
-// that opened it. Nodes transfer free places like a budget, in a [Stock].
+// A strict limit of concurrency has places instead of tokens. An open hold occupies a place of the
+// node that opened it, and nodes transfer free places like a budget, in a Stock. The invariant is
+// that no node opens a hold if all nodes together could then have more than the limit.
 //
-// A new roster divides all places again and ends all transfers, but holds stay open. So a node first
-// stops using the earlier division, and states by how much its open holds exceed its new part. The new
-// division begins when all nodes have stated that. Each other node subtracts the excess from its part.
+// A new roster divides all places again and ends all transfers, but holds stay open. Suppose that
+// A and B have 3 places each of a limit of 6, A has 3 open holds, and C joins. If B and C each
+// used their new part of 2, there would be 7 holds.
 //
-// A node outside the roster may stop, and could then not withdraw an excess. It lists its holds instead.
+// So a node first stops using the earlier roster, and states its excess: by how much its open
+// holds exceed its new part. The new parts apply when all nodes have made that statement, and each
+// node subtracts the excess of the others from its part. In the example, A states 1, and B and C
+// each have 1 place to use until one of A's holds has ended.
+//
+// A node outside the roster may stop, and could then never withdraw an excess. It lists its holds
+// instead, as leases, which the others count until each has ended or run out. If C leaves with 1
+// open hold, A's part grows to 3, but A uses only 2 of these places meanwhile.
+
+// Places is what a node states about the limits of concurrency: the roster by which it opens
+// holds, and the open holds that do not fit into its part.
 type Places struct {
 	// Roster is the version of the only roster by which the node opens holds.
 	Roster uint64 `json:"roster"`
-	// Crowded are the classes of the limits with an excess, ascending. They are closed on all nodes if there are too many to list, and
-	// on nodes of earlier versions.
+	// Crowded are the classes of the limits with an excess, in ascending order; see classOf. If
+	// the excesses or leases are too many to list, all nodes close all limits of these classes.
 	Crowded []uint16 `json:"crowded,omitempty"`
 	Excess  []Excess `json:"excess,omitempty"`
 	Leases  []Lease  `json:"leases,omitempty"`
@@ -55,18 +66,21 @@ func (p *Places) closes() []uint16 {
 	return p.Crowded
 }
 
-// classOf bounds the size of a statement. A limit is closed together with all others of its class.
+// classOf returns the class of a limit, which is 12 bits of its hash. A statement thus has at most
+// 4,096 classes, however many limits are crowded. A limit is closed together with all others of
+// its class.
 func classOf(seed uint64) uint16 { return uint16(seed >> 52) }
 
-// Occupied are the places of one limit that the open holds of this node occupy. A place counts as a token.
+// Occupied are the places of one limit that the open holds of this node occupy. A place counts as
+// a token.
 type Occupied struct {
 	Seed       uint64
 	Open, Size int64
 	Leases     []Lease
 }
 
-// StatePlaces moves this node to the last agreed roster, and updates its excess. It calls occupied only
-// if there is something to state. No hold may be opened until the caller has new shares.
+// StatePlaces moves this node to the last agreed roster, and updates its excess. It calls occupied
+// only if there is something to state. No hold may be opened until the caller has new shares.
 func (r *Rosters) StatePlaces(occupied func() []Occupied) {
 	if r.closed || !r.Agreed() {
 		return
@@ -104,7 +118,9 @@ func (r *Rosters) StatePlaces(occupied func() []Occupied) {
 	}
 }
 
-// mostExcess bounds the excess of a limit within one roster. It never grows: further holds occupy places that the node has received.
+// mostExcess returns the greatest excess that the node may state for a limit under its present
+// roster. An excess never grows, because further holds occupy places that the node has received
+// from others.
 func (p *Places) mostExcess(seed uint64) int64 {
 	if _, closed := slices.BinarySearch(p.closes(), classOf(seed)); closed {
 		return maxDebt
@@ -190,8 +206,8 @@ func (r *Rosters) unplaced(x *Roster) (nodes []uint64) {
 	return nodes
 }
 
-// Places returns this node's part of a limit of concurrency, or Closed. Transfers count only within the
-// roster that it returns.
+// Places returns this node's part of a limit of concurrency, or Closed. Transfers count only
+// within the roster that it returns.
 func (s *Shares) Places(size int64, seed uint64) (part int64, roster uint64) {
 	if _, crowded := slices.BinarySearch(s.crowded, classOf(seed)); crowded || !s.HasPlaces(s.self) {
 		return Closed, 0
@@ -199,8 +215,8 @@ func (s *Shares) Places(size int64, seed uint64) (part int64, roster uint64) {
 	return s.places.part(s.self, size, ratelimit.Token, seed).amount - s.excess[seed], s.places.Version
 }
 
-// HasPlaces reports whether the open holds of a node occupy its own or borrowed places. Those of a
-// former member must count on every node.
+// HasPlaces reports whether the open holds of a node occupy its own or borrowed places. The holds
+// of a former member do not, so they must count on every node.
 func (s *Shares) HasPlaces(node uint64) bool {
 	return s.places != nil && (s.places.lists(node) || slices.Contains(s.borrowers, node))
 }
@@ -208,7 +224,8 @@ func (s *Shares) HasPlaces(node uint64) bool {
 // Excess returns the excess of the other nodes under a limit, which Places has subtracted.
 func (s *Shares) Excess(seed uint64) int64 { return s.excess[seed] }
 
-// Leases returns the holds that nodes outside the roster have listed under a limit. They count on every node.
+// Leases returns the holds that nodes outside the roster have listed under a limit. They count on
+// every node.
 func (s *Shares) Leases(seed uint64) []Lease { return s.leases[seed] }
 
 // HasLeases reports whether a node has listed its open holds.

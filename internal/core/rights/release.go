@@ -8,19 +8,31 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A new roster takes capacity from some nodes and gives it to others. The tokens in that capacity move with it:
+// A new roster takes capacity of the refilling limits from some nodes, and gives it to others. If
+// the new capacity came empty, each restart of a node would cost every agent tokens. If it came
+// full, an agent that has just spent these tokens could spend them again. So the tokens move with
+// the capacity:
 //
-//	a node adopts the roster ──► it drops what no longer fits, and lists the buckets that were not full
-//	all nodes have done so   ──► a larger part comes full, minus what the lists say is missing
+//	a node adopts the roster ──► it drops what no longer fits, and lists its shortfalls
+//	all nodes have done so   ──► a larger part comes full, minus its share of the shortfalls
 //
-// No node refills the capacity in between, so the tokens cannot count twice. If a list is missing, or another roster came in between,
-// a larger part comes empty.
+// A shortfall is what a bucket lacked in the capacity that its node has lost. Most buckets are
+// full, so the list, which is called a release, is short.
+//
+// Suppose that C leaves A and B under a limit of 600, with 140 of its 200 tokens. C lists a
+// shortfall of 60. A and B each gain a capacity of 100, deduct 30, and so gain 70 tokens.
+//
+// The invariant is that the receivers gain no more tokens than the others have dropped. No node
+// refills the capacity in between, so the tokens cannot count twice. If a list is missing, or
+// another roster came in between, a larger part comes empty.
 
-// Release states that a node went from an agreed roster directly to the next one, and has listed its shortfalls.
+// Release states that a node went from an agreed roster directly to the next one, and has listed
+// its shortfalls.
 type Release struct {
 	Roster uint64 `json:"roster"` // the next one
 	Pages  int    `json:"pages,omitempty"`
-	// Idle is the time, in ns, for which nobody has spent from the node's part of the buckets that it does not list.
+	// Idle is the time, in ns, for which nobody has spent from the node's part of the buckets that
+	// it does not list.
 	Idle int64 `json:"idle"`
 }
 
@@ -30,8 +42,9 @@ type Shortfall struct {
 	Missing int64  `json:"missing"`
 }
 
-// fills reports whether a part of a limit is full after nobody has spent from it for a time. Rounding can double the time that a part
-// needs, and a node with a partly filled bucket releases the empty end of it.
+// fills reports whether a part of a limit is certainly full after nobody has spent from it for the
+// time idle. That takes four times as long as the whole limit needs to fill. Rounding can double
+// the time that a part needs, and a node with a partly filled bucket releases the empty end of it.
 func fills(idle int64, whole *ratelimit.Limit) bool {
 	return idle >= forever || idle > 0 && idle/4 >= whole.TimeToFill().Nanoseconds()
 }
@@ -41,16 +54,19 @@ func growth(from, to *Roster, node uint64, size, unit int64, seed uint64) int64 
 	return max(to.part(node, size, unit, seed).amount-from.part(node, size, unit, seed).amount, 0)
 }
 
-// MoveTokens makes each transition wait for [Rosters.Conclude], so that the caller can apply the shortfalls first.
+// MoveTokens makes each transition wait for [Rosters.Conclude], so that the caller can apply the
+// shortfalls first.
 func (r *Rosters) MoveTokens() { r.movesTokens = true }
 
-// Releases reports whether the roster that this node has just adopted directly follows an agreed one in which it had a part.
+// Releases reports whether the roster that this node has just adopted directly follows an agreed
+// one in which it had a part.
 func (r *Rosters) Releases() bool {
 	n := len(r.own.Rosters)
 	return n > 1 && !r.own.Rosters[n-1].Agreed && r.own.Rosters[n-2].Agreed && r.own.Rosters[n-2].lists(r.own.Node)
 }
 
-// Released states that the caller stores the shortfalls in a number of pages, together with the adoption.
+// Released states that the caller stores the shortfalls in a number of pages, together with the
+// adoption.
 func (r *Rosters) Released(pages int) {
 	before := &r.own.Rosters[len(r.own.Rosters)-2]
 	r.own.Release = Release{Roster: r.newest().Version, Pages: pages, Idle: min(before.Idle+before.Age, forever)}
@@ -67,7 +83,8 @@ type Handover struct {
 	idle     int64
 }
 
-// Deduction returns this node's part of what all nodes together list as missing in a bucket.
+// Deduction returns this node's share of what all nodes together list as missing in a bucket. The
+// shares follow the capacity that each node gains, and are rounded up.
 func (h *Handover) Deduction(missing int64, whole *ratelimit.Limit, unit int64, seed uint64) int64 {
 	own := growth(&h.from, &h.to, h.self, whole.Capacity, unit, seed)
 	if own == 0 || !fills(h.idle, whole) {
@@ -85,8 +102,9 @@ func (h *Handover) Deduction(missing int64, whole *ratelimit.Limit, unit int64, 
 // releasePatience is how long a node waits for releases after the nodes have agreed on a roster.
 const releasePatience = int64(10 * time.Second)
 
-// Concludable reports whether the transition to the newest roster may end. h is nil if a larger part must come empty. If the pages of h
-// have not arrived, the caller tries again later, unless the transition is overdue.
+// Concludable reports whether the transition to the newest roster may end. h is nil if a larger
+// part must come empty. If the lists of shortfalls that h names have not arrived, the caller tries
+// again later, unless the transition is overdue.
 func (r *Rosters) Concludable(now int64) (h *Handover, may, overdue bool) {
 	x := r.newest()
 	if x == nil || x.Agreed || r.closed || !r.agreed(x) {
@@ -99,8 +117,8 @@ func (r *Rosters) Concludable(now int64) (h *Handover, may, overdue bool) {
 	return h, h != nil || overdue || r.others(x, func(nodes []uint64) bool { return r.announced(x, nodes) }), overdue
 }
 
-// handover returns the releases for a roster, or nil if one is missing. All nodes of the earlier roster went directly to x, so no
-// roster in between can have been agreed.
+// handover returns the releases for a roster, or nil if one is missing. All nodes of the earlier
+// roster went directly to x, so no roster in between can have been agreed.
 func (r *Rosters) handover(x *Roster) *Handover {
 	released := func(s *Statement) *Roster {
 		at := slices.IndexFunc(s.Rosters, func(y Roster) bool { return y.Version == x.Version })
@@ -131,8 +149,8 @@ func (r *Rosters) handover(x *Roster) *Handover {
 	return h
 }
 
-// Conclude ends a transition for which Concludable is true. With a handover, the caller has charged the deductions, and stores them
-// together with the statement.
+// Conclude ends a transition for which Concludable is true. With a handover, the caller has
+// charged the deductions, and stores them together with the statement.
 func (r *Rosters) Conclude(now int64, h *Handover) {
 	if h != nil {
 		r.newest().Idle = h.idle

@@ -13,21 +13,26 @@ type Roster struct {
 	// Version orders the rosters of a cluster. No two rosters have the same version.
 	Version uint64   `json:"version"`
 	Nodes   []uint64 `json:"nodes"` // ascending
-	// From is the earliest start, in unix ms, of the periods whose budgets are divided by this roster.
+	// From is the earliest start, in unix ms, of the periods whose budgets are divided by this
+	// roster.
 	From int64 `json:"from,omitempty"`
-	// Began is the original From, if the node that publishes the roster has raised it for a gift.
+	// Began is the original From, if the node that publishes the roster has raised From in order
+	// to give a part of the earlier periods away; see gift.go.
 	Began int64 `json:"began,omitempty"`
 	// First is set if the creator knew of no earlier roster.
 	First bool `json:"first,omitempty"`
-	// Division counts how often the running periods were divided again; see [Rosters.Redivide]. Anew is set if this roster does so.
+	// Division counts how often the running periods were divided again; see [Rosters.Redivide].
+	// Anew is set if this roster does so.
 	Division uint64 `json:"division,omitempty"`
 	Anew     bool   `json:"anew,omitempty"`
 
-	// Agreed is set if the node that publishes the roster knows that no node uses an earlier one any more.
+	// Agreed is set if the node that publishes the roster knows that no node uses an earlier one
+	// any more.
 	Agreed bool `json:"agreed,omitempty"`
 	// Age is the time, in ns, for which that node has had its part since then.
 	Age int64 `json:"age,omitempty"`
-	// Idle is the least Idle of the releases from which that node got its part; 0 if a larger part came empty.
+	// Idle is the least Idle of the releases from which that node got its part; 0 if a larger part
+	// came empty.
 	Idle int64 `json:"idle,omitempty"`
 	// Weighted is set if that node refills at most in proportion to its part; see weights.go.
 	Weighted bool `json:"weighted,omitempty"`
@@ -49,9 +54,10 @@ type part struct {
 	refill fraction
 }
 
-// part returns the part of a node. The size of the limit is divided into multiples of unit, so that
-// small limits do not consist of fractions that admit nothing. seed selects the nodes that have one
-// unit more than the others.
+// part returns the part of a node. The size of the limit is divided into multiples of unit,
+// because a fraction of a token admits nothing: three nodes get 4, 3 and 3 of 10 tokens. seed, a
+// hash of the limit's key, selects the nodes that get one unit more, so that these differ between
+// limits.
 func (r *Roster) part(node uint64, size, unit int64, seed uint64) part {
 	at, found := slices.BinarySearch(r.Nodes, node)
 	if !found {

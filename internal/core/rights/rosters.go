@@ -5,44 +5,77 @@ import (
 	"slices"
 )
 
+// A roster lists the nodes that have a part of every strict limit. There is one for the cluster,
+// and not one for each limit. Nodes learn of a new roster at different times. Suppose that C joins
+// A and B under a limit of 600. If C used its new part of 200 while A and B still used 300 each,
+// they would admit 800.
+//
+// The invariant is that the parts in use never add up to more than the limit. So a node that
+// adopts a roster announces it in its Statement, and uses the smaller of its old and its new part.
+// The roster is agreed, and the new parts apply, once every node that may use an earlier roster
+// has announced it:
+//
+//	{1} ── adopts 2 ──► min(1, 2) ── all others have announced 2 ──► {2}
+//
+// In the example, A and B each go from 300 to 200 when they adopt the roster, and C goes from 0 to
+// 200 when both have done so. A node that does not respond keeps its part until it returns, or
+// until it is gone: it has left, or an operator has had the cluster forget it.
+//
+// Budgets need a further rule, because they do not refill. If A and B have spent their 300 of a
+// daily budget, C must not get 200 for that day. So each node states a horizon, and uses only the
+// budgets of periods that begin before it. A roster applies to the periods that begin at or after
+// its From, and a node adopts it only if its horizon is not later than From.
+//
+// The parts of the running periods move by other means: a node hands them over in a will
+// (will.go), or an operator has them divided again, which begins a new division (counting.go). A
+// node's part of the budgets of certain periods is called a seat.
+
 // Statement is what one node publishes about rosters. Only that node writes it, and it leaves the
 // node only when it is on disk.
 type Statement struct {
 	Node uint64 `json:"node"`
 	// Epoch grows with every change.
 	Epoch uint64 `json:"epoch"`
-	// Rosters are those that the node has adopted, ascending: it uses at most its smallest part in
-	// all since the last agreed one.
+	// Rosters are the rosters that the node has adopted, in ascending order. The node uses at most
+	// its smallest part in the last agreed roster and all later ones.
 	Rosters []Roster `json:"rosters,omitempty"`
-	// Horizon: the node uses only budgets of periods that begin earlier, in unix ms.
+	// Horizon is a time in unix ms. The node uses only the budgets of periods that begin before
+	// it.
 	Horizon int64 `json:"horizon,omitempty"`
 	// Awaits are the members that this node knows while no roster is agreed.
 	Awaits []uint64 `json:"awaits,omitempty"`
 	Places Places   `json:"places,omitzero"`
 
-	// Seats are the node's parts of budgets beside Rosters: inherited ones, and those of rosters that it no longer lists.
+	// Seats are the node's parts of budgets beside Rosters: inherited ones, and those of rosters
+	// that it no longer lists.
 	Seats Seats `json:"seats,omitempty"`
 	// Term grows with each will of the node. It is 0 for versions of clawd that cannot inherit.
 	Term uint64 `json:"term,omitempty"`
-	// Revision tells which later parts of the protocol the node knows. An earlier version of clawd drops it.
+	// Revision tells which later parts of the protocol the node knows. An earlier version of clawd
+	// drops it.
 	Revision int `json:"revision,omitempty"`
-	// Run is the last process of the node that had its rights. An earlier version of clawd drops it.
+	// Run is the last process of the node that had its rights. An earlier version of clawd drops
+	// it.
 	Run uint64 `json:"run,omitempty"`
 	// Accepted has all wills that the node has accepted in the terms after Unlisted.
 	Accepted []Acceptance `json:"accepted,omitempty"`
 	Unlisted uint64       `json:"unlisted,omitempty"`
-	// Stopped: the process has stopped in order.
+	// Stopped is set if the process has shut down cleanly.
 	Stopped bool `json:"stopped,omitempty"`
-	// Leaving is the version of the newest roster that the node knew when it asked for one without itself.
+	// Leaving is the version of the newest roster that the node knew when it asked for one without
+	// itself.
 	Leaving uint64  `json:"leaving,omitempty"`
 	Release Release `json:"release,omitzero"`
-	// Starts are those of long periods whose budgets the node has used, in unix ms, the last one first.
+	// Starts are the starts of the long periods whose budgets the node has used, in unix ms. The
+	// most recently noted start comes first.
 	Starts []int64 `json:"starts,omitempty"`
 
-	// Division is that to which the node's seats and stocks belong, and Redivide the one that it asks for.
+	// Division is the division to which the node's seats and stocks belong. Redivide is the
+	// division that the node asks for.
 	Division uint64 `json:"division,omitempty"`
 	Redivide uint64 `json:"redivide,omitempty"`
-	// Counted is the last division for which the node has read the spending, and HeardCounts that for which it knows this of all nodes.
+	// Counted is the last division for which the node has read the spending. HeardCounts is the
+	// last division for which it knows that all nodes have read it.
 	Counted     uint64 `json:"counted,omitempty"`
 	HeardCounts uint64 `json:"heard_counts,omitempty"`
 	// FinalCounts is the last division in which the rest of older holds returns to this node.
@@ -74,22 +107,9 @@ func (s *Statement) inUse() []Roster {
 // maxRosters bounds the rosters in a statement. Older ones become seats.
 const maxRosters = 64
 
-// Rosters is the protocol by which nodes agree on who has a part of the strict limits, from the view
-// of one node.
-//
-// Nodes learn of a new roster at different times. During the transition, each node uses the smaller
-// of its parts, and it announces the new roster in its statement. The transition ends once every node
-// that may use an earlier roster has announced the new one:
-//
-//	{1} ── learns of 2 ──► min(1, 2) ── all others announced 2 ──► {2}
-//
-// While any node may use roster 1 alone, no node uses more than its part in roster 1. After that, all
-// use at most their part in roster 2. A node that does not respond therefore keeps its part until it
-// returns, or until an operator confirms that it is gone.
-//
-// Budgets are consumed for good, so a part must not pass to another node within a period: a roster
-// applies to the periods that begin at or after its From. A node adopts it only if it has not yet
-// used the budget of such a period, which its horizon tells.
+// Rosters is the protocol by which nodes agree on who has a part of the strict limits, from the
+// view of one node. During a transition, each node uses the smaller of its old and its new part,
+// until every node that may use an earlier roster has announced the new one.
 type Rosters struct {
 	own     Statement
 	saved   int64 // the horizon on disk
@@ -139,8 +159,10 @@ func (s *Statement) clone() Statement {
 	return c
 }
 
-// Suspend ends all rights of this node: another process may use them, or may have spent them since
-// the backup was written. The node announces nothing, so its part stays reserved.
+// Suspend ends all rights of this node, because another process may use them, or may have spent
+// them since the backup was written. Suppose that A has 200 tokens at a backup, spends 150, and is
+// restored. A must then use 0, and not 200. The node announces nothing, so its part stays
+// reserved.
 func (r *Rosters) Suspend() {
 	r.closed = true
 	r.changes++
@@ -149,8 +171,8 @@ func (r *Rosters) Suspend() {
 // Suspended reports whether this node lost its rights.
 func (r *Rosters) Suspended() bool { return r.closed }
 
-// Freeze stops or resumes the use of all rights, which keep refilling. It is for a node that cannot know yet whether its disk went
-// back in time.
+// Freeze stops or resumes the use of all rights, which keep refilling. It is for a node that
+// cannot know yet whether its disk went back in time.
 func (r *Rosters) Freeze(frozen bool) {
 	r.frozen = frozen
 	r.changes++
@@ -196,7 +218,7 @@ func (r *Rosters) count(now int64) {
 	r.counted = now
 }
 
-// Version returns that of the newest roster, or 0.
+// Version returns the version of the newest roster, or 0.
 func (r *Rosters) Version() uint64 {
 	if x := r.newest(); x != nil {
 		return x.Version
@@ -331,8 +353,9 @@ func (r *Rosters) agreed(x *Roster) bool {
 	if !mayDecide || !r.others(x, announced) {
 		return false
 	}
-	// The nodes of an earlier roster adopt its successors in order, so only one of two concurrent
-	// successors becomes agreed. Nodes that are gone cannot decide that, so all members do.
+	// Two sides of a partition may each create a successor of the same roster. The nodes of that
+	// roster adopt successors in order, so they let only one of the two become agreed. If one of
+	// these nodes is gone, it cannot do that, and all members must announce the successor instead.
 	present := func(nodes []uint64) bool {
 		return !slices.ContainsFunc(nodes, func(id uint64) bool { return slices.Contains(r.gone, id) })
 	}
@@ -356,8 +379,8 @@ func (r *Rosters) isOrphaned() bool {
 	return found
 }
 
-// others calls fn with the nodes of all rosters that any node may use, except x, until it returns
-// false.
+// others calls fn with the nodes of each roster, except x, that any node may still use. It reports
+// whether fn returned true for all of them.
 func (r *Rosters) others(x *Roster, fn func(nodes []uint64) bool) bool {
 	each := func(s *Statement) bool {
 		for _, y := range s.inUse() {
@@ -375,9 +398,11 @@ func (r *Rosters) others(x *Roster, fn func(nodes []uint64) bool) bool {
 	return each(&r.own)
 }
 
-// excused reports whether a roster does not need the announcement of a node, because the node is gone.
-// If the roster was created before, the node may since have used budgets to which the roster applies.
-// It then never becomes agreed, and [Rosters.Next] returns one without the node.
+// excused reports whether a roster can do without the announcement of a node, because that node is
+// gone. That is not so if the roster lists the node, unless it is the first roster: the node was
+// not gone when the roster was created, and may since have used budgets to which the roster
+// applies. Such a roster never becomes agreed without that announcement, and [Rosters.Next]
+// returns one without the node.
 func (r *Rosters) excused(x *Roster, node uint64) bool {
 	return slices.Contains(r.gone, node) && (x.First || !slices.Contains(x.Nodes, node))
 }
@@ -407,7 +432,8 @@ func (r *Rosters) search(node uint64) (at int, found bool) {
 	return slices.BinarySearchFunc(r.peers, node, func(s Statement, id uint64) int { return cmp.Compare(s.Node, id) })
 }
 
-// Missing returns the members that have not announced the newest roster, or do not open holds by it yet.
+// Missing returns the members that have not announced the newest roster, or do not open holds by
+// it yet.
 func (r *Rosters) Missing() (nodes []uint64) {
 	x := r.newest()
 	if x == nil {
@@ -430,8 +456,9 @@ func (r *Rosters) Known() bool { return r.newest() != nil }
 // Agreed reports whether there is a roster by which this node has its part.
 func (r *Rosters) Agreed() bool { return len(r.own.Rosters) > 0 && r.own.inUse()[0].Agreed }
 
-// Begun reports whether the cluster has begun to divide, so that this node can use the budgets that others give it. That needs no part:
-// a new member would otherwise deny all calls while a stopped one delays the next roster.
+// Begun reports whether the cluster has begun to divide, so that this node can use the budgets
+// that others give it. That needs no part: a new member would otherwise deny all calls while a
+// stopped one delays the next roster.
 func (r *Rosters) Begun() bool { return r.Agreed() || r.Known() && !r.newest().First }
 
 // untouched reports whether no node has ever had another roster, so that all buckets are full.
@@ -462,14 +489,16 @@ func (r *Rosters) Saved(s *Statement) {
 	}
 }
 
-// Next returns the roster that should follow if the members have changed since the newest one, or if
-// some node cannot adopt that one. Its From is margin later than wall and than all horizons, which nodes
-// extend in the meantime. The last horizon of a node that is gone may be unknown, but must not be later
-// than wall + margin. The caller chooses the version. One node should create it, the first reachable one. A
-// member takes part once it has published a statement: earlier versions of clawd never do.
+// Next returns the roster that should follow if the members have changed since the newest one, or
+// if some node cannot adopt the newest one. The caller chooses its version. Only the first
+// reachable node should create it. A member takes part once it has published a statement.
+//
+// The From of the result is margin later than wall and than all horizons, because the nodes extend
+// their horizons while the roster spreads. The last horizon of a node that is gone may be unknown,
+// but must not be later than wall + margin.
 //
 // The first roster of a cluster must exist before the first strict limit: a node that knows such a
-// limit must know a roster, too. Otherwise, it could begin a division that exists already.
+// limit must know a roster, too. Otherwise, it could divide a limit that is divided already.
 func (r *Rosters) Next(wall, margin int64) (next Roster, due bool) {
 	x := r.newest()
 	if r.closed || r.stopping || x == nil && len(r.peers) > 0 {
@@ -508,9 +537,10 @@ func (r *Rosters) isDisplaced(x *Roster) bool {
 	return slices.ContainsFunc(r.peers, func(s Statement) bool { return slices.ContainsFunc(s.Rosters, displaces) })
 }
 
-// Redivide asks for a roster that divides the rest of all running periods again, by what the rows show as consumed. This returns the
-// budgets of nodes that are gone without a will, at a risk: what they admitted without telling a peer can be spent again. It returns
-// the number of that division, or 0 if a member could not take part.
+// Redivide asks for a roster that divides the rest of all running periods again, by what the rows
+// show as consumed. This returns the budgets of nodes that are gone without a will, at a risk:
+// what they admitted without telling a peer can be spent again. It returns the number of that
+// division, or 0 if a member could not take part.
 func (r *Rosters) Redivide() (division uint64) {
 	absent := func(id uint64) bool { return !r.responds(id) }
 	if r.closed || !r.Known() || !r.current() || slices.ContainsFunc(r.members, absent) {
@@ -524,8 +554,9 @@ func (r *Rosters) Redivide() (division uint64) {
 	return division
 }
 
-// nextDivision returns the division of the roster after x. A node drops its seats when it adopts a new division, so the next roster
-// divides again if the last attempt may not have ended on all nodes.
+// nextDivision returns the division of the roster after x. A node drops its seats when it adopts a
+// new division, so the next roster divides again if the last attempt may not have ended on all
+// nodes.
 func (r *Rosters) nextDivision(x *Roster) (division uint64, anew bool) {
 	division, anew = x.Division, x.Anew && !r.settled(x)
 	for s := range r.statements {
@@ -557,5 +588,5 @@ func (r *Rosters) Shares(now int64) *Shares {
 	}
 }
 
-// Generation is that of the present shares.
+// Generation returns the generation of the present shares.
 func (r *Rosters) Generation() uint64 { return r.changes }

@@ -7,8 +7,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Shares reports which part of each strict limit a node may use. It never changes: [Rosters] returns
-// new ones.
+// Shares reports which part of each strict limit a node may use. It never changes: [Rosters]
+// returns new ones.
 type Shares struct {
 	// Generation differs between the shares of one process.
 	Generation uint64
@@ -60,8 +60,8 @@ func (s *Shares) Horizon() int64 { return s.horizon }
 // Frozen reports whether the node must neither spend nor give any rights at present.
 func (s *Shares) Frozen() bool { return s.frozen }
 
-// Division returns how often the running periods were divided again. A stock of an earlier division is void. ok is false while the
-// nodes change it.
+// Division returns how often the running periods were divided again. The rights of an earlier
+// division are void. ok is false while the nodes change to a new division.
 func (s *Shares) Division() (number uint64, ok bool) { return s.division, !s.dividing }
 
 // Nodes returns how many nodes have a part.
@@ -93,7 +93,8 @@ func (s *Shares) Fraction() float64 {
 	return 0
 }
 
-// FractionOf returns the part of any node in the last roster that this node knows as agreed, or else in its oldest one.
+// FractionOf returns the part of any node in the last roster that this node knows as agreed, or
+// else in its oldest one.
 func (s *Shares) FractionOf(node uint64) float64 {
 	if in := (&Statement{Rosters: s.rosters}).inUse(); len(in) > 0 && in[0].lists(node) {
 		return 1 / float64(len(in[0].Nodes))
@@ -120,8 +121,10 @@ func (s *Shares) Part(start, size, unit int64, seed uint64) int64 {
 	return s.part(start, size, unit, seed).amount + s.seats.Budget(start, size, unit, seed)
 }
 
-// Fill returns the tokens in a bucket of which this node has no record. Such a bucket began empty
-// when the node got its part, unless the part came with its tokens, and nobody has taken anything from it since.
+// Fill returns the tokens in a bucket of which this node has no record. Nobody has taken anything
+// from such a bucket on this node, but it need not be full: it began empty when the node got its
+// part, unless the part came with its tokens; see release.go. If a part of 200 came empty 30 s
+// ago, and refills 2 tokens a second, the bucket has 60.
 func (s *Shares) Fill(now int64, whole *ratelimit.Limit, unit int64, seed uint64) (level int64) {
 	var idle int64
 	for i := range s.rosters {
@@ -146,8 +149,8 @@ func refill(level, duration int64, l ratelimit.Limit) int64 {
 	return b.Level(duration, &l, nil)
 }
 
-// Uptime is an instant on a clock that runs only while the node has its part, and that continues after a restart. The zero value is
-// an unknown instant.
+// Uptime is an instant on a clock that runs only while the node has its part, and that continues
+// after a restart. The zero value is an unknown instant.
 type Uptime struct {
 	Roster uint64
 	Age    int64
@@ -167,8 +170,10 @@ func (s *Shares) Uptime(now int64) Uptime {
 	return Uptime{}
 }
 
-// AtStart returns the level that a stored bucket had when this process started. It adds the refill of the time for which earlier
-// processes have provably run since they stored the level.
+// AtStart returns the level that a stored bucket had when this process started. It adds the refill
+// of the time for which earlier processes have provably run since they stored the level, and uses
+// no wall clock. If the record has the age 100 s, the last statement has 160 s, and the part
+// refills 1 token a second, the bucket starts with 60 more tokens.
 func (s *Shares) AtStart(level int64, stored Uptime, whole *ratelimit.Limit, unit int64, seed uint64) int64 {
 	if !slices.ContainsFunc(s.restored, func(r Roster) bool { return r.Agreed && r.Version >= stored.Roster }) {
 		return min(level, 0) // the level may contain tokens that came with a roster, and the node will conclude that transition again

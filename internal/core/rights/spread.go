@@ -5,6 +5,16 @@ import (
 	"slices"
 )
 
+// This file chooses the seats that one node gives to another; see gift.go. A seat is one position
+// among Of, and gives that fraction of every budget. Whole seats may be too coarse. Suppose that A
+// has three thirds, B has nothing, and there is no other node. A first gives one third. It then
+// splits a third into two sixths and gives one of them, so that each node has half.
+//
+// The invariant is that the pieces of a seat have exactly its tokens in every budget, whatever the
+// rounding. Of a budget of 10 tokens and with seed 0, position 0 of 3 has 4 tokens. Its pieces are
+// the positions 0 and 3 of 6, with 2 tokens each. The positions 0 and 1 of 6 would not do: of a
+// budget of 2 tokens, they would have both, where the seat has one.
+
 const (
 	rounding = 1e-9
 	// finestSeat bounds how far seats are split, and with that the size of a statement.
@@ -80,11 +90,12 @@ func (s *spread) divide() (given, kept Seats) {
 	return given.joined(), kept.joined()
 }
 
-// divideInterval is divide for seats of one interval, in which the parts of both nodes are constant.
+// divideInterval is divide for seats of one interval, in which the parts of both nodes are
+// constant.
 func (s *spread) divideInterval(seats Seats) (given, kept Seats) {
 	rich, poor := s.giver.share(seats[0].From), s.taker.share(seats[0].From)
 	fair := 1 / float64(s.nodes)
-	// Several nodes may give at once, so each first offers only what it has beyond its fair part.
+	// Several nodes may give at once, so each first offers only what it has beyond an equal part.
 	due := min(rich-fair, fair-poor)
 	slices.SortStableFunc(seats, func(a, b Seat) int { return cmp.Compare(a.Of, b.Of) })
 	if given, kept = seats.pick(due); len(given) > 0 {

@@ -5,11 +5,21 @@ import (
 	"slices"
 )
 
-// Stock has the rights of one node to an amount that does not refill: the budget of one period. The
-// caller passes the node's part, from [Shares.Budget].
+// A stock is what one node may spend of an amount that does not refill, such as the budget of one
+// period. It is the node's part, plus what the node has received, minus what it has given and
+// used. The invariant is that the stocks of all nodes never add up to more than is left of the
+// budget.
 //
-// Nodes exchange the total that one ever gave to the other. So an answer may be lost or repeated:
-// the next one contains the same amount again.
+// A budget does not refill, so tokens in a lost answer would be missing for the whole period, and
+// tokens in a repeated answer would exceed it. An answer therefore has the total that its node has
+// ever given to the asking node, which keeps the greatest total that it has seen.
+//
+// Suppose that A and B each have 100 tokens. B gives 30 to A, and the answer is lost. Later, B
+// gives 20 more, and answers 50. A then has 150 and B has 50, however often either answer arrives.
+
+// Stock has the rights of one node to an amount that does not refill: the budget of one period, or
+// the places of a limit of concurrency. The caller passes the node's part, from [Shares.Budget] or
+// [Shares.Places].
 type Stock struct {
 	Used      int64
 	Carried   int64 // moved here from the period before
@@ -50,8 +60,9 @@ func (s *Stock) Take(part, n int64) bool {
 	return true
 }
 
-// Carry moves unused rights of the period before into this one, until this node has its part of the
-// rollover. It returns what it has moved and what is still missing. Both stocks must be on disk
+// Carry moves unused rights of the period before into this one, until this node has its part of
+// the rollover. If three nodes may carry 90 tokens over, a node that ends the day with 50 carries
+// 30. Carry returns what it has moved and what is still missing. Both stocks must be on disk
 // before the moved rights are spent.
 func (s *Stock) Carry(from *Stock, fromPart, rolloverPart int64) (moved, missing int64) {
 	missing = rolloverPart - s.Carried
@@ -82,17 +93,20 @@ func (s *Stock) Transferred() bool {
 	return slices.ContainsFunc(s.Transfers, func(t Transfer) bool { return t.Given|t.Received != 0 })
 }
 
-// wills is the node under which a stock lists what it has ceded and inherited. Earlier versions of clawd count it as a transfer.
+// wills is the node ID, which no real node has, under which a stock records what it has handed
+// over and taken over in wills; see will.go.
 const wills = 0
 
-// Cede returns what the stock has beside the node's part, and leaves nothing. held is in open holds whose rest returns to this node.
+// Cede empties the stock for a handover, and returns what it had beyond the node's part. held is
+// the amount in open holds whose unused rest will return to this node; it stays used here.
 func (s *Stock) Cede(held int64) Balance {
 	b := Balance{Beyond: s.Left(0) - s.Carried, Carried: s.Carried, Used: max(s.Used-held, 0)}
 	s.Inherit(Balance{Beyond: -b.Beyond, Carried: -b.Carried, Used: -b.Used})
 	return b
 }
 
-// Split is how a gift divides a node's part of an amount.
+// Split is how a node's part of an amount is divided when the node gives a piece of that part
+// away; see gift.go.
 type Split struct{ Kept, Given int64 }
 
 // of returns the fraction of an amount that corresponds to the given part.
@@ -105,11 +119,13 @@ func (s Split) of(amount int64) int64 {
 	return int64(result)
 }
 
-// Divide takes out what goes with a gift, and returns it. What was left is split like the node's
-// part of the budget, in multiples of unit. Beyond contains the part of the seats.
+// Divide removes from the stock what goes to the receiver of a gift, and returns it. What is left
+// of the budget is split in the same ratio as the node's part, in multiples of unit. Unlike in the
+// result of Cede, Beyond still includes the part that the receiver gets with the seats.
 //
-// Carried is split like the part of the greatest rollover, which is rounded differently. Each node
-// may fill up its own part, so neither must count more than that part.
+// Carried is split in the ratio of the node's part of the greatest rollover, which is rounded
+// differently. Each node may carry rights over until it has its own part, so neither must count
+// more than that part.
 func (s *Stock) Divide(budget, rollover Split, unit int64) Balance {
 	given := budget.of(s.Left(budget.Kept+budget.Given)) / unit * unit
 	carried := rollover.of(s.Carried)

@@ -7,12 +7,31 @@ import (
 	"time"
 )
 
-// A node that stops in order cannot know whether it returns, so it hands its budgets to another node:
+// A node that shuts down cleanly cannot know whether it returns. Its parts of the running budgets
+// would be unusable until their periods end, so it hands them to another node. The record of that
+// handover is called a will, and the node that takes over is its heir.
+//
+// A will cannot list every budget, because most agents have no record on the node. So it has
+// seats. A seat is a position in a roster, for the periods that begin in an interval, and gives a
+// part of every budget: one of three seats gives 100 of a budget of 300, and 3,000 of a budget of
+// 9,000. For each budget of which the node has a record, a balance corrects that part. Suppose
+// that A has spent 40 of its 100 tokens, and stops. Its heir gains 100 by the seat and loses 40 by
+// the balance.
+//
+// The invariant is that at most one node ever executes a will, and that its writer has given up
+// the rights before:
 //
 //	will on disk ──► an heir accepts ──► acceptance on disk ──► the heir executes the will
 //
-// The will is binding. It names several heirs, because they may be stopping, too. Only the first that has not declined may accept. A
-// node declines by making a will of its own, which ends its term.
+// The will, the emptied stocks and the statement that cedes the seats enter one flush, so the will
+// binds A even if A returns.
+//
+// A will names several heirs in order, because they may be stopping, too. If B and C both took A's
+// 60 tokens, the budget would be exceeded by 60. So an heir may accept only when all heirs before
+// it have provably declined. Each heir is named with its term, a number that rises when that node
+// makes a will of its own. C may accept when B's statement shows a later term, and no acceptance
+// of this will. Unless A leaves for good, its last heir is A itself in its next term, for a
+// cluster that stops as a whole.
 
 // Seat is one node's part of the budgets of all periods that begin in an interval.
 type Seat struct {
@@ -65,7 +84,9 @@ func (s Seats) endedBy(r *Roster) Seats {
 // maxSeats bounds the size of a statement.
 const maxSeats = 256
 
-// bounded joins adjacent seats, and drops those in which a period is least likely to begin: the shortest ones that no budget needs.
+// bounded returns at most maxSeats seats. If there are more, it joins adjacent ones, such as 10:00
+// to 10:15 and 10:15 to 10:30. If that is not enough, it drops those in which a period is least
+// likely to begin: first by their need, and then the shortest.
 func (r *Rosters) bounded(s Seats) Seats {
 	if len(s) <= maxSeats {
 		return s
@@ -98,8 +119,12 @@ func (r *Rosters) starts() (starts []int64) {
 
 const dayMS = int64(24 * time.Hour / time.Millisecond)
 
-// need ranks a seat. Most needed are those in which a known or a recent period begins, and the first one, which has the budgets without
-// periods. Next are those in which this month or the last one begins in some time zone.
+// need ranks a seat by how likely a running period begins in it:
+//
+//   - 2 if a period that some node uses begins in it, if it reaches into the last two days before
+//     the horizon, or if it is the first seat, which covers the budgets without periods.
+//   - 1 if this month or the last one begins in it, in some time zone.
+//   - 0 otherwise.
 func (s Seat) need(starts []int64, horizon int64) int {
 	const zones = dayMS * 14 / 24
 	at, _ := slices.BinarySearch(starts, s.From)
@@ -116,7 +141,8 @@ func (s Seat) need(starts []int64, horizon int64) int {
 // maxStarts bounds the size of a statement.
 const maxStarts = 128
 
-// NoteStart states that a budget is in use whose period began at start, more than a day ago. All nodes then keep its seats.
+// NoteStart states that a budget is in use whose period began at start, more than a day ago. All
+// nodes then keep its seats.
 func (r *Rosters) NoteStart(start int64) {
 	if at := slices.Index(r.own.Starts, start); r.closed || !r.Known() || at >= 0 && at < maxStarts/2 {
 		return
@@ -175,7 +201,8 @@ func (r *Rosters) holders() (list []holder) {
 	return list
 }
 
-// Holders returns the other nodes that may have rights to the budgets of a period: members, and nodes that are gone without a will.
+// Holders returns the other nodes that may have rights to the budgets of a period: members, and
+// nodes that are gone without a will.
 func (s *Shares) Holders(start int64) (members, lost []uint64) {
 	members = s.Others()
 	for _, h := range s.holders {
@@ -192,8 +219,8 @@ func (s *Shares) Holders(start int64) (members, lost []uint64) {
 	return members, lost
 }
 
-// Stopped returns the members that have stopped in order, but have kept their part of refilling limits, of
-// concurrency and of later periods, or of the running budgets.
+// Stopped returns the members that have shut down cleanly but have kept rights. Such a member is
+// still in the roster, or still has a part of the running budgets.
 func (s *Shares) Stopped() (nodes []uint64) {
 	for _, h := range s.holders {
 		hasPart := !h.outside || h.seats.Cover(0)
@@ -204,14 +231,16 @@ func (s *Shares) Stopped() (nodes []uint64) {
 	return nodes
 }
 
-// Keeps reports whether another node has places for its holds, and extends them when it is asked to.
+// Keeps reports whether another node has places for its holds, and extends them when it is asked
+// to.
 func (s *Shares) Keeps(node uint64) bool {
 	return slices.ContainsFunc(s.holders, func(h holder) bool {
 		return h.node == node && (!h.outside || h.borrows) && !h.gone && !h.earlier
 	})
 }
 
-// Lost returns the part of the running budgets, from 0 to 1, that nodes had which are gone without a will.
+// Lost returns the part of the running budgets, from 0 to 1, that nodes had which are gone without
+// a will.
 func (s *Shares) Lost(wall int64) float64 {
 	return s.running(wall, func(h *holder) bool { return h.gone })
 }
@@ -237,7 +266,8 @@ func (s *Shares) Largest(wall int64) (node uint64, part float64) {
 	return node, part
 }
 
-// running returns the largest part that some nodes have of a period that begins now, of this month, or of a budget without periods.
+// running returns the largest part that some nodes have of a period that begins now, of this
+// month, or of a budget without periods.
 func (s *Shares) running(wall int64, of func(*holder) bool) (most float64) {
 	starts := []int64{wall, monthStart(wall)}
 	if s.endless {
@@ -265,7 +295,8 @@ func (r *Rosters) endless() bool {
 	return false
 }
 
-// monthStart returns the start of the month in UTC, which is that of the longest usual period. Both instants are in unix ms.
+// monthStart returns the start of the month in UTC, which is that of the longest usual period.
+// Both instants are in unix ms.
 func monthStart(wall int64) int64 {
 	year, month, _ := time.UnixMilli(wall).UTC().Date()
 	return time.Date(year, month, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
@@ -283,14 +314,15 @@ type Heir struct {
 	Term uint64 `json:"term"`
 }
 
-// Will hands over the budgets of all periods that begin before Until. Most budgets have no record on the node, so the seats describe
-// them. For each of the others, the caller adds a [Balance].
+// Will hands over the budgets of all periods that begin before Until. Most budgets have no record
+// on the node, so the seats describe them. For each of the others, the caller adds a [Balance].
 type Will struct {
 	WillID
 	Heirs []Heir `json:"heirs"`
 	Seats Seats  `json:"seats"`
 	Until int64  `json:"until"` // unix ms
-	// Division is that of the seats and balances. A later one makes them void.
+	// Division is the division to which the seats and balances belong. A later one makes them
+	// void.
 	Division uint64 `json:"division,omitempty"`
 }
 
@@ -335,13 +367,15 @@ const (
 // SetRuns sets the present process of each node, as far as it is known.
 func (r *Rosters) SetRuns(runs map[uint64]uint64) { r.runs = runs }
 
-// hasRights reports whether the present process of a node has stated that it has the node's rights. One that runs on a backup or a
-// copy never does. It must not answer a will either, because it cannot know whether another process of its node has accepted that will.
+// hasRights reports whether the present process of a node has stated that it has the node's
+// rights. A process on a backup or a copy never does. Suppose that run 7 of B has written its
+// statement, and run 8 starts on a backup. A will then passes over B. Run 8 could not decline
+// instead, because it cannot know whether another process of B has accepted that will.
 func (r *Rosters) hasRights(s *Statement) bool {
 	return s.Run == 0 || r.runs[s.Node] == 0 || s.Run == r.runs[s.Node]
 }
 
-// Serve makes this node an heir for others. The caller calls it periodically.
+// Serve states that this node runs and can accept wills. The caller calls it periodically.
 func (r *Rosters) Serve() {
 	if r.closed || r.stopping || !r.Known() {
 		return
@@ -376,8 +410,9 @@ func (r *Rosters) Stop() {
 	}
 }
 
-// Will returns what this node can hand to one of the reachable nodes, and changes nothing. permanent is for a node that leaves the
-// cluster. Any other node may return, so it is its own last heir.
+// Will returns what this node can hand to one of the reachable nodes, and changes nothing.
+// permanent is set if the node leaves the cluster. Otherwise, the node may return, so it names
+// itself as the last heir.
 func (r *Rosters) Will(wall int64, reachable []uint64, permanent bool) (w Will, ok bool) {
 	if !r.mayMakeWill() || (!permanent && r.WouldGather(reachable)) {
 		return w, false
@@ -399,15 +434,15 @@ func (r *Rosters) mayMakeWill() bool {
 	if r.closed || r.own.Term == 0 || inheriting {
 		return false
 	}
-	// Until the newest roster is agreed, the node uses the smaller of its old and its new part for the periods from the
-	// roster's From on. A seat cannot describe such a part.
+	// Until the newest roster is agreed, the node uses the smaller of its old and its new part for
+	// the periods from the roster's From on. A seat cannot describe such a part.
 	x := r.newest()
 	usesTwoRosters := r.Agreed() && x.From < r.own.Horizon
 	return x.Agreed || !x.Anew && !usesTwoRosters
 }
 
-// eligibleHeirs returns the reachable nodes that can use an inheritance. Those with the smallest parts come first, so that rights do
-// not gather on one node.
+// eligibleHeirs returns the reachable nodes that can use an inheritance. Those with the smallest
+// parts come first, so that rights do not gather on one node.
 func (r *Rosters) eligibleHeirs(wall int64, reachable []uint64) (heirs []*Statement) {
 	for i := range r.peers {
 		s := &r.peers[i]
@@ -420,11 +455,12 @@ func (r *Rosters) eligibleHeirs(wall int64, reachable []uint64) (heirs []*Statem
 	return heirs
 }
 
-// extentOfWill returns the heirs of a will, and the start of the first period that the will does not hand over.
+// extentOfWill returns the heirs of a will, and the start of the first period that the will does
+// not hand over.
 //
-// A will covers the periods up to the horizon. A node that has left the roster or the cluster also hands over the later periods, which
-// the next roster may divide again. Only nodes of the agreed roster can inherit those: no roster is agreed without them, so they
-// learn where the seats end.
+// A will covers the periods up to the horizon. A node that has left the roster or the cluster also
+// hands over the later periods, which the next roster may divide again. Only nodes of the agreed
+// roster can inherit those: no roster is agreed without them, so they learn where the seats end.
 func (r *Rosters) extentOfWill(eligible []*Statement, permanent bool) (heirs []*Statement, until int64) {
 	inRoster := slices.DeleteFunc(slices.Clone(eligible), func(s *Statement) bool { return !r.Agreed() || !r.own.inUse()[0].lists(s.Node) })
 	rosterWithout := r.own.outside()
@@ -452,8 +488,9 @@ func (r *Rosters) PassesHolds(w *Will) bool {
 	})
 }
 
-// Cede gives up what a will hands over. The statement, the will and the emptied stocks must reach the disk together. The rosters
-// themselves lose the periods, so that earlier versions of clawd are bound, too.
+// Cede gives up what a will hands over. The statement, the will and the emptied stocks must reach
+// the disk together. The rosters themselves lose the periods, so that earlier versions of clawd
+// are bound, too.
 func (r *Rosters) Cede(w *Will) {
 	r.own.cede(w.Until)
 	r.own.Term++
@@ -503,12 +540,15 @@ func (s *Statement) acceptance(id WillID) *Acceptance {
 	return nil
 }
 
+// declines reports whether the statement proves that a term has ended without an acceptance of the
+// will. It proves nothing about the terms up to Unlisted, whose acceptances it may have dropped.
 func (s *Statement) declines(id WillID, term uint64) bool {
 	return s.Term > term && s.Unlisted < term && s.acceptance(id) == nil
 }
 
-// Accept accepts a will for which IsHeir is true. It reports whether the acceptance is on disk, so that the caller can execute the
-// will. Otherwise, a crash could make this node decline a will whose rights it has spent.
+// Accept accepts a will for which IsHeir is true. It reports whether the acceptance is on disk.
+// Only then may the caller execute the will: a crash could otherwise make this node decline a will
+// whose rights it has spent.
 func (r *Rosters) Accept(w *Will) (saved bool) {
 	if r.own.acceptance(w.WillID) == nil {
 		r.own.Accepted = append(r.own.Accepted, Acceptance{Will: w.WillID, Term: r.own.Term})
@@ -530,8 +570,8 @@ func (r *Rosters) Inheritance(w *Will) Seats {
 	return seats
 }
 
-// Execute takes the seats of an accepted will. The caller has added the balances to its stocks, and stores them together with the
-// statement and the deletion of the will.
+// Execute takes the seats of an accepted will. The caller has added the balances to its stocks,
+// and stores them together with the statement and the deletion of the will.
 func (r *Rosters) Execute(w *Will) {
 	if !r.Void(w) {
 		r.own.Seats = r.bounded(slices.Concat(r.own.Seats, r.Inheritance(w)))
