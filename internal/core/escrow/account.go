@@ -12,8 +12,12 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Account has the rights of this node to one strict limit. The rows of its bucket only count what
-// was consumed.
+// Account has the rights of this node to one strict limit: the tokens that it may spend without
+// asking another node. The replicated rows of the limit's bucket only count what was consumed.
+//
+// A refilling limit keeps its rights in a token bucket. A budget and a limit of concurrency do not
+// refill, and keep theirs in a stock: this node's part, plus what it has received, minus what it
+// has given and used.
 type Account struct {
 	shares *rights.Shares
 	bound  uint32 // generation of the policies
@@ -23,7 +27,7 @@ type Account struct {
 
 	bucket rights.Bucket // of a refilling limit
 
-	// Of the other kinds.
+	// The following fields are for budgets and limits of concurrency.
 	part   int64
 	stock  rights.Stock
 	roster uint64 // in which places were transferred; of a budget, its division
@@ -43,7 +47,7 @@ type Account struct {
 	roundTrip  time.Duration // of that question; 0 if all peers are near
 }
 
-// Kind reports how rights come back.
+// Kind is the way in which spent rights come back.
 type Kind uint8
 
 // The kinds of strict limits.
@@ -210,7 +214,8 @@ func (s *Account) Closed() bool {
 	return s.part == rights.Closed
 }
 
-// Estimate is what all nodes have left together if the others use the same part of theirs.
+// Estimate returns what all nodes have left together of a limit of the given size, assuming that
+// the others have used the same fraction of their parts as this node.
 func (s *Account) Estimate(left, size int64) int64 {
 	if left <= 0 {
 		return left

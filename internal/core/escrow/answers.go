@@ -10,8 +10,16 @@ import (
 	"github.com/openclaw/clawd/internal/platform/errkind"
 )
 
-// Answers has the recent answers about refilling limits, so that a node can ask again for one that was lost. A budget needs none,
-// because each answer contains the total.
+// The answer about a refilling limit carries tokens that its node has already deducted. Suppose
+// that B gives 50 tokens to A, and the connection breaks. If A simply asked again, B would deduct
+// another 50, and the first 50 would be lost.
+//
+// So a question has an ID, and B gives at most once for each ID. When A repeats the question, B
+// repeats its answer without a second deduction. A budget needs no such memory, because each of
+// its answers has the total that B has ever given to A.
+
+// Answers has the recent answers about refilling limits, so that a node can ask again for one that
+// was lost.
 type Answers struct {
 	mu           sync.Mutex
 	recent, past map[questionID]givenAnswer
@@ -28,8 +36,9 @@ type givenAnswer struct {
 	wait commit.Wait
 }
 
-// A node remembers an answer for at least answerLife. It would otherwise give again, and lose those tokens. So after MaxAnswers in
-// that time, it gives nothing more, and the denials of the other node name it as a node that has not answered.
+// A node remembers an answer for at least answerLife, and forgets none early. After MaxAnswers
+// answers in that time, it gives nothing more. The denials of the asking node then name it as a
+// node that has not answered.
 const (
 	answerLife = int64(15 * time.Second)
 	MaxAnswers = 1 << 16

@@ -4,7 +4,16 @@ import (
 	"github.com/openclaw/clawd/internal/core/rights"
 )
 
-// budgetRights is what a node knows of one period of a strict budget, beside its stock.
+// A budget can become strict in the middle of a period, when agents have already consumed some of
+// it without rights. The nodes then divide only what is left. Suppose that agents have spent 300
+// of 900 tokens. A, B and C each get 200. With parts of 300, the period would admit 1,200.
+//
+// The invariant is that every consumed token is either subtracted before the budget is divided, in
+// the field before, or paid from the rights of a node. A new division, which an operator asks for,
+// starts again in the same way. paused.go has the case of a budget that stops being strict for a
+// while.
+
+// budgetRights is what a node knows of one period of a strict budget, beside its stock of rights.
 type budgetRights struct {
 	start  int64 // of the period, unix ms
 	before int64 // consumed before the budget was first strict; the nodes divide the rest
@@ -55,8 +64,10 @@ func (s *Account) CountMissing(t Terms, n int64) {
 	s.divideBudget(t)
 }
 
-// RollOver moves this node's part of what the earlier period leaves to all nodes. The moved rights
-// must not be spent before the given flush is durable. missing is the part that other nodes have.
+// RollOver moves unused rights from the account of the earlier period to this one. whole is what
+// that period leaves to all nodes, and this node moves at most its part of it. missing is how much
+// of that part it lacks, because other nodes have those rights. The moved rights must not be spent
+// before the given flush is durable.
 func (s *Account) RollOver(earlier *Account, t Terms, whole int64, flush uint64) (moved, missing int64) {
 	whole -= max(s.before-t.budgetSize(), 0) // The parts have paid for the rest of s.before.
 	moved, missing = s.stock.Carry(&earlier.stock, earlier.part, s.shares.Budget(s.start, whole, s.unit, s.seed))
@@ -66,15 +77,17 @@ func (s *Account) RollOver(earlier *Account, t Terms, whole int64, flush uint64)
 	return moved, missing
 }
 
-// AwaitsFlush reports whether a crash would return rights to the period before.
+// AwaitsFlush reports whether the last rollover is not on the disk yet, so that a crash would
+// return its rights to the period before.
 func (s *Account) AwaitsFlush(durable uint64) bool { return s.carryFlush > durable }
 
-// FollowDivision voids the stock if the nodes have divided the running periods again. They then divide the budget minus
-// the recorded consumption.
+// FollowDivision voids the stock if the nodes have divided the running periods again. They then
+// divide the budget minus the recorded consumption.
 //
-// Each node counts as having spent what that consumption takes from its part, so that a refund can still return it. Suppose that
-// three nodes divide 900 tokens, of which 300 are consumed. Each then has 200 left and counts 100 as spent, and a later refund of
-// the 300 returns 100 to each. Two refunds of the same tokens cannot return more than that.
+// Each node counts as having spent what that consumption takes from its part, so that a refund can
+// still return it. Suppose that three nodes divide 900 tokens, of which 300 are consumed. Each
+// then has 200 left and counts 100 as spent, and a later refund of the 300 returns 100 to each.
+// Two refunds of the same tokens cannot return more than that.
 func (s *Account) FollowDivision(t Terms, shares *rights.Shares) {
 	if number, ok := shares.Division(); ok && number > s.roster {
 		s.roster = number
@@ -85,7 +98,8 @@ func (s *Account) FollowDivision(t Terms, shares *rights.Shares) {
 	}
 }
 
-// spentPart returns how much smaller this node's part is because of the consumption before the division.
+// spentPart returns how much smaller this node's part is because of the consumption before the
+// division.
 func (s *Account) spentPart(t Terms, shares *rights.Shares) int64 {
 	if !t.Policy.Strict {
 		return shares.Part(s.start, s.before, s.unit, s.seed) // The size of a paused budget is unknown.

@@ -9,6 +9,18 @@ import (
 	"github.com/openclaw/clawd/internal/core/rights"
 )
 
+// A node that lacks rights does not know which peers have them, and each round of questions makes
+// a caller wait. So the first round asks all peers for equal amounts. The answers tell what each
+// has left, and a second round asks for the remainder in proportion to that.
+//
+// Suppose that A is 30 tokens in debt under a budget, B has 100, and C has 5. A asks each for 15,
+// and gets 15 and 5. It then asks B for the missing 10.
+//
+// A node should not take tokens that it cannot use. If a request needs more than fits into the
+// node's bucket, and the peers have too little, the tokens that do not fit would be lost. In that
+// case, the node first asks what the peers have, and takes nothing unless that is enough. It does
+// the same under a limit that holds only a few calls; see collectCall.
+
 // Result is what another node has answered.
 type Result struct {
 	Node   crdt.NodeID
@@ -16,8 +28,8 @@ type Result struct {
 	rights.Answer
 }
 
-// Collect asks other nodes until they have given enough, or have nothing left. ask sends a question to
-// each node in the list, at the same time, and stores the answers in it.
+// Collect asks other nodes until they have given enough, or have nothing left. ask sends a
+// question to each node in the list, at the same time, and stores the answers in it.
 func (g *Transfer) Collect(nodes []crdt.NodeID, ask func([]Question)) []Result {
 	results := make([]Result, len(nodes))
 	for i, node := range nodes {
@@ -75,8 +87,8 @@ func (g *Transfer) collectCall(results []Result, ask func([]Question)) {
 		}
 		keepsFractions := g.Room != 0 || g.Budget
 		if givers > 1 && got == 0 && !keepsFractions {
-			// This node could not keep fractions. Rival calls all begin at one node, so that the
-			// losers learn of the winner before they take any.
+			// This node has no room to keep a part of a call. So competing calls all begin at the
+			// same peer, and those that lose there learn of it before they have taken anything.
 			givers = 1
 		}
 		// Other calls may count on the fraction that this node has, so each call asks for its whole
@@ -108,7 +120,8 @@ func leftOf(results []Result) (left int64, unknown int) {
 	return left, unknown
 }
 
-// wish is what each of n nodes may give in addition, so that the next requests need not ask.
+// wish returns what each of n nodes may give beyond the need, so that the next requests need not
+// ask.
 func (g *Transfer) wish(n int) int64 {
 	if g.Budget && g.purpose == forRequests {
 		return math.MaxInt64

@@ -7,7 +7,22 @@ import (
 	"github.com/openclaw/clawd/internal/core/rights"
 )
 
-// Serves reports whether this node has a part in the division that a peer asks about.
+// This file answers a peer that asks for rights. A node gives what the peer needs, as far as it
+// has it, and at most half of the remainder for the peer's later calls. Two rules keep the last
+// tokens of a limit usable.
+//
+// A node hands over only whole tokens of a budget, or else all that it has. Suppose that three
+// nodes each held a third of the last token, and were then cut off from each other. None of them
+// could admit a call, although one token is left.
+//
+// Of two nodes that collect tokens for a call at the same time, the one with the smaller ID goes
+// first. Suppose that A and B have 5 tokens each, and each has a call that needs 10. If both gave,
+// they would exchange their tokens, and both deny. So A keeps its 5, B gives its 5, and A admits
+// its call. A also keeps those 10 from other nodes until the call has taken them, for at most a
+// second.
+
+// Serves reports whether this node can answer a question: its account is not closed, and belongs
+// to the same division of a budget, or the same roster of places, as the peer's account.
 func (s *Account) Serves(ask *rights.Ask) bool { return !s.Closed() && s.roster == ask.Roster }
 
 // AcceptRefund answers a peer that forwards a refund.
@@ -16,7 +31,9 @@ func (s *Account) AcceptRefund(mono, n int64) rights.Answer {
 	return rights.Answer{Strict: true, Left: max(s.Left(mono), 0)}
 }
 
-// Give deducts rights for another node. Of a stock it gives whole units: fractions would admit nothing in a partition.
+// Give deducts rights for another node, and returns the answer. The caller must store the account
+// before it sends the answer. Of a budget or a limit of concurrency, Give rounds the need up and
+// the wish down to whole units.
 func (s *Account) Give(now crdt.Instant, self, to crdt.NodeID, ask *rights.Ask) rights.Answer {
 	if !ask.Pressing && s.collectsBefore(self, to, now.Mono) {
 		return rights.Answer{Strict: true, Left: s.spare(now.Mono), Spent: s.Refundable(now.Mono)}

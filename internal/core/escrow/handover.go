@@ -4,7 +4,24 @@ import (
 	"github.com/openclaw/clawd/internal/core/rights"
 )
 
-// Cede empties a budget for a will, and returns its balance. The rights for held stay spent.
+// A node that stops, or that has more than its share, hands seats to another node. A seat is a
+// part of every budget; rights.Will has the protocol. This file computes the balance that goes
+// with the seats for one budget, and adds it at the receiver. The invariant is that the receiver
+// gains no more than the giver has lost.
+//
+// The difficulty is that each node divides the budget minus its own reading of what was consumed
+// before the budget became strict, and two readings can differ. So the balance of a strict budget
+// refers to the seats' part of the whole budget, on which both nodes agree.
+//
+// Suppose that three nodes share a budget of 900. A has read 300, so its part is 200. It has spent
+// 40, and has 160 left. Its seat has 300 of the whole budget, so its balance is −140. B has read
+// 330, so the seat adds only 190 to B's part. Inherit adds the difference of 110 to the balance,
+// and B gains 190 − 30 = 160. If A had just sent the −40 that it has spent, B would have gained
+// 150, and with a lower reading than A's, it would have gained too much.
+
+// Cede empties the account of a budget whose seats this node hands over, and returns its balance.
+// held is the amount in open holds whose rest will return to this node; those rights stay spent
+// here.
 func (s *Account) Cede(t Terms, w *rights.Will, earlier *rights.Shares, held int64) rights.Balance {
 	b := s.stock.Cede(held)
 	b.Basis = s.basis(t)
@@ -19,7 +36,8 @@ func (s *Account) Cede(t Terms, w *rights.Will, earlier *rights.Shares, held int
 	return b
 }
 
-// GiveSeats is Cede for a gift of some seats. kept are the node's shares without them.
+// GiveSeats is Cede for a running node that gives only some of its seats away. kept are the node's
+// shares without those seats.
 func (s *Account) GiveSeats(t Terms, kept *rights.Shares, seats rights.Seats) (b rights.Balance) {
 	split := func(amount int64) rights.Split {
 		return rights.Split{Kept: kept.Part(s.start, amount, s.unit, s.seed), Given: s.portion(seats, amount)}
@@ -46,13 +64,14 @@ func (s *Account) basis(t Terms) *rights.Basis {
 	return basis
 }
 
-// Inherit adds the result of another node's Cede or GiveSeats. had are the shares without the seats.
+// Inherit adds the result of another node's Cede or GiveSeats. had are the shares of this node
+// without the new seats.
 func (s *Account) Inherit(t Terms, had *rights.Shares, seats rights.Seats, b rights.Balance) {
 	if b.Basis != nil && had.Part(s.start, hugeBudget, 1, s.seed) == 0 {
 		s.adopt(t, b.Basis)
 	}
-	// The balance lacks the seats' portion of what the other node has subtracted from the budget. From
-	// now on, the shares subtract s.before instead.
+	// The balance lacks the seats' portion of what the other node has subtracted from the budget.
+	// From now on, the shares subtract s.before instead.
 	var subtracted int64
 	if b.Basis != nil && b.Basis.Paused {
 		subtracted = b.Basis.Before

@@ -5,12 +5,25 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A paused budget has no strict policy, so a node must hand it over without knowing its size.
+// A budget is paused while it has been strict in this period, but its policy is now eventual or
+// deleted. Calls then spend no rights. Each node keeps its account, and pays for those calls when
+// the budget becomes strict again. The invariant is that the nodes then have no more rights than
+// is left of the budget.
+//
+// Suppose that A, B and C have rights to 300, 200 and 100 tokens of a budget of 900 when it is
+// paused, and that agents consume another 300 during the pause. Half of the 600 is gone, so each
+// node halves its rights, to 150, 100 and 50. If the nodes kept them, the period would admit
+// 1,200. resume has this rule, and its variants for debt, refunds and rollover.
+//
+// A node may also have to hand a paused budget to another node, with some or all of its seats,
+// which are its parts of all budgets; see rights.Will. Without a strict policy, it does not know
+// the size of the budget. So givenOf and reduction compute bounds that hold for every size.
 
 // hugeBudget is larger than any budget with its top-ups.
 const hugeBudget = 1 << 62
 
-// dividePaused takes out of the stock what goes with a gift. split divides any amount.
+// dividePaused removes from the stock what goes to the receiver of some seats, and returns it.
+// split tells how the kept and the given seats divide any amount.
 func (s *Account) dividePaused(split func(int64) rights.Split) rights.Balance {
 	left := s.stock.Left(0)
 	given := s.givenOf(left, split) - s.givenOf(-left, split)
@@ -19,8 +32,9 @@ func (s *Account) dividePaused(split func(int64) rights.Split) rights.Balance {
 	return rights.Balance{Beyond: given - carried, Carried: carried}
 }
 
-// givenOf splits an amount as the seats would split the smallest budget that covers it. No part
-// shrinks when a budget grows, so the real budget covers the piece of each node, too.
+// givenOf returns the piece of an amount that goes with the given seats. It splits the amount as
+// the seats would split the smallest budget that covers it. No part shrinks when a budget grows,
+// so the real budget covers the piece of each node, too.
 func (s *Account) givenOf(amount int64, split func(int64) rights.Split) int64 {
 	if amount <= 0 {
 		return 0
@@ -76,12 +90,13 @@ func (s *Account) resume(t Terms) {
 		// The whole remainder depends on earlier periods, so each node pays for its seats.
 		s.stock.Used += s.shares.Part(s.start, max(t.Spent-s.pausedAt, 0), s.unit, s.seed)
 	case left < 0 && s.pausedAt < t.Spent && t.Spent <= size:
-		// A debt shrinks by the same fraction as the rights below. Otherwise, the nodes together would
-		// have less than is left, and the debt would swallow the rest of this node's holds.
+		// A debt shrinks by the same fraction as the rights below. Otherwise, the nodes together
+		// would have less than is left, and the debt would swallow the rest of this node's holds.
 		s.stock.Used -= MulDiv(-left, t.Spent-s.pausedAt, size-s.pausedAt)
 	case left <= 0:
 	case t.Spent > s.pausedAt, s.before > size:
-		// All nodes reduce their rights by the same fraction, so that together they have what is left.
+		// All nodes reduce their rights by the same fraction, so that together they have what is
+		// left.
 		s.stock.Used += left - MulDiv(left, max(size-t.Spent, 0), size-s.pausedAt)
 	}
 }

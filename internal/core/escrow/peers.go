@@ -9,7 +9,13 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// An account remembers what the other nodes had left, and pauses its requests while they have little.
+// When a limit is used up, every denied call would ask all peers in vain. So an account remembers
+// what the other nodes had left, and pauses its questions while they have little.
+//
+// Suppose that A, B and C have spent a whole budget. A asks, gets nothing, and denies on its own
+// for 1 s. Each further question that brings nothing doubles the pause, up to 32 s. If C has not
+// answered, it may have rights, so the pause stays at 1 s. A pause can only deny calls, and never
+// admits one. It ends early when the shares change, or when the rows show a refund.
 
 // surveyLife is how long the answers of other nodes describe their rights.
 const surveyLife = int64(time.Second)
@@ -68,7 +74,8 @@ func (s *Account) noteHolders(results []Result) (others int64) {
 	return others
 }
 
-// noteLost begins the list of the nodes that have rights to a budget with those that are gone. It returns the members.
+// noteLost begins the list of the nodes that may have rights to a budget. It adds the nodes that
+// are gone without a handover, and returns the members, which the caller can ask.
 func (s *Account) noteLost() (members []uint64) {
 	members, lost := s.shares.Holders(s.start)
 	for _, id := range lost {
@@ -78,10 +85,11 @@ func (s *Account) noteLost() (members []uint64) {
 	return members
 }
 
-// backOff notes for how long this node does not ask again. If the others had little, it waits until they
-// have refilled a part that is worth a question: nothing is lost, since they keep it. The pauses double
-// while the others have nothing, because then they are busy, too. Of a budget, every token is worth a
-// question, because it does not refill.
+// backOff sets the pause before this node asks again. If the others had little of a refilling
+// limit, the node waits until they have refilled an amount that is worth a question. That loses
+// nothing, because they keep those tokens. The pause doubles while the others give nothing,
+// because they are then busy, too. A budget does not refill, so each of its tokens is worth a
+// question.
 func (s *Account) backOff(now crdt.Instant, g *Transfer, got, others int64) {
 	enough := others+got >= max(s.Capacity()/16, g.Need)
 	if s.isAskingCostly() {
@@ -119,8 +127,9 @@ func (s *Account) backOff(now crdt.Instant, g *Transfer, got, others int64) {
 	s.quiet = now.Mono + pause.Nanoseconds()
 }
 
-// isAskingCostly reports whether the limit refills much of this node's part during one transfer. The
-// node loses its own refill while transfers reserve its room, so it must not ask busy peers often.
+// isAskingCostly reports whether the limit refills much of this node's part during one transfer.
+// The node loses its own refill while transfers reserve its room, so it must not ask busy peers
+// often.
 func (s *Account) isAskingCostly() bool { return s.refillDuringTransfer() > s.Capacity()/4 }
 
 func (s *Account) endBackoff() {

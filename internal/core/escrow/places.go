@@ -5,7 +5,9 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A strict limit of concurrency has places instead of tokens; see rights.Places.
+// A strict limit of concurrency has places instead of tokens, and each open hold occupies one.
+// Nodes transfer free places like the tokens of a budget. A lease is an open hold of a node that
+// has left the roster, and counts on every other node. rights/places.go has the protocol.
 
 // dividePlaces sets this node's part. A new roster ends the transfers.
 func (s *Account) dividePlaces(t Terms) {
@@ -23,8 +25,9 @@ func (s *Account) Leases() []rights.Lease { return s.shares.Leases(s.seed) }
 // Occupy sets the places that this node's own holds and its leases occupy.
 func (s *Account) Occupy(open, leased int) { s.stock.Used = int64(open+leased) * ratelimit.Token }
 
-// OccupyForPeer is Occupy before an answer to a peer. A node must have the places of foreign holds
-// to spare when it opens a hold, but may pass these places to a peer that needs them.
+// OccupyForPeer is Occupy before an answer to a peer. It does not count the leases or the excess
+// holds of other nodes. This node must keep places free for those when it opens a hold itself, but
+// may pass these places on, because the peer must then keep them free in turn.
 func (s *Account) OccupyForPeer(open int) {
 	s.stock.Used = int64(open)*ratelimit.Token - s.shares.Excess(s.seed)
 }

@@ -12,9 +12,13 @@ import (
 // usedMark is the greatest number of a mark. Eventual limits use the three greatest numbers.
 const usedMark = ^crdt.NodeID(0)
 
-// The rights of a node are in the checkpoint of the bucket: the level, and marks under numbers that are no
-// nodes. The first mark names the node: a new member begins with the records of another one. Each transfer
-// has two marks under the number of the other node: given and received.
+// A node stores its rights in the checkpoint of the bucket, which has a level and a list of marks.
+// A mark is a pair of a node ID and a number. The constants below are IDs that no node has, and
+// serve as the names of fields.
+//
+// The first mark names the node that owns the rights. A new member starts with a copy of another
+// node's records, and must not take that node's rights for its own. Each transfer has two marks
+// under the ID of the other node: what was given, and what was received.
 const (
 	strictMark     = usedMark - 3
 	strictUsed     = usedMark - 4 // of every budget

@@ -4,6 +4,13 @@ import (
 	"github.com/openclaw/clawd/internal/core/rights"
 )
 
+// Any node may receive a refund, but rights return only to nodes that have spent them. Suppose
+// that A has spent 10 tokens of a budget and B has spent 40, and that A receives a refund of 30. A
+// takes back 10, and forwards 20 to B.
+//
+// The invariant is that a node never takes back more than it has spent. If each node added a
+// refund to its own rights, two nodes that refund the same 40 tokens would create 40 new ones.
+
 // Refundable is what a refund can return to this node.
 func (s *Account) Refundable(mono int64) int64 {
 	switch s.kind {
@@ -15,9 +22,10 @@ func (s *Account) Refundable(mono int64) int64 {
 	return 0
 }
 
-// Refund returns up to n to this node, and returns the rest. ownUse is what this process has
-// consumed of a budget, which includes the time before the budget became strict. It no longer
-// counts after a new division, which has spread that consumption over all nodes.
+// Refund gives up to n back to this node, and returns the remainder, which the caller forwards.
+// ownUse is what this process has consumed of a budget, including the time before the budget
+// became strict. It no longer counts after a new division, which has spread that consumption over
+// all nodes.
 func (s *Account) Refund(mono, n, ownUse int64) (rest int64) {
 	here := s.Refundable(mono)
 	if isDividedAgain := s.roster > 0; s.kind == Periodic && !isDividedAgain {
@@ -32,7 +40,8 @@ func (s *Account) ForwardRefund(key string, n int64) *Transfer {
 	return s.newTransfer(key, forRefund, n)
 }
 
-// Refunds are the refunds that have yet to be forwarded. Those of one bucket add up, so there is at most one for each bucket.
+// Refunds are the refunds that have yet to be forwarded. Those of one bucket add up, so there is
+// at most one for each bucket.
 type Refunds struct {
 	order    []*Transfer
 	byBucket map[refundTarget]*Transfer
@@ -70,8 +79,8 @@ func (w *Refunds) Take() *Transfer {
 	return g
 }
 
-// forwardRefund asks what the nodes have spent, and then divides the refund among them. It sends each part once, because a node
-// would return it again.
+// forwardRefund asks what the nodes have spent, and then divides the refund among them. It never
+// repeats a message, because the receiver would take the amount back a second time.
 func (g *Transfer) forwardRefund(results []Result, ask func([]Question)) {
 	g.round(results, ask, func(*Result) (need, wish int64) { return 0, 0 })
 	var list []Question

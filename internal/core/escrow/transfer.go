@@ -9,8 +9,23 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Transfer collects rights of other nodes for a request that needs more than this node has. The caller
-// of the request waits for it as it waits for the disk, and then repeats the call.
+// A transfer fetches rights from other nodes, without holding the lock of the account while the
+// messages travel:
+//
+//  1. Prepare and Begin, under the lock, reserve room in the bucket of a refilling limit.
+//  2. Collect, without the lock, asks the peers.
+//  3. End and Receive, under the lock, add the tokens and free the room.
+//
+// Suppose that A has 2 tokens left of its part of 200, and a call needs 5. A reserves room for
+// half of its part, asks B and C for the missing 3, and wishes for 97 more. If they have plenty, A
+// then has 102, and the next calls need not wait.
+//
+// The invariant is that received tokens enter the bucket only through room that was reserved
+// before the question left, or to pay a debt; package rights shows how the limit would be exceeded
+// otherwise. Tokens beyond that room become the credit of the one request that has asked for them.
+
+// Transfer collects rights of other nodes for a request that needs more than this node has. The
+// caller of the request waits for it as it waits for the disk, and then repeats the call.
 type Transfer struct {
 	// After must be over before the first question leaves.
 	After commit.Wait
@@ -41,8 +56,9 @@ type Transfer struct {
 	waits int   // repetitions of the request while this transfer was open
 }
 
-// ExpectLate returns a transfer for the answers that have not arrived when g ends. No request waits for it. The caller ends g first,
-// and then the result. The room stays reserved until then, so that the tokens in those answers are not lost.
+// ExpectLate returns a transfer for the answers that have not arrived when g ends. No request
+// waits for that transfer. It takes over the room that g has not filled, so that the tokens in
+// late answers are not lost. The caller ends g first, and then the result.
 func (g *Transfer) ExpectLate() *Transfer {
 	g.late = &Transfer{Bucket: g.Bucket, Budget: g.Budget, purpose: forLateAnswers, roster: g.roster, owner: g.owner}
 	return g.late
@@ -51,7 +67,7 @@ func (g *Transfer) ExpectLate() *Transfer {
 // Ended implements ratelimit.Pending.
 func (g *Transfer) Ended() <-chan struct{} { return g.ended }
 
-// transferPurpose reports how much a question asks for.
+// transferPurpose decides how much a transfer asks for.
 type transferPurpose uint8
 
 const (
@@ -122,8 +138,9 @@ func (s *Account) newTransfer(key string, purpose transferPurpose, need int64) *
 // Survey returns a transfer that only asks what the other nodes have left.
 func (s *Account) Survey(key string) *Transfer { return s.newTransfer(key, forSurvey, 0) }
 
-// Prepare returns a transfer for what a request lacks, which has no effect before Begin. call is the
-// amount of the request if it moves as a whole, and before is its previous transfer, or nil.
+// Prepare returns a transfer for what a request lacks. The transfer has no effect before Begin.
+// call is the amount of the request if the limit holds so few calls that each is fetched as a
+// whole, and otherwise 0. before is the previous transfer of the request, or nil.
 func (s *Account) Prepare(key string, missing, call int64, before *Transfer) *Transfer {
 	g := s.newTransfer(key, forRequests, missing)
 	g.call = call
@@ -137,8 +154,9 @@ func (s *Account) Prepare(key string, missing, call int64, before *Transfer) *Tr
 // Begin reserves room for the rights that a prepared transfer will bring.
 func (s *Account) Begin(g *Transfer, mono int64) {
 	g.tries++
-	// Transfers to far peers overlap. Their rooms would fill the bucket, so that the node could
-	// neither refill nor ask ahead, and all later calls would wait, too.
+	// Transfers to far peers overlap. If each reserved room, the bucket would have none left to
+	// refill or to ask ahead, and all later calls would wait, too. So such a transfer reserves
+	// nothing, and brings only credit for its own request.
 	othersHaveIt := s.fruitless == 0 && s.LeftElsewhere() >= g.Need
 	g.onCredit = s.isAskingCostly() && g.call == 0 && othersHaveIt
 	if g.onCredit {
@@ -169,8 +187,8 @@ func (s *Account) RunsLow(mono int64) bool {
 // farRoundTrip is the round trip from which a caller notices that it waits for a peer.
 const farRoundTrip = 25 * time.Millisecond
 
-// refillDuringTransfer returns what a steady caller can spend while a far peer answers, with time
-// for one lost packet.
+// refillDuringTransfer returns what the whole limit refills in two round trips to a far peer. A
+// steady caller can spend that much while the peer answers, with time for one lost packet.
 func (s *Account) refillDuringTransfer() int64 {
 	if s.kind != Refilling || s.roundTrip == 0 {
 		return 0
