@@ -8,9 +8,10 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// archive has the ended holds that need no flush and no correction. They are kept for minutes, so that a repeated call
-// gets the same answer, and there may be a million of them. As objects they would be most of what the garbage collector
-// scans, so they are packed into blocks of bytes. The zero value is empty.
+// archive has the ended holds that need no flush and no correction. They are kept for minutes, so
+// that a repeated call gets the same answer, and there may be a million of them. As objects they
+// would be most of what the garbage collector scans, so they are packed into blocks of bytes. The
+// zero value is empty.
 type archive struct {
 	pages  map[archivePageKey]*archivePage
 	byAge  list.List // of the pages, for nextClosed
@@ -20,8 +21,9 @@ type archive struct {
 	last   uint32   // number of the block that is being filled
 }
 
-// archivePage has the places of holds with consecutive numbers. Holds of one run are used in that order, so a page stays in
-// the caches of the processor, which a map of IDs would miss with each hold.
+// archivePage has the places of holds with consecutive numbers. Holds of one run are used in that
+// order, so a page stays in the caches of the processor, which a map of IDs would miss with each
+// hold.
 type archivePage struct {
 	places [1 << archivePageBits]archivePlace
 	kept   int
@@ -119,8 +121,8 @@ func (a *archive) all() iter.Seq[ID] {
 	}
 }
 
-// nextClosed returns a settled or cancelled hold of the oldest page. If that page has no further one, it becomes the newest page.
-// The archive must not be empty.
+// nextClosed returns a settled or cancelled hold of the oldest page. If that page has no further
+// one, it becomes the newest page. The archive must not be empty.
 func (a *archive) nextClosed() (id ID, t archivedTimes, found bool) {
 	page := a.byAge.Front().Value.(*archivePage)
 	for ; page.next < len(page.places); page.next++ {

@@ -2,18 +2,25 @@ package hold
 
 import "math"
 
-// Charge is a change of what a hold takes from the rights to strict limits.
+// Any node may settle a hold and refund its unused rest in its rows, because a double refund is
+// corrected later. Under a strict limit, later is too late: a node spends its rights, the tokens
+// that it may use without asking, at once.
 //
-// The rows of a node contain what it booked for a hold, and any node may settle it. Rights differ: they
-// return only at the node that has the custody, once. If two nodes settled a hold without knowing of each other, and each
-// returned the rest, others could spend it twice before the rows are corrected.
+// The invariant is that the rest of a hold returns to the rights of only one node. That node is
+// said to have the custody of the hold. It is the opener, unless the opener has handed the hold
+// over; see custody.go. Suppose that A reserves 100 tokens, and both B and C receive the
+// settlement with 60. Only A regains 40, when the first of their parts arrives. If B and C each
+// regained 40, the limit could be exceeded by 40.
+
+// Charge is a change of what a hold takes from this node's rights to strict limits.
 type Charge struct {
 	Buckets, MoneyBuckets []string
 	Diff                  Amount
 	Since                 int64 // when the hold was opened, mono ns
 }
 
-// trackCharge notes by how much the target charge of a hold has changed, if this node has its custody.
+// trackCharge notes by how much the target charge of a hold has changed, if this node has its
+// custody.
 func (t *Table) trackCharge(mono int64, h *Hold) {
 	if !t.hasCustody(h) {
 		return
@@ -28,8 +35,9 @@ func (t *Table) trackCharge(mono int64, h *Hold) {
 	h.charged, h.tracked = charge, true
 }
 
-// storedCharge is the target charge according to the parts, without a clock. The amount of an expired hold returns only
-// when a part has booked that: after a restart with an earlier wall clock, the hold expires again.
+// storedCharge returns the target charge according to the parts alone, without a clock. The amount
+// of an expired hold thus returns only when a part has booked that. Otherwise, a restart with an
+// earlier wall clock would let the hold expire again, and return its amount twice.
 func (h *Hold) storedCharge() Amount {
 	if h.isBookedAsHeld() { // see Postpone
 		return Amount{Tokens: h.Held.Tokens, Money: h.Held.Money}
@@ -60,7 +68,8 @@ type Return struct {
 	OpenedMS int64 // the same by the clock of its opener, unix ms
 }
 
-// trackReturns notes what a part of a peer has returned. before is what the parts had booked without it.
+// trackReturns notes what a part of a peer has returned. before is what the parts had booked
+// without it.
 func (t *Table) trackReturns(h *Hold, before Amount) {
 	if !t.loaded || h.part(h.Opener) == nil {
 		return
@@ -72,7 +81,8 @@ func (t *Table) trackReturns(h *Hold, before Amount) {
 	})
 }
 
-// TakeReturns returns what peers have returned since the last call. The list is valid until the next segment is merged.
+// TakeReturns returns what peers have returned since the last call. The list is valid until the
+// next segment is merged.
 func (t *Table) TakeReturns() []Return {
 	returns := t.returns
 	t.returns = t.returns[:0]

@@ -11,14 +11,15 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
-// Weighted is the bucket of a limit that distinguishes token classes. A hold keeps the factors with which it was opened, so that
-// it returns exactly what it took after the policy has changed.
+// Weighted is the bucket of a limit that distinguishes token classes. A hold keeps the factors
+// with which it was opened, so that it returns exactly what it took after the policy has changed.
 type Weighted struct {
 	Bucket  string
 	Factors ratelimit.Factors
 }
 
-// split is a ratelimit.Split in one comparable word. A hold has four amounts, and most holds have no classes.
+// split is a ratelimit.Split in one comparable word. A hold has four amounts, and most holds have
+// no classes.
 type split struct {
 	h unique.Handle[ratelimit.Split]
 }
@@ -77,8 +78,8 @@ func (t *Terms) Weigh(e ratelimit.Effect, q *Request) {
 	t.Held.split = splitOf(q.Classes.Split(q.Tokens))
 }
 
-// usedClasses returns the classes of one report: a final one, else the greatest. Unlike totals, classes can decrease, since an
-// interim report may only estimate them.
+// usedClasses returns the classes of one report: a final one, else the greatest. Unlike totals,
+// classes can decrease, since an interim report may only estimate them.
 func (h *Hold) usedClasses() ratelimit.Classes {
 	best := &h.Parts[0]
 	for i := range h.Parts {
@@ -89,7 +90,8 @@ func (h *Hold) usedClasses() ratelimit.Classes {
 	return best.Used.split.value().Classes()
 }
 
-// split divides the tokens of a settlement. If it states no classes, the input is what was stated before and the rest is output.
+// split divides the tokens of a settlement. If it states no classes, the input is what was stated
+// before and the rest is output.
 func (s *Settlement) split(h *Hold, tokens int64) split {
 	if len(h.Weighted) == 0 {
 		return split{}
@@ -138,7 +140,8 @@ func (h *Hold) weigh(a Amount) (effects []ratelimit.Effect) {
 	return effects
 }
 
-// trackCharges is trackCharge for all buckets of a hold. The classes that it held return when the tokens do.
+// trackCharges is trackCharge for all buckets of a hold. The classes that it held return when the
+// tokens do.
 func (t *Table) trackCharges(mono int64, h *Hold) {
 	before, tracked := h.charged, h.tracked
 	t.trackCharge(mono, h)

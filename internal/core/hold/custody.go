@@ -9,12 +9,18 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// One node has the custody of a hold: the rights of that node follow the charge of the hold, so that the rest returns once. The
-// opener has it first. A node that stops in order passes it to the heir of its budgets:
+// The unused rest of a hold returns to the rights of one node, which has the custody of the hold;
+// see charge.go. The opener has it first. But a node that shuts down may never return, and the
+// rest of its open holds would be lost. So it passes the custody to the node that takes over its
+// budgets, its heir. The record of that handover, the will, lists the holds:
 //
 //	Bequeath ──► the will lists the holds ──► Inherit
 //
-// Each of the two nodes stores its Moved list in the same flush as its rights.
+// Suppose that A reserves 100 tokens, and stops with B as its heir. After a settlement with 60, B
+// gains 40. A gains nothing, even if it has returned by then.
+//
+// The invariant is that at most one node has the custody, also after a crash. So each of the two
+// nodes stores its Moved list in the same flush as its rights.
 
 // hasCustody reports whether the rights of this node follow the charge of a hold.
 func (t *Table) hasCustody(h *Hold) bool { return (h.Opener == t.Node) != t.moved[h.ID] }
@@ -27,8 +33,8 @@ func (t *Table) setCustody(h *Hold, has bool) {
 	}
 }
 
-// Bequeath gives up the custody of the open holds that may return something to a strict limit, and returns their IDs. The caller
-// has taken the charges.
+// Bequeath gives up the custody of the open holds that may return something to a strict limit, and
+// returns their IDs. The caller has taken the charges.
 func (t *Table) Bequeath(isStrict func(bucket string) bool) (ids []ID) {
 	for _, h := range t.open {
 		hasRest := h.charged.Tokens == h.Held.Tokens && h.charged.Money == h.Held.Money
@@ -46,8 +52,9 @@ func (h *Hold) meets(is func(bucket string) bool) bool {
 		slices.ContainsFunc(h.Weighted, func(w Weighted) bool { return is(w.Bucket) })
 }
 
-// Inherit takes the custody of holds for which the rights in a will contain the held amounts. The next charges return the rest of
-// those that have ended since. The rest of a hold that this node does not know stays unusable.
+// Inherit takes the custody of holds whose held amounts are spent in the rights that this node has
+// taken over. If such a hold has ended meanwhile, the next call of TakeCharges returns its rest.
+// The rest of a hold that this node does not know stays unusable.
 func (t *Table) Inherit(mono int64, ids []ID) {
 	for _, id := range ids {
 		h := t.find(id)
@@ -61,8 +68,8 @@ func (t *Table) Inherit(mono int64, ids []ID) {
 	}
 }
 
-// Moved returns the holds of this node whose custody it has given up, and those of other nodes whose custody it has. A hold stays
-// in the list for as long as a part of it may still arrive.
+// Moved returns the holds of this node whose custody it has given up, and those of other nodes
+// whose custody it has. A hold stays in the list for as long as a part of it may still arrive.
 func (t *Table) Moved(now crdt.Instant) (ids []ID) {
 	for id := range t.moved {
 		age := time.Duration(now.Wall-id.Opened()) * time.Millisecond

@@ -11,9 +11,16 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// Beyond MaxEnded, the table evicts the holds that were settled or cancelled first, and keeps one bit for each. The bit says that
-// the hold is closed, so that a part which arrives again does not open it. Eviction never affects another hold, or a hold that can
-// still be settled.
+// Under heavy traffic, the ended holds may not fit into memory until they can be forgotten; see
+// expiry.go. Beyond MaxEnded, the table therefore evicts the oldest holds that were settled or
+// cancelled, and keeps one bit for each.
+//
+// The invariant is that a closed hold never opens again. Suppose that A opens a hold of 100
+// tokens, B settles it with 60, and C evicts it. If A's part then reached C again, C would see an
+// open hold, and could settle it a second time. With the bit, C ignores that part, and answers a
+// repeated settlement with ErrEvicted.
+//
+// Eviction never affects another hold, or a hold that can still be settled.
 
 // evictedPage has the bits of holds with consecutive numbers of one run.
 type evictedPage struct {
@@ -35,7 +42,8 @@ func evictedBit(id ID) (key evictedKey, index uint32, mask byte) {
 	return evictedKey{id.Run(), number >> evictedPageBits}, number % (1 << evictedPageBits) / 8, 1 << (number % 8)
 }
 
-// Evicted reports whether a hold was settled or cancelled, and the table has kept nothing else of it.
+// Evicted reports whether a hold was settled or cancelled, and the table has kept nothing else of
+// it.
 func (t *Table) Evicted(id ID) bool {
 	key, index, mask := evictedBit(id)
 	page := t.evicted[key]
@@ -49,7 +57,8 @@ func (t *Table) needEvictedPage(key evictedKey) *evictedPage {
 	return t.evicted[key]
 }
 
-// fruitlessPages bounds the work of one call while the archive has only holds that may still be settled.
+// fruitlessPages bounds the work of one call while the archive has only holds that may still be
+// settled.
 const fruitlessPages = 2
 
 // evictExcess evicts closed holds from the oldest pages of the archive, until MaxEnded are left.
@@ -92,19 +101,21 @@ func (t *Table) forgetEvicted(mono, heard int64) {
 	}
 }
 
-// The register of a page is in crdt.SpaceHold. Its name consists of the node, evictedInfix, the run and the number of the page.
+// The register of a page is in crdt.SpaceHold. Its name consists of the node, evictedInfix, the
+// run and the number of the page.
 const (
 	evictedInfix  = "/evicted/"
 	evictedFormat = 1
-	// evictedHead is the size of the format, the run, the number and the expiry, which precede the bits.
+	// evictedHead is the size of the format, the run, the number and the expiry, which precede the
+	// bits.
 	evictedHead = 1 + 8 + 4 + 8
 )
 
 // IsEvictedName reports whether a register in crdt.SpaceHold has the bits of evicted holds.
 func IsEvictedName(name string) bool { return strings.Contains(name, evictedInfix) }
 
-// WriteEvicted calls write with the pages that have changed since the last call. Like the value of UnsavedForgotten, they must be on
-// the disk before a segment of their holds is dropped.
+// WriteEvicted calls write with the pages that have changed since the last call. Like the value of
+// UnsavedForgotten, they must be on the disk before a segment of their holds is dropped.
 func (t *Table) WriteEvicted(write func(key crdt.RegisterKey, value []byte) error) error {
 	var keys []evictedKey
 	for key, page := range t.evicted {
@@ -136,7 +147,8 @@ func decodeEvicted(value []byte) (key evictedKey, expires int64, bits []byte, ok
 	return key, expires, value[evictedHead:], expires >= 0 && expires <= MaxAmount
 }
 
-// MergeEvicted takes a page of any node. Only a start uses it: the disk may have come from that node, without the segments of these
+// MergeEvicted merges a page of bits that any node has written. It has an effect only during the
+// start, because the store may be a copy of that node's store, which lacks the segments of these
 // holds. A running node still has the holds that a peer has evicted.
 func (t *Table) MergeEvicted(now crdt.Instant, value []byte) error {
 	key, expires, bits, ok := decodeEvicted(value)

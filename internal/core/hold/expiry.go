@@ -8,6 +8,21 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
+// A node must forget ended holds, but their parts can arrive again, and a restart may find only
+// some of them on the disk. Suppose that A opens a hold of 100 tokens that cancels on expiry, and
+// B settles it with 60. If A forgot the hold and later saw its own part alone, it would take the
+// hold for expired and unsettled, and refund 100 tokens of which 60 were used and 40 are refunded
+// already.
+//
+// So a node forgets holds in the order of their expiry, and keeps one number, the latest expiry
+// that it has forgotten. The invariant is that it ignores each part of an unknown hold up to that
+// expiry, and that the number is on the disk before any such part is deleted.
+//
+// With the default Times, a hold that expires at 12:00 can be settled until 12:05, and is kept
+// until 12:06, because clocks may differ by a minute. It then stays until this node has what all
+// members did up to that time, they have its own part, and the hold needs no correction. That wait
+// ends after a day, or when memory is short.
+
 // Expire ends the open holds that have expired.
 func (t *Table) Expire(mono int64) {
 	for len(t.open) > 0 && t.open[0].at <= mono {
@@ -21,16 +36,16 @@ func (t *Table) Expire(mono int64) {
 	}
 }
 
-// dueOf converts an expiry from the wall clock to the monotonic one. A peer whose clock is far ahead cannot extend a hold
-// beyond MaxTTL.
+// dueOf converts an expiry from the wall clock to the monotonic one. A peer whose clock is far
+// ahead cannot extend a hold beyond MaxTTL.
 func (t *Table) dueOf(now crdt.Instant, expires int64) int64 {
 	left := time.Duration(expires-now.Wall) * time.Millisecond
 	return now.Mono + min(max(left, -t.Times.Cut), MaxTTL).Nanoseconds()
 }
 
-// mayForgetAt is when a hold may be forgotten: nobody can settle it any more, and every node has had time to learn of
-// its end. A hold that was settled early is kept as long: holds are forgotten in the order of their expiry, so that one
-// time decides which holds are forgotten.
+// mayForgetAt is when a hold may be forgotten: nobody can settle it any more, and every node has
+// had time to learn of its end. A hold that was settled early is kept as long: holds are forgotten
+// in the order of their expiry, so that one time decides which holds are forgotten.
 func (t *Table) mayForgetAt(h *Hold) int64 {
 	return h.due + (t.Times.Late + t.Times.Skew).Nanoseconds()
 }
@@ -48,9 +63,10 @@ func (t *Table) forgetExcess(mono int64) {
 	}
 }
 
-// Forget drops the holds that ended long enough ago. heard is the time up to which this node knows everything that the other members
-// did, and acked the time up to which they have on disk what was done here, both mono ns. A hold that needs a correction waits for
-// it. Beyond MaxEnded, a hold waits neither for the members nor for a correction.
+// Forget drops the holds that ended long enough ago. heard is the time up to which this node knows
+// everything that the other members did, and acked the time up to which they have on disk what was
+// done here, both mono ns. A hold that needs a correction waits for it. Beyond MaxEnded, a hold
+// waits neither for the members nor for a correction.
 func (t *Table) Forget(mono, heard, acked int64) {
 	t.forgetEnded(mono, heard, acked)
 	t.forgetEvicted(mono, heard)
@@ -101,9 +117,10 @@ func (t *Table) remove(id ID) {
 	t.endedCount--
 }
 
-// FinishLoading ends the start: the segments on disk were merged. forgotten is the expiry up to which this node, or the
-// node whose state it began with, had forgotten the holds; saved means that it is this node's own value. Some parts of a
-// forgotten or evicted hold may still be on the disk and others not, so it is dropped.
+// FinishLoading ends the start, after the segments on disk were merged. forgotten is the expiry up
+// to which holds were forgotten, by this node or by the node whose store it has copied. saved is
+// set if it is this node's own value. FinishLoading drops all forgotten and evicted holds, because
+// the disk may have only some of their parts.
 func (t *Table) FinishLoading(forgotten int64, saved bool) {
 	t.forgotten, t.savedForgotten = forgotten, -1
 	if saved {
@@ -132,14 +149,16 @@ func (t *Table) dropForgotten() {
 // Loaded reports whether FinishLoading was called.
 func (t *Table) Loaded() bool { return t.loaded }
 
-// UnsavedForgotten returns the expiry up to which holds are forgotten here, if it is not on the disk yet. It must be there
-// before the first part of a forgotten hold is dropped: a node that finds only some parts after a restart, or receives one
-// again, must not take it for a hold that nobody settled.
+// UnsavedForgotten returns the expiry up to which holds are forgotten here, if it is not on the
+// disk yet. It must be there before the first part of a forgotten hold is dropped: a node that
+// finds only some parts after a restart, or receives one again, must not take it for a hold that
+// nobody settled.
 func (t *Table) UnsavedForgotten() (expires int64, unsaved bool) {
 	return t.forgotten, t.forgotten > t.savedForgotten
 }
 
-// BorrowsForgotten reports whether holds are forgotten by a limit that is on the disk only in the name of another node.
+// BorrowsForgotten reports whether the expiry up to which holds are forgotten came from another
+// node, and this node has not stored it as its own yet.
 func (t *Table) BorrowsForgotten() bool { return t.savedForgotten < 0 && t.forgotten > 0 }
 
 // ForgottenSaved notes that the next flush writes the value of UnsavedForgotten.
@@ -171,8 +190,8 @@ func (q *expiryHeap) Pop() any {
 	return h
 }
 
-// endedHeap has the hold first that may be forgotten first. Entries of holds that are open again, or may be forgotten
-// later, are ignored.
+// endedHeap has the hold first that may be forgotten first. Entries of holds that are open again,
+// or may be forgotten later, are ignored.
 type endedHeap []endedHold
 
 type endedHold struct {

@@ -11,6 +11,21 @@ import (
 	"github.com/openclaw/clawd/internal/platform/errkind"
 )
 
+// A hold reserves an amount for a call whose cost is not known yet, and any node may end it. Nodes
+// do not coordinate before they act, so each writes only its own part of the hold, and a hold is
+// the set of all parts. The invariant is that nodes with the same parts derive the same target
+// charge, in whichever order the parts have arrived, as long as they agree on whether the hold has
+// expired.
+//
+//	open                     the held amount, or the reported usage if that is more
+//	settled or cancelled     the greatest usage that was reported to any node
+//	expired                  as if open, or as if cancelled if Terms.Cancels is set
+//
+// Suppose that A opens a hold of 100 tokens. During a partition, B settles it with 60, and C
+// cancels it. When the parts meet, the hold is settled on every node, and its target charge is 60.
+// If the last write won instead, the cancellation could erase usage that B has confirmed.
+// settle.go brings the rows to the target charge.
+
 // The times of holds.
 const (
 	MinTTL     = time.Second
@@ -29,7 +44,8 @@ type Times struct {
 	Late time.Duration
 	// Skew is the largest difference between the clocks of two nodes. Default 1 min.
 	Skew time.Duration
-	// Cut is the longest partition after which two settlements of one hold are still corrected. Default 24 h.
+	// Cut is the longest partition after which two settlements of one hold are still corrected.
+	// Default 24 h.
 	Cut time.Duration
 }
 
@@ -80,7 +96,8 @@ func (s State) String() string {
 	return [...]string{"open", "settled", "cancelled", "expired"}[s]
 }
 
-// Terms are the facts that a hold is opened with. Every part repeats them, so that each part can be read alone.
+// Terms are the facts that a hold is opened with. Every part repeats them, so that each part can
+// be read alone.
 type Terms struct {
 	Opener        crdt.NodeID
 	Tenant, Agent string
@@ -106,8 +123,8 @@ type Part struct {
 	Booked             Amount // what the rows of the node contain for the hold
 }
 
-// After orders two states of one part. Two states have the same version only if the disk of the node went back in time;
-// the order must be total nevertheless.
+// After orders two states of one part. Two states have the same version only if the disk of the
+// node went back in time; the order must be total nevertheless.
 func (p *Part) After(o *Part) bool {
 	switch {
 	case p.Version != o.Version:
@@ -153,8 +170,8 @@ type Hold struct {
 	tracked bool   // charged is set
 }
 
-// owner is the tenant and the agent of the hold. The key of the agent's own bucket begins with them, which saves an
-// allocation.
+// owner is the tenant and the agent of the hold. The key of the agent's own bucket begins with
+// them, which saves an allocation.
 func (h *Hold) owner() string {
 	if n := len(h.Tenant) + 1 + len(h.Agent); len(h.oneBucket[0]) >= n {
 		return h.oneBucket[0][:n]
@@ -180,7 +197,8 @@ func (h *Hold) expires() (latest int64) {
 	return latest
 }
 
-// since is the instant from which the buckets of this node lack the held amount, in mono ns.
+// since returns the instant at which the hold took its amount from the buckets of this node, in
+// mono ns.
 func (h *Hold) since() int64 {
 	if h.arrived == 0 {
 		return math.MaxInt64 // Only a correction changes a closed hold, and it returns all that was booked twice.
@@ -188,7 +206,8 @@ func (h *Hold) since() int64 {
 	return h.arrived
 }
 
-// State returns the state of the hold. A settlement takes precedence over a cancellation at another node.
+// State returns the state of the hold. A settlement takes precedence over a cancellation at
+// another node.
 func (h *Hold) State(mono int64) State {
 	s := Open
 	if mono >= h.due {
@@ -270,7 +289,8 @@ func (h *Hold) inConflict() bool {
 	return settled && cancelled
 }
 
-// checkSettle returns an error if the hold cannot be settled with a total, and whether that was done before.
+// checkSettle returns an error if the hold cannot be settled with a total, and whether that was
+// done before.
 func (h *Hold) checkSettle(mono int64, late time.Duration, used Amount, final bool) (repeated bool, err error) {
 	before := h.Used()
 	switch s := h.State(mono); {
@@ -303,8 +323,9 @@ func (h *Hold) checkCancel(mono int64, late time.Duration) (repeated bool, err e
 
 func (h *Hold) tooLate(mono int64, late time.Duration) bool { return mono >= h.due+late.Nanoseconds() }
 
-// corrector returns the node that corrects the booked amounts: the first present node that settled or cancelled the
-// hold, else the opener, else the first present member. Nodes with the same view choose the same one.
+// corrector returns the node that corrects the booked amounts. That is the present node with the
+// smallest ID among those that have acted on the hold after it was opened. Without one, it is the
+// opener, and then the first present member. Nodes with the same view choose the same corrector.
 func (h *Hold) corrector(members []crdt.NodeID, present func(crdt.NodeID) bool) crdt.NodeID {
 	var acted []crdt.NodeID
 	for i := range h.Parts {

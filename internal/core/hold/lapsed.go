@@ -9,6 +9,10 @@ import (
 
 // A call can outlast its hold, for example in a long outage. The estimate of the expired hold then
 // counts as used, and the real usage must replace that estimate even after the hold is forgotten.
+//
+// Suppose that a hold of 100 tokens expires at 12:00, and its call reports 60 at 12:30. If the
+// node only charged the 60, the limits would count 160. So the table remembers expired holds apart
+// from the others, and ReturnCharge refunds the 100 when the caller charges the 60.
 
 // maxLapsed bounds the expired holds that a table remembers for that purpose.
 const maxLapsed = 10_000
@@ -28,8 +32,8 @@ func (t *Table) keepLapsed(mono int64, h *Hold) {
 	t.lapsed[h.ID] = h
 }
 
-// ReturnCharge returns what a cancelled or expired hold still takes from its buckets, and lists the
-// changes. It leaves the hold as it is, so the caller must not repeat it.
+// ReturnCharge refunds what a cancelled or expired hold still takes from its buckets, and lists
+// the changes. It does not record that in the hold, so the caller must not repeat the call.
 func (t *Table) ReturnCharge(now crdt.Instant, rows Rows, s *Settlement) (effects []ratelimit.Effect, err error) {
 	h := t.Get(now, s.Tenant, s.ID)
 	if h == nil {

@@ -6,12 +6,19 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// Under a strict limit of concurrency, an open hold occupies a place of its opener. The place must not become free early, so
-// the opener does not trust the wall clock for such a hold: the clock may step before or during a restart.
+// Under a strict limit of concurrency, an open hold occupies a place of its opener. The invariant
+// is that the place does not become free while the call may still run, even if the wall clock
+// steps before or during a restart.
 //
-//   - A start gives the hold its whole lifetime again, unless the own part says that it has ended or expired.
-//   - The opener therefore records the expiry in its part.
-//   - A start drops the holds that expire before those that were forgotten. The opener keeps the expiry above that.
+// Suppose that A has one place, opens a hold for 5 minutes at 12:00, and restarts a minute later
+// with a clock that shows 13:00. If A took the hold for expired, it would open a second one while
+// the first call runs. A cannot know how long it was down, so three rules apply:
+//
+//   - A start gives the hold its whole lifetime again, unless the own part says that it has ended
+//     or expired; see resumePlace.
+//   - The opener therefore records in its part that the hold has expired; see vacatePlace.
+//   - A start drops every hold that expires no later than a forgotten one. So the opener keeps the
+//     expiry of an open hold later than that; see keepPlace.
 
 // occupiesPlace reports whether a hold of this node counts for a strict limit of concurrency.
 func (t *Table) occupiesPlace(h *Hold) bool {
@@ -39,7 +46,8 @@ func (t *Table) vacatePlace(h *Hold) {
 	}
 }
 
-// keepPlace moves the expiry of an open hold past that of the forgotten ones. Only a step of the clock makes this necessary.
+// keepPlace moves the expiry of an open hold past that of the forgotten ones. Only a step of the
+// clock makes this necessary.
 func (t *Table) keepPlace(mono int64, h *Hold) {
 	if own := h.part(t.Node); own != nil && own.Expires <= t.forgotten && t.occupiesPlace(h) {
 		own.Expires = t.forgotten + max(time.Duration(h.due-mono).Milliseconds(), 0) + 1
@@ -48,7 +56,8 @@ func (t *Table) keepPlace(mono int64, h *Hold) {
 	}
 }
 
-// KeepPlaces must precede the flush that writes the value of UnsavedForgotten, if there are strict limits.
+// KeepPlaces must precede the flush that writes the value of UnsavedForgotten, if there are strict
+// limits.
 func (t *Table) KeepPlaces(mono int64) {
 	for h := range t.OpenedHere() {
 		t.keepPlace(mono, h)

@@ -1,8 +1,15 @@
 package hold
 
-// Postpone keeps the rows unchanged when a hold ends that has taken from certain buckets, until an
-// instant in mono ns. The hold ends as usual, and Correct books the difference afterwards. The rights
-// follow the rows, so the rest of the hold returns only then. A nil function ends the postponement.
+// When the budgets are divided again, each node reads the rows and takes its part of what they
+// leave; see rights/counting.go. Suppose that A and B divide a budget, and a hold of 100 tokens
+// ends with 60 after A has read the rows, and before B does. B would count half of the 40 into its
+// part, and A would not, so the 40 could not return to the rights safely. The rows therefore stand
+// still until all nodes have read them.
+
+// Postpone keeps the rows unchanged when a hold ends that has taken from a bucket for which
+// isAffected is true. It applies until an instant, in mono ns. The hold ends as usual, and Correct
+// books the difference afterwards. The rights follow the rows, so the unused rest of the hold
+// returns only then. A nil function ends the postponement.
 func (t *Table) Postpone(until int64, isAffected func(bucket string) bool) {
 	t.postponedUntil = until
 	t.isPostponed = isAffected

@@ -10,16 +10,19 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// The parts that a node changes between two flushes go into one register, a segment: one record on disk and in a page
-// holds hundreds of parts. A segment never changes. Its name consists of its node, its run and a number.
+// A part is what one node states about one hold. A register for each part would cost a record on
+// disk and an entry in a page for every call. So the parts that a node changes between two flushes
+// go into one register, a segment, which holds hundreds of them. A segment never changes: a later
+// state of a part goes into a later segment, and wins by its version. The name of a segment
+// consists of its node, its run and a number.
 
 const (
 	segmentFormat = 1
-	// segmentMoneyFormat is the format of a segment with holds of money: each of its parts has amounts of money, too. Older
-	// nodes can read the other format.
+	// segmentMoneyFormat is the format of a segment with holds of money: each of its parts has
+	// amounts of money, too. Older nodes can read the other format.
 	segmentMoneyFormat = 2
-	// segmentClassFormat adds weighted buckets and token classes to that. Version 0.1.0 cannot read it, so these holds have
-	// segments of their own.
+	// segmentClassFormat adds weighted buckets and token classes to that. Version 0.1.0 cannot
+	// read it, so these holds have segments of their own.
 	segmentClassFormat = 3
 	// segmentBytes is the size at which a segment ends and the next one begins.
 	segmentBytes = 32 << 10
@@ -62,7 +65,8 @@ func ForgottenKey(node crdt.NodeID) crdt.RegisterKey {
 	return crdt.RegisterKey{Space: crdt.SpaceHold, Name: node.String() + forgottenSuffix}
 }
 
-// IsForgottenName reports whether a register in crdt.SpaceHold is not a segment, but that of ForgottenKey.
+// IsForgottenName reports whether a register in crdt.SpaceHold is not a segment, but that of
+// ForgottenKey.
 func IsForgottenName(name string) bool {
 	return len(name) == 16+len(forgottenSuffix) && name[16:] == forgottenSuffix
 }
@@ -80,7 +84,8 @@ func DecodeForgotten(value []byte) (expires int64, ok bool) {
 	return int64(binary.BigEndian.Uint64(value)), true
 }
 
-// WriteSegments calls write with the parts that changed since the last call, as the flush that takes them begins.
+// WriteSegments calls write with the parts that changed since the last call, as the flush that
+// takes them begins.
 func (t *Table) WriteSegments(now crdt.Instant, write func(key crdt.RegisterKey, value []byte)) {
 	defer t.archiveEnded()
 	if len(t.dirty) == 0 {
@@ -120,8 +125,8 @@ func (t *Table) writeFormat(now crdt.Instant, format byte, write func(key crdt.R
 	}
 }
 
-// MergeSegment joins the parts of a segment, from a peer or from the disk. It returns an error if the segment cannot be
-// read, and then changes nothing.
+// MergeSegment joins the parts of a segment, from a peer or from the disk. It returns an error if
+// the segment cannot be read, and then changes nothing.
 func (t *Table) MergeSegment(now crdt.Instant, name string, value []byte) error {
 	err := eachPart(name, value, func(id ID, terms *Terms, p *Part) { t.joinPart(now, id, terms, p) })
 	if err != nil {
@@ -168,13 +173,15 @@ func (t *Table) joinPart(now crdt.Instant, id ID, terms *Terms, p *Part) {
 	t.addUsage(h, t.estimate(h)-estimate)
 }
 
-// outdated reports whether a part expired so long ago that no partition can last until now.
+// outdated reports whether a part expired more than Times.Cut ago, so that no node corrects its
+// hold any more.
 func (t *Table) outdated(now crdt.Instant, p *Part) bool {
 	return now.Wall-p.Expires > t.Times.Cut.Milliseconds()
 }
 
-// SegmentInUse reports whether a hold of a segment is known here, or its contents are unknown because a newer version
-// wrote it. outdated means that all its holds expired longer ago than a partition can last.
+// SegmentInUse reports whether this node must keep a segment: it knows one of its holds, or cannot
+// read the segment because a newer version wrote it. outdated reports that all its holds expired
+// more than Times.Cut ago.
 func (t *Table) SegmentInUse(now crdt.Instant, name string, value []byte) (inUse, outdated bool) {
 	if IsEvictedName(name) {
 		return t.evictedInUse(now, value)
@@ -187,8 +194,9 @@ func (t *Table) SegmentInUse(now crdt.Instant, name string, value []byte) (inUse
 	return inUse || err != nil, outdated
 }
 
-// SegmentForgotten reports whether all holds of a segment are forgotten here, or expired so long ago that a start does not
-// load them: the segment may have been deleted here while a peer still has it.
+// SegmentForgotten reports whether all holds of a segment are forgotten here, or expired so long
+// ago that a start does not load them: the segment may have been deleted here while a peer still
+// has it.
 func (t *Table) SegmentForgotten(now crdt.Instant, name string, value []byte) bool {
 	if IsEvictedName(name) {
 		inUse, _ := t.evictedInUse(now, value)
@@ -215,7 +223,8 @@ func ReadSegment(name string, value []byte) (ids []ID, parts []Part, err error) 
 	return ids, parts, err
 }
 
-// eachPart calls fn with each part in the segment of a name, but only if the whole segment is valid.
+// eachPart calls fn with each part in the segment of a name, but only if the whole segment is
+// valid.
 func eachPart(name string, value []byte, fn func(id ID, t *Terms, p *Part)) error {
 	type record struct {
 		id    ID

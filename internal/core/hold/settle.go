@@ -5,7 +5,18 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
-// reported is the total that the settlement itself names, and what was reported before for the rest.
+// Each part of a hold records what its node has booked in its rows for that hold. The invariant is
+// that these amounts come to add up to the hold's target charge. A node that changes a hold books
+// the difference between the target charge and the sum of all parts that it knows.
+//
+// Suppose that A opens a hold and books 100 tokens. The client's settlement with 60 reaches B,
+// times out, and is repeated at C. Neither knows of the other, so each books −40, and the rows
+// show 20. When the parts meet, every node sees that 40 are missing. If each booked them, the rows
+// would show 140. So only one node corrects the sum: B, which has the smallest ID of those that
+// have settled. Hold.corrector chooses that node, and Correct books the 40.
+
+// reported returns the totals that the settlement names. For an amount that it does not name, the
+// result has the total that was reported before.
 func (s *Settlement) reported(h *Hold) Amount {
 	used, before := Amount{Tokens: s.Used, Money: s.Money}, h.Used()
 	if s.AsHeld {
@@ -20,7 +31,8 @@ func (s *Settlement) reported(h *Hold) Amount {
 	return used
 }
 
-// money is the money of a settlement that does not name it: the price of its usage or, if it is final, the held amount.
+// money is the money of a settlement that does not name it: the price of its usage or, if it is
+// final, the held amount.
 func (s *Settlement) money(h *Hold, price rating.Nano, priced bool) int64 {
 	before := h.Used().Money
 	switch {
@@ -36,9 +48,10 @@ func (s *Settlement) money(h *Hold, price rating.Nano, priced bool) int64 {
 
 // Rows books the amounts of holds in the counter rows of this node.
 type Rows interface {
-	// Book adds diff to what this node consumed from a bucket, into debt if necessary, or returns -diff. since is when the hold
-	// was opened, in mono ns. openedMS is the same instant on the wall clock, which also holds for a hold of another node. A sliding
-	// window needs it to return the tokens from the right entry.
+	// Book adds diff to what this node has consumed from a bucket, into debt if necessary. A
+	// negative diff is a refund. since is when this node opened the hold or learned of it, in mono
+	// ns. openedMS is when the hold was opened, by the wall clock of its opener. A sliding window
+	// needs that time to return the tokens from the right entry.
 	Book(now crdt.Instant, bucket string, diff, since, openedMS int64) error
 	// Deleted reports whether the agent of a bucket was deleted, and its rows with it.
 	Deleted(bucket string) bool
@@ -46,13 +59,14 @@ type Rows interface {
 	Fail(err error)
 }
 
-// CheckSettle returns an error if a hold cannot be settled like this, and whether it was settled like this before.
+// CheckSettle returns an error if a hold cannot be settled like this, and whether it was settled
+// like this before.
 func (t *Table) CheckSettle(now crdt.Instant, h *Hold, s *Settlement) (repeated bool, err error) {
 	return h.checkSettle(now.Mono, t.Times.Late, s.reported(h), s.Final)
 }
 
-// Settle applies a settlement that passed CheckSettle. price is that of its usage, if there is one. After an error
-// nothing has changed.
+// Settle applies a settlement that passed CheckSettle. price is that of its usage, if there is
+// one. After an error nothing has changed.
 func (t *Table) Settle(now crdt.Instant, rows Rows, h *Hold, s *Settlement, price rating.Nano, priced bool) error {
 	used := s.reported(h)
 	if !s.MoneyGiven {
@@ -81,7 +95,8 @@ func (t *Table) Settle(now crdt.Instant, rows Rows, h *Hold, s *Settlement, pric
 	return err
 }
 
-// Cancel ends a hold without further usage. Repeating it changes nothing. After an error nothing has changed.
+// Cancel ends a hold without further usage. Repeating it changes nothing. After an error nothing
+// has changed.
 func (t *Table) Cancel(now crdt.Instant, rows Rows, h *Hold) error {
 	if repeated, err := h.checkCancel(now.Mono, t.Times.Late); err != nil || repeated {
 		return err
@@ -96,8 +111,8 @@ func (t *Table) Cancel(now crdt.Instant, rows Rows, h *Hold) error {
 	return err
 }
 
-// change changes this node's part of a hold, and books the difference between the new target charge and what all nodes
-// have booked. After an error nothing has changed.
+// change changes this node's part of a hold, and books the difference between the new target
+// charge and what all nodes have booked. After an error nothing has changed.
 func (t *Table) change(now crdt.Instant, rows Rows, h *Hold, change func(p *Part)) error {
 	var backup [4]Part
 	parts, due := append(backup[:0], h.Parts...), h.due
@@ -141,7 +156,8 @@ func (h *Hold) book(now crdt.Instant, rows Rows, diff Amount) error {
 	return err
 }
 
-// eachBucket calls add with each bucket of the hold, and with what a difference means for that bucket.
+// eachBucket calls add with each bucket of the hold, and with what a difference means for that
+// bucket.
 func (h *Hold) eachBucket(diff Amount, add func(key string, n int64)) {
 	for _, key := range h.Buckets {
 		add(key, diff.Tokens)
@@ -154,8 +170,9 @@ func (h *Hold) eachBucket(diff Amount, add func(key string, n int64)) {
 	}
 }
 
-// Correct books what is missing for the holds whose booked amounts differ from their target charge, if this node is the
-// one that corrects them. members are all members in ascending order, this node included.
+// Correct books what is missing for the holds whose booked amounts differ from their target
+// charge, if this node is the one that corrects them. members are all members in ascending order,
+// this node included.
 func (t *Table) Correct(now crdt.Instant, rows Rows, members []crdt.NodeID, present func(crdt.NodeID) bool) {
 	waiting := t.corrections
 	t.corrections = nil
@@ -179,7 +196,8 @@ func (t *Table) Correct(now crdt.Instant, rows Rows, members []crdt.NodeID, pres
 // NeedsCorrection reports whether Correct has anything to look at.
 func (t *Table) NeedsCorrection() bool { return len(t.corrections) > 0 }
 
-// Missing returns what the rows of each bucket lack until a correction, because two nodes have returned the rest of a hold.
+// Missing returns what the rows of each bucket lack until a correction, because two nodes have
+// each refunded the unused rest of a hold.
 func (t *Table) Missing(mono int64) map[string]int64 {
 	missing := make(map[string]int64)
 	for _, h := range t.corrections {

@@ -20,12 +20,13 @@ type Config struct {
 	Max int
 	// MaxEnded bounds the ended holds whose details are remembered. Default Max.
 	MaxEnded int
-	// GroupsOf returns the groups in which an open hold of an agent counts: one for each policy that limits the open holds
-	// of all its agents together.
+	// GroupsOf returns the groups in which an open hold of an agent counts: one for each policy
+	// that limits the open holds of all its agents together.
 	GroupsOf func(tenant, agent string) []string
 	// LimitsPlaces reports whether an agent has a strict limit of concurrency.
 	LimitsPlaces func(tenant, agent string) bool
-	// OnExpiry gets each hold that this node has opened, when it expires without a settlement. It may be nil.
+	// OnExpiry gets each hold that this node has opened, when it expires without a settlement. It
+	// may be nil.
 	OnExpiry func(tenant string, v *View)
 }
 
@@ -86,7 +87,8 @@ type agentHolds struct {
 	first, last *Hold // in the order in which this node learnt of them
 }
 
-// NewTable returns an empty table. FinishLoading must be called after the segments on disk were merged.
+// NewTable returns an empty table. FinishLoading must be called after the segments on disk were
+// merged.
 func NewTable(c Config) Table {
 	c.MaxEnded = cmp.Or(c.MaxEnded, c.Max)
 	return Table{
@@ -105,19 +107,19 @@ func (t *Table) Stats() Stats {
 	return s
 }
 
-// Full reports whether the table has as many open holds as it may, or far too many that it cannot evict: expired holds can still be
-// settled.
+// Full reports whether the table has as many open holds as it may, or far too many that it cannot
+// evict: expired holds can still be settled.
 func (t *Table) Full() bool { return len(t.open) >= t.Max || t.endedCount >= 2*t.MaxEnded }
 
-// ShareUsed reports whether a tenant has nine times as many open holds as the table still has room for. So the last tenth of the room
-// always remains for other tenants.
+// ShareUsed reports whether a tenant has more than nine times as many open holds as the table
+// still has room for. One tenant thus leaves about a tenth of the table to the others.
 func (t *Table) ShareUsed(tenant string) bool { return t.tenants[tenant] > 9*(t.Max-len(t.open)) }
 
 // Changed returns a channel that is closed when parts arrive from peers.
 func (t *Table) Changed() <-chan struct{} { return t.changed }
 
-// Get returns a hold of a tenant, or nil. A hold of which only the parts of other nodes are known does not count: what it
-// took is in the part of its opener.
+// Get returns a hold of a tenant, or nil. It also returns nil until the part of the opener has
+// arrived, because only that part has booked the held amount.
 func (t *Table) Get(now crdt.Instant, tenant string, id ID) *Hold {
 	t.Expire(now.Mono)
 	if h := t.find(id); h != nil && h.Tenant == tenant && h.part(h.Opener) != nil {
@@ -151,8 +153,9 @@ func (t *Table) find(id ID) *Hold {
 // Has reports whether anything is known of a hold.
 func (t *Table) Has(id ID) bool { return t.byID[id] != nil || t.archive.has(id) }
 
-// Open adds a hold of this node, whose amount was just taken. Without Terms.Buckets it was taken from the given bucket,
-// the agent's own. If ungrouped is set, the hold does not count for any group.
+// Open adds a hold of this node, whose amount was just taken. Without Terms.Buckets it was taken
+// from the given bucket, the agent's own. If ungrouped is set, the hold does not count for any
+// group.
 func (t *Table) Open(now crdt.Instant, terms Terms, bucket string, ttl time.Duration, ungrouped bool) *Hold {
 	t.lastNumber++
 	ttl = min(max(ttl, MinTTL), MaxTTL)
@@ -180,7 +183,8 @@ func (t *Table) Open(now crdt.Instant, terms Terms, bucket string, ttl time.Dura
 	return h
 }
 
-// OfAgent returns the open holds of an agent with IDs after the given one, in the order of their IDs.
+// OfAgent returns the open holds of an agent with IDs after the given one, in the order of their
+// IDs.
 func (t *Table) OfAgent(now crdt.Instant, tenant, agent string, after ID) (list []View) {
 	t.Expire(now.Mono)
 	if a := t.agents[Owner(tenant, agent)]; a != nil {
@@ -259,9 +263,9 @@ func (t *Table) update(now crdt.Instant, h *Hold) {
 	t.forgetExcess(now.Mono)
 }
 
-// updateState moves a hold to the open or to the ended ones, as its state requires, and notes whether it needs a
-// correction. Parts of other nodes may arrive before that of the opener, or after the hold was forgotten; the target
-// charge is unknown without the part of the opener.
+// updateState moves a hold to the open or to the ended ones, as its state requires, and notes
+// whether it needs a correction. Parts of other nodes may arrive before that of the opener, or
+// after the hold was forgotten; the target charge is unknown without the part of the opener.
 func (t *Table) updateState(mono int64, h *Hold) {
 	open := h.State(mono) == Open
 	switch {
@@ -306,7 +310,8 @@ func (t *Table) noteArchivable(h *Hold) {
 	}
 }
 
-// archiveEnded archives the ended holds that need no flush and no correction. The others are noted again later.
+// archiveEnded archives the ended holds that need no flush and no correction. The others are noted
+// again later.
 func (t *Table) archiveEnded() {
 	for i, h := range t.archivable {
 		h.mayArchive, t.archivable[i] = false, nil

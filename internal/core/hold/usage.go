@@ -1,12 +1,15 @@
 package hold
 
-// Metrics count tokens as used, not as held. The rows cannot tell what was used: they contain a hold in full as soon as it
-// is opened. So the table sums, by agent, the difference between the usage and the change of this node's rows, and each
-// flush adds that sum.
+// Metrics count tokens as used, not as held. The rows cannot tell what was used: they contain a
+// hold in full as soon as it is opened. So the table sums, by agent, the difference between the
+// usage and the change of this node's rows, and each flush adds that sum.
 //
-// The node that receives a report of usage counts it. If a hold expires and its held amount counts as used, the opener
-// counts the rest of that amount, and subtracts it again when a late settlement arrives. Two nodes that settle one hold
-// without knowing of each other both count it.
+// Suppose that A opens a hold of 100 tokens, and B settles it with 60. A's rows change by 100 and
+// its sum is −100, so A counts nothing. B's rows change by −40 and its sum is 100, so B counts 60.
+//
+// The node that receives a report of usage counts it. If a hold expires and its held amount counts
+// as used, the opener counts the rest of that amount, and subtracts it again when a late
+// settlement arrives. Two nodes that settle one hold without knowing of each other both count it.
 
 // unreported is what an expired hold counts as used beyond the reported usage, in µtok.
 func (h *Hold) unreported() int64 {
@@ -24,8 +27,8 @@ func (t *Table) estimate(h *Hold) int64 {
 	return h.unreported()
 }
 
-// addUsage notes that an agent used n µtok more than the rows of this node say. Only agents with open holds have a sum
-// other than zero, which bounds the table while no flush succeeds.
+// addUsage notes that an agent used n µtok more than the rows of this node say. Only agents with
+// open holds have a sum other than zero, which bounds the table while no flush succeeds.
 func (t *Table) addUsage(h *Hold, n int64) {
 	if n == 0 {
 		return
