@@ -10,6 +10,18 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// A write waits in pending until a flush takes it, and then in flushing until that flush is on the
+// disk. A read looks in pending, in flushing, in the cache and on the disk, in this order. The
+// invariant is that a register leaves the buffer only when the disk has it, so that a read never
+// finds an older state than an earlier read did.
+//
+// A caller can read the disk before it takes the state lock, and confirm the result under the lock
+// from memory alone. Suppose that it finds no key k while the next flush is number 8. Any later
+// write of k enters flush 8 or a later one, and stays in the buffer until that flush completes. So
+// if flush 8 has not completed and the buffer lacks k, k is still absent. Once flush 8 has
+// completed, the buffer proves nothing, and the caller must read again. Absence and Seen work in
+// this way.
+
 // buffer has the registers that are not on disk yet.
 type buffer struct {
 	mu            sync.Mutex
@@ -29,7 +41,8 @@ type write struct {
 	changed bool // the value is new, not only its place in the index
 	timed   bool // the value gets a timer, if it has an expiry
 	drop    bool // collected: to be deleted on disk
-	// fresh reports that the disk has nothing under the key, so a flush need not look for its former place in the index.
+	// fresh reports that the disk has nothing under the key, so a flush need not look for its
+	// former place in the index.
 	fresh bool
 	// former is that place, if it is known.
 	former place
@@ -104,7 +117,8 @@ func (b *buffer) stage(next *write, run crdt.Origin) {
 	b.put(next)
 }
 
-// storedPlace returns the place that a register has on disk after the flush in progress, if memory knows it.
+// storedPlace returns the place that a register has on disk after the flush in progress, if memory
+// knows it.
 func (b *buffer) storedPlace(key string) place {
 	if w := b.flushing[key]; w != nil {
 		if w.drop {
@@ -137,8 +151,9 @@ func (s *Store) RoomToGrow() error {
 	return nil
 }
 
-// RoomToMerge is RoomToWrite for the registers of a peer. Its bound is twice as high, since other nodes have answered for these
-// registers already. The sender keeps a refused page, and resumes by the version vector.
+// RoomToMerge is RoomToWrite for the registers of a peer. Its bound is twice as high, because
+// other nodes have already confirmed these writes. A refused page moves no vector, so its
+// registers arrive again later.
 func (s *Store) RoomToMerge() error { return s.room(2 * s.opts.WaitingBytes) }
 
 // RoomToShrink is RoomToWrite for a change that frees space. The registers of peers must not take
@@ -150,7 +165,8 @@ func (s *Store) RoomToShrink() error {
 	return s.room(2*s.opts.WaitingBytes + s.opts.WaitingBytes/4)
 }
 
-// Crowded reports whether the buffer is a quarter full. Callers that need not wait for the disk wait then, so that none is refused.
+// Crowded reports whether the buffer is a quarter full. Callers that normally do not wait for the
+// disk then do, so that the buffer does not fill up and refuse writes.
 func (s *Store) Crowded() bool { return s.room(s.opts.WaitingBytes/4) != nil }
 
 func (s *Store) room(most int) error {
@@ -163,7 +179,8 @@ func (s *Store) room(most int) error {
 	return errNoRoom
 }
 
-// Unsaved calls fn with the registers that the disk may not have yet, newer states last. fn must not call the store.
+// Unsaved calls fn with the registers that the disk may not have yet, newer states last. fn must
+// not call the store.
 func (s *Store) Unsaved(fn func(key string, reg *crdt.Register)) {
 	s.buffer.mu.Lock()
 	defer s.buffer.mu.Unlock()
@@ -191,8 +208,9 @@ func (s *Store) HasOwnPending(commit.Tx) bool {
 // IsUnsaved reports whether a register waits for a flush, or for the end of one.
 func (s *Store) IsUnsaved(key string) bool { return s.buffer.has(key) }
 
-// Absence is the result of a lookup that found no register under some keys. The lookup has to ask the disk, so a caller makes it
-// before it takes the state lock, and confirms it under the lock. The zero value confirms nothing.
+// Absence is the result of a lookup that found no register under some keys. The lookup has to ask
+// the disk, so a caller makes it before it takes the state lock, and confirms it under the lock.
+// The zero value confirms nothing.
 type Absence struct {
 	keys  []string
 	flush uint64 // takes what has been staged since the lookup
@@ -201,8 +219,8 @@ type Absence struct {
 // Proven reports that the keys did not exist at the time of the lookup.
 func (a Absence) Proven() bool { return a.keys != nil }
 
-// Absent looks for keys that probably do not exist. It reads memory first: a register that leaves memory before the disk is read
-// is on the disk by then.
+// Absent looks for keys that probably do not exist. It reads memory first: a register that leaves
+// memory before the disk is read is on the disk by then.
 func (s *Store) Absent(keys []string) Absence {
 	flush := s.node.NextFlush()
 	for _, key := range keys {
@@ -216,8 +234,8 @@ func (s *Store) Absent(keys []string) Absence {
 	return Absence{keys, flush}
 }
 
-// StillAbsent reports whether the keys still do not exist: whatever was staged since the lookup is still in memory, and does not
-// include them.
+// StillAbsent reports whether the keys still do not exist: whatever was staged since the lookup is
+// still in memory, and does not include them.
 func (s *Store) StillAbsent(_ commit.Tx, a Absence) bool {
 	s.buffer.mu.Lock()
 	defer s.buffer.mu.Unlock()

@@ -7,12 +7,13 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// cache has copies of what the disk has under some keys, also that it has nothing. A lookup on disk
-// costs ten times as much. The lock of the buffer guards the cache, and the buffer is newer.
+// cache has copies of what the disk has under some keys, and remembers keys under which the disk
+// has nothing. A lookup on disk costs ten times as much. The lock of the buffer guards the cache,
+// and a register in the buffer is newer than its copy here.
 //
-// Entries are bytes in large segments, because the garbage collector would otherwise follow millions
-// of pointers. A new state replaces an entry in place if it fits. A full cache drops its oldest
-// segment.
+// Entries are bytes in large segments, because the garbage collector would otherwise follow
+// millions of pointers. A new state replaces an entry in place if it fits. A full cache drops its
+// oldest segment.
 type cache struct {
 	seed         maphash.Seed
 	maxBytes     int

@@ -9,23 +9,36 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// A deleted register leaves a tombstone, so that the deletion reaches every node and wins against
+// older writes. Tombstones must go in the end, or the store would grow with its history.
+//
+// The invariant is that a node deletes a tombstone only when every member has it. Suppose that A
+// deletes a key while C is cut off, and that A and B then drop the tombstone. No pull would bring
+// the deletion to C, which would go on serving the value. So A and B wait for C's acknowledgement.
+// They also wait until the tombstone has the age Options.Tombstones, unless its space has another
+// rule. A space with NeededUntil is the one exception to the invariant: its expired registers wait
+// for a member only for a time.
+//
 // Walks over the keys find the registers that can be deleted. Claims and holds end as fast as
-// clients create them. A walk therefore keeps pace in two ways: it examines at least as many registers as were written, and
-// further ones for each that it deletes.
+// clients create them. A walk therefore keeps pace in two ways: it examines at least as many
+// registers as were written, and further ones for each that it deletes.
 const (
+	// A round of collection consists of steps, and each step examines one batch of one walk.
 	walkBatch    = 250  // registers per step; the state lock is held while its garbage is deleted
 	walkPerRound = 1000 // registers that each walk examines in a round, beyond those that were written
 	maxWalkSteps = 4000 // per round, so that a large backlog does not delay the other walks
 	// muchGarbage is the number of deletions per step above which tombstones end sooner.
 	muchGarbage = walkBatch / 4
-	// walkPerDrop is the number of registers that each deletion adds to a walk. Under steady traffic,
-	// the disk then has one expired claim for every 2 × walkPerDrop live ones.
+	// walkPerDrop is the number of registers that each deletion adds to a walk. Under steady
+	// traffic, the disk then has one expired claim for every 2 × walkPerDrop live ones.
 	walkPerDrop = 4
-	// walkPerDropIfLow applies on a nearly full disk, where space is worth more than processor time.
+	// walkPerDropIfLow applies on a nearly full disk, where space is worth more than processor
+	// time.
 	walkPerDropIfLow = 32
 )
 
-// walkCost is the number of registers for which one counts, so that walks are bounded in bytes, too.
+// walkCost returns how many registers a register counts for in a walk. A large value counts for
+// several, so that a step is bounded in bytes, too.
 func walkCost(reg *crdt.Register) int { return 1 + len(reg.Value)/4096 }
 
 // Members is what collection and expiry need to know of the cluster.
@@ -38,14 +51,16 @@ type Members interface {
 	AllHave(tx commit.Tx, run crdt.Origin, seq uint64) bool
 }
 
-// walk is the position of a walk over registers. Each short-lived space has its own, so that a large space does not delay the
-// others. The state lock guards owed and steps; from has one caller at a time.
+// walk is the position of a walk over registers. Each short-lived space has its own, so that a
+// large space does not delay the others. The state lock guards owed and steps; from has one caller
+// at a time.
 type walk struct {
 	space byte // 0 = all spaces without a walk of their own
 	from  string
 	owed  int // registers to examine before the walk pauses
 	steps int // steps left in the present round
-	// seen is what the walk has left since it began, and last what the walk before it left.
+	// seen counts what the present pass of the walk has left on the disk so far, and last what the
+	// previous pass has left.
 	seen, last census
 	hasEnded   bool // at least once
 }
@@ -56,7 +71,8 @@ type census struct {
 	keyBytes          int64 // of all registers of crdt.SpaceKV
 }
 
-// storedOverhead is about what a register and its entry in the index take on the disk, besides its two keys and its content.
+// storedOverhead is about what a register and its entry in the index take on the disk, besides its
+// two keys and its content.
 const storedOverhead = 64
 
 func storedBytes(key string, reg *crdt.Register) int {
@@ -105,9 +121,9 @@ func (s *Store) nextWalk(commit.Tx) *walk {
 	return nil
 }
 
-// Collect takes one step of a round: it deletes tombstones that are old enough and known to every member,
-// and lets the spaces examine their registers. more reports that the round has further steps; the next call after the last one
-// begins a new round. It has one caller at a time.
+// Collect takes one step of a round: it deletes tombstones that are old enough and known to every
+// member, and lets the spaces examine their registers. more reports that the round has further
+// steps; the next call after the last one begins a new round. It has one caller at a time.
 func (s *Store) Collect(now crdt.Instant, members Members) (more bool, err error) {
 	tx := s.node.Begin(now)
 	if s.nextWalk(tx) == nil {
@@ -131,7 +147,8 @@ func (s *Store) Collect(now crdt.Instant, members Members) (more bool, err error
 		w.owed = 0
 		s.endCensus(tx, w)
 	}
-	// Deletions wait in memory for a flush. They must leave room for writes, also if the disk is full.
+	// Deletions wait in memory for a flush. They must leave room for writes, also if the disk is
+	// full.
 	lacksRoom := !st.bypassedFlush && s.Crowded()
 	w.steps--
 	if w.owed < walkBatch || lacksRoom {
@@ -353,7 +370,8 @@ func (s *Store) mayHaveEnded(key string, reg *crdt.Register) bool {
 	return reg.Deleted && s.EndsEarly(key) && s.spaceOf(key).Ending.Begun()
 }
 
-// Drop makes the next flush delete a register without a tombstone, unless it was written since the caller has seen it.
+// Drop makes the next flush delete a register without a tombstone, unless it was written since the
+// caller has seen it.
 func (s *Store) Drop(_ commit.Tx, key string, seen crdt.Register) error {
 	have, found, err := s.Get(key)
 	if err != nil || !found || !have.Equal(seen) {
@@ -368,8 +386,8 @@ func (s *Store) Drop(_ commit.Tx, key string, seen crdt.Register) error {
 	return nil
 }
 
-// outdated reports whether a register is a tombstone, or a value that expired, and old enough to be deleted once every member
-// has it.
+// outdated reports whether a register is a tombstone, or a value that expired, and old enough to
+// be deleted once every member has it.
 func (s *Store) outdated(wall int64, key string, reg *crdt.Register) bool {
 	if !s.spaceOf(key).ShortLived {
 		wall -= s.opts.Tombstones.Milliseconds()
@@ -380,16 +398,19 @@ func (s *Store) outdated(wall int64, key string, reg *crdt.Register) bool {
 	return reg.Deleted && reg.Version.WallMS() < wall
 }
 
-// ComparesSpace reports whether consistency checks read the registers of a space. Short-lived registers end all the time, and not at
-// the same instant on all nodes. A node with many model calls has millions of them.
+// ComparesSpace reports whether consistency checks read the registers of a space. Short-lived
+// registers end all the time, and not at the same instant on all nodes. A node with many model
+// calls has millions of them.
 func (s *Store) ComparesSpace(id byte) bool { return s.spaces[id] == nil || !s.spaces[id].ShortLived }
 
-// Comparable reports whether all nodes that have received a register also have it, in the same state.
+// Comparable reports whether all nodes that have received a register also have it, in the same
+// state.
 func (s *Store) Comparable(wall int64, key string, reg *crdt.Register) bool {
 	return s.ComparesSpace(key[0]) && !s.outdated(wall, key, reg) && !s.PastExpiry(wall, key, reg) && !s.mayHaveEnded(key, reg)
 }
 
-// MayBeCollected reports whether this node may have collected a register that a peer still has, or is about to.
+// MayBeCollected reports whether this node may have collected a register that a peer still has, or
+// is about to.
 func (s *Store) MayBeCollected(tx commit.Tx, key string, reg *crdt.Register) bool {
 	if s.PastExpiry(tx.Now.Wall, key, reg) || s.outdated(tx.Now.Wall, key, reg) || s.mayHaveEnded(key, reg) {
 		return true

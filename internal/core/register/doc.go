@@ -1,9 +1,10 @@
-// Package register stores the replicated registers of a node, and calls the owner of each [Space]. It does not know what a register
-// means.
+// Package register stores the replicated registers of a node, and calls the owner of each [Space].
+// It does not know what a register means.
 //
-// A register is a value with a version; the later version wins. The store keeps those that wait for a flush in memory, and reads
-// all others from the disk or a cache of it. A write is durable when the flush that its commit.Wait names has ended.
+// A register is a value with a version; the later version wins. The store keeps those that wait
+// for a flush in memory, and reads all others from the disk or a cache of it. A write is durable
+// when the flush that its commit.Wait names has ended.
 //
-// Add and Load must be called before anything else. All other methods are safe for concurrent use, except that there is one flush,
-// one collection and one call of Expire at a time.
+// Add and Load must be called before anything else. All other methods are safe for concurrent use,
+// except that there is one flush, one collection and one call of Expire at a time.
 package register

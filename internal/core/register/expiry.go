@@ -6,10 +6,21 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// An expired value becomes a tombstone with the same version and writer. So all nodes get the
-// same register without an exchange, and a write from before the expiry that arrives late
-// still wins. The bytes of the value leave the disk. The tombstone gets a new place in the
-// index, like every other change, so that a watch that resumes receives the deletion.
+// Each node expires values by itself, and an expiry must not undo a later write. So the invariant
+// is that an expired value becomes a tombstone with the same version and writer. All nodes then
+// get the same register without an exchange.
+//
+// Suppose that A writes k at 10:00:00 with a life of one minute, and B overwrites k at 10:00:30
+// while it is cut off. At 10:01:00, A turns its value into a tombstone with the version 10:00:00,
+// and B's value wins when it arrives. A tombstone with the version 10:01:00 would delete B's value
+// on every node.
+//
+// The bytes of the value leave the disk. The tombstone gets a new place in the index, like every
+// other change, so that a watch that resumes receives the deletion.
+//
+// A tombstone cannot be undone, so an expired value stays on the disk in two cases; see waitsIn.
+// It lingers if a member may have extended its life without this node knowing yet. And its expiry
+// is unproven if it rests on a jump of the clock, which may be a mistake.
 
 const (
 	expiryBatch = 256 // timers that are read at a time
@@ -154,8 +165,10 @@ func (s *Store) provenFor(now crdt.Instant, reg *crdt.Register) int64 {
 // usualLingering is how long, in ms, a value lingers at most while all members are in contact.
 const usualLingering = 5000
 
-// announce tells watchers of a small expired value that stays for now. Its tombstone will have a new
-// place in the index. If that takes long, the value gets one, too.
+// announce tells watchers that a small value has expired, although it does not become a tombstone
+// yet. A watch that resumes finds changes by their place in the index, and only the tombstone gets
+// a new place. So if the value still waits after usualLingering, announce gives the value a new
+// place, too.
 func (s *Store) announce(tx commit.Tx, wall int64, key string, reg crdt.Register) {
 	w := &write{key: key, reg: reg}
 	if late := reg.ExpiresAt + usualLingering; wall < late {
@@ -176,8 +189,9 @@ func (s *Store) waitsIn(now crdt.Instant, due deadlines, key string, reg *crdt.R
 	return lingering, lingers != nil && lingers(*reg) && reg.ExpiresAt > due[lingering]
 }
 
-// FinalTime returns the latest expiry that no member can have extended without this node knowing it. heard is the result of
-// Members.HeardAll. A member that stays silent is not awaited for ever.
+// FinalTime returns the latest expiry that no member can have extended without this node knowing
+// it. heard is the result of Members.HeardAll. The result is at most half of Options.Tombstones
+// behind wall, so that a silent member does not delay expiries for ever.
 func (s *Store) FinalTime(wall, heard int64) int64 {
 	return max(min(wall, heard), wall-s.opts.Tombstones.Milliseconds()/2)
 }
@@ -186,14 +200,15 @@ func (s *Store) isExpiredValue(wall int64, key string, reg *crdt.Register) bool 
 	return !reg.Deleted && s.PastExpiry(wall, key, reg)
 }
 
-// PastExpiry reports whether a register is an expired value or its tombstone. For a moment, nodes differ in which of the two they
-// have, so consistency checks ignore both.
+// PastExpiry reports whether a register is an expired value or its tombstone. For a moment, nodes
+// differ in which of the two they have, so consistency checks ignore both.
 func (s *Store) PastExpiry(wall int64, key string, reg *crdt.Register) bool {
 	return reg.ExpiresAt != 0 && reg.ExpiresAt <= wall && s.spaceOf(key).Expire != nil
 }
 
-// expiredTooEarly reports whether one of two registers is the tombstone of the other although its value has not expired yet by
-// this node's clock. A node whose clock is ahead must not delete the value on others.
+// expiredTooEarly reports whether one of two registers is the tombstone of the other although its
+// value has not expired yet by this node's clock. A node whose clock is ahead must not delete the
+// value on others.
 func (s *Store) expiredTooEarly(wall int64, key string, a, b *crdt.Register) bool {
 	return s.spaceOf(key).Expire != nil && a.Version == b.Version && a.Writer == b.Writer && a.ExpiresAt == b.ExpiresAt &&
 		a.ExpiresAt > wall && a.Deleted != b.Deleted

@@ -11,6 +11,15 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// Pulls find a register through the index, which lists it under the run and the sequence number
+// (seq) of its latest change. The invariant is that each stored register has exactly one entry
+// there. So a flush writes the register, adds its new entry and deletes its old entry in one
+// batch, and treats its timer in the same way.
+//
+// Suppose that k is listed under A's seq 5, and B overwrites it with its seq 8. Without the new
+// entry, this node would not pass the write on. With the old entry left behind, A's run would seem
+// to have a register for ever, and could never be purged.
+
 // Changes are the registers of one flush.
 type Changes struct {
 	writes []*write
@@ -18,8 +27,8 @@ type Changes struct {
 	timers timerChanges
 }
 
-// BeginFlush takes the registers that changed since the last flush, in the order of their keys. Those of this node get the seqs
-// after seq; upto is the last one.
+// BeginFlush takes the registers that changed since the last flush, in the order of their keys.
+// Those of this node get the seqs after seq; upto is the last one.
 func (s *Store) BeginFlush(_ commit.Tx, seq uint64) (c Changes, upto uint64) {
 	b := &s.buffer
 	b.mu.Lock()
@@ -105,7 +114,9 @@ func (s *Store) Write(c Changes, batch *storage.Batch) {
 	}
 }
 
-// leaveIndex deletes the index entry, the timer and the large value that a register has on disk, unless they stay.
+// leaveIndex deletes what the stored state of a register has beside its record: its large value,
+// its timer if the expiry has changed, and its index entry. stays reports that the register keeps
+// its place in the index, so that the entry was not deleted.
 func (s *Store) leaveIndex(batch *storage.Batch, w *write) (stays bool) {
 	old := w.former
 	if old.Seq == 0 {
@@ -180,7 +191,8 @@ func (s *Store) EndFlush(generation uint64) {
 	b.completed = generation
 }
 
-// RevertFlush makes the registers of a failed flush pending again, unless they were overwritten meanwhile.
+// RevertFlush makes the registers of a failed flush pending again, unless they were overwritten
+// meanwhile.
 func (s *Store) RevertFlush(c Changes) {
 	defer s.node.Read().End()
 	s.timers.fired = append(c.timers.fired, s.timers.fired...)

@@ -13,13 +13,30 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// Space describes the registers whose keys begin with one byte. Its owner adds it before Load. All functions may be nil.
+// A register is a value that any node may write without asking the others. The invariant is that
+// nodes which have received the same writes have the same value, in whichever order the writes
+// came: the later version wins, and crdt.Register.Join breaks ties. A deletion is a write, too,
+// which leaves a tombstone.
+//
+// Versions come from the clocks, which may be wrong. Suppose that A writes k=1 at 12:00:30, and B,
+// whose clock is a minute behind, receives it and then writes k=2. With the version 11:59:30, B's
+// write would lose on every node, although B has confirmed it. So a write always gets a later
+// version than the register that it replaces; see stamp.
+//
+// Beside its version, a register has a place in the index: the run and the sequence number under
+// which pulls find it. A node can give a register a new place without changing its value or its
+// version, so that the peers receive it again and no newer write is undone; see repeated.
+
+// Space describes the registers whose keys begin with one byte. Its owner adds it before Load. All
+// functions may be nil.
 type Space struct {
 	ID byte
-	// Load makes the store call Changed for the stored registers at the start. Spaces are loaded in the order of Add.
+	// Load makes the store call Changed for the stored registers at the start. Spaces are loaded
+	// in the order of Add.
 	Load bool
-	// ShortLived marks registers that end as fast as clients create them. They have a collection walk of their own, they are
-	// outdated as soon as they expire, and consistency checks leave them out.
+	// ShortLived marks registers that end as fast as clients create them. They have a collection
+	// walk of their own, they are outdated as soon as they expire, and consistency checks leave
+	// them out.
 	ShortLived bool
 	// Cached keeps registers that were read or written in memory, within Options.CachedBytes.
 	Cached bool
@@ -29,46 +46,51 @@ type Space struct {
 	Replacing func(tx commit.Tx, key string, have, next crdt.Register, own bool)
 	// Joining is called with a register of a peer and the one that this node has, whichever wins.
 	Joining func(tx commit.Tx, key string, have, in crdt.Register)
-	// Lingers reports whether an expired value needs Members.HeardAll to pass its expiry before it becomes a tombstone.
+	// Lingers reports whether a member may have extended the life of a value. After its expiry,
+	// such a value becomes a tombstone only when Members.HeardAll has passed that time.
 	Lingers func(value crdt.Register) bool
-	// Expire turns expired values into tombstones; see expiry.go. The store calls it for each of them instead of Changed. It
-	// reports whether the next flush lists the register as changed.
+	// Expire turns expired values into tombstones; see expiry.go. The store calls it for each of
+	// them instead of Changed. It reports whether the next flush lists the register as changed.
 	Expire func(tx commit.Tx, key crdt.RegisterKey, value crdt.Register) (changed bool, err error)
-	// AnnounceLarge tells watchers of a large value that has expired, but stays for now. It gets only the head.
+	// AnnounceLarge tells watchers of a large value that has expired, but stays for now. It gets
+	// only the head.
 	AnnounceLarge func(tx commit.Tx, key crdt.RegisterKey, head crdt.Register) error
 
-	// Collect decides whether to delete a register that was deleted or has expired long enough ago, once every member has it.
-	// Without it, such registers stay.
+	// Collect decides whether to delete a register that was deleted or has expired long enough
+	// ago, once every member has it. Without it, such registers stay.
 	Collect func(tx commit.Tx, key crdt.RegisterKey, reg crdt.Register) (drop bool)
-	// NeededUntil returns the wall time up to which an expired register waits for a member that lacks
-	// it. On a nearly full disk, it does not wait. The space must be ShortLived, and not Cached.
+	// NeededUntil returns the wall time up to which an expired register waits for a member that
+	// lacks it. On a nearly full disk, it does not wait. The space must be ShortLived, and not
+	// Cached.
 	NeededUntil func(key string, reg crdt.Register) int64
 	// Ending decides when tombstones end, in place of Collect and Options.Tombstones.
 	Ending Ending
 	// Round is called when a round of collection begins.
 	Round func(tx commit.Tx)
-	// Examine sees each register that a collection walk meets. The value is valid only during the call. The walk calls the
-	// result, unless it is nil, at the end of its step.
+	// Examine sees each register that a collection walk meets. The value is valid only during the
+	// call. The walk calls the result, unless it is nil, at the end of its step.
 	Examine func(key string, reg crdt.Register) func(commit.Tx) error
-	// Forgotten is for an owner that removes registers with Drop, which leaves no tombstone. It reports whether the owner may
-	// have removed a register, which a repair must not bring back.
+	// Forgotten is for an owner that removes registers with Drop, which leaves no tombstone. It
+	// reports whether the owner may have removed a register, which a repair must not bring back.
 	Forgotten func(tx commit.Tx, key crdt.RegisterKey, reg crdt.Register) bool
 }
 
-// Ending is the owner's part in deleting tombstones early.
+// Ending lets the owner of a space delete tombstones before Options.Tombstones has passed.
 type Ending interface {
-	// Due reports whether a tombstone may be deleted once every member has it. crowded reports that many of the neighbouring
-	// registers are tombstones, too.
+	// Due reports whether a tombstone may be deleted once every member has it. crowded reports
+	// that many of the neighbouring registers are tombstones, too.
 	Due(tx commit.Tx, reg *crdt.Register, crowded bool) bool
 	// Needed reports whether other data of this node still depend on a tombstone that is due.
 	Needed(tx commit.Tx, key crdt.RegisterKey, reg *crdt.Register) bool
 	// Ended is called when the next flush will delete a tombstone.
 	Ended(tx commit.Tx, key string, reg *crdt.Register)
-	// Begun reports whether any node has deleted a tombstone early. It may be called without the state lock.
+	// Begun reports whether any node has deleted a tombstone early. It may be called without the
+	// state lock.
 	Begun() bool
 }
 
-// unknownSpace stands for the spaces of newer versions, whose registers this node stores and relays.
+// unknownSpace stands for the spaces of newer versions, whose registers this node stores and
+// relays.
 var unknownSpace Space
 
 // Options bound a store.
@@ -147,8 +169,8 @@ func (s *Store) Load(tx commit.Tx) error {
 // Loaded reports whether Load has ended. Until then, Changed receives stored registers.
 func (s *Store) Loaded() bool { return s.loaded }
 
-// Get returns the newest state of a register on this node, tombstones and expired values included. The caller must not change
-// the value.
+// Get returns the newest state of a register on this node, tombstones and expired values included.
+// The caller must not change the value.
 func (s *Store) Get(key string) (reg crdt.Register, found bool, err error) {
 	return s.get(key, storage.Queries.Register)
 }
@@ -158,8 +180,9 @@ func (s *Store) Head(key string) (reg crdt.Register, found bool, err error) {
 	return s.get(key, storage.Queries.Head)
 }
 
-// rivalOf returns the register with which next is joined. Its head suffices, unless both come from
-// the same write and the value may stay.
+// rivalOf returns the register that this node has under a key, so that next can be joined with it.
+// It usually returns only the head, which omits a large value. It reads the value only if both
+// registers come from the same write and the value may stay.
 func (s *Store) rivalOf(tx commit.Tx, key string, next *crdt.Register) (have crdt.Register, found bool, err error) {
 	have, found, err = s.Head(key)
 	isSameWrite := have.Version == next.Version && have.Writer == next.Writer
@@ -193,8 +216,8 @@ func (s *Store) get(key string, read func(storage.Queries, string) (crdt.Registe
 
 func (s *Store) caches(key string) bool { return s.opts.CachedBytes > 0 && s.spaceOf(key).Cached }
 
-// Update replaces a register by what decide makes of it. No other write of this node comes in between. An error of decide ends
-// the call and changes nothing.
+// Update replaces a register by what decide makes of it. No other write of this node comes in
+// between. An error of decide ends the call and changes nothing.
 func (s *Store) Update(
 	now crdt.Instant, key crdt.RegisterKey, decide func(have crdt.Register, found bool) (crdt.Register, error),
 ) (crdt.Register, commit.Wait, error) {
@@ -231,7 +254,8 @@ const (
 	Quiet
 )
 
-// Put writes a register in the same flush as the other changes of tx. It does not request that flush.
+// Put writes a register in the same flush as the other changes of tx. It does not request that
+// flush.
 func (s *Store) Put(tx commit.Tx, key string, reg crdt.Register, m Mode) error {
 	var have crdt.Register
 	found := false
@@ -248,7 +272,8 @@ func (s *Store) Put(tx commit.Tx, key string, reg crdt.Register, m Mode) error {
 	return nil
 }
 
-// VersionAfter returns a version that is later than the one that it replaces, and than any that this node has seen.
+// VersionAfter returns a version that is later than the one that it replaces, and than any that
+// this node has seen.
 func (s *Store) VersionAfter(now crdt.Instant, replaces crdt.HLC) crdt.HLC {
 	return s.node.Clock.NowAfter(now.Wall, replaces)
 }
@@ -263,7 +288,8 @@ func (s *Store) stamp(tx commit.Tx, reg crdt.Register, replaces crdt.HLC) crdt.R
 	return reg
 }
 
-// Seen is a register as a caller read it without the state lock. The zero value stands for one that was not read.
+// Seen is a register as a caller read it without the state lock. The zero value stands for one
+// that was not read.
 type Seen struct {
 	crdt.Register
 	Found bool
@@ -291,7 +317,7 @@ func (seen Seen) WithoutValue() Seen {
 	return seen
 }
 
-// Overtaken reports whether a register may have changed since the caller has seen it.
+// Overtaken reports whether a register may have changed since the caller read it with See.
 func (s *Store) Overtaken(_ commit.Tx, key string, seen *Seen) bool {
 	s.buffer.mu.Lock()
 	defer s.buffer.mu.Unlock()
@@ -301,8 +327,9 @@ func (s *Store) Overtaken(_ commit.Tx, key string, seen *Seen) bool {
 	return s.buffer.completed >= seen.flush
 }
 
-// Offer writes a register whose version and writer the caller has chosen, unless this node has a later one. It does not request a
-// flush. seen usually saves both lookups: that of the present register, and that of its place in the index.
+// Offer writes a register whose version and writer the caller has chosen, unless this node has a
+// later one. It does not request a flush. seen usually saves two lookups, for the present register
+// and for its place in the index.
 func (s *Store) Offer(tx commit.Tx, key string, reg crdt.Register, seen *Seen) (err error) {
 	s.buffer.mu.Lock()
 	have, waiting := s.buffer.get(key)
@@ -387,8 +414,8 @@ func (s *Store) RestoreValue(tx commit.Tx, key string, in *crdt.Register) bool {
 	return true
 }
 
-// Republish moves a register of a collected run to the run of this process. The value and the version stay, and the place in the
-// index is new.
+// Republish moves a register of a collected run to the run of this process. The value and the
+// version stay, and the place in the index is new.
 func (s *Store) Republish(tx commit.Tx, key string, of crdt.Origin) {
 	reg, found, err := s.Get(key)
 	if err != nil || !found || reg.Origin != of {
@@ -397,7 +424,8 @@ func (s *Store) Republish(tx commit.Tx, key string, of crdt.Origin) {
 	s.stage(tx, s.repeated(key, reg))
 }
 
-// Repeat sends a register to the peers again, also if this node has just collected it, unless it has a later one.
+// Repeat sends a register to the peers again, also if this node has just collected it, unless it
+// has a later one.
 func (s *Store) Repeat(tx commit.Tx, key string, reg crdt.Register) error {
 	have, _, err := s.Get(key)
 	if err != nil {
@@ -409,14 +437,16 @@ func (s *Store) Repeat(tx commit.Tx, key string, reg crdt.Register) error {
 	return nil
 }
 
-// repeated returns the write that gives a register a new place in the index, in the run of this process.
+// repeated returns the write that gives a register a new place in the index, in the run of this
+// process.
 func (s *Store) repeated(key string, reg crdt.Register) *write {
 	reg.Origin, reg.Seq = s.node.Run, 0
 	reg.Gen++
 	return &write{key: key, reg: reg, own: true}
 }
 
-// showToWatchers has the next flush list a staged write as changed, without a call of Space.Changed.
+// showToWatchers has the next flush list a staged write as changed, without a call of
+// Space.Changed.
 func (s *Store) showToWatchers(w *write) {
 	s.buffer.mu.Lock()
 	defer s.buffer.mu.Unlock()
@@ -454,7 +484,8 @@ func (s *Store) changed(tx commit.Tx, key string, reg crdt.Register) {
 	}
 }
 
-// Admit checks the write backlog and the quotas of a tenant for one change of any kind, and counts the change.
+// Admit checks the write backlog and the quotas of a tenant for one change of any kind, and counts
+// the change.
 func (s *Store) Admit(now crdt.Instant, tenant string) error {
 	if err := s.RoomToWrite(); err != nil {
 		return err
@@ -478,7 +509,8 @@ type Stats struct {
 	Written    uint64 // or merged with new content
 	Unreadable uint64 // by this version
 	Abandoned  uint64 // given up before Space.NeededUntil, because the disk was nearly full
-	// Tombstones and TombstoneBytes are what the last complete walks of collection have left on the disk.
+	// Tombstones and TombstoneBytes are what the last complete walks of collection have left on
+	// the disk.
 	Tombstones, TombstoneBytes int64
 }
 
