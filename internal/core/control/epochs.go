@@ -13,6 +13,19 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// Rows only grow, and each run writes its own, so no node can delete an agent by setting its rows
+// to zero. Instead, a deletion is a register, and its version becomes part of the keys of the
+// agent's buckets. The invariant is that a bucket whose key has an earlier version counts for
+// nothing, whenever its rows arrive.
+//
+// Suppose that an agent has consumed 70 tokens, and A deletes it while B is cut off. The agent
+// then consumes 5 at A, under the new key, and 10 at B, under the old one. When the partition
+// ends, both nodes count 5. If A had only removed the rows, B's next page would bring the old
+// consumption back.
+//
+// A reset is a second register. It fills the agent's buckets once, and keeps their rows and
+// totals. The versions of both registers together are the agent's epoch.
+
 // Epoch has the versions of an agent's last deletion and last reset. Reset is never below Deleted,
 // because a deleted agent begins with full buckets, too.
 type Epoch struct {
@@ -115,13 +128,15 @@ func (t *Epochs) ResetOwn(now crdt.Instant, tenant, agent string) (wait commit.W
 	return t.writeReset(now, tenant, agent)
 }
 
-// ResetGroup fills the budgets that the agents of a policy share. group is the GroupName of the policy.
+// ResetGroup fills the budgets that the agents of a policy share. group is the GroupName of the
+// policy.
 func (t *Epochs) ResetGroup(now crdt.Instant, tenant, group string) (wait commit.Wait, err error) {
 	return t.writeReset(now, tenant, crdt.GroupResetName(group))
 }
 
-// write writes a register that has only a version: if two nodes write at once, the later version wins and undoes nothing.
-// A deletion and a reset are two registers for the same reason.
+// write writes a register that has only a version. If two nodes write it at once, the later
+// version wins, and has the effect of both. A deletion and a reset are separate registers, so that
+// a later reset cannot replace a deletion.
 func (t *Epochs) write(now crdt.Instant, key crdt.RegisterKey) (commit.Wait, error) {
 	if err := t.regs.Admit(now, key.Tenant); err != nil {
 		return commit.Wait{}, err
@@ -129,8 +144,9 @@ func (t *Epochs) write(now crdt.Instant, key crdt.RegisterKey) (commit.Wait, err
 	return t.regs.Set(now, key, crdt.Register{})
 }
 
-// writeReset writes the register of a reset, which consists of its version. The second of the version names the new sums, so a
-// further reset within the same second is dated to the next one.
+// writeReset writes the register of a reset. The second in which a reset is made becomes part of
+// the keys of the new sums of budgets. So a further reset within the same second is dated to the
+// next one.
 func (t *Epochs) writeReset(now crdt.Instant, tenant, name string) (wait commit.Wait, err error) {
 	key := crdt.RegisterKey{Space: crdt.SpaceReset, Tenant: tenant, Name: name}
 	last := t.Of(tenant, name)
@@ -142,7 +158,8 @@ func (t *Epochs) writeReset(now crdt.Instant, tenant, name string) (wait commit.
 		return t.write(now, key)
 	}
 
-	// The version must exceed one that lies in the future, so the value has the date.
+	// A wrong clock has dated the last reset into the future. The new version must be later still,
+	// so the true date goes into the value.
 	if err := t.regs.Admit(now, tenant); err != nil {
 		return commit.Wait{}, err
 	}

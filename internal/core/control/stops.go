@@ -19,7 +19,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Stop keeps an agent, or all agents that a pattern matches, from beginning calls. It precedes every policy.
+// Stop keeps an agent, or all agents that a pattern matches, from beginning calls. It precedes
+// every policy.
 type Stop struct {
 	Agent  string `json:"-"` // name or pattern
 	Reason string `json:"reason"`
@@ -31,14 +32,16 @@ type Stop struct {
 	SuspendedAt int64 `json:"suspended_at,omitempty"`
 	// ByName reports that an administrator has named the person, so no import ends the suspension.
 	ByName bool `json:"by_name,omitempty"`
-	// IsBreak reports that nobody has stopped the agent: it has lost its team or its budget; see policy.Break.
+	// IsBreak reports that nobody has stopped the agent: it has lost its team or its budget; see
+	// policy.Break.
 	IsBreak bool `json:"-"`
 }
 
 // StoppedPolicy is the name in the place of a policy in decisions about stopped agents.
 const StoppedPolicy = "stopped"
 
-// StopPause is the time after which a stopped agent may ask again. It bounds the time until a resumed agent continues.
+// StopPause is the time after which a stopped agent may ask again. It bounds the time until a
+// resumed agent continues.
 const StopPause = 30 * time.Second
 
 // Deny returns the decision about a call of a stopped agent.
@@ -75,7 +78,8 @@ type tenantStops struct {
 	hasTeams bool                      // one of the stops may be that of a team
 }
 
-// Of returns the stop that applies to an agent, or nil. Every decision asks, and there are hardly ever any stops.
+// Of returns the stop that applies to an agent, or nil. Every decision asks, and there are hardly
+// ever any stops.
 func (t *Stops) Of(tenant, agent string) *Stop {
 	if !t.Any() {
 		return nil
@@ -158,8 +162,8 @@ func stopKey(tenant, agent string) crdt.RegisterKey {
 	return crdt.RegisterKey{Space: crdt.SpaceStop, Tenant: tenant, Name: agent}
 }
 
-// Stop stops an agent, or all agents that a pattern matches: here at once, and on the other nodes when they receive it. A
-// repeated call replaces the reason.
+// Stop stops an agent, or all agents that a pattern matches: here at once, and on the other nodes
+// when they receive it. A repeated call replaces the reason.
 func (t *Stops) Stop(now crdt.Instant, tenant string, s Stop) (stored Stop, wait commit.Wait, err error) {
 	s.At = now.Wall
 	_, wait, err = t.regs.Update(now, stopKey(tenant, s.Agent), func(have crdt.Register, found bool) (crdt.Register, error) {

@@ -8,8 +8,9 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// A suspension is a stop that ends in the removal of a person. A stop of an operator has another
-// reason, and outlasts a suspension of the same name.
+// A suspension is a stop that precedes the removal of a person. It shares one register with an
+// operator's stop of the same name, and the reason tells the two apart. If an operator has also
+// stopped the person, that stop stays when the suspension ends.
 const (
 	absentReason = "suspended, because the latest import of people lacks this person"
 	namedReason  = "suspended by an administrator"
@@ -34,7 +35,8 @@ func (t *Stops) EndAbsence(now crdt.Instant, tenant, agent string) (commit.Wait,
 	})
 }
 
-// Suspend stops a person whom an administrator has named. It takes over the suspension of an import.
+// Suspend stops a person whom an administrator has named. It takes over the suspension of an
+// import.
 func (t *Stops) Suspend(now crdt.Instant, tenant, agent string) (commit.Wait, error) {
 	return t.changeSuspension(now, tenant, agent, func(s *Stop) {
 		s.SuspendedAt = cmp.Or(s.SuspendedAt, now.Wall)

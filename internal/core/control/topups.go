@@ -18,9 +18,16 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A top-up raises the size of one sum of a budget. Each is a register whose name is the hash of its ID, so it counts once even if two
-// nodes accept it. The nodes divide a strict budget by the size that they know. A part never shrinks when the size grows, so a node
-// that lacks a top-up only admits less.
+// A top-up raises the size of a budget for one period, or of a prepaid balance. A client may
+// repeat it at another node, and the invariant is that each ID counts once. So each top-up is a
+// register whose name is the hash of its ID, and the budget grows by the sum of these registers.
+//
+// Suppose that A and B both accept the top-up "order-7" of 500 tokens for a budget of 1,000. Both
+// write the same register, and one write replaces the other, so every node ends with 1,500. As a
+// refund in the rows of each node, the top-up would count twice.
+//
+// The nodes divide a strict budget by the size that they know. A part never shrinks when the size
+// grows, so a node that lacks a positive top-up only admits less.
 
 // TopUp is the value of such a register.
 type TopUp struct {
@@ -33,7 +40,8 @@ type TopUp struct {
 // topUpLife is the time for which the top-up of a period is kept after the end of that period.
 const topUpLife = 35 * 24 * time.Hour
 
-// maxTopUps bounds the sum of the top-ups of a bucket, so that it fits into an int64 beside the largest budget and its rollover.
+// maxTopUps bounds the sum of the top-ups of a bucket, so that it fits into an int64 beside the
+// largest budget and its rollover.
 const maxTopUps = 1 << 59
 
 // ErrTopUpReused reports that the ID belongs to another top-up.
@@ -46,7 +54,8 @@ type TopUpSum struct {
 	expires int64 // unix ms; 0 = never
 }
 
-// Amount is never negative, although two nodes may each have taken the same top-up back.
+// Amount returns the sum of the top-ups. It is never negative, although two nodes may each have
+// taken the same top-up back.
 func (s *TopUpSum) Amount() int64 { return s.Plus(0) }
 
 // Plus is Amount with what earlier periods have left of their top-ups. A negative top-up can take
@@ -58,8 +67,9 @@ func (s *TopUpSum) Plus(earlier int64) int64 {
 	return min(max(s.amount+earlier, 0), 2*maxTopUps)
 }
 
-// End returns the latest end that the period had when it got one of the top-ups, in unix ms. It is
-// negative for a prepaid balance, and without top-ups.
+// End returns the end of the period, in unix ms. If an edit of the budget has moved that end
+// between two top-ups, End returns the later one. The result is negative for a prepaid balance,
+// and without top-ups.
 func (s *TopUpSum) End() int64 {
 	if s == nil {
 		return -1
@@ -224,7 +234,8 @@ func checkTopUp(currency string, rule *ratelimit.Rule, total, amount int64) erro
 	return nil
 }
 
-// repeatedBy reports whether another top-up has the same amount and budget. The period may have ended in between.
+// repeatedBy reports whether another top-up has the same amount and budget. The period may have
+// ended in between.
 func (u *TopUp) repeatedBy(other *TopUp) bool {
 	a, errA := crdt.ParseBucketKey(string(u.Bucket))
 	b, errB := crdt.ParseBucketKey(string(other.Bucket))
