@@ -11,8 +11,15 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Two changes that are each valid can merge into a state that neither node would have accepted. The agents that would be without their
-// limits in that state are denied until somebody repairs it.
+// Two changes that are each valid can merge into a state that neither node would have accepted.
+// Suppose that A deletes the empty team "search", which has a budget of 100, while B adds a member
+// to it. After the merge, the member belongs to a team that does not exist, and could spend
+// without any budget.
+//
+// Such a reference without a target is called a break. The invariant is that a merge never frees
+// an agent from its limits in this way: the agents that a break affects are denied until an
+// administrator repairs it. Each node derives the breaks from the policies and keys that it has,
+// so they need no register of their own.
 
 // Break is a reference that leads nowhere.
 type Break struct {
@@ -48,7 +55,8 @@ func (s *Set) HasBudget(tenant, agents string) bool {
 	return c != nil && slices.ContainsFunc(c.Plan.Rules, func(r *ratelimit.Rule) bool { return r.Budget != nil && r.Enforced() })
 }
 
-// WithBreaks returns the set in which the breaks of a tenant are those of its policies, and those of some keys.
+// WithBreaks returns the set in which the breaks of a tenant are those of its policies, and those
+// of some keys.
 func (s *Set) WithBreaks(tenant string, ofKeys []Break) *Set {
 	b := s.of(tenant).findBreaks()
 	var entries []glob.Entry[*Break]
@@ -74,8 +82,8 @@ func (s *Set) WithBreaks(tenant string, ofKeys []Break) *Set {
 	return &next
 }
 
-// findBreaks finds the policies that lack a part of their chain. A plain policy with limits of its own goes on with those, because
-// its parent may only be on its way.
+// findBreaks finds the policies that lack a part of their chain. A plain policy with limits of its
+// own goes on with those, because its parent may only be on its way.
 func (t *tenant) findBreaks() *breaks {
 	b := &breaks{byPolicy: make(map[string]*Break)}
 	byLast := make(map[string]*Break)
@@ -125,7 +133,8 @@ func (s *Set) BreakOf(tenant, agent string) *Break {
 	return found
 }
 
-// Breaks returns the breaks of a tenant in the order of their names. The caller must not change them.
+// Breaks returns the breaks of a tenant in the order of their names. The caller must not change
+// them.
 func (s *Set) Breaks(tenant string) []*Break {
 	if b := s.breaks[tenant]; b != nil {
 		return b.list

@@ -9,8 +9,18 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A team or a member can be changed on two nodes at once. So each of its fields has the stamp of the change that set it last, and two
-// states merge field by field. The name is one of these fields. What identifies the policy is its GroupName, which a rename keeps.
+// A team or a member can be changed on two nodes at once. Suppose that A raises the budget of the
+// team "search" from 100 to 200, while B renames that team to "discovery". If the later register
+// replaced the whole policy, one of the two confirmed changes would be lost.
+//
+// So each field has the stamp of the change that set it last, and two states merge field by field.
+// Every node ends with a team "discovery" that has a budget of 200. The name is a field like the
+// others. A policy is identified by its GroupName, which a rename keeps.
+//
+// The invariant is that a change is lost only to a later change of the same field, with two
+// exceptions. A deletion wins against all edits, even later ones, until the policy is created
+// again. And if two valid changes give an invalid policy together, the later one wins with all its
+// fields but the name; see takeLater.
 
 // Fields is a set of the parts of a policy that change independently.
 type Fields uint8
@@ -98,16 +108,19 @@ type record struct {
 	policy   ratelimit.Policy // with the name that it claims, and the name that its parent had
 	parentID string           // "" = the parent is known only by its name
 	stamps   Stamps
-	// stamped is false for a plain policy, and for all that earlier releases write. The register then replaces the policy as a whole.
+	// stamped is false for a plain policy, and for all that earlier releases write. The register
+	// then replaces the policy as a whole.
 	stamped bool
 	// revokesKeys reports that the deletion was the removal of a member.
 	revokesKeys bool
 }
 
-// exists is false after a deletion, which also wins against the changes that its node had not seen. Only a creation undoes it.
+// exists is false after a deletion, which also wins against the changes that its node had not
+// seen. Only a creation undoes it.
 func (r *record) exists() bool { return r.stamps.Created.after(r.stamps.Deleted) }
 
-// isTrace reports whether the record only tells which name the policy has taken.
+// isTrace reports whether the record is only what a renamed policy has left under its old name: it
+// tells the new name, and nothing else.
 func (r *record) isTrace() bool { return !r.exists() && r.stamps.Deleted == Stamp{} }
 
 // trace returns what a tombstone keeps of the record.
@@ -143,7 +156,8 @@ func (r *record) take(field Fields, from *record) {
 	}
 }
 
-// merge returns the later state of each field. If b adds nothing, the result is a itself. Either may be nil.
+// merge returns the later state of each field. If b adds nothing, the result is a itself. Either
+// may be nil.
 func merge(a, b *record) *record {
 	if a == nil || b == nil || a == b {
 		return cmp.Or(a, b)
@@ -187,7 +201,8 @@ func parentUnlike(parent, name string) string {
 	return parent
 }
 
-// takeLater is for two changes that give an invalid policy together. The later one then counts as a change of all fields.
+// takeLater is for two changes that give an invalid policy together. The later one then counts as
+// a change of all fields.
 func (r *record) takeLater(a, b *record) {
 	later := a
 	if !a.exists() || b.exists() && b.stamps.latest().after(a.stamps.latest()) {

@@ -34,7 +34,9 @@ func Key(tenant, name string) crdt.RegisterKey {
 	return crdt.RegisterKey{Space: crdt.SpacePolicy, Tenant: storedTenant(tenant), Name: name}
 }
 
-// Lineage is what the register of a team or a member has beside the policy. In a tombstone, it is the metadata.
+// Lineage is what the register of a team or a member has beside the policy, so that simultaneous
+// changes can be merged; see record.go. A tombstone has no value, and keeps the lineage in its
+// metadata.
 type Lineage struct {
 	// ID is the CountsAs of a tombstone.
 	ID string `json:"id,omitempty"`
@@ -120,7 +122,8 @@ func decode(c *Change) (r *record, readable bool) {
 	return r, true
 }
 
-// stampWhole makes one change that of all fields. It is a change of the name only if the policy was ever renamed.
+// stampWhole gives every field the same stamp. It stamps the name only if the policy has another
+// name than its ID, which means that it was renamed.
 func (r *record) stampWhole(stamp Stamp) {
 	stamp.Version = max(stamp.Version, 1)
 	r.stamps = Stamps{Created: stamp, Parent: stamp, Kind: stamp, Models: stamp, Limits: stamp}
@@ -129,7 +132,8 @@ func (r *record) stampWhole(stamp Stamp) {
 	}
 }
 
-// RevokesKeys reports whether a register is the tombstone of a member that was removed with its keys.
+// RevokesKeys reports whether a register is the tombstone of a member that was removed with its
+// keys.
 func RevokesKeys(c Change) bool {
 	r, _ := decode(&c)
 	return r != nil && !r.exists() && r.revokesKeys

@@ -14,8 +14,19 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// The registers of a tenant only contain records. The policies are what all records with one identity merge into, including those of
-// registers that have lost against a concurrent write. Whatever the registers lack of that result, the node writes as a repair.
+// A policy is stored in the register of its name, where the later write wins. But teams merge
+// field by field (see record.go), and a rename spreads one team over two registers. So the
+// registers only contain records, and a policy is what all records with its identity merge into.
+// That includes records whose register has lost against a simultaneous write.
+//
+// Suppose that A raises the budget of the team "search" to 200, while B renames the team to
+// "discovery". The register "discovery" then has the old budget, and A's write to "search" may
+// have lost against B's tombstone. A node that has seen both records derives "discovery" with 200.
+// A node that starts later would find only the registers, and lose the 200.
+//
+// So a node writes whatever the registers lack of the merged result, as a repair. The invariant is
+// that, once the repairs have spread, the registers alone give the same policies as all records
+// that the nodes have seen.
 
 // tenant has the policies of one tenant.
 type tenant struct {
@@ -51,10 +62,12 @@ type repair struct {
 	record *record
 }
 
-// tombstoneLife is how long memory has a deleted policy. A member that is absent for longer has to start again without its data.
+// tombstoneLife is how long memory has a deleted policy. A member that is absent for longer has to
+// start again without its data.
 const tombstoneLife = 35 * 24 * time.Hour
 
-// successor returns a tenant with the records of t, which may be nil, for the caller to change and compile.
+// successor returns a copy of t, which may be nil, for the caller to change and compile. The copy
+// lacks the policies that were deleted more than tombstoneLife before the newest change.
 func (t *tenant) successor() *tenant {
 	if t == nil {
 		return &tenant{registers: make(map[string]contents), records: make(map[string]*record)}
@@ -92,8 +105,9 @@ func (t *tenant) follow(changes []Change) (unreadable int) {
 	return unreadable
 }
 
-// mergesWith reports whether the record of a register keeps what another write to that register has changed. Between plain policies, and
-// against a plain tombstone, the later write wins as a whole.
+// mergesWith reports whether the record that wins a register is merged with the record that it
+// replaces. Between plain policies, and against a plain tombstone, the later write wins as a
+// whole.
 func mergesWith(winner, loser *record) bool {
 	return winner != nil && (winner.stamped || loser.stamped)
 }
@@ -139,7 +153,9 @@ func (t *tenant) compile(def ratelimit.Policy) {
 	t.findRepairs(owners)
 }
 
-// owners returns the records by their names. Of two that claim one name, the first keeps it, and the other one gets a suffix.
+// owners returns the records by their names. Two policies can claim one name, if two nodes have
+// renamed different teams to it. The policy that took the name first keeps it, and the other one
+// gets a suffix that every node derives from its identity.
 func (t *tenant) owners() map[string]*record {
 	owners := make(map[string]*record, len(t.records))
 	var displaced []*record
@@ -169,7 +185,8 @@ func (t *tenant) owners() map[string]*record {
 	return owners
 }
 
-// compareClaims orders the records that claim one name: first those that exist, by when they took it, and then the last deleted one.
+// compareClaims orders the records that claim one name: first those that exist, by when they took
+// it, and then the last deleted one.
 func compareClaims(a, b *record) int {
 	switch {
 	case a.exists() && b.exists():
@@ -187,7 +204,8 @@ func withSuffix(name, suffix string) string {
 	return strings.ToValidUTF8(name[:min(len(name), crdt.MaxNameBytes-len(suffix))], "") + suffix
 }
 
-// parentOf returns the present name of a record's parent. If that was deleted, a new policy with its last name takes its place.
+// parentOf returns the present name of a record's parent. If that was deleted, a new policy with
+// its last name takes its place.
 func (t *tenant) parentOf(r *record, owners map[string]*record) string {
 	id := r.parentID
 	if id == "" {
@@ -205,7 +223,8 @@ func (t *tenant) parentOf(r *record, owners map[string]*record) string {
 	return r.policy.Parent
 }
 
-// findRepairs lists the registers that differ from the policies. Tombstones come last, so that no peer lacks a policy in between.
+// findRepairs lists the registers that differ from the policies. Tombstones come last, so that no
+// peer lacks a policy in between.
 func (t *tenant) findRepairs(owners map[string]*record) {
 	for name, r := range owners {
 		have, parent := t.registers[name].record, ""

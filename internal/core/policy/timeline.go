@@ -11,7 +11,19 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Place is the part of a policy that decides the team of its agents. The zero value is that of a policy that does not exist.
+// Usage is stored by agent, but is reported by the team that the agent had at the time. Suppose
+// that a member spends 30 in the team "search", moves to "ads" at 12:00, and spends 20 more. By
+// the present policies alone, "ads" would get all 50. So each move records the place that has
+// ended, as a Past, and a Timeline derives the agent's stints from these records: the periods in
+// which its teams stayed the same.
+//
+// Two nodes can move a member at once. If A moves it from "search" to "ads" at 12:00, and B, which
+// has not seen that, moves it to "sales" at 12:05, both record that "search" has ended. B's Move
+// shows that it does not follow A's, so the timeline puts "ads" into the five minutes between
+// them.
+
+// Place is the part of a policy that decides the team of its agents. The zero value is that of a
+// policy that does not exist.
 type Place struct {
 	Exists bool   `json:"exists,omitempty"`
 	Match  string `json:"match,omitempty"`
@@ -32,7 +44,8 @@ func PlaceOf(p *ratelimit.Policy) Place {
 	return place
 }
 
-// Prefix returns a text with which the names of all agents begin that a policy in this place matches.
+// Prefix returns a text with which the names of all agents begin that a policy in this place
+// matches.
 func (p Place) Prefix(policy string) string {
 	switch {
 	case p.Alias != "":
@@ -43,8 +56,9 @@ func (p Place) Prefix(policy string) string {
 	return policy
 }
 
-// Past states that a policy had a place, or a name, until an instant. Only what has ended is recorded, so a policy without any record
-// has always been where it is now. That is also the rule for the usage that earlier releases have stored.
+// Past states that a policy had a place, or a name, until an instant. Only what has ended is
+// recorded, so a policy without any record has always been where it is now. That is also the rule
+// for the usage that earlier releases have stored.
 type Past struct {
 	Policy string `json:"policy"`
 	Until  int64  `json:"until"` // unix ms
@@ -55,7 +69,8 @@ type Past struct {
 	Move *Move `json:"move,omitempty"`
 }
 
-// Move is what a timeline needs to order a change among those that other nodes have made at the same time.
+// Move is what a timeline needs to order a change among those that other nodes have made at the
+// same time.
 type Move struct {
 	// The GroupNames of the policy, and of its parents before and after the move.
 	ID           string `json:"id"`
@@ -91,7 +106,8 @@ func (s *Stint) Team() string {
 	return s.Teams[0]
 }
 
-// Stints are the stints of an agent in the order of time. There is at least one, and the last one is the present.
+// Stints are the stints of an agent in the order of time. There is at least one, and the last one
+// is the present.
 type Stints []Stint
 
 // At returns the stint that has an instant.
@@ -128,7 +144,8 @@ type candidate struct {
 	match  Place // without the parent
 }
 
-// Timeline returns the timeline of a tenant from its present policies, and its past in the order in which it was recorded.
+// Timeline returns the timeline of a tenant from its present policies, and its past in the order
+// in which it was recorded.
 func (s *Set) Timeline(tenant string, past []Past) *Timeline {
 	present := s.Policies(tenant)
 	t := &Timeline{spans: make(map[string][]span, len(present)), exact: make(map[string][]candidate, len(present))}
@@ -167,7 +184,8 @@ func (s *Set) Timeline(tenant string, past []Past) *Timeline {
 	return t
 }
 
-// underPresentNames returns the places of the past, with the names that their policies and parents have now.
+// underPresentNames returns the places of the past, with the names that their policies and parents
+// have now.
 func (t *tenant) underPresentNames(past []Past) (places []Past) {
 	later := make(map[string]string)
 	present := func(name, id string, until int64) string {
@@ -195,8 +213,9 @@ func (t *tenant) underPresentNames(past []Past) (places []Past) {
 	return places
 }
 
-// index adds a candidate under its exact names, and returns entries with those of its patterns. A glob.Table keeps only one entry for an
-// exact name, but different policies may have had that name at different times.
+// index adds a candidate under its exact names, and returns entries with those of its patterns. A
+// glob.Table keeps only one entry for an exact name, but different policies may have had that name
+// at different times.
 func (t *Timeline) index(entries []glob.Entry[candidate], c candidate) []glob.Entry[candidate] {
 	addExact := func(name string) {
 		name = glob.Composed(name)
@@ -215,7 +234,8 @@ func (t *Timeline) index(entries []glob.Entry[candidate], c candidate) []glob.En
 	return entries
 }
 
-// MayHaveMembers returns false if no agent whose name begins with a prefix has ever matched a policy with a parent.
+// MayHaveMembers returns false if no agent whose name begins with a prefix has ever matched a
+// policy with a parent.
 func (t *Timeline) MayHaveMembers(prefix string) bool {
 	prefix = glob.Composed(prefix)
 	for name, spans := range t.spans {

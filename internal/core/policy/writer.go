@@ -8,6 +8,16 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// Policies merge field by field, and the later stamp of a field wins; see record.go. The invariant
+// of a writer is therefore that an edit stamps only the fields that it states or changes.
+// Otherwise, it would undo a simultaneous change of another field with a value that it has merely
+// copied.
+//
+// That also holds for a new policy. Suppose that A creates the team "search" with a budget of 100,
+// and B a moment later creates the same team with only a list of models. B gives its empty limits
+// the earliest possible stamp, so the merged team has both the budget and the list. With B's own
+// stamp on every field, the team would have no budget.
+
 // Writer turns one edit of a tenant's policies into registers.
 type Writer struct {
 	before *tenant
@@ -15,12 +25,14 @@ type Writer struct {
 	stamp  Stamp
 }
 
-// Writer returns the writer of an edit. The stamp must be later than LastChange of each policy that the edit changes.
+// Writer returns the writer of an edit. The stamp must be later than LastChange of each policy
+// that the edit changes.
 func (s *Set) Writer(tenant string, stamp Stamp) *Writer {
 	return &Writer{before: s.of(tenant), tenant: tenant, stamp: stamp}
 }
 
-// LastChange returns the version of the last change of a policy, also of a deleted one, by its GroupName.
+// LastChange returns the version of the last change of a policy, also of a deleted one, by its
+// GroupName.
 func (s *Set) LastChange(tenant, id string) crdt.HLC {
 	if r := s.of(tenant).records[id]; r != nil {
 		return r.stamps.latest().Version
@@ -28,8 +40,10 @@ func (s *Set) LastChange(tenant, id string) crdt.HLC {
 	return 0
 }
 
-// NewGroupName returns the GroupName of a new policy. It is the name, unless a renamed policy has that as its own, or had it until its
-// deletion. Nodes that create the policy at the same time choose the same result.
+// NewGroupName returns the GroupName of a new policy. That is normally its name. But a renamed
+// policy keeps its first name as its GroupName, even after its deletion. The new policy then gets
+// a suffix, so that the two do not merge. Nodes that create the policy at the same time choose the
+// same result.
 func (s *Set) NewGroupName(tenant, name string) string {
 	records := s.of(tenant).records
 	id, suffix := name, crdt.HLC(0)
@@ -109,8 +123,9 @@ func (w *Writer) update(have, wanted *record, put *Put) *record {
 	return next
 }
 
-// create stamps the record of a new policy. The fields that the edit leaves at their defaults replace only those of a deleted
-// predecessor, and not those with which another node creates the same policy.
+// create stamps the record of a new policy. The fields that the edit leaves at their defaults
+// replace only those of a deleted predecessor, and not those with which another node creates the
+// same policy.
 func (w *Writer) create(predecessor, wanted *record, put *Put) {
 	var deleted Stamp
 	if predecessor != nil {
@@ -135,7 +150,8 @@ func (w *Writer) create(predecessor, wanted *record, put *Put) {
 	}
 }
 
-// Delete returns the tombstone of a policy, under the name that the edit gives it. revokesKeys is for the removal of a member.
+// Delete returns the tombstone of a policy, under the name that the edit gives it. revokesKeys is
+// for the removal of a member.
 func (w *Writer) Delete(name, lastName string, revokesKeys bool) (Change, error) {
 	have := w.before.byName[name]
 	next := have.record.trace()
