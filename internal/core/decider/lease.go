@@ -5,6 +5,25 @@ import (
 	"time"
 )
 
+// Each node chooses the deciding node of a name from the members that it reaches, and two nodes
+// may reach different members. Suppose that A decides the key "lock", and is paused for some
+// seconds. B takes over, and grants the lock to one client. If A then went on where it had
+// stopped, it would grant the lock to another.
+//
+// So a node decides only under a lease. It sends a greeting to all members that it reaches, and
+// each promises not to go on without it for 2 s. If all of them promise, and they are a majority
+// of the live members, the node may decide for 1 s from the start of that round. The invariant is
+// that a lease ends before any promise for it does.
+//
+// In the example, A begins a round at 0.0 s, and is paused. B and C have promised until 2.0 s, so
+// B gets no lease without A before then. A's lease has ended at 1.0 s. The second in between
+// allows for clocks that differ, so that B's writes get later versions than A's. When A wakes, it
+// needs a new lease, and fetches B's decisions first.
+//
+// Epochs keep a late write from taking effect. A member sends each write with its epoch for the
+// deciding node, and raises that epoch when it gives up on the node. If B sent A a write with
+// epoch 4, and its reply to A's next greeting has epoch 5, A refuses the write; see Lease.Admits.
+
 const (
 	// Term is how long a node may decide after it has begun a round of greetings.
 	Term = int64(time.Second)
@@ -14,8 +33,9 @@ const (
 	promiseTerm = Term + int64(Skew)
 )
 
-// Greeting asks a member for a promise: for a term, the member neither goes on without the sender
-// nor helps another member to do so. A sender that does not claim its names returns that promise.
+// Greeting asks a member for a promise: for promiseTerm, the member neither decides without the
+// sender nor helps another member to do so. A greeting from a sender that does not claim its names
+// releases the member from that promise instead.
 type Greeting struct {
 	Standing
 	// With has the members that the sender greets. It takes over the names of all others.
@@ -61,7 +81,8 @@ func (t *Table) hasPromiseBeyond(now int64, with []Member) bool {
 	})
 }
 
-// goOnWith lets all other members learn that they have missed decisions.
+// goOnWith begins a new epoch for each peer that has had a promise and is not in with. The next
+// reply then tells that peer that it has missed decisions.
 func (t *Table) goOnWith(with []Member) {
 	for _, p := range t.peers {
 		if p.promised && !slices.Contains(with, p.Member) {
@@ -138,7 +159,9 @@ func (l *Lease) Admits(sender Member, epoch uint64) bool {
 	return l.round.epochs[sender] == epoch
 }
 
-// LastsUntil reports whether no majority has gone on without this node before a later round.
+// LastsUntil reports whether it is certain that no majority has gone on without this node between
+// the lease and a later round. That is so if this node and the grantors that still reply with the
+// same epoch are at least half of the nodes of the lease.
 func (l *Lease) LastsUntil(later *Round) bool {
 	witnesses := 1
 	for m, epoch := range l.round.epochs {

@@ -5,6 +5,15 @@ import (
 	"time"
 )
 
+// The table follows which members are alive, which of them answer, and which want to decide. From
+// that, it derives the order of the deciding nodes. A member that gossip lists as alive, but that
+// does not answer, is passed over: the next member in the order gets its names.
+//
+// The invariant is that every such change ends this node's lease, by raising view. Suppose that
+// the order for a name is A, B, C, and that B passes over A. B is now first, but may lack A's last
+// decisions. So B needs a new lease, for which it fetches the decisions of the members that it
+// reaches; see lease.go.
+
 // Phase is a step in the life of a process. It never goes back.
 type Phase int
 
@@ -15,7 +24,7 @@ const (
 	Stopped
 )
 
-// Standing says whether a process claims its names.
+// Standing says whether a process wants to decide the names for which it is first in the order.
 type Standing struct {
 	Phase Phase `json:"phase"`
 	// Rests is set while the process leaves its names to the next members.
@@ -47,7 +56,8 @@ type peer struct {
 	silent      bool // the peer is passed over until it answers again
 	silentSince int64
 
-	// epoch rises when this node, or a member with its promise, goes on without the peer.
+	// epoch rises when this node goes on without the peer, or gives its promise to a member that
+	// does.
 	epoch         uint64
 	promised      bool // in this epoch
 	promisedUntil int64
