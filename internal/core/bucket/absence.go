@@ -8,16 +8,23 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// When a node restarts, everything that its peers have admitted meanwhile arrives at once. Suppose
+// that a limit of 100 refills 10 tokens a second, A is down for a minute, and an agent uses 600
+// tokens at B, which is within its rate. If A took those 600 from a bucket of 100, the agent would
+// be in debt at A, and be denied.
+//
+// So each bucket must find the refill of that minute, too. That includes the buckets of agents
+// that A has never seen, and buckets whose rate was raised while A was down.
+
 // Absence is the time between the end of the previous process and the start of this one.
-// What the peers have admitted in that time arrives at once. Each bucket must find the refill of
-// that time, too; otherwise, an agent within its rate would be in debt on this node.
 type Absence struct {
 	fromWall   int64        // unix ms
 	lengthMS   int64        // 0 for a node without a previous process
 	caughtUpAt atomic.Int64 // mono ns
 }
 
-// Begin takes the end of the previous process, in unix ms. No other goroutine may use the buckets yet.
+// Begin takes the end of the previous process, in unix ms. No other goroutine may use the buckets
+// yet.
 func (a *Absence) Begin(fromWall int64, now crdt.Instant) {
 	a.fromWall = fromWall
 	a.lengthMS = max(now.Wall-fromWall, 0)
@@ -29,7 +36,8 @@ func (a *Absence) End(now crdt.Instant) {
 	a.caughtUpAt.CompareAndSwap(math.MaxInt64, now.Mono)
 }
 
-// IsCatchingUp reports whether news that arrives at an instant, in mono ns, may be from the absence.
+// IsCatchingUp reports whether news that arrives at an instant, in mono ns, may be from the
+// absence.
 func (a *Absence) IsCatchingUp(mono int64) bool {
 	return a.lengthMS > 0 && mono <= a.caughtUpAt.Load()
 }
@@ -40,8 +48,9 @@ func (a *Absence) newBucket(now crdt.Instant, l *ratelimit.Limit, v *ratelimit.V
 	return ratelimit.Restore(now.Mono, now.Wall, l, v, full)
 }
 
-// missedRefill returns the µtok that a raised rate adds if it has applied throughout the absence. A
-// bucket on disk gets that refill, too, so the order in which rows and policies arrive does not matter.
+// missedRefill returns the µtok that a raised rate adds if it has applied throughout the absence.
+// A bucket on disk gets that refill, too, so the order in which rows and policies arrive does not
+// matter.
 func (a *Absence) missedRefill(old, next *ratelimit.Limit) int64 {
 	if next.Period > 0 || next.Span > 0 { // the present window does not depend on earlier ones
 		return 0
@@ -50,8 +59,9 @@ func (a *Absence) missedRefill(old, next *ratelimit.Limit) int64 {
 	return int64(min(float64(perSecond)*float64(a.lengthMS)/1000, math.MaxInt64/2))
 }
 
-// limitOfRows returns the limit under which a bucket observes the rows of peers. This node does not know
-// which adaptive rates were planned during its absence, so the rows of that time cause no debt.
+// limitOfRows returns the limit under which a bucket observes the rows of peers. This node does
+// not know which adaptive rates were planned during its absence, so the rows of that time cause no
+// debt.
 func (a *Absence) limitOfRows(c *cell, mono int64) *ratelimit.Limit {
 	if !c.policy.Adaptive || !a.IsCatchingUp(mono) {
 		return c.limit()

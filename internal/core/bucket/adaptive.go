@@ -9,7 +9,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// decideAdaptive decides about a bucket with an adaptive rate or a pool. The bucket bounds what one agent can take of the pool.
+// decideAdaptive decides about a bucket with an adaptive rate or a pool. The bucket bounds what
+// one agent can take of the pool.
 func (t *Table) decideAdaptive(c *cell, now crdt.Instant, q *ratelimit.Request, out *Outcome) {
 	a := c.adaptive()
 	view := t.View()
@@ -68,8 +69,8 @@ func (d *debit) adaptive() *refill.Agent {
 	return d.c.adaptive()
 }
 
-// drawerAt is the adaptive state of a debit, unless it is that of a parent from whose pool a member
-// draws already.
+// drawerAt returns the adaptive state through which the i-th debit draws from a pool, or nil. If a
+// member and its parent have the same pool, only the member draws, so that the call counts once.
 func drawerAt(debits []debit, i int) *refill.Agent {
 	a := debits[i].adaptive()
 	if a == nil || !debits[i].c.policy.Limited {
@@ -83,8 +84,8 @@ func drawerAt(debits []debit, i int) *refill.Agent {
 	return a
 }
 
-// drawPools draws what debits need of pools, all or nothing. It returns the debit that a pool denied, or nil. If the call has
-// to wait for a transfer, it draws nothing and sets out.Again.
+// drawPools draws what debits need of pools, all or nothing. It returns the debit that a pool
+// denied, or nil. If the call has to wait for a transfer, it draws nothing and sets out.Again.
 func drawPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view *ratelimit.View, out *Outcome) (denier *debit) {
 	if len(debits) == 0 || repeatedTooEarly(q, out) {
 		return nil
@@ -155,7 +156,8 @@ func askPools(debits []debit, now crdt.Instant, view *ratelimit.View) (denier *d
 	return nil
 }
 
-// Adaptive returns the adaptive state of an agent's configured bucket, nil if its policy is not adaptive or the bucket is not resident.
+// Adaptive returns the adaptive state of an agent's configured bucket, nil if its policy is not
+// adaptive or the bucket is not resident.
 func (t *Table) Adaptive(tenant, agent string) *refill.Agent {
 	key := t.binder.appendBucketCellKey(nil, tenant, agent)
 	sh, hash := t.Cells.locate(key)

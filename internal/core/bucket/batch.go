@@ -9,6 +9,11 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// An atomic batch allows all of its requests or takes nothing. Several of them may meet the same
+// bucket, so the batch adds up their debits for each bucket before it checks any. Suppose that two
+// requests of 60 tokens share a team's limit that has 100 left. Each would pass alone, but the
+// batch checks one debit of 120, and is denied.
+
 // BatchOutcome answers several requests at once.
 type BatchOutcome struct {
 	Allowed bool
@@ -28,9 +33,9 @@ func (e *BatchError) Error() string { return e.Err.Error() }
 // Unwrap returns the error of the request.
 func (e *BatchError) Unwrap() error { return e.Err }
 
-// ConsumeBatch decides several requests. In an atomic batch, all are allowed or nothing is taken; otherwise each has its own
-// decision. Requests are checked before anything is taken, and the error is a *BatchError. It appends to effects, if not nil,
-// what it took of each bucket.
+// ConsumeBatch decides several requests. In an atomic batch, all are allowed or nothing is taken;
+// otherwise each has its own decision. Requests are checked before anything is taken, and the
+// error is a *BatchError. It appends to effects, if not nil, what it took of each bucket.
 func (t *Table) ConsumeBatch(
 	now crdt.Instant, qs []ratelimit.Request, atomic bool, effects *[]ratelimit.Effect, outs []Outcome,
 ) (BatchOutcome, error) {
@@ -86,8 +91,8 @@ func (t *Table) checkCapacity(now crdt.Instant, q *ratelimit.Request) error {
 	return nil
 }
 
-// batch is an atomic batch in progress: what it takes of each bucket, summed over its requests, and which part of that
-// each request takes.
+// batch is an atomic batch in progress: what it takes of each bucket, summed over its requests,
+// and which part of that each request takes.
 type batch struct {
 	qs     []ratelimit.Request
 	debits []debit
@@ -109,7 +114,7 @@ func (b *batch) unlock() {
 	}
 }
 
-// sharesOf are those of the i-th request.
+// sharesOf returns the shares of the i-th request.
 func (b *batch) sharesOf(i int) []share {
 	if i+1 < len(b.of) {
 		return b.shares[b.of[i]:b.of[i+1]]
@@ -170,8 +175,8 @@ func (t *Table) consumeAtomic(now crdt.Instant, qs []ratelimit.Request, effects 
 	return result, nil
 }
 
-// answerOf fills in the decision about one request. If the batch was denied, no request is allowed, and those that would pass
-// alone have no RetryAfter.
+// answerOf fills in the decision about one request. If the batch was denied, no request is
+// allowed, and those that would pass alone have no RetryAfter.
 func (t *Table) answerOf(b *batch, i int, now crdt.Instant, denier *debit, out *ratelimit.Decision) {
 	var space [usualDebits]debit
 	debits := space[:0]
@@ -184,8 +189,9 @@ func (t *Table) answerOf(b *batch, i int, now crdt.Instant, denier *debit, out *
 	out.Allowed = denier == nil
 }
 
-// lockBatch locks the shards that a batch needs, first those of agents and then those of groups, both in ascending order, and sums
-// what its requests take. An error is about the request of the returned index.
+// lockBatch locks the shards that a batch needs, first those of agents and then those of groups,
+// both in ascending order, and sums what its requests take. An error is about the request of the
+// returned index.
 func (t *Table) lockBatch(b *batch, now crdt.Instant) (bad int, err error) {
 	keys := make([]string, len(b.qs))
 	hashes := make([]uint64, len(b.qs))
@@ -228,8 +234,8 @@ func (t *Table) lockShards(b *batch, numbers []int) {
 	}
 }
 
-// denyStopped denies an atomic batch if an agent in it is stopped. It returns the index of that request, or -1. The other
-// requests get the state of their limits.
+// denyStopped denies an atomic batch if an agent in it is stopped. It returns the index of that
+// request, or -1. The other requests get the state of their limits.
 func (t *Table) denyStopped(now crdt.Instant, qs []ratelimit.Request, outs []Outcome) (binding int, err error) {
 	binding = -1
 	if !t.Stops.Any() {

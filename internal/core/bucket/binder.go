@@ -14,8 +14,19 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// binder gives one cell the limit that the present policies, shares and resets define. Each of these
-// is replaced as a whole, and a cell follows when it is used next. The caller has locked the cell.
+// A change of the policies must not visit a million cells. So each cell remembers the generation
+// of the policies in which it has looked up its limit, and looks it up again when it is next used.
+// That is called binding the cell.
+//
+// A late binding must give the same level as an immediate one. Suppose that a bucket of 1,000 is
+// empty at second 0 and refills 1 token a second. Its rate rises to 10 at second 20, and its next
+// call comes at second 30. The binder resizes the bucket as of second 20, so it has 20 + 100
+// tokens. As of second 30, it would have only 30. Only the time of the latest change is known, so
+// this is exact if the policies have changed once since the cell was used.
+
+// binder gives one cell the limit that the present policies, shares and resets define. Each of
+// these is replaced as a whole, and a cell follows when it is used next. The caller has locked the
+// cell.
 type binder struct {
 	node    *commit.Node
 	opts    *Options
@@ -31,7 +42,8 @@ type binder struct {
 	starts    sync.Map // see Handover.TakeStarts
 }
 
-// bindLocked binds the cell to its policy in the present table, and resizes its bucket to that policy's limit.
+// bindLocked binds the cell to its policy in the present table, and resizes its bucket to that
+// policy's limit.
 func (bn *binder) bindLocked(c *cell, now crdt.Instant) {
 	set := bn.policies.Load()
 	if c.bound == set.Gen && (c.present || c.policy.CountsOnly) {
@@ -79,7 +91,8 @@ func (bn *binder) rebindLocked(c *cell, now crdt.Instant, since int64) {
 		c.present = true
 		bn.leaveStrict(c, now)
 	case old != nil && old.Limit != c.policy.Limit:
-		// As of the time at which the policy arrived, so that it does not matter when the bucket is used.
+		// As of the time at which the policy arrived, so that it does not matter when the bucket
+		// is used.
 		c.bucket.Resize(min(now.Mono, since), &old.Limit, c.limit(), bn.view.Load())
 		if bn.absence.IsCatchingUp(since) {
 			c.bucket.Refund(min(now.Mono, since), c.limit(), bn.view.Load(), bn.absence.missedRefill(&old.Limit, c.limit()))
@@ -105,7 +118,8 @@ func (bn *binder) bindPolicy(c *cell, now crdt.Instant) {
 	}
 }
 
-// bindAdaptive creates or removes the adaptive state of a bucket, which then has a limit of its own.
+// bindAdaptive creates or removes the adaptive state of a bucket, which then has a limit of its
+// own.
 func (bn *binder) bindAdaptive(c *cell, now crdt.Instant) {
 	have := c.adaptive()
 	if c.kind != crdt.KindBucket || !c.policy.Adaptive {
@@ -120,8 +134,8 @@ func (bn *binder) bindAdaptive(c *cell, now crdt.Instant) {
 	c.policy = a.Policy()
 }
 
-// bindRights follows a change of a bucket's policy. It comes before any consumption under the new one, so that a budget
-// knows what was consumed without rights.
+// bindRights follows a change of a bucket's policy. It comes before any consumption under the new
+// one, so that a budget knows what was consumed without rights.
 func (bn *binder) bindRights(c *cell, now crdt.Instant) {
 	switch s := c.strict(); {
 	case c.policy.Strict:
@@ -140,7 +154,8 @@ func (bn *binder) bindTopUps(c *cell) {
 	}
 }
 
-// bindKeptCredit gives a prepaid balance the starting credit that its agent keeps of earlier policies.
+// bindKeptCredit gives a prepaid balance the starting credit that its agent keeps of earlier
+// policies.
 func (c *cell) bindKeptCredit(set *policy.Set) {
 	var kept int64
 	if rule := c.policy.Rule; rule != nil && rule.Prepaid() {
@@ -151,8 +166,8 @@ func (c *cell) bindKeptCredit(set *policy.Set) {
 	}
 }
 
-// strictOf returns the rights to the strict limit that a bucket belongs to, by the present shares and
-// policies. Called with the shard locked and the policy bound.
+// strictOf returns the rights to the strict limit that a bucket belongs to, by the present shares
+// and policies. Called with the shard locked and the policy bound.
 func (bn *binder) strictOf(c *cell, now crdt.Instant) *escrow.Account {
 	shares, s := bn.shares.Load(), c.strict()
 	if s != nil && s.Follows(shares, c.bound) {
@@ -206,8 +221,9 @@ func (bn *binder) applyReset(c *cell, now crdt.Instant) {
 	c.followReset(now, bn.epochs.Of(k.Tenant, k.Agent).Reset)
 }
 
-// lastReset is when the budgets of an owner were last reset, 0 for never. owner is what the key of the agent's or the
-// group's buckets begins with. A prepaid balance has been paid for, so a reset neither fills nor empties it.
+// lastReset is when the budgets of an owner were last reset, 0 for never. owner is what the key of
+// the agent's or the group's buckets begins with. A prepaid balance has been paid for, so a reset
+// neither fills nor empties it.
 func (bn *binder) lastReset(rule *ratelimit.Rule, owner []byte) crdt.HLC {
 	if !bn.epochs.Any() || rule.Prepaid() {
 		return 0
@@ -242,9 +258,12 @@ func (bn *binder) evictable(c *cell, now crdt.Instant, crowded bool) bool {
 	if c.kind != crdt.KindBucket || c.policy.CountsOnly || c.bucket.Level(now.Mono, c.limit(), bn.view.Load()) >= 0 {
 		return true
 	}
-	// A bucket on disk keeps its debt, but forgets the shares held for peers. A debtor must not gain by that.
+	// A bucket on disk keeps its debt, but forgets the shares held for peers. A debtor must not
+	// gain by that.
 	return crowded && !c.bucket.HasPredictions()
 }
 
-// longPeriod is the age from which a period needs seats that the nodes might otherwise drop.
+// longPeriod is the age from which this node reports that a period is still in use. The nodes keep
+// only a bounded list of their parts of past periods, and might otherwise drop their parts of this
+// one; see rights.Rosters.NoteStart.
 const longPeriod = 24 * time.Hour

@@ -7,7 +7,8 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// capture is what one shard contributes to a flush.
+// capture is what one shard contributes to a flush: the state that its dirty cells had when the
+// flush began. flush.go explains when a cell is captured.
 type capture struct {
 	generation flushGeneration
 	base       uint64 // seqs of this shard follow it, by the cell's place in the list
@@ -36,7 +37,8 @@ type movedSlot struct {
 	disk   uint64
 }
 
-// droppedSlot is a collected row that the flush removes from the index, likewise.
+// droppedSlot remembers a collected row that the flush removes from the index, in case the commit
+// fails.
 type droppedSlot struct {
 	cell *cell
 	slot slot
@@ -148,7 +150,7 @@ func (k *capture) moveOwn(run crdt.Origin, c *cell, key string) {
 	c.ownDisk = c.own.Seq
 }
 
-// moveSlots does so for the rows of other runs, and removes those that were collected.
+// moveSlots is moveOwn for the rows of other runs. It also removes the rows that were collected.
 func (k *capture) moveSlots(c *cell, key string) {
 	slots := c.slots()
 	if len(slots) == 0 {

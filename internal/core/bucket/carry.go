@@ -8,6 +8,11 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// A node whose store is too old or damaged replaces it by the snapshot of a peer. That snapshot
+// has the peer's rights to strict limits, and not this node's. Suppose that A has spent 40 of its
+// 100 tokens of a budget, and given 30 to B. Only A's own record says that it has 30 left. So that
+// record, and the reserve marks that no peer has either, are copied into the new store.
+
 // carryBatch is the number of records that CarryOver commits at a time.
 const carryBatch = 4096
 
@@ -43,7 +48,8 @@ func (c *carrier) goesOn(err error) bool {
 }
 
 // beginRights gives the node its unused part of a budget whose period began while it was away.
-// Without a record, the node would take what its peers have spent for consumption without rights.
+// Without a record, the node would assume that its peers had spent their tokens before the budget
+// became strict, and would take its part only of the remainder.
 func (c *carrier) beginRights(key string, rec *storage.Cell) bool {
 	marks := escrow.Unused(&rec.Check, c.self)
 	if marks == nil {

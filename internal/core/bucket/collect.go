@@ -48,8 +48,9 @@ func (cl *Collector) IsResident(kind crdt.Kind, key string) bool {
 	return sh.find(hash, name) != nil
 }
 
-// DropRows deletes the rows of one cell for which drop is true. Most cells have nothing to delete, so it loads a cell only if due
-// is true for one of its rows. Rows need no tombstones, because the version vector covers late copies.
+// DropRows deletes the rows of one cell for which drop is true. Most cells have nothing to delete,
+// so it loads a cell only if due is true for one of its rows. Rows need no tombstones, because the
+// version vector covers late copies.
 func (cl *Collector) DropRows(now crdt.Instant, kind crdt.Kind, key string, due, drop func(crdt.Origin, *crdt.Row) bool) error {
 	worth := func(rec *storage.Cell) bool {
 		for i := range rec.Slots {
@@ -85,9 +86,10 @@ func (cl *Collector) DropRows(now crdt.Instant, kind crdt.Kind, key string, due,
 	})
 }
 
-// Forget deletes a cell without rows that is not needed any more: the bucket of a limit that is full again or whose period ended
-// long ago, or an obsolete counter. An agent's own bucket keeps its lifetime total unless its policy forgets idle names; buckets
-// of periods, sessions and days would accumulate.
+// Forget deletes a cell without rows that is not needed any more: the bucket of a limit that is
+// full again or whose period ended long ago, or an obsolete counter. An agent's own bucket keeps
+// its lifetime total unless its policy forgets idle names; buckets of periods, sessions and days
+// would accumulate.
 func (cl *Collector) Forget(now crdt.Instant, kind crdt.Kind, key string) error {
 	var k crdt.BucketKey
 	if kind == crdt.KindBucket {
@@ -151,8 +153,8 @@ func (cl *Collector) forgettable(c *cell, k *crdt.LimitKey, now crdt.Instant) bo
 	return c.bucket.Level(now.Mono, c.limit(), cl.binder.view.Load()) >= c.limit().Capacity
 }
 
-// Lasts reports whether all nodes keep the total of a key. Each node forgets the other totals at its
-// own time, so they may differ.
+// Lasts reports whether all nodes keep the total of a key. Each node forgets the other totals at
+// its own time, so they may differ.
 func (cl *Collector) Lasts(now crdt.Instant, kind crdt.Kind, key string) bool {
 	tomorrow := crdt.Instant{Wall: now.Wall + (24 * time.Hour).Milliseconds(), Mono: now.Mono} // allows for other clocks
 	if cl.counters.superseded(kind, key) || cl.counters.Kept(kind, key) {

@@ -22,7 +22,8 @@ type Outcome struct {
 	Decision ratelimit.Decision
 	// Wait must be over before the answer leaves.
 	Wait commit.Wait
-	// Again reports that nothing was decided yet. The caller repeats the call after Wait, with the same request.
+	// Again reports that nothing was decided yet. The caller repeats the call after Wait, with the
+	// same request.
 	Again bool
 }
 
@@ -49,7 +50,7 @@ func (t *Table) consume(now crdt.Instant, q *ratelimit.Request, m mode, effects 
 	return t.decideLocked(sh, hash, c, now, q, effects, out)
 }
 
-// decideLocked decides a request by the plan of its agent, whose own bucket c is.
+// decideLocked decides a request by the plan of its agent. c is the agent's own bucket.
 func (t *Table) decideLocked(
 	sh *shard, hash uint64, c *cell, now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect, out *Outcome,
 ) error {
@@ -62,8 +63,9 @@ func (t *Table) decideLocked(
 	return t.decidePlanLocked(sh, hash, c, now, q, effects, out)
 }
 
-// decideSingleLocked is decidePlanLocked for a plan of one limit, the agent's own bucket, as nearly all agents have it. It needs no
-// list of debits and looks at the bucket once instead of three times, which saves 40 % of the decision (170 ns instead of 285 ns).
+// decideSingleLocked is decidePlanLocked for a plan of one limit, the agent's own bucket, as
+// nearly all agents have it. It needs no list of debits and looks at the bucket once instead of
+// three times, which saves 40 % of the decision (170 ns instead of 285 ns).
 func (t *Table) decideSingleLocked(
 	sh *shard, hash uint64, c *cell, now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect, out *Outcome,
 ) error {
@@ -106,8 +108,8 @@ func (t *Table) bookLocked(sh *shard, c *cell, now crdt.Instant, n uint64) {
 	t.countLocked(sh, c, now, n)
 }
 
-// countLocked adds n to what this node consumed of a bucket. The node's sum leaves out buckets of limits: it is of what agents
-// consumed.
+// countLocked adds n to what this node has consumed of a bucket. The node's sum of all consumption
+// counts only the agents' own buckets, or a call would count once for each of its limits.
 func (t *Table) countLocked(sh *shard, c *cell, now crdt.Instant, n uint64) {
 	t.noteChangeLocked(sh, c, now, true)
 	t.noteSpendingLocked(c, now)

@@ -20,16 +20,21 @@ type Counters struct {
 	owners []CounterOwner
 }
 
-// CounterOwner describes cells that only count, for the feature that owns them. Its functions may be nil, and must not call the table.
+// CounterOwner describes cells that only count, for the feature that owns them. Its functions may
+// be nil, and must not call the table.
 type CounterOwner struct {
 	Kind crdt.Kind
-	// Superseded reports whether a counter was deleted. Its rows are then ignored when they arrive late.
+	// Superseded reports whether a counter was deleted. Its rows are then ignored when they arrive
+	// late.
 	Superseded func(key string) bool
-	// Kept reports whether a counter is superseded, but its rows are merged all the same. Consistency checks leave them out.
+	// Kept reports whether a counter is superseded, but its rows are merged all the same.
+	// Consistency checks leave them out.
 	Kept func(key string) bool
-	// Obsolete reports whether a counter may be deleted as soon as its last row is collected. Other totals stay for ever.
+	// Obsolete reports whether a counter may be deleted as soon as its last row is collected.
+	// Other totals stay for ever.
 	Obsolete func(now crdt.Instant, key string) bool
-	// Merged is called when the row of another run changes a total, under the lock that readers of the total take.
+	// Merged is called when the row of another run changes a total, under the lock that readers of
+	// the total take.
 	Merged func(key string)
 }
 
@@ -69,7 +74,8 @@ type Tally struct {
 	Refusal error // why this node cannot add to it now
 }
 
-// Tally reads a counter, and calls row, unless it is nil, with each of its rows. row must not call the table.
+// Tally reads a counter, and calls row, unless it is nil, with each of its rows. row must not call
+// the table.
 func (cn *Counters) Tally(key string, row func(crdt.Origin, crdt.Row)) (tally Tally, err error) {
 	var space [keySpace]byte
 	name := appendCellKey(space[:0], crdt.KindCounter, key)
@@ -101,7 +107,8 @@ func (cn *Counters) Tally(key string, row func(crdt.Origin, crdt.Row)) (tally Ta
 	return tally, nil
 }
 
-// RoomFor returns Tally.Refusal for a counter that is known not to exist. Unlike Tally, it does not ask the disk.
+// RoomFor returns Tally.Refusal for a counter that is known not to exist. Unlike Tally, it does
+// not ask the disk.
 func (cn *Counters) RoomFor(key string) error {
 	var space [keySpace]byte
 	sh, _ := cn.cells.locate(appendCellKey(space[:0], crdt.KindCounter, key))
@@ -110,7 +117,8 @@ func (cn *Counters) RoomFor(key string) error {
 	return cn.cells.roomLocked(sh)
 }
 
-// Count adds to a cell of crdt.KindCounter, which begins at 0. The caller has asked Tally for a refusal.
+// Count adds to a cell of crdt.KindCounter, which begins at 0. The caller has asked Tally for a
+// refusal.
 func (cn *Counters) Count(now crdt.Instant, key string, by int64) error {
 	return cn.editor.edit(now, crdt.KindCounter, key, lookup{create: true}, func(sh *shard, c *cell) bool {
 		if by == 0 { // a row that does not grow is not written, and no peer would learn that the counter exists
@@ -149,8 +157,9 @@ func (cn *Counters) addLocked(sh *shard, c *cell, now crdt.Instant, n int64) {
 	c.used = tickOf(now.Mono)
 }
 
-// AddUsage adds amounts to the usage sums of one agent: under each key, the i-th amount goes to the i-th meter after that of the
-// key. All cells are in one shard and are loaded first, so that either all of them change or none.
+// AddUsage adds amounts to the usage sums of one agent: under each key, the i-th amount goes to
+// the i-th meter after that of the key. All cells are in one shard and are loaded first, so that
+// either all of them change or none.
 func (cn *Counters) AddUsage(tx commit.Tx, keys []crdt.UsageKey, amounts []int64) error {
 	var space [keySpace]byte
 	sh, _ := cn.cells.locate(keys[0].Append(append(space[:0], byte(crdt.KindUsage))))
@@ -183,7 +192,8 @@ func (cn *Counters) AddUsage(tx commit.Tx, keys []crdt.UsageKey, amounts []int64
 	return nil
 }
 
-// Delete deletes a counter on this node. Its owner must report it as superseded from then on. hadRows reports that it was in use.
+// Delete deletes a counter on this node. Its owner must report it as superseded from then on.
+// hadRows reports that it was in use.
 func (cn *Counters) Delete(tx commit.Tx, kind crdt.Kind, key string) (hadRows bool, err error) {
 	err = cn.editor.edit(tx.Now, kind, key, lookup{}, func(_ *shard, c *cell) bool {
 		hadRows, c.void = c.active(), true
@@ -192,7 +202,8 @@ func (cn *Counters) Delete(tx commit.Tx, kind crdt.Kind, key string) (hadRows bo
 	return hadRows, err
 }
 
-// HasRow reports whether this node keeps a row of another run under a key. A collected row is not kept.
+// HasRow reports whether this node keeps a row of another run under a key. A collected row is not
+// kept.
 func (cn *Counters) HasRow(now crdt.Instant, kind crdt.Kind, key string, of crdt.Origin) (has bool, err error) {
 	err = cn.editor.edit(now, kind, key, lookup{}, func(_ *shard, c *cell) bool {
 		has = c.slotOf(of) != nil
@@ -201,8 +212,8 @@ func (cn *Counters) HasRow(now crdt.Instant, kind crdt.Kind, key string, of crdt
 	return has, err
 }
 
-// Share returns what the selected runs have added to a cell of crdt.KindCounter, and whether one of them has a row of it. selected must
-// not call the table.
+// Share returns what the selected runs have added to a cell of crdt.KindCounter, and whether one
+// of them has a row of it. selected must not call the table.
 func (cn *Counters) Share(now crdt.Instant, key string, selected func(crdt.Origin) bool) (sum int64, counted bool, err error) {
 	err = cn.editor.edit(now, crdt.KindCounter, key, lookup{}, func(_ *shard, c *cell) bool {
 		var up, down uint64

@@ -76,7 +76,8 @@ func (t *Table) waitFor(d *debit, now crdt.Instant, view *ratelimit.View) time.D
 	return max(d.c.bucket.RetryAfter(now.Mono, d.c.limit(), view, d.amount), time.Millisecond)
 }
 
-// checkThrottle checks the bucket of what an exhausted limit still allows.
+// checkThrottle lets a debit pass an exhausted limit if the limit's throttle has room for it. The
+// throttle is a second bucket, with the rate that is still allowed beyond the limit.
 func (t *Table) checkThrottle(d *debit, now crdt.Instant) error {
 	name, err := crdt.ParseBucketKey(d.c.key())
 	if err != nil {
@@ -105,8 +106,8 @@ func (t *Table) checkThrottle(d *debit, now crdt.Instant) error {
 	return nil
 }
 
-// denierOf is the debit that denies a request. If several do, it is the one with the longest wait, and on a tie the one of the
-// most specific limit. It is nil if none does.
+// denierOf returns the debit that denies a request, or nil. If several do, it returns the one with
+// the longest wait. On a tie, the most specific limit wins.
 func denierOf(debits []debit) (denier *debit) {
 	for i := range debits {
 		if d := &debits[i]; d.verdict == denied && (denier == nil || d.wait > denier.wait) {
@@ -116,7 +117,8 @@ func denierOf(debits []debit) (denier *debit) {
 	return denier
 }
 
-// takeAll takes all debits, or none if one of them is denied or has to wait. It returns the one that denied.
+// takeAll takes all debits, or none if one of them is denied or has to wait. It returns the one
+// that denied.
 func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, out *Outcome) (denier *debit) {
 	if denier = denierOf(debits); denier != nil {
 		if t.transferAll(debits, now, out) {
@@ -186,8 +188,8 @@ func (t *Table) debitLocked(sh *shard, c *cell, now crdt.Instant, n int64, view 
 	t.bookLocked(sh, c, now, uint64(n))
 }
 
-// checkZero is checkLocked for a limit of 0, which also denies a call that takes nothing. Only an operator ends the denial, as
-// with a stop.
+// checkZero is checkLocked for a limit of 0, which also denies a call that takes nothing. Only an
+// operator ends the denial, as with a stop.
 func (t *Table) checkZero(d *debit, now crdt.Instant) {
 	d.size = 0
 	d.left = 0
@@ -205,8 +207,9 @@ func (t *Table) checkZero(d *debit, now crdt.Instant) {
 	}
 }
 
-// checkUnclassified is checkLocked for a limit of money or of a token class, and a call that states no amount but may use some.
-// The limit must have something left. Otherwise it would never deny callers that learn the amount only from the response.
+// checkUnclassified is checkLocked for a limit of money or of a token class, and a call that
+// states no amount but may use some. The limit must have something left. Otherwise it would never
+// deny callers that learn the amount only from the response.
 func (t *Table) checkUnclassified(d *debit, now crdt.Instant, q *ratelimit.Request) error {
 	d.amount = ratelimit.Token
 	if d.rule.Unit == ratelimit.Money {

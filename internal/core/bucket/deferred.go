@@ -7,17 +7,20 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// Peers have their own rows on their disks. This node must know them, but need not write them
-// with each flush: the next rows of the same agents soon replace them. So rows of peers in
-// buckets wait for a full flush, which also writes the version vectors that cover them. A crash
-// before it loses rows and vectors together, and the next pull brings the rows again.
-// Acknowledgements cover only what is on disk, so no peer relies on waiting rows.
+// Peers have their own rows on their disks. This node must know those rows, but need not write
+// them with each flush, because the next rows of the same agents soon replace them. So the rows of
+// peers in buckets are deferred: they wait for a full flush, which also writes the version vectors
+// that cover them. A crash before that flush loses rows and vectors together, and the next pull
+// brings the rows again. Acknowledgements cover only what is on disk, so no peer relies on waiting
+// rows.
 //
-// If a row were on disk without the vector that covers it, and its run were lost, no node would
-// know that the row is complete, and none could collect it. So a flush that writes such a bucket
-// for a change of this node writes it as it would be without the waiting rows.
+// The invariant is that a waiting row does not reach the disk before its vector. If it did, and
+// its run were lost, no node would know that the row is complete, and none could collect it.
+// Suppose that B has stored A's row with 30 tokens, has merged a newer one with 50, and then
+// admits 5 itself. In memory, the total is 55. B's next ordinary flush writes the bucket with A's
+// old row and a total of 35, which waitingRows lets it compute.
 //
-// Everything else has the next flush be a full one: registers, counters, usage, sealed runs,
+// Everything else makes the next flush a full one: registers, counters, usage, sealed runs,
 // repairs, and collection, which depends on the stable times on disk.
 
 // waitingRows is what the rows of peers have changed in a bucket since the last full flush.
@@ -28,7 +31,8 @@ type waitingRows struct {
 	space  [2]storage.Slot // of stored, so that a cluster of three needs no second allocation
 }
 
-// spareWaitingRows keeps the memory of waiting rows, because a busy bucket has some between any two full flushes.
+// spareWaitingRows keeps the memory of waiting rows, because a busy bucket has some between any
+// two full flushes.
 var spareWaitingRows = sync.Pool{New: func() any {
 	w := new(waitingRows)
 	w.stored = w.space[:0]
@@ -83,8 +87,10 @@ func (cs *Cells) deferLocked(sh *shard, c *cell) *waitingRows {
 	return c.more.waiting
 }
 
-// mixLocked is for a bucket with waiting rows and a change of this node. The rights to a strict limit, the levels of inline limits
-// and the logs of sliding windows depend on those rows in ways that a flush cannot undo.
+// mixLocked is called for a bucket that has both waiting rows and a change of this node. It
+// requests a full flush if the bucket cannot be written without those rows. The rights to a strict
+// limit, the levels of inline limits and the logs of sliding windows depend on them in ways that a
+// flush cannot undo.
 func (cs *Cells) mixLocked(c *cell) {
 	if c.strict() != nil || c.policy.Strict || c.policy.Inline || c.slides() {
 		cs.node.RequestFull()

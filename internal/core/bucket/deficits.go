@@ -8,20 +8,33 @@ import (
 	"github.com/openclaw/clawd/internal/core/escrow"
 )
 
-// A bucket refills while a hold is open, so that a long call does not delay the next one. Tokens that the refill has replaced must not
-// return a second time: an agent could otherwise save up holds, and get a capacity with each one that it cancels.
+// A bucket refills while a hold is open, so that a long call does not delay the next one. Tokens
+// that the refill has replaced must not return a second time: an agent could otherwise save up
+// holds, and get a full bucket with each one that it cancels.
 //
-// So a hold leaves the level that the bucket would have if the hold had taken only its used amount from the start. The unused tokens would
-// have raised all levels since then, but never above the capacity. They return up to the smallest deficit (capacity − level) of that time.
-// A bucket that stayed in use gets all of them back, however long the call took.
+// The invariant is that a hold leaves the level that the bucket would have if the hold had taken
+// only its used amount from the start. The unused tokens would have raised all levels since then,
+// but never above the capacity. So they return up to the smallest deficit (capacity − level) of
+// that time. A bucket that stayed in use gets all of them back, however long the call took.
+//
+// Suppose that a full bucket of 100 refills 1 token a second, and a hold takes 60. After 50 s, the
+// level is 90, a call takes 30, and the hold is cancelled. Without the hold, the level would now
+// be 70. The smallest deficit was 10, so 10 tokens return, and not 60.
+//
+// If A cancels the hold, A's row still has a refund of 60, because the rows count what was used. B
+// adds that row to its own level of 60, which stops at 100 with an overflow of 20. B then learns
+// that the refund belongs to a hold, of which the refill has replaced 50 tokens. It takes those
+// 50, less the overflow, and also ends at 70.
 //
 // A sliding window needs no such history. Its log says whether the tokens of a hold have returned.
 
-// deficits is the history that finds the smallest deficit of a bucket since any instant. It is only in memory.
+// deficits is the history that finds the smallest deficit of a bucket since any instant. It is
+// only in memory.
 type deficits struct {
 	lows []deficit // ascending in both time and amount
 
-	// What the refunds of peers could not add to the level, because the bucket was full.
+	// overflow is what the refunds of peers could not add to the level, because the bucket was
+	// full. overflowAt is when that last happened, in mono ns.
 	overflow, overflowAt int64
 }
 
@@ -31,7 +44,8 @@ type deficit struct{ at, amount int64 }
 const (
 	// maxLows bounds the history. Beyond it, holds of about the same age share an entry.
 	maxLows = 16
-	// overflowLife is the longest time between the rows of a peer and the parts of holds that explain them.
+	// overflowLife is the longest time between the rows of a peer and the parts of holds that
+	// explain them.
 	overflowLife = time.Second
 )
 
@@ -50,7 +64,8 @@ func (d *deficits) note(mono, amount int64) {
 	d.lows = append(d.lows, deficit{mono, amount})
 }
 
-// dropClosest drops the entry whose neighbours differ least, so that the error stays below a seventh of the largest deficit.
+// dropClosest drops the entry whose neighbours differ least, so that the error stays below a
+// seventh of the largest deficit.
 func (d *deficits) dropClosest() {
 	gap := func(i int) int64 { return d.lows[i+1].amount - d.lows[i-1].amount }
 	closest := 1
@@ -62,8 +77,9 @@ func (d *deficits) dropClosest() {
 	d.lows = slices.Delete(d.lows, closest, closest+1)
 }
 
-// admit returns how much of n a hold may return that was opened at an instant, but at least a given amount. It then changes the history as
-// if the hold had never taken that much.
+// admit returns how much of n a hold may return that was opened at the instant since. That is the
+// smallest deficit after that instant, but no less than least and no more than n. admit then
+// changes the history as if the hold had never taken that much.
 func (d *deficits) admit(since, n, least int64) int64 {
 	first := slices.IndexFunc(d.lows, func(low deficit) bool { return low.at > since })
 	if first < 0 {
@@ -93,7 +109,8 @@ func (c *cell) keepDeficits() {
 	}
 }
 
-// noteDeficitLocked notes the deficit that a bucket with a level of its own had before it gave the last n.
+// noteDeficitLocked notes the deficit that a bucket with a level of its own had before it gave the
+// last n.
 func (t *Table) noteDeficitLocked(c *cell, now crdt.Instant, n int64) {
 	if d := c.extra().deficits; d != nil && !c.policy.CountsOnly {
 		d.note(now.Mono, c.limit().Capacity-c.bucket.Level(now.Mono, c.limit(), t.View())-n)
@@ -107,13 +124,15 @@ func (c *cell) noteRightsDeficit(s *escrow.Account, now crdt.Instant, n int64) {
 	}
 }
 
-// returnable returns how much of n a hold that was opened at an instant may add to the level of a bucket.
+// returnable returns how much of n a hold that was opened at an instant may add to the level of a
+// bucket.
 func (c *cell) returnable(now crdt.Instant, since, n int64) int64 {
 	if !c.refills() || c.slides() {
 		return n
 	}
 	c.keepDeficits()
-	// The history is not exact around the start of a hold. But the refill cannot have replaced more than it has added.
+	// The history is not exact around the start of a hold. But the refill cannot have replaced
+	// more than it has added.
 	refilled := escrow.MulDiv(c.limit().PerSecond(), max(now.Mono-since, 0), int64(time.Second))
 	return c.more.deficits.admit(since, n, n-refilled)
 }
@@ -124,13 +143,14 @@ type Opening struct {
 	WallMS int64 // by the clock of its opener
 }
 
-// takenAt returns the instant of the opening in mono ns, also if that was before this process began.
-// Both wall times are rounded down, so the result is up to 2 ms early.
+// takenAt returns the instant of the opening in mono ns, also if that was before this process
+// began. Both wall times are rounded down, so the result is up to 2 ms early.
 func (o Opening) takenAt(now crdt.Instant) int64 {
 	return now.Mono - (max(now.Wall-o.WallMS, 0)+1)*int64(time.Millisecond)
 }
 
-// BookHold is Book for the change of a hold. The rows get the whole difference, whatever the level gets.
+// BookHold is Book for the change of a hold. The rows get the whole difference, whatever the level
+// gets.
 func (t *Table) BookHold(now crdt.Instant, key string, diff int64, opened Opening) error {
 	return t.book(now, key, diff, opened.takenAt(now), func(c *cell) int64 {
 		if c.policy.CountsOnly {
@@ -164,8 +184,9 @@ func (t *Table) SpendHoldRights(now crdt.Instant, key string, diff, since int64)
 	})
 }
 
-// ObserveHoldReturn applies the rule to a hold for which a peer has returned n. The row of the peer adds all of n to the level, before or
-// after this call, so this call takes what the refill has replaced.
+// ObserveHoldReturn corrects the level for a hold of which a peer has returned n. The row of the
+// peer adds all of n to the level, before or after this call. So this call takes away what the
+// refill has already replaced.
 func (t *Table) ObserveHoldReturn(now crdt.Instant, key string, n int64, opened Opening) error {
 	return t.editor.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
 		t.editor.bindIfDueLocked(sh, c, now)
@@ -173,7 +194,8 @@ func (t *Table) ObserveHoldReturn(now crdt.Instant, key string, n int64, opened 
 			return false
 		}
 		if c.slides() {
-			// The row erases the newest entries. This puts them back, and erases the entry of the hold.
+			// The row erases the newest entries. This puts them back, and erases the entry of the
+			// hold.
 			c.bucket.Charge(now.Mono, c.limit(), t.View(), c.withoutOverflow(now, n))
 			c.bucket.RefundTakenAt(now.Mono, c.limit(), t.View(), n, opened.takenAt(now))
 			return false
@@ -184,7 +206,8 @@ func (t *Table) ObserveHoldReturn(now crdt.Instant, key string, n int64, opened 
 	})
 }
 
-// withoutOverflow returns how much of n is left after the part that a recent row could not refund.
+// withoutOverflow returns n, less what recent refunds of peers could not add to the level. It uses
+// that overflow up.
 func (c *cell) withoutOverflow(now crdt.Instant, n int64) int64 {
 	if d := c.extra().deficits; d != nil && now.Mono-d.overflowAt <= overflowLife.Nanoseconds() {
 		lost := min(n, d.overflow)

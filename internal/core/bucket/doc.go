@@ -1,6 +1,6 @@
-// Package bucket owns the cells of a node. A cell is the state of one key: the bucket of an agent or
-// of a limit, or a counter that a feature owns. Memory has the present state, and the store has the
-// state of the last flush.
+// Package bucket owns the cells of a node. A cell is the state of one key: the bucket of an agent
+// or of a limit, or a counter that a feature owns. Memory has the present state, and the store has
+// the state of the last flush.
 //
 // Each part calls only the parts above it in this list:
 //

@@ -7,8 +7,10 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A flush has the state of one instant, and no call waits for all of it: a cell is captured before it changes. Code that changes
-// a cell therefore gets it from the functions of this file, which capture it first. shard.find is only for reading.
+// A flush has the cells as of the instant at which it began, but copies them later, while calls go
+// on. So a cell that the flush has yet to copy is captured, which means copied for that flush,
+// before it changes; flush.go has an example. Code that changes a cell must therefore get it from
+// the functions of this file, which capture it first. shard.find is only for reading.
 
 // editor moves cells between memory and the store: it loads and binds them, and captures them.
 type editor struct {
@@ -18,15 +20,16 @@ type editor struct {
 	binder *binder
 }
 
-// lookup says what to do about a cell that is not in memory. The zero value loads it if the store has it.
+// lookup says what to do about a cell that is not in memory. The zero value loads it if the store
+// has it.
 type lookup struct {
 	create    bool                     // make a cell for an unknown key
 	needsRoom bool                     // refuse the cell while the write backlog is full
 	worth     func(*storage.Cell) bool // load it only for such a record; nil = any
 }
 
-// edit changes the cell of a key, if there is one. change runs with the shard locked, and reports whether the next flush has to
-// write the cell.
+// edit changes the cell of a key, if there is one. change runs with the shard locked, and reports
+// whether the next flush has to write the cell.
 func (ed *editor) edit(now crdt.Instant, kind crdt.Kind, key string, l lookup, change func(*shard, *cell) (dirty bool)) error {
 	sh, c, err := ed.lockCell(now, kind, key, l)
 	defer sh.mu.Unlock()
@@ -73,7 +76,8 @@ func (ed *editor) residentLocked(sh *shard, hash uint64, key []byte) *cell {
 	return c
 }
 
-// loadLocked loads the cell of a key that is not resident. With create, an unknown key gets a new cell; else the result is nil.
+// loadLocked loads the cell of a key that is not resident. With create, an unknown key gets a new
+// cell; else the result is nil.
 func (ed *editor) loadLocked(sh *shard, hash uint64, name []byte, now crdt.Instant, create bool) (*cell, error) {
 	kind, key := crdt.Kind(name[0]), string(name[1:])
 	if c := sh.revive(hash, name, ed.epochs.Deleted); c != nil {
@@ -145,8 +149,8 @@ func (ed *editor) rebindLocked(sh *shard, c *cell, now crdt.Instant) {
 	ed.binder.bindLocked(c, now)
 }
 
-// captureIfDueLocked captures a cell that the flush in progress has yet to capture, so that the flush has the state of its own
-// instant.
+// captureIfDueLocked captures a cell that the flush in progress has yet to capture, so that the
+// flush has the state of its own instant.
 func (ed *editor) captureIfDueLocked(sh *shard, c *cell) {
 	if sh.capturing != nil && c.dirty == sh.capturing.generation {
 		ed.captureLocked(sh, sh.capturing, c)

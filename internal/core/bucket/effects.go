@@ -13,9 +13,9 @@ import (
 
 // The calls of this file change buckets without a decision.
 
-// Charge takes what was consumed already: no limit denies it, and what a bucket lacks becomes debt. Usage of the past counts only in
-// the budgets of its time, since all other limits have refilled since. It returns what it took of each bucket. With an error nothing
-// was taken.
+// Charge takes what was consumed already: no limit denies it, and what a bucket lacks becomes
+// debt. Usage of the past counts only in the budgets of its time, since all other limits have
+// refilled since. It returns what it took of each bucket. With an error nothing was taken.
 func (t *Table) Charge(tx commit.Tx, q *ratelimit.Request) (taken []ratelimit.Effect, err error) {
 	return t.charge(tx, q, nil)
 }
@@ -45,8 +45,9 @@ func (t *Table) charge(tx commit.Tx, q *ratelimit.Request, spared func(*ratelimi
 	return appendTaken(taken, debits, q), nil
 }
 
-// ChargeModel is Charge for a settlement that names a model which its hold did not name. It takes only from the limits of tokens and
-// money for that model that are not among the buckets of the hold. It fails only if the store does.
+// ChargeModel is Charge for a settlement that names a model which its hold did not name. It takes
+// only from the limits of tokens and money for that model that are not among the buckets of the
+// hold. It fails only if the store does.
 func (t *Table) ChargeModel(tx commit.Tx, q *ratelimit.Request, held []string) (taken []ratelimit.Effect, err error) {
 	c, _ := t.Policies().Table(q.Tenant).Lookup(q.Agent)
 	for _, rule := range c.Plan.Rules {
@@ -64,16 +65,16 @@ func (t *Table) ChargeModel(tx commit.Tx, q *ratelimit.Request, held []string) (
 	return taken, t.Apply(tx.Now, taken)
 }
 
-// isBucketOf reports whether a key is that of a bucket of a rule, in any period.
+// isBucketOf reports whether a key belongs to a bucket of a rule, in any period.
 func isBucketOf(rule *ratelimit.Rule, key string) bool {
 	k, err := crdt.ParseBucketKey(key)
 	return err == nil && k.Limit.Name == rule.Key && k.Limit.Scope == policy.LimitKey(rule, "", 0).Scope &&
 		(k.Limit.Scope != crdt.ScopeGroup || k.Agent == rule.Group)
 }
 
-// Refund gives back what q says, of a budget to the current period: at most what was consumed and not refunded yet as far as
-// this node knows. given is what went back to the agent's own bucket. It appends to effects, if not nil, what it gave back to
-// each bucket.
+// Refund gives back the amounts of q, but at most what was consumed and not yet refunded, as far
+// as this node knows. A budget gets them in its current period. given is what went back to the
+// agent's own bucket. If effects is not nil, Refund appends what it gave back to each bucket.
 func (t *Table) Refund(now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect) (given int64, out Outcome, err error) {
 	var space [usualDebits]debit
 	l, debits, err := t.lockLimits(space[:0], now, q, admitted)
@@ -81,7 +82,8 @@ func (t *Table) Refund(now crdt.Instant, q *ratelimit.Request, effects *[]rateli
 		return 0, out, err
 	}
 	defer l.unlock()
-	// A bucket that agents share has what all of them took, but gets back no more than this agent took.
+	// A bucket that agents share has what all of them took, but gets back no more than this agent
+	// took.
 	own := *q
 	own.Tokens = int64(min(uint64(q.Tokens), l.own.refundable()))
 	own.Calls = int64(min(uint64(q.Calls), l.own.refundable()))
@@ -125,8 +127,9 @@ func (t *Table) giveBackLocked(sh *shard, c *cell, now crdt.Instant, n int64) (g
 // unknownInstant makes a sliding window return its newest tokens.
 const unknownInstant = math.MaxInt64
 
-// returnLocked books n µtok as given back by this node, of which the level gets gain. Like bookLocked, the node's sum leaves out buckets
-// of limits. takenAt is when the tokens were taken, in mono ns.
+// returnLocked books n µtok as given back by this node, and adds gain to the level. takenAt is
+// when the tokens were taken, in mono ns. As in countLocked, the node's sum of refunds leaves out
+// the buckets of further limits.
 func (t *Table) returnLocked(sh *shard, c *cell, now crdt.Instant, n uint64, gain, takenAt int64) {
 	t.noteChangeLocked(sh, c, now, true)
 	t.noteSpendingLocked(c, now)
@@ -174,8 +177,9 @@ func (t *Table) apply(now crdt.Instant, effects []ratelimit.Effect, sign int64) 
 	return nil
 }
 
-// Book adds diff to what this node consumed of a bucket, as debt if the bucket has less. A negative diff may exceed the known
-// consumption: other rows may be in transit, and one change subtracts exactly what another has added.
+// Book adds diff to what this node consumed of a bucket, as debt if the bucket has less. A
+// negative diff may exceed the known consumption: other rows may be in transit, and one change
+// subtracts exactly what another has added.
 func (t *Table) Book(now crdt.Instant, key string, diff int64) error {
 	return t.book(now, key, diff, unknownInstant, func(*cell) int64 { return -diff })
 }

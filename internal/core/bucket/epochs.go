@@ -24,8 +24,8 @@ func (t *Table) agentChanged(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register
 	}
 }
 
-// resetBucket deletes a bucket of an earlier epoch, and resets one of the present epoch. It reports whether it deleted a bucket
-// that was in use.
+// resetBucket deletes a bucket of an earlier epoch, and resets one of the present epoch. It
+// reports whether it deleted a bucket that was in use.
 func (t *Table) resetBucket(now crdt.Instant, key string, e control.Epoch) (deleted bool) {
 	k, err := crdt.ParseBucketKey(key)
 	if err != nil || k.Limit.Scope == crdt.ScopeGroup {

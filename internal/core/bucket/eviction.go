@@ -7,8 +7,9 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// evictAge is how long a cell must be unused before it is evicted. If a shard is a quarter above its bound, the cells of that time
-// do not fit into memory, and only those of the present tick stay.
+// evictAge is how long a cell must be unused before it is evicted. If a shard is a quarter above
+// its bound, the cells of that time do not fit into memory, and only those of the present tick
+// stay.
 const evictAge = time.Second
 
 // tickShift makes the unit in which cells remember when they were used: 2^27 ns,
@@ -17,13 +18,16 @@ const tickShift = 27
 
 func tickOf(mono int64) uint32 { return uint32(mono >> tickShift) }
 
-// evictionBatch bounds the cells that eviction examines while calls wait for the lock of their shard.
+// evictionBatch bounds the cells that eviction examines while calls wait for the lock of their
+// shard.
 const evictionBatch = 1024
 
-// Evict removes cells above Options.ResidentCells from memory, by the clock algorithm. Cells that wait for a flush stay.
+// Evict removes cells above Options.ResidentCells from memory, by the clock algorithm. Cells that
+// wait for a flush stay.
 //
-// All cells of an agent are in one shard, and a shard never frees its slab. So once the slabs have reached the bound, each shard keeps
-// only an equal part of it. Otherwise agents with many sessions would make one slab after another as large as the whole bound.
+// All cells of an agent are in one shard, and a shard never frees its slab. So once the slabs have
+// reached the bound, each shard keeps only an equal part of it. Otherwise agents with many
+// sessions would make one slab after another as large as the whole bound.
 func (cl *Collector) Evict(now crdt.Instant) {
 	if cl.cells.stats.allocated.Load() <= int64(cl.opts.ResidentCells) {
 		return

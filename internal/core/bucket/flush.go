@@ -10,6 +10,19 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// A flush must contain the cells as of one instant, or a crash could keep a call's charge in one
+// bucket and lose it in another. But calls cannot wait while thousands of cells are encoded. So
+// BeginFlush stops them only to exchange the lists of dirty cells, and reserves a sequence number
+// (seq) for each cell. The cells are captured, which means copied into the batch, afterwards.
+//
+// The invariant is that a cell is captured before it changes again. Suppose that a bucket has 10
+// unwritten tokens when flush 8 begins, and a call takes 5 more before the flusher has reached
+// that cell. The call first captures the cell itself. Flush 8 thus has the 10, and flush 9 has the
+// 5.
+//
+// If the commit fails, RevertFlush makes the cells dirty again. Publish sends changed rows to the
+// peers without a flush, while the disk accepts nothing.
+
 // Flusher takes the changed cells for a flush, or their rows for peers. One flush runs at a time.
 type Flusher struct {
 	node   *commit.Node
@@ -54,9 +67,10 @@ func (fl *Flusher) TakeDeferred() {
 	}
 }
 
-// BeginFlush ends the present generation, and takes its dirty cells. It stops all calls while it exchanges pointers, so that the
-// cells belong to one instant. Their rows get the seqs after seq; upto is the last one. full states that the caller has called
-// TakeDeferred; the result is also set if a full flush was requested since.
+// BeginFlush ends the present generation, and takes its dirty cells. Their rows get the seqs after
+// seq, and upto is the last of these. full states that the caller has called TakeDeferred. isFull
+// reports whether the flush is a full one, which is also the case if one was requested since that
+// call.
 func (fl *Flusher) BeginFlush(tx commit.Tx, stamp Stamp, seq uint64, full bool) (c Changes, upto uint64, isFull bool) {
 	c = Changes{fl.spare, fl.adjustments}
 	fl.spare = nil
@@ -113,8 +127,8 @@ func (c Changes) OwnRows() (count int) {
 	return count
 }
 
-// Write moves the captured cells into a batch, and appends their own rows. afterSync reports that these may leave this node only
-// after the fsync.
+// Write moves the captured cells into a batch, and appends their own rows. afterSync reports that
+// these may leave this node only after the fsync.
 func (c Changes) Write(batch *storage.Batch, rows []crdt.Entry) (_ []crdt.Entry, afterSync bool) {
 	for i := range c.captures {
 		k := &c.captures[i]
@@ -143,12 +157,14 @@ type Spent struct {
 	Amount int64  // µtok; negative if more was refunded than consumed
 }
 
-// AdjustSpent corrects the usage that the next flush reports, by agent. The rows count what a hold takes, but only its settlement
-// is usage. Call it at most once for a flush; the table keeps the map.
+// AdjustSpent corrects the usage that the next flush reports, by agent. The rows count what a hold
+// takes, but only its settlement is usage. Call it at most once for a flush; the table keeps the
+// map.
 func (fl *Flusher) AdjustSpent(_ commit.Tx, byAgent map[string]int64) { fl.adjustments = byAgent }
 
-// adjustSpent makes one amount of the rows and the adjustment of an agent: of two amounts, the greater would be counted before the
-// other is subtracted.
+// adjustSpent combines what the rows of an agent have spent and its adjustment into one amount. If
+// they were reported apart, the whole held amount would be counted before the adjustment is
+// subtracted.
 func (c Changes) adjustSpent() {
 	if len(c.adjustments) == 0 {
 		return
@@ -196,8 +212,8 @@ func (c Changes) Counters(fn func(key string, total crdt.Total)) {
 	}
 }
 
-// EndFlush ends a flush that is durable. With reuse, the next flush uses its memory: a busy node would otherwise grow the same
-// buffers ten times a second.
+// EndFlush ends a flush that is durable. With reuse, the next flush uses its memory: a busy node
+// would otherwise grow the same buffers ten times a second.
 func (fl *Flusher) EndFlush(c Changes, reuse bool) {
 	for i := range c.captures {
 		fl.completeShard(&fl.cells.shards[i], &c.captures[i])
@@ -207,7 +223,8 @@ func (fl *Flusher) EndFlush(c Changes, reuse bool) {
 	}
 }
 
-// RevertFlush makes the cells of a failed flush dirty again. pushed reports that its rows were sent nevertheless.
+// RevertFlush makes the cells of a failed flush dirty again. pushed reports that its rows were
+// sent nevertheless.
 func (fl *Flusher) RevertFlush(c Changes, pushed bool) {
 	for i := range c.captures {
 		fl.revertShard(&fl.cells.shards[i], &c.captures[i], pushed)
@@ -223,7 +240,8 @@ type Publishing struct {
 	Last     bool     // the process ends, so rows under a reserve mark leave, too
 }
 
-// Publish takes the own rows that have changed, without a flush. They get the seqs after seq; upto is the last one.
+// Publish takes the own rows that have changed, without a flush. They get the seqs after seq; upto
+// is the last one.
 func (fl *Flusher) Publish(now crdt.Instant, seq uint64, p *Publishing) (rows []crdt.Entry, spent []Spent, upto uint64) {
 	k := capture{now: now, stamp: p.Stamp}
 	if p.Unsent != nil {
@@ -235,8 +253,9 @@ func (fl *Flusher) Publish(now crdt.Instant, seq uint64, p *Publishing) (rows []
 	return k.rows, k.spent, seq
 }
 
-// waitsForDisk reports whether the own row must not be published without a flush. Only the rows of buckets can: all others belong to
-// registers, such as the claim of an event or the expiry of a counter.
+// waitsForDisk reports whether the own row must not be published without a flush. Only the rows of
+// buckets can: all others belong to registers, such as the claim of an event or the expiry of a
+// counter.
 func (c *cell) waitsForDisk(last bool) bool {
 	return c.kind != crdt.KindBucket || !last && c.leavesAfterSync()
 }
@@ -347,8 +366,8 @@ func (fl *Flusher) revertShard(sh *shard, k *capture, pushed bool) {
 		}
 	}
 	for _, c := range k.list {
-		// The pages of this flush will not be sent. The next ones begin where these would
-		// have, and need their rows.
+		// If the pages of this flush were not sent, the next pages begin where these would have
+		// begun, and need their rows.
 		if !pushed && c.hasOwn() && c.own.Seq > k.base {
 			c.resend = true
 		}

@@ -7,11 +7,18 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A table that is never flushed has no rows. Its owner takes what it has admitted with TakeAdmitted, and corrects its buckets with the
-// gauges of a table that has all rows.
+// An edge node has a table that is never flushed, and so has no rows. It reports what it has
+// admitted to a full node, with TakeAdmitted. The full node sends gauges back, each of which says
+// how much of one bucket is used in the whole cluster.
+//
+// A gauge is out of date when it arrives. The invariant is that following it erases nothing that
+// the edge node has admitted. Suppose that a gauge shows 40 tokens as used. The edge node has
+// reported 5 that the gauge does not contain yet, and has admitted 3 more since that report. It
+// sets the bucket to 48 used. With 40, it would admit those 8 tokens again.
 
-// Eventual returns the plan of a request, nil for an inline limit, and reports whether gauges suffice to decide it. A limit that refills
-// and has warnings needs more, because only a decision notices that it has reached one.
+// Eventual returns the plan of a request, nil for an inline limit, and reports whether gauges
+// suffice to decide it. A limit that refills and has warnings needs more, because only a decision
+// notices that it has reached one.
 func (gs *Gauges) Eventual(q *ratelimit.Request) (plan *ratelimit.Plan, ok bool) {
 	table := gs.binder.policies.Load().Table(q.Tenant)
 	if q.Inline.Capacity > 0 && table.InlineAllowed(q.Agent) {
@@ -39,7 +46,8 @@ type Admitted struct {
 	Used   int64 // of the bucket afterwards, as this table sees it; 0 if that is negligible
 }
 
-// TakeAdmitted returns what up to most buckets have admitted since they were last taken. more reports that others are left.
+// TakeAdmitted returns what up to most buckets have admitted since they were last taken. more
+// reports that others are left.
 func (gs *Gauges) TakeAdmitted(now crdt.Instant, most int) (taken []Admitted, more bool) {
 	var keys keyArena
 	var r Reading
@@ -67,8 +75,9 @@ func (gs *Gauges) TakeAdmitted(now crdt.Instant, most int) (taken []Admitted, mo
 	return taken, more
 }
 
-// Follow sets a bucket to a gauge that a node has read ageMS before its clock showed wallMS. What the bucket has admitted since
-// TakeAdmitted counts in addition, and so does unseen, which was taken and is not in the gauge.
+// Follow sets a bucket to a gauge that a node has read ageMS before its clock showed wallMS. What
+// the bucket has admitted since TakeAdmitted counts in addition, and so does unseen, which was
+// taken and is not in the gauge.
 func (gs *Gauges) Follow(now crdt.Instant, g *Gauge, wallMS, ageMS, unseen int64) error {
 	if gs.epochs.Deleted(g.Key) {
 		return nil
@@ -91,8 +100,8 @@ func (gs *Gauges) Follow(now crdt.Instant, g *Gauge, wallMS, ageMS, unseen int64
 	})
 }
 
-// Relieve lowers the use of all buckets to what most returns for them, plus what they have admitted since TakeAdmitted. most must not
-// call the table.
+// Relieve lowers the used amount of each bucket to at most the result of most, plus what the
+// bucket has admitted since TakeAdmitted. most must not call the table.
 func (gs *Gauges) Relieve(now crdt.Instant, most func(*Reading) int64) {
 	for i := range gs.cells.shards {
 		gs.eachResident(i, now, func(_ *shard, c *cell, r *Reading) {
@@ -110,13 +119,15 @@ func (gs *Gauges) Relieve(now crdt.Instant, most func(*Reading) int64) {
 	}
 }
 
-// The times without a call after which a bucket leaves memory: if it is full, and if it is a budget with little use.
+// The times without a call after which a bucket leaves memory: if it is full, and if it is a
+// budget with little use.
 const (
 	fullIdle   = 30 * time.Second
 	budgetIdle = 10 * time.Minute
 )
 
-// DropIdle removes the buckets that a new one can replace, from one shard. The caller increases round with each call.
+// DropIdle removes the buckets that a new one can replace, from one shard. The caller increases
+// round with each call.
 func (gs *Gauges) DropIdle(now crdt.Instant, round int) {
 	gs.eachResident(round%len(gs.cells.shards), now, func(sh *shard, c *cell, r *Reading) {
 		idle := tickOf(now.Mono) - c.used
@@ -128,7 +139,8 @@ func (gs *Gauges) DropIdle(now crdt.Instant, round int) {
 	})
 }
 
-// eachResident calls fn with the buckets of a shard. The reading is nil if no eventual limit depends on the bucket.
+// eachResident calls fn with the buckets of a shard. The reading is nil if no eventual limit
+// depends on the bucket.
 func (gs *Gauges) eachResident(index int, now crdt.Instant, fn func(*shard, *cell, *Reading)) {
 	sh := &gs.cells.shards[index]
 	sh.mu.Lock()

@@ -8,8 +8,9 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A gauge states how much of an eventual limit is used, without the rows behind it. This file reads gauges from a table that has all
-// rows, and follow.go applies them to a table that has none.
+// A gauge states how much of an eventual limit is used, without the rows behind it. This file
+// reads gauges from a table that has all rows, and follow.go applies them to a table that has
+// none.
 
 // Gauges exchanges the use of limits between full nodes and edge nodes.
 type Gauges struct {
@@ -48,8 +49,9 @@ func bucketAt(now crdt.Instant, l *ratelimit.Limit, used, wallMS int64) ratelimi
 	return ratelimit.Restore(now.Mono, now.Wall, l, nil, ratelimit.Checkpoint{Level: l.Capacity - used, WallMS: wallMS})
 }
 
-// changeList has the buckets of a shard that have changed since the last ReadChanged, some of them repeatedly. A cell that was evicted
-// meanwhile is free or has another key, which only costs a reading.
+// changeList has the buckets of a shard that have changed since the last ReadChanged, some of them
+// repeatedly. A cell that was evicted meanwhile is free or has another key, which only costs a
+// reading.
 type changeList struct {
 	on    bool
 	cells []*cell
@@ -61,7 +63,8 @@ func (l *changeList) add(c *cell) {
 	}
 }
 
-// ListChanges starts or ends the list that ReadChanged empties. The list begins with all buckets in memory.
+// ListChanges starts or ends the list that ReadChanged empties. The list begins with all buckets
+// in memory.
 func (gs *Gauges) ListChanges(on bool) {
 	for i := range gs.cells.shards {
 		sh := &gs.cells.shards[i]
@@ -74,8 +77,8 @@ func (gs *Gauges) ListChanges(on bool) {
 	}
 }
 
-// ReadChanged calls fn with the eventual limits that this node or a peer has changed since the last call. fn must not call the table,
-// and must clone the key to keep it.
+// ReadChanged calls fn with the eventual limits that this node or a peer has changed since the
+// last call. fn must not call the table, and must clone the key to keep it.
 func (gs *Gauges) ReadChanged(now crdt.Instant, fn func(*Reading)) {
 	var r Reading
 	for i := range gs.cells.shards {
@@ -96,7 +99,8 @@ func (gs *Gauges) ReadChanged(now crdt.Instant, fn func(*Reading)) {
 	}
 }
 
-// ReadGauge reads one bucket, and does not load it into memory. ok is false if no eventual limit depends on it any more.
+// ReadGauge reads one bucket, and does not load it into memory. ok is false if no eventual limit
+// depends on it any more.
 func (gs *Gauges) ReadGauge(now crdt.Instant, key string) (r Reading, ok bool, err error) {
 	if gs.epochs.Deleted(key) {
 		return r, false, nil
@@ -116,8 +120,8 @@ func (gs *Gauges) ReadGauge(now crdt.Instant, key string) (r Reading, ok bool, e
 	return r, ok, err
 }
 
-// UsedKeys examines up to most stored buckets after a key, and returns those of eventual limits that are not full. next is where to
-// continue, "" at the end.
+// UsedKeys examines up to most stored buckets after a key, and returns those of eventual limits
+// that are not full. next is where to continue, "" at the end.
 func (gs *Gauges) UsedKeys(now crdt.Instant, from string, most int) (keys []string, next string, err error) {
 	var r Reading
 	err = gs.node.Store.Cells(crdt.KindBucket, "", from, func(key string, rec *storage.Cell) bool {
@@ -144,7 +148,8 @@ func (gs *Gauges) readStored(key string, rec *storage.Cell, now crdt.Instant, r 
 	return gs.read(c, now, r)
 }
 
-// eventual reports whether a decision under a limit needs nothing but the use of its bucket: no rights, no pool and no disk.
+// eventual reports whether a decision under a limit needs nothing but the use of its bucket: no
+// rights, no pool and no disk.
 func eventual(p *ratelimit.Compiled) bool { return !p.Strict && !p.Adaptive && fitsGauge(&p.Limit) }
 
 // fitsGauge excludes sliding windows, because a gauge does not say when the used tokens return.

@@ -14,6 +14,20 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// A node that stops hands its parts of the running budgets to another node, and a running node
+// gives some away if it has more than its share. rights/will.go has the protocol, in which the
+// record of a handover is a will, its receiver is the heir, and a handover by a running node is a
+// gift. A will has seats, which give a part of every budget, and a balance for each budget of
+// which the node has a record. This file makes the balances from the stocks, which are this node's
+// rights to each budget, and adds them at the heir.
+//
+// The invariant is that a seat moves together with the balances of all its budgets, in one flush.
+// Suppose that A has spent 40 of its 100 tokens of a budget, and that this record is only on A's
+// disk. If the will lacked it, B would gain the seat's whole 100, and the 40 would be spent twice.
+//
+// So each side works in two passes. The first loads all budgets and pins them in memory. If it
+// fails, no rights have moved. The second changes the pinned budgets.
+
 // Handover moves all rights of this node when the members of the cluster change.
 type Handover struct {
 	node   *commit.Node
@@ -26,16 +40,19 @@ type Handover struct {
 	loadedFor uint32 // generation of the policies; see LoadPartlyFilled
 }
 
-// maxBalances bounds the budgets in a will. The node and its heir each hold all of them in memory for one flush.
+// maxBalances bounds the budgets in a will. The node and its heir each hold all of them in memory
+// for one flush.
 const maxBalances = 250_000
 
-// budgetStart returns the start of the sum that a bucket counts, in unix ms. ok is false if the bucket is not that of a budget.
+// budgetStart returns the start of the period that a bucket counts, in unix ms. ok is false if the
+// bucket does not belong to a budget.
 func budgetStart(key string) (start int64, ok bool) {
 	k, err := crdt.ParseBucketKey(key)
 	return k.Limit.Start * 1000, err == nil && k.Limit.Unit != 0
 }
 
-// residentBudgets lists the budgets in memory to which this node has rights, of periods that begin before until.
+// residentBudgets lists the budgets in memory to which this node has rights, of periods that begin
+// before until.
 func (ho *Handover) residentBudgets(until int64) map[string]bool {
 	keys := make(map[string]bool)
 	for i := range ho.cells.shards {
@@ -55,8 +72,8 @@ func (ho *Handover) residentBudgets(until int64) map[string]bool {
 	return keys
 }
 
-// LoadBudgets prepares CedeBudgets: it keeps the budgets of all periods that begin before until in memory for the rest of tx. With
-// an error, the node keeps its rights.
+// LoadBudgets prepares CedeBudgets: it keeps the budgets of all periods that begin before until in
+// memory for the rest of tx. With an error, the node keeps its rights.
 func (ho *Handover) LoadBudgets(tx commit.Tx, until int64) error {
 	keys := ho.residentBudgets(until) // first, because a cell leaves the memory only when it is on disk
 	err := ho.node.Store.Cells(crdt.KindBucket, "", "", func(key string, rec *storage.Cell) bool {
@@ -76,7 +93,8 @@ func (ho *Handover) LoadBudgets(tx commit.Tx, until int64) error {
 	return ho.pinBudgets(tx, slices.Sorted(maps.Keys(keys)))
 }
 
-// pinBudgets loads budgets, applies the present policies and shares to them, and marks them dirty, which prevents their eviction.
+// pinBudgets loads budgets, applies the present policies and shares to them, and marks them dirty,
+// which prevents their eviction.
 func (ho *Handover) pinBudgets(tx commit.Tx, keys []string) error {
 	for _, key := range keys {
 		if err := ho.editStock(tx.Now, key, func(*cell, *escrow.Account) {}); err != nil {
@@ -86,7 +104,8 @@ func (ho *Handover) pinBudgets(tx commit.Tx, keys []string) error {
 	return nil
 }
 
-// editStock changes the rights to a budget. A budget that is not strict on this node keeps them for later.
+// editStock changes the rights to a budget. A budget that is not strict on this node keeps them
+// for later.
 func (ho *Handover) editStock(now crdt.Instant, key string, change func(*cell, *escrow.Account)) error {
 	_, ok := budgetStart(key)
 	if !ok || ho.epochs.Deleted(key) {
@@ -110,8 +129,10 @@ func (ho *Handover) editStock(now crdt.Instant, key string, change func(*cell, *
 	return cmp.Or(err, failed)
 }
 
-// CedeBudgets empties the stocks that a will hands over, and returns their balances. The caller has called LoadBudgets under the
-// earlier shares, and has since set shares that close all budgets. withHolds reports that the heir returns the rest of open holds.
+// CedeBudgets empties the stocks that a will hands over, and returns their balances. The caller
+// has called LoadBudgets under the earlier shares, and has since set shares that close all
+// budgets. withHolds is set if the heir, and not this node, will regain the unused rest of the
+// open holds.
 func (ho *Handover) CedeBudgets(tx commit.Tx, w *rights.Will, earlier *rights.Shares, withHolds bool) (balances []rights.Balance, err error) {
 	for _, key := range slices.Sorted(maps.Keys(ho.residentBudgets(w.Until))) {
 		err := ho.editStock(tx.Now, key, func(c *cell, s *escrow.Account) {
@@ -130,7 +151,8 @@ func (ho *Handover) CedeBudgets(tx commit.Tx, w *rights.Will, earlier *rights.Sh
 	return balances, nil
 }
 
-// GiveBudgets is CedeBudgets for a gift. The caller has called LoadBudgets, and has since set shares without the seats of the gift.
+// GiveBudgets is CedeBudgets for a gift. The caller has called LoadBudgets, and has since set
+// shares without the seats of the gift.
 func (ho *Handover) GiveBudgets(tx commit.Tx, w *rights.Will) (balances []rights.Balance, err error) {
 	for _, key := range slices.Sorted(maps.Keys(ho.residentBudgets(w.Until))) {
 		if start, _ := budgetStart(key); !w.Seats.Cover(start) {
@@ -148,7 +170,8 @@ func (ho *Handover) GiveBudgets(tx commit.Tx, w *rights.Will) (balances []rights
 	return balances, nil
 }
 
-// InheritBudgets adds the balances of a will to the stocks. The caller then sets shares that contain the seats.
+// InheritBudgets adds the balances of a will to the stocks. The caller then sets shares that
+// contain the seats.
 func (ho *Handover) InheritBudgets(tx commit.Tx, seats rights.Seats, balances []rights.Balance) error {
 	keys := make([]string, len(balances))
 	for i := range balances {
@@ -168,7 +191,8 @@ func (ho *Handover) InheritBudgets(tx commit.Tx, seats rights.Seats, balances []
 	return nil
 }
 
-// CountMissing adds consumption that the rows lack to what a new division has subtracted from a budget.
+// CountMissing adds consumption that the rows lack to what a new division has subtracted from a
+// budget.
 func (ho *Handover) CountMissing(tx commit.Tx, key string, n int64) error {
 	if !ho.binder.policies.Load().Of(key).Strict {
 		return nil
@@ -178,7 +202,8 @@ func (ho *Handover) CountMissing(tx commit.Tx, key string, n int64) error {
 	})
 }
 
-// TakeStarts returns the starts of the long periods whose budgets were used since the last call, in unix ms.
+// TakeStarts returns the starts of the long periods whose budgets were used since the last call,
+// in unix ms.
 func (ho *Handover) TakeStarts() (starts []int64) {
 	for key := range ho.binder.starts.Range {
 		if start, ok := key.(int64); ok {

@@ -13,15 +13,25 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// The tokens of refilling limits move with the capacity that a new roster takes from a node; see rights.Release.
+// When a new roster moves capacity of the refilling limits between nodes, the tokens move with it;
+// rights/release.go has the protocol. The node that loses capacity lists the buckets that were not
+// full, with their shortfalls, and the others take every unlisted bucket for full.
+//
+// The invariant is therefore that a list is complete, or is not made at all. Suppose that C leaves
+// A and B with 140 of its 200 tokens, in a bucket that is only on its disk. If C's list lacked the
+// shortfall of 60, A and B would gain 100 tokens each instead of 70. So C first loads all strict
+// buckets that are not full. If that fails, or A cannot charge a listed bucket, the new capacity
+// comes empty.
 
-// refillsStrictly reports whether a cell is the bucket of a strict refilling limit. Its policy is bound.
+// refillsStrictly reports whether a cell is the bucket of a strict refilling limit. Its policy is
+// bound.
 func refillsStrictly(c *cell) bool {
 	return c.policy.Strict && c.strictKind() == escrow.Refilling
 }
 
-// LoadPartlyFilled prepares Shortfalls: it loads the strict buckets that are not full, which then stay in memory. It reads the store
-// once for each state of the policies. Calls must not be concurrent.
+// LoadPartlyFilled prepares Shortfalls: it loads the strict buckets that are not full, which then
+// stay in memory. It reads the store once for each state of the policies. Calls must not be
+// concurrent.
 func (ho *Handover) LoadPartlyFilled(now crdt.Instant) error {
 	set := ho.binder.policies.Load()
 	if !set.Strict || ho.loadedFor == set.Gen {
@@ -56,7 +66,8 @@ func (ho *Handover) LoadPartlyFilled(now crdt.Instant) error {
 
 var errTooManyBuckets = fmt.Errorf("more than %d strict buckets are not full", maxBalances)
 
-// storedFull reports whether a record gives this node as many rights as no record.
+// storedFull reports whether a stored record gives this node as many rights as it would have
+// without a record.
 func (ho *Handover) storedFull(c *cell, k *storage.Checkpoint, shares *rights.Shares, now crdt.Instant) bool {
 	owner, found := escrow.Owner(k)
 	if !found {
@@ -69,7 +80,8 @@ func (ho *Handover) storedFull(c *cell, k *storage.Checkpoint, shares *rights.Sh
 	return s.Kind() == escrow.Refilling && s.Left(now.Mono) >= s.Capacity()
 }
 
-// eachRefilling brings the strict refilling buckets in memory to the present shares, and calls fn with each.
+// eachRefilling brings the strict refilling buckets in memory to the present shares, and calls fn
+// with each.
 func (ho *Handover) eachRefilling(now crdt.Instant, fn func(*cell, *escrow.Account)) {
 	for i := range ho.cells.shards {
 		sh := &ho.cells.shards[i]
@@ -89,8 +101,8 @@ func (ho *Handover) eachRefilling(now crdt.Instant, fn func(*cell, *escrow.Accou
 	}
 }
 
-// Shortfalls lists the buckets that were not full in the capacity which this node has just released. The caller has called
-// LoadPartlyFilled under the earlier shares.
+// Shortfalls lists the buckets that were not full in the capacity which this node has just
+// released. The caller has called LoadPartlyFilled under the earlier shares.
 func (ho *Handover) Shortfalls(tx commit.Tx) (list []rights.Shortfall, err error) {
 	if !ho.binder.policies.Load().Strict {
 		return nil, nil
@@ -106,11 +118,12 @@ func (ho *Handover) Shortfalls(tx commit.Tx) (list []rights.Shortfall, err error
 	return list, nil
 }
 
-// ErrUnknownLimit reports that another node lists a bucket whose strict policy has not arrived here, or has changed since.
+// ErrUnknownLimit reports that another node lists a bucket whose strict policy has not arrived
+// here, or has changed since.
 var ErrUnknownLimit = errors.New("the bucket has no strict refilling limit on this node")
 
-// DeductShortfalls charges this node's part of what other nodes list as missing. The caller then sets shares in which the larger parts
-// come full. After an error, it must not.
+// DeductShortfalls charges this node's part of what other nodes list as missing. The caller then
+// sets shares in which the larger parts come full. After an error, it must not.
 func (ho *Handover) DeductShortfalls(tx commit.Tx, h *rights.Handover, list []rights.Shortfall) error {
 	missing := make(map[string]int64)
 	for _, s := range list {

@@ -12,15 +12,26 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// OpenHolds counts the open holds, to which limits of concurrency apply. The table asks only in calls that have a commit.Tx. With
-// group, name is that of a policy whose agents share a limit; otherwise it is that of an agent.
+// A hold reserves tokens for a call whose cost is not known yet. For rates and budgets, opening a
+// hold is ordinary consumption; package hold has its later life, and deficits.go the return of its
+// unused tokens.
+//
+// A limit of concurrency has no consumption to add up, and counts the open holds that this node
+// knows instead. The count and the new hold must be under one commit.Tx. Otherwise, two calls
+// could both see 5 open holds under a limit of 6, and both open one. Two nodes can still do that
+// before they have heard of each other's hold. Only a strict limit prevents it, by dividing the 6
+// places among the nodes.
+
+// OpenHolds counts the open holds, to which limits of concurrency apply. The table calls it only
+// while it has a commit.Tx. If group is set, name is the name of a policy whose agents share a
+// limit. Otherwise, it is the name of an agent.
 type OpenHolds interface {
 	// Expire ends the holds whose time is over.
 	Expire(commit.Tx)
 	// Open returns the number of open holds.
 	Open(tenant, name string, group bool) int
-	// OpenAt counts only the holds that occupy places of this node: its own, and those of nodes without places or leases. owner is
-	// tenant 0x00 name.
+	// OpenAt counts only the holds that occupy places of this node: its own, and those of nodes
+	// without places or leases. owner is tenant 0x00 name.
 	OpenAt(owner string, group bool, shares *rights.Shares) int
 	// Leased counts the leases whose holds may be open.
 	Leased(now crdt.Instant, leases []rights.Lease) int
@@ -35,13 +46,16 @@ type Held struct {
 	Outcome
 	Bucket string              // the key of the agent's own bucket
 	Policy *ratelimit.Compiled // of the agent
-	// Taken has the buckets that the call met, unless the policy has a single limit. It includes those of money and of token
-	// classes even if nothing was taken from them, because a settlement may report what the call cost.
+	// Taken has the buckets that the call met, unless the policy has a single limit. It includes
+	// those of money and of token classes even if nothing was taken from them, because a
+	// settlement may report what the call cost.
 	Taken []ratelimit.Effect
 }
 
-// Hold is Consume for a call that opens a hold, so limits of concurrency apply, too. The caller has checked for a stop. admit sees
-// the bucket and the policy before the decision, and may end the call. It must not call the table.
+// Hold is Consume for a call that opens a hold, so limits of concurrency apply, too. The caller
+// has checked that the agent is not stopped. Before the decision, Hold sets out.Bucket and
+// out.Policy and calls admit, which can end the call by returning false. admit must not call the
+// table.
 func (t *Table) Hold(tx commit.Tx, q *ratelimit.Request, admit func() bool, out *Held) error {
 	if err := t.permitModel(q); err != nil {
 		return err
@@ -66,7 +80,8 @@ func (t *Table) Hold(tx commit.Tx, q *ratelimit.Request, admit func() bool, out 
 	return err
 }
 
-// noteHeld finds how much of the limits that deny or warn is in open holds. opens reports that the debits were taken for a new one.
+// noteHeld records how much of a limit is in open holds, for each debit that is denied or may
+// warn. opens is set if the debits were taken for a new hold, which then counts, too.
 func (t *Table) noteHeld(debits []debit, opens bool) {
 	for i := range debits {
 		d := &debits[i]
@@ -100,7 +115,8 @@ func (t *Table) checkHolds(d *debit, now crdt.Instant, q *ratelimit.Request) {
 	}
 }
 
-// ShadowGroup names the group of the open holds that a shadow limit of concurrency would have allowed.
+// ShadowGroup names the group of the open holds that a shadow limit of concurrency would have
+// allowed.
 func ShadowGroup(rule *ratelimit.Rule, agent string) string {
 	owner := agent
 	if rule.Scope == ratelimit.ScopeGroup {
@@ -109,7 +125,8 @@ func ShadowGroup(rule *ratelimit.Rule, agent string) string {
 	return owner + "\x00" + rule.Scope + "/" + rule.Key
 }
 
-// A strict limit of concurrency has a bucket without rows, for the places that nodes have transferred; see rights.Places.
+// A strict limit of concurrency has a bucket without rows, for the places that nodes have
+// transferred; see rights.Places.
 
 // LimitsPlaces reports whether a rule is a strict limit of concurrency.
 func LimitsPlaces(rule *ratelimit.Rule) bool {

@@ -8,9 +8,14 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// The limit that a caller sends is part of its bucket's key, so an agent has one inline bucket for each limit that its callers ever
-// sent. Each of these buckets counts the consumption of its siblings, which are the limits with the same name, or all limits without a
-// name. A caller that changes its limit therefore keeps its level, and does not get a second quota.
+// An inline limit is one that a caller sends with its request. It is part of its bucket's key, so
+// an agent has one inline bucket for each limit that its callers ever sent. A caller must not get
+// a second quota by changing its limit. So each of these buckets also counts the consumption of
+// its siblings, which are the limits with the same name, or all limits without a name.
+//
+// Suppose that an agent has used 80 tokens of a limit of 100, and a new version of its program
+// sends a limit of 120. The new bucket begins with 40, and not with 120. From then on, a call
+// under either limit takes from both buckets.
 
 // inlineBase is the part of a cell key that all inline buckets of an agent share: names and epoch.
 func inlineBase(key []byte) []byte {
@@ -35,7 +40,7 @@ func (ed *editor) shareLocked(sh *shard, c *cell, now crdt.Instant, n int64) {
 	ed.eachSiblingLocked(sh, c, now, func(other *cell) { other.bucket.Charge(now.Mono, other.limit(), view, n) })
 }
 
-// shareRefundLocked returns n to them.
+// shareRefundLocked returns n to the siblings of an inline bucket.
 func (ed *editor) shareRefundLocked(sh *shard, c *cell, now crdt.Instant, n, takenAt int64) {
 	view := ed.binder.view.Load()
 	ed.eachSiblingLocked(sh, c, now, func(other *cell) { other.bucket.RefundTakenAt(now.Mono, other.limit(), view, n, takenAt) })

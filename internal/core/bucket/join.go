@@ -8,6 +8,15 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
+// A row from another run has the sum of all that the run has consumed under a key. The bucket's
+// level is not replicated: each node derives its own from the rows. Suppose that B has A's row
+// with 30 tokens, and receives it with 50. B adds 20 to the total, and takes 20 from its level. A
+// second copy of the row changes nothing.
+//
+// The invariant is that each token of a row enters the total once. After B has collected the row,
+// a late copy would look new, and add 50 again. So B ignores an unknown row whose sequence number
+// its vector of that run already covers, unless a consistency check has found the row missing.
+
 // Source describes the run whose rows a page carries.
 type Source struct {
 	Run      crdt.Origin
@@ -19,7 +28,8 @@ type Source struct {
 	Deferred bool   // rows of buckets may wait for a full flush
 }
 
-// Join joins one row of another run, and applies the difference to its bucket. news reports that the row added something.
+// Join joins one row of another run, and applies the difference to its bucket. news reports that
+// the row added something.
 func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err error) {
 	if t.Counters.superseded(e.Kind, e.Key) && (from.Repair || !t.Counters.Kept(e.Kind, e.Key)) {
 		return false, nil
@@ -41,8 +51,8 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 		joined, delta := have.row.Join(e.Row)
 		have.row = joined
 		if isResumed {
-			// An earlier release continues a row that this node has collected. Most of its sum has long
-			// refilled, so charging that sum would deny calls wrongly.
+			// An earlier release continues a row that this node has collected. Most of its sum has
+			// long refilled, so charging that sum would deny calls wrongly.
 			delta = crdt.Delta{Changed: true}
 		}
 		if joined == before {
@@ -73,8 +83,9 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 	return news, err
 }
 
-// applyRowLocked adds the difference that a row made to the totals and to the bucket. If the row belongs to an inline limit, it
-// counts in all inline buckets of the agent. The result is what the row takes from the level.
+// applyRowLocked adds the difference that a row made to the totals and to the bucket. If the row
+// belongs to an inline limit, it counts in all inline buckets of the agent. The result is what the
+// row takes from the level.
 func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Source, d crdt.Delta) int64 {
 	if c.kind == crdt.KindBucket {
 		t.editor.bindIfDueLocked(sh, c, now)
@@ -135,9 +146,10 @@ func signed(d crdt.Delta) int64 {
 // longestQuiet is the maximum time between two rows of a busy bucket.
 const longestQuiet = 5 * time.Second
 
-// plausible reports whether a bucket can have admitted what a row adds: since the row was last written, by the clock of its run, at
-// most the capacity, the largest debt and the refill. The factor 2 allows for a policy that changed. An implausible row is counted,
-// and merged nevertheless, since nodes would otherwise disagree on consumption; the bucket bounds its effect.
+// plausible reports whether a bucket can have admitted what a row adds: since the row was last
+// written, by the clock of its run, at most the capacity, the largest debt and the refill. The
+// factor 2 allows for a policy that changed. An implausible row is counted, and merged
+// nevertheless, since nodes would otherwise disagree on consumption; the bucket bounds its effect.
 func (c *cell) plausible(from *Source, before, joined *crdt.Row, d crdt.Delta) bool {
 	if c.kind != crdt.KindBucket || c.policy.CountsOnly || c.policy.Adaptive {
 		return true // no bound is known here

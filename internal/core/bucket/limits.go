@@ -13,6 +13,17 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// An agent can have several limits: its own, those of its session, and those that it shares with a
+// team. Its plan lists them as rules. A request makes one debit for each rule that applies, which
+// is the amount that it would take from that rule's bucket.
+//
+// The invariant is that a request takes all of its debits, or none. Suppose that a call needs 30
+// tokens, and the agent's rate has 100 left, but its team's budget has only 20. If the debits were
+// taken one by one, each denied call would still cost the agent 30 of its rate. So a decision
+// locks all shards of its buckets, checks every debit, and only then takes them; see takeAll. It
+// locks the agent's shard first, and then the shards of groups in ascending order, so that two
+// decisions cannot wait for each other.
+
 // ErrSession reports that a limit counts each session separately, and the request names none.
 var ErrSession = errors.New("is required: a limit counts each session separately")
 
@@ -63,8 +74,8 @@ type debit struct {
 	wait         time.Duration // until the limit allows the amount
 }
 
-// usualDebits is how many debits fit on the stack. More are rare, and clearing memory for the maximum would cost as much as
-// finding a bucket.
+// usualDebits is how many debits fit on the stack. More are rare, and clearing memory for the
+// maximum would cost as much as finding a bucket.
 const usualDebits = 8
 
 // verdict is the result of checking a debit.
@@ -108,8 +119,9 @@ func (t *Table) decidePlanLocked(
 	return nil
 }
 
-// appendTaken appends what a request took of each bucket. A hold needs to know the buckets of money and of token classes even
-// if it took nothing of them: its settlement may, and so may the correction of an event.
+// appendTaken appends what a request took of each bucket. A hold needs to know the buckets of
+// money and of token classes even if it took nothing of them: its settlement may, and so may the
+// correction of an event.
 func appendTaken(effects []ratelimit.Effect, debits []debit, q *ratelimit.Request) []ratelimit.Effect {
 	for i := range debits {
 		d := &debits[i]
@@ -138,8 +150,8 @@ func (d *debit) factors() *ratelimit.Factors {
 	return d.rule.Factors
 }
 
-// limitLocks are the locked shards of the buckets that a request meets. The debits of the request are not a field, because
-// whatever shares a struct with a mutex pointer escapes to the heap.
+// limitLocks are the locked shards of the buckets that a request meets. The debits of the request
+// are not a field, because whatever shares a struct with a mutex pointer escapes to the heap.
 type limitLocks struct {
 	own    *cell
 	agent  *shard
@@ -151,7 +163,8 @@ func (l *limitLocks) unlock() {
 	l.agent.mu.Unlock()
 }
 
-// lockLimits finds the buckets that a request meets. space is memory for their debits. With an error nothing is locked.
+// lockLimits finds the buckets that a request meets. space is memory for their debits. With an
+// error nothing is locked.
 func (t *Table) lockLimits(space []debit, now crdt.Instant, q *ratelimit.Request, m mode) (l limitLocks, debits []debit, err error) {
 	var hash uint64
 	if l.agent, l.own, hash, err = t.lockBucket(now, q, m); err != nil {
@@ -176,7 +189,8 @@ func (l *groupLocks) unlock() {
 	}
 }
 
-// lockGroups locks the shards of the groups that a plan has limits of. The caller has locked that of the agent.
+// lockGroups locks the shards of the groups whose limits are in a plan. The caller has locked the
+// shard of the agent.
 func (t *Table) lockGroups(tenant string, plan *ratelimit.Plan) (locks groupLocks) {
 	var numbers [ratelimit.MaxChain]int
 	n := t.groupsOf(tenant, plan, numbers[:0])
@@ -206,8 +220,8 @@ func (t *Table) groupsOf(tenant string, plan *ratelimit.Plan, numbers []int) []i
 	return numbers
 }
 
-// appendDebits appends what q takes of each bucket that the plan of its agent names. own is the agent's own bucket. All
-// their shards are locked.
+// appendDebits appends what q takes of each bucket that the plan of its agent names. own is the
+// agent's own bucket. All their shards are locked.
 func (t *Table) appendDebits(
 	debits []debit, sh *shard, hash uint64, own *cell, now crdt.Instant, q *ratelimit.Request, m mode,
 ) ([]debit, error) {

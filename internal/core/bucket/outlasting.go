@@ -5,6 +5,15 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// A top-up lasts until the end that its period had when it was granted. An assignment to another
+// policy can end that period early, and must not take away what the agent has not used of the
+// top-up. Suppose that an agent has a monthly budget of 100 and a top-up of 50, and has spent 120
+// when its period ends early. The allowance is spent first, so 30 of the top-up are left, and pass
+// to the new period.
+//
+// Each node derives that amount from the rows and the top-ups of the ended periods. It is not
+// stored, so two nodes cannot grant it twice.
+
 // followEndedPeriods gives a budget the unspent top-ups of the periods that an assignment has ended
 // early; see ratelimit.Shortened. With peeks, the buckets of those periods stay out of memory.
 func (e *editor) followEndedPeriods(sh *shard, c *cell, rule *ratelimit.Rule, p *ratelimit.Period, now crdt.Instant, peeks bool) error {

@@ -13,7 +13,8 @@ import (
 // EnablePoolTransfers makes pools ask the other nodes for tokens.
 func (t *Table) EnablePoolTransfers() { t.opts.Refill.EnableTransfers(t.Requests.StartPool) }
 
-// GivePoolTokens answers the valid question of another node. A pool that this node does not know has no tokens.
+// GivePoolTokens answers the valid question of another node. A pool that this node does not know
+// has no tokens.
 func (t *Table) GivePoolTokens(now crdt.Instant, tenant, name string, ask refill.Ask) refill.Answer {
 	if p := t.opts.Refill.Pool(tenant, name); p != nil {
 		return p.Give(now.Mono, ask)
@@ -55,8 +56,9 @@ func repeatAfter(q *ratelimit.Request, p *refill.Pool, i int, k *refill.Ticket, 
 	out.Again, out.Wait = true, out.Wait.Join(commit.Wait{Peers: k.Ended()})
 }
 
-// repeatedTooEarly reports whether a ticket of a call is still open, because a batch waits for only one transfer. The caller then
-// has to wait again. A node that stops runs no transfers, so the number of waits is limited.
+// repeatedTooEarly reports whether a ticket of a call is still undecided, and then makes the
+// caller wait again. That happens in a batch, which waits for only one of its transfers. A node
+// that stops runs no transfers, so the number of waits is limited.
 func repeatedTooEarly(q *ratelimit.Request, out *Outcome) bool {
 	for _, pending := range q.Pending {
 		if k, ok := pending.(*ticket); ok && !k.Decided() && k.waits < escrow.MaxTries {
@@ -67,7 +69,8 @@ func repeatedTooEarly(q *ratelimit.Request, out *Outcome) bool {
 	return out.Again
 }
 
-// dropTickets ends the waits of a call that the pools have decided. If its caller tries again, it may wait again.
+// dropTickets ends the waits of a call that the pools have decided. If its caller tries again, it
+// may wait again.
 func dropTickets(q *ratelimit.Request) {
 	q.Pending = slices.DeleteFunc(q.Pending, func(p ratelimit.Pending) bool {
 		_, is := p.(*ticket)

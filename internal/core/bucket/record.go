@@ -39,10 +39,10 @@ func (bn *binder) readRecord(c *cell, rec *storage.Cell, now crdt.Instant) {
 	bn.bindRights(c, now)
 }
 
-// checkpointOf and writeCheckpoint translate between the bucket's checkpoint and the
-// stored one. The store knows peers only; the mark of those without one of
-// their own goes under node 0, and the other values under the numbers below.
-// Earlier versions skip marks of nodes they do not know.
+// checkpointOf and writeCheckpoint translate between the bucket's checkpoint and the stored one.
+// The stored one has a list of marks, each a pair of a node ID and a number. The mark for all
+// peers that have no mark of their own is stored under node 0, and further values under the IDs
+// below, which no node has. Earlier versions skip the marks of nodes that they do not know.
 const (
 	usedMark  = ^crdt.NodeID(0) // Checkpoint.Used
 	cutMark   = usedMark - 1    // Checkpoint.Cut
@@ -130,8 +130,9 @@ func writeWindow(c *cell, k *storage.Checkpoint) {
 	}
 }
 
-// writeStrict adds the rights of a bucket to its record. A stock stays there while its limit is not strict, or
-// does not exist: other nodes still have what this one gave them.
+// writeStrict adds this node's rights to the record of a bucket. The rights to a budget or to a
+// limit of concurrency stay in the record while the limit is not strict, or does not exist,
+// because other nodes still have what this node has given them.
 func (bn *binder) writeStrict(c *cell, now crdt.Instant, k *storage.Checkpoint) {
 	s := c.strict()
 	if s == nil || s.Kind() == escrow.Refilling && !c.policy.Strict {
@@ -146,12 +147,13 @@ func (bn *binder) writeStrict(c *cell, now crdt.Instant, k *storage.Checkpoint) 
 	s.Write(k, bn.node.ID, now.Mono)
 }
 
-// readStrict continues from the rights in a record. It returns false if the record is to be read as the level
-// of an eventual limit.
+// readStrict continues from the rights in a record. It returns false if the record is to be read
+// as the level of an eventual limit.
 //
-// The wall clock may have jumped since the record was written. What counts is the time for which earlier processes have
-// stated that they ran, and that since the start of this one.
-// A bucket that was used since then leaves the memory only when it is full.
+// The wall clock may have jumped since the record was written, so it does not count for the
+// refill. What counts is the time for which earlier processes have stated that they ran, plus the
+// time since this process started. That time cannot count twice, because a bucket that this
+// process has used leaves the memory only when it is full.
 func (bn *binder) readStrict(c *cell, k *storage.Checkpoint, now crdt.Instant) bool {
 	owner, found := escrow.Owner(k)
 	if !found || !c.policy.CountsOnly {
@@ -168,14 +170,17 @@ func (bn *binder) readStrict(c *cell, k *storage.Checkpoint, now crdt.Instant) b
 	return true
 }
 
-// A cell gets its first annex (see storage.MaxAnnexes) at firstAnnex rows of ended runs, which the restarts of a small cluster do not
-// reach, and a further one at nextAnnex such rows.
+// Each restart of a node leaves the row of an ended run in a cell, and every change of the cell
+// would write all those rows again. So they move into annexes, which are separate records; see
+// storage.MaxAnnexes. A cell gets its first annex at firstAnnex such rows, which the restarts of a
+// small cluster do not reach, and a further one at nextAnnex more.
 const (
 	firstAnnex = 8
 	nextAnnex  = 3
 )
 
-// writeAnnexes moves the rows of ended runs out of the record that every change of the cell rewrites.
+// writeAnnexes moves the rows of ended runs out of the record that every change of the cell
+// rewrites.
 func (k *capture) writeAnnexes(c *cell, key string, rec *storage.Cell) {
 	slots := c.slots()
 	before := c.extra().annexes
@@ -221,7 +226,8 @@ func (k *capture) writeAnnexes(c *cell, key string, rec *storage.Cell) {
 	k.annexed = append(k.annexed, c)
 }
 
-// deleteAnnexes deletes all annexes from a number on. After a failed flush, it is unknown how many the disk has.
+// deleteAnnexes deletes all annexes from a number on. After a failed flush, it is unknown how many
+// the disk has.
 func (k *capture) deleteAnnexes(c *cell, key string, from uint8) {
 	for number := from; number <= storage.MaxAnnexes; number++ {
 		k.batch.DeleteAnnex(c.kind, key, number)

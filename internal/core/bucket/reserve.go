@@ -8,8 +8,15 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A bucket with the durability `reserve` admits only what a high-water mark on disk covers. After a crash, the next start charges
-// the part of the mark that no stored row accounts for.
+// A crash loses the consumption since the last flush, and an fsync for each call would be slow. A
+// bucket with the durability `reserve` instead stores a high-water mark some way ahead of its
+// consumption. The invariant is that it admits only what the mark on disk covers. After a crash,
+// the next start charges the part of the mark that no stored row accounts for.
+//
+// Suppose that a bucket of 1,000 tokens has a step of 10. The first call, for 5 tokens, waits
+// until the mark 15 is on disk. A flush then stores the row with 5. A second call for 5 passes
+// without waiting, and the node crashes. The next start charges 15 − 5 = 10. That is 5 too many,
+// but the second call is not forgotten.
 
 // reserveMarks are the high-water marks of a bucket whose policy is `reserve`.
 type reserveMarks struct {
@@ -18,8 +25,9 @@ type reserveMarks struct {
 	rebirth bool   // the own row began a generation since the last capture
 }
 
-// rebase moves the marks to the next generation of the row. It moves both, or a crash would charge again what the last generation has
-// written.
+// rebase moves the marks to the next generation of the row, which counts from 0 again. written is
+// what the last generation has consumed. Both marks must shrink by that amount, or a crash would
+// charge it again.
 func (m *reserveMarks) rebase(written uint64) {
 	m.mark -= min(m.mark, written)
 	m.want -= min(m.want, written)
@@ -31,8 +39,9 @@ func (c *cell) reserves() bool {
 	return c.policy != nil && c.limit().Durability == ratelimit.Reserve || c.marks() != (reserveMarks{})
 }
 
-// coverLocked reports whether the durable high-water mark covers n more µtok. If not, it asks for a higher mark, and the
-// decision has to be made again once that is durable. A request that is denied needs no mark.
+// coverLocked reports whether the durable high-water mark covers n more µtok. If not, it asks for
+// a higher mark, and the decision has to be made again once that is durable. A request that is
+// denied needs no mark.
 func (t *Table) coverLocked(sh *shard, c *cell, n int64, out *Outcome) bool {
 	need := c.ownConsumed() + uint64(n)
 	if need <= c.marks().mark {
@@ -45,8 +54,8 @@ func (t *Table) coverLocked(sh *shard, c *cell, n int64, out *Outcome) bool {
 	return false
 }
 
-// reserveStep is δ of the reserve mode: 1 % of the capacity or one second of
-// refill, whichever is more. Nothing refills a budget.
+// reserveStep returns how far a new mark lies ahead of the consumption: 1 % of the capacity or one
+// second of refill, whichever is more. A budget has no refill.
 func reserveStep(p *ratelimit.Compiled) uint64 {
 	if p.CountsOnly && p.Plan != nil && !p.Strict {
 		return totalStep(p.Plan)
@@ -61,8 +70,8 @@ func reserveStep(p *ratelimit.Compiled) uint64 {
 // defaultTotalStep is totalStep for an agent without a limit of tokens.
 const defaultTotalStep = 100_000 * ratelimit.Token
 
-// totalStep is δ for an agent's own bucket if that has no capacity, and only counts the agent's total. It is 1 % of the agent's
-// smallest limit of tokens.
+// totalStep is reserveStep for an agent's own bucket if that has no capacity, and only counts the
+// agent's total. It is 1 % of the agent's smallest limit of tokens.
 func totalStep(plan *ratelimit.Plan) uint64 {
 	var smallest int64
 	for _, rule := range plan.Rules {
@@ -97,8 +106,8 @@ func (k *capture) raiseMark(c *cell, key string) {
 	m.want, m.rebirth = 0, false
 }
 
-// CoverAgain raises the reserve marks by what a call took and gave back. The call will take the same again, and the consumption of
-// a row never decreases.
+// CoverAgain raises the reserve marks by what a call took and gave back. The call will take the
+// same again, and the consumption of a row never decreases.
 func (t *Table) CoverAgain(now crdt.Instant, effects []ratelimit.Effect) error {
 	for _, e := range effects {
 		if e.Tokens <= 0 {
@@ -119,9 +128,9 @@ func (t *Table) CoverAgain(now crdt.Instant, effects []ratelimit.Effect) error {
 	return nil
 }
 
-// ChargeMarks charges what the last run may have admitted under reserve marks beyond its flushed rows. That is at most one reserve
-// step too much, and never too little. If it has found marks, the next flush must delete them, so that a crash cannot charge an
-// agent twice.
+// ChargeMarks charges what the last run may have admitted under reserve marks beyond its flushed
+// rows. That is at most one reserve step too much, and never too little. If it has found marks,
+// the next flush must delete them, so that a crash cannot charge an agent twice.
 func (t *Table) ChargeMarks(now crdt.Instant, last crdt.Origin) (found bool, err error) {
 	type mark struct {
 		key string

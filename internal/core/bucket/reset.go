@@ -8,12 +8,16 @@ import (
 
 // A reset fills all limits of an agent, on every node that receives it.
 //
-// A bucket that refills gets its full level. A budget has no level but a sum of what was consumed in the period, which rows
-// of several nodes make up. So a reset begins a new sum under a key of its own, as a new period does. Rows from before the reset that
-// arrive late count in the old sum, the nodes do not have to agree on an amount, and two concurrent resets grant one budget.
+// A bucket that refills gets its full level. A budget has no level, but a sum of what the rows of
+// all nodes have consumed in the period. Suppose that an agent has spent 900 of 1,000 tokens, and
+// both A and B receive a reset. If each refunded the 900, the agent would have 1,900 left.
+//
+// So a reset begins a new sum under a key of its own, as a new period does. The nodes do not have
+// to agree on an amount, rows from before the reset that arrive late count in the old sum, and the
+// two resets grant one budget of 1,000.
 
-// ResetLimits fills the buckets of an agent, and the limits it shares with others. Rows and lifetime totals stay. The answer
-// may leave after the wait.
+// ResetLimits fills the buckets of an agent, and the limits that it shares with others. Rows and
+// lifetime totals stay. The caller must not confirm the reset before the returned wait is over.
 func (t *Table) ResetLimits(now crdt.Instant, tenant, agent string) (wait commit.Wait, err error) {
 	if c, _ := t.Policies().Table(tenant).Lookup(agent); !c.Single {
 		last := ""
@@ -33,8 +37,8 @@ func (t *Table) ResetLimits(now crdt.Instant, tenant, agent string) (wait commit
 	return t.Epochs.ResetOwn(now, tenant, agent)
 }
 
-// fillShared refunds what is missing in the buckets that the agent shares and that refill. A bucket never exceeds its capacity, so it
-// does not matter how many nodes do it.
+// fillShared refunds what is missing in the buckets that the agent shares and that refill. A
+// bucket never exceeds its capacity, so it does not matter how many nodes do it.
 func (t *Table) fillShared(now crdt.Instant, tenant, agent string) error {
 	l, debits, err := t.lockLimits(nil, now, &ratelimit.Request{Tenant: tenant, Agent: agent}, admitted|allLimits)
 	if err != nil {
@@ -50,9 +54,9 @@ func (t *Table) fillShared(now crdt.Instant, tenant, agent string) error {
 	return nil
 }
 
-// forgives reports whether an origin consumed all that its newest row has before the last reset of the bucket. Such a row
-// counts in the totals, and is not taken from the bucket. A reset that is dated in the future would
-// forgive all rows until then.
+// forgives reports whether the newest row of a run was written before the last reset of the
+// bucket. Such a row counts in the totals, but is not taken from the level. forgives ignores a
+// reset that is dated in the future, which would otherwise forgive all rows until then.
 func (c *cell) forgives(now crdt.Instant, o crdt.Origin) bool {
 	reset := c.extra().reset
 	if reset == 0 || reset.WallMS() > now.Wall+crdt.MaxSkew.Milliseconds() {
@@ -62,7 +66,9 @@ func (c *cell) forgives(now crdt.Instant, o crdt.Origin) bool {
 	return s != nil && s.row.TS < reset.WallMS()
 }
 
-// sumNames selects the sums of a budget's periods, by the time of its last reset.
+// sumNames names the sums of a budget's periods, given the time of its last reset. The name of a
+// sum is a time in unix seconds: the start of its period, or the second after a reset within that
+// period.
 type sumNames struct{ reset crdt.HLC }
 
 // forgiven is the sum of a period that ended before the reset, which does not count any more.
@@ -98,7 +104,8 @@ func (s sumNames) between(start, end int64) int64 {
 	return next
 }
 
-// followReset applies a reset once, and reports whether it did. A budget begins a new sum instead, see lastReset.
+// followReset applies a reset once, and reports whether it did. A budget begins a new sum instead,
+// see lastReset.
 func (c *cell) followReset(now crdt.Instant, version crdt.HLC) bool {
 	if version <= c.extra().reset {
 		return false

@@ -8,9 +8,10 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A row stays for a day after its last change, and until all members have it. A short-lived row need
-// not: its agent keeps no lifetime total, so the row means nothing once its bucket has refilled. Only
-// the key decides, because nodes that disagreed about a policy would collect at different times.
+// A row stays for a day after its last change, and until all members have it. A short-lived row
+// need not: its agent keeps no lifetime total, so the row means nothing once its bucket has
+// refilled. Only the key decides, because nodes that disagreed about a policy would collect at
+// different times.
 
 const shortestRowLife = time.Minute
 
@@ -33,8 +34,8 @@ func RowLife(kind crdt.Kind, key string, usual time.Duration) time.Duration {
 	return min(max(withDebt, shortestRowLife), usual)
 }
 
-// Outdated is the one rule by which an idle row may be collected, and after which its run must begin a new generation. stable is
-// the stable time of that run.
+// Outdated is the one rule by which an idle row may be collected, and after which its run must
+// begin a new generation. stable is the stable time of that run.
 func Outdated(stable int64, row *crdt.Row, idle time.Duration) bool {
 	return stable >= row.TS+idle.Milliseconds()
 }

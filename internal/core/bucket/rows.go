@@ -7,6 +7,18 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// A row has the sum of what one run has consumed under a key, and a peer adds only the difference
+// from the row that it has. But each node deletes idle rows at its own time, and keeps only their
+// total.
+//
+// Suppose that A's row has 50 tokens and has been idle for a day. B has deleted it, and C has not.
+// A now admits 5 more. If A continued the row and sent 55, C would add 5, but B would add 55. So A
+// begins a new generation of the row, with a higher birth and only the 5. Both B and C add a new
+// generation in full, and count 55.
+//
+// The invariant is that a run never continues a row that a peer may have deleted. The writer and
+// the collectors therefore use the same test, Outdated.
+
 // writeOwnRow adds the pending increments to the own row. It begins a new generation of the
 // row if peers may have collected the present one.
 func (cs *Cells) writeOwnRow(k *capture, c *cell, seq uint64) {
@@ -66,8 +78,9 @@ func (cs *Cells) TakeDropped() (seqs crdt.VersionVector) {
 	return seqs
 }
 
-// leavesAfterSync reports whether the own row may leave this node only after its fsync. The first row of a counter waits, because
-// its node has to give the counter an expiry that arrives later.
+// leavesAfterSync reports whether the own row may leave this node only after its fsync. The first
+// row of a counter waits, because its node must still know of that row after a crash: it has to
+// apply an expiry of the counter that arrives later.
 func (c *cell) leavesAfterSync() bool {
 	if c.kind == crdt.KindCounter {
 		return c.own.Birth == c.own.Seq

@@ -11,8 +11,9 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A limit with the scope session has a bucket for each session of an agent. Two numbers bound them for each agent and limit: active
-// sessions, whose buckets are not full, and sessions of the last day, whose rows are kept for that long.
+// A limit with the scope session has a bucket for each session of an agent. Two numbers bound them
+// for each agent and limit: active sessions, whose buckets are not full, and sessions of the last
+// day, whose rows are kept for that long.
 const (
 	maxSessions    = 4096
 	maxSessionRows = 16384
@@ -36,8 +37,8 @@ func (e *TooManySessionsError) Unwrap() error { return errkind.Conflict }
 // RetryAfter returns when to retry.
 func (e *TooManySessionsError) RetryAfter() time.Duration { return e.Wait }
 
-// sessionCount is the number of an agent's sessions under one limit. It comes from a scan, increases with each new session, and is
-// computed again when it reaches a bound.
+// sessionCount is the number of an agent's sessions under one limit. It comes from a scan,
+// increases with each new session, and is computed again when it reaches a bound.
 type sessionCount struct {
 	used, rows int
 	fresh      int // added since the scan
@@ -46,8 +47,8 @@ type sessionCount struct {
 	most  int // the bound that was reached
 }
 
-// admitSession returns an error if an agent has as many sessions as allowed. It runs only before a new bucket is created, with the
-// shard locked.
+// admitSession returns an error if an agent has as many sessions as allowed. It runs only before a
+// new bucket is created, with the shard locked.
 func (t *Table) admitSession(sh *shard, key string, now crdt.Instant) error {
 	if found, err := t.node.Store.Cell(crdt.KindBucket, key, &sh.scratch); err != nil || found {
 		return err
@@ -83,7 +84,8 @@ func (t *Table) admitSession(sh *shard, key string, now crdt.Instant) error {
 
 func (n *sessionCount) full() bool { return n.used >= maxSessions || n.rows >= maxSessionRows }
 
-// countSessions scans the sessions of an agent, in memory and on disk. It evicts those whose bucket is full again.
+// countSessions scans the sessions of an agent, in memory and on disk. It evicts those whose
+// bucket is full again.
 func (t *Table) countSessions(sh *shard, hash uint64, own []byte, limit string, now crdt.Instant) (*sessionCount, error) {
 	n := &sessionCount{}
 	soonest := time.Hour
@@ -138,11 +140,13 @@ func (t *Table) sessionWait(c *cell, k *crdt.LimitKey, view *ratelimit.View, now
 	return c.bucket.TimeToFull(now.Mono, c.limit(), view)
 }
 
-// sessionParts is the number of hashes over which the sessions of an agent are spread. All other cells of an agent have one hash, and
-// a lookup reads each of them; with thousands of sessions that would take longer than the decision.
+// sessionParts is the number of hashes over which the sessions of an agent are spread. All other
+// cells of an agent have one hash, and a lookup reads each of them; with thousands of sessions
+// that would take longer than the decision.
 const sessionParts = 256
 
-// sessionHash is the hash of the cells of a session. The shard is that of the agent: the lower half stays.
+// sessionHash is the hash of the cells of a session. The shard is that of the agent: the lower
+// half stays.
 func sessionHash(owner uint64, session string) uint64 {
 	return partHash(owner, xxh3.HashString(session)%sessionParts)
 }
@@ -165,7 +169,8 @@ func cellHash(owner uint64, rest []byte) uint64 {
 	return owner
 }
 
-// eachSession calls fn with the cells of an agent's sessions, if prefix is no more than the name of the agent.
+// eachSession calls fn with the cells of an agent's sessions, if prefix is no more than the name
+// of the agent.
 func (sh *shard) eachSession(hash uint64, prefix []byte, fn func(c *cell)) {
 	if crdt.Kind(prefix[0]) != crdt.KindBucket || len(prefix) > len(placement(prefix))+1 {
 		return

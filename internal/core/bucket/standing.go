@@ -8,8 +8,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Standing returns how an agent stands against its limits, and takes nothing. It leaves out limits of sessions unless q names
-// one.
+// Standing returns the state of an agent's limits, and takes nothing. It leaves out the limits of
+// sessions unless q names a session.
 func (t *Table) Standing(now crdt.Instant, q *ratelimit.Request) (out ratelimit.Decision, err error) {
 	_, _, err = t.standing(now, q, allLimits, &out)
 	return out, err
@@ -30,8 +30,8 @@ func (t *Table) explainLimits(now crdt.Instant, q *ratelimit.Request, v *AgentVi
 	return nil
 }
 
-// standing fills in what the limits of an agent would decide about q, and returns the agent's policy. never reports that one of
-// them never allows as much.
+// standing fills in what the limits of an agent would decide about q, and returns the agent's
+// policy. never reports that one of them never allows as much.
 func (t *Table) standing(
 	now crdt.Instant, q *ratelimit.Request, m mode, out *ratelimit.Decision,
 ) (own *ratelimit.Compiled, never bool, err error) {
@@ -82,8 +82,9 @@ func (t *Table) standing(
 	return l.own.policy, never, nil
 }
 
-// Standing is the level and the size of the bucket that decides: that of the limit that denies, else of the one with the least
-// left. One unit of a limit that does not count tokens is a token here.
+// Standing is the level and the size of the bucket that decides: that of the limit that denies,
+// else of the one with the least left. One unit of a limit that does not count tokens is a token
+// here.
 func (v *AgentView) Standing() (level, size int64) {
 	l := v.Level()
 	grain := l.Unit.Scale() / ratelimit.Token

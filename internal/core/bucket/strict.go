@@ -10,6 +10,20 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// An eventual limit decides by the replicated rows, which arrive late, so several nodes can admit
+// the same last tokens. A strict limit decides by rights instead: the tokens that this node may
+// spend without asking another one. The invariant is that a node admits a call only after it has
+// taken the call's tokens from its own rights. Package rights keeps the sum of all rights within
+// the limit.
+//
+// Suppose that A, B and C have 100 tokens each of a limit of 300, and a call at A needs 120.
+// checkStrict denies it for now, and prepares a transfer that asks B and C for tokens. The caller
+// waits for the transfer and repeats the call, which takeStrict then pays. If A is cut off, the
+// call stays denied, although the rows show 300 tokens left: B and C may be spending theirs.
+//
+// The node also books each call in its row, as for any other limit, so that all nodes can report
+// what the whole limit has left.
+
 // strictTable is what all strict limits of this node share.
 type strictTable struct {
 	used     atomic.Bool // see TakeRightsUsed
@@ -20,7 +34,8 @@ type strictTable struct {
 	deniedElsewhere, deniedNoRights atomic.Uint64
 }
 
-// noteUse records that this node spends or gives rights. Most calls only read, so that processors share the cache line.
+// noteUse records that this node spends or gives rights. Most calls only read, so that processors
+// share the cache line.
 func (st *strictTable) noteUse() {
 	if !st.used.Load() {
 		st.used.Store(true)
@@ -36,8 +51,9 @@ func (c *cell) terms() escrow.Terms {
 	return escrow.Terms{Policy: c.policy, Generation: c.bound, ToppedUp: c.addedTo(c.policy.Rule), Spent: c.spent()}
 }
 
-// allowStrictLocked allows a request if a strict limit, for which this node has rights, is the only limit
-// of the agent. It returns false if the request needs a look at the whole plan.
+// allowStrictLocked is the fast path for an agent whose only limit is strict. It allows the
+// request if this node has the rights. It returns false if the request needs a look at the whole
+// plan.
 func (t *Table) allowStrictLocked(
 	sh *shard, c *cell, now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect, out *Outcome,
 ) bool {
@@ -66,7 +82,9 @@ func (t *Table) allowStrictLocked(
 		*effects = append(*effects, ratelimit.Effect{Bucket: c.key(), Tokens: n})
 	}
 	left := c.wholeLeft(s, now.Mono)
-	// Clients learn from the state of the limit that it is strict. Literals would be built aside and copied.
+	// The decision includes the state of the limit, from which clients learn that it is strict.
+	// The fields are set one by one, because a composite literal would be built elsewhere and then
+	// copied.
 	d := &out.Decision
 	d.Allowed = true
 	d.Policy = rules[0].Label
@@ -87,7 +105,8 @@ func (t *Table) allowStrictLocked(
 	return true
 }
 
-// rightsOf returns the bucket of a debit and the rights to it, or no rights if its limit is not strict.
+// rightsOf returns the bucket of a debit, and this node's account of rights to it. The account is
+// nil if the limit is not strict.
 func (t *Table) rightsOf(d *debit, now crdt.Instant, q *ratelimit.Request) (c *cell, s *escrow.Account, err error) {
 	if d.rule == nil || !d.rule.Strict {
 		return nil, nil, nil

@@ -9,15 +9,27 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// WithholdRests keeps what was spent before a new division from returning to the rights of this node, while other nodes may still count
-// that refund into their parts. It applies to the holds that were opened until an instant, in mono ns; 0 ends it.
+// A call under a strict budget needs both the rights of this node and room according to the rows
+// of all nodes, because a node can be in debt. Suppose that A, B and C have 100 tokens each of a
+// budget of 300. A settlement charges A 130, B has spent 100, and C 70. C still has rights to 30
+// until A has collected its debt. But the rows show 300, so C denies.
+//
+// A budget with rollover also gets what earlier periods have left. Each node moves only rights
+// that it has in the earlier period, and at most its part of the rollover. The invariant is that a
+// moved token leaves the earlier period: a clock may go back, and the token would then be spent in
+// both.
+
+// WithholdRests keeps the unused rest of certain holds from returning to the rights of this node.
+// After a new division of the budgets, another node may still read that refund in the rows, and
+// count it into its own part; see rights/counting.go. It applies to the holds that were opened
+// until an instant, in mono ns. The value 0 ends it.
 func (t *Table) WithholdRests(_ commit.Tx, openedUntil int64) { t.strict.withheld.Store(openedUntil) }
 
 // WithholdsRests reports whether WithholdRests applies.
 func (t *Table) WithholdsRests() bool { return t.strict.withheld.Load() != 0 }
 
-// checkBudget denies what the rows do not allow. Rights alone would allow it if another node is in debt, after
-// an overrun or because the budget was lowered.
+// checkBudget denies what the rows do not allow. Rights alone would allow it if another node is in
+// debt, after an overrun or because the budget was lowered.
 func (t *Table) checkBudget(d *debit, s *escrow.Account, now crdt.Instant) error {
 	switch most := d.measureBudget(); {
 	case d.amount == 0:
@@ -33,8 +45,8 @@ func (t *Table) checkBudget(d *debit, s *escrow.Account, now crdt.Instant) error
 
 func untilEnd(p *ratelimit.Period, now crdt.Instant) time.Duration { return p.Wait(now.Wall) }
 
-// rollOver moves unused rights of earlier periods into that of c, if it is the present one. Each node moves at
-// most its part of the rollover. The earlier period loses them: a clock may go back.
+// rollOver moves unused rights of earlier periods into the period of c, if that is the present
+// one.
 func (t *Table) rollOver(sh *shard, c *cell, now crdt.Instant) error {
 	rule := c.policy.Rule
 	if !rule.Budget.Rolls() {
@@ -55,7 +67,8 @@ func (t *Table) rollOver(sh *shard, c *cell, now crdt.Instant) error {
 	return err
 }
 
-// periodCells returns c and the buckets of the periods that carry something over to it, the latest first.
+// periodCells returns c and the buckets of the periods that carry something over to it, the latest
+// first.
 func (t *Table) periodCells(sh *shard, c *cell, period *ratelimit.Period, now crdt.Instant) ([]*cell, error) {
 	rule, name := c.policy.Rule, c.appendKey(nil)
 	sums := sumNames{t.binder.lastReset(rule, name)}
@@ -82,7 +95,8 @@ func (t *Table) periodCells(sh *shard, c *cell, period *ratelimit.Period, now cr
 	return cells, nil
 }
 
-// carry moves this node's part of what one period leaves to the next. If other nodes have these rights, it asks them.
+// carry moves this node's part of what one period leaves to the next. If other nodes have these
+// rights, it asks them.
 func (t *Table) carry(sh *shard, earlier, later *cell, whole int64, now crdt.Instant) {
 	from, to := t.binder.strictOf(earlier, now), t.binder.strictOf(later, now)
 	moved, missing := to.RollOver(from, later.terms(), whole, t.node.NextFlush())

@@ -10,12 +10,17 @@ import (
 	"github.com/openclaw/clawd/internal/core/escrow"
 )
 
-// A strict budget is locked if its rows leave more than all nodes have rights to. For a moment, that
-// is normal: a peer has spent the last rights, and its row is still on its way. The remedy closes the
-// budgets of all tenants, so one sample must not recommend it.
+// A strict budget is locked if its rows leave more than all nodes have rights to, for example
+// because rights were lost on their way to a node that has left. Suppose that the rows show 800 of
+// 900 tokens as spent, and A, B and C have no rights left. Every call is denied, although 100
+// tokens are unused.
 //
-// A budget therefore counts as locked only if the nodes have lacked the rights in all their answers
-// for a minute, while its rows and its size stayed the same.
+// For a moment, that is normal: B may have just spent the last 100, and its row is still on its
+// way. The remedy is a new division, which closes the budgets of all tenants for a while, so one
+// sample must not recommend it.
+//
+// A budget therefore counts as locked only if the nodes have lacked the rights in all their
+// answers for a minute, while its rows and its size stayed the same. Until then, it is a suspect.
 
 const (
 	lockProof = time.Minute
@@ -50,7 +55,8 @@ func (c *cell) budgetState(s *escrow.Account) budgetState {
 	return budgetState{c.spent(), c.budgetSize(), division}
 }
 
-// observeRights compares the rows of a budget with the rights of all nodes, which have just answered.
+// observeRights compares the rows of a budget with the rights of all nodes, which have just
+// answered.
 func (t *Table) observeRights(c *cell, s *escrow.Account, now crdt.Instant) {
 	if s.Kind() != escrow.Periodic {
 		return
@@ -75,7 +81,7 @@ func (t *Table) observeRights(c *cell, s *escrow.Account, now crdt.Instant) {
 	}
 }
 
-// suspicionOf reports whether a budget seems locked, and whether it has for a minute.
+// suspicionOf reports whether a budget seems locked, and whether it has seemed so for a minute.
 func (t *Table) suspicionOf(c *cell) (seems, is bool) {
 	s, l := c.strict(), &t.strict.suspects
 	if s == nil || !c.policy.Strict || c.strictKind() != escrow.Periodic {

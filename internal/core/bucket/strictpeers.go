@@ -13,7 +13,13 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// GiveRights answers the question of another node. The answer may leave after the wait.
+// This file answers peers that ask for rights to a strict limit. The invariant is that a deduction
+// is on this node's disk before the answer leaves. Suppose that B has 200 tokens, gives 50 to A,
+// and crashes. If the answer had left before the flush, A would have the 50, and B would start
+// again with 200. So GiveRights returns a wait for that flush together with the answer.
+
+// GiveRights answers another node's request for rights. The caller must not send the answer before
+// the returned wait is over.
 func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a rights.Answer, wait commit.Wait, err error) {
 	key := string(ask.Bucket)
 	if _, err := crdt.ParseBucketKey(key); err != nil {
@@ -73,8 +79,8 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 	return a, wait, cmp.Or(err, failed)
 }
 
-// SurveyRights asks the other nodes which rights they have to the strict limits of an agent, and takes none. After the waits,
-// Explain shows the answers.
+// SurveyRights asks the other nodes which rights they have to the strict limits of an agent, and
+// takes none. After the waits, Explain shows the answers.
 func (t *Table) SurveyRights(now crdt.Instant, q *ratelimit.Request) (waits []commit.Wait, err error) {
 	c, _ := t.Policies().Table(q.Tenant).Lookup(q.Agent)
 	if !slices.ContainsFunc(c.Plan.Rules, func(rule *ratelimit.Rule) bool { return rule.Strict }) {
@@ -98,8 +104,8 @@ func (t *Table) SurveyRights(now crdt.Instant, q *ratelimit.Request) (waits []co
 	return waits, nil
 }
 
-// foresee turns a checked debit into what a call would get after it has asked the other nodes. It returns the
-// rights of all nodes if they have just answered.
+// foresee changes a checked debit into the result that a call would get after asking the other
+// nodes for rights. It returns the rights of all nodes if they have just answered.
 func (t *Table) foresee(d *debit, now crdt.Instant, q *ratelimit.Request) (holders []ratelimit.Holder) {
 	_, s, err := t.rightsOf(d, now, q)
 	if s == nil || err != nil { // the check has reported the error

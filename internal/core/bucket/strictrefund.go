@@ -4,10 +4,13 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// Any node may book a refund in its rows, but rights return only to nodes that have spent them. Otherwise, two nodes that refund the
-// same consumption without knowing of each other would create rights.
+// Any node may book a refund in its rows, but rights return only to nodes that have spent them.
+// Suppose that only B has spent tokens of a budget, namely 40, and that A and C each receive a
+// refund of those 40. Both forward it to B, which takes back 40 once. If A and C had added it to
+// their own rights, they would have created 40 tokens.
 
-// refundRights returns n to the rights of this node as far as it has spent them, and forwards the rest to the other nodes.
+// refundRights gives n back to the rights of this node, as far as this node has spent them, and
+// forwards the remainder to the other nodes.
 func (t *Table) refundRights(now crdt.Instant, c *cell, n int64) {
 	if c.policy == nil || !c.policy.Strict {
 		return

@@ -7,9 +7,14 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A limit that holds few calls cannot afford fractions of a call on several nodes, or rights that
-// move back and forth. For such a limit, a node asks only for a call that waits, takes the whole
-// call from as few nodes as possible, and keeps what arrives for that call.
+// Under a strict limit that holds few calls, the tokens of one call must not be scattered over the
+// nodes. Suppose that calls cost 10 tokens, and A, B and C have 4 each. One call fits the limit,
+// but no node can admit it. If each node asked ahead whenever it ran low, the tokens would only
+// move back and forth.
+//
+// So under such a limit, a node asks only for a call that waits, takes the whole call from as few
+// nodes as possible, and keeps what arrives for that call. A limit holds few calls if it has at
+// most eight for each node: on three nodes, that applies to calls of 10 under a limit of 240.
 
 // fewCallsPerNode is the size of a node's part, in calls, up to which calls move as a whole.
 const fewCallsPerNode = 8
@@ -17,8 +22,8 @@ const fewCallsPerNode = 8
 // slowRefill is the time for the refill of one call from which the last calls of a limit matter.
 const slowRefill = time.Second
 
-// movesWholeCalls reports whether a limit of a size holds only a few calls of an amount, or has only
-// a few left and refills slowly.
+// movesWholeCalls reports whether a limit of a size holds only a few calls of an amount, or has
+// only a few left and refills slowly.
 func (c *cell) movesWholeCalls(s *escrow.Account, mono, amount, size int64) bool {
 	nodes := int64(s.Shares().Nodes())
 	if s.Kind() == escrow.Concurrent || nodes < 2 {
@@ -33,9 +38,9 @@ func (c *cell) movesWholeCalls(s *escrow.Account, mono, amount, size int64) bool
 	return amount >= size/(fewCallsPerNode*nodes)
 }
 
-// The bucket of a strict refilling limit decides nothing. It follows the consumption of all nodes,
-// so that answers can state what the whole limit has left. Its level is minus the used amount, so
-// the zero value is a full limit.
+// The rights decide a strict refilling limit, so the ordinary bucket of its cell is free for
+// another purpose. It follows the consumption of all nodes, so that answers can state what the
+// whole limit has left. Its level is minus the used amount, so the zero value is a full limit.
 
 // usedLimit is the limit of such a bucket.
 func (c *cell) usedLimit() ratelimit.Limit {

@@ -21,8 +21,9 @@ func (t *Table) permitModel(q *ratelimit.Request) error {
 	return c.Plan.PermitModel(q)
 }
 
-// ChargeInTeams is Charge for usage that occurred while its agent had other teams. It takes from the budgets of those teams, and nothing
-// from the limits of the teams that the agent has joined since. It fails only where Charge does, or if the store does.
+// ChargeInTeams is Charge for usage that occurred while its agent had other teams. It takes from
+// the budgets of those teams, and nothing from the limits of the teams that the agent has joined
+// since. It fails only where Charge does, or if the store does.
 func (t *Table) ChargeInTeams(tx commit.Tx, q *ratelimit.Request, teams []string) ([]ratelimit.Effect, error) {
 	table := t.Policies().Table(q.Tenant)
 	c, _ := table.Lookup(q.Agent)
@@ -60,8 +61,8 @@ func (t *Table) effectOn(now crdt.Instant, q *ratelimit.Request, rule *ratelimit
 	return e, err
 }
 
-// MeasureBudget returns what is used and what is left of a budget of q's agent or of a group. The rule may be one of a policy that is not
-// in force.
+// MeasureBudget returns what is used and what is left of a budget of q's agent or of a group. The
+// rule may be one of a policy that is not in force.
 func (t *Table) MeasureBudget(now crdt.Instant, q *ratelimit.Request, rule *ratelimit.Rule) (used, left int64, err error) {
 	err = t.withLimit(now, q, &debit{rule: rule, peeks: true}, func(d *debit) {
 		used = d.size - d.left
@@ -70,7 +71,8 @@ func (t *Table) MeasureBudget(now crdt.Instant, q *ratelimit.Request, rule *rate
 	return used, left, err
 }
 
-// Uncounted returns what one budget of q's agent or of a group has to take, so that it counts at least the money of q.
+// Uncounted returns what one budget of q's agent or of a group has to take, so that it counts at
+// least the money of q.
 func (t *Table) Uncounted(now crdt.Instant, q *ratelimit.Request, rule *ratelimit.Rule) (effect ratelimit.Effect, err error) {
 	err = t.withLimit(now, q, &debit{rule: rule, peeks: true}, func(d *debit) {
 		effect = ratelimit.Effect{Bucket: d.c.key(), Tokens: q.Money - d.c.spent()}

@@ -19,8 +19,8 @@ func (c *cell) addedTo(rule *ratelimit.Rule) int64 {
 	return c.toppedUp() + max(c.extra().keptCredit-rule.Size, 0)
 }
 
-// toppedUpStep is what top-ups add to reserveStep: a hundredth of what is left of them. A crash charges it, so it must not grow with
-// all that a prepaid balance has ever received.
+// toppedUpStep is what top-ups add to reserveStep: a hundredth of what is left of them. A crash
+// charges it, so it must not grow with all that a prepaid balance has ever received.
 func (c *cell) toppedUpStep() uint64 {
 	if c.extra().topUps == nil || c.policy.Rule == nil {
 		return 0
@@ -28,8 +28,9 @@ func (c *cell) toppedUpStep() uint64 {
 	return uint64(max(min(c.toppedUp(), c.budgetSize()-c.spent()), 0) / 100)
 }
 
-// TopUp adds an amount to the running period of a budget of q's agent, once for each ID. It returns the top-up that has the ID, and
-// whether this call has added it. The answer may leave after the wait.
+// TopUp adds an amount to the running period of a budget of q's agent, once for each ID. It
+// returns the top-up that has the ID, and whether this call has added it. The caller must not
+// confirm the top-up before the returned wait is over.
 func (t *Table) TopUp(
 	now crdt.Instant, q *ratelimit.Request, rule *ratelimit.Rule, id string, amount int64,
 ) (u control.TopUp, added bool, wait commit.Wait, err error) {

@@ -9,6 +9,15 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// A request under a strict limit may lack rights on this node, while other nodes have some. A
+// decision cannot wait for them under the lock of its shard. So it prepares a transfer for each
+// such limit, returns a wait, and the caller repeats the request when the answers have arrived.
+// The request keeps its transfers in Pending from one attempt to the next.
+//
+// A transfer starts only if the request lacks nothing but rights. Suppose that a call at A lacks
+// 20 tokens of a strict budget, and also exceeds its rate. It is denied at once, because fetching
+// the 20 from B would only delay that denial.
+
 // transferOf returns the last transfer of a request for a bucket, or nil.
 func transferOf(q *ratelimit.Request, c *cell) *escrow.Transfer {
 	for _, p := range q.Pending {
@@ -52,8 +61,8 @@ func (t *Table) prepareTransfer(c *cell, d *debit, now crdt.Instant, q *ratelimi
 	return g
 }
 
-// collectDebt asks the other nodes to pay what this node has charged beyond its rights. Otherwise they would admit
-// requests with rights that are spent.
+// collectDebt asks the other nodes to pay what this node has charged beyond its rights. Otherwise
+// they would admit requests with rights that are spent.
 func (t *Table) collectDebt(c *cell, now crdt.Instant) {
 	if s := c.strict(); s != nil && c.policy.Strict && s.Kind() != escrow.Concurrent {
 		if debt := -t.binder.strictOf(c, now).Left(now.Mono); debt > 0 {
@@ -73,8 +82,8 @@ func (t *Table) mayTransfer(s *escrow.Account, now crdt.Instant) bool {
 	return s.MayAsk(now.Mono) && len(t.View().Peers) > 0 && t.Requests.Available()
 }
 
-// transferAll starts the questions for all debits that were denied, if all of them lack rights only. The
-// call is then repeated.
+// transferAll starts the questions for all debits that were denied, if all of them lack rights
+// only. The call is then repeated.
 func (t *Table) transferAll(debits []debit, now crdt.Instant, out *Outcome) bool {
 	for i := range debits {
 		if d := &debits[i]; d.verdict == denied && !d.mayWait() {
@@ -113,7 +122,8 @@ func (t *Table) requestRights(d *debit, now crdt.Instant) commit.Wait {
 	return t.Requests.Start(g)
 }
 
-// noteDenial counts the limits that deny for lack of rights. What remains of them for this request is less than it needs.
+// noteDenial counts the limits that deny for lack of rights. What remains of them for this request
+// is less than it needs.
 func (t *Table) noteDenial(debits []debit) {
 	for i := range debits {
 		d := &debits[i]

@@ -7,8 +7,9 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// A row is urgent when its unsent consumption is a noticeable part of what the limit has left. The
-// peers would admit that part again until the next periodic flush, so the row leaves earlier.
+// A row is urgent when its unsent consumption is at least an eighth of what the limit has left,
+// such as 10 tokens when 80 are left. The peers could admit those tokens again until the next
+// periodic flush, so the row leaves earlier.
 const (
 	urgentPart = 8
 	// maxUrgent bounds the list of a shard. Further rows wait for the periodic flush.

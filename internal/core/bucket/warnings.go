@@ -9,9 +9,15 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Warnings follow settled consumption: a hold may be many times what its call uses. Only a caller with the state lock knows the open
-// holds, so a decision merely shows that a warning may be due, and the caller then asks TakeWarnings. A budget also changes without a
-// call, by the rows of peers, the expiry of a hold or a price that arrives late. DueWarnings finds those.
+// Warnings follow settled consumption, because a hold may be many times what its call uses.
+// Suppose that a budget of 1,000 warns at 80 %, 500 tokens are settled, and a hold takes 400. The
+// rows show 900. If the node warned now, and the call then used 50, the warning would be false,
+// and none would follow at the real 800.
+//
+// Only a caller with the state lock knows the open holds. So a decision merely shows that a
+// warning may be due, and the caller then asks TakeWarnings. A budget also changes without a call:
+// by the rows of peers, the expiry of a hold, or a price that arrives late. DueWarnings finds
+// those warnings.
 
 // warnings are what this node has reported of a bucket.
 type warnings struct {
@@ -21,7 +27,8 @@ type warnings struct {
 	of      int64 // size of the limit at that time, with top-ups
 }
 
-// reported returns what this node has reported of a limit. One whose size has changed reports again.
+// reported returns what this node has reported of a limit. One whose size has changed reports
+// again.
 func (d *debit) reported() warnings {
 	w, size := d.c.extra().warnings, d.rule.Size+d.c.addedTo(d.rule)
 	if w.of != size {
@@ -48,8 +55,9 @@ func (d *debit) reached(used int64) (n uint8) {
 // settled is the consumption without open holds, as far as the debit knows them.
 func (d *debit) settled() int64 { return d.size - d.left - d.held }
 
-// warned returns the largest fraction of WarnAt that is consumed, and whether this node has yet to warn of it. A budget warns once per
-// period. A refilling limit warns again after its consumption has fallen below half of the first fraction.
+// warned returns the largest fraction of WarnAt that is consumed, and whether this node has yet to
+// warn of it. A budget warns once per period. A refilling limit warns again after its consumption
+// has fallen below half of the first fraction.
 func (d *debit) warned() (at ratelimit.Decimal, due bool) {
 	n, had := d.reached(d.settled()), d.reported()
 	if n > 0 {
@@ -61,7 +69,8 @@ func (d *debit) warned() (at ratelimit.Decimal, due bool) {
 	return 0, false
 }
 
-// isFirstDenial reports whether a budget has too little left for the call even after all open holds, and this node has not said so.
+// isFirstDenial reports whether a budget has too little left for the call even after all open
+// holds, and this node has not said so.
 func (d *debit) isFirstDenial() bool {
 	return d.verdict == denied && d.rule.ReportsDenial() && max(d.amount, 1) > d.left+d.held && !d.reported().denial
 }
@@ -76,14 +85,16 @@ func (d *debit) noteReported(s *ratelimit.LimitState) {
 	d.c.needExtra().warnings = w
 }
 
-// TakeWarnings is Standing for a caller that reports the limits with Crossed or FirstDenial. Each has them only once.
+// TakeWarnings is Standing for a caller that reports warnings. It sets Crossed or FirstDenial in
+// the state of a limit only once for each warning, so the caller must report every limit that has
+// them.
 func (t *Table) TakeWarnings(now crdt.Instant, q *ratelimit.Request) (out ratelimit.Decision, err error) {
 	_, _, err = t.standing(now, q, admitted|allLimits|reporting, &out)
 	return out, err
 }
 
-// watchList has the keys of budgets with warnings that have changed. A key waits for one round, so that the warning of the node that
-// answered the call arrives first.
+// watchList has the keys of budgets with warnings that have changed. A key waits for one round, so
+// that the warning of the node that answered the call arrives first.
 type watchList struct {
 	mu            sync.Mutex
 	fresh, waited []string
@@ -105,13 +116,15 @@ func (t *Table) watchLocked(c *cell) {
 	}
 }
 
-// Warning is a budget that has reached a fraction of its WarnAt. The request has no agent if the budget is that of a group.
+// Warning is a budget that has reached a fraction of its WarnAt. The request has no agent if the
+// budget is that of a group.
 type Warning struct {
 	Request ratelimit.Request
 	State   ratelimit.LimitState
 }
 
-// DueWarnings returns the warnings of the budgets that have changed before the previous call. The caller reports them.
+// DueWarnings returns the warnings of the budgets that have changed before the previous call. The
+// caller reports them.
 func (t *Table) DueWarnings(now crdt.Instant) (due []Warning, err error) {
 	l := &t.watched
 	l.mu.Lock()
