@@ -11,8 +11,19 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Agent is the state that an adaptive bucket has in addition. Fetching agents from memory
-// dominates the cost of a plan, so the fields that a plan reads come first.
+// An agent of a pool has a guaranteed rate, and may use more while the pool has spare capacity.
+// Busy agents must not take the tokens that a quiet agent's guarantee needs. So each request has a
+// tier, which says how far it may draw down the pool's bucket: a guaranteed request down to empty,
+// a planned one down to the reserve, and a borrowed one down to a margin above that.
+//
+// Suppose that an agent has a guarantee of 10 tokens a second, and a planned rate of 25. A request
+// is guaranteed while a small bucket of the agent, which refills at 10 a second, covers it.
+// Otherwise, the request is planned if the agent has asked for at most 25 tokens in this second,
+// and borrowed beyond that. The guarantee applies to the whole cluster, so what the agent consumes
+// at other nodes also drains that small bucket; see Observe.
+
+// Agent is the additional state of a bucket whose policy has a pool or an adaptive rate. Fetching
+// agents from memory dominates the cost of a plan, so the fields that a plan reads come first.
 type Agent struct {
 	c      *Controller
 	policy *ratelimit.Compiled
@@ -100,7 +111,8 @@ func (a *Agent) Policy() *ratelimit.Compiled { return &a.callerPolicy }
 func (a *Agent) Renew(now int64, b *ratelimit.Bucket, v *ratelimit.View) {
 	limit := &a.callerPolicy.Limit
 	if a.spentAt.Load() != 0 {
-		// The downstream would reject a saved burst. The capacity stays, so the agent can save again.
+		// The downstream would reject a saved burst. The capacity stays, so the agent can save
+		// again.
 		empty := *limit
 		empty.Capacity = 0
 		b.Relimit(min(now, a.spentAt.Swap(0)), limit, &empty, v)
@@ -188,9 +200,11 @@ type Drawn struct {
 	OK bool
 	// Room is what the agent could get now, in µtok.
 	Room int64
-	// Wait is the time until a pool that refuses has the tokens, provided that no other agent takes them.
+	// Wait is the time until a pool that refuses has the tokens, provided that no other agent
+	// takes them.
 	Wait time.Duration
-	// Ticket, if set, postpones the decision: the caller repeats the request when the ticket is decided.
+	// Ticket, if set, postpones the decision: the caller repeats the request when the ticket is
+	// decided.
 	Ticket *Ticket
 }
 

@@ -64,7 +64,8 @@ func (c *Controller) ReportAgent(now int64, a *Agent, o Outcome) bool {
 	return true
 }
 
-// noteReportLocked returns the feedback of an agent, or nil if too many agents have one. It requires s.mu.
+// noteReportLocked returns the feedback of an agent, or nil if too many agents have one. It
+// requires s.mu.
 func (s *standaloneAgents) noteReportLocked(a *Agent, now int64) *agentFeedback {
 	most := a.policy.Policy.MostRate()
 	f := s.feedback[a.name]

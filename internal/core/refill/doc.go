@@ -36,7 +36,7 @@
 // # Locks
 //
 // Lock order: the caller's shard, Agent.mu, then agentSet.mu or Pool.mu, but never both. All
-// exported methods are safe for concurrent use except those of Part and Ticket. Take, Observe, Renew and
-// the bucket of an Agent need the caller's lock of that bucket, and only one Tick may run at a
-// time.
+// exported methods are safe for concurrent use except those of Part and Ticket. Take, Observe,
+// Renew and the bucket of an Agent need the caller's lock of that bucket, and only one Tick may
+// run at a time.
 package refill

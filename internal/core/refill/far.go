@@ -9,9 +9,12 @@ import (
 )
 
 // The bucket of a pool holds the refill of its queue delay, which may be less than a round trip to
-// another region. A round that only levels the buckets would then waste half of that region's
-// refill. So a transfer across regions has one round, which also asks for what the tickets lack.
-// Tickets that remain open move on to the next transfer.
+// another region. Suppose that the delay is 50 ms, and B is 80 ms away from A. B's bucket is full
+// again before A's next question arrives, and a round that only levels two equal buckets would
+// fetch at most half of it.
+//
+// So a transfer across regions has one round, which also asks for what the waiting requests lack.
+// The tickets of requests that are still unpaid move on to the next transfer, up to three times.
 
 const (
 	// farRoundTrip is the round trip from which a member counts as being in another region.

@@ -8,6 +8,15 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// A pool estimates the capacity of its downstream from the outcomes that callers report;
+// mlrefill.Downstream has the rules, and Ĝ is the name of the estimate. A caller may report to
+// another node than the one that has admitted its call. If A admitted 100 calls a second and B
+// received all reports, neither node could relate the load to its outcome. So the nodes exchange
+// both figures in their statements, and each judges the sum.
+//
+// One agent must not lower the estimate for all. After four errors in a row, its further errors
+// are ignored if another agent has succeeded since the first of them.
+
 // Outcome is a caller's report about its requests to a downstream.
 type Outcome struct {
 	Requests, Errors float64
@@ -101,7 +110,8 @@ func (p *Pool) ReportCall(now int64, agent string, status int) {
 	p.reportOf(now, agent, o)
 }
 
-// ownErrors in a row belong to their agent if other agents succeed: its key may have no credit.
+// ownErrors is the number of errors in a row after which an agent's errors count as its own
+// problem, if other agents succeed. Its key may have no credit, for example.
 const ownErrors = 4
 
 type errorRow struct {
@@ -253,5 +263,6 @@ func (p *Pool) drainLocked(now int64, delay, completed float64) {
 // maxDrain is the longest time, in seconds, for which one report can stop a pool.
 const maxDrain = 5
 
-// A node whose estimate is less than outvotedBelow of the agreed one sees a queue that most nodes do not.
+// outvotedBelow is a fraction of the agreed capacity. A node whose own estimate is lower sees a
+// queue that most nodes do not see, and does not drain its bucket for it.
 const outvotedBelow = 0.7

@@ -7,8 +7,22 @@ import (
 	"github.com/openclaw/clawd/mlrefill"
 )
 
-// poolHistory is what this node has received about the ledgers of a pool that does not exist
-// here, yet or any more.
+// A ledger records which share of a pool each node owns; mlrefill.Ledger has the arithmetic. It
+// begins with equal shares for its founders. After that, a share moves only when its owner gives
+// it away, and each node publishes in a statement the total that it has ever given to each other
+// node.
+//
+// The invariant is that the shares never add up to more than the pool. Suppose that A, B and C
+// have 40 tokens a second each of a pool of 120, and A gives 10 to B. A uses 30 at once, and B
+// uses 50 only when it has A's statement. If that statement is late, the pool admits 110 for a
+// while. If B could take the share from a silent A, the pool could admit 130.
+//
+// The share of a removed member would stay unused for ever, so the first reachable member then
+// begins a new ledger. This file decides when to begin one, and keeps the ledgers and statements
+// that arrive before their pool exists on this node.
+
+// poolHistory is what this node has received about the ledgers of a pool that does not exist here
+// yet, or no longer exists.
 type poolHistory struct {
 	version    uint64
 	beginning  Beginning
@@ -138,8 +152,8 @@ func (c *Controller) HearStatement(now int64, tenant, name string, value []byte,
 	return true
 }
 
-// beginLocked reports whether this node must begin a new ledger: it is the first reachable member, and the pool has no
-// ledger or a former member holds a part of it.
+// beginLocked reports whether this node must begin a new ledger: it is the first reachable member,
+// and the pool has no ledger or a former member holds a part of it.
 func (p *Pool) beginLocked() (Beginning, bool) {
 	m := p.c.members.Load()
 	if m.Minority || len(m.Ready) == 0 || m.Ready[0] != p.c.opts.Self {
@@ -163,8 +177,9 @@ func (p *Pool) beginLocked() (Beginning, bool) {
 	return Beginning{Founders: founders, First: unbegun && !p.ledger.HasStatements()}, true
 }
 
-// Stop returns the statements by which a node that stops hands its part of each pool to the heirs. Without heirs, the statements
-// only end the grants to this node.
+// Stop returns the statements by which a stopping node gives its part of each pool away. heirs are
+// the nodes that receive it. If there are none, the statements only ask the other nodes to give
+// nothing more to this node.
 func (c *Controller) Stop(now int64, heirs []uint64) (writes []Write) {
 	if c.members.Load().count() == 1 {
 		return nil

@@ -7,6 +7,20 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// The bucket of a pool holds the work of the allowed queue delay, so that a burst cannot queue for
+// longer at the downstream. Each node has a part of that bucket. Suppose that three nodes share a
+// pool of 900 tokens a second with a delay of 100 ms. The whole bucket has about 90 tokens, and
+// each part about 30.
+//
+// A burst of 40 at one node fits the pool, but not that node's part. While all members answer, the
+// node fetches the remainder from them (see transfer.go), and the part is called linked. While a
+// member does not answer, the node must absorb its bursts alone, and uses a bucket that is up to
+// √3 times as deep, or about 50 tokens.
+//
+// The invariant is that a linked part uses only its share of the whole bucket. If transfers could
+// draw on the deeper buckets, one burst could collect about 150 tokens, and overload the
+// downstream.
+
 // tiers is the number of values of mlrefill.Tier.
 const tiers = mlrefill.Borrowed + 1
 
@@ -25,18 +39,16 @@ type Size struct {
 	Parallel float64
 }
 
-// Part is one node's bucket of a pool. What the bucket lacks is the node's queue: the tokens that
-// it accounts for in the queue of the downstream. It is not safe for concurrent use.
-//
-// A part is linked while all other members answer its transfers. It then uses only its share of
-// the bucket that a single node would have, and gets the rest from the others. Otherwise it has a
-// deeper bucket, because it must absorb its bursts alone.
+// Part is one node's bucket of a pool. The tokens that the bucket lacks are called the node's
+// queue, because they stand for work that this node has put into the queue of the downstream. A
+// Part is not safe for concurrent use.
 type Part struct {
 	size   Size
 	share  float64 // of the pool, 0 to 1
 	linked bool
 
-	// bucket includes the tokens that may arrive with a transfer, so that refill cannot take their room.
+	// bucket includes the tokens that may arrive with a transfer, so that refill cannot take their
+	// room.
 	bucket   ratelimit.Bucket
 	limit    ratelimit.Limit
 	reserved int64
@@ -119,8 +131,8 @@ func (p *Part) queue(now int64) int64 { return p.limit.Capacity - p.bucket.Level
 func (p *Part) required(n int64, t mlrefill.Tier) int64 {
 	level := p.floor(t) + n
 	if p.linked {
-		// Transfers keep all buckets equally full, so the pool has n if this node has its share of n.
-		// The factor allows for a request that another node has just admitted.
+		// Transfers keep all buckets equally full, so the pool has n if this node has its share of
+		// n. The factor allows for a request that another node has just admitted.
 		level = min(level, max(p.ownFloor[t]+n, p.sharedFloor[t]+scaled(n, 2*p.share)))
 	}
 	return min(level, p.limit.Capacity)
@@ -154,8 +166,9 @@ func (p *Part) Charge(now, n int64) { p.bucket.Charge(now, &p.limit, nil, n) }
 // Refund adds n µtok. What does not fit is lost.
 func (p *Part) Refund(now, n int64) { p.bucket.Refund(now, &p.limit, nil, n) }
 
-// Divisible returns the tokens of which a grant of the share takes a proportional part along. A linked
-// part keeps the one token that each bucket has whatever its share; else that would count as a queue.
+// Divisible returns the tokens that are split when this node gives a piece of its share away: the
+// same fraction of them goes with that piece. A linked part keeps the one token that each bucket
+// has whatever its share, because the lack of that token would count as a queue.
 func (p *Part) Divisible(now int64) int64 {
 	if p.linked {
 		return p.level(now) - ratelimit.Token

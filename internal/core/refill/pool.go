@@ -151,8 +151,8 @@ func (p *Pool) sizeLocked() Size {
 	}
 }
 
-// parallelLocked returns the tokens that a contended pool keeps for the parallel requests of quiet agents,
-// if its queue has a part of the allowed depth.
+// parallelLocked returns the tokens that a contended pool keeps for the parallel requests of quiet
+// agents, if its queue has a part of the allowed depth.
 func (p *Pool) parallelLocked(depth float64) float64 {
 	tokens := mlrefill.ParallelTokens(p.lastPlan.QuietGuarantee, p.agreed*p.spec.QueueDelay()*depth)
 	if p.occupancy != mlrefill.Contended || tokens < 2 {

@@ -23,8 +23,9 @@ func (p *Pool) setPeersLocked(m *Members, now int64) {
 	p.part.SetPeers(now, others, len(others) >= m.serving()-1)
 }
 
-// Collect runs a transfer as soon as the previous one of the pool has ended. ask sends the questions
-// of a round at the same time, and stores the answers that arrive within the transfer's Timeout.
+// Collect runs a transfer as soon as the previous one of the pool has ended. ask sends the
+// questions of a round at the same time, and stores the answers that arrive within the transfer's
+// Timeout.
 func (p *Pool) Collect(t *Transfer, now func() int64, ask func([]Question)) {
 	if t.turn != nil {
 		<-t.turn
@@ -52,8 +53,8 @@ func (p *Pool) Give(now int64, ask Ask) Answer {
 	return p.part.Give(now, ask)
 }
 
-// awaited lists the tickets of an agent. Its own buckets are charged only when a request is admitted,
-// so without this list all of its waiting requests would count on the same tokens.
+// awaited lists the tickets of an agent. Its own buckets are charged only when a request is
+// admitted, so without this list all of its waiting requests would count on the same tokens.
 type awaited struct {
 	tickets []*Ticket
 	tokens  int64

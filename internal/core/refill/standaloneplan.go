@@ -8,6 +8,13 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// An agent without a pool has one adaptive rate in the whole cluster, but each node sees only a
+// part of its demand. If A and B each expect 30 tokens a second and planned alone, each would
+// choose a rate for 30, although the agent needs 60. So one node, the agent's owner, adds up the
+// forecasts and decides. The others use its decision for 5 s, and return to the policy's static
+// rate unless the owner renews it. Every node keeps the rate within the bounds of the policy,
+// whatever it receives.
+
 // planRound is one plan of all agents without a pool.
 type planRound struct {
 	agents      *standaloneAgents
@@ -128,7 +135,8 @@ func (r *planRound) rateOf(a *Agent, o *agentForecast, capacity float64) (rate f
 	return rate, source, true
 }
 
-// capacityOf returns the rate that an agent's own downstream can take, and this node's activity there.
+// capacityOf returns the rate that an agent's own downstream can take, and this node's activity
+// there.
 func (r *planRound) capacityOf(a *Agent, drawn agentDraws) (float64, mlrefill.Activity) {
 	var elsewhere mlrefill.Activity
 	if !r.hasFeedback {

@@ -17,7 +17,8 @@ type exchange struct {
 	version  uint64           // newest ledger in it
 }
 
-// Beginning is the value of the register that begins a ledger of a pool.
+// Beginning is the value of the register that begins a ledger of a pool. Its founders are the
+// nodes that start with a share; see ledger.go.
 type Beginning struct {
 	Founders []uint64 `json:"founders"`
 	First    bool     `json:"first,omitempty"` // the writer knew of no earlier ledger
@@ -113,9 +114,10 @@ func (p *Pool) peersExpectDemandLocked() bool {
 	return false
 }
 
-// agreedCapacityLocked returns the capacity of which all nodes compute their parts. Nodes that
-// exchange their activity judge the same calls, and differ only by chance, so their median counts:
-// the lowest estimate would add up the mistakes of all. Any other node's estimate is an upper bound.
+// agreedCapacityLocked returns the capacity from which all nodes compute their parts. Nodes that
+// exchange their activity judge the same calls, and their estimates differ only by chance. So
+// their median counts: of 90, 100 and 105, that is 100. The lowest estimate would add up the
+// mistakes of all nodes. The estimate of a node that sends no activity is an upper bound.
 func (p *Pool) agreedCapacityLocked(now int64) float64 {
 	estimates := []float64{p.capacity.Rate()}
 	most := p.capacity.Limit()

@@ -10,10 +10,26 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// The shares of a pool follow the demand only once a second, which is too slow for a burst. So a
+// node also fetches tokens from the buckets of the others. What a bucket lacks is called its
+// node's queue. The first round of a transfer levels the queues, and tells what the nodes have
+// left. A second round fetches what waiting requests still lack.
+//
+// Suppose that A and B have equal shares, A's bucket lacks 40 tokens, and B's is full. A reserves
+// room for 20, and B gives 20. Each bucket then lacks 20, and B refills again instead of losing
+// its refill to a full bucket.
+//
+// The invariant is that a token in transit either has reserved room in the receiver's bucket, or
+// pays for a request that was waiting before the token left. Otherwise, both buckets could refill
+// while the 20 tokens travel, and the pool would admit a burst of 20 more than it holds. Tokens
+// that arrive late are lost. Nothing needs to be durable, because a node starts with an empty
+// bucket.
+
 // Ask asks another node for tokens of a pool. Amounts are µtok.
 type Ask struct {
 	// Queue is the queue of the asking node, and Share its part of the pool in units of
-	// mlrefill.Whole. The other node gives what moves the queues towards the proportion of the shares.
+	// mlrefill.Whole. The other node gives what moves the queues towards the proportion of the
+	// shares.
 	Queue int64 `json:"queue,omitempty"`
 	Share int64 `json:"share,omitempty"`
 	// Need is what waiting requests lack.
@@ -30,7 +46,8 @@ func (a *Ask) Valid() bool {
 // Answer is the answer to an Ask.
 type Answer struct {
 	Given int64 `json:"given"`
-	// Left is what the node could still give to each tier; negative if it has used more than its share.
+	// Left is what the node could still give to each tier; negative if it has used more than its
+	// share.
 	Left [tiers]int64 `json:"left"`
 }
 
@@ -47,12 +64,8 @@ func (q *Question) answered() bool {
 		slices.Min(a.Left[:]) >= -unlimitedDebt && slices.Max(a.Left[:]) <= unlimitedDebt
 }
 
-// Transfer fetches tokens from the other nodes in one or two rounds. The first round levels the
-// queues and tells what the nodes have left. The second one fetches what waiting requests still lack.
-//
-// As with strict limits, a token in transit either has reserved room in the receiver's bucket, or
-// pays for a request that was waiting before the token left. Tokens that arrive late are lost.
-// Nothing needs to be durable, because a node starts with an empty bucket.
+// Transfer fetches tokens from the other nodes in one or two rounds, for all requests that wait
+// for it.
 type Transfer struct {
 	// Timeout is how long the caller waits for the answers of near nodes in a round.
 	Timeout time.Duration
@@ -182,9 +195,10 @@ func (p *Part) Await(now, n int64, t mlrefill.Tier) *Ticket {
 	return k
 }
 
-// Step returns the next questions of a transfer. The caller sends them at the same time, stores the
-// answers in the list, and calls Step again. Without questions, the transfer has ended and all its
-// tickets are decided or have moved on. The first Step of a transfer must follow the last one of the previous transfer.
+// Step returns the next questions of a transfer. The caller sends them at the same time, stores
+// the answers in the list, and calls Step again. Without questions, the transfer has ended and all
+// its tickets are decided or have moved on. The first Step of a transfer must follow the last one
+// of the previous transfer.
 func (p *Part) Step(now int64, t *Transfer) []Question {
 	switch t.round++; t.round {
 	case 1:
@@ -230,7 +244,8 @@ func (p *Part) askToLevel(now int64, t *Transfer) (list []Question) {
 	if !p.hasPeer(now) {
 		return nil
 	}
-	// Each node gives at most its share of Queue, so all gifts fit into the room.
+	// Each node gives at most its share of Queue, so all that they give fits into the reserved
+	// room.
 	if others := 1 - p.share; others > 0 {
 		ask.Queue = min(scaled(p.reserve(now, scaled(p.queue(now)+t.wanted, others)), 1/others), unlimitedDebt)
 	}
@@ -303,7 +318,8 @@ func (p *Part) receive(now int64, t *Transfer) (spare int64) {
 	return spare
 }
 
-// pay pays for the tickets that got and the bucket cover, and returns the rest of got.
+// pay pays for the tickets that the received tokens, got, and the bucket together can cover. It
+// returns what is left of got.
 func (p *Part) pay(now int64, t *Transfer, got int64) int64 {
 	t.tickets = slices.DeleteFunc(t.tickets, func(k *Ticket) bool {
 		if p.level(now)+got-k.lacks() < p.floor(k.tier) {
@@ -322,7 +338,8 @@ func (p *Part) pay(now int64, t *Transfer, got int64) int64 {
 }
 
 // end refuses the remaining tickets and sets the pauses. A short pause loses nothing, because the
-// other nodes keep their refill. Pauses double while they have little, because then they are busy, too.
+// other nodes keep their refill. Pauses double while they have little, because then they are busy,
+// too.
 func (p *Part) end(now int64, t *Transfer) {
 	var refused [tiers]bool
 	for _, k := range t.tickets {
