@@ -5,8 +5,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// measureBudget sets the size and the remainder of a budget, and returns the most that a call can take of it. The size of a prepaid
-// balance is what it had after its last top-up.
+// measureBudget sets the size and the remainder of a budget, and returns the most that a call can
+// take of it. The size of a prepaid balance is what it had after its last top-up.
 func (d *debit) measureBudget() (most int64) {
 	rule, spent, added := d.rule, d.c.spent(), d.c.addedTo(d.rule)
 	d.left = rule.Budget.Left(rule.Size, d.period, spent, &d.before) + added
@@ -17,7 +17,8 @@ func (d *debit) measureBudget() (most int64) {
 	return rule.Budget.Most(rule.Size + added)
 }
 
-// noteSpendingLocked is called before the sum of a bucket changes. It keeps the trend of a budget, and has its warnings checked.
+// noteSpendingLocked is called before the sum of a bucket changes. It keeps the trend of a budget,
+// and has its warnings checked.
 func (t *Table) noteSpendingLocked(c *cell, now crdt.Instant) {
 	rule := c.policy.Rule
 	if rule == nil || rule.Budget == nil || rule.Quiet {
@@ -33,7 +34,8 @@ func (t *Table) noteSpendingLocked(c *cell, now crdt.Instant) {
 	x.trend.Observe(ratelimit.Reading{At: now.Wall, Spent: c.spent()}, rule.Budget.PeriodAt(now.Wall)) // a merge begins no period
 }
 
-// readings returns the consumption of a budget without the open holds that the debit knows, and the reading for its forecast.
+// readings returns the consumption of a budget without the open holds that the debit knows, and
+// the reading for its forecast.
 func (d *debit) readings(now crdt.Instant) (reading, earlier ratelimit.Reading) {
 	var trend ratelimit.Trend
 	if have := d.c.extra().trend; have != nil {
@@ -47,8 +49,8 @@ func (d *debit) readings(now crdt.Instant) (reading, earlier ratelimit.Reading) 
 	return reading, trend.Since(reading, d.period, began)
 }
 
-// withLimit finds the bucket of d.rule for the agent of q, which a group's limit does not need. It measures a budget, and calls fn with
-// the shard locked.
+// withLimit finds the bucket of d.rule for the agent of q, which a group's limit does not need. It
+// measures a budget, and calls fn with the shard locked.
 func (t *Table) withLimit(now crdt.Instant, q *ratelimit.Request, d *debit, fn func(*debit)) error {
 	var space [keySpace]byte
 	var owner []byte
@@ -78,20 +80,22 @@ func (t *Table) withLimit(now crdt.Instant, q *ratelimit.Request, d *debit, fn f
 	return nil
 }
 
-// Budget returns the state of one budget of q's agent or of a group, in which open holds count as consumed. It loads no bucket into
-// memory, and does not take the state lock.
+// Budget returns the state of one budget of q's agent or of a group, in which open holds count as
+// consumed. It loads no bucket into memory, and does not take the state lock.
 func (t *Table) Budget(now crdt.Instant, q *ratelimit.Request, rule *ratelimit.Rule) (s ratelimit.LimitState, err error) {
 	err = t.withLimit(now, q, &debit{rule: rule, peeks: true}, func(d *debit) { s = t.stateOf(d, now, q.Tenant, false) })
 	return s, err
 }
 
-// Spent returns what calls have used or reserved of one budget of q's agent, as far as this node knows.
+// Spent returns what calls have used or reserved of one budget of q's agent, as far as this node
+// knows.
 func (t *Table) Spent(now crdt.Instant, q *ratelimit.Request, rule *ratelimit.Rule) (spent int64, err error) {
 	err = t.withLimit(now, q, &debit{rule: rule, peeks: true}, func(d *debit) { spent = d.c.spent() })
 	return spent, err
 }
 
-// SettledBudget is Budget with the amount of the open holds, which then do not count for the forecast.
+// SettledBudget is Budget with the amount of the open holds, which then do not count for the
+// forecast.
 func (t *Table) SettledBudget(now crdt.Instant, q *ratelimit.Request, rule *ratelimit.Rule) (s ratelimit.LimitState, err error) {
 	tx := t.node.Begin(now)
 	defer tx.End()

@@ -55,8 +55,8 @@ func (cs *Cells) locateOwner(owner []byte) (*shard, uint64) {
 	return &cs.shards[cs.shardIndex(hash)], hash
 }
 
-// locateGroup returns the number of the shard that has the buckets of a policy's group, and their hash. key is what
-// appendGroup makes.
+// locateGroup returns the number of the shard that has the buckets of a policy's group, and their
+// hash. key is what appendGroup makes.
 func (cs *Cells) locateGroup(key []byte, tenant, policy string) (int, uint64) {
 	hash := cs.hashOwner(key[:1+len(tenant)+1+len(policy)])
 	return cs.groupIndex(hash), hash
@@ -88,9 +88,9 @@ func (cs *Cells) removeLocked(sh *shard, c *cell) {
 	}
 }
 
-// roomLocked returns an error if the write backlog of a shard is full: requests about a bucket or counter that is not
-// resident are rejected until the disk recovers. Rows of peers are merged nevertheless. The flush does not wait for its
-// tick.
+// roomLocked returns an error if the write backlog of a shard is full, and then requests a flush
+// at once. Until the disk recovers, the node rejects requests about buckets and counters that are
+// not in memory. It merges the rows of peers nevertheless.
 func (cs *Cells) roomLocked(sh *shard) error {
 	if len(sh.dirty) < max(1, cs.opts.WaitingCells/len(cs.shards)) {
 		return nil
@@ -147,8 +147,8 @@ func (cs *Cells) Total(kind crdt.Kind, key string) (total crdt.Total, found bool
 	return sh.scratch.Total, true, nil
 }
 
-// Keys lists the keys of buckets or counters on disk and in memory that begin with a prefix, which contains the whole name of an
-// agent or a counter.
+// Keys lists the keys of buckets or counters on disk and in memory that begin with a prefix, which
+// contains the whole name of an agent or a counter.
 func (cs *Cells) Keys(kind crdt.Kind, prefix string) ([]string, error) {
 	keys, err := cs.storedKeys(kind, prefix)
 	if err != nil {
@@ -176,7 +176,8 @@ func (cs *Cells) storedKeys(kind crdt.Kind, prefix string) (keys []string, err e
 	return keys, err
 }
 
-// Unsaved calls fn with the cells with a prefix that the disk may not have yet, with some of them twice. fn must not call the table.
+// Unsaved calls fn with the cells with a prefix that the disk may not have yet, with some of them
+// twice. fn must not call the table.
 func (cs *Cells) Unsaved(kind crdt.Kind, prefix string, fn func(key string, total crdt.Total)) {
 	shards := cs.shards
 	if owner := placement(prefix); kind != crdt.KindBucket && len(owner) < len(prefix) {
@@ -225,5 +226,6 @@ func (cs *Cells) knownLocked(sh *shard, hash uint64, key []byte) (known bool, er
 // a flood of merged rows cannot grow memory without bound.
 const dirtyHigh = 1 << 14
 
-// errNoRoom bounds the cells that wait for a flush while the disk hangs, because they cannot be evicted.
+// errNoRoom bounds the cells that wait for a flush while the disk hangs, because they cannot be
+// evicted.
 var errNoRoom = fmt.Errorf("%w: only buckets and counters in memory are answered for", commit.ErrBacklog)

@@ -6,14 +6,16 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// A bucket that several nodes serve consists of seven allocations, which have left the processor's caches before its next row. If
-// flushes and merges read them as they need them, they wait for each one in turn. The loops of this file are so short that the
-// processor waits for the memory of many cells at once. They change nothing.
+// A bucket that several nodes serve consists of seven allocations, which have left the processor's
+// caches before its next row. If flushes and merges read them as they need them, they wait for
+// each one in turn. The loops of this file are so short that the processor waits for the memory of
+// many cells at once. They change nothing.
 
 // PrefetchRows is the number of entries for one call of Prefetch.
 const PrefetchRows = 16
 
-// Prefetch prepares the processor's caches for joining the first PrefetchRows entries. It skips those whose shard is busy.
+// Prefetch prepares the processor's caches for joining the first PrefetchRows entries. It skips
+// those whose shard is busy.
 func (cs *Cells) Prefetch(entries []crdt.Entry) {
 	type place struct {
 		shard *shard

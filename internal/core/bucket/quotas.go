@@ -7,8 +7,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// admitLocked checks the tenant's quotas for the use of a bucket that may be new, or unchanged since the last flush. c is nil if the
-// bucket is not resident. Called with sh locked.
+// admitLocked checks the tenant's quotas for the use of a bucket that may be new, or unchanged
+// since the last flush. c is nil if the bucket is not resident. Called with sh locked.
 func (t *Table) admitLocked(sh *shard, hash uint64, key []byte, c *cell, now crdt.Instant, q *ratelimit.Request) error {
 	bounded := t.opts.Quotas.Of(q.Tenant)
 	if bounded == nil {
@@ -31,8 +31,9 @@ func (t *Table) admitLocked(sh *shard, hash uint64, key []byte, c *cell, now crd
 	return nil
 }
 
-// noteChangeLocked lists a change for ReadChanged, and counts the first one of a bucket since the last flush against the tenant's quotas.
-// here is whether this node causes the change, and not the row of a peer.
+// noteChangeLocked lists a change for ReadChanged, and counts the first one of a bucket since the
+// last flush against the tenant's quotas. here is whether this node causes the change, and not the
+// row of a peer.
 func (t *Table) noteChangeLocked(sh *shard, c *cell, now crdt.Instant, here bool) {
 	sh.changes.add(c)
 	if !t.opts.Quotas.Any() || c.kind != crdt.KindBucket || c.changed() && c.active() {

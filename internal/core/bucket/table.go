@@ -39,8 +39,9 @@ type Options struct {
 	Currency      func(tenant string) string // of a tenant's prices, "" without any; it is called with shards locked
 }
 
-// groupShards is the number of shards for buckets that agents share, a power of two. They come after the other shards, and are locked
-// after them: a call locks the shard of its agent first and then those of its groups, in ascending order.
+// groupShards is the number of shards for buckets that agents share, a power of two. They come
+// after the other shards, and are locked after them: a call locks the shard of its agent first and
+// then those of its groups, in ascending order.
 func (o *Options) groupShards() int { return min(16, o.Shards) }
 
 // Table decides requests, and books consumption. Its parts are listed from the bottom up: each part
@@ -93,7 +94,8 @@ func New(node *commit.Node, regs *register.Store, o Options, now crdt.Instant) *
 	return t
 }
 
-// Spaces returns the spaces of the registers that top up budgets, that turn enforcement off, and that assign, delete, reset and stop agents.
+// Spaces returns the spaces of the registers that top up budgets, that turn enforcement off, and
+// that assign, delete, reset and stop agents.
 func (t *Table) Spaces() []register.Space {
 	return []register.Space{
 		{ID: crdt.SpaceAssignment, Load: true, Changed: t.assignmentChanged}, // before any bucket is loaded
@@ -141,7 +143,8 @@ type Stats struct {
 	Collected          uint64 // rows that were deleted
 	Evicted            uint64 // cells that were removed from memory
 
-	// Denials of strict limits that may not be exhausted: nodes with a part do not answer, or this node may not use any.
+	// Denials of strict limits that may not be exhausted: nodes with a part do not answer, or this
+	// node may not use any.
 	DeniedElsewhere, DeniedNoRights uint64
 }
 

@@ -63,7 +63,8 @@ func (t *Table) addHeld(h *Hold, sign int64) {
 	}
 }
 
-// HeldIn returns how much of a bucket the open holds take. It leaves out the holds of agents with one plain bucket.
+// HeldIn returns how much of a bucket the open holds take. It leaves out the holds of agents with
+// one plain bucket.
 func (t *Table) HeldIn(bucket string) int64 { return t.held[bucket] }
 
 // TenantOpen is the number of open holds of a tenant.
@@ -131,8 +132,8 @@ func (t *Table) GroupDelay(mono int64, name string) time.Duration {
 // examined is the number of holds among which firstExpiry looks for the earliest expiry.
 const examined = 64
 
-// firstExpiry is an upper bound of when the next hold of the agent expires. Holds that were opened first mostly expire
-// first, so a few of them are enough.
+// firstExpiry is an upper bound of when the next hold of the agent expires. Holds that were opened
+// first mostly expire first, so a few of them are enough.
 func (a *agentHolds) firstExpiry() int64 {
 	h := a.first
 	at := h.due

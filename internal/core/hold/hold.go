@@ -13,13 +13,15 @@ import (
 
 // A hold reserves an amount for a call whose cost is not known yet, and any node may end it. Nodes
 // do not coordinate before they act, so each writes only its own part of the hold, and a hold is
-// the set of all parts. The invariant is that nodes with the same parts derive the same target
-// charge, in whichever order the parts have arrived, as long as they agree on whether the hold has
-// expired.
+// the set of all parts. From the parts follows the target charge, which is what the hold must
+// count for in its limits:
 //
 //	open                     the held amount, or the reported usage if that is more
 //	settled or cancelled     the greatest usage that was reported to any node
 //	expired                  as if open, or as if cancelled if Terms.Cancels is set
+//
+// The invariant is that nodes with the same parts derive the same target charge, in whichever
+// order the parts have arrived, as long as they agree on whether the hold has expired.
 //
 // Suppose that A opens a hold of 100 tokens. During a partition, B settles it with 60, and C
 // cancels it. When the parts meet, the hold is settled on every node, and its target charge is 60.

@@ -5,15 +5,16 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
-// Each part of a hold records what its node has booked in its rows for that hold. The invariant is
-// that these amounts come to add up to the hold's target charge. A node that changes a hold books
-// the difference between the target charge and the sum of all parts that it knows.
+// Each node that acts on a hold writes its own part of it, which records what that node has booked
+// in its rows for the hold. The invariant is that these amounts come to add up to the target
+// charge, which is what the hold must count for; see hold.go. A node that changes a hold books the
+// difference between the target charge and the sum of all parts that it knows.
 //
 // Suppose that A opens a hold and books 100 tokens. The client's settlement with 60 reaches B,
 // times out, and is repeated at C. Neither knows of the other, so each books −40, and the rows
-// show 20. When the parts meet, every node sees that 40 are missing. If each booked them, the rows
-// would show 140. So only one node corrects the sum: B, which has the smallest ID of those that
-// have settled. Hold.corrector chooses that node, and Correct books the 40.
+// show 20. When the parts meet, every node sees that 40 are missing. If all three booked them, the
+// rows would show 140. So only one node corrects the sum: B, which has the smallest ID of the
+// nodes that have settled. Hold.corrector chooses that node, and Correct books the 40.
 
 // reported returns the totals that the settlement names. For an amount that it does not name, the
 // result has the total that was reported before.

@@ -1,9 +1,11 @@
-// Package policy finds the policy of a bucket: the table of all tenants, limits that callers send, and the limits of a plan.
+// Package policy finds the policy of a bucket: the table of all tenants, limits that callers send,
+// and the limits of a plan.
 //
-// A [Set] is immutable, so that decisions read it without a lock. A changed policy results in a new one, which compiles only
-// the policies of its tenant again. It merges the simultaneous changes of a team or a member, and has a [Break] for each reference that
-// they have left without a target. A [Timeline] answers which team an agent had at any time. The package
-// reads registers and knows nothing of how they spread.
+// A [Set] is immutable, so that decisions read it without a lock. A changed policy results in a
+// new one, which compiles only the policies of its tenant again. It merges the simultaneous
+// changes of a team or a member, and has a [Break] for each reference that they have left without
+// a target. A [Timeline] answers which team an agent had at any time. The package reads registers
+// and knows nothing of how they spread.
 //
 // [Assignments] are the exception: they change in place, and all sets share them.
 package policy

@@ -10,8 +10,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Set is one state of the policies of all tenants. A bucket remembers the generation in which it found its policy, and looks
-// again in another one.
+// Set is one state of the policies of all tenants. A bucket remembers the generation in which it
+// found its policy, and looks again in another one.
 type Set struct {
 	Gen         uint32 // differs from that of any earlier set with other policies, and from 0
 	Since       int64  // mono ns when this node learned of it
@@ -61,8 +61,9 @@ func (s *Set) next(since int64, changed map[string]*tenant) *Set {
 	return n
 }
 
-// With returns the set after some changes; without any, buckets look their policy up again. unreadable counts the registers
-// that this version of clawd cannot read: a newer node may have written them.
+// With returns the set after some changes; without any, buckets look their policy up again.
+// unreadable counts the registers that this version of clawd cannot read: a newer node may have
+// written them.
 func (s *Set) With(since int64, changes ...Change) (next *Set, unreadable int) {
 	byTenant := make(map[string][]Change)
 	for _, c := range changes {
@@ -76,7 +77,9 @@ func (s *Set) With(since int64, changes ...Change) (next *Set, unreadable int) {
 	return s.next(since, changed), unreadable
 }
 
-// WithLoser returns the set with what a write has changed although it has lost its register. If that is nothing, it returns s itself.
+// WithLoser merges a write that has lost its register against a later one. Such a write may have
+// changed a field that the later one has not; see tenant.go. If it adds nothing, WithLoser returns
+// s itself.
 func (s *Set) WithLoser(since int64, c Change) *Set {
 	t := s.tenants[c.Key.Tenant]
 	loser, _ := decode(&c)
@@ -92,8 +95,9 @@ func (s *Set) WithLoser(since int64, c Change) *Set {
 	return s.next(since, map[string]*tenant{c.Key.Tenant: t})
 }
 
-// Repairs returns the writes after which the registers have all that the set has. Each has the version and the writer of its last change.
-// Nodes with the same policies return the same writes.
+// Repairs returns the writes that store in the registers whatever they lack of the merged
+// policies; see tenant.go. Each write has the version and the writer of its policy's last change,
+// so nodes with the same policies return the same writes.
 func (s *Set) Repairs() (changes []Change, err error) {
 	for _, tenant := range slices.Sorted(maps.Keys(s.tenants)) {
 		for _, r := range s.tenants[tenant].repairs {
@@ -128,7 +132,8 @@ func (s *Set) Table(tenant string) *ratelimit.Table {
 	return s.defaults
 }
 
-// Policies returns the policies of a tenant in the order of their names. The caller must not change them.
+// Policies returns the policies of a tenant in the order of their names. The caller must not
+// change them.
 func (s *Set) Policies(tenant string) []ratelimit.Policy { return s.of(tenant).policies }
 
 // Policy returns a policy by its name.

@@ -18,12 +18,12 @@ import (
 // They also wait until the tombstone has the age Options.Tombstones, unless its space has another
 // rule. A space with NeededUntil is the one exception to the invariant: its expired registers wait
 // for a member only for a time.
-//
-// Walks over the keys find the registers that can be deleted. Claims and holds end as fast as
-// clients create them. A walk therefore keeps pace in two ways: it examines at least as many
-// registers as were written, and further ones for each that it deletes.
+
+// Walks over the keys find the registers that can be deleted. A round of collection consists of
+// steps, and each step examines one batch of one walk. Claims and holds end as fast as clients
+// create them. A walk therefore keeps pace in two ways: it examines at least as many registers as
+// were written, and further ones for each that it deletes.
 const (
-	// A round of collection consists of steps, and each step examines one batch of one walk.
 	walkBatch    = 250  // registers per step; the state lock is held while its garbage is deleted
 	walkPerRound = 1000 // registers that each walk examines in a round, beyond those that were written
 	maxWalkSteps = 4000 // per round, so that a large backlog does not delay the other walks

@@ -26,8 +26,8 @@ import (
 //
 //	         majorities and copies   a read that needs its writes    collection
 //	Serving  counts                  waits for them                  waits for it
-//	Stopped  does not count          has them                        waits for it
-//	Former   does not count          has them, or they are lost      does not wait
+//	Stopped  does not count          finds them                      waits for it
+//	Former   does not count          finds them, or they are lost    does not wait
 //
 // A serving member keeps its rights to strict limits and its open holds. A member that stops or
 // leaves hands them to another node if it can; see package rights.
