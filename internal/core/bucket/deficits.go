@@ -94,7 +94,8 @@ func (d *deficits) admit(since, n, least int64) int64 {
 	return n
 }
 
-// refills reports whether a cell is a bucket with a level, which may be that of this node's rights.
+// refills reports whether a cell is a bucket with a level. Under a strict limit, that level is
+// this node's rights.
 func (c *cell) refills() bool {
 	if !c.policy.Strict {
 		return !c.policy.CountsOnly

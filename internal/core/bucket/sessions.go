@@ -145,8 +145,8 @@ func (t *Table) sessionWait(c *cell, k *crdt.LimitKey, view *ratelimit.View, now
 // that would take longer than the decision.
 const sessionParts = 256
 
-// sessionHash is the hash of the cells of a session. The shard is that of the agent: the lower
-// half stays.
+// sessionHash returns the hash of the cells of a session. It keeps the lower half of the agent's
+// hash, so that the cells are in the agent's shard.
 func sessionHash(owner uint64, session string) uint64 {
 	return partHash(owner, xxh3.HashString(session)%sessionParts)
 }

@@ -82,9 +82,9 @@ func (t *Table) standing(
 	return l.own.policy, never, nil
 }
 
-// Standing is the level and the size of the bucket that decides: that of the limit that denies,
-// else of the one with the least left. One unit of a limit that does not count tokens is a token
-// here.
+// Standing returns the level and the size of the bucket that decides. That is the bucket of the
+// limit that denies, or else of the limit with the least left. One unit of a limit that does not
+// count tokens is a token here.
 func (v *AgentView) Standing() (level, size int64) {
 	l := v.Level()
 	grain := l.Unit.Scale() / ratelimit.Token

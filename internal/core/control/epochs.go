@@ -117,8 +117,8 @@ func (t *Epochs) ResetAgent(now crdt.Instant, tenant, agent string) (wait commit
 	return t.write(now, crdt.RegisterKey{Space: crdt.SpaceReset, Tenant: tenant, Name: agent})
 }
 
-// DeleteAgent deletes the rows and totals of the agent on every node. Its next call starts as
-// that of a new agent.
+// DeleteAgent deletes the rows and totals of the agent on every node. At its next call, the agent
+// starts like a new one.
 func (t *Epochs) DeleteAgent(now crdt.Instant, tenant, agent string) (wait commit.Wait, err error) {
 	return t.write(now, crdt.RegisterKey{Space: crdt.SpaceAgent, Tenant: tenant, Name: agent})
 }

@@ -46,8 +46,8 @@ func (t *Table) vacatePlace(h *Hold) {
 	}
 }
 
-// keepPlace moves the expiry of an open hold past that of the forgotten ones. Only a step of the
-// clock makes this necessary.
+// keepPlace moves the expiry of an open hold past the expiry of all forgotten holds. Only a step
+// of the clock makes this necessary.
 func (t *Table) keepPlace(mono int64, h *Hold) {
 	if own := h.part(t.Node); own != nil && own.Expires <= t.forgotten && t.occupiesPlace(h) {
 		own.Expires = t.forgotten + max(time.Duration(h.due-mono).Milliseconds(), 0) + 1

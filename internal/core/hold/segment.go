@@ -65,8 +65,8 @@ func ForgottenKey(node crdt.NodeID) crdt.RegisterKey {
 	return crdt.RegisterKey{Space: crdt.SpaceHold, Name: node.String() + forgottenSuffix}
 }
 
-// IsForgottenName reports whether a register in crdt.SpaceHold is not a segment, but that of
-// ForgottenKey.
+// IsForgottenName reports whether a name in crdt.SpaceHold belongs to the register of
+// ForgottenKey, and not to a segment.
 func IsForgottenName(name string) bool {
 	return len(name) == 16+len(forgottenSuffix) && name[16:] == forgottenSuffix
 }

@@ -66,8 +66,8 @@ func (t *Table) CheckSettle(now crdt.Instant, h *Hold, s *Settlement) (repeated 
 	return h.checkSettle(now.Mono, t.Times.Late, s.reported(h), s.Final)
 }
 
-// Settle applies a settlement that passed CheckSettle. price is that of its usage, if there is
-// one. After an error nothing has changed.
+// Settle applies a settlement that passed CheckSettle. If priced is set, price is the price of its
+// usage. After an error nothing has changed.
 func (t *Table) Settle(now crdt.Instant, rows Rows, h *Hold, s *Settlement, price rating.Nano, priced bool) error {
 	used := s.reported(h)
 	if !s.MoneyGiven {

@@ -55,8 +55,8 @@ func (s *Set) HasBudget(tenant, agents string) bool {
 	return c != nil && slices.ContainsFunc(c.Plan.Rules, func(r *ratelimit.Rule) bool { return r.Budget != nil && r.Enforced() })
 }
 
-// WithBreaks returns the set in which the breaks of a tenant are those of its policies, and those
-// of some keys.
+// WithBreaks returns the set with the present breaks of a tenant: the breaks that it finds in the
+// tenant's policies, and the given breaks of API keys.
 func (s *Set) WithBreaks(tenant string, ofKeys []Break) *Set {
 	b := s.of(tenant).findBreaks()
 	var entries []glob.Entry[*Break]

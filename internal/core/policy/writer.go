@@ -123,9 +123,10 @@ func (w *Writer) update(have, wanted *record, put *Put) *record {
 	return next
 }
 
-// create stamps the record of a new policy. The fields that the edit leaves at their defaults
-// replace only those of a deleted predecessor, and not those with which another node creates the
-// same policy.
+// create stamps the record of a new policy. The fields that the edit leaves at their defaults get
+// a stamp just after the deletion of an earlier policy with that identity, if there was one. They
+// thus replace the fields of the deleted policy, but lose against the fields with which another
+// node creates the same policy.
 func (w *Writer) create(predecessor, wanted *record, put *Put) {
 	var deleted Stamp
 	if predecessor != nil {

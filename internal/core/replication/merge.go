@@ -238,9 +238,9 @@ func (s *State) mergerOf(tx commit.Tx, p *antientropy.Page) merger {
 	return m
 }
 
-// heard notes that all consumption of the peer up to now is known, also that of agents
-// without a row in the page. A relayed page (direct is false) does not show that the peer can
-// be reached, so its share stays released.
+// heard notes that this node knows all that the peer has consumed up to now, including the agents
+// without a row in the page. A relayed page (direct is false) does not show that the peer can be
+// reached, so its share stays released.
 func (m *merger) heard(direct bool) {
 	if m.peer == nil {
 		return

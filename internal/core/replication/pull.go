@@ -243,7 +243,8 @@ func (a *answer) run(o *offer, v storage.Vector) error {
 	return a.emit(&head)
 }
 
-// close ends a session at the vector of its run, or at that of the asking replica if that is later.
+// close ends a session at this node's vector of the run, or at the asking replica's vector if that
+// is later.
 func (a *answer) close(g *antientropy.Pager) error {
 	v := a.vectors[g.Head.Run.Origin]
 	return g.Close(max(v.Seq, a.q.Have[g.Head.Run.Origin]), v.Stable)

@@ -38,8 +38,8 @@ type Standing uint8
 const (
 	// Serving members run, or have crashed.
 	Serving Standing = iota
-	// Stopped members have stopped in order, and have handed over their data. They may return with
-	// their disks.
+	// Stopped members have shut down cleanly, and have handed over their data. They may return
+	// with their disks.
 	Stopped
 	// Former members have left permanently, or were forgotten.
 	Former

@@ -16,8 +16,8 @@ import "slices"
 // steps:
 //
 //  1. Each node reads the spending of all budgets, and states that in Counted.
-//  2. Each node hears that of all nodes, and states so in HeardCounts. This statement follows
-//     every settlement of that node which another node may have read.
+//  2. Each node learns that all nodes have read it, and states so in HeardCounts. This statement
+//     follows every settlement of that node which another node may have read.
 //  3. A node that has all those statements lets such rests return, and states so in FinalCounts.
 //
 // So that the 40 tokens are not lost either, the caller keeps the rows still during these steps.

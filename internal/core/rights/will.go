@@ -167,7 +167,8 @@ func (s *Statement) rosterSeats() (seats Seats) {
 // allSeats returns the seats from rosters, and the other ones.
 func (s *Statement) allSeats() Seats { return append(s.rosterSeats(), s.Seats...) }
 
-// weight is the node's part of the budgets of this month, plus that of a period that begins now.
+// weight returns the node's part of the budgets of this month, plus its part of a period that
+// begins now.
 func (s *Statement) weight(wall int64) float64 {
 	seats := s.allSeats()
 	return seats.share(wall) + seats.share(monthStart(wall))
@@ -295,8 +296,8 @@ func (r *Rosters) endless() bool {
 	return false
 }
 
-// monthStart returns the start of the month in UTC, which is that of the longest usual period.
-// Both instants are in unix ms.
+// monthStart returns the start of the month in UTC. A month is the longest usual period. Both
+// instants are in unix ms.
 func monthStart(wall int64) int64 {
 	year, month, _ := time.UnixMilli(wall).UTC().Date()
 	return time.Date(year, month, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
