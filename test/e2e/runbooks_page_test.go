@@ -17,7 +17,7 @@ func TestEveryRunbookIsATest(t *testing.T) {
 	page, err := os.ReadFile("../../docs/operate/operations.md")
 	must(t, err)
 	known := map[string]bool{}
-	for _, dir := range []string{".", "../chaos", "../ledger", "../sim/whole", "../upgrade", "../observability", "../aws", "../../node", "../../internal/service/backup"} {
+	for _, dir := range []string{".", "../chaos", "../ledger", "../sim/whole", "../upgrade", "../observability", "../aws", "../docs", "../../node", "../../internal/service/backup"} {
 		files, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
 		must(t, err)
 		for _, path := range files {
