@@ -33,6 +33,10 @@ func TestExamplesOfTheReference(t *testing.T) {
 		if hold == nil {
 			t.Fatalf("the hold that an example names: %s", opened)
 		}
+		const mistake = `PUT /v1/policies/mistaken {"capacity":1,"refill_rate":1,"interval_seconds":1}`
+		if status, text := (edgeCaller{t: t, key: admin}).send(g.node.HTTPAddr(), mistake, "X-Request-Id", "5c1f0a9e77b2"); status != http.StatusCreated {
+			t.Fatalf("the change that an example undoes: %d %s", status, text)
+		}
 		order := []string{"PUT", "POST", "GET", "DELETE"}
 		slices.SortStableFunc(examples, func(a, b reference.Example) int {
 			return slices.Index(order, a.Method) - slices.Index(order, b.Method)
