@@ -34,7 +34,7 @@ var aboutRuns = []string{"agents", "budget", "explain", "peek", "price", "reset"
 // chooseSource decides between the node at the default address and the data of clawd run, unless
 // the user has named an address. If there was a choice, chooseSource says what it has chosen.
 func (c *cli) chooseSource(cmd *cobra.Command) {
-	named := cmd.Flags().Changed("addr") || textfile.Getenv("CLAWD_ADDR") != ""
+	named := namesAddress(cmd)
 	isPersonal := slices.Contains([]string{"budget list", "key rotate"}, strings.Join(commandWords(cmd), " "))
 	if !named && isPersonal && c.chooseGateway(cmd.Context()) {
 		return
@@ -48,6 +48,11 @@ func (c *cli) chooseSource(cmd *cobra.Command) {
 	}
 	fmt.Fprintf(c.stderr, "clawd: no node runs at %s: using the data of clawd run\n", c.addr)
 	c.addr = runAddr
+}
+
+// namesAddress reports whether the user has chosen the node to call.
+func namesAddress(cmd *cobra.Command) bool {
+	return cmd.Flags().Changed("addr") || textfile.Getenv("CLAWD_ADDR") != ""
 }
 
 // loadedGateway returns the gateway of the key file that the shell has loaded, or "". Inside a run,

@@ -17,7 +17,12 @@ import (
 )
 
 // tlsFlags are the files by which a command verifies a node and identifies itself.
-type tlsFlags struct{ ca, cert, key string }
+type tlsFlags struct {
+	ca, cert, key string
+	// callsOwnNode states that the address is the listen address of the node on this machine. The
+	// node's certificate is for other clients, and need not contain that address.
+	callsOwnNode bool
+}
 
 // Environment variables with the defaults of tlsFlags.
 const (
@@ -42,6 +47,10 @@ func (t *tlsFlags) client() (*http.Client, error) {
 		return &http.Client{Transport: transport, CheckRedirect: noRedirect}, nil
 	}
 	conf := &tls.Config{MinVersion: tls.VersionTLS12}
+	if t.callsOwnNode {
+		conf.InsecureSkipVerify = true
+		transport.Proxy = nil
+	}
 	if t.ca != "" {
 		trusted, err := pki.ReadPEM(t.ca)
 		if err != nil {
