@@ -24,17 +24,17 @@ services:
     <<: *node
     environment: {<<: *environment, CLAWD_NAME: a}
     ports: ["127.0.0.1:8080:8080"]
-    volumes: ["a:/data"]
+    volumes: ["data-a:/data"]
   b:
     <<: *node
     environment: {<<: *environment, CLAWD_NAME: b}
     ports: ["127.0.0.1:8180:8080"]
-    volumes: ["b:/data"]
+    volumes: ["data-b:/data"]
   c:
     <<: *node
     environment: {<<: *environment, CLAWD_NAME: c}
     ports: ["127.0.0.1:8280:8080"]
-    volumes: ["c:/data"]
+    volumes: ["data-c:/data"]
 
   prometheus:
     image: prom/prometheus:v3.5.0
@@ -65,4 +65,4 @@ services:
 networks:
   cluster: {}
 
-volumes: {a: {}, b: {}, c: {}, prometheus: {}, grafana: {}}
+volumes: {data-a: {}, data-b: {}, data-c: {}, prometheus: {}, grafana: {}}

@@ -2,11 +2,14 @@
 #   docker build -f deploy/docker/Dockerfile -t clawd -t clawd:0.9.0 .
 FROM debian:12-slim AS roots
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates && install -d -o 65532 -g 65532 -m 0750 /data
+# The binary has the umask of whoever built it, and Docker's classic builder cannot set a mode while it copies.
+COPY bin/clawd /clawd
+RUN chmod 0755 /clawd
 
 FROM scratch
 COPY --from=roots /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=roots --chown=65532:65532 /data /data
-COPY --chmod=0755 bin/clawd /clawd
+COPY --from=roots /clawd /clawd
 USER 65532:65532
 ENV CLAWD_DATA_DIR=/data PATH=/
 VOLUME /data

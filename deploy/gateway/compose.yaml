@@ -27,7 +27,7 @@ x-environment: &environment
   CLAWD_PEER_SECRET_FILE: /run/secrets/peer.secret
   CLAWD_TLS_CERT_FILE: /run/secrets/tls.crt
   CLAWD_TLS_KEY_FILE: /run/secrets/tls.key
-  # For the health check, and for other commands inside the container.
+  # For commands inside the container.
   CLAWD_ADDR: https://127.0.0.1:8080
   CLAWD_CA_FILE: /run/secrets/tls.crt
 
@@ -36,12 +36,12 @@ services:
     <<: *node
     environment: {<<: *environment, CLAWD_NAME: a}
     ports: ["127.0.0.1:8080:8080"]
-    volumes: ["a:/data"]
+    volumes: ["data-a:/data"]
   node-b:
     <<: *node
     environment: {<<: *environment, CLAWD_NAME: b}
     ports: ["127.0.0.1:8180:8080"]
-    volumes: ["b:/data"]
+    volumes: ["data-b:/data"]
   balancer:
     image: haproxy:3.2
     restart: unless-stopped
@@ -59,4 +59,4 @@ secrets:
   openai.key: {file: secrets/openai.key}
   anthropic.key: {file: secrets/anthropic.key}
 
-volumes: {a: {}, b: {}}
+volumes: {data-a: {}, data-b: {}}
