@@ -3,9 +3,7 @@ package node
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -83,8 +81,8 @@ func explainDamage(o Options, err error) error {
 		remedy = "the next start loads the data from a peer; if the damage returns, replace the disk"
 	}
 	if len(o.Join) == 0 {
-		remedy = fmt.Sprintf("restore a backup with clawd restore --replace, or start with --join and --auto-rebuild if another node has the data; "+
-			"to begin again without any data, move %s away", filepath.Dir(dir))
+		remedy = "restore a backup with clawd restore --replace, or start with --join and --auto-rebuild if another node has the data; " +
+			"to begin again without any data, start with an empty data directory"
 	}
 	return &DamageError{Dir: dir, Cause: err, Remedy: remedy}
 }
@@ -127,4 +125,4 @@ func emptyStore(o Options, hooks storage.Options, id identity) (*storage.Store, 
 	return store, nil
 }
 
-func clusterIDFile(dataDir string) string { return filepath.Join(dataDir, "cluster.id") }
+func clusterIDFile(dataDir string) string { return datadir.ClusterID.Path(dataDir) }

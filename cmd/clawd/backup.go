@@ -91,9 +91,12 @@ func (c *cli) backUpOnNode(ctx context.Context, cl *client.Client, directory str
 	return c.showResult(b, "saved  %s  %d files, %s", b.Directory, b.Files, roundedSize(b.Bytes))
 }
 
+// errTerminalOutput keeps an archive off the screen.
+var errTerminalOutput = usagef("standard output is a terminal: redirect it to a file, and do not pass -t to kubectl or docker")
+
 func (c *cli) backUpToStdout(ctx context.Context, cl *client.Client) error {
 	if isTerminal(c.stdout) {
-		return usagef("standard output is a terminal: redirect it to a file, and do not pass -t to kubectl or docker")
+		return errTerminalOutput
 	}
 	_, err := copyArchive(ctx, cl, c.stdout)
 	return err

@@ -120,7 +120,7 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 			root.AddCommand(cmd)
 		}
 	}
-	add(groupNode, c.serveCommand(), c.configCommand(), c.backupCommand(), c.restoreCommand(), c.healthcheckCommand())
+	add(groupNode, c.serveCommand(), c.configCommand(), c.backupCommand(), c.restoreCommand(), c.dataCommand(), c.healthcheckCommand())
 	add(groupCap, c.runCommand(), c.withArgCheck(c.capCommand()), c.statuslineCommand())
 	add(groupLimit, c.consumeCommand(), c.holdCommand(), c.peekCommand(), c.explainCommand(), c.refundCommand(), c.resetCommand(),
 		c.agentsCommand(), c.policyCommand(), c.poolCommand(), c.applyCommand(), c.enforcementCommand(), c.replayCommand(),

@@ -45,8 +45,11 @@ func (c *cli) debugBundleCommand() *cobra.Command {
 --admin-addr, its goroutines and heap. It also contains the effective
 configuration of this machine and the end of the log. API keys, bearer tokens,
 private keys and the contents of the configured secret files are removed.
-MANIFEST.txt in the archive lists what is missing and why.`,
+MANIFEST.txt in the archive lists what is missing and why.
+
+If FILE is -, the archive goes to standard output. Use that in a container.`,
 		Example: `  clawd debug bundle
+  kubectl exec clawd-0 -- clawd debug bundle - > problem.tar.gz
   clawd debug bundle problem.tar.gz --admin-addr http://127.0.0.1:8082 --config /etc/clawd/clawd.yaml`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
@@ -57,8 +60,11 @@ MANIFEST.txt in the archive lists what is missing and why.`,
 			if len(args) > 0 {
 				path = args[0]
 			}
+			if path == "-" && isTerminal(c.stdout) {
+				return errTerminalOutput
+			}
 			n, err := c.bundle(ctx, cl, &b, path)
-			if err != nil {
+			if err != nil || path == "-" {
 				return err
 			}
 			return c.showResult(map[string]any{"file": path, "entries": n}, "wrote  %s  %d entries; review it before you share it", path, n)
@@ -82,17 +88,25 @@ func (c *cli) bundle(ctx context.Context, cl *client.Client, b *bundleOptions, p
 		}
 		b.admin = admin.BaseURL() // with a scheme
 	}
+	if path == "-" {
+		return c.writeBundle(ctx, cl, b, c.stdout, "clawd-debug")
+	}
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
-		return 0, plainPath(err)
+		return 0, withHint(plainPath(err), "name another file, or use standard output: clawd debug bundle - > problem.tar.gz")
 	}
 	defer func() {
 		if err = errors.Join(err, file.Close()); err != nil {
 			_ = os.Remove(path) // an incomplete archive is useless
 		}
 	}()
+	return c.writeBundle(ctx, cl, b, file, strings.TrimSuffix(filepath.Base(path), ".tar.gz"))
+}
+
+// writeBundle writes an archive whose entries are in the directory dir.
+func (c *cli) writeBundle(ctx context.Context, cl *client.Client, b *bundleOptions, w io.Writer, dir string) (entries int, err error) {
 	cfg, cfgErr := localConfig(b.config)
-	a := newArchive(file, strings.TrimSuffix(filepath.Base(path), ".tar.gz"), newRedactor(cfg))
+	a := newArchive(w, dir, newRedactor(cfg))
 	c.gather(ctx, cl, b, a, cfg, cfgErr)
 	return a.close()
 }

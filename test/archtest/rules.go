@@ -29,7 +29,7 @@ var packages = []packageRule{
 			"internal/platform/atomicfile",
 			"internal/access", "internal/format/glob", "internal/net/pki", "node", "internal/platform/gcpacer", "internal/service/owner", "client", "api/wire", "ratelimit", "rating", "internal/catalog", "internal/cli/replay",
 			"internal/cli/cost", "internal/cli/verify", "sidecar", "internal/buildinfo", "internal/cli/progress", "internal/cli/top",
-			"internal/service/backup", "internal/platform/memlimit", "internal/format/keyfile",
+			"internal/service/backup", "internal/service/restore", "internal/cluster/datadir", "internal/platform/memlimit", "internal/format/keyfile",
 			"internal/format/document", "internal/format/literal", "internal/cli/tabular", "internal/format/textfile", "internal/cli/trace", "internal/cli/standalone",
 			"internal/protocol/envoy/config", "internal/cli/launch", "internal/cli/importers", "internal/cli/hint",
 			"internal/cli/launch/shim", "internal/cli/launch/adapter", "internal/cli/launch/runreport", "internal/cli/launch/runstate", "internal/cli/launch/terms",
@@ -85,7 +85,7 @@ var packages = []packageRule{
 	{path: "internal/service/restore", job: "starts a node from a backup", imports: []string{
 		"api/wire", "crdt", "internal/cluster/flush", "internal/cluster/health", "internal/cluster/membership", "internal/core/commit",
 		"internal/core/replication", "internal/cluster/datadir", "internal/feature/replica", "internal/service/auditlog", "internal/service/backup",
-		"internal/platform/task", "storage",
+		"internal/format/shell", "internal/platform/task", "storage",
 	}},
 	{path: "internal/service/edgenode", job: "runs the role of an edge node", imports: []string{
 		"api", "crdt", "internal/access", "internal/cluster/discovery", "internal/cluster/edge", "internal/cluster/edge/tunnel",
@@ -99,7 +99,7 @@ var packages = []packageRule{
 	}},
 	{path: "internal/cluster/rightskeeper", job: "drives the division of strict limits on a running node", imports: []string{
 		"crdt", "internal/cluster/health", "internal/cluster/membership", "internal/cluster/peering", "internal/core/commit",
-		"internal/cluster/datadir", "internal/feature/replica", "internal/platform/task", "storage",
+		"internal/cluster/datadir", "internal/feature/replica", "internal/format/shell", "internal/platform/task", "storage",
 	}},
 	{path: "internal/cluster/collector", job: "paces the garbage collection of the replica", imports: []string{
 		"crdt", "internal/feature/replica", "internal/platform/task",

@@ -213,13 +213,13 @@ func (d *drill) loseRows() {
 	}))
 	must(d.t, errors.Join(store.Commit(batch, true), store.Close()))
 	d.restart(c)
-	d.awaitProblem(c, "write a into the file accept-loss")
+	d.awaitProblem(c, "clawd data rebuild --from a --accept-loss")
 	d.awaitProblem(a, "unless c has counted too much")
 	d.expect("RowsWereMissing NodeDegraded", nil)
 	must(d.t, d.differences(d.t.Context(), c))
 
 	must(d.t, c.Stop())
-	must(d.t, os.WriteFile(filepath.Join(c.DataDir(), "accept-loss"), []byte("a"), 0o600))
+	command(d.t, nil, "data", "rebuild", "--from", "a", "--accept-loss", "--data-dir", c.DataDir())
 	must(d.t, c.Start(within(d.t)))
 	d.expect("RestartsOften", func(context.Context) {
 		d.restart(c)

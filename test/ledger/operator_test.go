@@ -142,7 +142,7 @@ func (h *history) acceptOneLoss() (accepted bool) {
 		if offersChoice && strings.Contains(text, "accept-loss") {
 			h.t.Logf("the operator accepts the loss on %s: %s", m.Name, text)
 			m.had = 0
-			must(h.t, os.WriteFile(filepath.Join(m.DataDir(), "accept-loss"), []byte(keep), 0o600))
+			command(h.t, nil, "data", "rebuild", "--from", keep, "--accept-loss", "--data-dir", m.DataDir())
 			return true
 		}
 	}

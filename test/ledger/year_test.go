@@ -207,9 +207,9 @@ func (s *site) restoreOldBackup() {
 	command(s.t, nil, "restore", archive, "--data-dir", n.DataDir(), "--replace")
 	s.start(n)
 
-	s.awaitProblem(n, "origin.confirmed")
+	s.awaitProblem(n, "clawd data confirm")
 	s.stop(n)
-	must(s.t, os.WriteFile(filepath.Join(n.DataDir(), "origin.confirmed"), nil, 0o600))
+	command(s.t, nil, "data", "confirm", "--data-dir", n.DataDir())
 	s.start(n)
 }
 

@@ -1,5 +1,6 @@
 // Package datadir knows the files around the store in a node's data directory: the marks that ask
 // for a rebuild, the stores that were set aside, and the proof that the directory is the original.
 //
-// It deletes no store. The caller has the lock of the store, so no two processes call it at once.
+// A node calls it with the lock of the store, and deletes no store. An operator's commands run beside
+// the node: they change only marks, and the stores that were set aside.
 package datadir

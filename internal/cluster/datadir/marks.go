@@ -22,6 +22,7 @@ const (
 	Confirmed  Mark = "origin.confirmed" // an operator confirms that no other process uses the rights of this copy
 	Lost       Mark = "lost-history"     // the history of an unreadable store that no peer has replaced yet
 	Forgotten  Mark = "forgotten"        // the cluster has removed the node that the file names
+	ClusterID  Mark = "cluster.id"       // the node belongs to the cluster with the ID in the file
 	Restored   Mark = "restored"         // the store comes from a backup, and no node has started on it since
 )
 
@@ -46,6 +47,12 @@ func (m Mark) Text(dataDir string) (text string, found bool) {
 // Write creates the mark, or replaces its content in one step.
 func (m Mark) Write(dataDir string, content []byte) error {
 	return atomicfile.Write(m.Path(dataDir), content, 0o600)
+}
+
+// Request writes the mark for an operator. The operator may be root, so the mark is readable for the
+// user of the node.
+func (m Mark) Request(dataDir, text string) error {
+	return atomicfile.Write(m.Path(dataDir), []byte(text), 0o644)
 }
 
 // Remove removes the mark, if it exists.

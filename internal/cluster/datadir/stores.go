@@ -56,13 +56,10 @@ type Aside struct {
 
 // MeasureAside leaves out the files that it cannot see; an operator may be removing them.
 func MeasureAside(dataDir string) (a Aside) {
-	entries, _ := os.ReadDir(dataDir)
-	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), asidePrefix) {
-			continue
-		}
+	stores, _ := storesAside(dataDir)
+	for _, store := range stores {
 		a.Stores++
-		files, _ := os.ReadDir(filepath.Join(dataDir, e.Name()))
+		files, _ := os.ReadDir(store)
 		for _, file := range files {
 			if info, err := file.Info(); err == nil {
 				a.Bytes += uint64(info.Size())
@@ -76,13 +73,32 @@ func MeasureAside(dataDir string) (a Aside) {
 	return a
 }
 
+func storesAside(dataDir string) (stores []string, err error) {
+	entries, err := os.ReadDir(dataDir)
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), asidePrefix) {
+			stores = append(stores, filepath.Join(dataDir, e.Name()))
+		}
+	}
+	return stores, err
+}
+
+// DeleteAside deletes the stores that were set aside.
+func DeleteAside(dataDir string) error {
+	stores, err := storesAside(dataDir)
+	for _, store := range stores {
+		err = errors.Join(err, os.RemoveAll(store))
+	}
+	return err
+}
+
 // Warning returns the text for the status, or "".
 func (a Aside) Warning() string {
 	if a.Stores == 0 {
 		return ""
 	}
-	return fmt.Sprintf("stores that were set aside (%d) take %.1f MiB: delete the directories %s* in the data directory "+
-		"when you no longer need them", a.Stores, float64(a.Bytes)/(1<<20), asidePrefix)
+	return fmt.Sprintf("stores that were set aside (%d) take %.1f MiB: when you no longer need them, "+
+		"delete them with 'clawd data prune' on this node", a.Stores, float64(a.Bytes)/(1<<20))
 }
 
 // Absolute returns the absolute form of a path, or the path itself if the working directory is unknown.

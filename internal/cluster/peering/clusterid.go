@@ -58,7 +58,7 @@ func (c *ClusterIdentity) Load(newStore bool) error {
 	}
 	id, err := crdt.ParseNodeID(strings.TrimSpace(string(text)))
 	if err != nil {
-		return fmt.Errorf("%s: invalid cluster id; delete the file, and the node adopts the id of its cluster again: %w", c.File, err)
+		return fmt.Errorf("%s: invalid cluster id; run 'clawd data reset-cluster-id', and the node adopts the id of its cluster again: %w", c.File, err)
 	}
 	c.Value.Store(uint64(id))
 	return nil

@@ -285,13 +285,13 @@ func describeTotals(found []difference) string {
 		switch {
 		case d.hasMore && d.hasLess:
 			parts = append(parts, fmt.Sprintf("this node and %s each have totals that the other lacks: compare their statements; "+
-				"to give up the totals of this node, write %[1]s into the file accept-loss in its data directory", d.peer))
+				"to give up the totals of this node, run 'clawd data rebuild --from %[1]s --accept-loss' on this node", d.peer))
 		case d.hasMore:
 			parts = append(parts, fmt.Sprintf("%s has lower totals than this node: follow the status of %[1]s, or, if this node has "+
-				"counted too much, write %[1]s into the file accept-loss in its data directory", d.peer))
+				"counted too much, run 'clawd data rebuild --from %[1]s --accept-loss' on this node", d.peer))
 		case d.hasLess:
 			return fmt.Sprintf("this node has lower totals than %s; unless %[1]s has counted too much, rebuild this node: "+
-				"write %[1]s into the file store/rebuild in its data directory, and restart it", d.peer)
+				"run 'clawd data rebuild --from %[1]s' on it, and restart it", d.peer)
 		}
 	}
 	return strings.Join(parts, "; ")

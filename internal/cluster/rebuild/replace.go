@@ -139,6 +139,6 @@ func (r *replacement) exchangeStores(isOriginal bool) error {
 		return err
 	}
 	r.WatchDisk(r.store)
-	r.Log.Warn("the store is rebuilt from a peer; delete the old data when you no longer need them", "old_data", aside)
+	r.Log.Warn("the store is rebuilt from a peer; when you no longer need the old data, run 'clawd data prune'", "old_data", aside)
 	return nil
 }

@@ -9,19 +9,24 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/datadir"
 	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/internal/format/shell"
 	"github.com/openclaw/clawd/storage"
 )
 
 // noRights explains how to get the rights back.
 func noRights(dataDir string) string {
 	return "this node has no rights to strict limits, because its data directory was copied or restored; " +
-		"if no other process uses the original, create the file " + datadir.Confirmed.Path(dataDir) + " and restart"
+		"if no other process uses the original, " + confirmation(dataDir)
 }
 
 // unconfirmedRights explains why a node that has started alone uses no rights.
 func unconfirmedRights(dataDir string) string {
 	return "files of this node may have been copied back, so it uses no rights to strict limits until a member confirms them; start one, " +
-		"forget those that are lost, or create the file " + datadir.Confirmed.Path(dataDir) + " and restart"
+		"forget those that are lost, or " + confirmation(dataDir)
+}
+
+func confirmation(dataDir string) string {
+	return "run 'clawd data confirm --data-dir " + shell.Quote(datadir.Absolute(dataDir)) + "' on this node, and restart it"
 }
 
 // IsCopy reports whether the store was copied or restored since this node got its rights. It uses up an operator's confirmation.
@@ -51,6 +56,6 @@ func IsCopy(dir string, store *storage.Store, self crdt.NodeID, log *slog.Logger
 // DropOrigin makes the next start treat the data directory as a copy.
 func DropOrigin(dir string, log *slog.Logger) {
 	if err := datadir.DropOrigin(dir); err != nil {
-		log.Error("cannot mark the data directory as restored: delete its file origin before the next start", "error", err)
+		log.Error("cannot mark the data directory as restored: give this node an empty data directory before its next start", "error", err)
 	}
 }

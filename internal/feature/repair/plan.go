@@ -107,7 +107,7 @@ func (s *Situation) cause() Cause {
 
 // NoRoom explains why a node sets no further store aside.
 const NoRoom = "the stores that were set aside earlier take more than the free space: " +
-	"move the directories store.set-aside-* off the disk"
+	"move the directories store.set-aside-* off the disk, or delete them with 'clawd data prune'"
 
 // choices names what an operator can do for a node without a donor.
 func choices(cause Cause, losses []string) string {
@@ -121,14 +121,14 @@ func choices(cause Cause, losses []string) string {
 	case TooOld:
 		list = append(list, "rebuild that peer instead")
 	case Requested:
-		list = append(list, "withdraw the request: delete its file (store/rebuild, accept-loss)")
+		list = append(list, "withdraw the request: run 'clawd data rebuild --cancel' on this node")
 	case Damaged:
 		list = append(list, "restore a backup with clawd restore --replace")
 	}
 	if len(losses) > 0 {
-		list = append(list, "give that up: write the peer's name into the file accept-loss in the data directory")
+		list = append(list, "give that up: run 'clawd data rebuild --from PEER --accept-loss' on this node")
 	} else if cause == Damaged {
-		list = append(list, "begin without any data: create the empty file accept-loss in the data directory")
+		list = append(list, "begin without any data: run 'clawd data rebuild --accept-loss' on this node")
 	}
 	return fmt.Sprintf("%s, but %s. This node keeps its store; %s", cause, obstacle, strings.Join(list, ", or "))
 }

@@ -236,3 +236,19 @@ func Mark(ctx context.Context, location, text string) (created bool, err error) 
 	}
 	return true, content.Close()
 }
+
+// Unmark deletes the file that Mark has created. It fails if there is none.
+func Unmark(ctx context.Context, location string) error {
+	content, err := Open(ctx, location) // S3 would also report the deletion of a missing file as a success
+	if err != nil {
+		return fmt.Errorf("read %s: %w", location, err)
+	}
+	if err := content.Close(); err != nil {
+		return err
+	}
+	t, err := OpenTarget(ctx, location[:strings.LastIndex(location, "/")+1])
+	if err != nil {
+		return err
+	}
+	return t.Delete(ctx, Archive{Location: location})
+}

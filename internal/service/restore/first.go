@@ -10,6 +10,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/cluster/datadir"
 	"github.com/openclaw/clawd/internal/cluster/health"
+	"github.com/openclaw/clawd/internal/format/shell"
 	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/internal/service/backup"
 )
@@ -55,7 +56,10 @@ func (r *First) Activate() error {
 
 // A backup with strict limits may begin one cluster only. An empty node that is cut off from that cluster would otherwise restore it
 // again, and admit the rest of each budget a second time. The first node therefore leaves a mark beside the backup.
-const restoredSuffix = ".restored"
+func markOf(source string) string { return strings.TrimRight(source, "/") + ".restored" }
+
+// AllowReuse removes the mark of a backup, so that the backup can begin another cluster.
+func AllowReuse(ctx context.Context, source string) error { return backup.Unmark(ctx, markOf(source)) }
 
 // confirm returns nil if this node may begin a cluster with the backup that is staged in a directory. If the backup has a mark,
 // it waits for a peer with data.
@@ -64,9 +68,9 @@ func (r *First) confirm(ctx context.Context, store string) error {
 	if err != nil {
 		return err
 	}
-	mark := strings.TrimRight(r.Source, "/") + restoredSuffix
+	mark := markOf(r.Source)
 	used := fmt.Errorf("this backup has begun a cluster before, which may still run and spend its strict budgets: "+
-		"check why this node reaches no peer; if that cluster is lost, too, delete %s", mark)
+		"check why this node reaches no peer; if that cluster is lost, too, run 'clawd data reuse-backup %s'", shell.Quote(r.Source))
 	for warned := false; ; warned = true {
 		var loaded bool
 		if r.Bootstrap != nil {

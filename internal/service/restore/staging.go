@@ -224,6 +224,6 @@ func ReplaceStore(dataDir string, now time.Time, log *slog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("cannot replace the store by the restored one: %w", err)
 	}
-	log.Warn("a restored backup replaces the store; delete the old data when you no longer need them", "old_data", aside)
+	log.Warn("a restored backup replaces the store; when you no longer need the old data, run 'clawd data prune'", "old_data", aside)
 	return nil
 }

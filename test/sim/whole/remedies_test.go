@@ -200,8 +200,8 @@ func confirmACopy(_ *world, a, b, c *site) []*site {
 	original := c.DataDir
 	c.DataDir = filepath.Join(filepath.Dir(original), "copy")
 	check(c.t, os.CopyFS(c.DataDir, os.DirFS(original)))
-	c.start().awaitProblem("rights", datadir.Confirmed.Path(c.DataDir))
-	check(c.t, datadir.Confirmed.Write(c.DataDir, nil))
+	c.start().awaitProblem("rights", "clawd data confirm --data-dir", c.DataDir)
+	check(c.t, datadir.Confirmed.Request(c.DataDir, ""))
 	c.stop()
 	return []*site{a, b, c.start()}
 }
