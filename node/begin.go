@@ -64,6 +64,11 @@ func (n *Node) begin(ctx context.Context) error {
 	if !hasPeers {
 		return n.beginWithStore(ctx, false)
 	}
+	if n.credentials.Certified == 0 {
+		if err := n.restore.CheckRights(n.store, n.id.node, n.membership.Alive()); err != nil {
+			return err
+		}
+	}
 	own.Restored = n.restore.IsRestored()
 	plan := n.keeper.Plan(ctx, own)
 	if plan.Cause == "" {
@@ -283,6 +288,7 @@ func (n *Node) openReplica() error {
 	if err != nil {
 		return err
 	}
+	n.membership.SetCopied(copied)
 	n.guard.Load(func() { // by LearnSetting
 		n.replica, err = replica.Open(replica.Options{
 			Cluster: n.options.Cluster, Node: n.id.node, Name: n.id.name, Run: n.id.run,
@@ -353,6 +359,9 @@ func (n *Node) startClusterLoops() {
 	n.group.Go("duplicates", n.duplicates.Loop)
 	n.group.Go("cluster", n.clusterHealth.Run)
 	n.group.Go("edge nodes", n.home.Run)
+	if n.predecessor != 0 {
+		n.group.Go("predecessor", n.forgetPredecessor)
+	}
 }
 
 func (n *Node) stopLoops(ctx context.Context) (err error) {

@@ -105,6 +105,9 @@ type Node struct {
 	catchUp   bool       // pull missing rows before being ready
 	forgotten bool       // a peer reported during the start that this node was forgotten
 
+	replaced    crdt.NodeID // see ownerOfReplacedStore
+	predecessor crdt.NodeID // a member that has provably ended, and that this node forgets; or 0
+
 	restore *restore.Start
 	backups *backup.Writer
 	rights  *rightskeeper.Keeper // nil until up is closed
@@ -190,7 +193,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	case err == nil:
 	case n.damaged(err):
 		n, err = n.reopenEmpty(ctx, err)
-	case n.forgotten, n.restore.IsRestored() && errors.Is(err, peering.ErrIdentityInUse):
+	case n.forgotten, errors.Is(err, restore.ErrNeedsNewIdentity), n.restore.IsRestored() && errors.Is(err, peering.ErrIdentityInUse):
 		n, err = n.reopenAsNewNode(ctx, err)
 	}
 	if err != nil {
@@ -230,14 +233,17 @@ func (n *Node) reopenEmpty(ctx context.Context, cause error) (*Node, error) {
 }
 
 // reopenAsNewNode replaces a node that must not use its identity. Either it was forgotten; then
-// the mark that it left causes the next start to move its data aside. Or the node that wrote its
-// backup runs.
+// the mark that it left causes the next start to move its data aside. Or it was restored, and
+// either the node that wrote its backup runs, or it needs rights to strict limits.
 func (n *Node) reopenAsNewNode(ctx context.Context, cause error) (*Node, error) {
 	if err := n.cleanups.run(ctx); err != nil {
 		return n, errors.Join(cause, err)
 	}
 	anew := newNode(n.options)
 	anew.restore.NewIdentity = n.restore.IsRestored() && !n.forgotten
+	if errors.Is(cause, restore.ErrNeedsNewIdentity) {
+		anew.predecessor = n.giveUpIdentity()
+	}
 	return anew, anew.open(ctx)
 }
 

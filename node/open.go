@@ -87,6 +87,7 @@ func (n *Node) openStore() error {
 	n.cleanups.add("store", n.closeStore)
 	hooks := n.storeHooks()
 	hooks.Quiet = n.options.Solitary
+	n.replaced = ownerOfReplacedStore(n.options.DataDir)
 	store, rebuilt, err := openStore(n.options, n.credentials.Certified, hooks)
 	n.store, n.rebuilt = store, n.rebuilt || rebuilt
 	if err != nil {

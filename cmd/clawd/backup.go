@@ -194,8 +194,11 @@ func (c *cli) restoreCommand() *cobra.Command {
 newest archive there. An incomplete, damaged or old backup changes nothing.
 
 Then start the node. It returns to its cluster and fetches newer data from its
-peers. If all nodes are lost, pass --new-cluster, and start the other nodes with
-empty data directories. BACKUP may then also be the store of a stopped node.`,
+peers. If the cluster has strict limits, the node joins as a new member. While
+peers run, it is simpler to start the node with an empty data directory.
+
+If all nodes are lost, pass --new-cluster, and start the other nodes with empty
+data directories. BACKUP may then also be the store of a stopped node.`,
 		Example: `  clawd restore /var/lib/clawd-backups/2026-11-22 --data-dir ./clawd-data
   clawd restore s3://example-backups/clawd --data-dir /var/lib/clawd --new-cluster`,
 		Args: cobra.ExactArgs(1),

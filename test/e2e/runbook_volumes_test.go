@@ -162,6 +162,43 @@ func TestRunbookConfirmRights(t *testing.T) {
 	admits(strictBudget, strictBudget-10)
 }
 
+// The cluster admits exactly its budget, although the backup shows rights that were spent later.
+func TestRunbookARestoredMemberServesStrictLimits(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t)
+	f, nodes := startedOnMountPoints(t, "a", "b", "c")
+	putStrict(t, nodes)
+	restored, spent := nodes[0], 0
+	spendUntil := func(total int, on ...*cluster.Node) {
+		t.Helper()
+		must(t, cluster.Until(within(t, patience), func(ctx context.Context) error {
+			more, err := spend(ctx, 10, on...)
+			spent += more
+			if err == nil && spent < total {
+				err = fmt.Errorf("only %d of %d are admitted", spent, total)
+			}
+			return err
+		}))
+	}
+	spendUntil(10, restored)
+	o.run("Back up and restore", restored, "")
+	withSystemd, withKubernetes := o.blocks["Back up and restore"][0], o.blocks["Back up and restore"][1]
+	for _, commands := range []string{withSystemd, withKubernetes} {
+		spendUntil(spent+50, restored)
+		o.repeat(commands, restored, "")
+		must(t, restored.WaitReady(within(t, patience)))
+		must(t, f.Assembled(within(t, patience), nodes...))
+		for _, n := range nodes {
+			o.untilStatus(n, func(said string) bool { return strings.Contains(said, ": ok") && !strings.Contains(said, "failed") })
+		}
+	}
+	spendUntil(spent+10, restored)
+	spendUntil(strictBudget, nodes...)
+	if more, err := spend(within(t, patience), 10, nodes...); err != nil || spent+more != strictBudget {
+		t.Errorf("the nodes admitted %d of a budget of %d, %v", spent+more, strictBudget, err)
+	}
+}
+
 const newClusterSection = "Start a new cluster from a backup"
 
 // All disks of a cluster are lost. The new cluster admits exactly the rest of a strict budget.

@@ -206,11 +206,7 @@ func (s *site) restoreOldBackup() {
 	s.stop(n)
 	command(s.t, nil, "restore", archive, "--data-dir", n.DataDir(), "--replace")
 	s.start(n)
-
-	s.awaitProblem(n, "clawd data confirm")
-	s.stop(n)
-	command(s.t, nil, "data", "confirm", "--data-dir", n.DataDir())
-	s.start(n)
+	s.awaitProblem(n, "") // it is a new member, and has removed the old one
 }
 
 func (s *site) damageBlock() {

@@ -50,6 +50,7 @@ type Member struct {
 	Version   string
 	Defaults  string // hash of its default policy
 	Revision  int    // see Revision
+	Copied    bool   // see Tags.Copied
 }
 
 // Membership is the view that this node has of the cluster.
@@ -275,7 +276,7 @@ func (m *Membership) describe(s serf.Member) (Member, error) {
 	}
 	o := Member{
 		Node: t.Node, Name: s.Name, Run: t.Run, ClusterID: t.ClusterID, Phase: t.Phase, HTTP: t.HTTP, Peer: t.Peer, Version: t.Version,
-		Defaults: t.Defaults, Revision: t.Revision,
+		Defaults: t.Defaults, Revision: t.Revision, Copied: t.Copied,
 		Gossip:   net.JoinHostPort(s.Addr.String(), strconv.Itoa(int(s.Port))),
 		Presence: Failed,
 	}
@@ -298,6 +299,13 @@ func (m *Membership) current() Tags {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.tags
+}
+
+// SetCopied sets Tags.Copied, which the next announcement sends.
+func (m *Membership) SetCopied(copied bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.tags.Copied = copied
 }
 
 // Announce sends the phase and the cluster id of this node. It reads them after it has the

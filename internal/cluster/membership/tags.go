@@ -33,6 +33,7 @@ const (
 	tagVersion   = "b" // of the build, for operators
 	tagDefaults  = "d" // hash of the default policy
 	tagRevision  = "f" // see Revision
+	tagCopied    = "k" // see Tags.Copied; absent otherwise
 )
 
 var (
@@ -60,6 +61,9 @@ type Tags struct {
 	// Defaults is the hash of the default policy.
 	Defaults string
 	Revision int // 0 for the releases that had no such tag
+	// Copied states that the member has started on a copy or a backup, so it has no rights to strict
+	// limits. Releases up to 0.9.0 never state it.
+	Copied bool
 }
 
 // maxVersion is the length to which the version of a build is cut.
@@ -82,6 +86,9 @@ func (t Tags) Encode() map[string]string {
 	if t.ClusterID != 0 {
 		m[tagClusterID] = t.ClusterID.String()
 	}
+	if t.Copied {
+		m[tagCopied] = "1"
+	}
 	return m
 }
 
@@ -95,6 +102,7 @@ func parseTags(m map[string]string, cluster string) (Tags, error) {
 		return Tags{}, err
 	}
 	t.Revision = revisionOf(m)
+	t.Copied = m[tagCopied] != ""
 	var err error
 	if t.Node, err = crdt.ParseNodeID(m[tagNode]); err != nil || t.Node == 0 {
 		return Tags{}, fmt.Errorf("%w: node id %q", errTags, m[tagNode])

@@ -24,7 +24,7 @@ func isRestored(dataDir string) (bool, error) {
 // takeOver sets the identity of a node that starts on a restored backup. The backup contains the
 // identity of the node that wrote it, which may be running. The node takes the identity that
 // belonged to its name: names are unique, so it is that node after the loss of its disk. A node
-// with a new name gets a new identity, and so does one whose identity is in use (newIdentity).
+// with a new name gets a new identity, and so does one that cannot use its identity (newIdentity).
 func (s *Start) takeOver(store *storage.Store, certified crdt.NodeID, newIdentity bool) error {
 	self, found, err := store.Self()
 	if err != nil || !found {
@@ -65,7 +65,7 @@ func (s *Start) takeOver(store *storage.Store, certified crdt.NodeID, newIdentit
 	if err := errors.Join(store.Commit(b, true), store.InitSelf(self)); err != nil {
 		return err
 	}
-	s.Log.Info("the data come from the backup of another node; this node has an identity of its own",
+	s.Log.Info("this node has another identity than the node that wrote its backup",
 		"backup_of", last.Name, "node", owner)
 	return nil
 }

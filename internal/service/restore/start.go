@@ -38,7 +38,7 @@ type Start struct {
 	DataDir, Cluster string
 	NameOf           func(crdt.NodeID) string // the name that this node would have with an ID
 	NewID            func() crdt.NodeID
-	NewIdentity      bool // the node that wrote the backup runs: take another identity
+	NewIdentity      bool // take another identity, because the old one is in use or has no usable rights
 	Now              func() time.Time
 	Log              *slog.Logger
 
