@@ -27,6 +27,8 @@ def chart(work: pathlib.Path, name: str, kinds: set[str], replicas: int) -> None
     secure = "tls_cert_file" in (work / f"{name}.clawd.yaml").read_text()
     for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
         assert container[probe]["httpGet"].get("scheme", "HTTP") == ("HTTPS" if secure else "HTTP"), f"{name}: {probe} and the listener differ"
+        timeout = 9 if (name, probe) == ("shared", "livenessProbe") else 5
+        assert container[probe].get("timeoutSeconds") == timeout, f"{name}: {probe} does not wait {timeout} s for a busy node"
     advertised = [entry["value"] for entry in container["env"] if entry["name"].startswith("CLAWD_ADVERTISE_")]
     assert len(advertised) == 3 and all(value.startswith("[$(POD_IP)]:") for value in advertised), f"{name}: IPv6 needs brackets: {advertised}"
     mounted = {mount["name"] for mount in container["volumeMounts"]}

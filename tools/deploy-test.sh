@@ -22,10 +22,10 @@ ok() { passed=$((passed + 1)); }
 ok
 "$helm" template prod "$chart" --set insecure=true >"$work/plain.yaml"
 "$helm" template prod "$chart" --set insecure=true,replicas=5 >"$work/scaled.yaml"
-"$helm" template prod "$chart" --set secrets.name=k,tls.elsewhere=true >"$work/shared.yaml"
+"$helm" template prod "$chart" --set secrets.name=k,tls.elsewhere=true,probes.liveness.timeoutSeconds=9 >"$work/shared.yaml"
 "$helm" template prod "$chart" --set secrets.name=k,secrets.authentication=certificates,tls.secretName=t,serviceMonitor.enabled=true,serviceMonitor.keySecret.name=m,prometheusRule.enabled=true,dashboards.enabled=true,replicas=5,settings.default_policy=50/1m >"$work/full.yaml"
 "$helm" template prod "$chart" --values deploy/sidecar/helm-values.yaml --set gateways.redis=6379,gateways.check=8090,gateways.envoy=8083 >"$work/gateways.yaml"
-for bad in insecure=true,gateways.{redis=8081,check=80,smtp=2525,redis=7000\,gateways.check=7000} insecure=true,{replicas=0,storage.size=big,image.pullPolicy=Sometimes,replica=3,secrets.authentication=none} tls.elsewhere=true secrets.name=k; do
+for bad in insecure=true,gateways.{redis=8081,check=80,smtp=2525,redis=7000\,gateways.check=7000} insecure=true,{replicas=0,storage.size=big,image.pullPolicy=Sometimes,replica=3,probes.liveness.timeout=9,secrets.authentication=none} tls.elsewhere=true secrets.name=k; do
 	if "$helm" template prod "$chart" --set "$bad" >/dev/null 2>&1; then
 		echo "deploy-test: the chart takes $bad" >&2
 		exit 1

@@ -55,6 +55,11 @@ storage:
 resources:
   requests: {cpu: 250m, memory: 512Mi}
   limits: {memory: 2Gi}
+# The probes of full nodes and edge nodes. Each takes timeoutSeconds, periodSeconds and failureThreshold.
+probes:
+  startup: {} # default: {timeoutSeconds: 5, periodSeconds: 2, failureThreshold: 150}
+  liveness: {} # default: {timeoutSeconds: 5, periodSeconds: 10, failureThreshold: 3}
+  readiness: {} # default: {timeoutSeconds: 5, periodSeconds: 2, failureThreshold: 2}
 service:
   type: ClusterIP
   port: 8080

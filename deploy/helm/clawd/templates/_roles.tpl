@@ -1,9 +1,18 @@
 {{- /* The parts that full nodes and edge nodes have in common. */}}
 
 {{- define "clawd.probes" -}}
-startupProbe: {httpGet: {path: /livez, port: http{{ if .Values.tls.secretName }}, scheme: HTTPS{{ end }}}, periodSeconds: 2, failureThreshold: 150}
-livenessProbe: {httpGet: {path: /livez, port: http{{ if .Values.tls.secretName }}, scheme: HTTPS{{ end }}}, periodSeconds: 10, failureThreshold: 3}
-readinessProbe: {httpGet: {path: /readyz, port: http{{ if .Values.tls.secretName }}, scheme: HTTPS{{ end }}}, periodSeconds: 2, failureThreshold: 2}
+startupProbe: {{ include "clawd.probe" (dict "root" . "name" "startup" "path" "/livez" "period" 2 "failures" 150) }}
+livenessProbe: {{ include "clawd.probe" (dict "root" . "name" "liveness" "path" "/livez" "period" 10 "failures" 3) }}
+readinessProbe: {{ include "clawd.probe" (dict "root" . "name" "readiness" "path" "/readyz" "period" 2 "failures" 2) }}
+{{- end }}
+
+{{- /* One probe. Its defaults are here, because --reuse-values drops those of values.yaml. The timeout includes the TLS handshake. */}}
+{{- define "clawd.probe" -}}
+{{- $request := dict "path" .path "port" "http" }}
+{{- if .root.Values.tls.secretName }}{{ $_ := set $request "scheme" "HTTPS" }}{{ end }}
+{{- $defaults := dict "httpGet" $request "timeoutSeconds" 5 "periodSeconds" .period "failureThreshold" .failures }}
+{{- $chosen := get (.root.Values.probes | default dict) .name | default dict }}
+{{- toJson (mergeOverwrite $defaults $chosen) }}
 {{- end }}
 
 {{- /* The given constraints, or else a spread of the pods with these labels over zones and hosts. */}}
