@@ -26,6 +26,8 @@ module "network" {
 
   name  = var.name
   zones = local.zones
+  # Each model call of a gateway leaves through NAT, so a single NAT gateway would stop all calls when its zone fails.
+  nat = coalesce(var.nat, var.gateway == null ? "single" : "per_zone")
 }
 
 # S3 encrypts a new bucket and blocks public access to it.

@@ -61,6 +61,12 @@ variable "gateway" {
   default     = null
 }
 
+variable "nat" {
+  description = "'single' is one NAT gateway, and 'per_zone' is one in each zone. Default: per_zone with gateway, and otherwise single."
+  type        = string
+  default     = null
+}
+
 variable "certificate_arn" {
   description = "ACM certificate for api_host. Without it, each client must trust credentials/ca/ca.crt."
   type        = string

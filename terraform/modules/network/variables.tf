@@ -25,7 +25,7 @@ variable "zones" {
 }
 
 variable "nat" {
-  description = "How private subnets reach AWS and the package: 'single' is one NAT gateway (cheap; its zone is a single point of failure for starting nodes, not for running ones), 'per_zone' is one each, 'none' leaves it to you (VPC endpoints)."
+  description = "How private subnets reach AWS and the package: 'single' is one NAT gateway (cheap; if its zone fails, no node can start, and no node reaches a model provider), 'per_zone' is one each, 'none' leaves it to you (VPC endpoints)."
   type        = string
   default     = "single"
 

@@ -206,6 +206,7 @@ apply(package=str(package), size={"min": 1, "max": 6}, policies=[POLICY], edge={
 [refresh] = aws.calls["StartInstanceRefresh"]
 assert refresh["Preferences.MaxHealthyPercentage"] == "100", "the old instance must release its volume first"
 assert listener_ports() == {443, 8443}
+assert len(cloud.client("ec2").describe_nat_gateways()["NatGateways"]) == 3, "the loss of one zone would stop all model calls"
 assert output("gateway_url") == f"https://{balancer['DNSName']}"
 [targets] = [found for found in cloud.client("elbv2").describe_target_groups()["TargetGroups"] if found["Port"] == 8088]
 assert targets["HealthCheckPort"] == "traffic-port", "instances without the gateway get its calls"
