@@ -113,4 +113,6 @@ gateways(work, "gateways", {"sidecar": 8088, "redis": 6379, "check": 8090, "envo
 watching(work, "full")
 certificates(work, "full")
 scaling(work)
+trial_hosts = yaml.safe_load((work / "plain.clawd.yaml").read_text()).get("allowed_hosts")
+assert trial_hosts == ["prod.default", "prod-edge.default"], f"a trial refuses the names of its services: it allows {trial_hosts}"
 compose(work, pathlib.Path("deploy/compose/compose.yaml"))

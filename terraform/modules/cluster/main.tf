@@ -19,6 +19,8 @@ locals {
   settings = merge(
     { for gateway, port in var.gateways : "${gateway}_addr" => "0.0.0.0:${port}" },
     local.backup_settings,
+    # A node without API keys refuses a public host name that it does not know.
+    var.insecure ? { allowed_hosts = [local.host] } : {},
     var.settings,
   )
 

@@ -123,6 +123,24 @@ resource "aws_vpc_security_group_egress_rule" "https" {
   tags              = local.tags
 }
 
+locals {
+  provider_urls = [for url in values(try(var.gateway.urls, {})) : regex("^(?P<scheme>https?)://(?:\\[[^]]*\\]|[^/:]*)(?::(?P<port>[0-9]+))?", url)]
+  # The rule above opens port 443.
+  provider_ports = setsubtract([for url in local.provider_urls : coalesce(url.port, url.scheme == "http" ? "80" : "443")], ["443"])
+}
+
+resource "aws_vpc_security_group_egress_rule" "provider" {
+  for_each = { for pair in setproduct(local.provider_ports, toset(var.egress_cidrs)) : "${pair[0]} at ${pair[1]}" => { port = pair[0], cidr = pair[1] } }
+
+  security_group_id = aws_security_group.node.id
+  description       = "A model provider on port ${each.key}"
+  cidr_ipv4         = each.value.cidr
+  ip_protocol       = "tcp"
+  from_port         = each.value.port
+  to_port           = each.value.port
+  tags              = local.tags
+}
+
 resource "aws_lb" "api" {
   #checkov:skip=CKV_AWS_91:logs of a network load balancer cover its TLS listeners only; nodes log what matters, and a bucket is yours to choose
   name                             = var.name

@@ -463,7 +463,7 @@ variable "public" {
 }
 
 variable "egress_cidrs" {
-  description = "Where nodes may open HTTPS connections to: AWS's APIs and the package. Narrow it when the VPC has endpoints for them."
+  description = "Where nodes may connect to: AWS's APIs, the package and the providers of a gateway, on port 443 and the ports of gateway.urls. Narrow it when the VPC has endpoints for them."
   type        = list(string)
   default     = ["0.0.0.0/0"]
 }

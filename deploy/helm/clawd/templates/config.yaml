@@ -7,6 +7,10 @@
 {{- $cluster = (get .data "clawd.yaml" | fromYaml).cluster | default $cluster }}
 {{- end }}
 {{- $config := dict "data_dir" "/data" "http_addr" "0.0.0.0:8080" "peer_addr" "0.0.0.0:8081" "gossip_addr" "0.0.0.0:7946" "insecure" .Values.insecure "cluster" $cluster "log_format" "json" "drain_timeout" "20s" "join" $join }}
+{{- /* A node without API keys would take SERVICE.NAMESPACE for a public host name, and refuse it. */}}
+{{- if .Values.insecure }}
+{{- $_ := set $config "allowed_hosts" (list (printf "%s.%s" $name .Release.Namespace) (printf "%s-edge.%s" $name .Release.Namespace)) }}
+{{- end }}
 {{- $taken := list 8080 8081 7946 (int .Values.service.port) }}
 {{- range $gateway, $port := .Values.gateways }}{{ if $port }}
 {{- if has (int $port) $taken }}{{ fail (printf "gateways.%s: another listener has port %d; choose a free one" $gateway (int $port)) }}{{ end }}

@@ -449,6 +449,35 @@ run "trial" {
   }
 }
 
+run "a_trial_accepts_its_own_host_name" {
+  command = plan
+  variables {
+    insecure        = true
+    certificate_arn = null
+    api_host        = "clawd.example.com"
+  }
+
+  assert {
+    condition     = join(" ", module.user_data.config.allowed_hosts) == "clawd.example.com"
+    error_message = "A node without API keys would answer the call of the output try with 403."
+  }
+}
+
+run "providers_on_other_ports" {
+  command = plan
+  variables {
+    gateway = {
+      providers = { azure = "/llm/azure", ollama = "/llm/ollama", own = "/llm/own" }
+      urls      = { azure = "https://azure.example.com", ollama = "http://10.0.0.7:11434/v1", own = "http://models.example.com" }
+    }
+  }
+
+  assert {
+    condition     = toset([for rule in aws_vpc_security_group_egress_rule.provider : rule.to_port]) == toset([80, 11434])
+    error_message = "Nodes reach the port of each provider."
+  }
+}
+
 run "a_secret_between_nodes" {
   command = plan
   variables {
