@@ -1,9 +1,9 @@
 {{- /* The parts that full nodes and edge nodes have in common. */}}
 
 {{- define "clawd.probes" -}}
-startupProbe: {{ include "clawd.probe" (dict "root" . "name" "startup" "path" "/livez" "period" 2 "failures" 150) }}
-livenessProbe: {{ include "clawd.probe" (dict "root" . "name" "liveness" "path" "/livez" "period" 10 "failures" 3) }}
-readinessProbe: {{ include "clawd.probe" (dict "root" . "name" "readiness" "path" "/readyz" "period" 2 "failures" 2) }}
+startupProbe: {{ include "clawd.probe" (dict "root" . "chosen" (.Values.probes).startup "path" "/livez" "period" 2 "failures" 150) }}
+livenessProbe: {{ include "clawd.probe" (dict "root" . "chosen" (.Values.probes).liveness "path" "/livez" "period" 10 "failures" 3) }}
+readinessProbe: {{ include "clawd.probe" (dict "root" . "chosen" (.Values.probes).readiness "path" "/readyz" "period" 2 "failures" 2) }}
 {{- end }}
 
 {{- /* One probe. Its defaults are here, because --reuse-values drops those of values.yaml. The timeout includes the TLS handshake. */}}
@@ -11,8 +11,7 @@ readinessProbe: {{ include "clawd.probe" (dict "root" . "name" "readiness" "path
 {{- $request := dict "path" .path "port" "http" }}
 {{- if .root.Values.tls.secretName }}{{ $_ := set $request "scheme" "HTTPS" }}{{ end }}
 {{- $defaults := dict "httpGet" $request "timeoutSeconds" 5 "periodSeconds" .period "failureThreshold" .failures }}
-{{- $chosen := get (.root.Values.probes | default dict) .name | default dict }}
-{{- toJson (mergeOverwrite $defaults $chosen) }}
+{{- toJson (mergeOverwrite $defaults (.chosen | default dict)) }}
 {{- end }}
 
 {{- /* The given constraints, or else a spread of the pods with these labels over zones and hosts. */}}
