@@ -206,11 +206,7 @@ func (s *site) restoreOldBackup() {
 	s.stop(n)
 	command(s.t, nil, "restore", archive, "--data-dir", n.DataDir(), "--replace")
 	s.start(n)
-
-	s.awaitProblem(n, "origin.confirmed")
-	s.stop(n)
-	must(s.t, os.WriteFile(filepath.Join(n.DataDir(), "origin.confirmed"), nil, 0o600))
-	s.start(n)
+	s.awaitProblem(n, "") // it is a new member, and has removed the old one
 }
 
 func (s *site) damageBlock() {
