@@ -71,6 +71,17 @@ func TestJSONRefusesWhatItDoesNotKnow(t *testing.T) {
 	}
 }
 
+func TestJSONRefusesAnythingAfterTheDocument(t *testing.T) {
+	for _, rest := range []string{"{}", "]junk", "}", " 1"} {
+		if err := decodeStrict([]byte("{}"+rest), &struct{}{}); !errors.Is(err, ErrMalformed) {
+			t.Errorf("{}%s: %v, want ErrMalformed", rest, err)
+		}
+	}
+	if err := decodeStrict([]byte("{} \n"), &struct{}{}); err != nil {
+		t.Errorf("white space after the document: %v", err)
+	}
+}
+
 func TestNoListOfEntriesIsDecodedBeyondTheLimit(t *testing.T) {
 	long := `"entries":[` + strings.Repeat("{},", MaxPageEntries) + `{"unread":1}]`
 	for members, want := range map[string]string{
