@@ -49,12 +49,12 @@ var scenes = map[string]scene{
 	"limit-too-low": {
 		nodes: 3, wakes: "ClawdAgentsLockedOut",
 		change: func(ctx context.Context, s *stage) { s.limit(ctx, "customer:*", 1) },
-		calls:  func(s *stage, _ int, _ bool) { s.customers(6) }, // No node sees five of them.
+		calls:  func(s *stage, _ int, _ bool) { s.customers() }, // No node sees five of them.
 	},
 	"revoked-key": {
 		nodes: 1, wakes: "ClawdEndedKeyStopsAllCalls",
 		change: func(ctx context.Context, s *stage) { must(s.t, s.admin.Keys.Revoke(ctx, s.key.ID)) },
-		calls:  func(s *stage, _ int, _ bool) { s.customers(6) },
+		calls:  func(s *stage, _ int, _ bool) { s.customers() },
 	},
 	"two-customers-on-all-nodes": {
 		nodes:  3,
@@ -68,7 +68,7 @@ var scenes = map[string]scene{
 	"flood": {
 		nodes: 1,
 		calls: func(s *stage, second int, hasChanged bool) {
-			s.customers(6)
+			s.customers()
 			for i := 0; hasChanged && i < 40; i++ {
 				s.consume(0, s.key.Key, fmt.Sprint("ip:", second, ".", i/4))
 			}
@@ -78,7 +78,7 @@ var scenes = map[string]scene{
 		nodes:  1,
 		change: func(ctx context.Context, s *stage) { s.limit(ctx, "customer:large", 1) },
 		calls: func(s *stage, _ int, _ bool) {
-			s.customers(6)
+			s.customers()
 			for range 40 {
 				s.consume(0, s.key.Key, "customer:large")
 			}
@@ -88,7 +88,7 @@ var scenes = map[string]scene{
 		nodes: 1,
 		calls: func(s *stage, _ int, hasChanged bool) {
 			if !hasChanged {
-				s.customers(6)
+				s.customers()
 				return
 			}
 			s.consume(0, "", "admin")
@@ -99,7 +99,7 @@ var scenes = map[string]scene{
 		nodes: 1,
 		calls: func(s *stage, _ int, hasChanged bool) {
 			if !hasChanged {
-				s.customers(6)
+				s.customers()
 			}
 		},
 	},
@@ -113,9 +113,9 @@ func (s *stage) limit(ctx context.Context, pattern string, tokens int64) {
 	must(s.t, err)
 }
 
-// customers lets each of some customers call its own node.
-func (s *stage) customers(count int) {
-	for i := range count {
+// customers lets each of six customers call its own node.
+func (s *stage) customers() {
+	for i := range 6 {
 		s.consume(i%len(s.nodes), s.key.Key, fmt.Sprint("customer:", i))
 	}
 }

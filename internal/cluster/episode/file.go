@@ -51,7 +51,7 @@ func (f *File) Load() error {
 	if err != nil {
 		return err
 	}
-	defer in.Close()
+	defer func() { _ = in.Close() }()
 	if err := f.Table.read(in); err != nil {
 		return fmt.Errorf("%s: %w", f.Path, err)
 	}
