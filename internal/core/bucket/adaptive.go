@@ -9,6 +9,18 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file connects decisions to package refill, for policies with an adaptive rate or a pool. An
+// adaptive rate follows a forecast of the agent's demand. A pool is the capacity of a downstream
+// service that several agents share.
+//
+// A call with a pool must fit both the agent's own bucket and the pool. Suppose that the agent's
+// bucket has 100 tokens, and the pool has 20 for the agent. A call for 30 is denied with the pool
+// as its cause, unless other nodes can give the missing tokens; see pooltransfer.go.
+//
+// decideAdaptive decides for an agent with a single limit. With several limits, a call has a debit
+// for each, which is the amount that it takes from that limit. drawPools then draws for all debits
+// or for none, and askPools only checks them.
+
 // decideAdaptive decides about a bucket with an adaptive rate or a pool. The bucket bounds what
 // one agent can take of the pool.
 func (t *Table) decideAdaptive(c *cell, now crdt.Instant, q *ratelimit.Request, out *Outcome) {

@@ -11,6 +11,15 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file turns the checks of a request into the decision that the caller sees. A request has one
+// debit for each of its limits: the amount that it takes, with the limit's size, what is left, and
+// a verdict. The decision describes one limit, and lists the states of all if there are several.
+//
+// If the request is allowed, that limit is the one with the smallest fraction left. With 50 of 100
+// tokens left of a rate, and 1,000 of 10,000 of a budget, it is the budget. A shadow limit, which
+// only reports what it would deny, and an idle limit, which is for other models, do not compete for
+// that.
+
 // answer fills in a decision from checked debits. It shows the limit that denied, else the one with the smallest fraction left.
 func (t *Table) answer(debits []debit, now crdt.Instant, q *ratelimit.Request, denier *debit, out *ratelimit.Decision) {
 	*out = ratelimit.Decision{Allowed: denier == nil, Limits: q.Limits[:0]}

@@ -7,6 +7,11 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
+// An assignment is a replicated value that puts one agent under a policy, or gives it its own
+// amounts. This file applies a changed assignment to the buckets of that agent, so that they follow
+// their new limits at once. To bind a bucket is to look up its limit in the policies; see
+// binder.go.
+
 // assignmentChanged brings the buckets of one agent under its new policy.
 func (t *Table) assignmentChanged(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register) {
 	all := t.Policies().Assignments(k.Tenant)

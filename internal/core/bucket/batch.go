@@ -9,6 +9,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// A debit is the amount that a request takes from one of its limits.
+//
 // An atomic batch allows all of its requests or takes nothing. Several of them may meet the same
 // bucket, so the batch adds up their debits for each bucket before it checks any. Suppose that two
 // requests of 60 tokens share a team's limit that has 100 left. Each would pass alone, but the

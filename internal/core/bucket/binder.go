@@ -14,6 +14,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// A cell is the state of one key in memory.
+//
 // A change of the policies must not visit a million cells. So each cell remembers the generation
 // of the policies in which it has looked up its limit, and looks it up again when it is next used.
 // That is called binding the cell.

@@ -7,8 +7,33 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// This file copies changed cells into the batch of a flush, which is called capturing them. A cell
+// is the state of one key in memory, and is dirty while it has changes that the disk lacks.
+//
+// A flush must contain all cells as of one instant, or a crash could keep a call's charge in one
+// bucket and lose it in another. But calls go on while the flush encodes its cells. The invariant
+// is that a dirty cell is captured before it changes again. Suppose that a bucket has 10 unwritten
+// tokens when flush 8 begins, and a call takes 5 more before captureShard has reached the cell. The
+// call first runs captureLocked itself. Flush 8 thus has the 10, and flush 9 has the 5.
+//
+// The file uses these terms:
+//
+//   - A row is what one run, which is one process of a node, has consumed and refunded under a key.
+//     The own row belongs to this process. A slot holds the row of another run.
+//   - A seq is the sequence number that a run gives to a change. The by-sequence index on disk
+//     leads from a run and a seq to the key, so that a peer can pull all rows after a seq.
+//   - A collected row is one that no member needs any more. Only the cell's total still contains
+//     it.
+//   - A full flush also writes the rows that peers have sent for buckets. Other flushes leave those
+//     rows waiting in memory; see deferred.go.
+//   - A mark is the amount up to which a bucket with the durability `reserve` may admit calls
+//     without waiting for the disk; see reserve.go.
+//   - An annex is a separate record with rows of ended runs, so that a change of the cell need not
+//     write them again; see record.go.
+
 // capture is what one shard contributes to a flush: the state that its dirty cells had when the
-// flush began. flush.go explains when a cell is captured.
+// flush began. It also has what Flusher.EndFlush and Flusher.RevertFlush need to complete or undo
+// the flush in memory.
 type capture struct {
 	generation flushGeneration
 	base       uint64 // seqs of this shard follow it, by the cell's place in the list
@@ -44,6 +69,8 @@ type droppedSlot struct {
 	slot slot
 }
 
+// raisedMark is a mark that the flush writes. Calls may rely on it only once the flush is durable.
+// birth identifies the generation of the own row to which the mark applies.
 type raisedMark struct {
 	cell  *cell
 	birth uint64
@@ -87,6 +114,9 @@ func (ed *editor) captureShard(sh *shard, k *capture) {
 	sh.mu.Unlock()
 }
 
+// captureLocked adds one dirty cell to the batch: it moves the pending consumption into the own
+// row, updates the index, and writes the cell's record. The cell is clean afterwards, unless rows
+// of peers still wait for a full flush.
 func (ed *editor) captureLocked(sh *shard, k *capture, c *cell) {
 	c.dirty = clean
 	key := c.borrowKey() // the batch copies it

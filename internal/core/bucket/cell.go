@@ -13,6 +13,22 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file defines the cell, which is the state of one key in memory, and its accessors. Its
+// fields use these terms:
+//
+//   - A run, or origin, is one process of a node. A row is what one run has consumed and refunded
+//     under the key. The own row belongs to this process, and a slot holds the row of another run.
+//   - The total is the sum of all rows that the cell has ever had. A collected row is deleted, and
+//     remains only in the total.
+//   - Pending amounts are what this process has consumed or refunded since it last updated its row.
+//     A flush does that when it captures the cell, which means that it copies the cell for the
+//     disk.
+//   - A seq is the sequence number of a run's change. Birth is the seq at which a row began to
+//     count from 0; see rows.go.
+//
+// Suppose that A's own row has 30 tokens, B's row has 20, and A has admitted 5 since its last
+// flush. A's cell then has one slot, 5 pending tokens, and a total of 55.
+
 // cell is the resident state of one key: its record in the store, the bucket computed from it, and changes that were not flushed yet.
 //
 // It has the size of three cache lines. The first identifies the key, a decision changes only the second, and a flush the third. State

@@ -13,6 +13,14 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// This file finds and keeps the cells in memory. A cell is the state of one key: a bucket or a
+// counter. The cells are divided into shards, each with its own lock. The owner of a key, which is
+// its tenant and agent, selects the shard, so one lock covers all buckets of an agent. A group is
+// all agents that share the limits of one policy, and the buckets of groups have separate shards.
+//
+// A cell is clean if the store has all of its state. A dirty cell waits for the next flush. In a
+// deferred cell, only the rows of peers are new, and they wait for a full flush; see deferred.go.
+
 // Cells keeps the cells in memory, in shards, and knows which of them the store lacks. It computes
 // no limit. A cell that is not clean is in a list of its shard, and stays in memory.
 type Cells struct {

@@ -12,6 +12,21 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// This file deletes what a node no longer needs, because the store would otherwise grow with every
+// restart, session and period. A cell is the state of one key. It has a total, and a row for each
+// run, which is one process of a node, that has consumed under the key. Package replication walks
+// over all stored cells again and again, and deletes in two steps:
+//
+//  1. DropRows deletes the rows that no member needs any more. The caller decides which those are.
+//     The total keeps their amounts.
+//  2. Forget deletes a cell that has no rows left, if its total is not needed either.
+//
+// The invariant is that a deletion gives no tokens back to an agent. A bucket without a cell counts
+// as full, so the cell of a limit stays until the limit is full again or its period is long over.
+// Suppose that A has spent 30 and B has spent 20 of a monthly budget of 100. When both rows have
+// been idle for long enough, each node drops them and keeps the total of 50. If a node also deleted
+// the cell during that month, it would admit another 100.
+
 // Collector deletes idle rows and cells, and evicts cells from memory.
 type Collector struct {
 	node     *commit.Node
@@ -22,7 +37,9 @@ type Collector struct {
 	counters *Counters
 }
 
-// Load ends the first walk at once if the store has no buckets.
+// Load ends the first walk at once if the store has no buckets. The walk fills the filter of the
+// agents that have inline buckets on disk, and that filter is usable only after a complete walk;
+// see inlineFilter.
 func (cl *Collector) Load() error {
 	isEmpty := true
 	err := cl.node.Store.Cells(crdt.KindBucket, "", "", func(string, *storage.Cell) bool {
@@ -132,11 +149,22 @@ func (cl *Collector) forgetLocked(sh *shard, c *cell, k *crdt.LimitKey, now crdt
 	return c.void
 }
 
+// forgetsIdle reports whether an agent's own bucket, with its lifetime total, may be deleted when
+// it is idle. The agent's policy or a prefix of its name asks for that.
 func (cl *Collector) forgetsIdle(k *crdt.BucketKey) bool {
 	c, _ := cl.binder.policies.Load().Table(k.Tenant).Lookup(k.Agent)
 	return c.Policy.ForgetIdle || strings.HasPrefix(k.Agent, ratelimit.ForgetIdlePrefix)
 }
 
+// forgettable reports whether a bucket without rows may be deleted:
+//
+//   - A budget, whose key has a unit of time, may go when its period is closed. The time is Proven,
+//     which leaves out recent jumps of the clock, because a deletion cannot be undone.
+//   - A strict limit of concurrency stays if this node has given or received rights, because only
+//     the cell records those transfers.
+//   - Another strict limit may go when this node's rights to it are full.
+//   - A bucket that only counts has no level to lose.
+//   - Any other bucket may go when it is full.
 func (cl *Collector) forgettable(c *cell, k *crdt.LimitKey, now crdt.Instant) bool {
 	switch rule, s := c.policy.Rule, c.strict(); {
 	case k.Unit != 0 && rule != nil && rule.Budget != nil:

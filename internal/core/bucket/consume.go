@@ -6,6 +6,18 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file has the entry point of a decision. Consume first checks whether an operator has stopped
+// the agent, and whether the agent may use the model. It then locks the shard, which is the part of
+// the table with the agent's buckets, and decides by the plan, which lists the agent's limits:
+//
+//   - decideSingleLocked handles the usual agent, whose only limit is its own bucket.
+//   - allowStrictLocked is the fast path for an agent whose only limit is strict.
+//   - decidePlanLocked handles all other cases; see limits.go.
+//
+// A decision does not wait for the disk or for other nodes while it holds the lock. It returns that
+// wait in the Outcome. countLocked adds the admitted tokens to the cell, which is the state of the
+// bucket's key, and the next flush stores them and sends them to the peers.
+
 // mode says how a request is evaluated, beside what it asks for.
 type mode uint8
 

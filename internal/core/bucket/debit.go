@@ -9,6 +9,20 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file checks and takes debits. A debit is the amount that one request takes from one of its
+// limits. checkLimitLocked compares a debit with what its limit has left, and sets one of these
+// verdicts:
+//
+//   - fits: the limit has the amount.
+//   - denied: the limit lacks the amount, and the request fails.
+//   - shadowed or flagged: the limit lacks the amount, but only reports that, and the request
+//     passes.
+//   - throttled: the limit lacks the amount, but allows a slower rate beyond it, which has room.
+//
+// The invariant is that takeAll takes all debits of a request, or none. Suppose that a call needs
+// 30 tokens, its rate has 100 left, and its budget has 20. The budget denies, and the rate keeps
+// its 100.
+
 // checkLimitLocked is checkLocked while the limit is enforced.
 func (t *Table) checkLimitLocked(d *debit, now crdt.Instant, q *ratelimit.Request) error {
 	rule := d.rule

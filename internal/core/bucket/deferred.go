@@ -22,6 +22,14 @@ import (
 //
 // Everything else makes the next flush a full one: registers, counters, usage, sealed runs,
 // repairs, and collection, which depends on the stable times on disk.
+//
+// The file uses these terms:
+//
+//   - A run is one process of a node, and numbers its changes with seqs. A node's vector of a run
+//     is the seq up to which it has all those changes.
+//   - A row is the replicated record of what one run has consumed under a key.
+//   - A pull asks a peer for the changes that a node lacks.
+//   - A register is a replicated value of which the last write wins.
 
 // waitingRows is what the rows of peers have changed in a bucket since the last full flush.
 type waitingRows struct {
@@ -39,7 +47,9 @@ var spareWaitingRows = sync.Pool{New: func() any {
 	return w
 }}
 
-// add records that a row has replaced before.
+// add records that a peer's newer row has arrived in the slot s. The parameter before is the row
+// that the slot had until then, d is the change of the total, and taken is what the change took
+// from the bucket's level. Only the first replaced row is kept, because that is the one on disk.
 func (w *waitingRows) add(s *slot, before crdt.Row, d crdt.Delta, taken int64) {
 	if !s.waiting && before != (crdt.Row{}) {
 		w.stored = append(w.stored, storage.Slot{Origin: s.origin, Row: before})

@@ -8,6 +8,9 @@ import (
 	"github.com/openclaw/clawd/internal/core/escrow"
 )
 
+// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
+// that to the used amount. The rows are the replicated counters of what each node has consumed.
+//
 // A bucket refills while a hold is open, so that a long call does not delay the next one. Tokens
 // that the refill has replaced must not return a second time: an agent could otherwise save up
 // holds, and get a full bucket with each one that it cancels.

@@ -7,6 +7,8 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// A cell is the state of one key in memory.
+//
 // A flush has the cells as of the instant at which it began, but copies them later, while calls go
 // on. So a cell that the flush has yet to copy is captured, which means copied for that flush,
 // before it changes; flush.go has an example. Code that changes a cell must therefore get it from

@@ -11,7 +11,17 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// The calls of this file change buckets without a decision.
+// This file changes buckets without a decision: Charge records usage that has already happened, and
+// Refund gives tokens back. An effect is the amount that a call has taken from one bucket, together
+// with the key of that bucket. Apply and Revert repeat or undo a list of effects.
+//
+// A change has two sides. Book changes this node's row, which is the replicated record of what it
+// has consumed. SpendRights changes its rights, which are the tokens of a strict limit that it may
+// spend without asking another node. A debit is the amount that a request takes from one of its
+// limits.
+//
+// Suppose that a bucket has 20 tokens, and a caller charges 50. No limit denies that, and the
+// bucket goes into a debt of 30.
 
 // Charge takes what was consumed already: no limit denies it, and what a bucket lacks becomes
 // debt. Usage of the past counts only in the budgets of its time, since all other limits have

@@ -6,6 +6,12 @@ import (
 	"github.com/openclaw/clawd/internal/core/control"
 )
 
+// This file applies the deletion or the reset of an agent to its buckets. The key of each bucket
+// contains an epoch, which identifies the agent's last deletion. An agent that returns under the
+// same name thus has new keys, and consumption that arrives late from another node does not count
+// against it; control/epochs.go has an example. A reset deletes nothing, and fills the agent's
+// limits; see reset.go.
+
 // agentChanged applies a deletion or a reset to the buckets of an agent.
 func (t *Table) agentChanged(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register) {
 	name := agentName(k.Tenant, k.Name)

@@ -7,6 +7,13 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
+// This file bounds the memory of the cells, each of which is the state of one key. Eviction removes
+// a cell only from memory, and its next use loads it from the store again. The cells are divided
+// into shards with separate locks, and a shard allocates them from its slab.
+//
+// The clock algorithm moves a position, the hand, around the slab, and removes the unused cells
+// that it passes. Each call continues where the last one has stopped.
+
 // evictAge is how long a cell must be unused before it is evicted. If a shard is a quarter above
 // its bound, the cells of that time do not fit into memory, and only those of the present tick
 // stay.

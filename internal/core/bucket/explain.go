@@ -9,6 +9,11 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// This file tells an operator why an agent would be allowed or denied. Explain lists the agent's
+// buckets with their levels and their rows, and consumes nothing. A row is what one run, which is
+// one process of a node, has consumed of a bucket. Beside the bucket of its policy, an agent has a
+// bucket for each inline limit, which is a limit that its callers have sent with their requests.
+
 // AgentView is what this node knows of an agent, with the reasons for its next decision.
 type AgentView struct {
 	Tenant, Agent string

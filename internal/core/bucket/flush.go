@@ -22,6 +22,13 @@ import (
 //
 // If the commit fails, RevertFlush makes the cells dirty again. Publish sends changed rows to the
 // peers without a flush, while the disk accepts nothing.
+//
+// The file uses these terms:
+//
+//   - A cell is the state of one key in memory.
+//   - A shard is a group of cells with one lock.
+//   - A row is the replicated record of what one run, which is one process of a node, has consumed
+//     under a key.
 
 // Flusher takes the changed cells for a flush, or their rows for peers. One flush runs at a time.
 type Flusher struct {

@@ -13,6 +13,9 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// A roster is a numbered list of the nodes that have equal parts of every strict limit. It is
+// agreed once no node uses an earlier one.
+//
 // When a new roster moves capacity of the refilling limits between nodes, the tokens move with it;
 // rights/release.go has the protocol. The node that loses capacity lists the buckets that were not
 // full, with their shortfalls, and the others take every unlisted bucket for full.

@@ -16,6 +16,13 @@ import (
 // The invariant is that each token of a row enters the total once. After B has collected the row,
 // a late copy would look new, and add 50 again. So B ignores an unknown row whose sequence number
 // its vector of that run already covers, unless a consistency check has found the row missing.
+//
+// The file uses these terms:
+//
+//   - A run is one process of a node, and numbers its changes with seqs. A node's vector of a run
+//     is the seq up to which it has all those changes.
+//   - A row is the replicated record of what one run has consumed under a key.
+//   - To collect a row is to delete it, and to keep its amount only in the total of its key.
 
 // Source describes the run whose rows a page carries.
 type Source struct {

@@ -10,6 +10,26 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file lets a call wait for tokens that other nodes have of a pool. A pool is the capacity of
+// a downstream service that several agents share, and each node has a part of it. Without the wait,
+// a node would deny a burst that exceeds its own part, although the whole pool has room for it.
+//
+// A debit is what a call takes from one of its limits, so a call can have several. A transfer is
+// the exchange in which a node asks the others for tokens; see package refill. A ticket is the
+// claim of one waiting call on the result of a transfer. Suppose that a call needs 40 tokens at A,
+// which has 30, while B has plenty:
+//
+//  1. drawOf describes the debit to the pool. The pool returns a ticket instead of a decision.
+//  2. repeatAfter stores the ticket in the request, and tells the caller to repeat the call when the
+//     transfer has ended.
+//  3. B answers in GivePoolTokens. The transfer decides the ticket: it pays the 40 tokens into the
+//     ticket, or refuses it if the nodes have too few.
+//  4. The repeated call presents its ticket through drawOf, and the pool admits or denies it without
+//     a second wait. dropTickets then removes the ticket from the request.
+//
+// Demand is the number of tokens that calls ask for, from which the pool forecasts its load. A
+// repeated call must not count as demand again, or the pool would see 80 tokens in the example.
+
 // EnablePoolTransfers makes pools ask the other nodes for tokens.
 func (t *Table) EnablePoolTransfers() { t.opts.Refill.EnableTransfers(t.Requests.StartPool) }
 
@@ -30,7 +50,10 @@ type ticket struct {
 	waits   int
 }
 
-// drawOf describes the i-th debit of a call to its pool.
+// drawOf describes the i-th debit of a call to its pool. tokens is the amount of the debit, and
+// level is what the debit's own bucket holds. In the result, Await is the amount for which the call
+// may wait, and stays 0 if the request forbids waiting. Counted is set if an earlier attempt of the
+// call has already counted this debit as demand.
 func drawOf(q *ratelimit.Request, p *refill.Pool, i int, tokens, level int64) refill.Draw {
 	d := refill.Draw{Tokens: tokens, Fits: level >= tokens, Spare: level - tokens, Retry: q.Retry}
 	if q.PoolTokens != 0 {

@@ -7,6 +7,14 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file enforces two quotas of a tenant, so that one tenant cannot fill the disk or the flushes
+// of a node: the number of its agents, and the rate at which it changes buckets. A bucket counts as
+// changed once between two flushes, however many calls it has, because a flush writes it once.
+//
+// Suppose that a tenant may have 100 agents, and has 100. admitLocked lets these agents go on, and
+// refuses the first call of a further one. noteChangeLocked keeps the counts. A bucket is active if
+// it has consumption in a row of some node, or consumption that waits for a flush.
+
 // admitLocked checks the tenant's quotas for the use of a bucket that may be new, or unchanged
 // since the last flush. c is nil if the bucket is not resident. Called with sh locked.
 func (t *Table) admitLocked(sh *shard, hash uint64, key []byte, c *cell, now crdt.Instant, q *ratelimit.Request) error {

@@ -7,6 +7,28 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// This file translates between a cell, which is the state of one key in memory, and its record in
+// the store. A node needs that to continue after a restart, and to load a cell that it has evicted.
+// readRecord fills a cell. A flush writes one with writeCheckpoint, writeStrict and writeAnnexes.
+//
+// A record has these parts:
+//
+//   - The total of all consumption and refunds.
+//   - The slots. Each has the row of one run: what one process of a node has consumed and refunded.
+//   - The checkpoint of a bucket. For an eventual limit, which each node enforces from the rows
+//     that it knows, that is the level and its time. For a strict limit, it is this node's rights:
+//     the tokens that the node may spend without asking another node.
+//
+// Suppose that A stores a level of 40 for an eventual limit of 100 that refills 1 token a second,
+// and loads the record 10 s later. The bucket continues at 50. Without the checkpoint, it would
+// begin full.
+//
+// The word mark has two meanings here. In a checkpoint, a mark is a pair of a node ID and a number.
+// Under the ID of a peer, the number is the refill that the full bucket had forfeited when that
+// peer's last page arrived. IDs that no node has serve as the names of further fields. In loadMark,
+// the mark is the amount up to which a bucket with the durability `reserve` may admit calls without
+// waiting for the disk; see reserve.go.
+
 // readRecord fills a cell from its record in the store.
 func (bn *binder) readRecord(c *cell, rec *storage.Cell, now crdt.Instant) {
 	c.setTotal(rec.Total)
@@ -56,6 +78,7 @@ const (
 	ageInSeconds = 1 << 31
 )
 
+// markOf encodes an entry of a sliding window, and takenOf decodes it.
 func markOf(taken ratelimit.Taken) storage.Mark {
 	age := uint64(taken.AgeMS)
 	if age >= ageInSeconds {
@@ -98,6 +121,9 @@ func checkpointOf(k *storage.Checkpoint) ratelimit.Checkpoint {
 	return ck
 }
 
+// writeCheckpoint stores the level of an eventual limit in k. It leaves out the effect of the
+// peers' rows that wait for a full flush: the record lacks those rows, so they would lower the
+// level a second time when they arrive again after a crash.
 func (bn *binder) writeCheckpoint(c *cell, now crdt.Instant, k *storage.Checkpoint) {
 	var marks [16]ratelimit.Mark
 	ck := c.bucket.Checkpoint(now.Mono, now.Wall, c.limit(), bn.view.Load(), marks[:0])
@@ -159,6 +185,8 @@ func (bn *binder) readStrict(c *cell, k *storage.Checkpoint, now crdt.Instant) b
 	if !found || !c.policy.CountsOnly {
 		return false
 	}
+	// A new member starts with a copy of another node's records, and must not use that node's
+	// rights.
 	if owner == bn.node.ID {
 		s := escrow.Read(c.key(), c.policy, k, bn.shares.Load(), bn.startMono)
 		if s.Kind() == escrow.Refilling && s.Capacity() > 0 {
@@ -198,6 +226,9 @@ func (k *capture) writeAnnexes(c *cell, key string, rec *storage.Cell) {
 	if !stale && (count < nextAnnex || before == 0 && count < firstAnnex) {
 		return
 	}
+	// Usually, the rows go into one further annex. If the annexes are stale, because one of their
+	// rows was collected or a flush has failed, or if no number is free, all rows go into a new
+	// annex 1.
 	number, anew := before+1, stale || before == storage.MaxAnnexes
 	if anew {
 		number = 1
@@ -234,6 +265,8 @@ func (k *capture) deleteAnnexes(c *cell, key string, from uint8) {
 	}
 }
 
+// loadMark reads the stored mark of a bucket with the durability `reserve`. The mark applies only
+// to the generation of the own row for which it was written, and Birth identifies that generation.
 func (bn *binder) loadMark(c *cell) error {
 	if c.policy.Limit.Durability != ratelimit.Reserve {
 		return nil

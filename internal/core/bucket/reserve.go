@@ -8,6 +8,9 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// A row is the replicated record of what one run, which is one process of a node, has consumed
+// under a key.
+//
 // A crash loses the consumption since the last flush, and an fsync for each call would be slow. A
 // bucket with the durability `reserve` instead stores a high-water mark some way ahead of its
 // consumption. The invariant is that it admits only what the mark on disk covers. After a crash,

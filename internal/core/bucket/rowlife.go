@@ -8,6 +8,9 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// A row is the replicated record of what one run, which is one process of a node, has consumed
+// under a key.
+//
 // A row stays for a day after its last change, and until all members have it. A short-lived row
 // need not: its agent keeps no lifetime total, so the row means nothing once its bucket has
 // refilled. Only the key decides, because nodes that disagreed about a policy would collect at

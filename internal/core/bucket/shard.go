@@ -7,6 +7,15 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// The cells of a node, each of which is the state of one key, are divided into shards with separate
+// locks, so that calls of different agents rarely wait for each other. All cells of one agent are
+// in one shard. A shard allocates its cells from a slab, and finds them through an index by hash.
+// Most cells of an agent have the same hash, so a lookup also compares the keys.
+//
+// A cell is dirty if the next flush must write it, and deferred if only the rows of peers have
+// changed; see deferred.go. A void cell is deleted, and stays in the shard until a flush has erased
+// its record. The caller holds the shard's lock for all methods of this file.
+
 // shard is one part of the cells in memory. A decision changes only the cell and the first
 // cache line of its shard, since that line moves from core to core.
 type shard struct {

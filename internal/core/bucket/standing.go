@@ -8,6 +8,10 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file reports the standing of an agent: what its limits have left, and what they would decide
+// about a request. It runs the same checks as a decision, but takes nothing and asks no other node.
+// A debit is the amount that the request would take from one limit, with the result of its check.
+
 // Standing returns the state of an agent's limits, and takes nothing. It leaves out the limits of
 // sessions unless q names a session.
 func (t *Table) Standing(now crdt.Instant, q *ratelimit.Request) (out ratelimit.Decision, err error) {

@@ -18,6 +18,12 @@ import (
 // that it has in the earlier period, and at most its part of the rollover. The invariant is that a
 // moved token leaves the earlier period: a clock may go back, and the token would then be spent in
 // both.
+//
+// The file uses these terms:
+//
+//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
+//   - The rows are the replicated counters of what each node has consumed.
+//   - The rollover is the unused amount that a budget takes over from earlier periods.
 
 // WithholdRests keeps the unused rest of certain holds from returning to the rights of this node.
 // After a new division of the budgets, another node may still read that refund in the rows, and

@@ -21,6 +21,13 @@ import (
 //
 // A budget therefore counts as locked only if the nodes have lacked the rights in all their
 // answers for a minute, while its rows and its size stayed the same. Until then, it is a suspect.
+//
+// The file uses these terms:
+//
+//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
+//   - The rows are the replicated counters of what each node has consumed.
+//   - A division is one distribution of the running budgets among the nodes. A new division voids
+//     the rights of the earlier one.
 
 const (
 	lockProof = time.Minute

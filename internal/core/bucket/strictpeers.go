@@ -13,6 +13,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// Rights are the tokens of a strict limit that a node may spend without asking another node.
+//
 // This file answers peers that ask for rights to a strict limit. The invariant is that a deduction
 // is on this node's disk before the answer leaves. Suppose that B has 200 tokens, gives 50 to A,
 // and crashes. If the answer had left before the flush, A would have the 50, and B would start

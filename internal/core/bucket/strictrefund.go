@@ -4,6 +4,10 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
+// This file applies refunds to strict limits. Under a strict limit, a node admits calls only with
+// its rights, which are the tokens that it may spend without asking another node. The rows, which
+// are the replicated counters of consumption, only record what has happened.
+//
 // Any node may book a refund in its rows, but rights return only to nodes that have spent them.
 // Suppose that only B has spent tokens of a budget, namely 40, and that A and C each receive a
 // refund of those 40. Both forward it to B, which takes back 40 once. If A and C had added it to
@@ -21,7 +25,9 @@ func (t *Table) refundRights(now crdt.Instant, c *cell, n int64) {
 		return
 	}
 	g := s.ForwardRefund(c.key(), rest)
-	g.After = t.node.RequestFlush() // a client would repeat a refund that a crash has lost
+	// The refund must be on this node's disk before the peers hear of it. If a crash lost the
+	// refund here, the client would send it again, and the peers would regain the rights twice.
+	g.After = t.node.RequestFlush()
 	t.Requests.StartRefund(g)
 }
 

@@ -8,6 +8,14 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// A team is a policy whose limits all its agents share. This file has the operations that reach
+// beyond an agent's present limits, and the check of the models that its policies allow.
+//
+// Usage can be reported after its agent has changed teams. Suppose that an agent uses 100 tokens in
+// the team red, moves to the team blue, and only then reports them. An ordinary charge would take
+// them from blue. ChargeInTeams takes them from the budgets of red. An effect is the amount that a
+// call takes from one bucket, together with the key of that bucket.
+
 // permitModel returns an error if the policies of an agent do not allow the model of a request.
 func (t *Table) permitModel(q *ratelimit.Request) error {
 	if q.ModelName == "" {

@@ -7,11 +7,28 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file applies top-ups to the buckets of budgets. A top-up is an amount that an operator adds
+// to one period of a budget, or to a prepaid balance. Package control stores and replicates the
+// top-ups. TopUp grants one, and topUpsChanged gives a bucket its new sum on each node.
+//
+// Three amounts can raise a budget above the size that its rule states:
+//
+//   - The top-ups of the running period.
+//   - The outlasting top-ups: what the agent had not spent of its top-ups when a change of its
+//     policy ended the previous period early; see outlasting.go.
+//   - The kept credit: the starting credit of a prepaid balance that the agent keeps from an
+//     earlier policy.
+//
+// For example, a budget of 100 with a top-up of 50 and 30 outlasting tokens has the size 180.
+
 // budgetSize is the amount of a budget that the nodes divide, without the rollover.
 func (c *cell) budgetSize() int64 { return c.policy.Rule.Size + c.addedTo(c.policy.Rule) }
 
 // addedTo returns what a budget has beyond the size of its rule: top-ups, and the starting credit
 // that its agent keeps of earlier policies. rule may be nil.
+//
+// The kept credit replaces the size of the rule if it is larger, and is not added to that size.
+// With a kept credit of 100, a rule of 30 gains 70, and a rule of 150 gains nothing.
 func (c *cell) addedTo(rule *ratelimit.Rule) int64 {
 	if rule == nil {
 		return c.toppedUp()
@@ -19,8 +36,14 @@ func (c *cell) addedTo(rule *ratelimit.Rule) int64 {
 	return c.toppedUp() + max(c.extra().keptCredit-rule.Size, 0)
 }
 
-// toppedUpStep is what top-ups add to reserveStep: a hundredth of what is left of them. A crash
-// charges it, so it must not grow with all that a prepaid balance has ever received.
+// toppedUpStep returns what top-ups add to the step of a bucket with the durability `reserve`: a
+// hundredth of what is left of them.
+//
+// Such a bucket stores a mark that lies one step ahead of its consumption, and admits calls up to
+// the mark without waiting for the disk; see reserveStep. After a crash, the node counts everything
+// up to the mark as consumed, so the agent can lose one step. The step must therefore not grow with
+// all that a prepaid balance has ever received. If 500 tokens are left of top-ups of 1,000,000, the
+// step grows by 5, and not by 10,000.
 func (c *cell) toppedUpStep() uint64 {
 	if c.extra().topUps == nil || c.policy.Rule == nil {
 		return 0
@@ -69,4 +92,5 @@ func (t *Table) topUpsChanged(tx commit.Tx, key string) {
 	}
 }
 
+// toppedUp returns the sum of the top-ups of the period and the outlasting ones.
 func (c *cell) toppedUp() int64 { return c.extra().topUps.Plus(c.extra().outlasting) }

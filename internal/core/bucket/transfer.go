@@ -9,6 +9,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// Rights are the tokens of a strict limit that a node may spend without asking another node.
+//
 // A request under a strict limit may lack rights on this node, while other nodes have some. A
 // decision cannot wait for them under the lock of its shard. So it prepares a transfer for each
 // such limit, returns a wait, and the caller repeats the request when the answers have arrived.

@@ -7,6 +7,14 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
+// This file selects the rows that should reach the peers before the next flush. A row is the
+// replicated record of what this process has consumed of one bucket. Suppose that a limit has 10
+// tokens left, and A admits them. Until A's row arrives, B can admit the same 10.
+//
+// A decision calls noteLeftLocked, which may list the row as urgent and signal UrgentRows. Package
+// replication then takes the rows with PublishUrgent, or flushes if Urgency says that they must be
+// on the disk first.
+
 // A row is urgent when its unsent consumption is at least an eighth of what the limit has left,
 // such as 10 tokens when 80 are left. The peers could admit those tokens again until the next
 // periodic flush, so the row leaves earlier.

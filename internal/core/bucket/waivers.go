@@ -8,7 +8,13 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file applies the waivers of package control, which turn enforcement off, to decisions and buckets.
+// This file applies waivers to decisions and buckets. A waiver turns the enforcement of limits off;
+// package control stores it. A debit, which is the amount that a request takes from one limit, then
+// passes although it exceeds the limit, and still counts.
+//
+// A rate limit can thus be in debt when the waiver ends, and would then deny its agent for calls
+// that the operator has allowed. So fillAfterWaiver fills its bucket once. A budget keeps what was
+// spent.
 
 // checkLocked checks a debit against its limit. It takes nothing. If enforcement is off for the
 // limit, a debit that exceeds it passes as debt.

@@ -9,6 +9,9 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
+// that to the used amount. The rows are the replicated counters of what each node has consumed.
+//
 // Warnings follow settled consumption, because a hold may be many times what its call uses.
 // Suppose that a budget of 1,000 warns at 80 %, 500 tokens are settled, and a hold takes 400. The
 // rows show 900. If the node warned now, and the call then used 50, the warning would be false,
