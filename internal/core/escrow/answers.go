@@ -20,6 +20,9 @@ import (
 
 // Answers has the recent answers about refilling limits, so that a node can ask again for one that
 // was lost.
+//
+// New answers go into recent. After answerLife, HasRoom turns recent into past, and drops the
+// former past, so that no answer needs a timer.
 type Answers struct {
 	mu           sync.Mutex
 	recent, past map[questionID]givenAnswer
@@ -59,7 +62,9 @@ func (m *Answers) HasRoom(now crdt.Instant) bool {
 	return len(m.recent) < MaxAnswers
 }
 
-// Remember keeps an answer for which HasRoom has found room.
+// Remember keeps an answer for which HasRoom has found room. number is the ID of the question, and
+// wait is the flush that stores the deduction. The number 0 means that the question has no ID. Two
+// such questions cannot be told apart, so their answers are not kept.
 func (m *Answers) Remember(node crdt.NodeID, number uint64, a rights.Answer, wait commit.Wait) {
 	if number == 0 {
 		return

@@ -12,6 +12,13 @@ import (
 // the field before, or paid from the rights of a node. A new division, which an operator asks for,
 // starts again in the same way. paused.go has the case of a budget that stops being strict for a
 // while.
+//
+// The file uses these terms:
+//
+//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
+//   - A division is one distribution of the running budgets among the nodes. A new division voids
+//     the rights of the earlier one.
+//   - The rollover is the unused amount that a budget takes over from earlier periods.
 
 // budgetRights is what a node knows of one period of a strict budget, beside its stock of rights.
 type budgetRights struct {

@@ -9,6 +9,10 @@ import (
 	"github.com/openclaw/clawd/internal/core/rights"
 )
 
+// This file asks the other nodes for rights to a strict limit, which are the tokens that a node may
+// spend without asking. A question states a need, which a peer gives as far as it can, and a wish,
+// which is a further amount for later calls. Collect is the entry point.
+//
 // A node that lacks rights does not know which peers have them, and each round of questions makes
 // a caller wait. So the first round asks all peers for equal amounts. The answers tell what each
 // has left, and a second round asks for the remainder in proportion to that.
@@ -20,6 +24,17 @@ import (
 // node's bucket, and the peers have too little, the tokens that do not fit would be lost. In that
 // case, the node first asks what the peers have, and takes nothing unless that is enough. It does
 // the same under a limit that holds only a few calls; see collectCall.
+//
+// The code uses these fields of a Transfer:
+//
+//   - Need is what the request lacks, and Room is the space that this node has reserved in its
+//     bucket for the tokens that arrive.
+//   - call is the whole amount of the request if the limit holds only a few such calls, and else 0.
+//   - extra is what earlier transfers have brought for this request beyond their room. Only this
+//     request can spend it.
+//   - pressing tells the peers that this node already has more of the call than it has room for,
+//     and would lose those tokens without the remainder. A peer then gives even if it is collecting
+//     for a call of its own.
 
 // Result is what another node has answered.
 type Result struct {
@@ -50,10 +65,12 @@ func (g *Transfer) Collect(nodes []crdt.NodeID, ask func([]Question)) []Result {
 	}
 	for round := 0; round < 2 && missing > 0; round++ {
 		others, unknown := leftOf(results)
+		// If the peers have too little for the request, they keep it. For a debt, any amount helps.
 		if others < missing && unknown == 0 && g.purpose != forDebt {
 			break
 		}
 		missing -= g.round(results, ask, func(a *Result) (need, wish int64) {
+			// Both divisions round up, so that the amounts add up to at least what is missing.
 			if a.Left != unknownLeft {
 				return min(a.Left, MulDiv(missing-1, a.Left, others)+1), 0
 			}
@@ -78,6 +95,8 @@ func (g *Transfer) collectCall(results []Result, ask func([]Question)) {
 		if others, _ := leftOf(results); got >= g.Need || got+others < g.Need {
 			return
 		}
+		// The nodes with the most come first, and empty nodes come last. The ID breaks a tie, so
+		// that competing calls choose the same order.
 		slices.SortStableFunc(results, func(a, b Result) int {
 			return cmp.Or(cmp.Compare(b.Left/step, a.Left/step), cmp.Compare(min(b.Left, 1), min(a.Left, 1)), cmp.Compare(a.Node, b.Node))
 		})
@@ -87,12 +106,17 @@ func (g *Transfer) collectCall(results []Result, ask func([]Question)) {
 		}
 		keepsFractions := g.Room != 0 || g.Budget
 		if givers > 1 && got == 0 && !keepsFractions {
-			// This node has no room to keep a part of a call. So competing calls all begin at the
-			// same peer, and those that lose there learn of it before they have taken anything.
+			// This node has no room to keep a part of a call, so it first asks only one peer.
+			// Suppose that B and C have 5 tokens each, and that two calls of 10 compete for them.
+			// If each call asked both peers at once, each could get 5, and both would lose them.
+			// Instead, both begin at B. The call that gets nothing there stops, and the other call
+			// also gets the 5 of C.
 			givers = 1
 		}
-		// Other calls may count on the fraction that this node has, so each call asks for its whole
-		// amount.
+		// Each call asks for its whole amount, because other calls may count on the tokens that
+		// this node has. Suppose that this node has 4 tokens, and two calls of 10 wait. If each
+		// fetched only the 6 that it lacks, the node would have 16, and could admit only one of
+		// them.
 		wanted := g.call - g.extra - got
 		g.pressing = !g.Budget && g.extra+got > g.Room
 		got += g.round(results[:givers], ask, func(a *Result) (need, wish int64) {

@@ -7,6 +7,8 @@ import (
 	"github.com/openclaw/clawd/internal/core/rights"
 )
 
+// Rights are the tokens of a strict limit that a node may spend without asking another node.
+//
 // This file answers a peer that asks for rights. A node gives what the peer needs, as far as it
 // has it, and at most half of the remainder for the peer's later calls. Two rules keep the last
 // tokens of a limit usable.

@@ -18,6 +18,12 @@ import (
 // A node may also have to hand a paused budget to another node, with some or all of its seats,
 // which are its parts of all budgets; see rights.Will. Without a strict policy, it does not know
 // the size of the budget. So givenOf and reduction compute bounds that hold for every size.
+//
+// The file uses these terms:
+//
+//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
+//   - An eventual limit is one that each node enforces from the consumption that it has heard of.
+//   - The rollover is the unused amount that a budget takes over from earlier periods.
 
 // hugeBudget is larger than any budget with its top-ups.
 const hugeBudget = 1 << 62

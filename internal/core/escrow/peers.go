@@ -16,6 +16,19 @@ import (
 // for 1 s. Each further question that brings nothing doubles the pause, up to 32 s. If C has not
 // answered, it may have rights, so the pause stays at 1 s. A pause can only deny calls, and never
 // admits one. It ends early when the shares change, or when the rows show a refund.
+//
+// The file uses these terms:
+//
+//   - Rights are the tokens of a strict limit that a node may spend without asking. The shares say
+//     which part of the limit each node has. The rows are the replicated counters of consumption.
+//   - A hold is a reservation for a call that is still running. Under a limit of concurrency, the
+//     rights are places, and each open hold occupies one.
+//   - The holders, in Account.elsewhere, are the other nodes that may have rights: those that had
+//     some left when they answered, and those that gave no usable answer.
+//   - A lost node has left the cluster for good without handing over its part of a budget. It stays
+//     among the holders, so that a denial can name it, but it never answers.
+//   - Account.quiet is the end of the pause, and Account.fruitless counts the pauses since a
+//     question last brought something.
 
 // surveyLife is how long the answers of other nodes describe their rights.
 const surveyLife = int64(time.Second)
@@ -91,6 +104,9 @@ func (s *Account) noteLost() (members []uint64) {
 // because they are then busy, too. A budget does not refill, so each of its tokens is worth a
 // question.
 func (s *Account) backOff(now crdt.Instant, g *Transfer, got, others int64) {
+	// got is what the transfer has brought, and others is what the peers still have. No pause is
+	// needed if these together cover the need and a sixteenth of this node's part, or half of that
+	// part if asking is costly.
 	enough := others+got >= max(s.Capacity()/16, g.Need)
 	if s.isAskingCostly() {
 		enough = others+got >= max(s.Capacity()/2, g.Need)
@@ -98,12 +114,18 @@ func (s *Account) backOff(now crdt.Instant, g *Transfer, got, others int64) {
 	if s.kind != Refilling {
 		enough = others+max(s.Left(now.Mono), 0) > 0
 	}
-	// A node asks for places only if it knows of fewer holds than places.
+	// A node asks for places only if it knows of fewer open holds than the limit has places. That
+	// check already prevents useless questions, so a pause is needed only while a peer does not
+	// answer.
 	placesAreKnown := s.kind == Concurrent && !s.Unanswered()
 	if enough || placesAreKnown {
 		s.endBackoff()
 		return
 	}
+	// The first pause has the length least, and further ones double up to most. Places become free
+	// whenever a call ends, so their pause is short. For a refilling limit, the pause grows from
+	// 1/64 to 1/8 of the time in which the part fills, within bounds of 10 ms and the values of a
+	// budget.
 	least, most := time.Second, 32*time.Second
 	switch s.kind {
 	case Concurrent:
@@ -161,7 +183,10 @@ func (s *Account) MayAsk(mono int64) bool {
 	return mono >= s.quiet && s.part != rights.Closed && !s.shares.Frozen()
 }
 
-// Exhausted reports whether no other node that could answer has rights.
+// Exhausted reports whether no other node that could answer has rights. That needs two conditions.
+// First, the list of holders has only lost nodes. Second, the list can be trusted: either the pause
+// after the last question still runs, or there is no other node to ask. An empty list alone proves
+// nothing, because it is also empty before the first question.
 func (s *Account) Exhausted(mono int64) bool {
 	return len(s.elsewhere) <= s.lost && (mono < s.quiet || len(s.shares.Others()) == 0)
 }

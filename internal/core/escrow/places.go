@@ -5,6 +5,10 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
+// that to the used amount. A roster is a numbered list of the nodes that have equal parts of every
+// strict limit. It is agreed once no node uses an earlier one.
+//
 // A strict limit of concurrency has places instead of tokens, and each open hold occupies one.
 // Nodes transfer free places like the tokens of a budget. A lease is an open hold of a node that
 // has left the roster, and counts on every other node. rights/places.go has the protocol.

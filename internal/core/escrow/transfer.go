@@ -9,6 +9,11 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// Rights are the tokens of a strict limit that a node may spend without asking. A node keeps the
+// rights to a refilling limit in a token bucket, whose capacity is the node's part of the limit. It
+// keeps the rights to a budget or to a limit of concurrency in a stock, which is a balance that
+// does not refill.
+//
 // A transfer fetches rights from other nodes, without holding the lock of the account while the
 // messages travel:
 //
@@ -21,8 +26,13 @@ import (
 // then has 102, and the next calls need not wait.
 //
 // The invariant is that received tokens enter the bucket only through room that was reserved
-// before the question left, or to pay a debt; package rights shows how the limit would be exceeded
-// otherwise. Tokens beyond that room become the credit of the one request that has asked for them.
+// before the question left, or to pay a debt. Tokens beyond that room become the credit of the one
+// request that has asked for them.
+//
+// Reserved room is capacity that the refill may not use. Suppose that A and B have parts of 200,
+// and B gives 100 tokens to A. Without the reservation, both buckets could refill to 200 while the
+// answer is delayed, and the limit of 400 would admit a burst of 500. With it, the refill of A
+// stops at 100. A stock does not refill, and so needs no room.
 
 // Transfer collects rights of other nodes for a request that needs more than this node has. The
 // caller of the request waits for it as it waits for the disk, and then repeats the call.
@@ -30,9 +40,11 @@ type Transfer struct {
 	// After must be over before the first question leaves.
 	After commit.Wait
 
-	// Bucket is the key of the limit's bucket. The request lacks Need, of which Room fits into the
-	// bucket of this node.
-	Bucket     string
+	// Bucket is the key of the limit's bucket.
+	Bucket string
+	// Need is what the request lacks. Room is the space that is reserved in the bucket of this
+	// node. Room may be larger than Need, to take tokens for later requests, or smaller, if the
+	// bucket has little free space. It is 0 for a limit that does not refill.
 	Need, Room int64
 	// Budget is set if the limit does not refill, so that there is no bucket to fill.
 	Budget bool
@@ -175,7 +187,9 @@ func (s *Account) Begin(g *Transfer, mono int64) {
 // Busy reports whether the last transfer is still open.
 func (s *Account) Busy() bool { return s.transfer != nil }
 
-// RunsLow reports whether AskAhead is due.
+// RunsLow reports whether AskAhead is due. That is the case below a quarter of this node's part.
+// With far peers, the threshold rises by what calls can spend during a transfer, up to three
+// quarters.
 func (s *Account) RunsLow(mono int64) bool {
 	low := s.Capacity() / 4
 	if s.roundTrip > 0 {
@@ -249,6 +263,8 @@ func (s *Account) Receive(now crdt.Instant, g *Transfer, results []Result) bool 
 	return s.receive(now, g, results)
 }
 
+// receive adds the tokens of the answers to the account. Under a refilling limit, they first pay a
+// debt, then fill the reserved room, and the remainder becomes the credit of the request.
 func (s *Account) receive(now crdt.Instant, g *Transfer, results []Result) bool {
 	had := s.stock.Left(0)
 	var got int64
@@ -270,6 +286,9 @@ func (s *Account) receive(now crdt.Instant, g *Transfer, results []Result) bool 
 		}
 		s.bucket.Receive(now.Mono, freed, filled, 0)
 	}
+	// If the node now has the whole call, it keeps those tokens from other nodes until the call is
+	// repeated, for at most keepFor. The spare tokens are those that are not yet kept for another
+	// call.
 	if g.call > 0 && got > 0 && s.spare(now.Mono)+g.extra >= g.call {
 		s.kept.add(now.Mono, max(g.call-g.extra, 0))
 	}
