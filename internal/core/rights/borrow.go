@@ -13,6 +13,14 @@ import "slices"
 // The invariant is that the places are divided again only after each borrower has stated its open
 // holds. A node waits for the nodes of every roster that it has heard of; see unplaced. So a node
 // borrows only if a lender has announced a pending roster that lists it.
+//
+// The file uses these terms:
+//
+//   - A roster is a numbered list of the nodes that have equal parts of every strict limit. It is
+//     agreed once no node uses an earlier one.
+//   - A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
+//     that to the used amount.
+//   - A statement is what one node publishes about its rosters and its parts.
 
 // pending returns the first roster that the node has adopted and does not know as agreed, or nil.
 func (s *Statement) pending() *Roster {

@@ -22,6 +22,15 @@ import "slices"
 //
 // So that the 40 tokens are not lost either, the caller keeps the rows still during these steps.
 // It closes the budgets with AwaitCounts, and postpones the booking of holds that end.
+//
+// The file uses these terms:
+//
+//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
+//   - The rows are the replicated counters of what each node has consumed.
+//   - A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
+//     that to the used amount.
+//   - The rest of a hold is the amount that it has reserved and not used.
+//   - A statement is what one node publishes about its rosters and its parts.
 
 // countsOf reports whether each node that takes part in the last division has reached a step for
 // it. count returns the last division for which a statement has reached that step.

@@ -8,12 +8,22 @@ import (
 // ran alone under a budget of 900, they have parts of 900 each, and could admit 1,800 together.
 // Only a new division of the running periods repairs that; see Rosters.Redivide. It needs every
 // member, so until then, each node that sees the excess closes its budgets.
+//
+// A node finds the excess in the statements, in which each node publishes its seats. A seat is a
+// node's part of the budgets of all periods that begin in some interval: one of three seats gives a
+// third of each budget. To close the budgets is to admit nothing under them; see Withhold.
 
 // Overdivided reports whether the parts of the running budgets add up to more than the whole. Two
 // clusters that have merged each bring a whole division.
 //
-// Statements of different ages can count one seat twice, so the caller must confirm that they are
-// current.
+// Periods that began at different times can be divided differently, so it tests two of them: a
+// period that begins now, and one that began with this month in UTC. The weight of a node is the
+// sum of its fractions of these two periods. The fractions of each period should add up to 1, and
+// all weights therefore to 2. In a cluster of three, each node has 1/3 + 1/3. If A and B each ran
+// alone, each has 1 + 1, and the sum is 4.
+//
+// Statements of different ages can count one seat twice while it passes from one node to another,
+// so the caller must confirm that they are current.
 func (r *Rosters) Overdivided(wall int64) bool {
 	const rounding = 1e-6
 	var weight float64

@@ -6,6 +6,9 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// A roster is a numbered list of the nodes that have equal parts of every strict limit. It is
+// agreed once no node uses an earlier one.
+//
 // A bucket learns of a new roster only when it is next used. It must then refill, for each stretch
 // of time, at the rate that this node had during that stretch, because the other nodes have
 // refilled the remainder. So the node keeps a history of its parts, and replays it.

@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// A roster is a numbered list of the nodes that have equal parts of every strict limit. It is
+// agreed once no node uses an earlier one.
+//
 // A node that shuts down cleanly cannot know whether it returns. Suppose that C stops while it
 // shares a limit of 600 with A and B. If C stayed in the roster, its 200 tokens would be unusable,
 // and no later roster could be agreed without its announcement. So C first leaves the roster,

@@ -7,6 +7,10 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
+// that to the used amount. A roster is a numbered list of the nodes that have equal parts of every
+// strict limit. It is agreed once no node uses an earlier one.
+//
 // A strict limit of concurrency has places instead of tokens. An open hold occupies a place of the
 // node that opened it, and nodes transfer free places like a budget, in a Stock. The invariant is
 // that no node opens a hold if all nodes together could then have more than the limit.

@@ -8,6 +8,9 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// A roster is a numbered list of the nodes that have equal parts of every strict limit. It is
+// agreed once no node uses an earlier one.
+//
 // A new roster takes capacity of the refilling limits from some nodes, and gives it to others. If
 // the new capacity came empty, each restart of a node would cost every agent tokens. If it came
 // full, an agent that has just spent these tokens could spend them again. So the tokens move with

@@ -8,6 +8,11 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file computes the part that one node has of a strict limit. Every node computes its part
+// alone, from the roster, which is the list of the nodes that share the limits. The invariant is
+// that the parts of one roster add up to exactly the limit: three nodes get 4, 3 and 3 of 10
+// tokens, and not 4 each. rosters.go has the protocol by which the nodes agree on a roster.
+
 // Roster is a list of nodes. Each of them has an equal part of every strict limit.
 type Roster struct {
 	// Version orders the rosters of a cluster. No two rosters have the same version.

@@ -7,6 +7,31 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file tells a node how much of a strict limit it may use. Rosters runs the protocol between
+// the nodes, and Shares is a snapshot of its result, which decisions read without a lock. Limit
+// returns the node's part of a refilling limit, and Budget its part of one period of a budget. Fill
+// and AtStart return the level with which the node's bucket begins.
+//
+// A roster is a numbered list of the nodes that have equal parts. It is agreed once no node uses an
+// earlier one. The invariant is that the parts in use never add up to more than the limit, so a
+// node uses its smallest part in the last agreed roster and all later ones. Suppose that C joins A
+// and B under a limit of 600. Until the new roster is agreed, A and B use 200 instead of 300 as
+// soon as they adopt it, and C uses 0. If C used its 200 at once, the nodes could admit 800.
+//
+// The file uses these terms:
+//
+//   - The age of a roster is the time for which the node has run with its part in it.
+//   - A seat is a part of the budgets of certain periods that the node has in addition to its
+//     rosters, for example from a node that has stopped; see will.go.
+//   - The horizon is a time that the node has published. It uses no period that begins then or
+//     later, so that a new roster can divide those periods.
+//   - A division is one distribution of the running periods among the nodes. A new division voids
+//     the rights of the earlier one; see counting.go.
+//   - A closed node has lost its rights, because its disk was copied or restored. A frozen node
+//     does not know yet whether that has happened.
+//   - The parameter unit is the smallest amount that is worth dividing, usually one token. seed is
+//     a hash of the limit's key, and selects the nodes that get the odd units.
+
 // Shares reports which part of each strict limit a node may use. It never changes: [Rosters]
 // returns new ones.
 type Shares struct {
@@ -144,6 +169,7 @@ func (s *Shares) Fill(now int64, whole *ratelimit.Limit, unit int64, seed uint64
 	return min(level, s.Limit(whole, unit, seed).Capacity)
 }
 
+// refill returns the level of a bucket with the limit l after a duration in ns.
 func refill(level, duration int64, l ratelimit.Limit) int64 {
 	b := ratelimit.Restore(0, 0, &l, nil, ratelimit.Checkpoint{Level: level})
 	return b.Level(duration, &l, nil)

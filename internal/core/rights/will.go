@@ -32,6 +32,13 @@ import (
 // makes a will of its own. C may accept when B's statement shows a later term, and no acceptance
 // of this will. Unless A leaves for good, its last heir is A itself in its next term, for a
 // cluster that stops as a whole.
+//
+// The file uses these terms:
+//
+//   - A roster is a numbered list of the nodes that have equal parts of every strict limit. It is
+//     agreed once no node uses an earlier one.
+//   - A statement is what one node publishes about its rosters and its parts.
+//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
 
 // Seat is one node's part of the budgets of all periods that begin in an interval.
 type Seat struct {
