@@ -8,6 +8,14 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
+// This file stores ended holds in little memory. A hold reserves an amount for a call, and a node
+// must remember it for some minutes after its end, so that a repeated settlement changes nothing.
+//
+// The archive appends each hold to a large block of bytes. A hold's ID has the run, which is the
+// process that opened it, and a number. These two select a page, which is an array for 256
+// consecutive numbers, and a place in that page, which has the hold's block and offset. A place
+// here is only such a position, and has nothing to do with the places of a limit of concurrency.
+
 // archive has the ended holds that need no flush and no correction. They are kept for minutes, so
 // that a repeated call gets the same answer, and there may be a million of them. As objects they
 // would be most of what the garbage collector scans, so they are packed into blocks of bytes. The

@@ -11,6 +11,26 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
+// This file lets a hold take different amounts from limits that distinguish classes of tokens. A
+// hold takes an estimate before a call, and its settlement corrects that to the used amount. The
+// classes are uncached input, cached input, output, and unclassified tokens. A split is a number of
+// tokens divided into these four classes. A limit's factors say what one token of each class
+// counts, and a bucket with factors is called weighted.
+//
+// The total alone cannot tell what to return to a weighted bucket. Suppose that a limit counts an
+// output token four times. A opens a hold for 1,000 input and 500 output tokens, which takes 3,000.
+// B settles it with 1,000 input and 200 output tokens, which count 1,800. B must return 1,200 to
+// that bucket, although the total has fallen by only 300.
+//
+// So each amount of such a hold carries its split, and the hold keeps the factors with which it was
+// opened. The invariant is that every node computes the same amount for a bucket from the same
+// split, even after the policy has changed.
+//
+// Weigh records a weighted bucket when a hold opens. Settlement.split and classified find the split
+// of a settlement, and of the target charge, which is what the hold must count for at present.
+// appendClasses and readClasses encode the splits in a part, which is what one node states about a
+// hold.
+
 // Weighted is the bucket of a limit that distinguishes token classes. A hold keeps the factors
 // with which it was opened, so that it returns exactly what it took after the policy has changed.
 type Weighted struct {
@@ -50,6 +70,7 @@ func (s split) plus(sign int64, o split) split {
 	return splitOf(a.split())
 }
 
+// after is an arbitrary total order, by which all nodes choose the same of two splits.
 func (s split) after(o split) bool {
 	a, b := numbersOf(s.value()), numbersOf(o.value())
 	return slices.Compare(a[:], b[:]) > 0
@@ -99,6 +120,8 @@ func (s *Settlement) split(h *Hold, tokens int64) split {
 	var none ratelimit.Classes
 	c := s.Classes
 	if c == none {
+		// Use the classes of the hold's estimate if no report has classes, or if the report has no
+		// output and less input than the estimate.
 		if c = h.usedClasses(); c == none || c.Output == 0 && c.Input < h.heldClasses().Input {
 			c = h.heldClasses()
 		}
@@ -132,6 +155,7 @@ func (h *Hold) classified(charge Amount, held bool) Amount {
 // WeightedCharges returns what the hold takes from each of its weighted buckets.
 func (h *Hold) WeightedCharges(mono int64) []ratelimit.Effect { return h.weigh(h.targetCharge(mono)) }
 
+// weigh returns what an amount counts in each weighted bucket of the hold.
 func (h *Hold) weigh(a Amount) (effects []ratelimit.Effect) {
 	for i := range h.Weighted {
 		w := &h.Weighted[i]
@@ -140,14 +164,18 @@ func (h *Hold) weigh(a Amount) (effects []ratelimit.Effect) {
 	return effects
 }
 
-// trackCharges is trackCharge for all buckets of a hold. The classes that it held return when the
-// tokens do.
+// trackCharges is trackCharge for all buckets of a hold, including the weighted ones. It notes how
+// the hold changes this node's rights to strict limits. Only the node with the custody of the hold,
+// usually its opener, does that; see charge.go.
 func (t *Table) trackCharges(mono int64, h *Hold) {
 	before, tracked := h.charged, h.tracked
 	t.trackCharge(mono, h)
 	if len(h.Weighted) == 0 || !t.hasCustody(h) {
 		return
 	}
+	// The classes must return when the tokens do. The earliest time gives the charge before the
+	// expiry. If trackCharge has counted less than that, the held tokens have returned, and the
+	// latest time gives the charge after the expiry.
 	charge := h.targetCharge(math.MinInt64)
 	if h.charged.below(charge) {
 		charge = h.targetCharge(math.MaxInt64)

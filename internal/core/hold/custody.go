@@ -21,6 +21,13 @@ import (
 //
 // The invariant is that at most one node has the custody, also after a crash. So each of the two
 // nodes stores its Moved list in the same flush as its rights.
+//
+// The file uses these terms:
+//
+//   - A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
+//     that to the used amount.
+//   - The rest of a hold is the amount that it has reserved and not used.
+//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
 
 // hasCustody reports whether the rights of this node follow the charge of a hold.
 func (t *Table) hasCustody(h *Hold) bool { return (h.Opener == t.Node) != t.moved[h.ID] }

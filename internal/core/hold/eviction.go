@@ -11,6 +11,9 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
+// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
+// that to the used amount. A part is what one node states about a hold.
+//
 // Under heavy traffic, the ended holds may not fit into memory until they can be forgotten; see
 // expiry.go. Beyond MaxEnded, the table therefore evicts the oldest holds that were settled or
 // cancelled, and keeps one bit for each.

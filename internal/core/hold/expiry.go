@@ -8,6 +8,9 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
+// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
+// that to the used amount. A part is what one node states about a hold.
+//
 // A node must forget ended holds, but their parts can arrive again, and a restart may find only
 // some of them on the disk. Suppose that A opens a hold of 100 tokens that cancels on expiry, and
 // B settles it with 60. If A forgot the hold and later saw its own part alone, it would take the

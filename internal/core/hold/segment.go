@@ -10,6 +10,9 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
+// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
+// that to the used amount. A register is a replicated value of which the last write wins.
+//
 // A part is what one node states about one hold. A register for each part would cost a record on
 // disk and an entry in a page for every call. So the parts that a node changes between two flushes
 // go into one register, a segment, which holds hundreds of them. A segment never changes: a later

@@ -5,6 +5,9 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
+// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
+// that to the used amount. The rows are the replicated counters of what each node has consumed.
+//
 // Each node that acts on a hold writes its own part of it, which records what that node has booked
 // in its rows for the hold. The invariant is that these amounts come to add up to the target
 // charge, which is what the hold must count for; see hold.go. A node that changes a hold books the

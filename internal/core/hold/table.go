@@ -11,6 +11,28 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
+// This file has the table in which a node keeps its holds. A hold takes an amount from an agent's
+// limits before the cost of a call is known, and the settlement corrects that to the used amount.
+// Suppose that A opens a hold of 100 tokens, and B settles it with 60. Each node must then stop
+// counting the hold as open, and must remember it for a while, so that a repeated settlement does
+// not refund the 40 again.
+//
+// Open adds a hold, and Get finds one. After a change, updateState moves the hold between the open
+// and the ended ones. archiveEnded packs ended holds into the archive, which needs less memory.
+//
+// The file uses these terms:
+//
+//   - A part is what one node states about a hold. The opener is the node that has opened the hold.
+//   - The rows are the replicated counters of consumption. A part's booked amount is what its node
+//     has added to them. The target charge is what all parts together should have booked, 60 in the
+//     example. A correction books the difference.
+//   - A segment is one replicated record with the parts that a node has changed between two
+//     flushes. A hold is dirty while this node's part waits for a segment; see segment.go.
+//   - A place is the right to one open hold under a strict limit of concurrency; see place.go.
+//   - Marks are bits in the ID of a hold that say how it was opened; see id.go.
+//   - A lapsed hold has expired without a settlement. The table remembers it apart from the others,
+//     so that a very late report of usage can replace the held amount; see lapsed.go.
+
 // Config is what a Table needs to know of its node.
 type Config struct {
 	Node  crdt.NodeID
@@ -178,6 +200,8 @@ func (t *Table) Open(now crdt.Instant, terms Terms, bucket string, ttl time.Dura
 	t.begin(h)
 	t.markDirty(h)
 	t.keepPlace(now.Mono, h)
+	// The metrics of usage follow the rows, which now contain the held amount. Nothing is used yet,
+	// so the negative amount cancels that until the usage is reported; see usage.go.
 	t.addUsage(h, -h.Held.Tokens)
 	t.stats.Opened++
 	return h

@@ -1,5 +1,8 @@
 package hold
 
+// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
+// that to the used amount. The rows are the replicated counters of what each node has consumed.
+//
 // Metrics count tokens as used, not as held. The rows cannot tell what was used: they contain a
 // hold in full as soon as it is opened. So the table sums, by agent, the difference between the
 // usage and the change of this node's rows, and each flush adds that sum.
