@@ -11,6 +11,9 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// A pool is the capacity of a downstream, which is a service that several agents call. Each node
+// has a share of it.
+//
 // An agent of a pool has a guaranteed rate, and may use more while the pool has spare capacity.
 // Busy agents must not take the tokens that a quiet agent's guarantee needs. So each request has a
 // tier, which says how far it may draw down the pool's bucket: a guaranteed request down to empty,

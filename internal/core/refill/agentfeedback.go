@@ -7,6 +7,16 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file lowers the adaptive rate of an agent without a pool when the service that it calls, its
+// downstream, is overloaded. The rate otherwise follows only the agent's demand, and would rise
+// while the downstream fails. Callers report the outcomes of their calls with ReportAgent, and each
+// plan asks estimate for the rate that the downstream can take.
+//
+// Activity is the sum of admitted calls and reported outcomes. A caller may report to another node
+// than the one that has admitted its call. If A admits 100 calls a second and B receives their
+// reports, neither can relate the load to its outcome alone. So estimate adds the activity of the
+// other nodes to this node's own.
+
 // agentFeedback estimates the capacity of the downstream of one agent without a pool, from
 // reports.
 type agentFeedback struct {
@@ -109,6 +119,7 @@ func (s *standaloneAgents) estimate(a *Agent, now int64, drawn agentDraws, elsew
 	if f.capacity.IsOverQuota() && f.capacity.Rate() < a.policy.Policy.StaticRate() {
 		a.spentAt.Store(now)
 	}
-	// A pool drains a queue through its bucket. An agent has only its rate for that.
+	// A pool drains a queue at the downstream through its bucket. An agent has only its rate for
+	// that, so the rate stays below the estimate while the queue is too long, by at most half.
 	return f.capacity.Rate() * max(1-excess/maxDrain, leastWhileDraining), own
 }

@@ -11,6 +11,15 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file has the entry point of the package. A Controller owns the pools of a node, each of
+// which is the capacity of a downstream service that several agents share, and the adaptive rates
+// of the agents without a pool. The caller passes it the pools with SetPool and the members with
+// SetMembers, and calls Tick about once a second to plan the rates.
+//
+// The controller sends nothing itself. Tick and Announce return registers, which are values that
+// the caller stores and replicates. A statement has one node's demand and share of a pool, and a
+// ledger is the account of all shares; see ledger.go.
+
 // Options configures a Controller.
 type Options struct {
 	// Self is the identity of this node. Required.

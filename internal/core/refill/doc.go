@@ -2,6 +2,25 @@
 // addition if their policy has a pool or an adaptive rate, and the loop that plans these rates.
 // Buckets with other policies have no such state and no cost.
 //
+// # Problem
+//
+// A downstream is a service that the agents call, such as a model API, and a pool is the capacity
+// of a downstream that several agents share. Fixed rates would either leave that capacity unused
+// while some agents are quiet, or overload the downstream when all are busy. So each agent has a
+// guarantee, a rate that its policy promises, and busy agents may use what the others leave. A plan
+// divides the capacity by forecasts of the agents' demand, and gives each a planned rate.
+//
+// A pool has a token bucket, and each node has a part of it. Two amounts at the bottom of the
+// bucket protect the quiet agents. The reserve is only for requests within a guarantee. The margin
+// lies above the reserve, and is also for requests within a planned rate. It exists only while the
+// expected demand exceeds the capacity.
+//
+// Suppose that a pool on one node takes 1,000 tokens a second, and allows requests to queue for
+// 0.5 s at the downstream. With busy agents, its bucket holds 570 tokens, the reserve is 69, and the
+// margin is about 25. A batch job that asks for too much drains the bucket to about 94, or to 69
+// within its planned rate. A chat agent within its guarantee still finds those 69 tokens. On three
+// nodes, each has a part of the rate and of the bucket, and the parts follow the demand.
+//
 // # Requests
 //
 // [Controller.Bind] returns the [Agent] of a bucket. The agent remains limited by the caller's
@@ -39,4 +58,7 @@
 // exported methods are safe for concurrent use except those of Part and Ticket. Take, Observe,
 // Renew and the bucket of an Agent need the caller's lock of that bucket, and only one Tick may
 // run at a time.
+//
+// A register is a replicated value. A statement is the register in which a node publishes its
+// demand and its share of a pool, and a ledger is the account of which node has which share.
 package refill

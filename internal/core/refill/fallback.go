@@ -1,5 +1,9 @@
 package refill
 
+// The model of a pool forecasts its demand. A fallback is a time in which that model is not
+// trusted. This file finds the reason, and counts the fallbacks for the status and the metrics of
+// the pool.
+
 // Reason is why the model of a pool is not used.
 type Reason int
 

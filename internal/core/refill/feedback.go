@@ -8,6 +8,9 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// A pool is the capacity of a downstream, which is a service that several agents call. Each node
+// has a share of it. A statement is what one node publishes about a pool.
+//
 // A pool estimates the capacity of its downstream from the outcomes that callers report;
 // mlrefill.Downstream has the rules, and Ĝ is the name of the estimate. A caller may report to
 // another node than the one that has admitted its call. If A admitted 100 calls a second and B

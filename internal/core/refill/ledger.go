@@ -7,6 +7,9 @@ import (
 	"github.com/openclaw/clawd/mlrefill"
 )
 
+// A pool is the capacity of a downstream, which is a service that several agents call. Each node
+// has a share of it.
+//
 // A ledger records which share of a pool each node owns; mlrefill.Ledger has the arithmetic. It
 // begins with equal shares for its founders. After that, a share moves only when its owner gives
 // it away, and each node publishes in a statement the total that it has ever given to each other

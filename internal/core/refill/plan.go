@@ -5,6 +5,24 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file plans, about once a second, how the agents divide this node's part of a pool. A pool is
+// the capacity of a downstream service that several agents share. Each agent has a guarantee, which
+// is the rate that its policy promises. The plan gives it a planned rate, up to which its requests
+// go before those of agents that have exceeded theirs. Without a plan, the agent that asks most
+// often could take the spare capacity.
+//
+// Suppose that the part is 100 tokens a second, and that two agents have equal weights, guarantees
+// of 10, and trusted forecasts of 20 and 200. Their planned rates move to 20 and 80. The invariant
+// is that the planned rates add up to at most the part.
+//
+// Pool.plan describes each active agent in a claim, and mlrefill.Planner computes the rates. The
+// plan also sets two values of the pool:
+//
+//   - The scale is the fraction of the guarantees that is in effect; see rescaleLocked.
+//   - The occupancy says whether the pool has a single agent, is shared, or is contended because
+//     the forecasts exceed the part. It decides how many tokens the pool's bucket keeps back for
+//     guaranteed and planned requests. A single agent needs none.
+
 // PoolPlan summarizes the latest plan of a pool.
 type PoolPlan struct {
 	Agents    int
@@ -14,8 +32,8 @@ type PoolPlan struct {
 	Protected float64 // the part of Expected within guarantees
 	Fallback  int     // agents whose model is not trusted
 	Trusted   bool    // the model of the pool is trusted
-	Why       Reason  // it is not
-	Contended bool
+	Why       Reason  // why the model is not trusted, if Trusted is false
+	Contended bool    // several agents expect more than this node's part
 	// QuietGuarantee is the largest guarantee of an agent that is expected to stay within it.
 	QuietGuarantee float64
 }
@@ -84,6 +102,8 @@ func (p *Pool) plan(pl *planner, now int64) {
 		if o.fallback {
 			plan.Fallback++
 		}
+		// Static is the rate that the planner uses as far as it does not trust the forecast. An
+		// agent without a trusted forecast is thus planned at its guarantee.
 		pl.claims = append(pl.claims, mlrefill.Claim{
 			Forecast: o.mean, Bound: o.bound, Weight: t.weight, Guarantee: t.guarantee, Max: t.maxRate,
 			Static: t.guarantee, Trust: o.trust, Rate: a.plannedRate(),
@@ -132,7 +152,10 @@ func (p *Pool) rescaleLocked(part, promised float64) {
 	scale := part / promised
 	if m := p.c.members.Load(); m.count() > 1 {
 		// Other nodes may serve the same agents, so a small part does not mean that the pool is
-		// short.
+		// short. The scale therefore falls no lower than the estimated capacity of the whole
+		// downstream, as a fraction of its upper limit. Suppose that a pool of 900 has guarantees
+		// of 600, and this node's part is 300. The scale stays 1. If the estimate falls to 450 and
+		// the part to 150, the scale is 450/900.
 		scale = max(scale, p.capacity.Rate()/p.capacity.Limit())
 	}
 	p.setScale(min(scale, 1))

@@ -11,6 +11,31 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file has one node's state of a pool. A pool is the capacity of a downstream, which is a
+// service that several agents call. All nodes together must not send more than the downstream
+// takes, so each node admits requests only from its own part of the capacity.
+//
+// Suppose that A, B and C estimate the capacity at 900, 1,000 and 1,050 tokens a second. The agreed
+// capacity, written Ĝ, is the median, 1,000. The ledger, which records the share of each node,
+// gives A 30 %. The bucket of A then refills at 300 tokens a second; see adoptLocked.
+//
+// take decides a request against that bucket. tick runs about once a second: it updates the
+// estimate from the reports about the downstream, plans the rates of the agents, and publishes this
+// node's statement, which tells the other nodes its demand and its share.
+//
+// The file uses these terms:
+//
+//   - A guarantee is the rate that a policy promises to an agent.
+//   - The tier of a request is guaranteed, planned or borrowed, and says how far the request may
+//     drain the bucket. Only guaranteed requests may take the last tokens, which are called the
+//     reserve.
+//   - Offered tokens, or demand, are what requests ask for, whether or not they are admitted.
+//   - The queue delay is how long requests may wait at the downstream. The bucket holds about the
+//     tokens of that time.
+//   - The occupancy says whether the pool has one agent, has several, or is contended because they
+//     are expected to ask for more than this node's part.
+//   - A ticket is the claim of a waiting request on tokens that this node fetches from other nodes.
+
 // Pool is this node's part of the capacity of a downstream.
 type Pool struct {
 	c            *Controller
@@ -96,7 +121,9 @@ func (p *Pool) Name() string { return p.name }
 // Tenant returns the tenant of the pool.
 func (p *Pool) Tenant() string { return p.tenant }
 
-// resetCapacity starts a new estimate of the capacity.
+// resetCapacity starts a new estimate of the capacity. Without a hard maximum, the stated capacity
+// is the upper limit. With one, the estimate may grow to that maximum, and begins at the stated
+// capacity, or at a tenth of the maximum if none is stated.
 func (p *Pool) resetCapacity() {
 	stated, hard := p.spec.CapacityPerSecond.Float(), p.spec.HardMax.Float()
 	p.capacity = new(mlrefill.Downstream)
@@ -210,6 +237,10 @@ func (p *Pool) take(now int64, d *Draw, demand float64, tier mlrefill.Tier) Draw
 
 // mayOverdrawLocked lets guaranteed requests use the depth that a guessed limit has taken from the
 // bucket. The reserve of such a bucket is often smaller than one model call.
+//
+// A guessed limit is a lower rate that mlrefill.Downstream has inferred from a backlog, from errors
+// or from a spent quota. The bucket shrinks with the rate. A guaranteed request may take it into
+// debt by as much as it has shrunk.
 func (p *Pool) mayOverdrawLocked(now, n int64, tier mlrefill.Tier) bool {
 	withheld := p.withheldLocked()
 	if tier != mlrefill.Guaranteed || withheld == 0 || p.agreed == 0 {
@@ -254,6 +285,8 @@ func (p *Pool) waitLocked(now, n int64, tier mlrefill.Tier) time.Duration {
 	return min(wait, max(time.Second, time.Duration(float64(wait)*p.rate/equal)))
 }
 
+// countRefusalLocked counts a denial by its cause; see Totals. level is what a guaranteed request
+// could get.
 func (p *Pool) countRefusalLocked(d *Draw, level int64) {
 	switch {
 	case !d.Fits:
@@ -274,6 +307,8 @@ func (p *Pool) waitFor(now int64, n int64) time.Duration {
 	return p.waitLocked(now, n, mlrefill.Guaranteed)
 }
 
+// giveBack undoes a take of n µtok, because another limit has denied the call. k is the ticket of
+// the request, or nil.
 func (p *Pool) giveBack(now int64, n int64, k *Ticket) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -286,6 +321,8 @@ func (p *Pool) giveBack(now int64, n int64, k *Ticket) {
 	p.totals.Admitted -= tokens
 }
 
+// tick does the periodic work of the pool, and appends the registers to send to writes. seconds is
+// the time since the last tick.
 func (p *Pool) tick(pl *planner, now int64, seconds float64, writes []Write) []Write {
 	p.mu.Lock()
 	p.feedbackLocked(now, seconds)

@@ -10,6 +10,17 @@ import (
 	"github.com/openclaw/clawd/mlrefill"
 )
 
+// This file exchanges the statements about a pool, which is the capacity of a downstream service
+// that the nodes divide. A statement is a replicated value, or register, in which one node
+// publishes its demand, its estimate of the capacity, and the shares that it has given to other
+// nodes. The ledger is the account of these shares; see ledger.go. Without statements, a busy node
+// would keep its first share while an idle node wasted its own.
+//
+// Suppose that A and B each have half of a pool of 100 tokens a second, and A gives a tenth of the
+// pool to B. A goes down to 40 when publishLocked makes the statement, and B goes up to 60 when
+// hear merges it. The invariant is that the giver lowers its rate before the receiver raises its
+// own. The tokens that belong to the share move from bucket to bucket in the same way.
+
 // exchange tracks the statements sent and received.
 type exchange struct {
 	received map[uint64]int64 // time of the latest statement of each peer

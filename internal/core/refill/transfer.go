@@ -10,6 +10,10 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// A pool is the capacity of a downstream, which is a service that several agents call. Each node
+// has a share of it. The tier of a request is guaranteed, planned or borrowed, and says how far it
+// may drain the bucket of the pool.
+//
 // The shares of a pool follow the demand only once a second, which is too slow for a burst. So a
 // node also fetches tokens from the buckets of the others. What a bucket lacks is called its
 // node's queue. The first round of a transfer levels the queues, and tells what the nodes have

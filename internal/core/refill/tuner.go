@@ -7,6 +7,21 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file chooses the settings of a pool, which is the capacity of a downstream service that
+// several agents share. Cautious settings deny requests that the downstream could serve, and
+// generous ones let requests queue there. Which is worse depends on the traffic, so the tuner
+// compares seven fixed combinations of settings, called arms.
+//
+// Each arm has a shadow: a simulated bucket, with a simulated queue of the downstream behind it.
+// observe passes the requests to all shadows. Once a second, tick computes the loss of each arm,
+// and choose may change the arm. In the mode `shadow`, the tuner only reports its choice.
+//
+// Suppose that 100 tokens are offered in one second. An arm that throttles 10 has a loss of 0.1. An
+// arm that throttles none, but queues 5 beyond the allowed delay, has a loss of 4 · 5/100 = 0.2.
+//
+// The method is called Hedge. An arm's regret is its accumulated loss beyond that of the best arm,
+// in which old losses fade. Its weight is proportional to exp(−regret).
+
 // Arm is a combination of settings that the tuner can choose.
 type Arm struct {
 	// Headroom multiplies the reserve for guarantees, Depth the allowed queue delay; Slew
@@ -36,7 +51,7 @@ const (
 	tunerDecay     = 0.98 // of the regrets, a second
 	tunerMargin    = 0.02 // weight by which another arm must be better
 	tunerDwell     = 30   // minimum seconds between changes
-	tunerMaxRegret = 40
+	tunerMaxRegret = 40   // bounds the regret, so that an arm can recover when the traffic changes
 )
 
 // tuner simulates a bucket for each arm on the same offered requests. Because offered demand
@@ -44,6 +59,9 @@ const (
 // live requests. Hedge weighs the arms by the loss
 //
 //	throttled / offered + λ · (tokens queued beyond the allowed delay) / offered
+//
+// The loss of one tick is capped at 1 + λ = 5, so that one second with a long queue and few offered
+// tokens has a bounded effect.
 //
 // A nil tuner leaves all settings unchanged.
 type tuner struct {
@@ -104,6 +122,8 @@ func (t *tuner) observe(now int64, n int64, demand float64, tier mlrefill.Tier, 
 			s.buildLimit(now, arms[i], p)
 		}
 		level := s.bucket.Level(now, &s.limit, nil)
+		// A request passes if it leaves the floor of its tier in the bucket. A request that is too
+		// large for that passes when the bucket is full.
 		if level-n >= s.floor[tier] || n > s.limit.Capacity-s.floor[tier] && level >= s.limit.Capacity {
 			s.bucket.Charge(now, &s.limit, nil, n)
 			s.queue += float64(n) / ratelimit.Token
@@ -113,6 +133,11 @@ func (t *tuner) observe(now int64, n int64, demand float64, tier mlrefill.Tier, 
 	}
 }
 
+// buildLimit gives a shadow the bucket that this node's part of the pool would have under an arm.
+// The rate follows the pool's rate, but grows at most by the factor Slew. Depth scales the queue
+// delay, and with it the capacity. Headroom scales the floors, which are the levels below which
+// each tier of requests may not draw. The first call creates a full bucket, and later calls resize
+// it.
 func (s *shadow) buildLimit(now int64, a Arm, p *Pool) {
 	old := s.limit
 	next := p.rate

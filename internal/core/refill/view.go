@@ -8,6 +8,11 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file copies the state of a pool for the API and the metrics. A pool is the capacity of a
+// downstream service that several agents share, and Ĝ is the estimate of that capacity, in tokens a
+// second. A cut lowers Ĝ after congestion. The ledger records the share of each node, and a
+// guarantee is the rate that a policy promises to an agent.
+
 // PoolView describes a pool on this node.
 type PoolView struct {
 	Spec     ratelimit.Pool
