@@ -8,6 +8,18 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
+// This file decides which members count for a majority. Some actions are safe only if at most one
+// side of a partition takes them: if C is cut off from A and B, only A and B may act. It uses these
+// terms:
+//
+//   - A serving member runs or has crashed. A stopped member has shut down cleanly, and may return.
+//     A former member has left for good, or an operator has had the cluster forget it.
+//   - A voter is a serving member that does not wait for its vote, as a new or returning one does;
+//     see votes.go.
+//   - The store is the replicated key-value store, whose writes can wait for a majority of copies.
+//   - Collection deletes the rows that all members have. Revocation withdraws API keys.
+//   - A share is the part of a limit that the nodes keep free for a silent peer; see peers.go.
+
 // Census lists members as one node sees them, that node first. It is the one place that says who
 // counts. There are three majorities, because their purposes differ:
 //

@@ -14,6 +14,10 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// A run is one process of a node, and numbers its changes with seqs. A node's vector of a run is
+// the seq up to which it has all those changes. A row is the replicated record of what one run has
+// consumed under a key.
+//
 // A bug or a disk fault can lose a change that a node's version vector covers, and no pull would
 // ever bring that change again. The consistency check finds such losses by comparing the data of
 // two nodes. But two nodes under traffic never have equal vectors, so their totals differ even if

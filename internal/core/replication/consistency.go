@@ -11,6 +11,19 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// This file finds and repairs changes that a node has lost through a bug or a disk fault. A node's
+// vector of a run, which is one process of a node, is the sequence number (seq) up to which it has
+// all changes of that run. A pull asks only for later changes, so it never brings a lost one again.
+//
+// Suppose that A and B both have the vector 10 for a run of C, and that B has lost C's row with seq
+// 7. Their digests, which are sums over all rows and registers, then differ in one digest bucket,
+// which is the group of keys that contains the row. A sends the entries of that bucket with
+// DigestBucket, and B merges the row with Repair.
+//
+// The invariant is that a repair never restores what this node has collected, which means deleted
+// on purpose. The total of its key still contains a collected row, so the row would count twice.
+// Digests need equal vectors; comparison.go compares nodes whose vectors differ.
+
 // Digest sums all rows and registers on disk that the vectors cover, except those that are about to
 // be collected. Two replicas with equal vectors have equal digests.
 func (s *State) Digest(now crdt.Instant) (*antientropy.Digest, error) {

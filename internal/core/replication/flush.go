@@ -29,6 +29,13 @@ import (
 // learn of consumption sooner. That is safe because a restarted node begins a new run, and pulls
 // the rows of its earlier run like those of any other. A flush with an own register is pushed only
 // after the fsync: features rely on a node never forgetting a register that its peers have seen.
+//
+// The file uses these terms:
+//
+//   - A run is one process of a node, and numbers its changes with seqs. A node's vector of a run
+//     is the seq up to which it has all those changes.
+//   - A row is the replicated record of what one run has consumed under a key.
+//   - A register is a replicated value of which the last write wins.
 
 // Flush is everything that changed up to one instant: a batch for the store and pages for the
 // peers. The caller commits the batch with sync and then calls EndFlush. It may send the pages

@@ -10,6 +10,14 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// This file restores the state of replication when a process starts. A run is one process of a
+// node, and numbers its changes with seqs. The vector of a run has the seq up to which this node
+// has all its changes, and the run's stable time, which says which of its idle rows may be deleted.
+//
+// A process never continues an earlier run, because peers may have changes of that run which a
+// crash has lost here; runs.go has an example. So Load begins a new run, and that seals the earlier
+// runs of this node, which means that they are known to have ended.
+
 // Load loads the runs and vectors on disk. It begins the run of this process, which seals the
 // earlier ones of this node.
 func (s *State) Load(tx commit.Tx) error {

@@ -25,6 +25,14 @@ import (
 // to 50. A day after B has acknowledged that, A and B delete the row, and keep the 50 in their
 // totals. If C came back with its disk, no pull could bring it the missing 20. So C gets
 // ErrForgotten, and must start again with empty data and a new identity.
+//
+// The file uses these terms:
+//
+//   - A row is the replicated record of what one run, which is one process of a node, has consumed
+//     under a key.
+//   - To collect a row is to delete it, and to keep its amount only in the total of its key.
+//   - A run is sealed when it is known to have ended.
+//   - A register is a replicated value of which the last write wins.
 
 // ErrSelf reports that an operation is not possible on the node itself.
 var ErrSelf = errkind.New(errkind.Conflict, "cannot be done to the node itself")

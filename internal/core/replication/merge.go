@@ -28,6 +28,14 @@ import (
 // that node is down. But a compromised peer could forge them. So this node refuses the relayed
 // pages of a live run as long as the run's own node has sent a complete page within the last 3 s.
 // doubt.go deals with the registers that this node misses in that way.
+//
+// The file uses these terms:
+//
+//   - A run is one process of a node, and numbers its changes with seqs. A node's vector of a run
+//     is the seq up to which it has all those changes.
+//   - A page is one message with changes of one run.
+//   - A pull asks a peer for the changes that a node lacks.
+//   - To collect a row is to delete it, and to keep its amount only in the total of its key.
 
 // MergePush is MergePushed, followed by Ack.
 func (s *State) MergePush(now crdt.Instant, p *antientropy.Page) (antientropy.Ack, error) {

@@ -6,6 +6,9 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
+// A row is the replicated record of what one run, which is one process of a node, has consumed
+// under a key. A page is one message with changes of one run.
+//
 // All nodes delete a row of a live run when it has been idle for Options.Idle, 24 hours by
 // default. If each node judged that by its own clock, one could delete a row that another still
 // lacks, or that its run is about to continue.

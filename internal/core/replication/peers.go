@@ -11,6 +11,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// An eventual limit is one that each node enforces from the consumption that it has heard of.
+//
 // Under an eventual limit, a bucket predicts what a silent peer consumes, and holds that share of
 // the limit back. If the peer has crashed, the share is wasted, so the other nodes release it
 // after Options.ReleaseAfter, 10 s by default. But a node cannot tell a crash from a partition.

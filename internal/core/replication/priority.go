@@ -7,6 +7,11 @@ import (
 	"github.com/openclaw/clawd/internal/core/antientropy"
 )
 
+// A pull asks a peer for all changes that a node lacks, and they arrive in the order in which they
+// were written. After a long absence, an important register, which is a replicated value, can thus
+// wait behind a great many counters. This file answers a request for the registers of chosen name
+// spaces alone, so that the asking node has them before its pull ends.
+
 // maxPriorityBytes bounds the memory of AnswerPriority. Further registers arrive with the pull.
 const maxPriorityBytes = 8 << 20
 

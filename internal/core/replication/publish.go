@@ -30,6 +30,16 @@ import (
 //
 // Rows that were published before their agent was deleted are published again. The deletion is not
 // on the disk either, and would be lost with this process.
+//
+// The file uses these terms:
+//
+//   - A run is one process of a node, and numbers its changes with seqs. A node's vector of a run
+//     is the seq up to which it has all those changes.
+//   - A row is the replicated record of what one run has consumed under a key.
+//   - A page is one message with changes of one run.
+//   - A register is a replicated value of which the last write wins.
+//   - A reserve mark is the stored amount up to which a bucket may admit calls without waiting for
+//     the disk.
 
 // Publication is what the peers have to learn while the disk accepts nothing.
 type Publication struct {

@@ -31,6 +31,15 @@ import (
 //  3. the registers that still refer to collected runs;
 //  4. the changes of all other runs, the sealed ones first;
 //  5. the own rows that are not on the disk yet; see publish.go.
+//
+// The file uses these terms:
+//
+//   - A run is one process of a node, and numbers its changes with seqs. A node's vector of a run
+//     is the seq up to which it has all those changes.
+//   - A row is the replicated record of what one run has consumed under a key.
+//   - A register is a replicated value of which the last write wins.
+//   - A page is one message with changes of one run.
+//   - A run is sealed when it is known to have ended.
 
 // PullRequest asks for everything that this replica lacks. It names collected runs as long as
 // their vectors are kept, since registers may refer to them, but does not acknowledge them.

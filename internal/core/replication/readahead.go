@@ -11,6 +11,9 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// A page is one message with changes of one run. A pull asks a peer for the changes that a node
+// lacks.
+//
 // Pages are in the order of seqs, and the disk is in the order of keys. In a long pull, each lookup
 // would read and decompress a block of its own. So both sides read many entries ahead, in the order
 // of their keys.

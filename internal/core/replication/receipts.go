@@ -10,6 +10,11 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// A run is one process of a node, and numbers its changes with seqs. A row is what one run has
+// consumed under one key. A node's vector of a run is the seq up to which the node has all its
+// changes, and a pull asks a peer for the changes after that. To collect or drop a row is to delete
+// it, and to keep its amount only in the total of its key.
+//
 // A pull cannot bring rows that the peer has collected, because only the peer's totals still
 // contain them. A node that has missed such rows must notice that, or its totals stay too low.
 //
@@ -25,6 +30,10 @@ import (
 //
 // A receipt also outlives the description of its run, so that late rows of that run do not count a
 // second time; see forgotRun.
+//
+// A receipt has three fields about seqs. Dropped is the greatest seq of a dropped row. Have is the
+// seq that the run's vector had reached when this node deleted that vector. Closed states that Have
+// is known, even if it is 0.
 
 // beginReceipts adds to the first batch of a process the time since which the store has kept
 // receipts.
@@ -61,6 +70,8 @@ func (s *State) closeReceipt(_ commit.Tx, run crdt.Run) {
 	r.Started = run.Started
 	r.Have = max(r.Have, s.recv.Vector(run.Origin).Seq)
 	r.Closed = r.Closed || r.Have > 0 || run.Started.WallMS() >= s.receiptsSince
+	// Without a vector, a run from before the first receipts may have been dropped up to any seq.
+	// So assume the most: Final is the last seq that the node knew which declared the run ended.
 	if !r.Closed {
 		r.Dropped = max(r.Dropped, run.Final)
 	}
@@ -106,6 +117,10 @@ func ReadVersion(disk storage.Queries) (crdt.VersionVector, error) {
 
 // forgetBefore returns the time, in unix ms, before which a run must have ended for this node to
 // delete its description.
+//
+// The members may wait for ForgetAfter, 30 days by default, before they collect the rows of an
+// ended run; see runDue. Twice that time leaves the description in place for as long again. Proven
+// is the wall time without its recent jumps, so that a wrong clock does not cause a deletion.
 func (s *State) forgetBefore(now crdt.Instant) int64 {
 	return now.Proven() - 2*s.opts.ForgetAfter.Milliseconds()
 }

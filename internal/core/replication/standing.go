@@ -9,6 +9,8 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
+// A register is a replicated value of which the last write wins.
+//
 // A node that shuts down cleanly may restart in a minute, or may have been replaced for good. If
 // it went on counting, majorities would depend on nodes that never return. If it simply stopped
 // counting, it could take with it a write that no other node has.

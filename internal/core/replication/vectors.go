@@ -7,6 +7,16 @@ import (
 	"github.com/openclaw/clawd/internal/core/antientropy"
 )
 
+// This file keeps the vectors of a node. A run is one process of a node, and numbers its changes
+// with seqs. The vector of a run has the seq up to which this node has all its changes, and the
+// run's stable time, which says which of its idle rows may be deleted; see ownrun.go.
+//
+// The invariant is that a vector does not reach the disk before the changes that it covers. Only a
+// full flush writes all rows of peers, so only a full flush writes their vectors. Suppose that B
+// has stored A's changes up to seq 10, and has merged 11 to 20 in memory. Received returns 20 for
+// A, and Stored returns 10. If B stored the 20 without the rows and crashed, it would never ask for
+// 11 to 20 again.
+
 // vectorState has the version vectors: what this node knows of each run in memory and on
 // disk, and what the peers have acknowledged. The state lock guards it.
 type vectorState struct {
