@@ -9,6 +9,12 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// This file finds the agents that have recently consumed something. No index has them, so
+// ActiveAgents scans the buckets of a tenant, and reads the time of each row. A row is what one
+// run, which is one process of a node, has consumed of a bucket, so the rows also show the calls at
+// other nodes. The scan reads only the name prefixes that the patterns can match, such as "bot-"
+// for "bot-*".
+
 // These bound the time and the memory of one search for active agents.
 const (
 	maxScannedCells = 100_000
@@ -42,7 +48,8 @@ func (d *Directory) ActiveAgents(tenant string, patterns []string, since int64) 
 	return list, search.complete, nil
 }
 
-// scanPrefixes returns how the names of some patterns begin, without overlaps.
+// scanPrefixes returns the sorted name prefixes that some patterns can match. No prefix begins with
+// another one, so that no name is scanned twice.
 func scanPrefixes(patterns []string) (prefixes []string) {
 	all := make([]string, len(patterns))
 	for i, pattern := range patterns {

@@ -11,6 +11,16 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// This file finds the agents that have spent from a running budget. A tenant can have a million
+// idle names and only a hundred such agents, and a list of the budgets that are closest to their
+// limit should not read all of them each time.
+//
+// So the first such list scans the store once, and puts the keys of the running budgets into an
+// index in memory. The table then reports further keys, and spendingAgents removes those whose
+// period has ended. If the indexes would exceed maxSpenders keys, the index that overflows is
+// dropped, and the result says that it is incomplete. A prefix is the beginning of the names that
+// can have a budget; see budgetPrefixes.
+
 // maxSpenders bounds the keys that the indexes of all tenants have together, about 100 bytes each.
 const maxSpenders = 100_000
 
