@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import json
 import os
 import socket
 import subprocess
 import sys
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
@@ -19,8 +21,10 @@ import pytest
 import uvloop
 
 from openclaw_rating import AsyncOpenClawClient, AsyncTokenBucket, OpenClawClient, TokenBucket, TokenUsage
+from openclaw_rating._turns import BaseTurn
 from openclaw_rating.testing import ClawdProcess
-from waiting import PATIENT, eventually, eventually_async
+from script import Clock
+from waiting import LONG, PATIENT, eventually, eventually_async
 
 each_loop = pytest.mark.parametrize("run", [asyncio.run, uvloop.run], ids=["asyncio", "uvloop"])
 
@@ -81,6 +85,115 @@ def test_a_reservation_outlives_its_client(clawd: ClawdProcess, client: OpenClaw
     client.close()
     end = httpx2.get(f"{clawd.url}/v1/reservations/{hold_id}").json()["expires_at"]
     assert datetime.fromisoformat(end[:19] + "+00:00").timestamp() >= began + 299
+
+
+HEAD_START = 0.2
+"""Seconds for which a request stays under way after `close` has begun. A `close` that does not wait ends in them."""
+
+
+@pytest.mark.parametrize("awaits", [False, True])
+async def test_close_waits_for_a_renewal(
+    clawd: ClawdProcess, client: OpenClawClient, key: str, monkeypatch: pytest.MonkeyPatch, awaits: bool
+) -> None:
+    monkeypatch.setattr("openclaw_rating._closing.FLUSH_WAIT", LONG)
+    client.policies.put(key, limits=[{"name": "parallel", "unit": "concurrency", "capacity": 1}])
+    clock = Clock()
+    renewing = threading.Event()
+    lifetimes: list[int] = []
+
+    def forward(request: httpx2.Request) -> httpx2.Response:
+        is_renewal = request.url.path.endswith("/settle")
+        if is_renewal and not renewing.is_set():
+            renewing.set()
+            assert leased._core.leases._closed.wait(LONG)
+            time.sleep(HEAD_START)
+        with httpx2.Client(trust_env=False) as node:
+            response = node.send(request)
+        if is_renewal:
+            lifetimes.append(json.loads(request.content)["ttl_seconds"])
+        return httpx2.Response(response.status_code, headers=response.headers, content=response.content)
+
+    async def forward_in_thread(request: httpx2.Request) -> httpx2.Response:
+        return await asyncio.to_thread(forward, request)
+
+    async def reach_renewal() -> None:
+        clock.advance(20)
+        assert await asyncio.to_thread(renewing.wait, LONG)
+
+    options: dict[str, Any] = {"base_url": clawd.url, "timeout": PATIENT, "clock": clock, "close_wait": LONG}
+    leased: OpenClawClient | AsyncOpenClawClient
+    if awaits:
+        leased = AsyncOpenClawClient(
+            http_client=httpx2.AsyncClient(transport=httpx2.MockTransport(forward_in_thread)), **options
+        )
+        async with leased:
+            await AsyncTokenBucket(leased).reserve(key, 1)
+            await reach_renewal()
+    else:
+        leased = OpenClawClient(http_client=httpx2.Client(transport=httpx2.MockTransport(forward)), **options)
+        with leased:
+            TokenBucket(leased).reserve(key, 1)
+            await reach_renewal()
+    assert lifetimes == [100, 280]  # The usual lifetime comes last, so the hold keeps it.
+
+
+def test_close_waits_for_the_report_of_a_running_call(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("openclaw_rating._closing.FLUSH_WAIT", LONG)
+    reporting = threading.Event()
+    answered = threading.Event()
+
+    def node(_: httpx2.Request) -> httpx2.Response:
+        reporting.set()
+        eventually(lambda: client._driver.closed)
+        time.sleep(HEAD_START)
+        answered.set()
+        return httpx2.Response(200, json={"state": "running"})
+
+    with (
+        httpx2.Client(transport=httpx2.MockTransport(node)) as http,
+        OpenClawClient(http_client=http, close_wait=LONG) as client,
+    ):
+        BaseTurn(client._core.pools, "a", {}, owner=client).run()
+        assert reporting.wait(LONG)
+    assert answered.is_set()
+
+
+async def test_close_cancels_the_report_of_a_running_call() -> None:
+    reporting = asyncio.Event()
+
+    async def node(_: httpx2.Request) -> httpx2.Response:
+        reporting.set()
+        return await asyncio.Future[httpx2.Response]()
+
+    before = asyncio.all_tasks()
+    async with (
+        httpx2.AsyncClient(transport=httpx2.MockTransport(node)) as http,
+        AsyncOpenClawClient(http_client=http) as client,
+    ):
+        await client.flush()  # The client follows turns only in a loop in which it has run.
+        BaseTurn(client._core.pools, "a", {}, owner=client).run()
+        await asyncio.wait_for(reporting.wait(), LONG)
+    assert asyncio.all_tasks() <= before
+
+
+def test_a_request_that_outlasts_close_leaves_no_socket(clawd: ClawdProcess, monkeypatch: pytest.MonkeyPatch) -> None:
+    create_connection = socket.create_connection
+    sockets: list[socket.socket] = []
+    closed = threading.Event()
+
+    def connect_slowly(*args: Any, **options: Any) -> socket.socket:
+        sockets.append(create_connection(*args, **options))
+        assert closed.wait(LONG)
+        return sockets[-1]
+
+    monkeypatch.setattr(socket, "create_connection", connect_slowly)
+    with ThreadPoolExecutor(1) as thread:
+        with OpenClawClient(base_url=clawd.url, timeout=PATIENT) as client:
+            answer = thread.submit(client.cluster.get)
+            eventually(lambda: bool(sockets))
+        closed.set()
+        assert answer.result().members
+    assert [one.fileno() for one in sockets] == [-1]
 
 
 @pytest.mark.parametrize("awaits", [False, True])

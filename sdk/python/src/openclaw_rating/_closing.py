@@ -66,7 +66,7 @@ def _deliver(core: Core, deadline: Deadline) -> Flow[None]:
         yield Pause(min(STEP, deadline.left()))
     if core.ledger and not core.ledger.bills:
         yield from core.flush(deadline.patience())
-    yield from core.leases.hand_over()
+    yield from core.leases.hand_over(deadline.patience())
 
 
 def _log_losses(core: Core) -> None:

@@ -52,6 +52,7 @@ class Driver:
 
     def _reset(self) -> None:
         self._connections: tuple[Http, Light] | None = None
+        self._disconnected = False
         self._lock = threading.RLock()
         self._woken = threading.Event()
         self._thread: threading.Thread | None = None
@@ -62,7 +63,10 @@ class Driver:
         with self._lock:
             if self._connections is None:
                 tls = self._core.settings.current_tls()
-                self._connections = self._given or connect(tls), Light(tls)
+                light = Light(tls)
+                if self._disconnected:  # A late round must not keep its connection.
+                    light.close()
+                self._connections = self._given or connect(tls), light
             return self._connections
 
     def is_light(self, url: str) -> bool:
@@ -73,7 +77,15 @@ class Driver:
     def send(self, request: httpx2.Request) -> httpx2.Response:
         """Send a request outside a flow."""
         http, _ = self._connect()
-        return http.send(request)
+        return self._send(http, request, stream=False)
+
+    def _send(self, http: Http, request: httpx2.Request, *, stream: bool) -> httpx2.Response:
+        """Close the connection of a request that outlasts `disconnect`: a closed pool of httpx2 leaves it open."""
+        response = http.send(request, stream=stream)
+        is_late = self._disconnected and self._given is None
+        if is_late and (connection := response.extensions.get("network_stream")):
+            connection.close()
+        return response
 
     def run(self, flow: Flow[T]) -> T:
         """Carry a flow to its end."""
@@ -91,7 +103,7 @@ class Driver:
                     if type(effect) is Post:
                         outcome = light.post(effect)
                     elif type(effect) is Send:
-                        outcome = http.send(effect.request, stream=effect.stream)
+                        outcome = self._send(http, effect.request, stream=effect.stream)
                     elif type(effect) is Pause:
                         time.sleep(effect.seconds)
                     elif type(effect) is Close:
@@ -164,8 +176,13 @@ class Driver:
         with self._lock:
             last_reports = [thread for turn, thread in self._turns.items() if turn.ended]
         _join(last_reports, deadline.patience())
-        if thread := self.stop():
-            _join([thread], deadline.patience())
+        rounds = self.stop()
+        with self._lock:
+            turns = self._turns.copy()
+        for turn in turns:
+            turn.changed()  # The thread of the turn wakes up, and ends.
+        threads = [*turns.values(), rounds] if rounds else [*turns.values()]
+        _join(threads, deadline.patience())
         self.disconnect()
 
     def stop(self) -> threading.Thread | None:
@@ -177,6 +194,8 @@ class Driver:
 
     def disconnect(self) -> None:
         """Close the connections, unless the HTTP client was given."""
+        with self._lock:
+            self._disconnected = True
         if self._connections is None:
             return
         http, light = self._connections

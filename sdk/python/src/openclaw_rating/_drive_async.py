@@ -245,9 +245,10 @@ class AsyncDriver:
         self._newest = None
         self._blocking.stop()
         self._blocking.disconnect()
-        if state.rounds is not None:
-            state.rounds.cancel()
-            await asyncio.gather(state.rounds, return_exceptions=True)
+        tasks = [*state.turns, state.rounds] if state.rounds else [*state.turns]
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
         if state.connections.closed:  # The loop is shutting down, and the last reports may have connected again.
             await state.connections.close()
         else:

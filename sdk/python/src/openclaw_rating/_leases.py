@@ -15,7 +15,7 @@ import httpx2
 
 from . import _calls as calls
 from ._errors import APIStatusError, OpenClawError
-from ._flow import Flow
+from ._flow import Flow, Pause
 from ._local import SECOND
 from ._observe import log
 
@@ -33,6 +33,7 @@ USUAL_SECONDS = 300
 LONGEST_SECONDS = 3600
 """After this long, the program has probably forgotten its reservation."""
 ROUND_SECONDS = 1.0
+WAIT_STEP = 0.005
 ENDED = (404, 409, 410)
 
 
@@ -74,6 +75,7 @@ class Leases:
         self._closed = threading.Event()
         self._leases: dict[str, _Lease] = {}
         self._thread: threading.Thread | None = None
+        self._is_renewing = False
 
     def keep(self, held: Held, seconds: int) -> None:
         """Renew a hold until `end`."""
@@ -90,11 +92,20 @@ class Leases:
         """Stop the renewals of a hold."""
         self._leases.pop(hold_id or "", None)
 
-    def hand_over(self) -> Flow[None]:
-        """Stop all renewals, and give the holds their usual lifetime, because another program may settle them."""
+    def hand_over(self, wait: float) -> Flow[None]:
+        """Stop all renewals, and give the holds their usual lifetime, because another program may settle them.
+
+        A renewal that is under way gets `wait` seconds to end first. A later renewal would shorten its hold again, and
+        would open a connection in an HTTP client that the program has closed.
+        """
         self._closed.set()
         leases = self._leases.copy()
         self._leases.clear()
+        # A round that begins from here on finds no lease. A join would block the loop that may carry the renewal.
+        for _ in range(int(wait / WAIT_STEP)):
+            if not self._is_renewing:
+                break
+            yield Pause(WAIT_STEP)
         for hold_id, lease in leases.items():
             seconds = max(lease.seconds, USUAL_SECONDS - (self._nodes.now() - lease.opened) // SECOND)
             try:
@@ -105,10 +116,13 @@ class Leases:
 
     def _rounds(self) -> None:
         while not self._closed.wait(ROUND_SECONDS):
+            self._is_renewing = True
             try:
                 self.renew_due()
             except Exception:  # noqa: BLE001 - the next round may fare better
                 log.warning("a reservation could not be renewed", exc_info=True)
+            finally:
+                self._is_renewing = False
             with self._lock:
                 if not self._leases:
                     self._thread = None

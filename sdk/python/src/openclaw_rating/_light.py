@@ -195,11 +195,13 @@ class Pool(Generic[C]):
             connection.close()
 
     def _keep(self, url: str, connection: C) -> None:
-        if connection.reusable and not self._closed:
-            connection.idle_since = time.monotonic()
-            self._idle[url].append(connection)
-        else:
+        if not connection.reusable:
             connection.close()
+            return
+        connection.idle_since = time.monotonic()
+        self._idle[url].append(connection)
+        if self._closed:  # An earlier check would miss a `close` by another thread just before the append.
+            self._drop_idle(url)
 
     def _fail(self, url: str, connection: C, cause: BaseException) -> None:
         connection.close()
