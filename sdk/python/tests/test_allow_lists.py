@@ -29,10 +29,14 @@ def node() -> Iterator[ClawdProcess]:
 def test_only_an_allowed_model_is_called(kind: str, node: ClawdProcess, key: str, upstream: FakeUpstream) -> None:
     with OpenClawClient(base_url=node.url, ai_base_url=upstream.url, timeout=60) as client:
         bucket = TokenBucket(client)
-        with pytest.raises(PermissionDeniedError, match="all allows only cheap"):
-            caller(kind, bucket, key, upstream)()
+        with (
+            caller(kind, bucket, key, upstream) as call,
+            pytest.raises(PermissionDeniedError, match="all allows only cheap"),
+        ):
+            call()
         assert not upstream.requests
-        caller(kind, bucket, f"rich-{key}", upstream)()
+        with caller(kind, bucket, f"rich-{key}", upstream) as call:
+            call()
         assert len(upstream.requests) == 1
 
 

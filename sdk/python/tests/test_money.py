@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from decimal import Decimal
 from types import SimpleNamespace
 from typing import Any
@@ -45,22 +46,25 @@ def spent(bucket: TokenBucket, key: str, dollars: int) -> None:
     assert bucket.client.agents.get(key).limits[0].remaining == str(5 - dollars)
 
 
-def caller(kind: str, bucket: TokenBucket, key: str, upstream: FakeUpstream) -> Callable[[], object]:
-    gpt = wrap_openai(openai.OpenAI(api_key="k", base_url=upstream.url), bucket, key)
-    claude = wrap_anthropic(anthropic.Anthropic(api_key="k", base_url=upstream.root), bucket, key)
+@contextmanager
+def caller(kind: str, bucket: TokenBucket, key: str, upstream: FakeUpstream) -> Iterator[Callable[[], object]]:
+    plain_gpt = openai.OpenAI(api_key="k", base_url=upstream.url)
+    plain_claude = anthropic.Anthropic(api_key="k", base_url=upstream.root)
+    gpt = wrap_openai(plain_gpt, bucket, key)
+    claude = wrap_anthropic(plain_claude, bucket, key)
     calls: dict[str, Callable[[], object]] = {
         "openai": lambda: gpt.chat.completions.create(**ASK),
         "stream": lambda: list(gpt.chat.completions.create(**ASK, stream=True)),
         "anthropic": lambda: claude.messages.create(**ASK),
         "invoke_ai": lambda: bucket.client.invoke_ai(**ASK, agent=key, record_usage=True),
     }
-    return calls[kind]
+    with plain_gpt, plain_claude:
+        yield calls[kind]
 
 
 @pytest.mark.parametrize("kind", ["openai", "stream", "anthropic", "invoke_ai"])
 def test_parallel_calls_stay_within_the_limit(kind: str, capped: TokenBucket, key: str, upstream: FakeUpstream) -> None:
-    call = caller(kind, capped, key, upstream)
-    with ThreadPoolExecutor(12) as pool:
+    with caller(kind, capped, key, upstream) as call, ThreadPoolExecutor(12) as pool:
         errors = [future.exception() for future in [pool.submit(call) for _ in range(12)]]
     assert len(upstream.requests) == errors.count(None) == 5
     assert all(isinstance(error, RateLimitError) and "of $5.00" in str(error) for error in errors if error)
