@@ -39,6 +39,7 @@ type holdCall struct {
 	shown       *Decision // for the rate limit headers; nil = there are none
 	decision    HoldDecision
 	out         []byte
+	granted     []byte // out with the body of the last grant that storedGrant has rendered, or nil
 	fields      rateFields
 }
 

@@ -147,7 +147,10 @@ func (h holds) answerOpening(ctx context.Context, call *holdCall) error {
 	call.shown = &d.Decision
 	if d.Allowed {
 		call.status, call.contentType = http.StatusCreated, typeJSON
-		call.out = appendGranted(call.out, q.Agent, d)
+		if call.granted == nil {
+			call.granted = appendGranted(call.out, q.Agent, d)
+		}
+		call.out = call.granted
 		return nil
 	}
 	call.status, call.contentType = http.StatusTooManyRequests, typeProblem
@@ -155,10 +158,12 @@ func (h holds) answerOpening(ctx context.Context, call *holdCall) error {
 	return nil
 }
 
-// storedGrant is encodeAnswer for a granted hold, without net/http: clients send a key with each hold.
+// storedGrant is encodeAnswer for a granted hold, without net/http: clients send a key with each
+// hold. It leaves the body in call.granted, so that the first response is not rendered again.
 func (h holds) storedGrant(call *holdCall, d *HoldDecision) []byte {
 	const headBytes = 256
-	body := appendGranted(call.out[len(call.out):], call.open.Agent, d) // in the space of the later response
+	call.granted = appendGranted(call.out, call.open.Agent, d)
+	body := call.granted[len(call.out):]
 	b := fastpath.AppendHead(make([]byte, 0, headBytes+len(body)), http.StatusCreated, typeJSON[0])
 	if !call.opening.Sidecar { // A sidecar reads no header.
 		b = appendRateFields(b, &d.Decision, h.legacy)

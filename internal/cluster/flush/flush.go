@@ -24,8 +24,8 @@ type Flusher struct {
 	Replica *replica.Replica
 	Store   *storage.Store
 	Disk    *Disk
-	Push    func([]*antientropy.Page) // to all peers
-	Spent   func(bucket.Spent)        // is called with what agents used
+	Push    func(pages []*antientropy.Page, isUrgent bool) // to all peers
+	Spent   func(bucket.Spent)                             // is called with what agents used
 	Now     func() crdt.Instant
 	Waiters *Waiters
 	Health  *health.Status
@@ -113,8 +113,9 @@ func (f *Flusher) flush(ctx context.Context) error {
 		return err
 	}
 	changes := f.Replica.Peers.BeginFlush(began)
+	isUrgent := changes.Cells.Urgent()
 	if changes.PushEarly {
-		f.Push(changes.Pages)
+		f.Push(changes.Pages, isUrgent)
 	}
 	repeated := changes.Cells.Repeated(f.Interval + f.Interval/10) // a timer may be late
 	f.beat.pushed(time.Now(), rowsOf(changes.Pages), repeated)
@@ -133,7 +134,7 @@ func (f *Flusher) flush(ctx context.Context) error {
 		return err
 	}
 	if !changes.PushEarly {
-		f.Push(changes.Pages) // first, so that a write that waits for replicas finds its push on the way
+		f.Push(changes.Pages, isUrgent) // first, so that a write that waits for replicas finds its push on the way
 	}
 	f.Disk.flushed.Store(freed)
 	f.Waiters.done(changes.Gen)

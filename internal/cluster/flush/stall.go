@@ -23,7 +23,7 @@ func (f *Flusher) publish() *replication.Publication {
 }
 
 func (f *Flusher) send(p *replication.Publication) {
-	f.Push(p.Pages)
+	f.Push(p.Pages, true)
 	for _, s := range p.Spent {
 		f.Spent(s)
 	}

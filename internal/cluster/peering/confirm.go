@@ -45,6 +45,7 @@ func (t *Peers) WantConfirmations(mono int64) (coming []crdt.NodeID, answered <-
 	t.Mu.RLock()
 	defer t.Mu.RUnlock()
 	for _, p := range t.Live {
+		p.outbox.hurry()
 		if p.outbox.waits() && p.shouldConfirm() || p.confirming.Load() {
 			coming = append(coming, p.member.Load().Node)
 		}

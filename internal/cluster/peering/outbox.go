@@ -13,11 +13,15 @@ import (
 // sends them. A push that does not fit or does not arrive is dropped: the next
 // page then is a gap for the peer, which pulls what it lacks.
 type outbox struct {
-	queue    chan push
-	bytes    atomic.Int64 // in the queue
-	cancel   context.CancelFunc
-	stopped  chan struct{}
-	isBehind bool // only the goroutine of the outbox uses it
+	queue   chan push
+	bytes   atomic.Int64 // in the queue
+	cancel  context.CancelFunc
+	stopped chan struct{}
+	hurried chan struct{} // see hurry
+
+	// Only the goroutine of the outbox uses these.
+	isBehind bool
+	lastSent time.Time
 }
 
 // push is the framed pages of one flush or several.
@@ -26,7 +30,14 @@ type push struct {
 	content content
 	flushed time.Time // of the first page
 	asks    bool      // for an answer, even if none is due
+	mayWait bool      // for further pushes; see gatherFor
 }
+
+// gatherFor is the least time between two pushes for which nobody waits. Each settlement causes a
+// flush, and to wake a peer costs several times as much as to merge that settlement. At 500
+// settlements a second, a peer therefore gets 50 messages with ten settlements each. A single
+// settlement after a pause leaves at once.
+const gatherFor = 20 * time.Millisecond
 
 // Bounds of an outbox: how many flushes and bytes wait in it, how much goes into one request, and how long it rests after a
 // failure. A node may flush some thousand times per second, and goes on while a peer confirms a push.
@@ -51,7 +62,7 @@ type delivery interface {
 
 func newOutbox(g *task.Group, name string, d delivery) *outbox {
 	ctx, cancel := context.WithCancel(g.Context())
-	o := &outbox{queue: make(chan push, outboxPushes), cancel: cancel, stopped: make(chan struct{})}
+	o := &outbox{queue: make(chan push, outboxPushes), cancel: cancel, stopped: make(chan struct{}), hurried: make(chan struct{}, 1)}
 	g.Go(name, func(context.Context) error {
 		defer close(o.stopped)
 		o.run(ctx, d)
@@ -68,10 +79,30 @@ func (o *outbox) offer(next push) bool {
 	next.flushed = time.Now()
 	select {
 	case o.queue <- next:
-		o.bytes.Add(int64(len(next.frames)))
+		if queued := o.bytes.Add(int64(len(next.frames))); !next.mayWait || queued >= OutboxBody {
+			o.hurry()
+		}
 		return true
 	default:
 		return false
+	}
+}
+
+// hurry sends the pushes that wait for further ones.
+func (o *outbox) hurry() { task.Signal(o.hurried) }
+
+// awaitMore waits until gatherFor has passed since the last push, or until hurry is called.
+func (o *outbox) awaitMore(ctx context.Context) {
+	left := gatherFor - time.Since(o.lastSent)
+	if left <= 0 {
+		return
+	}
+	timer := time.NewTimer(left)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-o.hurried:
+	case <-ctx.Done():
 	}
 }
 
@@ -98,6 +129,10 @@ func (o *outbox) run(ctx context.Context, d delivery) {
 		case <-ctx.Done():
 			return
 		case first := <-o.queue:
+			if first.mayWait {
+				o.awaitMore(ctx)
+			}
+			o.lastSent = time.Now()
 			if err := o.deliver(ctx, d, first); err != nil && ctx.Err() == nil {
 				d.dropped(o.empty())
 				task.Sleep(ctx, outboxRecover)
@@ -128,6 +163,10 @@ func (o *outbox) deliver(ctx context.Context, d delivery, first push) error {
 // gather adds queued pages to a push until it has a number of bytes.
 func (o *outbox) gather(all push, bytes int) push {
 	all.frames = slices.Clip(o.taken(all)) // The queue's slices are shared by all outboxes, so the first append has to copy.
+	select {
+	case <-o.hurried: // It was for the pushes that leave now.
+	default:
+	}
 	for len(all.frames) < bytes {
 		select {
 		case more := <-o.queue:
@@ -137,6 +176,7 @@ func (o *outbox) gather(all push, bytes int) push {
 			return all
 		}
 	}
+	o.hurry() // The rest of the queue has waited already.
 	return all
 }
 

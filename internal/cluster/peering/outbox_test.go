@@ -121,3 +121,33 @@ func TestAFailedPushDropsTheRestAndGoesOn(t *testing.T) {
 		_ = g.Stop()
 	})
 }
+
+func TestPushesOfBillsGatherUnlessSomebodyWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := task.NewGroup(t.Context())
+		p := &post{open: make(chan struct{})}
+		close(p.open)
+		o := newOutbox(g, "push", p)
+		defer o.close()
+		offer := func(frames string, mayWait bool, then time.Duration, want string) {
+			t.Helper()
+			o.offer(push{frames: []byte(frames), mayWait: mayWait})
+			time.Sleep(then)
+			synctest.Wait()
+			if p.sent() != want {
+				t.Fatalf("after push %s, the outbox has sent %s, want %s", frames, p.sent(), want)
+			}
+		}
+		offer("1", true, 0, "[1]")
+		offer("2", true, gatherFor/2, "[1]")
+		offer("3", true, gatherFor/2, "[1 23]")
+		offer("4", true, 0, "[1 23]")
+		offer("5", false, 0, "[1 23 45]")
+		offer("6", true, 0, "[1 23 45]")
+		o.hurry()
+		synctest.Wait()
+		if want := "[1 23 45 6]"; p.sent() != want {
+			t.Errorf("a write waits for replicas, and the outbox has sent %s, want %s", p.sent(), want)
+		}
+	})
+}

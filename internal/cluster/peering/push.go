@@ -5,12 +5,14 @@ import (
 	"sync"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/core/antientropy"
 	"github.com/openclaw/clawd/internal/platform/task"
 )
 
-// Push hands pages to the queues of all live peers.
-func (x *Exchange) Push(pages []*antientropy.Page) {
+// Push hands pages to the queues of all live peers. Pages that only bill calls may wait there for
+// up to gatherFor, unless isUrgent is set.
+func (x *Exchange) Push(pages []*antientropy.Page, isUrgent bool) {
 	if len(pages) == 0 {
 		return
 	}
@@ -19,8 +21,9 @@ func (x *Exchange) Push(pages []*antientropy.Page) {
 	if content&hasOthers != 0 {
 		x.Peers.urgent.Store(mono)
 	}
+	mayWait := content == hasCalls && !isUrgent && x.Phase() != health.Draining // the outboxes end with the drain
 	for _, frames := range Frames(pages...) {
-		x.Peers.broadcast(push{frames: frames, content: content}, mono)
+		x.Peers.broadcast(push{frames: frames, content: content, mayWait: mayWait}, mono)
 	}
 }
 

@@ -35,6 +35,7 @@ import (
 // flush began. It also has what Flusher.EndFlush and Flusher.RevertFlush need to complete or undo
 // the flush in memory.
 type capture struct {
+	shard      *shard
 	generation flushGeneration
 	base       uint64 // seqs of this shard follow it, by the cell's place in the list
 	now        crdt.Instant
@@ -51,6 +52,7 @@ type capture struct {
 	marks      []raisedMark
 	totals     []keyTotal // of the cells of crdt.KindCounter
 	afterSync  bool       // rows here may not leave before the fsync
+	urgent     bool       // see Changes.Urgent
 	full       bool       // it contains the rows of peers that have waited
 	annexed    []*cell    // the cells whose annexes the flush writes
 }
@@ -128,6 +130,7 @@ func (ed *editor) captureLocked(sh *shard, k *capture, c *cell) {
 		ed.cells.writeOwnRow(k, c, k.base+uint64(c.order)+1)
 	}
 	c.resend = false
+	k.urgent = k.urgent || c.strict() != nil
 	if k.full {
 		c.endWaiting()
 	}

@@ -39,7 +39,7 @@ type Flusher struct {
 
 	urgentRows  chan struct{}
 	adjustments map[string]int64 // for the next flush; see AdjustSpent
-	spare       []capture        // the memory of the last completed flush
+	spare       []*capture       // the memory of completed flushes
 }
 
 // Stamp is what the rows of this run depend on when they are written.
@@ -54,7 +54,7 @@ type Stamp struct {
 
 // Changes are the cells of one flush.
 type Changes struct {
-	captures    []capture        // by shard
+	captures    []*capture       // one for each shard with dirty cells, in the order of the shards
 	adjustments map[string]int64 // see AdjustSpent
 }
 
@@ -79,15 +79,7 @@ func (fl *Flusher) TakeDeferred() {
 // reports whether the flush is a full one, which is also the case if one was requested since that
 // call.
 func (fl *Flusher) BeginFlush(tx commit.Tx, stamp Stamp, seq uint64, full bool) (c Changes, upto uint64, isFull bool) {
-	c = Changes{fl.spare, fl.adjustments}
-	fl.spare = nil
-	fl.adjustments = nil
-	if c.captures == nil {
-		c.captures = make([]capture, len(fl.cells.shards))
-	}
-	for i := range fl.cells.shards {
-		c.captures[i].reset()
-	}
+	c.adjustments, fl.adjustments = fl.adjustments, nil
 	for i := range fl.cells.shards {
 		fl.cells.shards[i].mu.Lock()
 	}
@@ -100,17 +92,24 @@ func (fl *Flusher) BeginFlush(tx commit.Tx, stamp Stamp, seq uint64, full bool) 
 	generation := generationOf(fl.node.NextFlush())
 	fl.node.Advance(tx, 1)
 	for i := range fl.cells.shards {
-		sh, k := &fl.cells.shards[i], &c.captures[i]
+		sh := &fl.cells.shards[i]
+		if len(sh.dirty) == 0 {
+			continue // Most shards are clean in the flush of a single write.
+		}
+		k := fl.emptyCapture()
+		k.shard = sh
 		k.generation = generation
 		k.base = seq
 		k.now = tx.Now
 		k.stamp = stamp
 		k.full = full
+		k.urgent = len(sh.urgent) > 0
 		k.list, sh.dirty = sh.dirty, k.list
 		sh.urgent = sh.urgent[:0]
 		sh.counted = false
 		seq += uint64(len(k.list))
 		sh.capturing, sh.flushing = k, k
+		c.captures = append(c.captures, k)
 	}
 	for i := range fl.cells.shards {
 		fl.cells.shards[i].mu.Unlock()
@@ -118,12 +117,31 @@ func (fl *Flusher) BeginFlush(tx commit.Tx, stamp Stamp, seq uint64, full bool) 
 	return c, seq, full
 }
 
+// emptyCapture returns a capture, if possible with the memory of an earlier flush.
+func (fl *Flusher) emptyCapture() *capture {
+	if len(fl.spare) == 0 {
+		return new(capture)
+	}
+	last := len(fl.spare) - 1
+	k := fl.spare[last]
+	fl.spare[last] = nil
+	fl.spare = fl.spare[:last]
+	k.reset()
+	return k
+}
+
 // Capture captures the cells of a flush that no call has captured since BeginFlush.
 func (fl *Flusher) Capture(c Changes) {
-	for i := range fl.cells.shards {
-		fl.editor.captureShard(&fl.cells.shards[i], &c.captures[i])
+	for _, k := range c.captures {
+		fl.editor.captureShard(k.shard, k)
 	}
 	c.adjustSpent()
+}
+
+// Urgent reports whether the peers should get the rows without delay, because a bucket is close to
+// its limit or belongs to a strict one.
+func (c Changes) Urgent() bool {
+	return slices.ContainsFunc(c.captures, func(k *capture) bool { return k.urgent })
 }
 
 // OwnRows returns the number of rows that Write appends.
@@ -137,8 +155,7 @@ func (c Changes) OwnRows() (count int) {
 // Write moves the captured cells into a batch, and appends their own rows. afterSync reports that
 // these may leave this node only after the fsync.
 func (c Changes) Write(batch *storage.Batch, rows []crdt.Entry) (_ []crdt.Entry, afterSync bool) {
-	for i := range c.captures {
-		k := &c.captures[i]
+	for _, k := range c.captures {
 		batch.Join(&k.batch)
 		rows = append(rows, k.rows...)
 		afterSync = afterSync || k.afterSync
@@ -176,8 +193,7 @@ func (c Changes) adjustSpent() {
 	if len(c.adjustments) == 0 {
 		return
 	}
-	for i := range c.captures {
-		k := &c.captures[i]
+	for _, k := range c.captures {
 		k.spent = slices.DeleteFunc(k.spent, func(s Spent) bool {
 			amount, adjusted := c.adjustments[s.Owner]
 			if adjusted {
@@ -185,10 +201,6 @@ func (c Changes) adjustSpent() {
 			}
 			return adjusted
 		})
-	}
-	k := &c.captures[0]
-	for owner, amount := range c.adjustments {
-		k.spent = append(k.spent, Spent{owner, amount})
 	}
 }
 
@@ -198,6 +210,9 @@ func (c Changes) Spent(fn func(Spent)) {
 		for _, s := range c.captures[i].spent {
 			fn(s)
 		}
+	}
+	for owner, amount := range c.adjustments {
+		fn(Spent{owner, amount})
 	}
 }
 
@@ -222,19 +237,19 @@ func (c Changes) Counters(fn func(key string, total crdt.Total)) {
 // EndFlush ends a flush that is durable. With reuse, the next flush uses its memory: a busy node
 // would otherwise grow the same buffers ten times a second.
 func (fl *Flusher) EndFlush(c Changes, reuse bool) {
-	for i := range c.captures {
-		fl.completeShard(&fl.cells.shards[i], &c.captures[i])
+	for _, k := range c.captures {
+		fl.completeShard(k.shard, k)
 	}
 	if reuse {
-		fl.spare = c.captures
+		fl.spare = append(fl.spare, c.captures...)
 	}
 }
 
 // RevertFlush makes the cells of a failed flush dirty again. pushed reports that its rows were
 // sent nevertheless.
 func (fl *Flusher) RevertFlush(c Changes, pushed bool) {
-	for i := range c.captures {
-		fl.revertShard(&fl.cells.shards[i], &c.captures[i], pushed)
+	for _, k := range c.captures {
+		fl.revertShard(k.shard, k, pushed)
 	}
 }
 
@@ -294,8 +309,8 @@ func (fl *Flusher) publishShard(sh *shard, k *capture, seq uint64, p *Publishing
 // takeUnsent adds the rows of a flush whose pages wait for its fsync. Rows that changed again
 // since then get a later seq anyway.
 func (fl *Flusher) takeUnsent(unsent *Changes, k *capture, last bool) {
-	for i := range unsent.captures {
-		sh, taken := &fl.cells.shards[i], &unsent.captures[i]
+	for _, taken := range unsent.captures {
+		sh := taken.shard
 		sh.mu.Lock()
 		for _, c := range taken.list {
 			if c.hasOwn() && c.own.Seq > taken.base && !c.waitsForDisk(last) {

@@ -29,28 +29,52 @@ var phrases = []string{
 	`,"max_output_tokens":`, `,"reads_usage":true`, "000000", "000",
 }
 
-var encoder, decoder = replacers()
+// codesByStart has the codes of the phrases that begin with each byte, in the order of phrases.
+var codesByStart = func() (codes [256][]byte) {
+	for i, phrase := range phrases {
+		codes[phrase[0]] = append(codes[phrase[0]], firstCode+byte(i))
+	}
+	return codes
+}()
 
-func replacers() (encoder, decoder *strings.Replacer) {
-	there := []string{escape, escape + escape}
-	back := []string{escape + escape, escape}
+// decoder is slower than Encode, but only a repeated request needs it.
+var decoder = func() *strings.Replacer {
+	pairs := []string{escape + escape, escape}
 	for i, phrase := range phrases {
 		code := string([]byte{firstCode + byte(i)})
-		there = append(there, phrase, code, code, escape+code)
-		back = append(back, code, phrase, escape+code, code)
+		pairs = append(pairs, code, phrase, escape+code, code)
 	}
-	return strings.NewReplacer(there...), strings.NewReplacer(back...)
-}
+	return strings.NewReplacer(pairs...)
+}()
 
 // Encode packs a response. It returns the response itself unless packing shortens it.
 func Encode(response []byte) []byte {
-	short := bytes.NewBuffer(make([]byte, 0, len(response)/3))
-	short.WriteString(format)
-	_, _ = encoder.WriteString(short, string(response)) // to memory
-	if short.Len() >= len(response) {
+	short := append(make([]byte, 0, len(response)/3), format...)
+	for rest := response; len(rest) > 0; {
+		next, length := codeOfStart(rest)
+		isCode := next >= firstCode && int(next) < firstCode+len(phrases)
+		if length == 1 && (isCode || next == escape[0]) {
+			short = append(short, escape...)
+		}
+		short = append(short, next)
+		rest = rest[length:]
+	}
+	if len(short) >= len(response) {
 		return response
 	}
-	return short.Bytes()
+	return short
+}
+
+// codeOfStart returns the code and the length of the phrase with which a text begins. Without such
+// a phrase, it returns the first byte and the length 1.
+func codeOfStart(text []byte) (code byte, length int) {
+	for _, code := range codesByStart[text[0]] {
+		phrase := phrases[code-firstCode]
+		if len(text) >= len(phrase) && string(text[:len(phrase)]) == phrase {
+			return code, len(phrase)
+		}
+	}
+	return text[0], 1
 }
 
 // Decode reverses Encode, and returns a plain response as it is.
