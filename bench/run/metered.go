@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/openclaw/clawd/bench/goal"
 )
@@ -12,7 +13,8 @@ import (
 // binary of -before.
 func metered(ctx context.Context, b *bench) (section, error) {
 	s := section{Setup: fmt.Sprintf("%d customers with an assigned plan of three limits; TLS and an API key. "+
-		"The servers take turns in %d rounds; medians. CPU time is the sum of all nodes.", b.agents, b.options.rounds)}
+		"The servers take turns in %d rounds. CPU time is the mean over all rounds and the pauses between them, and the sum of all nodes. "+
+		"The other figures are medians.", b.agents, b.options.rounds)}
 	s.head("server", "load", "CPU µs/call", "clawd ÷ this", "p99", "replicated bytes/call", "stored bytes/call")
 	for _, nodes := range []int{1, 3} {
 		if err := errors.Join(b.compareSellers(ctx, &s, nodes), b.stopAll()); err != nil {
@@ -42,6 +44,9 @@ func (b *bench) compareSellers(ctx context.Context, s *section, nodes int) error
 		all = append(all, &contender{label: "clawd before" + size, seller: before})
 	}
 	loads := []callLoad{b.busyCalls(), b.steadyCalls()}
+	if nodes == 1 {
+		loads = append(loads, b.clientCalls())
+	}
 	if err := b.sellInTurns(ctx, all, loads); err != nil {
 		return err
 	}
@@ -53,30 +58,29 @@ func (b *bench) compareSellers(ctx context.Context, s *section, nodes int) error
 		}
 	}
 	addCallRows(s, all, loads)
-	addCallGoals(s, all, loads[0], nodes)
+	b.addCallGoals(s, all[0], all[1], nodes)
 	return nil
 }
 
-// addCallGoals takes clawd, Redis, and perhaps the earlier clawd.
-func addCallGoals(s *section, all []*contender, busy callLoad, nodes int) {
-	ours := all[0].rounds[busy]
-	if nodes == 1 {
-		redis := all[1].rounds[busy]
-		for _, most := range []float64{1.5, 1} { // clawd has reached neither, so there is no bound to guard.
-			s.Goals = append(s.Goals, goal.AtMost("CPU of one node ÷ Redis", median(ratios(ours.cpu, redis.cpu)), most, "%.2f").AsAim())
-		}
-		s.Ratios = append(s.Ratios, headlineRatio{"CPU time of a metered call", "Redis with Lua scripts", "metered-calls", ours.cpu, redis.cpu})
-	}
-	if len(all) < 3 {
+// addCallGoals compares clawd with Redis.
+func (b *bench) addCallGoals(s *section, ours, redis *contender, nodes int) {
+	ratio := func(l callLoad) float64 { return average(ours.rounds[l].cpu) / average(redis.rounds[l].cpu) }
+	busy := b.busyCalls()
+	if nodes > 1 {
+		s.boundAndAim("CPU of three nodes ÷ Redis", ratio(busy), 2.1, 1.6)
 		return
 	}
-	if nodes == 1 {
-		s.boundAndAim("stored bytes ÷ before", all[0].storedPerCall/all[2].storedPerCall, 0.65, 0.5)
-		return
+	s.boundAndAim("CPU of one node ÷ Redis", ratio(busy), 1.6, 1.3)
+	s.boundAndAim("CPU of one node behind the Go client ÷ Redis", ratio(b.clientCalls()), 1.3, 1)
+	s.Ratios = append(s.Ratios, headlineRatio{"CPU time of a metered call", "Redis with Lua scripts", "metered-calls", ours.rounds[busy].cpu, redis.rounds[busy].cpu})
+}
+
+// average includes the rare rounds with a compaction, which a median would leave out.
+func average(figures []float64) (sum float64) {
+	for _, figure := range figures {
+		sum += figure
 	}
-	before := all[2].rounds[busy]
-	s.boundAndAim("CPU of three nodes ÷ before", median(ratios(ours.cpu, before.cpu)), 0.6, 0.4)
-	s.boundAndAim("replicated bytes ÷ before", median(ratios(ours.replicated, before.replicated)), 0.65, 0.5)
+	return sum / float64(len(figures))
 }
 
 func (s *section) boundAndAim(what string, got, bound, aim float64) {
@@ -102,9 +106,6 @@ func (b *bench) compareServices(ctx context.Context, s *section) error {
 		return err
 	}
 	addCallRows(s, all, []callLoad{busy})
-	if len(all) > 1 {
-		s.boundAndAim("CPU for a request to the example ÷ before", median(ratios(all[0].rounds[busy].cpu, all[1].rounds[busy].cpu)), 0.5, 0.3)
-	}
 	return nil
 }
 
@@ -119,11 +120,12 @@ func addCallRows(s *section, all []*contender, loads []callLoad) {
 	for _, l := range loads {
 		for i, c := range all {
 			r := c.rounds[l]
-			var compared []float64
-			if i > 0 {
-				compared = ratios(all[0].rounds[l].cpu, r.cpu)
+			compared := "–"
+			if ours := all[0].rounds[l].cpu; i > 0 {
+				each := ratios(ours, r.cpu)
+				compared = fmt.Sprintf("%.2f (%.2f–%.2f)", average(ours)/average(r.cpu), slices.Min(each), slices.Max(each))
 			}
-			s.row(c.label, l.String(), whole(median(r.cpu)), spread(compared), micros(median(r.p99)), whole(median(r.replicated)), whole(c.storedPerCall))
+			s.row(c.label, l.String(), whole(average(r.cpu)), compared, micros(median(r.p99)), whole(median(r.replicated)), whole(c.storedPerCall))
 		}
 	}
 }

@@ -18,9 +18,10 @@ import (
 	"github.com/openclaw/clawd/test/process"
 )
 
-// clawdSeller is a cluster that gets its calls from the Go client. The callers use all nodes.
+// clawdSeller is a cluster. The callers use all nodes.
 type clawdSeller struct {
 	nodes   []*keyedNode
+	conns   []*leanConn      // one for each caller
 	clients []*client.Client // with the default retries, and so with idempotency keys
 }
 
@@ -34,6 +35,9 @@ func (b *bench) startClawdSeller(ctx context.Context, binary string, count int) 
 		return nil, err
 	}
 	s := &clawdSeller{nodes: nodes}
+	for caller := range b.connections {
+		s.conns = append(s.conns, &leanConn{node: nodes[caller%count]})
+	}
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
 	for _, n := range nodes {
@@ -75,6 +79,9 @@ func offerPlan(ctx context.Context, c *client.Client, customers int) error {
 }
 
 func (s *clawdSeller) sell(ctx context.Context, caller int, call meteredCall) error {
+	if !call.byGoClient {
+		return s.conns[caller].sell(ctx, call)
+	}
 	holds := s.clients[caller%len(s.clients)].Holds
 	d, err := holds.Create(ctx, buyerName(call.customer), client.HoldRequest{Tokens: new(int64(reservedTokens))})
 	if err != nil {

@@ -37,6 +37,7 @@ const (
 type meteredCall struct {
 	customer      int
 	input, output uint64
+	byGoClient    bool
 }
 
 func buyerName(customer int) string { return fmt.Sprint("customer:", customer) }
@@ -45,6 +46,13 @@ func buyerName(customer int) string { return fmt.Sprint("customer:", customer) }
 type callLoad struct {
 	calls, callers int
 	perSecond      int // 0 = each caller begins a call when its last one has ended
+	// byGoClient sends the calls to clawd through package client. Redis always gets a lean client.
+	byGoClient bool
+}
+
+// clientCalls are those of one busy program that uses our client.
+func (b *bench) clientCalls() callLoad {
+	return callLoad{calls: b.busyCalls().calls, callers: min(50, b.connections), byGoClient: true}
 }
 
 func (b *bench) busyCalls() callLoad {
@@ -60,6 +68,9 @@ func (b *bench) steadyCalls() callLoad {
 func (l callLoad) String() string {
 	if l.perSecond > 0 {
 		return fmt.Sprintf("%d calls/s", l.perSecond)
+	}
+	if l.byGoClient {
+		return fmt.Sprintf("%d callers of the Go client", l.callers)
 	}
 	return fmt.Sprintf("%d callers", l.callers)
 }
@@ -80,7 +91,7 @@ func (l callLoad) run(ctx context.Context, s seller, customers int, seed uint64)
 					due = began.Add(time.Duration(n) * time.Second / time.Duration(l.perSecond))
 					task.Sleep(ctx, time.Until(due))
 				}
-				errs[caller] = s.sell(ctx, caller, meteredCall{chance.IntN(customers), 1 + chance.Uint64N(300), 1 + chance.Uint64N(200)})
+				errs[caller] = s.sell(ctx, caller, meteredCall{chance.IntN(customers), 1 + chance.Uint64N(300), 1 + chance.Uint64N(200), l.byGoClient})
 				latencies[caller].Add(time.Since(due))
 			}
 		})
@@ -100,6 +111,22 @@ type contender struct {
 	calls         int
 	rounds        map[callLoad]callRounds
 	storedPerCall float64
+
+	// The last round is charged with all CPU time until the next one begins.
+	lastLoad    callLoad
+	lastCounts  bool
+	cpuAtItsEnd time.Duration
+}
+
+// chargeIdleTime adds the CPU time since the last round to that round. A server can postpone work,
+// such as compactions and the deletion of expired records, until others have their turns.
+func (c *contender) chargeIdleTime() (total time.Duration, err error) {
+	if total, err = cpuOf(c.processes()); err == nil && c.lastCounts {
+		figures := c.rounds[c.lastLoad].cpu
+		figures[len(figures)-1] += float64((total - c.cpuAtItsEnd).Microseconds()) / float64(c.lastLoad.calls)
+	}
+	c.lastCounts = false
+	return total, err
 }
 
 // callRounds have one figure for each round: microseconds, and bytes for each call.
@@ -118,6 +145,11 @@ func (b *bench) sellInTurns(ctx context.Context, all []*contender, loads []callL
 		}
 	}
 	for _, c := range all {
+		if _, err := c.chargeIdleTime(); err != nil {
+			return err
+		}
+	}
+	for _, c := range all {
 		billed, err := c.billed(ctx)
 		if err != nil {
 			return err
@@ -132,7 +164,7 @@ func (b *bench) sellInTurns(ctx context.Context, all []*contender, loads []callL
 // sellRound measures one load, with the background work that follows it.
 func (b *bench) sellRound(ctx context.Context, c *contender, l callLoad, counts bool) error {
 	sentBefore, errSent := c.replicated(ctx)
-	cpuBefore, errCPU := cpuOf(c.processes())
+	cpuBefore, errCPU := c.chargeIdleTime()
 	latencies, err := l.run(ctx, c, b.agents, uint64(c.calls))
 	if err := errors.Join(errSent, errCPU, err, settle(ctx, c.processes())); err != nil {
 		return err
@@ -152,7 +184,8 @@ func (b *bench) sellRound(ctx context.Context, c *contender, l callLoad, counts 
 		c.rounds = make(map[callLoad]callRounds)
 	}
 	c.rounds[l] = r
-	b.say("%-45s %-12s %6.0f µs of CPU a call", c.label, l, cpu)
+	c.lastLoad, c.lastCounts, c.cpuAtItsEnd = l, true, cpuAfter
+	b.say("%-45s %-28s %6.0f µs of CPU a call", c.label, l, cpu)
 	return nil
 }
 
