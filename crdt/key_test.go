@@ -167,7 +167,7 @@ func FuzzKeys(f *testing.F) {
 	f.Add(BucketKey{Tenant: "t", Agent: "a", Limit: LimitKey{Scope: ScopeSession, Name: "spend", Session: "s", Unit: 'm', Start: 1 << 30, Excess: true}}.Encode())
 	f.Add(CounterKey{"t", "hits", 0}.Encode())
 	f.Add(RegisterKey{SpaceKV, "t", "a/b"}.Encode())
-	f.Add(UsageKey{"t", "a", 20_000, 1, "gpt-4", "gpt-*", 1_700_000_000_000}.Encode())
+	f.Add(UsageKey{"t", "a", 20_000, 1, "gpt-4", "gpt-*", 1_700_000_000_000, 0}.Encode())
 	f.Fuzz(func(t *testing.T, s string) {
 		if k, err := ParseBucketKey(s); err == nil && !bytes.Equal(k.Append(nil), []byte(s)) {
 			t.Errorf("bucket key %q is also %q", s, k.Encode())

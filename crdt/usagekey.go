@@ -11,6 +11,8 @@ import (
 // keys of an agent are adjacent, in the order of the days:
 //
 //	tenant 0x00 agent 0x00 day(4) meter(1) from(8) model 0x00 price
+//
+// The key of a line row, which has all quantities instead of one, continues with 0x00 run(8).
 type UsageKey struct {
 	Tenant, Agent string
 	Day           uint32 // days since 1970-01-01 UTC
@@ -20,9 +22,14 @@ type UsageKey struct {
 	// is valid. Both are zero if there was no price.
 	Price string
 	From  int64
+	// Run is the only writer of a line row, and 0 for the row of one quantity; see LineMeter.
+	Run Origin
 }
 
-const usageKeyFixed = 4 + 1 + 8
+const (
+	usageKeyFixed = 4 + 1 + 8
+	usageKeyRun   = 1 + 8
+)
 
 // Append appends the key's bytes.
 func (k UsageKey) Append(b []byte) []byte {
@@ -32,7 +39,11 @@ func (k UsageKey) Append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(k.From))
 	b = append(b, k.Model...)
 	b = append(b, 0)
-	return append(b, k.Price...)
+	b = append(b, k.Price...)
+	if IsLineMeter(k.Meter) {
+		b = binary.BigEndian.AppendUint64(append(b, 0), uint64(k.Run))
+	}
+	return b
 }
 
 // MeterOffset is the position of the meter in the key's bytes.
@@ -73,6 +84,14 @@ func ParseUsageKey(s string) (UsageKey, error) {
 	k.Day = binary.BigEndian.Uint32(fixed)
 	k.Meter = fixed[4]
 	k.From = int64(binary.BigEndian.Uint64(fixed[5:]))
+	if IsLineMeter(k.Meter) {
+		end := len(rest) - usageKeyRun
+		if end < usageKeyFixed || rest[end] != 0 {
+			return UsageKey{}, fmt.Errorf("%w: no run", ErrBadKey)
+		}
+		k.Run = Origin(binary.BigEndian.Uint64([]byte(rest[end+1:])))
+		rest = rest[:end]
+	}
 	var found bool
 	if k.Model, k.Price, found = strings.Cut(rest[usageKeyFixed:], "\x00"); !found {
 		return UsageKey{}, fmt.Errorf("%w: no price", ErrBadKey)
@@ -88,9 +107,12 @@ func ParseUsageKey(s string) (UsageKey, error) {
 	return k, nil
 }
 
-// CutUsageKey splits what follows the names in a usage key. Rows with the same day and line differ only in their meter. Unlike
-// ParseUsageKey, it does not validate the line.
+// CutUsageKey splits what follows the names in a usage key. Rows with the same day and line differ
+// only in their meter and their run. Unlike ParseUsageKey, it does not validate the line.
 func CutUsageKey(s string) (day uint32, meter byte, line string, ok bool) {
+	if len(s) >= usageKeyFixed && IsLineMeter(s[4]) {
+		s = s[:len(s)-usageKeyRun]
+	}
 	if len(s) < usageKeyFixed {
 		return 0, 0, "", false
 	}

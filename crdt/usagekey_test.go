@@ -17,6 +17,9 @@ func anyUsageKey() *rapid.Generator[UsageKey] {
 		if rapid.Bool().Draw(t, "priced") {
 			k.Price = anyName().Draw(t, "price")
 		}
+		if IsLineMeter(k.Meter) {
+			k.Run = Origin(rapid.Uint64().Draw(t, "run"))
+		}
 		return k
 	})
 }

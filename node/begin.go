@@ -127,7 +127,8 @@ func (n *Node) beginLater(begin func(context.Context) error) {
 }
 
 func (n *Node) loadAndBegin(ctx context.Context) (err error) {
-	bootstrap, loaded := n.newBootstrap(), false
+	bootstrap, loaded, founds := n.newBootstrap(), false, false
+	bootstrap.OnFounding = func() { founds = true }
 	if datadir.Lost.IsIn(n.options.DataDir) {
 		bootstrap.Vet = n.keeper.VetDonors
 	}
@@ -142,6 +143,9 @@ func (n *Node) loadAndBegin(ctx context.Context) (err error) {
 	}
 	if err != nil || ctx.Err() != nil {
 		return err
+	}
+	if founds && !loaded && !n.restore.IsRestored() && n.mayFoundCompactly() {
+		n.membership.SetCompact()
 	}
 	n.time.Learn(ctx)
 	if err := n.firstOfItsName(); err != nil {
@@ -188,7 +192,12 @@ func (n *Node) newBootstrap() *peering.Bootstrap {
 			}
 			return err
 		},
-		OnLoaded: func(donor membership.Member) { n.clusterID.Adopt(donor.ClusterID) },
+		OnLoaded: func(donor membership.Member) {
+			if donor.Compact {
+				n.membership.SetCompact()
+			}
+			n.clusterID.Adopt(donor.ClusterID)
+		},
 	}
 }
 
@@ -289,6 +298,9 @@ func (n *Node) openReplica() error {
 		return err
 	}
 	n.membership.SetCopied(copied)
+	if err := n.keepFormats(); err != nil {
+		return err
+	}
 	n.guard.Load(func() { // by LearnSetting
 		n.replica, err = replica.Open(replica.Options{
 			Cluster: n.options.Cluster, Node: n.id.node, Name: n.id.name, Run: n.id.run,

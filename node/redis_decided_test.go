@@ -293,8 +293,8 @@ func TestAClusterRefusesUpdatesThatItCannotOrder(t *testing.T) {
 
 func TestScriptsStayLocalBesideTheLastRelease(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		a := openReady(t, withRedis(t, "a"))
-		old := openReady(t, releasesAgo(1, peered(t, "b", a)))
+		old := openReady(t, releasesAgo(1, peered(t, "b")))
+		a := openReady(t, withRedis(t, "a", old))
 		meet(t, a, old)
 		c := dialRedis(t, a)
 		const bucket = `return redis.call('SET', KEYS[1], (redis.call('GET', KEYS[1]) or 100) - 1)`

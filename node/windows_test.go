@@ -165,8 +165,9 @@ func TestACancelledReservationDoesNotEraseALaterCall(t *testing.T) {
 
 func TestNoWindowIsStoredBesideTheLastRelease(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		a := openReady(t, peered(t, "a"))
-		meet(t, a, openReady(t, releasesAgo(1, peered(t, "old", a))))
+		old := openReady(t, releasesAgo(1, peered(t, "old")))
+		a := openReady(t, peered(t, "a", old))
+		meet(t, a, old)
 		status, p := call[wire.Problem](t, http.MethodPut, a.HTTPAddr(), "/v1/policies/p", json.RawMessage(hundredInTwoSeconds))
 		if status != http.StatusConflict || !strings.Contains(p.Detail, "old") || !strings.Contains(p.Detail, "upgrade") {
 			t.Errorf("the node answers %d: %s", status, p.Detail)

@@ -113,9 +113,9 @@ func parseManifest(fsys vfs.FS, body, sum []byte) (m BackupManifest, err error) 
 	if err := json.Unmarshal(body, &m); err != nil {
 		return m, fmt.Errorf("%s: %w: %w", backupManifest, ErrCorrupt, err)
 	}
-	if m.Version != backupVersion || m.Schema > SchemaVersion && m.Schema != assignmentSchema {
-		return m, fmt.Errorf("%s has version %d and schema %d, this version of clawd reads version %d and schemas %d and %d: %w",
-			backupManifest, m.Version, m.Schema, backupVersion, SchemaVersion, assignmentSchema, ErrUnreadable)
+	if m.Version != backupVersion || m.Schema > SchemaVersion && !isKnownSchema(uint64(m.Schema)) {
+		return m, fmt.Errorf("%s has version %d and schema %d, this version of clawd reads version %d and schemas %d, %d and %d: %w",
+			backupManifest, m.Version, m.Schema, backupVersion, SchemaVersion, assignmentSchema, compactSchema, ErrUnreadable)
 	}
 	return m, m.check(fsys)
 }

@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 )
 
@@ -16,7 +17,9 @@ type Store struct {
 	failed atomic.Pointer[error]
 
 	tainted atomic.Bool
-	raised  atomic.Bool // the stored schema is assignmentSchema
+
+	schema  atomic.Uint64 // at most that on the disk, or that which InitSelf will write
+	raising sync.Mutex    // is held while the schema changes
 
 	written   atomic.Int64 // bytes since the last call of onWritten
 	stride    int64
@@ -47,7 +50,7 @@ func (s *Store) InitSelf(self Self) error {
 	if err != nil {
 		return err
 	}
-	s.raised.Store(false) // raiseSchema may repeat itself
+	s.schema.Store(schema)
 	b := NewBatch()
 	b.putSelf(self, schema)
 	return s.Commit(b, true)
@@ -74,8 +77,8 @@ func (s *Store) Commit(b *Batch, sync bool) error {
 }
 
 func (s *Store) apply(b *Batch, sync bool) error {
-	if b.assigns && !s.raised.Load() {
-		if err := s.raiseSchema(); err != nil {
+	if b.assigns && s.schema.Load() < assignmentSchema {
+		if err := s.raiseSchema(assignmentSchema, false); err != nil {
 			return err
 		}
 	}

@@ -21,7 +21,7 @@ func (c *cli) membersCommand() *cobra.Command {
 		}
 		return show(cmd, args)
 	}
-	list.AddCommand(c.membersListCommand("list"), c.membersJoinCommand(), c.membersLeaveCommand(), c.membersForgetCommand())
+	list.AddCommand(c.membersListCommand("list"), c.membersJoinCommand(), c.membersLeaveCommand(), c.membersForgetCommand(), c.membersFinishUpgradeCommand())
 	return list
 }
 
@@ -113,6 +113,25 @@ func (c *cli) membersLeaveCommand() *cobra.Command {
 				return err
 			}
 			return c.showResult(map[string]any{"state": client.StateLeaving}, "leaving  %s", cl.BaseURL())
+		}),
+	})
+}
+
+func (c *cli) membersFinishUpgradeCommand() *cobra.Command {
+	return c.nodeCommand(&cobra.Command{
+		Use:   "finish-upgrade",
+		Short: "Switch an upgraded cluster to the formats of this release",
+		Long: `Switch an upgraded cluster to the formats of this release, in which a metered
+call costs less. Release 0.9.0 cannot read them, so you cannot roll back
+afterwards. Run the command once, against any node.
+
+It refuses while a member runs 0.9.0, or is absent and may do so. A cluster that
+this release has founded uses the new formats already.`,
+		RunE: c.withClient(func(ctx context.Context, cl *client.Client, _ []string) error {
+			if err := cl.Cluster.FinishUpgrade(ctx); err != nil {
+				return err
+			}
+			return c.showResult(map[string]any{"finished": true}, "finished  the cluster writes the formats of this release")
 		}),
 	})
 }

@@ -64,10 +64,10 @@ func (s *Service) BeginOnce(ctx context.Context, o *api.Once) ([]byte, error) {
 	return packed.Decode(answer), nil
 }
 
-// packsAnswer reports whether the claim of a hold gets a packed answer. Only the short-lived claims
-// of a client's retries are packed.
+// packsAnswer reports whether the answer to a reservation is stored in packed form. Only those are
+// that a client or a standalone sidecar needs for its own retries, and that expire within minutes.
 func packsAnswer(q *hold.Request, o *api.Once) bool {
-	return o.ForRetries && q.Marks&hold.ByStandalone == 0
+	return o.ForRetries || q.Marks&hold.ByStandalone != 0
 }
 
 // EndOnce implements api.OnceKeeper.

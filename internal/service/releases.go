@@ -37,3 +37,20 @@ func (p *Process) allRunPrograms() bool {
 	}
 	return p.Others == nil || !slices.ContainsFunc(p.Others(), isEarlier)
 }
+
+// CheckAllUpgraded returns an error if a member runs the previous release, or is absent and may do so.
+func (s *Service) CheckAllUpgraded() error {
+	const what = "cannot read the compact formats"
+	if err := s.needRevision(membership.RevisionCompact, what); err != nil {
+		return err
+	}
+	listed := s.Membership().Others()
+	for _, info := range s.replica.Peers.Members(s.Now()) {
+		isUpgraded := func(m membership.Member) bool { return m.Node == info.Node && m.Revision >= membership.RevisionCompact }
+		if !info.Self && info.Gone == "" && !slices.ContainsFunc(listed, isUpgraded) {
+			return fmt.Errorf("%w: the member %s is absent, and may run a release that %s: "+
+				"start it with this version, or remove it with clawd members forget", api.ErrConflict, info.Name, what)
+		}
+	}
+	return nil
+}

@@ -92,7 +92,7 @@ func (s *Service) UsageConflicts(_ context.Context, page api.Page) ([]wire.Usage
 	}
 	out := make([]wire.UsageConflict, len(list))
 	for i, c := range list {
-		out[i] = wire.UsageConflict{Event: c.Hash, Claims: make([]wire.UsageClaim, len(c.Claims))}
+		out[i] = wire.UsageConflict{Event: c.PlainHash(), Claims: make([]wire.UsageClaim, len(c.Claims))}
 		for j, a := range c.Claims {
 			out[i].Claims[j] = wire.UsageClaim{
 				Node: a.Node.String(), AcceptedAt: wire.Time(a.At.WallMS()), Billed: a.Applied,

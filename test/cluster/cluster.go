@@ -106,6 +106,37 @@ func (f *Cluster) StartAll(ctx context.Context) error {
 	return f.Assembled(ctx, f.nodes...)
 }
 
+// StartAllBeforeTheUpgrade is StartAll for a cluster that writes the formats of the last release,
+// until Cluster.FinishUpgrade is called. Its first node expects a peer, but starts without one.
+func (f *Cluster) StartAllBeforeTheUpgrade(ctx context.Context) error {
+	first, last := f.nodes[0], f.nodes[len(f.nodes)-1]
+	if err := first.Launch("--join", last.Gossip, "--start-alone", "--sync-wait=500ms"); err != nil {
+		return err
+	}
+	if err := first.WaitReady(ctx); err != nil {
+		return err
+	}
+	for _, n := range f.nodes[1:] {
+		if err := n.Start(ctx); err != nil {
+			return err
+		}
+	}
+	return f.Assembled(ctx, f.nodes...)
+}
+
+// FinishUpgrade switches a cluster to the formats of this release. It fails if the cluster has them already.
+func (f *Cluster) FinishUpgrade(ctx context.Context) error {
+	c := f.nodes[0].Client.Cluster
+	view, err := c.Get(ctx)
+	if err != nil {
+		return err
+	}
+	if !view.UpgradeUnfinished {
+		return errors.New("cluster: the formats have changed before the upgrade was finished")
+	}
+	return c.FinishUpgrade(ctx)
+}
+
 // Close kills what still runs.
 func (f *Cluster) Close() error {
 	var errs []error

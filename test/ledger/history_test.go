@@ -56,7 +56,10 @@ func TestGeneratedHistoriesLoseNothing(t *testing.T) {
 				first.earlier = true
 				first.SetBinary(earlier)
 			}
-			for _, s := range steps {
+			for number, s := range steps {
+				if number >= len(steps)/3 {
+					h.tryToFinishUpgrade()
+				}
 				t.Log(time.Now().Format(time.TimeOnly), s)
 				for _, at := range s.Machines {
 					h.happen(s, h.machines[at])
@@ -75,6 +78,21 @@ func newHistory(t *testing.T, binary string, count int) *history {
 		h.machines = append(h.machines, &machine{Node: n})
 	}
 	return h
+}
+
+// tryToFinishUpgrade changes the formats as soon as the cluster agrees to that.
+func (h *history) tryToFinishUpgrade() {
+	for _, m := range h.machines {
+		if m.earlier {
+			return // The others may not have met it yet.
+		}
+	}
+	for _, m := range h.machines {
+		if m.serves(h.t.Context()) {
+			_ = m.Client.Cluster.FinishUpgrade(h.t.Context()) // It refuses while a member is absent.
+			return
+		}
+	}
 }
 
 func (h *history) happen(s operation.Step, m *machine) {

@@ -39,5 +39,5 @@ func (m *Mutant) Budget() int {
 // All lists the bugs in the order of the report. The number of a bug is its position, from 1.
 func All() []Mutant {
 	return slices.Concat(exchange, flushing, publishing, collection, folding, durability, registers, economics, limiting, elsewhere, onDisk,
-		strictLimits, edgeNodes, administration, accidents, memberChanges)
+		strictLimits, edgeNodes, administration, accidents, memberChanges, compactFormats)
 }

@@ -33,6 +33,9 @@ func TestEdgeNodesAndHomesOfBothReleasesWorkTogether(t *testing.T) {
 				}
 				return err
 			}))
+			// A new home marks the ID of the reservation, which an old edge node must pass on.
+			m := meter{t: t}
+			m.settle(edge, m.reserve(edge, "1"))
 			must(t, edge.Stop())
 		})
 	}

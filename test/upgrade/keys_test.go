@@ -22,7 +22,7 @@ func TestARepeatedReservationCountsOnceThroughAnUpgradeAndARollback(t *testing.T
 	b, err := f.Add("b")
 	must(t, err)
 	b.SetBinary(before)
-	must(t, f.StartAll(ctx))
+	must(t, f.StartAllBeforeTheUpgrade(ctx))
 	restart := func(n *cluster.Node, binary string) {
 		must(t, n.Stop())
 		n.SetBinary(binary)

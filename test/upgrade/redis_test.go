@@ -45,7 +45,7 @@ func TestRedisScriptsGoToDecidingNodesAfterTheLastUpgrade(t *testing.T) {
 	}
 	old := f.Nodes()[1]
 	old.SetBinary(before)
-	must(t, f.StartAll(ctx))
+	must(t, f.StartAllBeforeTheUpgrade(ctx))
 	expect := func(want, addr string, args ...string) {
 		t.Helper()
 		if got := callRedis(ctx, addr, args...); !strings.Contains(got, want) {

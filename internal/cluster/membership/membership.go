@@ -51,6 +51,7 @@ type Member struct {
 	Defaults  string // hash of its default policy
 	Revision  int    // see Revision
 	Copied    bool   // see Tags.Copied
+	Compact   bool   // see Tags.Compact
 }
 
 // Membership is the view that this node has of the cluster.
@@ -235,14 +236,18 @@ func (m *Membership) Stopped() <-chan struct{} { return m.Serf.ShutdownCh() }
 // Others lists the other members by node id: every live process, and one entry for a node
 // without any. Serf lists a node twice after it was renamed; then the live entry counts. Two
 // live processes with one node id run on copies of a data directory; each has rows that the
-// other lacks. The list omits processes of a release that is too old; see Outdated.
+// other lacks. The list omits the processes with which this node must exchange no data; see
+// Outdated and formats.go.
 func (m *Membership) Others() []Member {
 	var list []Member
 	silent := make(map[crdt.NodeID]Member)
 	self := m.current()
 	for _, s := range m.Serf.Members() {
 		o, err := m.describe(s)
-		if err != nil || o.Run == self.Run || o.IsOutdated() {
+		if err != nil || o.Run == self.Run || self.outdates(o.Revision) {
+			continue
+		}
+		if o.Compact != self.Compact && m.listsServingEarlierRelease() {
 			continue
 		}
 		if o.Node == self.Node {
@@ -276,7 +281,7 @@ func (m *Membership) describe(s serf.Member) (Member, error) {
 	}
 	o := Member{
 		Node: t.Node, Name: s.Name, Run: t.Run, ClusterID: t.ClusterID, Phase: t.Phase, HTTP: t.HTTP, Peer: t.Peer, Version: t.Version,
-		Defaults: t.Defaults, Revision: t.Revision, Copied: t.Copied,
+		Defaults: t.Defaults, Revision: t.Revision, Copied: t.Copied, Compact: t.Compact,
 		Gossip:   net.JoinHostPort(s.Addr.String(), strconv.Itoa(int(s.Port))),
 		Presence: Failed,
 	}

@@ -67,11 +67,17 @@ func DescribeOutdated(list []Member) error {
 		names[i] = fmt.Sprintf("%s (build %s)", m.Name, m.Version)
 	}
 	slices.Sort(names)
+	if !slices.ContainsFunc(list, Member.IsOutdated) {
+		return describeTooEarlyForFormats(names)
+	}
 	return fmt.Errorf("an older release runs on %s, and %w", strings.Join(names, ", "), ErrOutdated)
 }
 
 // RefuseToJoin returns the error of a starting node that has met outdated members, or nil.
 func RefuseToJoin(outdated []Member) error {
+	if len(outdated) > 0 && !slices.ContainsFunc(outdated, Member.IsOutdated) {
+		return fmt.Errorf("%w: upgrade those nodes, or start this one with an empty data directory", DescribeOutdated(outdated))
+	}
 	if err := DescribeOutdated(outdated); err != nil {
 		return fmt.Errorf("%w: either stop all nodes and start them with this version, "+
 			"or upgrade the running cluster one release at a time, up to %s", err, oldestRelease)
@@ -79,13 +85,15 @@ func RefuseToJoin(outdated []Member) error {
 	return nil
 }
 
-// Outdated lists the outdated processes that gossip takes for alive.
+// Outdated lists the processes that gossip takes for alive, and whose release is too old for this
+// version or for the formats of this node.
 func (m *Membership) Outdated() (list []Member) {
+	self := m.current()
 	for _, s := range m.Serf.Members() {
-		if s.Status != serf.StatusAlive || !IsOutdatedRevision(revisionOf(s.Tags)) {
+		if s.Status != serf.StatusAlive || !self.outdates(revisionOf(s.Tags)) {
 			continue
 		}
-		if o, err := m.describe(s); err == nil && o.Run != m.current().Run {
+		if o, err := m.describe(s); err == nil && o.Run != self.Run {
 			list = append(list, o)
 		}
 	}

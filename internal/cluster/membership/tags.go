@@ -34,6 +34,7 @@ const (
 	tagDefaults  = "d" // hash of the default policy
 	tagRevision  = "f" // see Revision
 	tagCopied    = "k" // see Tags.Copied; absent otherwise
+	tagCompact   = "m" // see Tags.Compact; absent otherwise
 )
 
 var (
@@ -64,6 +65,8 @@ type Tags struct {
 	// Copied states that the member has started on a copy or a backup, so it has no rights to strict
 	// limits. Releases up to 0.9.0 never state it.
 	Copied bool
+	// Compact states that the member writes the compact formats, which release 0.9.0 cannot read.
+	Compact bool
 }
 
 // maxVersion is the length to which the version of a build is cut.
@@ -89,6 +92,9 @@ func (t Tags) Encode() map[string]string {
 	if t.Copied {
 		m[tagCopied] = "1"
 	}
+	if t.Compact {
+		m[tagCompact] = "1"
+	}
 	return m
 }
 
@@ -103,6 +109,7 @@ func parseTags(m map[string]string, cluster string) (Tags, error) {
 	}
 	t.Revision = revisionOf(m)
 	t.Copied = m[tagCopied] != ""
+	t.Compact = m[tagCompact] != ""
 	var err error
 	if t.Node, err = crdt.ParseNodeID(m[tagNode]); err != nil || t.Node == 0 {
 		return Tags{}, fmt.Errorf("%w: node id %q", errTags, m[tagNode])

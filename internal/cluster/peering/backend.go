@@ -235,9 +235,16 @@ func (f *framer) line(b []byte, err error) error {
 
 // Snapshot implements api.PeerBackend. A node that is not ready may lack data, so it sends no
 // snapshot.
-func (p Backend) Snapshot(_ context.Context, _ api.PeerRequest, w io.Writer) error {
+func (p Backend) Snapshot(_ context.Context, r api.PeerRequest, w io.Writer) error {
 	if phase := p.Phase(); phase != health.Ready {
 		return fmt.Errorf("%w: this node is %s", api.ErrUnavailable, phase)
+	}
+	if r.Peer == "" { // Without credentials, any joining process may be the caller.
+		for _, m := range inPhase(p.Membership.Outdated(), health.Joining) {
+			if err := p.refuseOutdated(m.Node); err != nil {
+				return err
+			}
+		}
 	}
 	return p.Replica.Peers.WriteSnapshot(w)
 }

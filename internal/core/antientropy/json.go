@@ -135,6 +135,8 @@ type usageJSON struct {
 	Model  text   `json:"model"`
 	Price  text   `json:"price,omitempty"`
 	From   int64  `json:"from_ms,omitempty"`
+
+	Run crdt.Origin `json:"run,omitempty"`
 }
 
 type registerKey struct {
@@ -252,7 +254,7 @@ func entryToJSON(e *crdt.Entry) (entryJSON, error) {
 		if err != nil {
 			return j, err
 		}
-		j.Usage = &usageJSON{text(k.Tenant), text(k.Agent), k.Day, k.Meter, text(k.Model), text(k.Price), k.From}
+		j.Usage = &usageJSON{text(k.Tenant), text(k.Agent), k.Day, k.Meter, text(k.Model), text(k.Price), k.From, k.Run}
 	case crdt.KindRegister:
 		k, err := crdt.ParseRegisterKey(e.Key)
 		if err != nil {
@@ -285,7 +287,7 @@ func (j *entryJSON) entry() (crdt.Entry, error) {
 		e.Kind = crdt.KindUsage
 		e.Key = crdt.UsageKey{
 			Tenant: string(u.Tenant), Agent: string(u.Agent), Day: u.Day, Meter: u.Meter,
-			Model: string(u.Model), Price: string(u.Price), From: u.From,
+			Model: string(u.Model), Price: string(u.Price), From: u.From, Run: u.Run,
 		}.Encode()
 	case j.Kind == crdt.KindRegister.String() && j.Key != nil && len(j.Key.Space) == 1 && j.Register != nil:
 		g := j.Register

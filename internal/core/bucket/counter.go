@@ -130,10 +130,10 @@ func (cn *Counters) RoomFor(key string) error {
 func (cn *Counters) Count(now crdt.Instant, key string, by int64) error {
 	return cn.editor.edit(now, crdt.KindCounter, key, lookup{create: true}, func(sh *shard, c *cell) bool {
 		if by == 0 { // a row that does not grow is not written, and no peer would learn that the counter exists
-			cn.addLocked(sh, c, now, 1)
+			cn.addLocked(sh, c, now, deltaOf(1))
 			by = -1
 		}
-		cn.addLocked(sh, c, now, by)
+		cn.addLocked(sh, c, now, deltaOf(by))
 		return true
 	})
 }
@@ -154,50 +154,22 @@ func (cn *Counters) recount(now crdt.Instant, key string, by int64) error {
 	return cn.Count(now, key, by)
 }
 
-// addLocked adds to the own row of a counter.
-func (cn *Counters) addLocked(sh *shard, c *cell, now crdt.Instant, n int64) {
+// deltaOf returns what a row grows by when a number is added to its counter.
+func deltaOf(n int64) crdt.Delta {
 	if n >= 0 {
-		c.consume(uint64(n))
-	} else {
-		c.giveBack(uint64(-(n + 1)) + 1) // also right for the least int64
+		return crdt.Delta{Consumed: uint64(n)}
+	}
+	return crdt.Delta{Refunded: uint64(-(n + 1)) + 1} // also right for the least int64
+}
+
+// addLocked adds to the own row of a counter.
+func (cn *Counters) addLocked(sh *shard, c *cell, now crdt.Instant, d crdt.Delta) {
+	c.consume(d.Consumed)
+	if d.Refunded != 0 {
+		c.giveBack(d.Refunded)
 	}
 	cn.cells.markDirtyLocked(sh, c)
 	c.used = tickOf(now.Mono)
-}
-
-// AddUsage adds amounts to the usage sums of one agent: under each key, the i-th amount goes to
-// the i-th meter after that of the key. All cells are in one shard and are loaded first, so that
-// either all of them change or none.
-func (cn *Counters) AddUsage(tx commit.Tx, keys []crdt.UsageKey, amounts []int64) error {
-	var space [keySpace]byte
-	sh, _ := cn.cells.locate(keys[0].Append(append(space[:0], byte(crdt.KindUsage))))
-	sh.mu.Lock()
-	defer sh.mu.Unlock()
-
-	type change struct {
-		c *cell
-		n int64
-	}
-	changes := make([]change, 0, 16)
-	for k := range keys {
-		name := keys[k].Append(append(space[:0], byte(crdt.KindUsage)))
-		meter := &name[1+keys[k].MeterOffset()]
-		for _, n := range amounts {
-			*meter++
-			if n == 0 {
-				continue
-			}
-			c, err := cn.editor.cellLocked(sh, cn.cells.hashOwner(name), name, tx.Now, lookup{create: true})
-			if err != nil {
-				return err
-			}
-			changes = append(changes, change{c, n})
-		}
-	}
-	for _, ch := range changes {
-		cn.addLocked(sh, ch.c, tx.Now, ch.n)
-	}
-	return nil
 }
 
 // Delete deletes a counter on this node. Its owner must report it as superseded from then on.

@@ -185,7 +185,7 @@ func (a *archive) put(h *Hold) {
 	b.b = binary.AppendUvarint(b.b, uint64(len(h.Parts)))
 	for i := range h.Parts {
 		b.b = binary.BigEndian.AppendUint64(b.b, uint64(h.Parts[i].Node))
-		b.b = h.appendPart(b.b, &h.Parts[i], segmentClassFormat)
+		b.b = h.appendPart(b.b, &h.Parts[i], nil, segmentClassFormat)
 	}
 }
 
@@ -230,7 +230,7 @@ func (a *archive) take(id ID) *Hold {
 	}
 	for range d.Uvarint() {
 		part := Part{Node: crdt.NodeID(d.Uint64())}
-		if readPart(d, segmentClassFormat, &h.ID, &h.Terms, &part) != nil {
+		if _, err := readPart(d, segmentClassFormat, &h.ID, &h.Terms, &part); err != nil {
 			break // impossible: it was packed here
 		}
 		h.Parts = append(h.Parts, part)

@@ -168,6 +168,8 @@ type Hold struct {
 	inCorrection bool  // listed in Table.corrections
 	mayArchive   bool  // listed in Table.archivable
 
+	unwrittenRetry *Retry // for the next segment
+
 	charged Amount // what the rights of this node contain for the hold, if it has the custody
 	tracked bool   // charged is set
 }

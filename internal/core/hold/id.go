@@ -40,7 +40,11 @@ func ParseID(s string) (id ID, err error) {
 	}
 	var text [idText]byte
 	copy(text[:], s)
-	if _, err := idEncoding.Decode(id[:], text[:]); err != nil || id.text() != text {
+	digits := text
+	if digits[0] == compactLetter {
+		digits[0] = compactDigit
+	}
+	if _, err := idEncoding.Decode(id[:], digits[:]); err != nil || id.text() != text {
 		return ID{}, ErrID
 	}
 	return id, nil
@@ -53,13 +57,47 @@ func (id ID) String() string {
 
 func (id ID) text() (text [idText]byte) {
 	idEncoding.Encode(text[:], id[:])
+	if id.IsCompact() {
+		text[0] = compactLetter
+	}
 	return text
+}
+
+// A node that writes the compact formats marks the IDs of its holds. The mark selects the key under
+// which all nodes bill the usage of the hold, also those that know nothing else of it.
+//
+// The mark is the highest bit of the time. In the text, it replaces the leading 0 by a letter that
+// no other ID has. An earlier ID, or the ID of a caller's event that only resembles one, thus keeps
+// its key. The text still has 29 lower-case letters and digits, which programs rely on.
+const (
+	compactBit    = 0x80
+	compactDigit  = 'g' // the first five bits of a marked ID
+	compactLetter = 'u'
+)
+
+// IsCompact reports whether the ID has the mark of the compact formats.
+func (id ID) IsCompact() bool { return id[0]>>3 == compactBit>>3 }
+
+// CutCompactID returns the time in the marked ID with which a text begins. Such times sort like
+// the times at which the holds were opened.
+func CutCompactID(text string) (time string, found bool) {
+	const timeText = 10 // the characters that have the 48 bits of the time
+	if len(text) < idText || text[0] != compactLetter {
+		return "", false
+	}
+	if _, err := ParseID(text[:idText]); err != nil {
+		return "", false
+	}
+	return text[1:timeText], true
 }
 
 // Opened returns when the hold was opened, in unix ms by the clock of its opener.
 func (id ID) Opened() int64 {
 	var ms [8]byte
 	copy(ms[2:], id[:6])
+	if id.IsCompact() {
+		ms[2] &^= compactBit
+	}
 	return int64(binary.BigEndian.Uint64(ms[:]))
 }
 

@@ -30,3 +30,22 @@ func FuzzParseID(f *testing.F) {
 		}
 	})
 }
+
+func TestAMarkedIDKeepsItsTimeAndItsShape(t *testing.T) {
+	plain := NewID(1_800_000_000_000, 7, 9)
+	marked := plain
+	marked[0] |= compactBit
+	if want := "u" + plain.String()[1:]; marked.String() != want || marked.Opened() != plain.Opened() {
+		t.Errorf("the ID is %s of %d, want %s of %d", marked, marked.Opened(), want, plain.Opened())
+	}
+	if again, err := ParseID(marked.String()); again != marked || err != nil {
+		t.Errorf("it is read as %s, %v", again, err)
+	}
+	for text, want := range map[string]bool{
+		marked.String(): true, marked.String() + "#cache-write": true, plain.String(): false, "g" + plain.String()[1:]: false, "user-1": false,
+	} {
+		if _, found := CutCompactID(text); found != want {
+			t.Errorf("%q begins with a marked ID: %v", text, found)
+		}
+	}
+}

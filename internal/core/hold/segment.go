@@ -3,9 +3,10 @@ package hold
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
-	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/openclaw/clawd/crdt"
 )
@@ -41,6 +42,7 @@ const (
 	partCancelled
 	partEstimated
 	partLate
+	partRetry // A Retry follows the part. Only holds with the mark of the compact formats have one.
 
 	partFlags = 1<<iota - 1
 )
@@ -48,16 +50,23 @@ const (
 var errPart = errors.New("invalid part of a hold")
 
 func segmentKey(node crdt.NodeID, run crdt.Origin, number uint64) crdt.RegisterKey {
-	return crdt.RegisterKey{Space: crdt.SpaceHold, Name: fmt.Sprintf("%s/%016x/%016x", node, uint64(run), number)}
+	name := make([]byte, 0, 3*(16+1))
+	for _, field := range [...]uint64{uint64(node), uint64(run), number} {
+		var digits [8]byte
+		binary.BigEndian.PutUint64(digits[:], field)
+		name = append(hex.AppendEncode(name, digits[:]), '/')
+	}
+	return crdt.RegisterKey{Space: crdt.SpaceHold, Name: string(name[:len(name)-1])}
 }
 
-// segmentNode returns the node that wrote a segment.
-func segmentNode(name string) (crdt.NodeID, bool) {
+// parseSegmentName returns the node that wrote a segment, and its number.
+func parseSegmentName(name string) (node crdt.NodeID, number uint64, ok bool) {
 	if len(name) != 3*16+2 || name[16] != '/' {
-		return 0, false
+		return 0, 0, false
 	}
-	node, err := crdt.ParseNodeID(name[:16])
-	return node, err == nil && node != 0
+	node, errNode := crdt.ParseNodeID(name[:16])
+	number, errNumber := strconv.ParseUint(name[2*16+2:], 16, 64)
+	return node, number, errNode == nil && errNumber == nil && node != 0
 }
 
 // The register with this suffix has the expiry up to which a node has forgotten its holds.
@@ -106,7 +115,8 @@ func (t *Table) WriteSegments(now crdt.Instant, write func(key crdt.RegisterKey,
 
 // writeFormat is WriteSegments for the holds that belong into segments of a format.
 func (t *Table) writeFormat(now crdt.Instant, format byte, write func(key crdt.RegisterKey, value []byte)) {
-	value := []byte{format}
+	value := append(t.segmentSpace[:0], format)
+	defer func() { t.segmentSpace = value }()
 	put := func() {
 		t.lastSegment++
 		write(segmentKey(t.Node, t.Run, t.lastSegment), bytes.Clone(value))
@@ -116,7 +126,11 @@ func (t *Table) writeFormat(now crdt.Instant, format byte, write func(key crdt.R
 		if (len(h.Weighted) > 0) != (format == segmentClassFormat) {
 			continue
 		}
-		value = h.appendPart(value, h.part(t.Node), format)
+		value = h.appendPart(value, h.part(t.Node), h.unwrittenRetry, format)
+		if r := h.unwrittenRetry; r != nil {
+			t.noteWritten(r.Key, h.ID, t.lastSegment+1)
+			h.unwrittenRetry = nil
+		}
 		h.dirty, h.flushedAt = false, now.Mono
 		t.noteArchivable(h)
 		if len(value) >= segmentBytes {
@@ -131,7 +145,13 @@ func (t *Table) writeFormat(now crdt.Instant, format byte, write func(key crdt.R
 // MergeSegment joins the parts of a segment, from a peer or from the disk. It returns an error if
 // the segment cannot be read, and then changes nothing.
 func (t *Table) MergeSegment(now crdt.Instant, name string, value []byte) error {
-	err := eachPart(name, value, func(id ID, terms *Terms, p *Part) { t.joinPart(now, id, terms, p) })
+	node, number, _ := parseSegmentName(name)
+	err := eachPart(name, value, func(p *storedPart) {
+		t.joinPart(now, p.id, &p.terms, &p.part)
+		if p.retry != nil {
+			t.noteRetry(now, p.retry, carrier{opener: node, segment: uint32(number), id: p.id})
+		}
+	})
 	if err != nil {
 		return err
 	}
@@ -182,17 +202,17 @@ func (t *Table) outdated(now crdt.Instant, p *Part) bool {
 	return now.Wall-p.Expires > t.Times.Cut.Milliseconds()
 }
 
-// SegmentInUse reports whether this node must keep a segment: it knows one of its holds, or cannot
-// read the segment because a newer version wrote it. outdated reports that all its holds expired
+// SegmentInUse reports whether this node must keep a segment: it knows one of its holds, a retry
+// may need its answer, or a newer version wrote it in a format that this one cannot read. outdated reports that all its holds expired
 // more than Times.Cut ago.
 func (t *Table) SegmentInUse(now crdt.Instant, name string, value []byte) (inUse, outdated bool) {
 	if IsEvictedName(name) {
 		return t.evictedInUse(now, value)
 	}
 	outdated = true
-	err := eachPart(name, value, func(id ID, _ *Terms, p *Part) {
-		inUse = inUse || t.Has(id)
-		outdated = outdated && t.outdated(now, p)
+	err := eachPart(name, value, func(p *storedPart) {
+		inUse = inUse || t.Has(p.id) || p.retry != nil && p.id.MayAnswerRetries(now.Wall)
+		outdated = outdated && t.outdated(now, &p.part)
 	})
 	return inUse || err != nil, outdated
 }
@@ -206,8 +226,8 @@ func (t *Table) SegmentForgotten(now crdt.Instant, name string, value []byte) bo
 		return !inUse
 	}
 	forgotten := true
-	err := eachPart(name, value, func(id ID, _ *Terms, p *Part) {
-		forgotten = forgotten && (p.Expires <= t.forgotten || t.outdated(now, p) || t.Evicted(id)) && !t.Has(id)
+	err := eachPart(name, value, func(p *storedPart) {
+		forgotten = forgotten && (p.part.Expires <= t.forgotten || t.outdated(now, &p.part) || t.Evicted(p.id)) && !t.Has(p.id)
 	})
 	return forgotten && err == nil
 }
@@ -222,43 +242,47 @@ func FirstID(value []byte) (id ID) {
 
 // ReadSegment returns the parts in a segment.
 func ReadSegment(name string, value []byte) (ids []ID, parts []Part, err error) {
-	err = eachPart(name, value, func(id ID, _ *Terms, p *Part) { ids, parts = append(ids, id), append(parts, *p) })
+	err = eachPart(name, value, func(p *storedPart) { ids, parts = append(ids, p.id), append(parts, p.part) })
 	return ids, parts, err
+}
+
+// storedPart is one entry of a segment.
+type storedPart struct {
+	id    ID
+	terms Terms
+	part  Part
+	retry *Retry // may be nil
 }
 
 // eachPart calls fn with each part in the segment of a name, but only if the whole segment is
 // valid.
-func eachPart(name string, value []byte, fn func(id ID, t *Terms, p *Part)) error {
-	type record struct {
-		id    ID
-		terms Terms
-		part  Part
-	}
-	node, ok := segmentNode(name)
+func eachPart(name string, value []byte, fn func(*storedPart)) error {
+	node, _, ok := parseSegmentName(name)
 	d := crdt.NewReader(value)
 	format := d.Byte()
 	if !ok || format < segmentFormat || format > segmentClassFormat {
 		return errPart
 	}
-	var records []record
+	records := make([]storedPart, 0, 1+len(value)/usualHoldBytes)
 	for d.Len() > 0 {
-		x := record{part: Part{Node: node}}
-		if err := readPart(d, format, &x.id, &x.terms, &x.part); err != nil {
+		records = append(records, storedPart{part: Part{Node: node}})
+		x := &records[len(records)-1]
+		var err error
+		if x.retry, err = readPart(d, format, &x.id, &x.terms, &x.part); err != nil {
 			return err
 		}
-		records = append(records, x)
 	}
 	if err := d.End(); err != nil {
 		return err
 	}
 	for i := range records {
-		fn(records[i].id, &records[i].terms, &records[i].part)
+		fn(&records[i])
 	}
 	return nil
 }
 
-// appendPart encodes a part with the terms of its hold, for a segment of a format.
-func (h *Hold) appendPart(b []byte, p *Part, format byte) []byte {
+// appendPart encodes a part with the terms of its hold, for a segment of a format. retry may be nil.
+func (h *Hold) appendPart(b []byte, p *Part, retry *Retry, format byte) []byte {
 	b = append(b, h.ID[:]...)
 	var flags byte
 	for _, f := range [...]struct {
@@ -271,6 +295,7 @@ func (h *Hold) appendPart(b []byte, p *Part, format byte) []byte {
 		{p.Cancelled, partCancelled},
 		{h.Model != "", partEstimated},
 		{p.Late, partLate},
+		{retry != nil, partRetry},
 	} {
 		if f.set {
 			flags |= f.flag
@@ -299,6 +324,9 @@ func (h *Hold) appendPart(b []byte, p *Part, format byte) []byte {
 	if format == segmentClassFormat {
 		b = h.appendClasses(b, p)
 	}
+	if retry != nil {
+		b = retry.append(b)
+	}
 	return b
 }
 
@@ -310,11 +338,19 @@ func appendBuckets(b []byte, keys []string) []byte {
 	return b
 }
 
-func readPart(d *crdt.Reader, format byte, id *ID, t *Terms, p *Part) error {
+// readPart is the reverse of appendPart.
+func readPart(d *crdt.Reader, format byte, id *ID, t *Terms, p *Part) (retry *Retry, err error) {
 	for i := range id {
 		id[i] = d.Byte()
 	}
 	flags := d.Byte()
+	if err := readTermsAndAmounts(d, format, flags, t, p); err != nil || flags&partRetry == 0 {
+		return nil, err
+	}
+	return readRetry(d), d.Err()
+}
+
+func readTermsAndAmounts(d *crdt.Reader, format, flags byte, t *Terms, p *Part) error {
 	t.Cancels, t.Durable = flags&partCancels != 0, flags&partDurable != 0
 	p.Settled = flags&partSettled != 0
 	p.Cancelled = flags&partCancelled != 0

@@ -26,7 +26,7 @@ func TestSegmentRoundTrip(t *testing.T) {
 	checkSegment(t, h, segmentMoneyFormat, "02018bcfe568000000000000000003000000043700000000000000070764656661756c7403626f74010d64656661756c7400626f740000c096b102028092f401e0a499ffbc31ff887a056770742d34c08db701010e64656661756c740061636d650000050303")
 	addClasses(h)
 	checkSegment(t, h, segmentClassFormat, "03018bcfe568000000000000000003000000043700000000000000070764656661756c7403626f74010d64656661756c7400626f740000c096b102028092f401e0a499ffbc31ff887a056770742d34c08db701010e64656661756c740061636d650000050303010d64656661756c7400626f74000002040608020004040202040000020003")
-	if node, ok := segmentNode(segmentKey(9, 3, 1).Name); !ok || node != 9 {
+	if node, _, ok := parseSegmentName(segmentKey(9, 3, 1).Name); !ok || node != 9 {
 		t.Errorf("%v %v", node, ok)
 	}
 	for got, want := range map[string]string{
@@ -49,15 +49,15 @@ func addClasses(h *Hold) {
 // checkSegment writes a part and reads it again. golden is its form on disk, which must not change.
 func checkSegment(t *testing.T, h *Hold, format byte, golden string) {
 	t.Helper()
-	if one := hex.EncodeToString(h.appendPart([]byte{format}, &h.Parts[0], format)); one != golden {
+	if one := hex.EncodeToString(h.appendPart([]byte{format}, &h.Parts[0], nil, format)); one != golden {
 		t.Errorf("format %d: got %s, want %s", format, one, golden)
 	}
-	b := h.appendPart(h.appendPart([]byte{format}, &h.Parts[0], format), &h.Parts[0], format)
+	b := h.appendPart(h.appendPart([]byte{format}, &h.Parts[0], nil, format), &h.Parts[0], nil, format)
 	n := 0
-	err := eachPart(segmentKey(9, 3, 1).Name, b, func(id ID, terms *Terms, p *Part) {
+	err := eachPart(segmentKey(9, 3, 1).Name, b, func(p *storedPart) {
 		n++
-		if id != h.ID || fmt.Sprint(*terms) != fmt.Sprint(h.Terms) || *p != h.Parts[0] {
-			t.Errorf("%+v %+v", terms, p)
+		if p.id != h.ID || fmt.Sprint(p.terms) != fmt.Sprint(h.Terms) || p.part != h.Parts[0] {
+			t.Errorf("%+v", p)
 		}
 	})
 	if err != nil || n != 2 {
@@ -65,7 +65,7 @@ func checkSegment(t *testing.T, h *Hold, format byte, golden string) {
 	}
 	for cut := range b {
 		half := 1 + (len(b)-1)/2
-		if err := eachPart(segmentKey(9, 3, 1).Name, b[:cut], func(ID, *Terms, *Part) {}); err == nil && cut != half && cut != 1 {
+		if err := eachPart(segmentKey(9, 3, 1).Name, b[:cut], func(*storedPart) {}); err == nil && cut != half && cut != 1 {
 			t.Errorf("%d bytes are a segment", cut)
 		}
 	}
@@ -73,18 +73,19 @@ func checkSegment(t *testing.T, h *Hold, format byte, golden string) {
 
 func FuzzDecodeSegment(f *testing.F) {
 	h := &Hold{Terms: Terms{Opener: 1, Tenant: "t", Agent: "a", Buckets: []string{"t\x00a\x00\x00"}, Held: Amount{Tokens: 1}}, Parts: []Part{{Node: 1, Version: 1, Booked: Amount{Tokens: 1}}}}
-	f.Add(h.appendPart([]byte{segmentFormat}, &h.Parts[0], segmentFormat))
+	f.Add(h.appendPart([]byte{segmentFormat}, &h.Parts[0], nil, segmentFormat))
 	h.Model, h.Input, h.Cancels = "m", 3, true
-	f.Add(h.appendPart([]byte{segmentFormat}, &h.Parts[0], segmentFormat))
+	f.Add(h.appendPart([]byte{segmentFormat}, &h.Parts[0], nil, segmentFormat))
 	h.MoneyBuckets, h.Held.Money = h.Buckets, 2
-	f.Add(h.appendPart([]byte{segmentMoneyFormat}, &h.Parts[0], segmentMoneyFormat))
+	f.Add(h.appendPart([]byte{segmentMoneyFormat}, &h.Parts[0], nil, segmentMoneyFormat))
 	addClasses(h)
-	f.Add(h.appendPart([]byte{segmentClassFormat}, &h.Parts[0], segmentClassFormat))
+	f.Add(h.appendPart([]byte{segmentClassFormat}, &h.Parts[0], nil, segmentClassFormat))
+	f.Add(h.appendPart([]byte{segmentClassFormat}, &h.Parts[0], &Retry{Key: RetryKey{1}, Answer: []byte("201")}, segmentClassFormat))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		again := append([]byte{}, b[:min(1, len(b))]...)
-		if eachPart(segmentKey(1, 3, 1).Name, b, func(id ID, terms *Terms, p *Part) {
-			h := Hold{ID: id, Terms: *terms}
-			again = h.appendPart(again, p, b[0])
+		if eachPart(segmentKey(1, 3, 1).Name, b, func(p *storedPart) {
+			h := Hold{ID: p.id, Terms: p.terms}
+			again = h.appendPart(again, &p.part, p.retry, b[0])
 		}) != nil {
 			return
 		}
@@ -92,4 +93,12 @@ func FuzzDecodeSegment(f *testing.F) {
 			t.Fatalf("%x is written as %x", b, again)
 		}
 	})
+}
+
+func TestTheFormOfACarriedRetryKeyIsStable(t *testing.T) {
+	retry := Retry{Key: RetryKeyOf("default", "hash"), Digest: [16]byte{15: 7}, Answer: []byte("201")}
+	const golden = "66a8bbe295b914a9a02177be19e6acd50000000000000000000000000000000703323031"
+	if got := hex.EncodeToString(retry.append(nil)); got != golden {
+		t.Errorf("got %s, want %s", got, golden)
+	}
 }

@@ -47,6 +47,8 @@ type Config struct {
 	GroupsOf func(tenant, agent string) []string
 	// LimitsPlaces reports whether an agent has a strict limit of concurrency.
 	LimitsPlaces func(tenant, agent string) bool
+	// IsCompact reports whether new holds get the mark of the compact formats. It may be nil.
+	IsCompact func() bool
 	// OnExpiry gets each hold that this node has opened, when it expires without a settlement. It
 	// may be nil.
 	OnExpiry func(tenant string, v *View)
@@ -72,17 +74,21 @@ type Table struct {
 	moved      map[ID]bool  // see Moved
 	lapsed     map[ID]*Hold // see keepLapsed
 
+	retries    retryIndex
+	duplicates []duplicate
+
 	dirty       []*Hold
 	corrections []*Hold // the holds whose booked amounts differ from the target charge
 	archivable  []*Hold // ended holds that the next flush may archive
 
-	lastNumber  uint32           // of the last hold opened here
-	lastSegment uint64           // number of the last segment written
-	usage       map[string]int64 // see addUsage
-	charges     []Charge         // see TakeCharges
-	returns     []Return         // see TakeReturns
-	loaded      bool             // the holds of earlier runs are known, and their usage was counted by those
-	changed     chan struct{}    // closed and replaced when parts arrive from peers
+	lastNumber   uint32           // of the last hold opened here
+	lastSegment  uint64           // number of the last segment written
+	segmentSpace []byte           // in which the next segment is encoded
+	usage        map[string]int64 // see addUsage
+	charges      []Charge         // see TakeCharges
+	returns      []Return         // see TakeReturns
+	loaded       bool             // the holds of earlier runs are known, and their usage was counted by those
+	changed      chan struct{}    // closed and replaced when parts arrive from peers
 
 	postponedUntil int64 // see Postpone
 	isPostponed    func(bucket string) bool
@@ -189,6 +195,9 @@ func (t *Table) Open(now crdt.Instant, terms Terms, bucket string, ttl time.Dura
 		arrived:   now.Mono,
 		ungrouped: ungrouped,
 		charged:   terms.Held, tracked: true,
+	}
+	if t.IsCompact != nil && t.IsCompact() {
+		h.ID[0] |= compactBit
 	}
 	h.Opener, h.Marks = t.Node, 0
 	h.Parts = h.onePart[:]

@@ -30,7 +30,7 @@ func TestAnEventIsBilledInParts(t *testing.T) {
 	e.CacheWriteTokens = 400_000
 	const cost = USD*6/10 + 2*USD
 	out := a.Bill(e)
-	if out.Charge.Total != cost || out.Parts() != 1 || len(out.Charge.Items) != 3 || out.Charge.Items[2].Meter != "cache_write_input" {
+	if out.Charge.Total != cost || a.Billing.Stats().Events != 1+2 || len(out.Charge.Items) != 3 || out.Charge.Items[2].Meter != "cache_write_input" {
 		t.Errorf("%+v", out)
 	}
 	w.Settle()

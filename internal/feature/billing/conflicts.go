@@ -16,6 +16,9 @@ type UsageConflict struct {
 	Claims []*claim.Event
 }
 
+// PlainHash returns the hash of the event ID, without the time that Hash may begin with.
+func (c *UsageConflict) PlainHash() string { return claim.PlainHash(c.Hash) }
+
 // UsageConflicts returns up to limit conflicts after the given one, as far as they are on the disk of this node. next is the
 // value of after for the next call, or "" at the end; a page before that may be empty.
 func (b *Ledger) UsageConflicts(now crdt.Instant, tenant, after string, limit int) (list []UsageConflict, next string, err error) {

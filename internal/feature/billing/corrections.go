@@ -219,8 +219,14 @@ func (b *Ledger) takenBy(id claim.ID, event *claim.Event) (taken []ratelimit.Eff
 			taken = append(taken, e)
 		}
 	}
-	charge, _, err := b.chargeOf(id, event.Node)
-	return append(taken, charge.Effects...), err
+	charge := event.Charge
+	if charge == nil {
+		charge, err = b.chargeApart(id, event.Node)
+	}
+	if charge != nil {
+		taken = append(taken, charge.Effects...)
+	}
+	return taken, err
 }
 
 // requestFor returns what an event takes from limits under the present amounts of its price.
@@ -378,17 +384,4 @@ func (b *Ledger) Corrections(tenant string, fn func(*claim.Correction)) error {
 		}
 		return true
 	})
-}
-
-// chargeOf returns what a node took from budgets when it settled the hold of an event.
-func (b *Ledger) chargeOf(id claim.ID, node crdt.NodeID) (c claim.Charge, found bool, err error) {
-	reg, found, err := b.regs.Get(id.ChargeKey(node).Encode())
-	if err != nil || !found || reg.Deleted {
-		return c, false, err
-	}
-	c, readable := claim.DecodeCharge(&reg)
-	if !readable {
-		b.regs.NoteUnreadable()
-	}
-	return c, readable, nil
 }

@@ -90,25 +90,52 @@ var lineReaders = sync.Pool{New: func() any { return new(lineReader) }}
 type dayDetails map[claim.LineID]map[rating.Detail]rating.Quantities
 
 // rowKind is claim.DetailOf or claim.MoveOf.
-type rowKind func(*crdt.UsageKey) (line claim.LineID, d rating.Detail, quantity int, ok bool)
+type rowKind func(*crdt.UsageKey) (line claim.LineID, d rating.Detail, ok bool)
 
-// add adds a row, and reports whether that takes a new entry.
-func (d dayDetails) add(kind rowKind, key string, total *crdt.Total) (grown bool) {
+// detailReader adds up the rows of one kind.
+type detailReader struct {
+	kind      rowKind
+	details   dayDetails
+	entries   int
+	reversals []detailReversal
+}
+
+// detailReversal is what a row subtracts from a detail.
+type detailReversal struct {
+	line    claim.LineID
+	detail  rating.Detail
+	amounts crdt.Line
+}
+
+func (r *detailReader) add(key string, total *crdt.Total) {
 	k, err := crdt.ParseUsageKey(key)
 	if err != nil {
-		return false
+		return
 	}
-	line, detail, quantity, ok := kind(&k)
-	if !ok {
-		return false
+	line, detail, isOfKind := r.kind(&k)
+	added, subtracted, known := total.Quantities(k.Meter)
+	if !isOfKind || !known {
+		return
 	}
-	if d[line] == nil {
-		d[line] = make(map[rating.Detail]rating.Quantities)
+	if r.details[line] == nil {
+		r.details[line] = make(map[rating.Detail]rating.Quantities)
 	}
-	q, known := d[line][detail]
-	q[quantity] += total.Consumed.Sub(total.Refunded).Uint64()
-	d[line][detail] = q
-	return !known
+	sum, found := r.details[line][detail]
+	r.details[line][detail] = plus(sum, added)
+	if !found {
+		r.entries++
+	}
+	if subtracted != (crdt.Line{}) {
+		r.reversals = append(r.reversals, detailReversal{line, detail, subtracted})
+	}
+}
+
+// result returns the details after the last row.
+func (r *detailReader) result() dayDetails {
+	for _, v := range r.reversals {
+		r.details[v.line][v.detail] = minus(r.details[v.line][v.detail], v.amounts)
+	}
+	return r.details
 }
 
 // MaxDayDetails bounds the details of one agent and day that a statement reads into memory.
@@ -120,42 +147,36 @@ func (b *Ledger) detailsOf(now crdt.Instant, tenant, agent string, day uint32, b
 		return nil, nil
 	}
 	prefix := crdt.UsagePrefix(tenant, agent, day-claim.DetailShift)
-	return b.partsOf(prefix, by.MaxDetails, func(k *crdt.UsageKey) (claim.LineID, rating.Detail, int, bool) {
-		line, d, quantity, ok := claim.DetailOf(k)
+	return b.partsOf(prefix, by.MaxDetails, func(k *crdt.UsageKey) (claim.LineID, rating.Detail, bool) {
+		line, d, ok := claim.DetailOf(k)
 		if !by.Sessions {
 			d.Session = ""
 		}
 		if !by.Tags {
 			d.Tag = ""
 		}
-		return line, d, quantity, ok
+		return line, d, ok
 	})
 }
 
 // partsOf reads the rows of one kind with a prefix. It reads memory first: a row that leaves the memory afterwards is on the disk.
 func (b *Ledger) partsOf(prefix string, most int, kind rowKind) (dayDetails, error) {
 	most = cmp.Or(most, MaxDayDetails)
-	details := make(dayDetails)
+	r := detailReader{kind: kind, details: make(dayDetails)}
 	unsaved := make(map[string]crdt.Total)
 	b.buckets.Cells.Unsaved(crdt.KindUsage, prefix, func(key string, total crdt.Total) { unsaved[key] = total })
-	entries := 0
-	add := func(key string, total *crdt.Total) {
-		if details.add(kind, key, total) {
-			entries++
-		}
-	}
 	err := b.node.Store.Cells(crdt.KindUsage, prefix, "", func(key string, c *storage.Cell) bool {
 		if _, newer := unsaved[key]; !newer {
-			add(key, &c.Total)
+			r.add(key, &c.Total)
 		}
-		return entries <= most
+		return r.entries <= most
 	})
-	if entries > most {
+	if r.entries > most {
 		return nil, fmt.Errorf("%w: an agent has more than %d sessions and tags on one day: do not group by session or tag",
 			errkind.Unprocessable, most)
 	}
 	for key, total := range unsaved {
-		add(key, &total)
+		r.add(key, &total)
 	}
-	return details, err
+	return r.result(), err
 }

@@ -6,6 +6,5 @@ import "github.com/openclaw/clawd/crdt"
 
 const RerateBatch = rerateBatch
 
-func (o *Outcome) Parts() int                       { return len(o.parts) }
 func (b *Ledger) RerateBatch(now crdt.Instant) bool { return b.rerateBatch(now) }
 func (b *Ledger) Compiled(tenant string) bool       { return (*b.prices.Load())[tenant].book.Load() != nil }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/feature/claim"
 	"github.com/openclaw/clawd/rating"
 )
 
@@ -80,7 +81,7 @@ func (c *lineCache) merged(key string) {
 	if !c.inUse.Load() {
 		return
 	}
-	if k, err := crdt.ParseUsageKey(key); err == nil && int(k.Meter) <= len(rating.Quantities{}) {
+	if k, err := crdt.ParseUsageKey(key); err == nil && claim.IsDayMeter(k.Meter) {
 		c.changed(k.Tenant, k.Agent, k.Day)
 	}
 }

@@ -160,14 +160,20 @@ func (b *Ledger) rerateEvent(tx commit.Tx, id claim.ID) error {
 	if err != nil {
 		return err
 	}
+	var settled bool
+	if c.Charge != nil {
+		settled, err = b.repriceCharge(tx, c.Charge, cost, c)
+		claimed = claimed || settled
+	} else {
+		settled, err = b.repriceChargeApart(tx, id, cost, c)
+	}
+	if err != nil {
+		return err
+	}
 	if claimed {
 		if err := b.claims.Write(tx, id, c.Encode(), c.Detail, c.ForgetAt()); err != nil {
 			return err
 		}
-	}
-	settled, err := b.repriceCharge(tx, id, cost, c)
-	if err != nil {
-		return err
 	}
 	if claimed || settled {
 		b.stats.corrected.Add(1)
@@ -196,48 +202,11 @@ func (b *Ledger) reprice(
 }
 
 // repriceCharge is reprice for what the settlement of a hold took.
-func (b *Ledger) repriceCharge(tx commit.Tx, id claim.ID, cost int64, event *claim.Event) (changed bool, err error) {
-	c, found, err := b.chargeOf(id, b.node.ID)
-	if err != nil || !found || c.Stated || !event.Applied {
-		return false, err
+func (b *Ledger) repriceCharge(tx commit.Tx, c *claim.Charge, cost int64, event *claim.Event) (changed bool, err error) {
+	if c.Stated || !event.Applied {
+		return false, nil
 	}
-	changed, err = b.reprice(tx, c.Effects, cost, true, func(e *ratelimit.Effect) bool { return e.Unit == ratelimit.Money })
-	if err != nil || !changed {
-		return changed, err
-	}
-	return true, b.writeCharge(tx, id, &c, event.ForgetAt())
-}
-
-// KeepCharge remembers what the settlement of a hold took from budgets, if its agent has any. more is what it took beside
-// the buckets of the hold.
-func (b *Ledger) KeepCharge(tx commit.Tx, s *hold.Settlement, h *hold.Hold, eventID string, out *Outcome, more []ratelimit.Effect) error {
-	if s.Usage == nil || out.Duplicate || len(more) == 0 && len(h.Buckets) < 2 && len(h.MoneyBuckets) == 0 && len(h.Weighted) == 0 {
-		return nil
-	}
-	v := h.View(tx.Now.Mono)
-	c := claim.Charge{Stated: s.MoneyGiven, Effects: append(h.WeightedCharges(tx.Now.Mono), more...)}
-	for _, bucket := range h.Buckets {
-		c.Effects = append(c.Effects, ratelimit.Effect{Bucket: bucket, Tokens: v.Charged})
-	}
-	for _, bucket := range h.MoneyBuckets {
-		c.Effects = append(c.Effects, ratelimit.Effect{Bucket: bucket, Tokens: int64(v.Money.Charged), Unit: ratelimit.Money})
-	}
-	return b.KeepEffects(tx, s.Tenant, eventID, out, c)
-}
-
-// KeepEffects remembers what an event took from budgets outside of its claim, for its corrections.
-func (b *Ledger) KeepEffects(tx commit.Tx, tenant, eventID string, out *Outcome, c claim.Charge) error {
-	expires := out.DedupeUntil
-	for _, part := range out.parts { // each has its own price, which may be corrected alone
-		if err := b.writeCharge(tx, part.id, c.Cut(part.takes), expires); err != nil {
-			return err
-		}
-	}
-	return b.writeCharge(tx, claim.ForEvent(tenant, eventID), &c, expires)
-}
-
-func (b *Ledger) writeCharge(tx commit.Tx, id claim.ID, c *claim.Charge, expires int64) error {
-	return b.regs.Put(tx, id.ChargeKey(b.node.ID).Encode(), crdt.Register{Value: c.Encode(), ExpiresAt: expires}, 0)
+	return b.reprice(tx, c.Effects, cost, true, func(e *ratelimit.Effect) bool { return e.Unit == ratelimit.Money })
 }
 
 // resumeRerating starts the walk of an earlier process again, which may have ended in the middle: a price was corrected while

@@ -59,12 +59,34 @@ type lineReader struct {
 	at    map[string]int // the lines of that day, by the part of the key that follows the meter
 }
 
+// plus adds the quantities of a row to a sum, which stops at the greatest number.
+func plus(sum rating.Quantities, row crdt.Line) rating.Quantities {
+	for i, n := range row {
+		sum[i] += min(n, math.MaxUint64-sum[i])
+	}
+	return sum
+}
+
+// minus subtracts the quantities of a row from a sum. A reversal may arrive before the event that
+// it reverses, so the difference stops at 0. Call it only after all rows of the line were added.
+func minus(sum rating.Quantities, row crdt.Line) rating.Quantities {
+	for i, n := range row {
+		sum[i] -= min(n, sum[i])
+	}
+	return sum
+}
+
 // readLines appends the lines of an agent to those of the reader.
 func (b *Ledger) readLines(r *lineReader, tenant, agent string, from, to uint32) error {
 	if r.at == nil {
 		r.at = make(map[string]int)
 	}
 	clear(r.at)
+	type reversal struct {
+		line    int
+		amounts crdt.Line
+	}
+	var reversals []reversal
 	err := b.eachRow(tenant, agent, from, to, func(row *usageRow) bool {
 		if row.day != r.day {
 			r.day = row.day
@@ -79,9 +101,15 @@ func (b *Ledger) readLines(r *lineReader, tenant, agent string, from, to uint32)
 			i, r.at[row.line] = len(r.lines), len(r.lines)
 			r.lines = append(r.lines, rating.Line{Day: k.Day, Model: k.Model, Pattern: k.Price, From: k.From})
 		}
-		*r.lines[i].Usage.Quantity(row.quantity) = row.sum
+		r.lines[i].Usage = plus(r.lines[i].Usage.Quantities(), row.added).Usage()
+		if row.subtracted != (crdt.Line{}) {
+			reversals = append(reversals, reversal{i, row.subtracted})
+		}
 		return true
 	})
+	for _, v := range reversals {
+		r.lines[v.line].Usage = minus(r.lines[v.line].Usage.Quantities(), v.amounts).Usage()
+	}
 	r.lines = slices.DeleteFunc(r.lines, func(l rating.Line) bool { return l.Usage.Quantities() == rating.Quantities{} })
 	return err
 }
@@ -121,13 +149,12 @@ func (b *Ledger) storedAgents(tenant, after string, limit int) (agents []string,
 	return agents, nil
 }
 
-// usageRow is the sum of one quantity of a line.
+// usageRow is one of the rows that add up to a line.
 type usageRow struct {
-	key      string
-	day      uint32
-	quantity int    // the index in rating.Quantities
-	line     string // the end of the key: the price and the model
-	sum      uint64
+	key               string
+	day               uint32
+	line              string // the part of the key with the price and the model
+	added, subtracted crdt.Line
 }
 
 // eachRow calls fn with the usage rows of an agent in the order of their keys, including those that wait for a flush. It reads
@@ -137,11 +164,13 @@ func (b *Ledger) eachRow(tenant, agent string, from, to uint32, fn func(*usageRo
 	var row usageRow
 	visit := func(key string, total *crdt.Total) bool {
 		day, meter, line, ok := crdt.CutUsageKey(key[len(prefix):])
-		if !ok || day < from || meter < 1 || int(meter) > len(rating.Quantities{}) {
-			return day <= to // a detail row, or one of a newer version
+		if !ok || day < from || !claim.IsDayMeter(meter) {
+			return day <= to
 		}
-		// A reversal may arrive before the event that it reverses, so the difference stops at 0.
-		row = usageRow{key, day, int(meter) - 1, line, total.Consumed.Sub(total.Refunded).Uint64()}
+		row = usageRow{key: key, day: day, line: line}
+		if row.added, row.subtracted, ok = total.Quantities(meter); !ok {
+			return day <= to // a row of a newer version
+		}
 		return day <= to && fn(&row)
 	}
 	unsaved := make(map[string]crdt.Total)

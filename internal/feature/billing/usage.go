@@ -44,13 +44,6 @@ type Outcome struct {
 	Reported    bool // the total is the cost that the event states, and there are no items
 	Duplicate   bool // billed before; Charge is that of the first report
 	DedupeUntil int64
-	parts       []billedPart // beside the first one, that were billed as events of their own
-}
-
-// billedPart is a part of an event, and what it takes from limits.
-type billedPart struct {
-	id    claim.ID
-	takes *ratelimit.Request
 }
 
 // RecordUsage bills an event once, however often and at however many nodes it is reported. The answer may leave once wait
@@ -74,6 +67,8 @@ type Prepared struct {
 	before rating.Usage // of the month: the position of the event in the tiers of its price
 	lookup claim.Lookup
 	life   time.Duration // of its claims
+
+	counted []countedPart // by Count; the first part comes first
 
 	// Restated is set by a caller for whom Restates was true.
 	Restated bool
@@ -165,9 +160,20 @@ func (b *Ledger) admitCost(now crdt.Instant, tenant string, e *rating.Event) err
 // partClasses are the classes of all parts that an event can have beside its first.
 var partClasses = append(slices.Clone(rating.PartClasses), rating.CostClass)
 
-// Record is RecordUsage for a caller that changes something else in the same flush. An event with classes of usage that have
-// prices of their own is billed in parts, each with a claim. It is new, repeated or in conflict as a whole.
+// Record is RecordUsage for a caller that changes something else in the same flush.
 func (b *Ledger) Record(tx commit.Tx, tenant string, e *rating.Event, p *Prepared) (out Outcome, wait commit.Wait, err error) {
+	if out, wait, err = b.Count(tx, tenant, e, p); err != nil {
+		return out, wait, err
+	}
+	return out, wait, b.Remember(tx, p, nil)
+}
+
+// Count is the first half of Record: it changes the rows. Unless it fails, the caller must call
+// Remember in the same transaction.
+//
+// An event with classes of usage that have prices of their own is billed in parts, each with a
+// claim. It is new, repeated or in conflict as a whole.
+func (b *Ledger) Count(tx commit.Tx, tenant string, e *rating.Event, p *Prepared) (out Outcome, wait commit.Wait, err error) {
 	book, parts := b.Book(tenant), []rating.Part{{Event: p.event}}
 	if book.HasClasses() || e.Classes != (rating.Classes{}) || p.event.Cost != (rating.Cost{}) {
 		parts = book.Split(&p.event)
@@ -182,7 +188,7 @@ func (b *Ledger) Record(tx commit.Tx, tenant string, e *rating.Event, p *Prepare
 	case first != nil:
 		out, err = b.repeat(tx, tenant, e, p, first, parts)
 	case len(parts) == 1:
-		out, err = b.bill(tx, tenant, &parts[0], &p.lookup, fresh, &p.before, p.life)
+		out, err = b.bill(tx, tenant, p, &parts[0], &p.lookup, fresh, &p.before)
 	default:
 		out, err = b.billParts(tx, tenant, p, parts, fresh)
 	}
@@ -191,7 +197,7 @@ func (b *Ledger) Record(tx commit.Tx, tenant string, e *rating.Event, p *Prepare
 		err = fmt.Errorf("event %q: %w", e.EventID, err)
 	}
 	if err != nil {
-		return Outcome{}, commit.Wait{}, err
+		return Outcome{}, commit.Wait{}, errors.Join(err, b.Remember(tx, p, nil)) // of the parts that have counted
 	}
 	if out.Reported = rating.IsReported(out.Price.Model); out.Reported {
 		out.Charge.Items = out.Charge.Items[:0]
@@ -303,17 +309,20 @@ func (b *Ledger) billParts(tx commit.Tx, tenant string, p *Prepared, parts []rat
 			return out, err
 		}
 	}
-	out, err = b.bill(tx, tenant, &parts[0], &p.lookup, fresh, &p.before, p.life)
+	out, err = b.bill(tx, tenant, p, &parts[0], &p.lookup, fresh, &p.before)
 	for i := 1; err == nil && i < len(parts); i++ {
 		var of Outcome
 		part, s := &parts[i], &states[i]
 		if s.counted != nil {
 			of, err = outcomeOf(book, s.counted, rating.Usage{})
+			p.counted = append(p.counted, countedPart{isForeign: true})
 		} else {
-			of, err = b.bill(tx, tenant, part, &s.lookup, s.fresh, &rating.Usage{}, p.life)
+			of, err = b.bill(tx, tenant, p, part, &s.lookup, s.fresh, &rating.Usage{})
 		}
-		out.add(part, &of)
-		out.parts = append(out.parts, billedPart{s.lookup.ID, requestOf(&part.Event, tenant, of.Price.Model, &of.Charge)})
+		if err == nil {
+			out.add(part, &of)
+			p.counted[i].takes = requestOf(&part.Event, tenant, of.Price.Model, &of.Charge)
+		}
 	}
 	return out, err
 }
@@ -343,13 +352,14 @@ func priceOf(book *rating.Book, part *rating.Part) claim.PriceRef {
 	return claim.PriceRef{}
 }
 
-// bill counts a part that has no claim. fresh reports that this node has no register for it. After an error nothing has changed.
+// bill counts a part that has no claim, and adds it to p.counted. fresh reports that this node has
+// no register for it. After an error nothing has changed.
 func (b *Ledger) bill(
-	tx commit.Tx, tenant string, e *rating.Part, lookup *claim.Lookup, fresh bool, before *rating.Usage, life time.Duration,
+	tx commit.Tx, tenant string, p *Prepared, e *rating.Part, lookup *claim.Lookup, fresh bool, before *rating.Usage,
 ) (out Outcome, err error) {
 	book := b.Book(tenant)
 	c := claim.Event{Header: claim.Header{Node: b.node.ID, At: b.node.Clock.Now(tx.Now.Wall), Applied: true}, Event: e.Event}
-	c.Expires = c.At.WallMS() + life.Milliseconds()
+	c.Expires = c.At.WallMS() + p.life.Milliseconds()
 	if b.keepsDetails(tenant) {
 		c.Detail = claim.Detail{Kept: true, Labels: rating.Labels{Session: e.Session, Tag: e.Tag}}
 	}
@@ -376,14 +386,7 @@ func (b *Ledger) bill(
 	if err := b.countEvent(tx, tenant, &c, true); err != nil {
 		return out, errors.Join(err, b.buckets.Revert(tx.Now, c.Effects))
 	}
-	if fresh {
-		err = b.claims.WriteFirst(tx, lookup, c.Encode(), c.Detail, c.ForgetAt())
-	} else {
-		err = b.claims.Write(tx, lookup.ID, c.Encode(), c.Detail, c.ForgetAt())
-	}
-	if err != nil {
-		return out, err
-	}
+	p.counted = append(p.counted, countedPart{claim: c, lookup: *lookup, isFresh: fresh})
 	b.stats.events.Add(1)
 	if rating.HasAssumedPrice(e.Model) {
 		b.unpriced.Store(true) // the real price replaces the assumed one

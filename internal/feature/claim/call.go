@@ -18,7 +18,7 @@ const (
 
 // RetryLife replaces CallLife for a hold whose key covers only the retries of one client or sidecar.
 // These end within seconds, and a day of such keys would take as much disk as the usage events.
-const RetryLife = 10 * time.Minute
+const RetryLife = hold.RetryLife
 
 // ForgetAt returns when the claim expires, in unix ms.
 func (c *Call) ForgetAt() int64 {

@@ -26,26 +26,13 @@ func (c *Charge) Cut(takes *ratelimit.Request) *Charge {
 	return part
 }
 
-// ChargeMark follows the node in the names of these registers. So older nodes, which know only claims in this space, do not take
-// them for any, and delete them when they expire.
-const ChargeMark = "!"
-
-// ChargeKey returns the register with the charge of an event that a node settled.
-func (id ID) ChargeKey(node crdt.NodeID) crdt.RegisterKey {
-	k := id.Key(node)
-	k.Name += ChargeMark
-	return k
-}
-
-const chargeFormat = 1
-
-// Encode returns the value of the charge's register.
-func (c *Charge) Encode() []byte {
-	b := append(make([]byte, 0, 128), chargeFormat, 0)
+// append encodes a charge.
+func (c *Charge) append(b []byte) []byte {
+	var flags byte
 	if c.Stated {
-		b[1] = 1
+		flags = 1
 	}
-	b = binary.AppendUvarint(b, uint64(len(c.Effects)))
+	b = binary.AppendUvarint(append(b, flags), uint64(len(c.Effects)))
 	for i := range c.Effects {
 		e := &c.Effects[i]
 		b = binary.AppendVarint(crdt.AppendString(b, e.Bucket), e.Tokens)
@@ -54,16 +41,16 @@ func (c *Charge) Encode() []byte {
 	return b
 }
 
-// DecodeCharge reads the register of a charge.
-func DecodeCharge(reg *crdt.Register) (c Charge, ok bool) {
-	d := crdt.NewReader(reg.Value)
-	format, flags := d.Byte(), d.Byte()
+// readCharge is the reverse of append.
+func readCharge(d *crdt.Reader) (c Charge) {
+	flags, n := d.Byte(), d.Count(3)
+	if flags > 1 || n > MaxEffects {
+		d.Fail(crdt.ErrCorrupt)
+		return c
+	}
 	c.Stated = flags == 1
-	if n := d.Count(3); n > 0 && n <= MaxEffects {
-		c.Effects = make([]ratelimit.Effect, n)
+	for range n {
+		c.Effects = append(c.Effects, ratelimit.Effect{Bucket: d.String(crdt.MaxKeyBytes), Tokens: d.Varint(), Unit: ratelimit.Unit(d.Byte())})
 	}
-	for i := range c.Effects {
-		c.Effects[i] = ratelimit.Effect{Bucket: d.String(crdt.MaxKeyBytes), Tokens: d.Varint(), Unit: ratelimit.Unit(d.Byte())}
-	}
-	return c, d.End() == nil && format == chargeFormat && flags <= 1
+	return c
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/hold"
 )
 
 // ID identifies what nodes may claim: an idempotency key or a usage event of a tenant.
@@ -20,7 +21,25 @@ type ID struct {
 func ForCall(tenant, key string) ID { return ID{crdt.SpaceOnce, tenant, hash(key)} }
 
 // ForEvent returns the ID of a usage event.
-func ForEvent(tenant, eventID string) ID { return ID{crdt.SpaceClaim, tenant, hash(eventID)} }
+//
+// If the event is named after a hold with the mark of the compact formats, the time of that hold
+// precedes the hash. A new claim then sorts after the older ones, so that its lookup reads no old
+// table, and compactions leave those tables alone. The key depends on the event's name and on
+// nothing else, or two nodes could bill one event under two keys.
+func ForEvent(tenant, eventID string) ID {
+	if time, found := hold.CutCompactID(eventID); found {
+		return ID{crdt.SpaceClaim, tenant, afterAllHashes + time + hash(eventID)}
+	}
+	return ID{crdt.SpaceClaim, tenant, hash(eventID)}
+}
+
+const (
+	afterAllHashes = "~"
+	hashText       = 22 // characters
+)
+
+// PlainHash returns ID.Hash without the time that may precede it.
+func PlainHash(hash string) string { return hash[max(0, len(hash)-hashText):] }
 
 func hash(id string) string {
 	sum := sha256.Sum256([]byte(id))

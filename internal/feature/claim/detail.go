@@ -96,7 +96,8 @@ func LineOf(model string, price PriceRef) LineID {
 	return LineID(h.Sum64() >> 9)
 }
 
-// AppendRowKeys appends the keys of the rows that an event adds to. The row of its i-th quantity has Meter + 1 + i.
+// AppendRowKeys appends the keys of the rows that an event adds to. Their meters name only the
+// table; see crdt.MeterTables.
 func (c *Event) AppendRowKeys(keys []crdt.UsageKey, tenant string) []crdt.UsageKey {
 	day := c.RowKey(tenant)
 	keys = append(keys, day)
@@ -123,18 +124,19 @@ func (c *Event) AppendRowKeys(keys []crdt.UsageKey, tenant string) []crdt.UsageK
 }
 
 // MoveOf is DetailOf for a move row.
-func MoveOf(k *crdt.UsageKey) (line LineID, d rating.Detail, quantity int, ok bool) {
-	quantity = int(k.Meter) - moveMeters - 1
-	if quantity < 0 || quantity >= len(rating.Quantities{}) {
-		return 0, d, 0, false
+func MoveOf(k *crdt.UsageKey) (line LineID, d rating.Detail, ok bool) {
+	if k.Meter&crdt.MeterTables != moveMeters {
+		return 0, d, false
 	}
 	moved, err := strconv.ParseInt(k.Model, 10, 64)
-	return LineID(k.From >> 8), rating.Detail{Slot: rating.Slot(k.From), Moved: moved}, quantity, err == nil
+	return LineID(k.From >> 8), rating.Detail{Slot: rating.Slot(k.From), Moved: moved}, err == nil
 }
 
-// DetailOf returns what a detail row is about, and the index of its quantity. It reports false for any other usage row.
-func DetailOf(k *crdt.UsageKey) (line LineID, d rating.Detail, quantity int, ok bool) {
-	quantity = int(k.Meter) - detailMeters - 1
+// DetailOf returns what a detail row is about. It reports false for any other usage row.
+func DetailOf(k *crdt.UsageKey) (line LineID, d rating.Detail, ok bool) {
 	d = rating.Detail{Slot: rating.Slot(k.From), Labels: rating.Labels{Session: k.Model[1:], Tag: k.Price}}
-	return LineID(k.From >> 8), d, quantity, quantity >= 0 && quantity < len(rating.Quantities{})
+	return LineID(k.From >> 8), d, k.Meter&crdt.MeterTables == detailMeters
 }
+
+// IsDayMeter reports whether a meter belongs to the rows of whole days, which decide what is billed.
+func IsDayMeter(meter byte) bool { return meter&crdt.MeterTables == 0 }

@@ -21,6 +21,8 @@ type Event struct {
 	Price  PriceRef
 	// Effects are what the event took from the limits of its agent.
 	Effects []ratelimit.Effect
+	// Charge is nil unless the settlement of a hold has billed the event under the compact formats.
+	Charge *Charge
 }
 
 // PriceRef identifies a version of a price. The zero value is none.
@@ -51,14 +53,20 @@ const (
 	eventConsumeFormat = 2
 )
 
+// The flags of an encoded event. Releases up to 0.9.0 know only the first.
+const (
+	eventApplied   = 1 << iota
+	eventHasCharge // which follows the event
+)
+
 // Encode returns the value of the claim's register.
 func (c *Event) Encode() []byte {
-	b := append(make([]byte, 0, 128), eventFormat, 0)
+	b := append(make([]byte, 0, 192), eventFormat, 0)
 	if c.Event.Consume {
 		b[0] = eventConsumeFormat
 	}
 	if c.Applied {
-		b[1] = 1
+		b[1] = eventApplied
 	}
 	b = binary.BigEndian.AppendUint64(b, uint64(c.At))
 	b = binary.AppendUvarint(b, uint64(c.Event.OccurredAt))
@@ -72,6 +80,10 @@ func (c *Event) Encode() []byte {
 	if c.Event.Consume {
 		b = appendEffects(b, c.Effects)
 	}
+	if c.Charge != nil {
+		b[1] |= eventHasCharge
+		b = c.Charge.append(b)
+	}
 	return b
 }
 
@@ -80,7 +92,7 @@ func DecodeEvent(node crdt.NodeID, reg *crdt.Register) (*Event, bool) {
 	var c Event
 	d := crdt.NewReader(reg.Value)
 	format, flags := d.Byte(), d.Byte()
-	c.Header = Header{Node: node, Applied: flags == 1, At: crdt.HLC(d.Uint64()), Expires: reg.ExpiresAt}
+	c.Header = Header{Node: node, Applied: flags&eventApplied != 0, At: crdt.HLC(d.Uint64()), Expires: reg.ExpiresAt}
 	c.Event.OccurredAt = rating.UnixMS(d.Uvarint())
 	c.Event.Agent = d.String(crdt.MaxNameBytes)
 	c.Event.Model = d.String(crdt.MaxNameBytes)
@@ -94,7 +106,10 @@ func DecodeEvent(node crdt.NodeID, reg *crdt.Register) (*Event, bool) {
 	if c.Event.Consume = format == eventConsumeFormat; c.Event.Consume {
 		c.Effects = readEffects(d)
 	}
+	if flags&eventHasCharge != 0 {
+		c.Charge = new(readCharge(d))
+	}
 	c.Detail = decodeDetail(reg.Meta)
 	known := format == eventFormat || format == eventConsumeFormat
-	return &c, d.End() == nil && known && flags <= 1 && len(c.Effects) <= MaxEffects
+	return &c, d.End() == nil && known && flags <= eventApplied|eventHasCharge && len(c.Effects) <= MaxEffects
 }

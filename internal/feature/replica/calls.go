@@ -31,8 +31,15 @@ type Calls struct {
 
 func newCalls(r *Replica) *Calls {
 	ic := &Calls{node: r.Node, buckets: r.Buckets, holds: r.Holds, claims: r.Claims}
-	r.Registers.Add(r.Claims.Space(crdt.SpaceOnce, func() time.Duration { return claim.CallLife }, ic.resolveCall))
+	calls := r.Claims.Space(crdt.SpaceOnce, func() time.Duration { return claim.CallLife }, ic.resolveCall)
+	resolveClaim := calls.Changed
+	calls.Changed = func(tx commit.Tx, key crdt.RegisterKey, reg crdt.Register) {
+		resolveClaim(tx, key, reg)
+		ic.compareWithCarried(tx, key, &reg)
+	}
+	r.Registers.Add(calls)
 	r.Peers.Add(replication.Hooks{Tick: ic.attachArrived})
+	r.Peers.Add(replication.Hooks{AfterPage: ic.cancelDuplicates, Tick: ic.cancelDuplicates})
 	return ic
 }
 
@@ -62,29 +69,38 @@ type Once struct {
 	// call takes effect.
 	Answer func([]bucket.Outcome, *bucket.BatchOutcome) []byte
 
-	lookup claim.Lookup // of Recall, so that a new key is looked up once
+	lookup  claim.Lookup // of Recall, so that a new key is looked up once
+	carrier hold.ID      // the hold that carries the key, if it has no claim
 }
 
 // Recall returns the answer to an earlier call with the same key, at any node.
 func (ic *Calls) Recall(now crdt.Instant, once *Once) (answer []byte, found bool, err error) {
 	once.lookup = ic.claims.LookUp(claim.ForCall(once.Tenant, once.Key))
-	if once.lookup.FoundNone() {
-		return nil, false, nil
-	}
 	tx := ic.node.Begin(now)
 	defer tx.End()
+	if once.lookup.FoundNone() {
+		return ic.recallCarried(tx, once)
+	}
 	all, _, err := claim.Find(tx, ic.claims, once.lookup.ID, claim.DecodeCall)
 	claims := claim.Unexpired(now.Wall, all)
-	if err != nil || len(claims) == 0 {
+	if err != nil {
 		return nil, false, err
+	}
+	if len(claims) == 0 {
+		return ic.recallCarried(tx, once)
 	}
 	// The caller of a losing claim may have seen its answer. All nodes agree only on that of the winner.
 	first := claim.Winner(claims, ic.claims.Gone(tx))
-	if first.Digest != once.Digest {
+	return ic.replay(once, first.Digest, first.Answer)
+}
+
+// replay returns the answer to the first call with a key, if this call repeats it.
+func (ic *Calls) replay(once *Once, first claim.Digest, answer []byte) (_ []byte, found bool, err error) {
+	if first != once.Digest {
 		return nil, false, ErrKeyReused
 	}
 	ic.stats.replayed.Add(1)
-	return first.Answer, true, nil
+	return answer, true, nil
 }
 
 // OnceOutcome is the outcome of a batch with an idempotency key.
@@ -133,7 +149,11 @@ func (ic *Calls) OpenHold(
 		return out, false, err
 	}
 	call := claim.Call{Hold: out.Hold.ID, Answer: render(&out)}
-	if err := ic.keepFor(now, once, &call, lifeOfKey(now, once, &out.Hold)); err != nil {
+	life := lifeOfKey(now, once, &out.Hold)
+	if life == hold.RetryLife && ic.carry(now, once, &call) {
+		return out, true, nil
+	}
+	if err := ic.keepFor(now, once, &call, life); err != nil {
 		_, _, undo := ic.holds.Cancel(now, q.Tenant, out.Hold.ID)
 		return out, false, errors.Join(err, undo)
 	}
@@ -223,6 +243,10 @@ func (ic *Calls) Withdraw(now crdt.Instant, once *Once) error {
 	tx := ic.node.Begin(now)
 	defer tx.End()
 	id := claim.ForCall(once.Tenant, once.Key)
+	if carrier := once.carrier; carrier != (hold.ID{}) {
+		once.carrier = hold.ID{}
+		return ic.holds.table.Withdraw(now, holdRows{ic.holds}, retryKeyOf(id), carrier)
+	}
 	claims, _, err := claim.Find(tx, ic.claims, id, claim.DecodeCall)
 	if err != nil {
 		return err
@@ -266,7 +290,7 @@ func (ic *Calls) applyCall(tx commit.Tx, id claim.ID, c *claim.Call, apply bool)
 		return err
 	}
 	h := ic.holds.table.Get(tx.Now, id.Tenant, c.Hold)
-	if h == nil || h.State(tx.Now.Mono) != hold.Open || h.Used() != (hold.Amount{}) {
+	if h == nil || !h.IsUnused(tx.Now.Mono) {
 		return nil // it is in use, or has ended
 	}
 	if err := ic.holds.table.Cancel(tx.Now, holdRows{ic.holds}, h); err != nil {

@@ -61,17 +61,18 @@ func (ic *Calls) SettleDetached(now crdt.Instant, s *hold.Settlement) (out Settl
 		return out, wait, err
 	}
 	if s.Usage != nil {
-		if out.Usage, _, err = ic.holds.ledger.Record(tx, s.Tenant, &event, &prepared); err != nil {
+		if out.Usage, _, err = ic.holds.ledger.Count(tx, s.Tenant, &event, &prepared); err != nil {
 			return out, wait, err
 		}
 	}
 	out.EventID = event.EventID
 	out.Again = out.Usage.Duplicate || len(claim.Unexpired(now.Wall, earlier)) > 0
 	out.Hold = hold.View{ID: s.ID, Agent: s.Agent, State: hold.Settled, Tokens: s.Used, Used: s.Used, Charged: s.Used, Expires: now.Wall}
+	var charge *claim.Charge
 	if !out.Again {
-		err = ic.chargeDetached(tx, detach(s, id, &out), s, &out)
+		charge, err = ic.chargeDetached(tx, detach(s, id, &out), s)
 	}
-	return out, ic.node.RequestFlush(), err
+	return out, ic.node.RequestFlush(), errors.Join(err, ic.holds.ledger.Remember(tx, &prepared, charge))
 }
 
 // detach copies what the arrival of the hold needs. The caller may reuse the memory of its strings.
@@ -87,11 +88,12 @@ func detach(s *hold.Settlement, id claim.ID, out *SettleOutcome) *detached {
 	}}
 }
 
-func (ic *Calls) chargeDetached(tx commit.Tx, d *detached, s *hold.Settlement, out *SettleOutcome) error {
+// chargeDetached takes a settlement from the limits of its agent, and returns what it has taken.
+func (ic *Calls) chargeDetached(tx commit.Tx, d *detached, s *hold.Settlement) (*claim.Charge, error) {
 	q := d.consumption
 	taken, err := ic.buckets.Charge(tx, &q)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	call := claim.Call{Header: claim.Header{Node: ic.node.ID, At: ic.node.Clock.Now(tx.Now.Wall), Applied: true}}
 	if !ic.canSettle(tx, d) {
@@ -102,12 +104,8 @@ func (ic *Calls) chargeDetached(tx commit.Tx, d *detached, s *hold.Settlement, o
 	}
 	call.Effects = append(call.Effects, taken...)
 	err = errors.Join(err, ic.writeCall(tx, d.claim, &call))
-	if s.Usage != nil {
-		charge := claim.Charge{Stated: s.MoneyGiven, Effects: taken}
-		err = errors.Join(err, ic.holds.ledger.KeepEffects(tx, s.Tenant, out.EventID, &out.Usage, charge))
-	}
 	ic.holds.failIf(err) // The rows have changed without their claim.
-	return err
+	return &claim.Charge{Stated: s.MoneyGiven, Effects: taken}, err
 }
 
 // canSettle reports whether the hold has arrived since Holds.Settle looked for it.

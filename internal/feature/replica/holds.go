@@ -16,6 +16,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/register"
 	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/internal/feature/billing"
+	"github.com/openclaw/clawd/internal/feature/claim"
 	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
@@ -43,7 +44,7 @@ func (b *Holds) init(r *Replica, o *Options, now crdt.Instant) {
 		quotas: quota.Tenants{Source: o.Quotas}, startMono: now.Mono,
 		table: hold.NewTable(hold.Config{
 			Node: o.Node, Run: o.Run, Times: o.HoldTimes, Max: o.MaxHolds, MaxEnded: o.MaxEndedHolds,
-			GroupsOf: b.holdGroups, LimitsPlaces: b.hasPlaces,
+			GroupsOf: b.holdGroups, LimitsPlaces: b.hasPlaces, IsCompact: o.Store.HasCompactFormats,
 		}),
 	}
 	b.regs.Add(register.Space{
@@ -211,10 +212,11 @@ func (b *Holds) Settle(now crdt.Instant, s *hold.Settlement) (out SettleOutcome,
 		return out, commit.Wait{}, err
 	}
 	if s.Usage != nil {
-		if out.Usage, wait, err = b.ledger.Record(tx, s.Tenant, &event, &prepared); err != nil {
+		if out.Usage, wait, err = b.ledger.Count(tx, s.Tenant, &event, &prepared); err != nil {
 			return out, commit.Wait{}, err
 		}
 	}
+	var charge *claim.Charge
 	if !out.Again {
 		if err := b.table.Settle(now, holdRows{b}, h, s, out.Usage.Charge.Total, out.Usage.Priced); err != nil {
 			if s.Usage != nil {
@@ -227,10 +229,10 @@ func (b *Holds) Settle(now crdt.Instant, s *hold.Settlement) (out SettleOutcome,
 			b.node.Store.Fail(err) // the usage is billed and does not count in its limits
 			return out, commit.Wait{}, err
 		}
-		if err := b.ledger.KeepCharge(tx, s, h, event.EventID, &out.Usage, more); err != nil {
-			b.node.Store.Fail(err) // a correction would not find the budgets
-			return out, commit.Wait{}, err
-		}
+		charge = billing.ChargeOf(tx, s, h, more)
+	}
+	if err := b.ledger.Remember(tx, &prepared, charge); err != nil {
+		return out, commit.Wait{}, err
 	}
 	out.Hold = h.View(now.Mono)
 	out.EventID = event.EventID

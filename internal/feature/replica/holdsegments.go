@@ -80,6 +80,7 @@ const correctionPatience = 10 * time.Second
 // tick ends expired holds and corrects booked amounts.
 func (b *Holds) tick(tx commit.Tx) {
 	b.table.Expire(tx.Now.Mono)
+	b.table.ForgetRetries(tx.Now.Wall)
 	if !b.table.NeedsCorrection() || b.awaitsPeers(tx) {
 		return
 	}
@@ -114,14 +115,17 @@ func (b *Holds) forget(tx commit.Tx) {
 }
 
 func (b *Holds) examineSegment(key string, reg crdt.Register) func(commit.Tx) error {
-	first := hold.FirstID(reg.Value)
+	var first hold.ID
+	if !hold.IsEvictedName(key) { // The first bytes of such a page could look like a recent ID.
+		first = hold.FirstID(reg.Value)
+	}
 	return func(tx commit.Tx) error { return b.collectSegment(tx, key, first) }
 }
 
 // collectSegment deletes a segment if all its holds are forgotten here, and every member has it or they expired so long ago that it
 // makes no difference.
 func (b *Holds) collectSegment(tx commit.Tx, key string, first hold.ID) error {
-	if b.table.Has(first) {
+	if b.table.Has(first) || first.MayAnswerRetries(tx.Now.Wall) {
 		return nil // the usual case, which need not read the segment
 	}
 	reg, found, err := b.regs.Get(key)
