@@ -23,7 +23,7 @@
 //
 // Package internal/core/refill drives these for pools of rates and for agents' rates, and
 // internal/core/bucket asks it about each request. Package internal/cluster/waiting drives [Slots] and [Quota]
-// for the queue in front of a model server.
+// for the queue in front of a model server, and [RequestSlots] for the queue in front of an ordinary service.
 //
 // These guarantees hold for any input, including NaN, negative and false values: an entitlement
 // (guarantee, weight) comes from the policy and never from a forecast; rates stay within
