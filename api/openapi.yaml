@@ -4470,6 +4470,12 @@ components:
           type: string
           description: Patterns of the upstream's models, with spaces between them. Such a pool goes before one for all models.
         max_calls: { type: integer, format: int64, minimum: 0, maximum: 4096, description: An upper bound of the calls that are open at the upstream. }
+        learn_slots:
+          type: boolean
+          description: |
+            The pool learns how many requests of middlewares may be open at once, as with `--capacity auto`. Without
+            `max_queue_delay_ms`, those requests wait for 500 ms. It needs `upstream`, and does not go with `max_calls` or `models`.
+            While a member runs 0.9.0, a node answers 409.
         lend_all: { type: boolean, description: No slot of the upstream stays free for light users. }
     Turn:
       type: object
@@ -4518,6 +4524,19 @@ components:
         tokens_per_minute: { type: number }
         requests_per_minute: { type: number }
         keeps_room: { type: boolean, description: A slot stays free for light users. }
+        learned_slots:
+          type: object
+          additionalProperties: false
+          description: The present limit for the requests of middlewares, if the pool has `learn_slots`. The `slots` above include it.
+          properties:
+            slots: { type: integer, format: int64, description: 0 means that there is no limit yet. }
+            reason:
+              type: string
+              description: "Why the slots have last changed: `starting`, `watching`, `overload`, `measuring`, `measured`, `raised` or `lowered`."
+            detail: { type: string, description: The reason in words. }
+        limits_nothing:
+          type: boolean
+          description: The pool has had requests of middlewares in the last 15 minutes, and neither states a capacity nor learns one.
         running: { type: integer, format: int64 }
         waiting: { type: integer, format: int64 }
         longest_wait_ms: { type: integer, format: int64 }
@@ -4574,6 +4593,7 @@ components:
         upstream: { type: string }
         models: { type: string }
         max_calls: { type: integer, format: int64 }
+        learn_slots: { type: boolean }
         lend_all: { type: boolean }
         queue: { $ref: "#/components/schemas/PoolQueue" }
         status: { $ref: "#/components/schemas/PoolStatus" }

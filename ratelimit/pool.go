@@ -46,6 +46,9 @@ type Pool struct {
 	Models string `json:"models,omitempty"`
 	// MaxCalls bounds the calls that are open at once.
 	MaxCalls int64 `json:"max_calls,omitempty"`
+	// LearnSlots makes the pool learn how many requests of middlewares may be open at once. Without
+	// MaxQueueDelayMS, those requests wait for DefaultQueueDelayMS.
+	LearnSlots bool `json:"learn_slots,omitempty"`
 	// LendAll keeps no slot free for light users.
 	LendAll bool `json:"lend_all,omitempty"`
 }
@@ -70,6 +73,8 @@ func (p Pool) validateUpstream() error {
 	switch {
 	case p.Upstream == "" && (p.Models != "" || p.MaxCalls != 0 || p.LendAll):
 		return poolError("upstream", "must be given with models, max_calls or lend_all")
+	case p.Upstream == "" && p.LearnSlots:
+		return poolError("upstream", "must be given with learn_slots")
 	case p.Upstream == "":
 	case len(p.Upstream) > maxNamedPool || !withoutControls(p.Upstream) || strings.ContainsAny(p.Upstream, " /="):
 		return poolError("upstream", "must be the name of an upstream, such as ollama, and not its URL")
@@ -77,6 +82,10 @@ func (p Pool) validateUpstream() error {
 		return poolError("models", "must be at most %d names or patterns with spaces between them", MaxModels)
 	case p.MaxCalls < 0 || p.MaxCalls > maxPoolCalls:
 		return poolError("max_calls", "must be between 1 and %d", maxPoolCalls)
+	case p.LearnSlots && p.MaxCalls != 0:
+		return poolError("learn_slots", "does not go with max_calls: either state the slots, or let the pool learn them")
+	case p.LearnSlots && p.Models != "":
+		return poolError("learn_slots", "does not go with models: it is for the requests of middlewares, which name no model")
 	case p.HardMax != 0 || p.Tuner != "" && p.Tuner != TunerOff:
 		return poolError("upstream", "does not go with hard_max or tuner: the pool finds its capacity, up to capacity_per_second")
 	}
@@ -88,7 +97,7 @@ func (p Pool) validateUpstream() error {
 func (p Pool) Validate() error {
 	const greatest = Decimal(maxMicro)
 	switch {
-	case p.CapacityPerSecond == 0 && p.HardMax == 0 && p.Upstream == "":
+	case p.CapacityPerSecond == 0 && p.HardMax == 0 && p.Upstream == "" && !p.LearnSlots:
 		return poolError("capacity_per_second", "must be given, or hard_max to have it estimated below that")
 	case p.CapacityPerSecond < 0 || p.CapacityPerSecond > greatest:
 		return poolError("capacity_per_second", "must be greater than 0 and at most %v", greatest)

@@ -64,6 +64,11 @@ type PoolQueue struct {
 	RequestsPerMinute float64 `json:"requests_per_minute"`
 	// KeepsRoom reports that a light user is expected, for whom a slot stays free.
 	KeepsRoom bool `json:"keeps_room"`
+	// LearnedSlots is set if the pool has LearnSlots. Slots includes its slots.
+	LearnedSlots *LearnedSlots `json:"learned_slots,omitempty"`
+	// LimitsNothing reports that the pool has had requests of middlewares in the last 15 minutes, and
+	// lets all of them pass, because it neither states a capacity nor learns one.
+	LimitsNothing bool `json:"limits_nothing,omitempty"`
 	QueuedCalls
 	// These count since the node has had the queue.
 	Started       uint64  `json:"started"`
@@ -74,6 +79,15 @@ type PoolQueue struct {
 	Agents []QueuedAgent `json:"agents"`
 	// Models has what the pool has learned about each model.
 	Models []QueuedModel `json:"models,omitempty"`
+}
+
+// LearnedSlots is the present limit for the requests of middlewares.
+type LearnedSlots struct {
+	Slots int `json:"slots"` // 0 = no limit yet
+	// Reason says why the slots have last changed: starting, watching, overload, measuring, measured,
+	// raised or lowered. Detail says so in words.
+	Reason string `json:"reason"`
+	Detail string `json:"detail"`
 }
 
 // QueuedModel is a model in a pool. A limit of 0 means that none is known.

@@ -175,14 +175,16 @@ func (c *cli) poolSetCommand() *cobra.Command {
 		Short: "Create or replace a pool",
 		Long: `Create or replace a pool. With --upstream, all model calls to that upstream take
 turns, and the pool finds the capacity; --capacity is only an upper bound.
-Requests of middlewares with that upstream take turns, too. The pool learns
-nothing from them, so state --capacity and --max-queue-delay.
+Requests of middlewares with that upstream take turns, too, but only --capacity
+limits them. State the slots and --max-queue-delay if you know them. Otherwise,
+--capacity auto learns the slots, and lets requests wait for 500ms by default.
 
 Without --upstream, the pool is a rate: --capacity, or an estimate from feedback
 up to --hard-max.`,
 		Example: `  clawd pool set gpu --upstream ollama
   clawd pool set gpt --upstream openai --models 'gpt-5*' --capacity 450k/1m
   clawd pool set api --upstream api --capacity 6 --max-queue-delay 500ms --lend-all
+  clawd pool set api --upstream api --capacity auto
   clawd pool set search --capacity 28000 --max-queue-delay 50ms`,
 		Args: cobra.ExactArgs(1),
 	})
@@ -191,6 +193,9 @@ up to --hard-max.`,
 		bound, amount, err := capacityMember(capacity, upstream != "")
 		if err != nil {
 			return err
+		}
+		if capacity == autoCapacity && (upstream == "" || len(models) > 0) {
+			return usagef("--capacity auto is for the requests of middlewares: give their --upstream NAME, and no --models")
 		}
 		if upstream+capacity+hardMax == "" {
 			return usagef("pool set needs --upstream NAME for a model server, or --capacity or --hard-max for a rate")
@@ -213,6 +218,7 @@ up to --hard-max.`,
 		p.Upstream = upstream
 		p.Models = strings.Join(models, " ")
 		p.LendAll = lendAll
+		p.LearnSlots = capacity == autoCapacity
 		if err := p.Validate(); err != nil {
 			return usageError{err}
 		}
@@ -223,7 +229,7 @@ up to --hard-max.`,
 		return c.showResult(stored, "set  %s", printable(stored.Name))
 	})
 	f := cmd.Flags()
-	f.StringVar(&capacity, "capacity", "", "`amount`: a rate of tokens such as 450k/1m; a plain number is open calls with --upstream, else tokens per second")
+	f.StringVar(&capacity, "capacity", "", "`amount`: a rate of tokens such as 450k/1m; a plain number is open calls with --upstream, else tokens per second; auto learns the open requests of middlewares")
 	f.StringVar(&upstream, "upstream", "", "`name` of the upstream of a sidecar or middleware, or of an SDK's provider, whose calls take turns")
 	f.StringSliceVar(&models, "models", nil, "`patterns` of the upstream's models that the pool is for (default all)")
 	f.BoolVar(&lendAll, "lend-all", false, "keep no slot of the upstream free for light users")

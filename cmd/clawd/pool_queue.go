@@ -16,6 +16,15 @@ import (
 // queuedAgents is how many agents of a queue are shown without --top.
 const queuedAgents = 20
 
+// autoCapacity is the value of --capacity that sets the member learn_slots.
+const autoCapacity = "auto"
+
+// limitsNothingText is the warning about a pool that lets all requests of middlewares pass.
+func limitsNothingText(p *client.Pool) string {
+	return fmt.Sprintf("the pool %[1]s gets requests of middlewares, and limits none of them: "+
+		"run clawd pool set %[1]s --upstream %[2]s --capacity auto, or state a number of slots", printable(p.Name), printable(p.Upstream))
+}
+
 // writeQueue shows a pool that has an upstream.
 func (c *cli) writeQueue(w io.Writer, p *client.PoolState) error {
 	q := p.Queue
@@ -24,6 +33,12 @@ func (c *cli) writeQueue(w io.Writer, p *client.PoolState) error {
 	fmt.Fprintf(&b, "upstream    %s, %s\n", printable(p.Upstream), printable(cmp.Or(p.Models, "all models")))
 	total := wire.QueuedModel{Slots: q.Slots, KeepsRoom: q.KeepsRoom, TokensPerMinute: q.TokensPerMinute, RequestsPerMinute: q.RequestsPerMinute}
 	fmt.Fprintf(&b, "capacity    %s\n", capacityText(&total))
+	if l := q.LearnedSlots; l != nil {
+		fmt.Fprintf(&b, "learned     %s: %s\n", learnedSlotsText(l.Slots), printable(l.Detail))
+	}
+	if q.LimitsNothing {
+		fmt.Fprintf(&b, "%s     %s\n", c.coloured("warning", yellow), limitsNothingText(&p.Pool))
+	}
 	for _, m := range q.Models {
 		if m.Model == "" && len(q.Models) == 1 { // The requests of middlewares name no model.
 			continue
@@ -49,23 +64,36 @@ func (c *cli) writeQueue(w io.Writer, p *client.PoolState) error {
 	return c.showTable(t)
 }
 
+func learnedSlotsText(slots int) string {
+	if slots == 0 {
+		return "no limit yet"
+	}
+	return counted(slots, "slot")
+}
+
 func millisText(ms int64) string {
 	return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond).String()
 }
 
 // boundsText is the capacity that a pool with an upstream states.
 func boundsText(p *client.Pool) string {
-	if p.MaxCalls == 0 && p.CapacityPerSecond == 0 {
+	stated := capacityText(&wire.QueuedModel{Slots: int(p.MaxCalls), TokensPerMinute: 60 * p.CapacityPerSecond.Float()})
+	switch {
+	case p.LearnSlots && p.CapacityPerSecond == 0:
+		return autoCapacity
+	case p.LearnSlots:
+		return autoCapacity + ", " + stated
+	case p.MaxCalls == 0 && p.CapacityPerSecond == 0:
 		return "learned"
 	}
-	return capacityText(&wire.QueuedModel{Slots: int(p.MaxCalls), TokensPerMinute: 60 * p.CapacityPerSecond.Float()})
+	return stated
 }
 
 func waitText(p *client.Pool) string {
-	if p.MaxQueueDelayMS == nil {
+	if p.MaxQueueDelayMS == nil && !p.LearnSlots {
 		return "unlimited"
 	}
-	return itoa(*p.MaxQueueDelayMS) + "ms"
+	return itoa(maxDelay(&client.PoolState{Pool: *p})) + "ms"
 }
 
 func capacityText(q *wire.QueuedModel) string {
@@ -93,8 +121,11 @@ func capacityText(q *wire.QueuedModel) string {
 
 // capacityMember returns the member of a pool that --capacity sets, with its value. A rate is a
 // number of tokens. A plain number is of open calls if the pool has an upstream, and else of tokens
-// a second.
+// a second. autoCapacity is no amount, so it has no value.
 func capacityMember(capacity string, hasUpstream bool) (member, value string, err error) {
+	if capacity == autoCapacity {
+		return "learn_slots", "", nil
+	}
 	if !strings.Contains(capacity, "/") {
 		if hasUpstream {
 			return "max_calls", capacity, nil

@@ -27,6 +27,8 @@ type status struct {
 	BrokenReferences []client.BrokenReference `json:"broken_references,omitempty"`
 	WithoutBudget    []string                 `json:"without_budget,omitempty"`
 	Refusals         *client.Refusals         `json:"refusals,omitempty"`
+	// PoolsWithoutLimit get requests of middlewares, and limit none of them.
+	PoolsWithoutLimit []client.Pool `json:"pools_without_limit,omitempty"`
 }
 
 // teamWarnings returns a list without teams, for its warnings. A caller that may not list teams gets
@@ -53,7 +55,7 @@ func (c *cli) statusCommand() *cobra.Command {
 				fmt.Fprintln(c.stderr, "note: "+warning)
 			}
 			teams := teamWarnings(ctx, cl)
-			s := status{cl.BaseURL(), info, health, teams.BrokenReferences, teams.WithoutBudget, c.recentRefusals(ctx, cl)}
+			s := status{cl.BaseURL(), info, health, teams.BrokenReferences, teams.WithoutBudget, c.recentRefusals(ctx, cl), c.poolsWithoutLimit(ctx, cl)}
 			return c.show(s, func(w io.Writer) error { return c.writeStatus(w, s) })
 		}),
 	})
@@ -82,6 +84,9 @@ func (c *cli) writeStatus(w io.Writer, s status) error {
 	if n := len(s.WithoutBudget); n > 0 {
 		fmt.Fprintf(w, "%s  no budget limits %s; set one with clawd team set\n", c.coloured("warning", yellow), firstNames(s.WithoutBudget[:min(n, 20)], n))
 	}
+	for i := range s.PoolsWithoutLimit {
+		fmt.Fprintf(w, "%s  %s\n", c.coloured("warning", yellow), limitsNothingText(&s.PoolsWithoutLimit[i]))
+	}
 	if n := s.Cluster.UnpricedUsage; n > 0 {
 		fmt.Fprintf(w, "%s  usage events without a price since this node started: %d; clawd usage names the models\n",
 			c.coloured("note", yellow), n)
@@ -104,6 +109,28 @@ func (c *cli) recentRefusals(ctx context.Context, cl *client.Client) *client.Ref
 		fmt.Fprintf(c.stderr, "note: the refused calls are unknown: %v\n", err)
 	}
 	return nil
+}
+
+// poolsWithoutLimit asks about each pool that could be without a limit, because only its deciding node
+// sees all its requests. A caller that may not list pools gets none.
+func (c *cli) poolsWithoutLimit(ctx context.Context, cl *client.Client) (pools []client.Pool) {
+	for p, err := range cl.Pools.All(ctx) {
+		var state client.PoolState
+		hasBound := p.MaxCalls > 0 || p.CapacityPerSecond > 0 || p.LearnSlots
+		if err == nil && p.Upstream != "" && !hasBound {
+			state, err = cl.Pools.Get(ctx, p.Name, 0)
+		}
+		switch {
+		case errors.Is(err, client.ErrForbidden):
+			return pools
+		case err != nil && !errors.Is(err, client.ErrNotFound):
+			fmt.Fprintf(c.stderr, "note: whether all pools limit their requests is unknown: %v\n", err)
+			return pools
+		case state.Queue != nil && state.Queue.LimitsNothing:
+			pools = append(pools, p)
+		}
+	}
+	return pools
 }
 
 // maxStatusLimits is the number of denying limits that the status names.

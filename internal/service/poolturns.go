@@ -38,7 +38,7 @@ func (s *Service) queueBounds(pool poolqueue.Pool) (waiting.Bounds, bool) {
 	}
 	return waiting.Bounds{
 		Calls: int(p.MaxCalls), TokensPerMinute: 60 * p.CapacityPerSecond.Float(), LendsAll: p.LendAll,
-		Wait: wait,
+		Wait: wait, LearnsSlots: p.LearnSlots,
 	}, true
 }
 

@@ -39,6 +39,8 @@ const (
 	RevisionWindows  = 6 // the algorithm of a limit
 	RevisionWaivers  = 6 // times without enforcement
 	RevisionPrograms = 6 // scripts of Redis clients on deciding nodes
+
+	RevisionLearnedSlots = 6 // pools that learn the slots for middlewares
 )
 
 // ErrOutdated reports a running node of a release that this one cannot work beside.

@@ -24,7 +24,8 @@ type Pool struct {
 	Name   string `json:"name"`
 }
 
-// Question has the state of a call, or news for the receiver's calls. With neither, it asks for the status.
+// Question has the state of a call, or news for the receiver's calls. With neither, it asks for the
+// status, unless it has Standby.
 type Question struct {
 	From    decider.Member   `json:"from"`
 	Pool    Pool             `json:"pool"`
@@ -33,6 +34,8 @@ type Question struct {
 	Learned waiting.Learned  `json:"learned,omitzero"`
 	News    []waiting.CallID `json:"news,omitempty"`
 	Top     int              `json:"top,omitempty"`
+	// Standby marks a question of the deciding node, which only exchanges Learned.
+	Standby bool `json:"standby,omitempty"`
 }
 
 // Sender returns who asks.
@@ -152,8 +155,12 @@ func (n *Node) membersBefore(pool Pool) []decider.Member {
 	if n.Cluster == nil {
 		return nil
 	}
-	members := n.Members.Candidates(pool.Tenant + "\x00" + pool.Name)
+	members := n.candidates(pool)
 	return members[:slices.Index(members, n.Self)]
+}
+
+func (n *Node) candidates(pool Pool) []decider.Member {
+	return n.Members.Candidates(pool.Tenant + "\x00" + pool.Name)
 }
 
 func (n *Node) askPeer(ctx context.Context, m decider.Member, q *Question) (a Answer, answered bool) {
@@ -166,9 +173,12 @@ func (n *Node) askPeer(ctx context.Context, m decider.Member, q *Question) (a An
 		}
 		return a, false
 	}
+	if a.Turn.State == wire.TurnNoPool { // a new pool may not have reached that member yet
+		return a, false
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.initLocked()
 	n.learned[q.Pool] = a.Learned
-	return a, a.Turn.State != wire.TurnNoPool // a new pool may not have reached that member yet
+	return a, true
 }

@@ -20,7 +20,7 @@ const tickInterval = 20 * time.Millisecond
 type keptQueue struct {
 	mu sync.Mutex
 	*waiting.Queue
-	ticking bool
+	ticking, sharing bool
 }
 
 // Answer answers the question of a peer.
@@ -28,6 +28,9 @@ func (n *Node) Answer(_ context.Context, q *Question) (Answer, error) {
 	if len(q.News) > 0 {
 		n.wake(q.Pool, q.News)
 		return Answer{}, nil
+	}
+	if q.Standby {
+		return n.standBy(q), nil
 	}
 	return n.answer(q), nil
 }
@@ -38,12 +41,15 @@ func (n *Node) answer(q *Question) (a Answer) {
 		a.Turn.State = wire.TurnNoPool
 		return a
 	}
-	k := n.queueOf(q)
+	k, heard := n.queueOf(q)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now := n.Mono()
 	k.Bounds = bounds
+	k.Adopt(now, &heard)
+	k.Adopt(now, &q.Learned)
 	a.Learned = k.Learned(now)
+	n.startSharingLocked(q.Pool, k)
 	if q.Turn == nil {
 		a.Status = new(k.Status(now, q.Top))
 		a.Status.Node = n.Name()
@@ -69,8 +75,9 @@ func (n *Node) answer(q *Question) (a Answer) {
 	return a
 }
 
-// queueOf returns the queue of a pool. A new one begins with what the asking node has last heard.
-func (n *Node) queueOf(q *Question) *keptQueue {
+// queueOf returns the queue of a pool, and what this node has last heard from another keeper of it. A
+// new queue begins with what the asking node has last heard.
+func (n *Node) queueOf(q *Question) (k *keptQueue, heard waiting.Learned) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.initLocked()
@@ -78,7 +85,7 @@ func (n *Node) queueOf(q *Question) *keptQueue {
 		n.forgetDeletedLocked()
 		n.queues[q.Pool] = &keptQueue{Queue: waiting.NewQueue(n.Mono(), n.Model, q.Learned)}
 	}
-	return n.queues[q.Pool]
+	return n.queues[q.Pool], n.learned[q.Pool]
 }
 
 func (n *Node) forgetDeletedLocked() {

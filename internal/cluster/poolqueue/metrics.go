@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/cluster/waiting"
 )
 
 // Collector exports the queues that a function returns. Only the deciding node exports a queue.
@@ -19,6 +20,7 @@ func samplesOf(q *wire.PoolQueue) []sample {
 	const gauge, counter = prometheus.GaugeValue, prometheus.CounterValue
 	return []sample{
 		{"slots", "Calls that the upstream works on at once; 0 if it has shown no limit.", gauge, float64(q.Slots)},
+		{"limits_nothing", "1 if the pool gets requests of middlewares, and neither states nor learns a capacity.", gauge, oneIf(q.LimitsNothing)},
 		{"quota_tokens", "Tokens a minute that the upstream allows; 0 if it has shown no limit.", gauge, q.TokensPerMinute},
 		{"running_calls", "Calls that are open at the upstream.", gauge, float64(q.Running)},
 		{"waiting_calls", "Calls that wait for their turn.", gauge, float64(q.Waiting)},
@@ -30,6 +32,17 @@ func samplesOf(q *wire.PoolQueue) []sample {
 	}
 }
 
+func oneIf(holds bool) float64 {
+	if holds {
+		return 1
+	}
+	return 0
+}
+
+var reasonDesc = prometheus.NewDesc("clawd_refill_queue_slots_reason",
+	"1 for the reason for which the learned slots of middlewares have last changed; all are 0 if the pool does not learn them.",
+	[]string{"tenant", "pool", "reason"}, nil)
+
 func (s *sample) desc() *prometheus.Desc {
 	return prometheus.NewDesc("clawd_refill_queue_"+s.name, s.help, []string{"tenant", "pool"}, nil)
 }
@@ -39,6 +52,7 @@ func (Collector) Describe(out chan<- *prometheus.Desc) {
 	for _, s := range samplesOf(new(wire.PoolQueue)) {
 		out <- s.desc()
 	}
+	out <- reasonDesc
 }
 
 // Collect implements prometheus.Collector.
@@ -46,6 +60,10 @@ func (c Collector) Collect(out chan<- prometheus.Metric) {
 	for pool, q := range c() {
 		for _, s := range samplesOf(&q) {
 			out <- prometheus.MustNewConstMetric(s.desc(), s.kind, s.value, pool.Tenant, pool.Name)
+		}
+		for reason := range waiting.SlotReasons {
+			applies := q.LearnedSlots != nil && q.LearnedSlots.Reason == string(reason)
+			out <- prometheus.MustNewConstMetric(reasonDesc, prometheus.GaugeValue, oneIf(applies), pool.Tenant, pool.Name, string(reason))
 		}
 	}
 }

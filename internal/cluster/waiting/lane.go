@@ -62,7 +62,7 @@ func (c *call) expectedTokens() float64 { return c.expectedInput() + c.expectedO
 
 // nextOf returns the call of a lane that can start now, or nil.
 func (q *Queue) nextOf(now int64, l *lane) *call {
-	if len(l.order.waiting) == 0 {
+	if len(l.order.waiting) == 0 || l.model == "" && q.requestsFillSlots() {
 		return nil
 	}
 	order := &l.order

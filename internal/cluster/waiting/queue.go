@@ -24,6 +24,7 @@ type Bounds struct {
 	TokensPerMinute float64       // 0 = any
 	Wait            time.Duration // in the queue, or Forever
 	LendsAll        bool          // no slot stays free for light users
+	LearnsSlots     bool          // for the requests of middlewares
 }
 
 // Forever lets a call wait as long as its caller does.
@@ -46,6 +47,7 @@ type Queue struct {
 	news    []News
 
 	stated   mlrefill.Quota
+	requests requestSlots
 	forecast *mlrefill.Model
 	totals   wire.PoolQueue
 }
@@ -90,6 +92,7 @@ type call struct {
 
 	input, bytes   int64
 	stream, light  bool
+	isRequest      bool // of a middleware
 	returns        bool // it is light, and not the first call of its agent
 	arrived, heard int64
 	started, ended int64
@@ -113,6 +116,7 @@ func NewQueue(now int64, model *mlrefill.Model, known Learned) *Queue {
 			l.room.noteLightUser(now)
 		}
 	}
+	q.Adopt(now, &known)
 	return q
 }
 
@@ -127,6 +131,7 @@ func (q *Queue) Update(now int64, path []Share, t *wire.Turn, via uint64) wire.T
 	if c == nil {
 		if c = q.add(now, id, path, t); c == nil {
 			q.totals.Refused++
+			q.noteRefusal(isRequest(t))
 			return wire.TurnBusy
 		}
 	}
@@ -176,6 +181,10 @@ func (q *Queue) add(now int64, id CallID, path []Share, t *wire.Turn) *call {
 		return nil
 	}
 	c := &call{id: id, state: wire.TurnWaiting, agent: agent, input: t.InputTokens, bytes: t.Bytes, stream: t.Stream, arrived: now}
+	c.isRequest = isRequest(t)
+	if c.isRequest {
+		q.requests.arrivedAt = now
+	}
 	c.lane = q.laneOf(now, t.Model)
 	c.lane.open++
 	c.lane.usedAt = now
@@ -226,6 +235,9 @@ func (q *Queue) start(now int64, c *call) {
 	q.running++
 	l.running = append(l.running, c)
 	l.slots.begin(now, c, len(l.running))
+	if c.isRequest {
+		q.requests.holding = append(q.requests.holding, c)
+	}
 	c.stated = q.stated.Take(now, c.expected)
 	c.exempt = c.seat.rejections.isHopeless()
 	if !c.exempt {
@@ -240,11 +252,15 @@ func (q *Queue) start(now int64, c *call) {
 func (q *Queue) end(now int64, c *call, report *wire.Turn) {
 	if c.state == wire.TurnWaiting {
 		q.leaveLine(c, wire.TurnEnded)
+		q.noteRefusal(c.isRequest)
 	}
 	c.ended = now
 	if c.state == wire.TurnRunning {
 		q.running--
 		c.lane.running = without(c.lane.running, c)
+		if c.isRequest {
+			q.endRequest(now, c, report)
+		}
 		if report != nil {
 			q.settle(now, c, report)
 		}
@@ -301,9 +317,28 @@ func (q *Queue) Tick(now int64) {
 	if now-q.sweptAt >= sweepPause {
 		q.sweep(now)
 	}
+	q.releaseLongRequests(now)
 	for c := q.next(now); c != nil; c = q.next(now) {
-		q.start(now, c)
+		if q.learnsFrom(c) && q.isOverdue(now, c) { // The next sweep may be many requests away.
+			q.refuse(c)
+		} else {
+			q.start(now, c)
+		}
 	}
+}
+
+func (q *Queue) isOverdue(now int64, c *call) bool {
+	wait := q.Bounds.Wait
+	if wait == Forever && q.learnsFrom(c) {
+		wait = defaultRequestWait
+	}
+	return now-c.arrived > int64(wait)
+}
+
+func (q *Queue) refuse(c *call) {
+	q.leaveLine(c, wire.TurnBusy)
+	q.totals.Refused++
+	q.noteRefusal(c.isRequest)
 }
 
 func (q *Queue) sweep(now int64) {
@@ -312,9 +347,8 @@ func (q *Queue) sweep(now int64) {
 		switch {
 		case now-c.heard > int64(wire.TurnLease):
 			q.end(now, c, nil)
-		case c.state == wire.TurnWaiting && now-c.arrived > int64(q.Bounds.Wait):
-			q.leaveLine(c, wire.TurnBusy)
-			q.totals.Refused++
+		case c.state == wire.TurnWaiting && q.isOverdue(now, c):
+			q.refuse(c)
 		}
 	}
 	q.pool.forgetIdle(now)

@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/mlrefill"
 )
 
 // Learned is what a node needs to continue the queue of another one. A provider repeats its quota
 // in each answer.
 type Learned struct {
-	Models []LearnedModel `json:"models,omitempty"`
+	Models   []LearnedModel             `json:"models,omitempty"`
+	Requests mlrefill.RequestSlotsState `json:"requests,omitzero"`
 }
 
 // LearnedModel is the part of Learned about one model.
@@ -29,8 +31,14 @@ func (q *Queue) Learned(now int64) (known Learned) {
 			known.Models = append(known.Models, LearnedModel{l.model, slots, q.keepsRoom(now, l)})
 		}
 	}
+	if q.Bounds.LearnsSlots {
+		known.Requests = q.requests.State()
+	}
 	return known
 }
+
+// Adopt takes what another node has learned about the requests of middlewares, if that is newer.
+func (q *Queue) Adopt(now int64, known *Learned) { q.requests.Adopt(now, &known.Requests) }
 
 // RetryAfter estimates when a refused call finds a place.
 func (q *Queue) RetryAfter(int64) time.Duration {
@@ -76,6 +84,11 @@ func (q *Queue) Status(now int64, top int) wire.PoolQueue {
 		s.KeepsRoom = s.KeepsRoom || m.KeepsRoom
 	}
 	slices.SortFunc(s.Models, func(a, b wire.QueuedModel) int { return cmp.Compare(a.Model, b.Model) })
+	if q.Bounds.LearnsSlots {
+		s.LearnedSlots = q.requests.status()
+		s.Slots += s.LearnedSlots.Slots
+	}
+	s.LimitsNothing = q.limitsNoRequest(now)
 	s.Slots = lowest(s.Slots, q.Bounds.Calls)
 	s.TokensPerMinute = lowest(s.TokensPerMinute, q.Bounds.TokensPerMinute)
 	agents := make(map[*party]*wire.QueuedAgent)

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -23,6 +24,29 @@ type versionedPool struct {
 	version crdt.HLC
 }
 
+// storedPool is the value of a pool's register.
+//
+// Release 0.9.0 ignores the member learn_slots. After a rollback, it would keep the queue of such a
+// pool and let every request pass, and the next edit there would drop the setting. So a pool that learns
+// is stored as the member learning of an otherwise empty pool, which 0.9.0 counts as unreadable. That
+// node's middlewares then warn that the pool is missing, and newer nodes keep the queue without it.
+type storedPool struct {
+	ratelimit.Pool
+	Learning *ratelimit.Pool `json:"learning,omitempty"`
+}
+
+func storePool(p ratelimit.Pool) storedPool {
+	if p.LearnSlots {
+		return storedPool{Learning: &p}
+	}
+	return storedPool{Pool: p}
+}
+
+func (s storedPool) applied() ratelimit.Pool { return *cmp.Or(s.Learning, &s.Pool) }
+
+// Validate checks the pool that this version applies.
+func (s storedPool) Validate() error { return s.applied().Validate() }
+
 func poolKey(tenant, name string) crdt.RegisterKey {
 	return crdt.RegisterKey{Space: crdt.SpacePool, Tenant: tenant, Name: name}
 }
@@ -31,7 +55,7 @@ func poolKey(tenant, name string) crdt.RegisterKey {
 func (cfg *Config) PutPool(
 	now crdt.Instant, tenant string, p ratelimit.Pool, cond Cond,
 ) (version crdt.HLC, created bool, wait commit.Wait, err error) {
-	return cfg.putNamed(now, poolKey(tenant, p.Name), p, cond)
+	return cfg.putNamed(now, poolKey(tenant, p.Name), storePool(p), cond)
 }
 
 // DeletePool removes a pool. Agents whose policy names it have their static rate.
@@ -67,10 +91,11 @@ func (cfg *Config) poolChanged(tx commit.Tx, k crdt.RegisterKey, reg crdt.Regist
 	delete(next, id)
 	var spec *ratelimit.Pool
 	if !reg.Deleted {
-		p := versionedPool{version: reg.Version}
-		if json.Unmarshal(reg.Value, &p.Pool) != nil || p.Validate() != nil {
+		var stored storedPool
+		if json.Unmarshal(reg.Value, &stored) != nil || stored.Validate() != nil {
 			cfg.regs.NoteUnreadable()
 		} else {
+			p := versionedPool{stored.applied(), reg.Version}
 			p.Name = k.Name
 			next[id] = p
 			if p.Upstream == "" {

@@ -33,6 +33,7 @@ func FuzzRegister(f *testing.F) {
 		{crdt.SpacePrice, "m/0", `{"currency":"USD","input_per_million":"1","output_per_million":"2"}`},
 		{crdt.SpaceHold, "7/7/1", "\x01\x02"},
 		{crdt.SpacePool, "d", `{"name":"d","capacity_per_second":10}`},
+		{crdt.SpacePool, "e", `{"learning":{"name":"e","upstream":"api","learn_slots":true}}`},
 		{crdt.SpaceLedger, "d", `{"founders":[1,7],"first":true}`},
 		{crdt.SpaceShare, "d/7", `{"node":7,"epoch":1,"chapters":[]}`},
 		{crdt.SpaceRates, "7", `{"epoch":1}`},

@@ -20,11 +20,13 @@ const kind = {
   after: 'The agents then use the rates of their policies.',
   fresh: {},
   drop: ['status', 'queue'],
-  groups: [{ title: 'Model server', fields: [
-    { name: 'upstream', label: 'Upstream', placeholder: 'none', help: 'All model calls to this upstream take turns. The pool finds the capacity itself.' },
+  groups: [{ title: 'Queue', fields: [
+    { name: 'upstream', label: 'Upstream', placeholder: 'none', help: 'All model calls to this upstream take turns. The pool finds the capacity of a model server itself.' },
     { name: 'models', label: 'Models', placeholder: 'all', help: 'Patterns with spaces between them.' },
     { name: 'max_calls', label: 'Maximum of open calls', number: true, placeholder: 'learned' },
-    { name: 'max_queue_delay_ms', when: (p) => p.upstream, label: 'Longest wait, ms', number: true, placeholder: 'as long as the client waits' },
+    { name: 'learn_slots', when: (p) => p.upstream || p.learn_slots, label: 'Slots for middlewares', options: [['', 'only the stated maximum'], ['true', 'learn them']], read: (v) => (v ? true : undefined), help: 'State a maximum instead if you know the number of workers.' },
+    { name: 'max_queue_delay_ms', when: (p) => p.upstream && p.learn_slots, label: 'Longest wait, ms', number: true, placeholder: '500' },
+    { name: 'max_queue_delay_ms', when: (p) => p.upstream && !p.learn_slots, label: 'Longest wait, ms', number: true, placeholder: 'as long as the client waits' },
   ] }, { title: 'Downstream', fields: [
     { name: 'capacity_per_second', label: 'Capacity, tokens per second', number: true, placeholder: 'estimated from reports', help: 'Capacity of the downstream service.' },
     { name: 'hard_max', when: (p) => !p.upstream || p.hard_max, label: 'Maximum, tokens per second', number: true, placeholder: 'the capacity', help: 'Reports can raise the estimate up to this value.' },
@@ -34,7 +36,7 @@ const kind = {
   check: (p) => faults({
     capacity_per_second: number(p.capacity_per_second) || (p.capacity_per_second === undefined && p.hard_max === undefined && !p.upstream ? 'Enter the capacity or the maximum, or an upstream.' : ''),
     hard_max: number(p.hard_max),
-    max_calls: whole(p.max_calls, { high: 4096 }),
+    max_calls: whole(p.max_calls, { high: 4096 }) || (p.learn_slots && p.max_calls ? 'Either state the maximum, or let the pool learn the slots.' : ''),
     max_queue_delay_ms: whole(p.max_queue_delay_ms, { high: 60000 }),
   }),
 };
