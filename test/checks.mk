@@ -87,7 +87,7 @@ else
 endif
 
 SCENEARGS ?= -first 910001 -scenes 1000
-scenes: ## Learned limits beside no adaptation and the best static limit, in 1,000 generated scenes of each kind, ten minutes; SCENEARGS="-first 17 -scenes 1 -trace"
+scenes: ## Learned limits beside no adaptation and the best static limit, in about 1,000 generated scenes of each kind, 13 minutes; SCENEARGS="-first 17 -scenes 1 -trace"
 	@GOGC=400 $(GO) test -vet=off -count=1 -v -timeout $(TIMEOUT) ./test/scenes -run TestGeneratedScenes $(SCENEARGS)
 
 reach: build ## Goals of adaptive refill, by clawd replay; REACHARGS="-v" prints the commands, -write updates bench/refill.md

@@ -4,6 +4,7 @@
 // upstream, and refill.Controller for agents' rates and for pools of rates.
 //
 // A second kind of scene has an ordinary API that fails and recovers, behind one node and behind three.
+// A third kind has a service whose requests take turns in a waiting.Queue that learns its slots.
 //
 // The upstreams share no code with clawd. `make scenes` prints the results, and
 // SCENEARGS="-first 17 -scenes 1 -trace" follows one scene. docs/internals/pools.md has the method.
