@@ -32,7 +32,7 @@ bench-surge: ## A surge through a real node to a real downstream service, 40 min
 
 # The nodes and the load mostly wait, and use less processor time with one thread each.
 OVERLOADARGS ?= $(if $(FORM),,-write bench/overload.md)
-bench-overload: build ## Six ways to protect an API on PostgreSQL, 15 minutes; updates bench/overload.md; OVERLOADARGS="-measure 1m" only prints. search: only prints
+bench-overload: build ## Seven ways to protect an API on PostgreSQL, 15 minutes; updates bench/overload.md; OVERLOADARGS="-measure 1m" only prints. search: only prints
 	@$(GO) build -C bench/baseline -o $(CURDIR)/bin/bench-overload ./overload
 	@pg_ctl=$$(tools/conda-tool.sh pg_ctl postgresql 17); \
 		GOMAXPROCS=1 bin/bench-overload -clawd $(CURDIR)/bin/clawd -pg-ctl "$$pg_ctl" $(OVERLOADARGS)

@@ -22,8 +22,9 @@ type candidate struct {
 }
 
 const (
-	fixedSlots = "Eight fixed slots"
-	fairQueue  = "Queue, six slots"
+	fixedSlots    = "Eight fixed slots"
+	fairQueue     = "Queue, six slots"
+	learningQueue = "Queue, learned slots"
 )
 
 var candidates = []candidate{
@@ -37,6 +38,10 @@ var candidates = []candidate{
 	{name: fixedSlots, policy: `{"limits": [{"name": "slots", "unit": "concurrency", "capacity": 8}]}`, protect: sharedLimit(true)},
 	{
 		name: fairQueue, pool: `{"upstream": "$name", "max_calls": 6, "max_queue_delay_ms": 500, "lend_all": true}`,
+		policy: `{"capacity": 1000, "refill_rate": 1000, "interval_seconds": 1}`, protect: takeTurns,
+	},
+	{
+		name: learningQueue, pool: `{"upstream": "$name", "learn_slots": true}`,
 		policy: `{"capacity": 1000, "refill_rate": 1000, "interval_seconds": 1}`, protect: takeTurns,
 	},
 }

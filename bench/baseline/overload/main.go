@@ -36,7 +36,13 @@ func main() {
 	flag.DurationVar(&b.length, "measure", 2*time.Minute, "length of the measurement in each scene")
 	flag.Uint64Var(&b.seed, "seed", 1, "seed of the calls")
 	flag.StringVar(&b.only, "only", "", "measure only the scenes whose name contains this `text`")
+	slotsOnly := flag.Bool("slots-only", false, "measure only the candidates that the goals need, which suits a busy machine")
 	flag.Parse()
+	if *slotsOnly {
+		candidates = slices.DeleteFunc(candidates, func(c candidate) bool {
+			return c.name != fixedSlots && c.name != fairQueue && c.name != learningQueue
+		})
+	}
 	if err := b.run(); err != nil {
 		fmt.Fprintln(os.Stderr, "overload:", err)
 		os.Exit(1)

@@ -32,16 +32,25 @@ func (r results) table(scenes []scene) string {
 	return b.String()
 }
 
-// goals judges the queue by the worse of both clusters.
+// goalOf judges a queue by the worse of both clusters.
+func (r results) goalOf(scene, queue, label string, want target) []goal.Goal {
+	part := func(nodes int) float64 { return r[cell{scene, queue, nodes}].part() }
+	ratio := func(nodes int) float64 { return part(nodes) / r[cell{scene, fixedSlots, nodes}].part() }
+	switch {
+	case want.ratio > 0:
+		return []goal.Goal{goal.AtLeast(scene+": "+label+" ÷ fixed slots", min(ratio(1), ratio(3)), want.ratio, "%.2f")}
+	case want.part > 0:
+		return []goal.Goal{goal.AtLeast(scene+": "+label, 100*min(part(1), part(3)), 100*want.part, "%.1f %%")}
+	}
+	return nil
+}
+
 func (r results) goals(scenes []scene) (goals []goal.Goal) {
 	for _, s := range scenes {
-		part := func(nodes int) float64 { return r[cell{s.name, fairQueue, nodes}].part() }
-		ratio := func(nodes int) float64 { return part(nodes) / r[cell{s.name, fixedSlots, nodes}].part() }
-		if s.leastRatio > 0 {
-			goals = append(goals, goal.AtLeast(s.name+": queue ÷ fixed slots", min(ratio(1), ratio(3)), s.leastRatio, "%.2f"))
-		} else {
-			goals = append(goals, goal.AtLeast(s.name+": queue", 100*min(part(1), part(3)), 100*s.leastPart, "%.1f %%"))
-		}
+		goals = append(goals, r.goalOf(s.name, fairQueue, "queue", s.stated)...)
+	}
+	for _, s := range scenes {
+		goals = append(goals, r.goalOf(s.name, learningQueue, "learned slots", s.learned)...)
 	}
 	var sent, late float64
 	for _, t := range r {

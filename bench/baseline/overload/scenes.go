@@ -23,7 +23,7 @@ const (
 	floodLoad  = 4 // of all floods together
 )
 
-// scene is a load on the service, with the goal of the queue under it.
+// scene is a load on the service, with the goals of the queues under it.
 type scene struct {
 	name string
 	work time.Duration // of a call, on average
@@ -34,17 +34,22 @@ type scene struct {
 	floods   int
 	exports  float64 // the part of the calls
 
-	leastRatio float64 // to fixed slots
-	leastPart  float64 // of the calls
+	stated, learned target // for the queue with such slots
+}
+
+// target has one goal of a queue, or none.
+type target struct {
+	ratio float64 // to fixed slots
+	part  float64 // of the calls
 }
 
 var scenes = []scene{
-	{name: "Surge", work: usualWork, incident: 20 * time.Second, load: 2.2, leastRatio: 0.9},
-	{name: "Lasting overload", work: usualWork, incident: time.Minute, load: 2, leastRatio: 0.9},
-	{name: "Brown-out", work: usualWork, incident: 30 * time.Second, load: calmLoad, slowdown: 2.5, leastRatio: 0.8},
-	{name: "One flood", work: usualWork, incident: time.Minute, load: 0.3, floods: 1, leastPart: 0.85},
-	{name: "Eight floods", work: usualWork, incident: time.Minute, load: 0.3, floods: 8, leastPart: 0.6},
-	{name: "Rare long calls", work: 80 * time.Millisecond, incident: time.Minute, load: 0.4, exports: 1.0 / 200, leastPart: 0.99},
+	{name: "Surge", work: usualWork, incident: 20 * time.Second, load: 2.2, stated: target{ratio: 0.9}, learned: target{ratio: 0.8}},
+	{name: "Lasting overload", work: usualWork, incident: time.Minute, load: 2, stated: target{ratio: 0.9}, learned: target{ratio: 0.8}},
+	{name: "Brown-out", work: usualWork, incident: 30 * time.Second, load: calmLoad, slowdown: 2.5, stated: target{ratio: 0.8}, learned: target{ratio: 0.55}},
+	{name: "One flood", work: usualWork, incident: time.Minute, load: 0.3, floods: 1, stated: target{part: 0.85}, learned: target{part: 0.8}},
+	{name: "Eight floods", work: usualWork, incident: time.Minute, load: 0.3, floods: 8, stated: target{part: 0.6}},
+	{name: "Rare long calls", work: 80 * time.Millisecond, incident: time.Minute, load: 0.4, exports: 1.0 / 200, stated: target{part: 0.99}, learned: target{part: 0.99}},
 }
 
 // capacity is in calls a second.
