@@ -85,9 +85,9 @@ CI_STEPS      := "test:long" \
 RELEASE_STEPS := "mutants sim:long scenes reach bench-test:long lint:long build-test" \
 	  "api-test sdk-platforms clients-test gateway-test agents-test calls-test prices-check install-test package-test aws-test" \
 	+ "servers-test" + "mac-test" \
-	+ "observe-test abuse ui-test:long" "deploy-test image-test helm-test terraform-test" "restart-test ledger:long" + "upgrade-test:long"
+	+ "observe-test abuse ui-test:long" "deploy-test image-test terraform-test" "restart-test ledger:long" + "upgrade-test:long"
 SEARCH_STEPS  := "sim:search unit:search fuzz sdk-mutants" "sdk-python:search calls-test:search api-test:search wine-test sdk-fastly" \
-	+ "failover:search abuse:search ledger:search soak-calls:search bench-pools:search bench-overload:search bench-neighbour bench:search"
+	+ "helm-test failover:search abuse:search ledger:search soak-calls:search bench-pools:search bench-overload:search bench-neighbour bench:search"
 
 # The release check takes no package of PyPI or npm that is younger than this, so that indirect dependencies are pinned, too.
 PACKAGES_OF := 2026-12-31T00:00:00Z

@@ -42,13 +42,13 @@ package-test: build package ## Install, start, upgrade and remove the packages, 
 	@tools/systemd-test.sh bin/clawd
 	@nfpm=$(NFPM); tools/package-test.sh "$$nfpm"
 
-image-test: build ## Build the image with Buildah, and run it as the manual says (root)
-	@tools/image-test.sh
+image-test: build ## Run the image, each Compose file and the remedies on a private Docker engine; TASKS=gateway selects a task (root)
+	@tools/with-docker.sh -- python3 deploy/docker/test/tasks.py $(TASKS)
 
 deploy-test: ## Lint and render the Helm chart; check the compose file, the sidecar's examples and the bill of materials
 	@helm=$(HELM); tools/deploy-test.sh "$$helm"
 
-helm-test: build ## Install, upgrade, scale and restore the chart against a real API server (root)
+helm-test: build ## Install, upgrade, scale and restore the chart on two real kubelets (root)
 	@helm=$(HELM); deploy/helm/test/run.sh "$$helm"
 
 STREAM ?= 300

@@ -56,7 +56,7 @@ lint_python() {
 	local mypy=(mypy --no-error-summary --cache-dir /dev/null)
 	tools/need.sh python3=python3
 	PATH=$(tools/pytool.sh python-lint 0.17.8-2.5.0 ruff==0.17.8 mypy==2.5.0)/bin:$PATH
-	check_python --config deploy/ruff.toml deploy/{helm,gateway}/test terraform/test/apply tools/check_sidecar_examples.py \
+	check_python --config deploy/ruff.toml deploy/test deploy/{docker,gateway,helm}/test terraform/test/apply tools/check_sidecar_examples.py \
 		tools/recording test/{clients,callers,install} bench/clients/caller.py
 	check_python --config test/agents/ruff.toml test/agents internal/cli/launch/wiring/python
 	check_python test/calls

@@ -1,46 +1,39 @@
-"""Runs kubernetes.md and gateway.md of docs/operate as one story, under Pod Security restricted. run.sh calls it with a directory."""
+"""Runs kubernetes.md and gateway.md of docs/operate as one story, under Pod Security restricted. run.sh starts it on a private machine."""
 
 import json
-import os
 import pathlib
 import re
 import shutil
-import subprocess
-import sys
 import tarfile
-import time
 from typing import Any
 
 import cluster
+import machine
 import provider
 import yaml
+from machine import LOGS, SOURCE, shell, until, until_succeeds
 
-ROOT, WORK = pathlib.Path.cwd(), pathlib.Path(sys.argv[1])
-GATEWAY_PAGE = ROOT / "docs/operate/gateway.md"
-PAGE = (ROOT / "docs/operate/kubernetes.md").read_text() + GATEWAY_PAGE.read_text()
-STARTED = time.monotonic()
-# The API server cannot reach this kubelet, so kubectl exec enters the container directly.
-EXEC = f'kubectl() {{ if [ "$1" = exec ]; then sh "{WORK}/exec-$2" "${{@:5}}"; else command kubectl "$@"; fi; }}\n'
+GATEWAY_PAGE = SOURCE / "docs/operate/gateway.md"
 passed = 0
 
 
 def step(text: str) -> None:
     global passed
     passed += 1
-    print(f"helm-test: {time.monotonic() - STARTED:3.0f} s: {text}", file=sys.stderr, flush=True)
-
-
-def shell(script: str, fails_with: str = "", stdin: object = None) -> str:
-    done = subprocess.run(
-        ["bash", "-euo", "pipefail", "-c", EXEC + script], input=json.dumps(stdin), capture_output=True, text=True, timeout=900
-    )
-    assert bool(done.returncode) == bool(fails_with) and fails_with in done.stderr, f"{script}\n{done.stdout}{done.stderr}"
-    return done.stdout
+    machine.say("helm-test", text)
 
 
 def block(heading: str, language: str = "sh") -> str:
-    [text] = re.findall(rf"```{language}\n(.*?)```", PAGE.split(f"\n## {heading}\n")[1].split("\n## ")[0], re.DOTALL)
+    [text] = machine.blocks("operate/gateway.md" if heading == "Helm" else "operate/kubernetes.md", heading, language)
     return text
+
+
+def build_image() -> str:
+    """Builds the image of values.yaml as the page says, without pushing it, and returns its name."""
+    image = "{repository}:{tag}".format(**values["image"])
+    machine.say("helm-test", f"SUBSTITUTED: {machine.substitute_debian()}")
+    shell(machine.after_make(block("Install", "text")).split(" && docker push ")[0].replace("REGISTRY/clawd:TAG", image))
+    return image
 
 
 def follow(heading: str, fails_with: str = "", **changes: object) -> None:
@@ -54,14 +47,14 @@ def clawd(arguments: str, pod: int = 0) -> Any:
 
 
 def pods() -> set[str]:
-    return {pod["metadata"]["uid"] for pod in cluster.api("GET", cluster.PODS + "?labelSelector=app.kubernetes.io/name%3Dclawd")["items"]}
+    return {pod["metadata"]["uid"] for pod in cluster.get("pods --selector app.kubernetes.io/name=clawd")["items"]}
 
 
-def selected(group: str, resource: str) -> dict[str, str]:
+def selected(resource: str) -> dict[str, str]:
     """Returns the names of the pods that an object selects, by their UID."""
-    spec = cluster.api("GET", f"/{group}/namespaces/default/{resource}")["spec"]
+    spec = cluster.get(resource)["spec"]
     selector = spec.get("selector") or spec["podSelector"]
-    found = [pod["metadata"] for pod in cluster.api("GET", cluster.PODS)["items"]]
+    found = [pod["metadata"] for pod in cluster.get("pods")["items"]]
     return {pod["uid"]: pod["name"] for pod in found if selector.get("matchLabels", selector).items() <= pod["labels"].items()}
 
 
@@ -70,21 +63,15 @@ def edge_nodes() -> None:
     before = pods()
     follow("Upgrade", **yaml.safe_load(block("Edge nodes", "yaml")))
     # No metrics server runs, so the autoscaler only raises the deployment to its minimum.
-    path = "/apis/apps/v1/namespaces/default/deployments/clawd-edge"
-    cluster.until("two ready edge pods", lambda: cluster.api("GET", path)["status"].get("readyReplicas") == 2)
-    for group, resource in (
-        ("apis/apps/v1", "statefulsets/clawd"),
-        ("api/v1", "services/clawd-peers"),
-        ("apis/policy/v1", "poddisruptionbudgets/clawd"),
-        ("apis/networking.k8s.io/v1", "networkpolicies/clawd"),
-    ):
-        assert selected(group, resource).keys() == before, f"{resource} selects other pods"
-    edges = selected("api/v1", "services/clawd-edge")
-    assert len(edges) == 2 and edges == selected("apis/networking.k8s.io/v1", "networkpolicies/clawd-edge")
+    until("two ready edge pods", lambda: cluster.get("deployment/clawd-edge")["status"].get("readyReplicas") == 2)
+    for resource in ("statefulset/clawd", "service/clawd-peers", "poddisruptionbudget/clawd", "networkpolicy/clawd"):
+        assert selected(resource).keys() == before, f"{resource} selects other pods"
+    edges = selected("service/clawd-edge")
+    assert len(edges) == 2 and edges == selected("networkpolicy/clawd-edge")
     for name in edges.values():
         shell(f"kubectl exec {name} -- clawd consume bot-2 --tokens 100")
-    cluster.until("the full nodes list the edge nodes", lambda: len(clawd("members").get("edges", [])) == 2)
-    cluster.until("the consumption of the edge nodes", lambda: clawd("peek bot-2")["consumed"] == 200)
+    until("the full nodes list the edge nodes", lambda: len(clawd("members").get("edges", [])) == 2)
+    until("the consumption of the edge nodes", lambda: clawd("peek bot-2")["consumed"] == 200)
     del values["edge"]  # the next upgrade removes them
 
 
@@ -111,64 +98,89 @@ def settled(nodes: int, policies: set[str]) -> None:
         states = [member["state"] for member in clawd("members", pod)["members"] if member["state"] != "left"]
         names = {policy["name"] for policy in clawd("policy list", pod)["policies"] if "match" in policy}
         seen = (states, names, clawd("peek bot-1", pod)["consumed"])
-        (WORK / "logs/settled").write_text(f"clawd-{pod}: {seen}")
+        (LOGS / "settled").write_text(f"clawd-{pod}: {seen}")
         return seen == (["ready"] * nodes, policies, 700)
 
     for pod in range(nodes):
-        cluster.until(f"clawd-{pod} has {nodes} members, {policies} and the consumption", lambda pod=pod: agrees(pod))
+        until(f"clawd-{pod} has {nodes} members, {policies} and the consumption", lambda pod=pod: agrees(pod))
+    for pod in cluster.get("pods")["items"]:
+        restarts = sum(container["restartCount"] for container in pod["status"].get("containerStatuses", []))
+        assert not restarts, f"{pod['metadata']['name']} has crashed, or has failed its probes"
 
 
-def address_of(service: str) -> str:
-    """Returns the first pod of a service with its port, in place of a load balancer or a forwarded port."""
-    pod = cluster.api("GET", f"{cluster.PODS}/{min(selected('api/v1', f'services/{service}').values())}")
-    port = cluster.api("GET", f"/api/v1/namespaces/default/services/{service}")["spec"]["ports"][0]["targetPort"]
-    named = {one["name"]: one["containerPort"] for one in pod["spec"]["containers"][0]["ports"]}
-    return f"{pod['status']['podIP']}:{named.get(port, port)}"
+def await_pods() -> None:
+    """Waits until a deleted pod is back."""
+    until_succeeds("kubectl wait --for=condition=Ready pod/clawd-{0,1,2}")
+
+
+def restore_a_pod() -> None:
+    """Follows the runbook, after which the restored pod serves a strict budget like its peers."""
+    [commands] = [text for text in machine.blocks("operate/operations.md", "Back up and restore") if text.startswith("kubectl")]
+    clawd("policy set savings --match saver --capacity 3000 --window month --mode strict")
+    until_succeeds("kubectl exec clawd-0 -- clawd consume saver --tokens 10")
+    shell(commands)
+    await_pods()
+    for pod in range(3):
+        until_succeeds(f"kubectl exec clawd-{pod} -- clawd consume saver --tokens 10")
+    until("the restored pod has all consumption", lambda: clawd("peek saver")["consumed"] == 40)
+    assert "(1)" in shell("kubectl exec clawd-0 -- clawd data prune")
+    shell("kubectl exec clawd-0 -- clawd policy delete savings")
+
+
+def drain() -> None:
+    node = cluster.get("pod/clawd-0")["spec"]["nodeName"]
+    shell(f"kubectl drain {node} --timeout 10m && kubectl uncordon {node}")
+    await_pods()
+    assert cluster.get("pod/clawd-0")["spec"]["nodeName"] != node
 
 
 def add_gateway() -> None:
     shell(f"echo {provider.KEY} | tee openai.key >anthropic.key")
-    added = yaml.safe_load(block("Helm", "yaml"))
-    added["gateway"]["providers"] = [f"openai={provider.start(cluster.HOST)}"]
-    follow("Helm", **added)
+    follow("Helm", **yaml.safe_load(block("Helm", "yaml")))
     shell("kubectl rollout status statefulset clawd")
-    variables = block("Helm").splitlines()[-1].replace("127.0.0.1:8080", address_of("clawd"))
+    [forward] = re.findall(r"`(kubectl port-forward [^`]*)`", machine.section("operate/gateway.md", "Helm"))
+    machine.serve("port-forward", forward)
+    variables = block("Helm").splitlines()[-1]
+    until_succeeds(f"{variables}; clawd healthcheck")
     shell(f"{variables}; deploy/gateway/test/people.sh import {GATEWAY_PAGE}")
 
 
 def use_gateway() -> None:
-    """A person calls a model under the gateway's name, and the administrator's key does not."""
-    address = address_of("clawd-gateway")
-    call = (
-        f"curl -sSf --cacert clawd-ca/ca.crt --connect-to llm.example.com:443:{address} https://llm.example.com/openai/v1/chat/completions"
-        """ --json '{"model": "gpt-5", "max_tokens": 100, "messages": []}' --oauth2-bearer"""
-    )
+    """A person calls a model through the gateway's service, and the administrator's key does not."""
+    address = cluster.get("service/clawd-gateway")["spec"]["clusterIP"]
+    curl = f"curl -sSf --max-time 60 --cacert clawd-ca/ca.crt --connect-to llm.example.com::{address}:"
+    until_succeeds(f"{curl} https://llm.example.com/readyz")
+    call = f"{curl} {provider.REQUEST} https://llm.example.com/openai/v1/chat/completions --oauth2-bearer"
     assert shell(f". keys/bob.env; {call} $OPENAI_API_KEY") == provider.ANSWER
     shell(f"{call} $(cat admin.key)", fails_with="403")
-    shell(f"deploy/gateway/test/people.sh use https://{address} gateway.crt")
+    # Consecutive commands may reach different pods, and a new key takes a moment to reach them all.
+    shell(f"deploy/gateway/test/people.sh use https://{cluster.get('pod/clawd-0')['status']['podIP']}:8088 gateway.crt")
 
 
 def admit(template: dict[str, Any], fails_with: str = "") -> None:
     """Pod Security only warns about a controller, so this creates one of its pods."""
-    shell(
-        "kubectl create --dry-run=server -f -",
-        fails_with,
-        {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "admitted"}, "spec": template["spec"]},
-    )
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "admitted"}, "spec": template["spec"]}
+    shell("kubectl create --dry-run=server -f -", fails_with, json.dumps(pod))
 
 
 def cycle() -> None:
     shell("kubectl label namespace default pod-security.kubernetes.io/enforce=restricted")
-    default = {"name": "standard", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}
-    cluster.api(
-        "POST", "/apis/storage.k8s.io/v1/storageclasses", {"metadata": default, "provisioner": "test", "allowVolumeExpansion": True}
+    cluster.create(
+        "PersistentVolumeClaim", "backups", spec={"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}
     )
-    shared = {"metadata": {"name": "backups"}, "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}}
-    backups = WORK / cluster.api("POST", "/api/v1/namespaces/default/persistentvolumeclaims", shared)["metadata"]["uid"]
+    backups = pathlib.Path("/disk/volumes", until("a volume for backups", lambda: cluster.get("pvc/backups")["spec"].get("volumeName")))
 
     step("install")
     follow("Install")
     assert clawd("consume bot-1 --tokens 700")["allowed"]
+    settled(3, {"bots"})
+
+    step("a restored pod serves a strict budget")
+    restore_a_pod()
+    settled(3, {"bots"})
+
+    step("a drained node's pods move with their data")
+    drain()
     settled(3, {"bots"})
 
     step("add the gateway, and import people")
@@ -213,21 +225,21 @@ def cycle() -> None:
     with tarfile.open("clawd.tar.gz") as archive:
         assert archive.getnames()
     earlier = set(backups.glob("*.tar.gz"))
-    newest = max(cluster.until("a scheduled backup", lambda: set(backups.glob("*.tar.gz")) - earlier))
+    newest = max(until("a scheduled backup", lambda: set(backups.glob("*.tar.gz")) - earlier))
     follow("Remove")
     shell("kubectl wait --for=delete pod/clawd-{0,1,2} --timeout=5m")
     assert "clawd" not in shell("kubectl get services,statefulsets,networkpolicies,pvc -o name")
     del values["policies"]
     shell(
         "helm install clawd deploy/helm/clawd --values - --wait --timeout 10m",
-        stdin={**values, "restore": {"from": f"/backups/{newest.name}"}},
+        stdin=json.dumps({**values, "restore": {"from": f"/backups/{newest.name}"}}),
     )
     settled(3, {"renamed"})
     use_gateway()
     assert "added ada" in json.dumps(clawd("audit --limit 1000")), "the backup has lost the audit log"
 
     step("a dependency with the usual values")
-    shutil.copytree(ROOT / "deploy/helm/clawd", "shop/charts/clawd")
+    shutil.copytree(SOURCE / "deploy/helm/clawd", "shop/charts/clawd")
     parent = {
         "apiVersion": "v2",
         "name": "shop",
@@ -235,10 +247,10 @@ def cycle() -> None:
         "dependencies": [{"name": "clawd", "version": "*", "condition": "clawd.enabled"}],
     }
     pathlib.Path("shop/Chart.yaml").write_text(json.dumps(parent))
-    usual = yaml.safe_load((ROOT / "deploy/helm/test/usual-values.yaml").read_text())
+    usual = yaml.safe_load((SOURCE / "deploy/helm/test/usual-values.yaml").read_text())
     shell("kubectl create priorityclass important --value 1000 && kubectl create namespace shop")
-    shell("helm install shop ./shop --namespace shop --values -", stdin={"clawd": usual})
-    template = cluster.api("GET", "/apis/apps/v1/namespaces/shop/statefulsets/shop-clawd")["spec"]["template"]
+    shell("helm install shop ./shop --namespace shop --values -", stdin=json.dumps({"clawd": usual}))
+    template = cluster.get("-n shop statefulsets/shop-clawd")["spec"]["template"]
     assert all(
         template["spec"][field] == usual[field]
         for field in ("imagePullSecrets", "affinity", "priorityClassName", "topologySpreadConstraints")
@@ -247,15 +259,15 @@ def cycle() -> None:
         usual["podLabels"].items() <= template["metadata"]["labels"].items()
         and usual["podAnnotations"].items() <= template["metadata"]["annotations"].items()
     )
-    assert cluster.api("GET", "/api/v1/namespaces/shop/services/shop-clawd")["spec"]["type"] == "LoadBalancer"
-    assert cluster.api("GET", "/api/v1/namespaces/shop/services/shop-clawd-gateway")["spec"]["ports"][0]["port"] == 443
+    assert cluster.get("-n shop services/shop-clawd")["spec"]["type"] == "LoadBalancer"
+    assert cluster.get("-n shop services/shop-clawd-gateway")["spec"]["ports"][0]["port"] == 443
     assert template["spec"]["containers"][0]["lifecycle"]["preStop"]["sleep"]["seconds"] == 5
     assert (
-        cluster.api("GET", "/api/v1/namespaces/shop/serviceaccounts/shop-clawd")["metadata"]["annotations"].items()
+        cluster.get("-n shop serviceaccounts/shop-clawd")["metadata"]["annotations"].items()
         >= usual["serviceAccount"]["annotations"].items()
     )
 
-    template = cluster.api("GET", "/apis/apps/v1/namespaces/shop/deployments/shop-clawd-edge")["spec"]["template"]
+    template = cluster.get("-n shop deployments/shop-clawd-edge")["spec"]["template"]
     assert template["spec"]["tolerations"] == usual["tolerations"] and template["spec"]["nodeSelector"] == usual["edge"]["nodeSelector"]
     assert len(template["spec"]["containers"]) == 1
     assert "team" not in template["metadata"]["labels"], "the anti-affinity of the full nodes selects edge pods"
@@ -265,13 +277,13 @@ def cycle() -> None:
         "helm install old ./shop --namespace shop --set clawd.insecure=true"
         " && helm upgrade old ./shop --namespace shop --set clawd.insecure=true,clawd.enabled=true"
     )
-    assert {item["metadata"]["name"] for item in cluster.api("GET", "/apis/apps/v1/namespaces/shop/statefulsets")["items"]} == {
+    assert {item["metadata"]["name"] for item in cluster.get("-n shop statefulsets")["items"]} == {
         "shop-clawd",
         "old",
     }
 
     step("the pod of the sidecar's example is admitted, and one without its restrictions is not")
-    template = yaml.safe_load((ROOT / "deploy/sidecar/kubernetes.yaml").read_text())["spec"]["template"]
+    template = yaml.safe_load((SOURCE / "deploy/sidecar/kubernetes.yaml").read_text())["spec"]["template"]
     admit(template)
     del template["spec"]["securityContext"]
     admit(template, "violates PodSecurity")
@@ -279,12 +291,14 @@ def cycle() -> None:
 
 values: dict[str, Any] = yaml.safe_load(block("Install", "yaml"))
 try:
-    cluster.start(WORK)
-    os.chdir(WORK)
-    pathlib.Path("deploy").symlink_to(ROOT / "deploy")
+    machine.start_internet()
+    cluster.start(build_image())
     cycle()
-except BaseException:
-    for log in sorted(WORK.glob("logs/*")):
-        print(f"--- {log.name}", *(line[:400] for line in log.read_text().splitlines()[-12:]), sep="\n", file=sys.stderr)
+except Exception:
+    shell(f"""
+        for pod in $(kubectl get pods -o name); do kubectl logs $pod >{LOGS}/pod-${{pod#*/}} 2>&1 || true; done
+        kubectl get events --sort-by lastTimestamp >{LOGS}/events 2>&1 || true
+    """)
+    machine.print_logs()
     raise
 print(f"helm-test: {passed} passed, 0 failed")
