@@ -25,6 +25,12 @@ ok
 "$helm" template prod "$chart" --set secrets.name=k,tls.elsewhere=true,probes.liveness.timeoutSeconds=9 >"$work/shared.yaml"
 "$helm" template prod "$chart" --set secrets.name=k,secrets.authentication=certificates,tls.secretName=t,serviceMonitor.enabled=true,serviceMonitor.keySecret.name=m,prometheusRule.enabled=true,dashboards.enabled=true,replicas=5,settings.default_policy=50/1m >"$work/full.yaml"
 "$helm" template prod "$chart" --values deploy/sidecar/helm-values.yaml --set gateways.redis=6379,gateways.check=8090,gateways.envoy=8083 >"$work/gateways.yaml"
+idle_timeout() { # FLAG...: prints how long the gateway's load balancer on EKS waits
+	"$helm" template prod "$chart" --set secrets.name=k,tls.secretName=t,gateway.url=https://llm.example.com "$@" | sed -n 's/.*connection-idle-timeout: //p'
+}
+[ "$(idle_timeout --set gateway.service.annotations.team=agents)" = '"900"' ]
+[ "$(idle_timeout --set-json 'gateway.service.annotations={"service.beta.kubernetes.io/aws-load-balancer-connection-idle-timeout":"77"}')" = '"77"' ]
+ok
 for bad in insecure=true,gateways.{redis=8081,check=80,smtp=2525,redis=7000\,gateways.check=7000} insecure=true,{replicas=0,storage.size=big,image.pullPolicy=Sometimes,replica=3,probes.liveness.timeout=9,secrets.authentication=none} tls.elsewhere=true secrets.name=k; do
 	if "$helm" template prod "$chart" --set "$bad" >/dev/null 2>&1; then
 		echo "deploy-test: the chart takes $bad" >&2
