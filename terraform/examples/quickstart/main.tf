@@ -86,6 +86,7 @@ module "clawd" {
   certificate_arn       = var.certificate_arn
   api_host              = var.api_host
   node_tls              = true
+  preserve_client_ip    = var.preserve_client_ip
   deletion_protection   = var.deletion_protection
 
   backup   = { to = "s3://${aws_s3_bucket.this.bucket}/backups" }

@@ -114,6 +114,12 @@ variable "restore" {
   default     = null
 }
 
+variable "preserve_client_ip" {
+  description = "Let the nodes see the address of each caller, for their logs and their limit of connections per address. Set it to false if many connections come through one NAT gateway, because some of them would fail."
+  type        = bool
+  default     = true
+}
+
 variable "deletion_protection" {
   description = "Protect the load balancer and the backups. Without it, terraform destroy deletes the bucket with all backups."
   type        = bool

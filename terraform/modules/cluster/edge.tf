@@ -281,9 +281,6 @@ resource "aws_autoscaling_group" "edge" {
   termination_policies      = ["OldestLaunchTemplate", "Default"]
   wait_for_capacity_timeout = "15m"
 
-  # In a new account, the first launch fails until IAM knows the role of Auto Scaling. AWS repeats it.
-  ignore_failed_scaling_activities = true
-
   # The load balancer and the hook together may hold an instance for longer than the default of 10 minutes.
   timeouts {
     delete = "30m"

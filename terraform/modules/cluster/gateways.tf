@@ -64,7 +64,7 @@ resource "aws_lb_target_group" "gateway" {
   protocol               = aws_lb_target_group.api.protocol
   target_type            = "instance"
   vpc_id                 = var.vpc_id
-  preserve_client_ip     = "true"
+  preserve_client_ip     = tostring(var.preserve_client_ip)
   deregistration_delay   = contains(keys(local.company), each.key) ? "540" : "30" # see ../user-data/gateway.tf
   connection_termination = true
   tags                   = merge(local.tags, { Name = "${var.name}-${each.key}" })

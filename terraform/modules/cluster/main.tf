@@ -21,6 +21,8 @@ locals {
     local.backup_settings,
     # A node without API keys refuses a public host name that it does not know.
     var.insecure ? { allowed_hosts = [local.host] } : {},
+    # All callers then share the few addresses of the load balancer. The node lowers this number to its max_connections.
+    var.preserve_client_ip ? {} : { max_connections_per_address = 1000000 },
     var.settings,
   )
 
@@ -191,9 +193,6 @@ resource "aws_autoscaling_group" "nodes" {
   # Terraform waits for the first nodes to be ready, and on destroy for the last to drain.
   wait_for_capacity_timeout = "15m"
 
-  # In a new account, the first launch fails until IAM knows the role of Auto Scaling. AWS repeats it.
-  ignore_failed_scaling_activities = true
-
   # The load balancer and the hook together may hold an instance for longer than the default of 10 minutes.
   timeouts {
     delete = "30m"
@@ -255,6 +254,7 @@ resource "aws_autoscaling_group" "nodes" {
   depends_on = [
     aws_ebs_volume.data,
     aws_iam_role_policy.node,
+    aws_lb.api, # see launches.tf
     aws_ssm_parameter.credential,
     aws_ssm_parameter.limits,
     aws_vpc_security_group_ingress_rule.between_nodes,

@@ -151,6 +151,8 @@ resource "aws_lb" "api" {
   enable_cross_zone_load_balancing = true
   enable_deletion_protection       = var.deletion_protection
   tags                             = merge(local.tags, { Name = var.name })
+
+  depends_on = [aws_autoscaling_group.empty] # see launches.tf
 }
 
 resource "aws_lb_target_group" "api" {
@@ -159,7 +161,7 @@ resource "aws_lb_target_group" "api" {
   protocol               = var.node_tls && var.certificate_arn != null ? "TLS" : "TCP"
   target_type            = "instance"
   vpc_id                 = var.vpc_id
-  preserve_client_ip     = "true"
+  preserve_client_ip     = tostring(var.preserve_client_ip)
   deregistration_delay   = "30"
   connection_termination = true
   tags                   = merge(local.tags, { Name = var.name })

@@ -462,6 +462,13 @@ variable "public" {
   }
 }
 
+variable "preserve_client_ip" {
+  description = "Let the nodes see the address of each caller, for their logs and their limit of connections per address. Set it to false if many connections come through one NAT gateway, because some of them would fail."
+  type        = bool
+  default     = true
+  nullable    = false
+}
+
 variable "egress_cidrs" {
   description = "Where nodes may connect to: AWS's APIs, the package and the providers of a gateway, on port 443 and the ports of gateway.urls. Narrow it when the VPC has endpoints for them."
   type        = list(string)

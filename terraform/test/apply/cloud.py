@@ -1,5 +1,6 @@
 """AWS on loopback: moto, with the calls that it lacks, the refusals that the guide of EC2 Auto Scaling documents, and instance metadata."""
 
+import datetime
 import io
 import logging
 import threading
@@ -33,6 +34,8 @@ class Mock:
         self.moto = DomainDispatcherApplication(create_backend_app)
         self.lock = threading.RLock()  # moto is not safe for concurrent calls
         self.calls: dict[str, list[dict[str, str]]] = {"StartInstanceRefresh": [], "CompleteLifecycleAction": []}
+        self.created: list[str] = []  # the groups and load balancers, in the order of their creation
+        self.launch_failure = ""  # why the launches of each group fail, if they do
         # The test and the booted machine share these through /mock/NAME; instance metadata is among them.
         self.values = {
             "placement/region": REGION,
@@ -66,6 +69,13 @@ class Mock:
             request["wsgi.input"], form = io.BytesIO(body), dict(urllib.parse.parse_qsl(body.decode()))
 
         action = form.get("Action", "")
+        if action == "CreateAutoScalingGroup":
+            self.created.append("empty group" if form["MaxSize"] == "0" else "group")
+        if action == "CreateLoadBalancer":
+            self.created.append("load balancer")
+        if action == "DescribeScalingActivities" and self.launch_failure and "group" in self.created:
+            activities = f"<Activities><member>{failed_activity(self.launch_failure)}</member></Activities>"
+            return answer("200 OK", f"<{action}Response><{action}Result>{activities}</{action}Result></{action}Response>")
         if action == "StartInstanceRefresh" and (reason := refusal(form)):
             return answer(
                 "400 Bad Request", f"<ErrorResponse><Error><Code>ValidationError</Code><Message>{reason}</Message></Error></ErrorResponse>"
@@ -88,6 +98,12 @@ class Mock:
             return answer("200 OK", f"<{action}Response><{action}Result/></{action}Response>")
         with self.lock:
             return list(self.moto(request, respond))
+
+
+def failed_activity(cause: str) -> str:
+    now = datetime.datetime.now(datetime.UTC).isoformat().replace("+00:00", "Z")
+    fields = {"ActivityId": "1", "StartTime": now, "Progress": 100, "StatusCode": "Failed", "StatusMessage": cause}
+    return "".join(f"<{name}>{value}</{name}>" for name, value in fields.items())
 
 
 def refusal(form: dict[str, str]) -> str:

@@ -1,7 +1,6 @@
 """Applies examples/quickstart to a mock of AWS, upgrades it, boots a node of each role, and destroys it. run.sh calls it."""
 
 import base64
-import gzip
 import json
 import os
 import pathlib
@@ -13,7 +12,6 @@ import time
 from typing import Any
 
 import cloud
-import yaml
 
 ROOT = pathlib.Path.cwd()
 WORK, TERRAFORM, PROVIDER, AWS = map(pathlib.Path, sys.argv[1:])
@@ -71,10 +69,6 @@ def group(name: str = "clawd") -> dict[str, Any]:
     return found
 
 
-def user_data(name: str) -> dict[str, Any]:
-    return yaml.safe_load(gzip.decompress(base64.b64decode(cloud.launch_template(group(name))["UserData"])))
-
-
 def only_instance(name: str) -> dict[str, Any]:
     [instance] = group(name)["Instances"]
     return cloud.client("ec2").describe_instances(InstanceIds=[instance["InstanceId"]])["Reservations"][0]["Instances"][0]
@@ -97,16 +91,16 @@ def write(path: pathlib.Path, text: str, mode: int = 0o644) -> None:
 
 
 def boot(name: str, script: str) -> None:
-    """Does what cloud-init does with the user data of a group, on a machine with the real systemd and AWS CLI, and runs a script there."""
-    instance, root, config = only_instance(name), WORK / f"machine-{name}", user_data(name)
+    """Runs a script on a machine with the user data of a group, and with the real systemd, cloud-init and AWS CLI."""
+    instance, root = only_instance(name), WORK / f"machine-{name}"
     zone = instance["Placement"]["AvailabilityZone"]
     aws.values |= {"instance-id": instance["InstanceId"], "placement/availability-zone": zone}
     aws.values |= {"autoscaling/target-lifecycle-state": "InService", "hook-ready": "", "hook-drained": ""}
     aws.values |= {"lifecycle-state": "Pending:Wait", "described": ""}
 
-    for entry in config["write_files"]:
-        write(root / entry["path"].lstrip("/"), entry["content"], int(entry["permissions"], 8))
-    write(root / "runcmd", "\n".join(shlex.join(command) for command in config["runcmd"]))
+    write(root / "seed/meta-data", f"instance-id: {instance['InstanceId']}\n")
+    # cloud-init gets the compressed bytes, as from EC2.
+    (root / "seed/user-data").write_bytes(base64.b64decode(cloud.launch_template(group(name))["UserData"]))
     environment = {**cloud.ENVIRONMENT, "IMDS": cloud.URL, "PAUSE": "1"}
     write(
         root / "etc/systemd/system.conf",
@@ -119,7 +113,7 @@ def boot(name: str, script: str) -> None:
         '#!/bin/sh\n/usr/bin/rpm --nodeps "$@" && cp /usr/lib/systemd/system/clawd.service /etc/systemd/system/\n',
         0o755,
     )
-    for file in ("docs/operate/gateway.md", "deploy/gateway/test/people.sh"):
+    for file in ("docs/operate/gateway.md", "deploy/gateway/test/people.sh", "terraform/test/apply/cloud-init.sh"):
         shutil.copy(ROOT / file, root)
     write(root / "test.env", f"VOLUME={volumes()[zone + '-0']['VolumeId']} SLOT={zone}-0 BACKUPS={output('backups')}\n")
     run(ROOT / "tools/with-systemd.sh", root, ROOT / "terraform/test/apply" / script, env={**os.environ, "KEEP_NETWORK": "yes"})
@@ -166,11 +160,17 @@ write(WORK / "terraform.rc", f'provider_installation {{\n  dev_overrides {{ "has
 variables: dict[str, object] = {"api_cidrs": ["203.0.113.7/32"], "package": str(WORK / "earlier.rpm"), "gateways": {"sidecar": 8088}}
 write(WORK / "earlier.rpm", "an earlier version")
 
-step("apply")
+step("in a new account with a low quota, the first apply ends with the cause of its failed launch")
 _, directory, *options = shlex.split(guide("terraform/credentials"))
 run(ROOT / "terraform/credentials", WORK / directory, "--nodes-per-zone", 2, "--edge", *options)
 terraform("get")
-apply(size={"min": 3, "max": 6})
+aws.launch_failure = "You have requested more vCPU capacity than your current vCPU limit of 5 allows"
+apply(size={"min": 3, "max": 6}, fails_with=aws.launch_failure)
+assert aws.created == ["empty group", "load balancer", "group"], "nodes may launch before IAM knows the role of Auto Scaling"
+
+step("with a higher quota, the next apply succeeds")
+aws.launch_failure = ""
+apply()
 template = cloud.launch_template(group())
 assert (
     len(group()["Instances"]) == 3
@@ -202,7 +202,7 @@ cloud.client("ssm").put_parameter(Name="/llm/openai", Type="SecureString", Value
 variables.update(gateways={})
 write(EXAMPLE / "terraform.tfvars", guide("gateway", "docs/operate/gateway.md"))
 cloud.client("cloudwatch").set_alarm_state(AlarmName="clawd-node-not-ready", StateValue="ALARM", StateReason="a node is not ready")
-apply(package=str(package), size={"min": 1, "max": 6}, policies=[POLICY], edge={"min": 1, "max": 4})
+apply(package=str(package), size={"min": 1, "max": 6}, policies=[POLICY], edge={"min": 1, "max": 4}, preserve_client_ip=False)
 [refresh] = aws.calls["StartInstanceRefresh"]
 assert refresh["Preferences.MaxHealthyPercentage"] == "100", "the old instance must release its volume first"
 assert listener_ports() == {443, 8443}
@@ -210,6 +210,9 @@ assert len(cloud.client("ec2").describe_nat_gateways()["NatGateways"]) == 3, "th
 assert output("gateway_url") == f"https://{balancer['DNSName']}"
 [targets] = [found for found in cloud.client("elbv2").describe_target_groups()["TargetGroups"] if found["Port"] == 8088]
 assert targets["HealthCheckPort"] == "traffic-port", "instances without the gateway get its calls"
+for arn in group()["TargetGroupARNs"]:
+    attributes = cloud.client("elbv2").describe_target_group_attributes(TargetGroupArn=arn)["Attributes"]
+    assert {"Key": "preserve_client_ip.enabled", "Value": "false"} in attributes
 
 step("boot a node")
 for command in (

@@ -4,10 +4,10 @@ say() { echo "terraform-apply-test:   $*"; }
 mock_has() { [ "$(curl -fsS "$IMDS/mock/$1")" = "$2" ]; }
 
 say "the node finds the full node by its tag, and decides"
-bash -e /runcmd
+/cloud-init.sh
 eventually mock_has hook-ready CONTINUE
 clawd-local consume bot --tokens 7 >/dev/null
-[ -z "$(find /var/lib/clawd -mindepth 1 -newer /runcmd)" ]
+[ -z "$(find /var/lib/clawd -mindepth 1 -newer /seed/user-data)" ]
 
 say "the node sends its last report before the instance ends"
 curl -fsS -o /dev/null -X POST "$IMDS/mock/lifecycle-state?Terminating"

@@ -12,9 +12,9 @@ loop=$(losetup --find --show /result/volume)
 mkdir -p /dev/disk/by-id
 ln -s "$loop" "/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${VOLUME/-/}"
 
-say "the first boot waits for the parameter store"
+say "cloud-init runs the user data, which waits for the parameter store"
 set_mock refuse-parameters yes
-bash -e /runcmd &
+/cloud-init.sh &
 eventually mock_has refused yes
 # The kernel now releases the device when its file system is unmounted, also if this test fails.
 losetup --detach "$loop"

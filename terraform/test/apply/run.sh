@@ -4,7 +4,7 @@
 set -euo pipefail
 
 cd "$(dirname "$0")/../../.."
-tools/need.sh rpm=rpm ip=iproute2 unshare=util-linux losetup=mount resize2fs=e2fsprogs curl=curl systemctl=systemd
+tools/need.sh rpm=rpm ip=iproute2 unshare=util-linux losetup=mount resize2fs=e2fsprogs curl=curl systemctl=systemd cloud-init=cloud-init
 terraform=$(tools/terraform.sh)
 provider=$(tools/conda-tool.sh terraform-provider-aws terraform-provider-aws 6.46.0)
 moto=$(tools/moto.sh)
