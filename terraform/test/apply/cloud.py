@@ -8,6 +8,8 @@ import urllib.parse
 from typing import Any
 
 import boto3
+from moto.ec2.models.launch_templates import LaunchTemplateVersion
+from moto.ec2.utils import parse_user_data
 from moto.server import DomainDispatcherApplication, create_backend_app
 from werkzeug.serving import make_server
 
@@ -23,6 +25,9 @@ ENVIRONMENT = {
 }
 # The state in which each hook waits, and the state that its completion leads to.
 HOOK_STATES = {"ready": ("Pending:Wait", "InService"), "drained": ("Terminating:Wait", "Terminating:Proceed")}
+
+# moto parses the user data only for the first version of a launch template, and fails to launch from the others.
+LaunchTemplateVersion.user_data = property(lambda version: parse_user_data(str(version.data.get("UserData") or "")))
 
 
 def client(service: str) -> Any:
@@ -70,7 +75,7 @@ class Mock:
 
         action = form.get("Action", "")
         if action == "CreateAutoScalingGroup":
-            self.created.append("empty group" if form["MaxSize"] == "0" else "group")
+            self.created.append("empty group" if "-empty-" in form["AutoScalingGroupName"] else "group")
         if action == "CreateLoadBalancer":
             self.created.append("load balancer")
         if action == "DescribeScalingActivities" and self.launch_failure and "group" in self.created:
