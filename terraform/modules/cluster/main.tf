@@ -193,6 +193,9 @@ resource "aws_autoscaling_group" "nodes" {
   # Terraform waits for the first nodes to be ready, and on destroy for the last to drain.
   wait_for_capacity_timeout = "15m"
 
+  # The default role of Auto Scaling, which exists before the first launch; see launches.tf.
+  service_linked_role_arn = aws_autoscaling_group.empty.service_linked_role_arn
+
   # The load balancer and the hook together may hold an instance for longer than the default of 10 minutes.
   timeouts {
     delete = "30m"
