@@ -7,7 +7,7 @@ import re
 import tarfile
 from typing import Any
 
-from machine import ADDRESS, SOURCE, after_make, attempt, blocks, section, shell, until
+from machine import ADDRESS, INTERNET, SOURCE, after_make, attempt, blocks, section, shell, until
 
 INSTALL = ("operate/install.md", "On a server")
 
@@ -105,10 +105,10 @@ def health_check() -> None:
         await_health(container)
 
     # An empty node is not ready while its only peer does not answer, which the check must notice.
-    shell("iptables --insert FORWARD --destination 192.0.2.2 --protocol tcp --dport 7946 --jump DROP")
+    shell(f"iptables --insert FORWARD --destination {INTERNET} --protocol tcp --dport 7946 --jump DROP")
     shell("head -c 32 /dev/urandom | base64 | tee /disk/pki/gossip.key >/disk/pki/peer.secret")
     cluster = "--gossip-addr 0.0.0.0:7946 --peer-addr 0.0.0.0:8081 --gossip-key-file /pki/gossip.key --peer-secret-file /pki/peer.secret"
-    waiting = shell(f"docker run --detach -v /disk/pki:/pki:ro {variables} clawd serve {cluster} --join 192.0.2.2:7946").strip()
+    waiting = shell(f"docker run --detach -v /disk/pki:/pki:ro {variables} clawd serve {cluster} --join {INTERNET}:7946").strip()
     until("the check fails", lambda: any("not ready" in check["Output"] for check in inspect(waiting)["State"]["Health"]["Log"]))
     assert inspect(waiting)["State"]["Health"]["Status"] != "healthy"
 
