@@ -7,7 +7,7 @@ import threading
 
 import provider
 import yaml
-from containers import await_health
+from containers import await_health, inspect
 from machine import INTERNET, SOURCE, after_make, blocks, section, shell, substitute, until, until_succeeds
 
 CLUSTER, GATEWAY, SIDECAR = (f"deploy/{name}/compose.yaml" for name in ("compose", "gateway", "sidecar"))
@@ -119,7 +119,9 @@ def gateway() -> None:
     call = f"{curl} {provider.REQUEST} $OPENAI_BASE_URL/chat/completions --oauth2-bearer"
     until_succeeds(f"{curl} https://llm.example.com/readyz")
     shell(f"{admin} . keys/bob.env; {call} $(cat secrets/admin.key)", fails_with="403")
-    shell(f"{admin} test/people.sh use https://llm.example.com /disk/company-ca/ca.crt")
+    # The script uses a key right after creating it, while a change of keys may take a second to reach the other node.
+    [network] = inspect(shell(f"{admin} docker compose ps --quiet node-a").strip())["NetworkSettings"]["Networks"].values()
+    shell(f"{admin} test/people.sh use https://{network['IPAddress']}:8088 secrets/tls.crt")
 
     upgraded = threading.Event()
 
