@@ -193,8 +193,17 @@ func (c Census) Tolerated() int {
 // the four voters evenly, and one stopped node returns on each side. Each returning node takes the
 // other for stopped. If it left that one out, it would count three of five members, and both sides
 // would get a majority, and grant the same lock. Three of six is not enough.
-func (c Census) admits(isCaughtUp func(*MemberInfo) bool) bool {
+//
+// A node that has caught up with no voter also waits for each member that has come back with changes
+// that it may lack. Suppose that five nodes stop in turn, that the last two confirm a lock, and that
+// all but the very last start again. The first three may hear that the fourth has stopped before they
+// get the lock from it. They would be most of the members that serve, and would grant the lock again.
+func (c Census) admits(isCaughtUp, mayBeAhead func(*MemberInfo) bool) bool {
 	voters := c.poll((*MemberInfo).Votes, isCaughtUp)
+	hasUnseenData := func(m *MemberInfo) bool { return !m.Self && !m.Newcomer && mayBeAhead(m) }
+	if voters.reached == 0 && c.count(hasUnseenData) > 0 {
+		return false
+	}
 	if voters.members == 0 || voters.most() {
 		return true
 	}

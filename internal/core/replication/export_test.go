@@ -17,3 +17,7 @@ func (s *State) LoadRun(run crdt.Run, collected bool) { s.runs.load(run, collect
 func (s *State) PurgeRuns(now crdt.Instant, runs map[crdt.Origin]bool) error {
 	return s.purgeRuns(now, runs)
 }
+
+func (c Census) Admits(isCaughtUp, mayBeAhead func(*MemberInfo) bool) bool {
+	return c.admits(isCaughtUp, mayBeAhead)
+}

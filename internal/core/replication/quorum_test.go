@@ -63,6 +63,33 @@ func TestReachesMajority(t *testing.T) {
 	}
 }
 
+// Five nodes have stopped in turn, and the last two have confirmed a write. All but the last start again.
+func TestNobodyVotesBeforeItHasTheOnlyReachableCopyOfAWrite(t *testing.T) {
+	const self, fourth, last = 1, 4, 5
+	returned := func(n crdt.NodeID) replication.MemberInfo {
+		return replication.MemberInfo{Node: n, Self: n == self, Returned: true}
+	}
+	stopped := func(n crdt.NodeID) replication.MemberInfo {
+		return replication.MemberInfo{Node: n, Standing: replication.Stopped}
+	}
+	isFourth := func(m *replication.MemberInfo) bool { return m.Node == fourth }
+	amongFirst := func(n crdt.NodeID) func(*replication.MemberInfo) bool {
+		return func(m *replication.MemberInfo) bool { return m.Node <= n }
+	}
+	for what, members := range map[string]replication.Census{
+		"its stop is known":          {returned(1), returned(2), returned(3), stopped(fourth), {Node: last}},
+		"its return is known":        {returned(1), returned(2), returned(3), returned(fourth), {Node: last}},
+		"the last stop is known too": {returned(1), returned(2), returned(3), stopped(fourth), stopped(last)},
+	} {
+		if members.Admits(amongFirst(3), isFourth) {
+			t.Errorf("%s: a node votes without the changes of the fourth", what)
+		}
+		if !members.Admits(amongFirst(fourth), amongFirst(0)) {
+			t.Errorf("%s: a node does not vote with the changes of the fourth", what)
+		}
+	}
+}
+
 func TestAStoppedMemberVotesAgainAfterItHasReachedTheOthers(t *testing.T) {
 	w := replicatest.NewWorld(t, 4, replicatest.PerHour(10))
 	for _, h := range w.Nodes {

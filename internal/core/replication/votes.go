@@ -74,7 +74,11 @@ func (s *State) admit(tx commit.Tx) {
 		at, isKnown := s.CaughtUp(tx, m.Node)
 		return m.Self || isKnown && tx.Now.Mono-at <= voteSilence.Nanoseconds()
 	}
-	if !s.Census(tx).admits(isCaughtUp) {
+	mayBeAhead := func(m *MemberInfo) bool {
+		_, isKnown := s.CaughtUp(tx, m.Node)
+		return !isKnown && (m.Heard || m.State == PeerAlive)
+	}
+	if !s.Census(tx).admits(isCaughtUp, mayBeAhead) {
 		return
 	}
 	s.node.RequestFull()                                                            // what the voters had is on the disk before any peer learns of the vote
