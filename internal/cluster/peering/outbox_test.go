@@ -132,7 +132,7 @@ func TestPushesOfBillsGatherUnlessSomebodyWaits(t *testing.T) {
 		offer := func(frames string, mayWait bool, then time.Duration, want string) {
 			t.Helper()
 			o.offer(push{frames: []byte(frames), mayWait: mayWait})
-			time.Sleep(then)
+			time.Sleep(then) // of the bubble's time
 			synctest.Wait()
 			if p.sent() != want {
 				t.Fatalf("after push %s, the outbox has sent %s, want %s", frames, p.sent(), want)
