@@ -15,7 +15,7 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// operator runs the commands of docs/operate/operations.md, as they are written, on the
+// operator runs the commands of the runbooks in docs/operate, as they are written, on the
 // machine of a node. Directories of the packages stand for those of the test.
 type operator struct {
 	t       *testing.T
@@ -31,9 +31,7 @@ func newOperator(t *testing.T) *operator {
 	must(t, err)
 	o := &operator{t: t, blocks: make(map[string][]string), path: t.TempDir(), backups: t.TempDir(), home: t.TempDir()}
 	must(t, os.Symlink(bin, filepath.Join(o.path, "clawd")))
-	page, err := os.ReadFile("../../docs/operate/operations.md")
-	must(t, err)
-	for _, section := range strings.Split(string(page), "\n## ")[1:] {
+	for _, section := range runbooks(t) {
 		title, text, _ := strings.Cut(section, "\n")
 		for _, block := range strings.Split(text, "```sh\n")[1:] {
 			commands, _, _ := strings.Cut(block, "```")

@@ -14,8 +14,8 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// The runbooks of docs/operate/operations.md that no other test covers, each as written. TestEveryRunbookIsATest keeps
-// page and tests consistent.
+// The runbooks in docs/operate that no other test covers, each as written. TestEveryRunbookIsATest keeps
+// pages and tests consistent.
 
 // underLoad sends consume calls of one agent, whose `sync` policy never denies, until the returned function is called.
 // That function waits for the last response.

@@ -11,11 +11,24 @@ import (
 	"testing"
 )
 
-// TestEveryRunbookIsATest keeps docs/operate/operations.md and the tests together: each
+// runbooks returns the sections of docs/operate that are runbooks. Each begins with its title.
+func runbooks(t *testing.T) (sections []string) {
+	t.Helper()
+	for _, name := range []string{"operations", "nodes", "backups", "secrets", "recovery", "upgrade"} {
+		page, err := os.ReadFile("../../docs/operate/" + name + ".md")
+		must(t, err)
+		for _, section := range strings.Split(string(page), "\n## ")[1:] {
+			if name != "upgrade" || strings.HasPrefix(section, "Rolling upgrade\n") {
+				sections = append(sections, section)
+			}
+		}
+	}
+	return sections
+}
+
+// TestEveryRunbookIsATest keeps the runbooks and the tests together: each
 // runbook names tests that exist, and each test of a runbook is named.
 func TestEveryRunbookIsATest(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operate/operations.md")
-	must(t, err)
 	known := map[string]bool{}
 	for _, dir := range []string{".", "../chaos", "../ledger", "../sim/whole", "../upgrade", "../observability", "../aws", "../docs", "../../node", "../../internal/service/backup"} {
 		files, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
@@ -31,7 +44,8 @@ func TestEveryRunbookIsATest(t *testing.T) {
 		}
 	}
 	names := regexp.MustCompile("`(Test[A-Z][A-Za-z0-9]+)`")
-	sections := strings.Split(string(page), "\n## ")[1:]
+	sections := runbooks(t)
+	all := strings.Join(sections, "\n")
 	for _, section := range sections {
 		title, text, _ := strings.Cut(section, "\n")
 		named := names.FindAllStringSubmatch(text, -1)
@@ -45,7 +59,7 @@ func TestEveryRunbookIsATest(t *testing.T) {
 		}
 	}
 	for name := range known {
-		if strings.HasPrefix(name, "TestRunbook") && !strings.Contains(string(page), "`"+name+"`") {
+		if strings.HasPrefix(name, "TestRunbook") && !strings.Contains(all, "`"+name+"`") {
 			t.Errorf("no runbook names %s", name)
 		}
 	}

@@ -4,7 +4,7 @@
 //   - The data of every release must open. Each release has written a small data set into testdata,
 //     so these tests need no old binary, and `make unit` runs them.
 //   - The last release must work in one cluster with this version. `make upgrade-test` builds it, and
-//     upgrades real processes one by one under load, as docs/operate/operations.md describes. No
+//     upgrades real processes one by one under load, as docs/operate/upgrade.md describes. No
 //     acknowledged write may be lost, and no call may fail if it is repeated at another node.
 //   - The clients of every release must work with this version, and the nodes of older releases must
 //     be refused. `make upgrade-test FORM=long` builds all releases for that. It also lets each of

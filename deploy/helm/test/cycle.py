@@ -115,7 +115,7 @@ def await_pods() -> None:
 
 def restore_a_pod() -> None:
     """Follows the runbook, after which the restored pod serves a strict budget like its peers."""
-    [commands] = [text for text in machine.blocks("operate/operations.md", "Back up and restore") if text.startswith("kubectl")]
+    [commands] = [text for text in machine.blocks("operate/backups.md", "Back up and restore") if text.startswith("kubectl")]
     clawd("policy set savings --match saver --capacity 3000 --window month --mode strict")
     until_succeeds("kubectl exec clawd-0 -- clawd consume saver --tokens 10")
     shell(commands)

@@ -98,7 +98,7 @@ const forgottenUsage = "Forgotten usage does not return. To count the bills of t
 // remedies say what to do about the calls that undo cannot reverse, by their actions.
 var remedies = map[string]string{
 	"DELETE /v1/kv": "The audit log does not keep deleted keys. Start a separate node from a backup with clawd restore, " +
-		"and copy the keys with clawd kv export and clawd kv import, as \"Undo a deletion\" in docs/operate/operations.md shows.",
+		"and copy the keys with clawd kv export and clawd kv import, as \"Undo a deletion\" in docs/operate/backups.md shows.",
 	"DELETE /v1/agents/{agent}": "A deleted agent does not get its usage or its credit back. " +
 		"The entry names any credit that the agent has lost: add it again with clawd budget top-up.",
 	"POST /v1/agents/{agent}/reset":  forgottenUsage,
