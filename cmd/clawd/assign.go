@@ -122,7 +122,8 @@ func (c *cli) agentsImportCommand() *cobra.Command {
 		Short: "Assign policies to many agents, as a spreadsheet lists them",
 		Long: `Read a CSV or TSV file with a row for each agent; - reads standard input. The
 file needs the columns agent (or customer) and policy (or plan). It may have
-month start, period start, and a column such as "monthly limit" for each limit.
+month start, and a column such as "monthly limit" for each limit. To read the
+date on which the paid period began, pass --columns period_start=HEADER.
 
 An empty cell changes nothing, and none removes an amount, a day or the whole
 assignment. An agent's own amounts end when its policy changes. Agents that the

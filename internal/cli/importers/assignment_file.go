@@ -21,12 +21,12 @@ import (
 // AssignmentColumns are the fixed columns of a file of assignments. Any further column names a limit.
 var AssignmentColumns = []string{"agent", "policy", "month_start", "period_start"}
 
-// assignmentHeaders are the keys of the usual headers, the best first.
+// assignmentHeaders are the keys of the usual headers, the best first. The start of a period has none, and is read only
+// on request: many exports of billing systems have such a column, and reading it would give customers a new month.
 var assignmentHeaders = map[string][]string{
-	"agent":        strings.Fields("agent customerid customer accountid account userid user id"),
-	"policy":       strings.Fields("policy plan planname tier"),
-	"month_start":  strings.Fields("monthstart billingday"),
-	"period_start": strings.Fields("periodstart"),
+	"agent":       strings.Fields("agent customerid customer accountid account userid user id"),
+	"policy":      strings.Fields("policy plan planname tier"),
+	"month_start": strings.Fields("monthstart billingday"),
 }
 
 // limitHeader needs the word "limit", because an export may have the usage under a limit's bare name.
@@ -186,7 +186,7 @@ func (r *AssignmentRow) readPeriodStart(cell string) error {
 		return nil
 	}
 	if _, err := time.Parse(time.DateOnly, cell); err != nil {
-		return fmt.Errorf("the period starts on %q: write a date such as 2027-03-05, or ignore the column with --columns period_start=-", cell)
+		return fmt.Errorf("the period starts on %q: write a date such as 2027-03-05, or leave period_start out of --columns", cell)
 	}
 	r.periodStart = cell
 	return nil

@@ -18,7 +18,11 @@ func assignmentsOf(text string) string {
 	if err != nil {
 		return err.Error()
 	}
-	file, err := ReadAssignments(table, nil)
+	given := map[string]string{}
+	if strings.Contains(text, "Paid since") {
+		given["period_start"] = "Paid since"
+	}
+	file, err := ReadAssignments(table, given)
 	if err != nil {
 		return err.Error()
 	}
@@ -35,20 +39,21 @@ func assignmentsOf(text string) string {
 func TestAssignmentFiles(t *testing.T) {
 	const header = "Customer ID,Plan,Billing day,Monthly limit\n"
 	for text, want := range map[string]string{
-		header + "007,pro,,\nTotal,,,9\n":             "007 pro (monthly=7, months from day 3)",
-		header + "a,max,,\n":                          "a max (months from day 3)",
-		header + "a,pro,none,none\nb,None,,":          "a pro; b none",
-		header + "a,pro,31,0\n":                       "a pro (monthly=0, months from day 31)",
-		"agent,policy,monthly\na,max,55\n":            "a max (months from day 3)",
-		header + "a,pro,,\na,max,,\n":                 `line 3: "a" is also in line 2`,
-		header + "a,,1,\n":                            "line 2: the policy is missing",
-		header + "a,pro,32,\n":                        "line 2: the month starts",
-		header + "a,pro,,#N/A\n":                      `line 2: the limit "Monthly"`,
-		header + "51.0,pro,,\n":                       "line 2: the agent",
-		header + "1.2E+11,pro,,\n":                    "line 2: the agent",
-		"agent,plan,Period start\na,max,2027-03-05\n": "a max 2027-03-05",
-		"agent,plan,Period start\na,max,3/5/27\n":     "line 2: the period starts",
-		"agent,price\na,5\n":                          "no column has the policy",
+		header + "007,pro,,\nTotal,,,9\n":           "007 pro (monthly=7, months from day 3)",
+		header + "a,max,,\n":                        "a max (months from day 3)",
+		header + "a,pro,none,none\nb,None,,":        "a pro; b none",
+		header + "a,pro,31,0\n":                     "a pro (monthly=0, months from day 31)",
+		"agent,policy,monthly\na,max,55\n":          "a max (months from day 3)",
+		header + "a,pro,,\na,max,,\n":               `line 3: "a" is also in line 2`,
+		header + "a,,1,\n":                          "line 2: the policy is missing",
+		header + "a,pro,32,\n":                      "line 2: the month starts",
+		header + "a,pro,,#N/A\n":                    `line 2: the limit "Monthly"`,
+		header + "51.0,pro,,\n":                     "line 2: the agent",
+		header + "1.2E+11,pro,,\n":                  "line 2: the agent",
+		"agent,plan,Paid since\na,max,2027-03-05\n": "a max 2027-03-05",
+		"agent,plan,Paid since\na,max,3/5/27\n":     "line 2: the period starts",
+		"agent,plan,Period start\na,max,3/5/27\n":   "a max (months from day 3)",
+		"agent,price\na,5\n":                        "no column has the policy",
 	} {
 		if got := assignmentsOf(text); !strings.HasPrefix(got, want) {
 			t.Errorf("%q: %s, want %s", text, got, want)
