@@ -24,8 +24,8 @@ type memoryBudget struct {
 const (
 	// freeBytes of each body do not count.
 	freeBytes = 16 << 10
-	// memoryPatience is how long a request waits for memory before it has changed anything.
-	memoryPatience = 2 * time.Second
+	// memoryTimeout is how long a request waits for memory before it has changed anything.
+	memoryTimeout = 2 * time.Second
 )
 
 var errHeld = fmt.Errorf("%w: too much memory is held by large bodies and answers under way already (max-held-bytes)", ErrUnavailable)
@@ -56,7 +56,7 @@ func (h *memoryBudget) takeLocked(t *access.Tenant, n int64) bool {
 
 // wait acquires n bytes as soon as they are available.
 func (h *memoryBudget) wait(ctx context.Context, t *access.Tenant, n int64) bool {
-	ctx, cancel := context.WithTimeout(ctx, memoryPatience)
+	ctx, cancel := context.WithTimeout(ctx, memoryTimeout)
 	defer cancel()
 	for {
 		h.mu.Lock()

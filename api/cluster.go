@@ -157,8 +157,8 @@ func (c cluster) backUp(w http.ResponseWriter, r *http.Request) error {
 	return respond(w, http.StatusOK, answer, err)
 }
 
-// backupPatience is how long the caller of a backup may pause, for example to pass a part on to S3.
-const backupPatience = 5 * time.Minute
+// backupTimeout is how long the caller of a backup may pause, for example to pass a part on to S3.
+const backupTimeout = 5 * time.Minute
 
 // sendBackup answers POST /v1/backup/archive. An error after the first byte closes the connection.
 func (c cluster) sendBackup(w http.ResponseWriter, r *http.Request) error {
@@ -167,7 +167,7 @@ func (c cluster) sendBackup(w http.ResponseWriter, r *http.Request) error {
 	}
 	// The checkpoint of a large store can take longer than an ordinary response. The writer of a test has no deadlines.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Time{})
-	out := &lateHeader{w: w, contentType: "application/gzip", piece: backupPatience}
+	out := &lateHeader{w: w, contentType: "application/gzip", piece: backupTimeout}
 	err := c.WriteBackup(r.Context(), out)
 	if out.gone {
 		return context.Canceled

@@ -17,8 +17,8 @@ import (
 // the effects of their change in a header. To find the effects, a node may have to read a month of usage. A script that writes
 // thousands of objects must not wait for that each time, so each tenant has an allowance of time.
 const (
-	// effectsPatience is the longest that a write waits for its effects.
-	effectsPatience = time.Second
+	// effectsTimeout is the longest that a write waits for its effects.
+	effectsTimeout = time.Second
 	// effectsShare: in the long run, effects take one part in this many of a tenant's time.
 	effectsShare = 10
 	// maxEffectsBytes bounds the header, because proxies such as nginx accept only 4 KiB of headers in a response.
@@ -79,7 +79,7 @@ func (e *effectReporter) find(ctx context.Context, c ChangeCall, change wire.Cha
 	if !e.allows(c.Tenant, began) {
 		return []wire.Effect{effectsUnknown}
 	}
-	ctx, cancel := context.WithTimeout(ctx, effectsPatience)
+	ctx, cancel := context.WithTimeout(ctx, effectsTimeout)
 	defer cancel()
 	found, err := e.teams.Change(ctx, c, change)
 	e.charge(c.Tenant, began, e.now())
@@ -92,7 +92,7 @@ func (e *effectReporter) find(ctx context.Context, c ChangeCall, change wire.Cha
 func (e *effectReporter) allows(tenant string, now time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.repaid[tenant].Before(now.Add(effectsShare * effectsPatience))
+	return e.repaid[tenant].Before(now.Add(effectsShare * effectsTimeout))
 }
 
 // charge takes time from the allowance of a tenant. Parallel writes wait for the same turn, so their debt is bounded.
@@ -100,7 +100,7 @@ func (e *effectReporter) charge(tenant string, began, ended time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	debt := max(e.repaid[tenant].Sub(ended), 0) + effectsShare*ended.Sub(began)
-	e.repaid[strings.Clone(tenant)] = ended.Add(min(debt, 2*effectsShare*effectsPatience))
+	e.repaid[strings.Clone(tenant)] = ended.Add(min(debt, 2*effectsShare*effectsTimeout))
 }
 
 // effectsHeader returns a JSON array of as many effects as fit into the header.

@@ -56,7 +56,7 @@ func TestASeriesOfWritesSpendsATenthOfItsTimeOnEffects(t *testing.T) {
 		teams.now = teams.now.Add(100 * time.Millisecond)
 	}
 	spent, share := time.Duration(found)*500*time.Millisecond, teams.now.Sub(began)/effectsShare
-	if spent < share || spent > share+2*effectsPatience { // the allowance is full at first
+	if spent < share || spent > share+2*effectsTimeout { // the allowance is full at first
 		t.Errorf("effects have taken %v, and their share is %v", spent, share)
 	}
 	if kind("other") != wire.EffectBillRises {

@@ -272,7 +272,7 @@ func (t teams) change(dryRun bool) handler {
 		}
 		call := ChangeCall{Tenant: tenantOf(w), By: callerOf(w), DryRun: dryRun}
 		if dryRun && prefers(r.Header, wire.PreferBriefEffects) {
-			call.Patience = effectsPatience
+			call.Patience = effectsTimeout
 		}
 		done, err := t.Change(r.Context(), call, in)
 		return t.respond(w, r, done, err)

@@ -42,7 +42,7 @@ func (u undoing) undo(w http.ResponseWriter, r *http.Request) error {
 	if err := noBody(w, r); err != nil {
 		return err
 	}
-	call.Patience = effectsPatience // During an incident, nobody should wait for a month of bills.
+	call.Patience = effectsTimeout // During an incident, nobody should wait for a month of bills.
 	done, err := u.Undo(r.Context(), call, request)
 	if err != nil {
 		return err

@@ -363,17 +363,17 @@ func (l *Ledger) Publish(d Demand, capacity, own, completed float64, level int64
 	return l.Statement(), tokens
 }
 
-// Stop asks the other nodes for no further grants, and divides this node's part among the heirs, if there are any. It returns the
+// Stop asks the other nodes for no further grants, and divides this node's part among the recipients, if there are any. It returns the
 // statement to send. After a restart, the node gets a part like a new member.
-func (l *Ledger) Stop(heirs []uint64) Statement {
+func (l *Ledger) Stop(recipients []uint64) Statement {
 	l.stopped = true
 	l.demand = Demand{}
 	l.capacity = 0
 	if l.Settled() {
 		s := l.open[0].shares
-		for i, id := range heirs {
+		for i, id := range recipients {
 			g := s.own.Given[id]
-			g.Units += s.Held() / uint64(len(heirs)-i)
+			g.Units += s.Held() / uint64(len(recipients)-i)
 			s.own.Given[id] = g
 		}
 	}

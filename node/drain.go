@@ -77,22 +77,22 @@ func (n *Node) lastFlush(ctx context.Context) error {
 // handOver gives up, with the last flush, what the others would miss while this node is down: its part of the strict budgets and of
 // the pools, its vote and its place among the replicas. It reports whether there is anything that a peer must receive.
 func (n *Node) handOver() bool {
-	var heirs []uint64
+	var recipients []uint64
 	for _, m := range n.membership.Alive() {
 		if m.Phase == health.Ready.String() {
-			heirs = append(heirs, uint64(m.Node))
+			recipients = append(recipients, uint64(m.Node))
 		}
 	}
-	budgets, pools := n.rights.HandOver(false), n.handOverPools(heirs)
+	budgets, pools := n.rights.HandOver(false), n.handOverPools(recipients)
 	stated, err := n.replica.Peers.Stop(n.now())
 	if err != nil {
 		n.log.Warn("cannot record that this node stops in order: it counts for majorities until it is forgotten", "error", err)
 	}
-	return len(heirs) > 0 && (budgets || pools || stated)
+	return len(recipients) > 0 && (budgets || pools || stated)
 }
 
-func (n *Node) handOverPools(heirs []uint64) bool {
-	writes := n.refill.Stop(n.now().Mono, heirs)
+func (n *Node) handOverPools(recipients []uint64) bool {
+	writes := n.refill.Stop(n.now().Mono, recipients)
 	n.newPlanner().publish(n.now(), writes)
 	return len(writes) > 0
 }

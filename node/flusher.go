@@ -17,7 +17,7 @@ func (n *Node) newFlusher() *flush.Flusher {
 	return &flush.Flusher{
 		Replica: n.replica, Store: n.store, Push: n.exchange.Push, Now: n.now, Waiters: n.waiters, Health: n.health, Metrics: n.metrics.flushes,
 		Log:      n.log,
-		Interval: n.options.FlushInterval, SlowAfter: t.slowFlush, StalledAfter: t.stalledFlush, Patience: t.flushPatience,
+		Interval: n.options.FlushInterval, SlowAfter: t.slowFlush, StalledAfter: t.stalledFlush, Patience: t.flushTimeout,
 		LastPatience: n.options.DrainTimeout / 4,
 		Spent: func(s bucket.Spent) { // once a flush, which keeps the locks of the ranking off the hot path
 			tenant, agent, _ := strings.Cut(s.Owner, "\x00")

@@ -63,8 +63,8 @@ func (n *Node) followFormats() {
 	}
 }
 
-// formatsPatience is how long FinishUpgrade waits until the live members have followed.
-const formatsPatience = 5 * time.Second
+// formatsTimeout is how long FinishUpgrade waits until the live members have followed.
+const formatsTimeout = 5 * time.Second
 
 // FinishUpgrade implements api.Cluster.
 func (p *public) FinishUpgrade(ctx context.Context) error {
@@ -81,7 +81,7 @@ func (p *public) FinishUpgrade(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", api.ErrUnavailable, err)
 	}
 	// A member that takes longer follows all the same, and reads both formats meanwhile.
-	ctx, cancel := context.WithTimeout(ctx, formatsPatience)
+	ctx, cancel := context.WithTimeout(ctx, formatsTimeout)
 	defer cancel()
 	isBehind := func(m membership.Member) bool { return !m.Compact }
 	for ctx.Err() == nil && slices.ContainsFunc(n.membership.Alive(), isBehind) {

@@ -16,8 +16,8 @@ import (
 // without any effect. depart checks again after the last request has ended.
 
 const (
-	leavePatience  = time.Minute
-	departPatience = 20 * time.Second
+	leaveTimeout  = time.Minute
+	departTimeout = 20 * time.Second
 )
 
 // Leave implements api.Cluster.
@@ -26,7 +26,7 @@ func (p *public) Leave(ctx context.Context) error {
 	if err := n.started(); err != nil {
 		return err
 	}
-	if err := n.exchange.AwaitHeir(ctx, leavePatience); err != nil {
+	if err := n.exchange.AwaitRecipient(ctx, leaveTimeout); err != nil {
 		// After a 503, a client could repeat the request at another node.
 		return fmt.Errorf("%w: this node stays, because %s; start or forget the stopped members, and repeat the command; "+
 			"to give up what only this node has, stop it, and run 'clawd members forget %s' on another member",
@@ -43,7 +43,7 @@ func (p *public) Leave(ctx context.Context) error {
 // depart cedes the rights of this node, and records its departure. The listeners for clients have
 // stopped, and the loops still run. After an error, the node stops as after SIGTERM.
 func (n *Node) depart(ctx context.Context) error {
-	if err := n.exchange.AwaitHeir(ctx, departPatience); err != nil {
+	if err := n.exchange.AwaitRecipient(ctx, departTimeout); err != nil {
 		n.leaving.Store(false)
 		n.rights.LeaveRoster(ctx, false)
 		return fmt.Errorf("this node remains a member, because %w: start it on the same data, and repeat 'clawd members leave'", err)

@@ -8,10 +8,10 @@ import (
 )
 
 // A replica merges the rows of peers however many wait for the disk. A node with little memory cannot afford that, so a
-// page waits up to mergePatience while more than mergeBacklog cells are not flushed.
+// page waits up to mergeTimeout while more than mergeBacklog cells are not flushed.
 const (
-	mergeBacklog  = 30_000
-	mergePatience = 2 * time.Second
+	mergeBacklog = 30_000
+	mergeTimeout = 2 * time.Second
 )
 
 // memoryIsScarce reports whether the memory limit has lowered the number of resident agents.
@@ -24,7 +24,7 @@ func (n *Node) mergePacer() func() {
 		return func() {}
 	}
 	return func() {
-		ctx, cancel := context.WithTimeout(context.Background(), mergePatience)
+		ctx, cancel := context.WithTimeout(context.Background(), mergeTimeout)
 		defer cancel()
 		for ctx.Err() == nil && n.replica.Buckets.Stats(n.now()).Dirty > mergeBacklog {
 			if n.health.WritesFail() {

@@ -334,7 +334,7 @@ func (n *Node) Close(ctx context.Context) error {
 		n.awaitModelCalls(ctx)
 		patience := n.options.DrainTimeout - notice
 		if n.leaving.Load() {
-			patience += departPatience
+			patience += departTimeout
 		}
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()

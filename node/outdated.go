@@ -17,8 +17,8 @@ import (
 // release before the previous one.
 var ErrOutdatedMember = membership.ErrOutdated
 
-// surveyPatience bounds the time that silent addresses add to the first start of this release.
-const surveyPatience = 3 * time.Second
+// surveyTimeout bounds the time that silent addresses add to the first start of this release.
+const surveyTimeout = 3 * time.Second
 
 // checkReleasesOfMembers ends the start if a running member is too old. It precedes the opening of
 // the store, which may migrate the data, and gossip, which would make this node a member.
@@ -31,7 +31,7 @@ func (n *Node) checkReleasesOfMembers(ctx context.Context) error {
 	if note, _ := readIdentityNote(o.DataDir); o.Solitary || note.Revision == o.tuning.revision {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, surveyPatience)
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	survey := membership.Survey{Network: n.gossipNetwork(), Cluster: o.Cluster, Key: membership.PrimaryKey(o.DataDir, o.GossipKey)}
 	outdated := survey.FindOutdated(ctx, n.knownAddresses(ctx))
@@ -52,7 +52,7 @@ func (n *Node) knownAddresses(ctx context.Context) []string {
 	}
 	addrs := slices.AppendSeq(membership.SnapshotAddresses(n.options.DataDir), maps.Values(book))
 	sources, _ := discovery.Parse(n.options.Join, discovery.Environment{Now: n.clock.Date})
-	ctx, cancel := context.WithTimeout(ctx, surveyPatience/2) // the rest is for the nodes
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout/2) // the rest is for the nodes
 	defer cancel()
 	for _, source := range sources {
 		found, _ := source.Addresses(ctx)

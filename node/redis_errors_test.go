@@ -75,7 +75,7 @@ func TestAWriteThatMissesTheDiskDoesNotInviteARepetition(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		disk, o := &stallingDisk{Memory: storage.NewMemory()}, withRedis(t, "a")
 		o.tuning.openStore = onto(disk)
-		o.tuning.stalledFlush, o.tuning.flushPatience = 30*time.Millisecond, 200*time.Millisecond
+		o.tuning.stalledFlush, o.tuning.flushTimeout = 30*time.Millisecond, 200*time.Millisecond
 		n := openReady(t, o)
 		c := dialRedis(t, n)
 		c.expect("SELECT 1 -> OK\nINCR n -> 1")

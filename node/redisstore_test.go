@@ -119,7 +119,7 @@ func TestAsynchronousWritesWaitForADiskThatDoesNotWork(t *testing.T) {
 		disk, o := &stallingDisk{Memory: storage.NewMemory()}, withRedis(t, "a")
 		o.Gateways.RedisDurability = ratelimit.Async
 		o.tuning.openStore = onto(disk)
-		o.tuning.stalledFlush, o.tuning.flushPatience = 30*time.Millisecond, 200*time.Millisecond
+		o.tuning.stalledFlush, o.tuning.flushTimeout = 30*time.Millisecond, 200*time.Millisecond
 		n := open(t, o)
 		waitReady(t, n)
 		c := dialRedis(t, n)

@@ -47,7 +47,7 @@ func pairWithStallingDisk(t *testing.T) (a, b *Node, disk *stallingDisk) {
 	a = open(t, o)
 	o = peered(t, "b", a)
 	o.tuning.openStore = onto(disk)
-	o.tuning.stalledFlush, o.tuning.flushPatience = 30*time.Millisecond, 200*time.Millisecond
+	o.tuning.stalledFlush, o.tuning.flushTimeout = 30*time.Millisecond, 200*time.Millisecond
 	o.DrainTimeout = 8 * time.Second
 	b, err := Open(t.Context(), o)
 	if err != nil {

@@ -31,7 +31,7 @@ func TestReadsAreAnsweredWhileTheDiskIsStalled(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		o := peered(t, "a")
 		disk := useFaultyDisk(&o)
-		o.tuning.flushPatience = 200 * time.Millisecond
+		o.tuning.flushTimeout = 200 * time.Millisecond
 		n := open(t, o)
 		waitReady(t, n)
 		consume(t, n, "x", 1)

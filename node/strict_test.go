@@ -60,7 +60,7 @@ func TestAStrictLimitWaitsForASlowDisk(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		o := peered(t, "a")
 		disk := useFaultyDisk(&o)
-		o.tuning.flushPatience = patience
+		o.tuning.flushTimeout = patience
 		n := open(t, o)
 		waitReady(t, n)
 		disk.Stall()

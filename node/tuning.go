@@ -25,7 +25,7 @@ type tuning struct {
 	clusterAge      time.Duration // how long the members of a new cluster are alive before it gets an id
 	slowFlush       time.Duration // a flush longer than this degrades
 	stalledFlush    time.Duration // after this time, granted consumption is pushed before the flush ends
-	flushPatience   time.Duration // after this time, waiting callers get an error
+	flushTimeout    time.Duration // after this time, waiting callers get an error
 	drainNotice     time.Duration // a node with peers still answers, while it reports that it is not ready
 	disk            storage.DiskLimits
 	gapStorm        int // gaps within a minute that call for an audit
@@ -49,7 +49,7 @@ func (t tuning) withDefaults(drain time.Duration) tuning {
 	orDefault(&t.clusterAge, time.Hour)
 	orDefault(&t.slowFlush, time.Second)
 	orDefault(&t.stalledFlush, 300*time.Millisecond)
-	orDefault(&t.flushPatience, 5*time.Second)
+	orDefault(&t.flushTimeout, 5*time.Second)
 	orDefault(&t.gapStorm, 100)
 	orDefault(&t.revision, membership.Revision)
 	orDefault(&t.drainNotice, drain/20)

@@ -177,9 +177,9 @@ func (a *Assignment) continueSums(limits, plain []LimitSpec, earlier []*LimitSpe
 	taken := make(map[string]bool)
 	// A parked month and a day can have one key. The month keeps it, because it has more to lose.
 	for i, e := range earlier {
-		for j, rival := range earlier {
-			isRival := e != nil && rival != nil && i != j && rival.key() == e.key()
-			if isRival && !rival.hasShorterWindow(e) {
+		for j, other := range earlier {
+			hasSameKey := e != nil && other != nil && i != j && other.key() == e.key()
+			if hasSameKey && !other.hasShorterWindow(e) {
 				earlier[i] = nil
 			}
 		}

@@ -15,9 +15,9 @@ import (
 const (
 	// defaultMaxDelay is the default of Settings.MaxDelay.
 	defaultMaxDelay = 5 * time.Second
-	// holdsPatience is how long a call waits for open holds under a strict limit, most of which returns when a model has answered.
+	// holdsTimeout is how long a call waits for open holds under a strict limit, most of which returns when a model has answered.
 	// Proxies close a silent connection after a minute.
-	holdsPatience = 50 * time.Second
+	holdsTimeout = 50 * time.Second
 	// A call that waits for open holds asks again after a pause that grows from firstPoll to longestPoll.
 	firstPoll, longestPoll = 20 * time.Millisecond, 250 * time.Millisecond
 	// usefulOutput is the lowest maximum output that the sidecar puts into a request. A shorter answer is mostly cut off.

@@ -13,9 +13,9 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// The clients of OpenAI and Anthropic repeat a call after a wait of up to clientPatience. Beyond agentPatience, a user takes an agent
+// The clients of OpenAI and Anthropic repeat a call after a wait of up to clientTimeout. Beyond agentTimeout, a user takes an agent
 // that waits without a word for one that hangs.
-const clientPatience, agentPatience = time.Minute, 5 * time.Minute
+const clientTimeout, agentTimeout = time.Minute, 5 * time.Minute
 
 // deny answers a call that a limit denies. Clients retry a 429, and may sleep for hours, unless the header says otherwise. Agents
 // ignore that header, but they show the message and exit after a 402 without Retry-After.
@@ -25,11 +25,11 @@ func (s *Server) deny(w http.ResponseWriter, r *http.Request, d *Denial) {
 		refuseCall(w, r, http.StatusServiceUnavailable, d.Message, d.Wait)
 		return
 	}
-	soon := d.Wait > 0 && d.Wait <= clientPatience && d.Cause != wire.CauseStopped
+	soon := d.Wait > 0 && d.Wait <= clientTimeout && d.Cause != wire.CauseStopped
 	if !soon {
 		w.Header().Set("X-Should-Retry", "false")
 	}
-	refills := (d.Cause.Passing() || d.Cause == "") && d.Wait <= agentPatience
+	refills := (d.Cause.Passing() || d.Cause == "") && d.Wait <= agentTimeout
 	if s.opts.BudgetStatus == http.StatusPaymentRequired && !soon && !refills {
 		refuseCall(w, r, http.StatusPaymentRequired, d.Message+s.advice(r), 0)
 		return

@@ -70,7 +70,7 @@ func (w *deniedCall) step(ctx context.Context, place waiting.Place) (pause time.
 func (s *Server) patienceFor(d *Denial) time.Duration {
 	delay := cmp.Or(s.opts.MaxDelay, defaultMaxDelay)
 	if delay > 0 && d.Cause == wire.CauseHolds && d.Strict {
-		return max(delay, holdsPatience)
+		return max(delay, holdsTimeout)
 	}
 	return delay
 }

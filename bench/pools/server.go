@@ -78,7 +78,7 @@ func (s *server) start(ctx context.Context, slots int) (err error) {
 	if s.proc, err = process.Start(process.Command{Argv: argv, Log: filepath.Join(s.dir, "server.log")}); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	if s.kind == ollama {
 		err = cluster.Until(ctx, func(ctx context.Context) error { return s.createModel(ctx, modelName, env) })
@@ -115,7 +115,7 @@ func (s *server) stop(ctx context.Context) error {
 	if s.group == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), startPatience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), startTimeout)
 	defer cancel()
 	return cluster.Until(ctx, func(context.Context) error {
 		members, _ := os.ReadFile(filepath.Join(s.group, "cgroup.procs")) // Remove reports a missing group

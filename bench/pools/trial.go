@@ -22,10 +22,10 @@ import (
 )
 
 const (
-	startPatience = 2 * time.Minute
-	usualSlots    = 4
-	allWorkers    = 16
-	upstream      = "gpu"
+	startTimeout = 2 * time.Minute
+	usualSlots   = 4
+	allWorkers   = 16
+	upstream     = "gpu"
 )
 
 // setup is one way to share a server. All calls pass through a sidecar.
@@ -95,7 +95,7 @@ func (t *trial) start(ctx context.Context, b *bench, kind string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	t.sidecars = make(map[*cluster.Node]string)
 	for len(t.sidecars) == 0 || t.killsDecider && len(t.sidecars) < 3 {

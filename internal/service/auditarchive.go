@@ -12,8 +12,8 @@ import (
 	"github.com/openclaw/clawd/internal/service/translate"
 )
 
-// archivePatience is how long a backup waits for one page of a peer's log.
-const archivePatience = 10 * time.Second
+// archiveTimeout is how long a backup waits for one page of a peer's log.
+const archiveTimeout = 10 * time.Second
 
 // WriteAuditArchive writes the logs of all nodes for a backup. A backup matters most while a node
 // is down, so a log that cannot be read leaves an entry instead of an error.
@@ -44,7 +44,7 @@ func wholeAudit(before uint64) auditQuery {
 }
 
 func (p *Process) wholeAuditOf(ctx context.Context, m membership.Member, before uint64) auditlog.Part {
-	ctx, cancel := context.WithTimeout(ctx, archivePatience)
+	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
 	defer cancel()
 	if part := p.askAudit(ctx, m, wholeAudit(before)); part != nil {
 		return *part

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// auditPatience is how long a page of the audit log waits for the other nodes.
-	auditPatience = 3 * time.Second
+	// auditTimeout is how long a page of the audit log waits for the other nodes.
+	auditTimeout = 3 * time.Second
 	// maxAuditEntries and maxAuditBytes bound the answer to a peer.
 	maxAuditEntries = 1000
 	maxAuditBytes   = 512 << 10
@@ -88,7 +88,7 @@ func (p *Process) clusterAudit(
 	if err != nil {
 		return page, false, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, auditPatience)
+	ctx, cancel := context.WithTimeout(ctx, auditTimeout)
 	defer cancel()
 	others := p.Others()
 	answers := make([]*auditlog.Part, len(others))

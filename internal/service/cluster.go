@@ -47,7 +47,7 @@ func (p *Process) Cluster(context.Context) (wire.Cluster, error) {
 }
 
 func setStanding(m *wire.Member, info *replication.MemberInfo) {
-	m.Standing = info.Standing.String()
+	m.Standing = info.Participation.String()
 	m.Votes = new(info.Votes())
 }
 
@@ -59,7 +59,7 @@ func (p *Process) memberOf(info *replication.MemberInfo, seen map[crdt.NodeID]me
 		StalenessMS: info.Staleness.Milliseconds(), ClockSkewMS: info.ClockSkew.Milliseconds(),
 		LagRows: int64(min(info.Lag, 1<<53)),
 	}
-	if info.Standing == replication.Stopped { // gossip forgets a member that has left when this node restarts
+	if info.Participation == replication.Stopped { // gossip forgets a member that has left when this node restarts
 		m.State = wire.StateLeft
 	}
 	if seen, ok := seen[info.Node]; ok {
@@ -105,7 +105,7 @@ func (s *Service) Forget(ctx context.Context, r wire.ForgetRequest) (wire.Forget
 	name := r.Member
 	info, err := s.lookup(name)
 	// A member that refuses connections is shown as failed before gossip has confirmed that no other member reaches it.
-	for began := s.Now().Mono; errors.Is(err, errRecent) && s.Now().Mono-began < forgetPatience.Nanoseconds() && ctx.Err() == nil; {
+	for began := s.Now().Mono; errors.Is(err, errRecent) && s.Now().Mono-began < forgetTimeout.Nanoseconds() && ctx.Err() == nil; {
 		task.Sleep(ctx, s.RetryInterval)
 		info, err = s.lookup(name)
 	}
@@ -174,8 +174,8 @@ const (
 
 var errRecent = errors.New("it was alive a few seconds ago: stop it, or try again")
 
-// forgetPatience is approximately the time after which gossip declares a member failed.
-const forgetPatience = 8 * time.Second
+// forgetTimeout is approximately the time after which gossip declares a member failed.
+const forgetTimeout = 8 * time.Second
 
 func (s *Service) forgettable(m *replication.MemberInfo) int {
 	switch {

@@ -170,9 +170,9 @@ func patienceFor(settlement *hold.Settlement, prompt bool) time.Duration {
 	case prompt:
 		return 0
 	case settlement.Agent != "":
-		return holdPatience / 2 // It can do without the hold.
+		return holdTimeout / 2 // It can do without the hold.
 	}
-	return holdPatience
+	return holdTimeout
 }
 
 // settleDetached counts a settlement that has no open hold. priceSettlement has priced its usage.
@@ -186,7 +186,7 @@ func (s *Service) settleDetached(ctx context.Context, settlement *hold.Settlemen
 
 // CancelHold implements api.Holds.
 func (s *Service) CancelHold(ctx context.Context, tenant, id string) (out wire.Hold, err error) {
-	err = s.withHold(ctx, tenant, id, holdPatience, func(id hold.ID) (commit.Wait, error) {
+	err = s.withHold(ctx, tenant, id, holdTimeout, func(id hold.ID) (commit.Wait, error) {
 		draw := s.poolDrawOf(tenant, id)
 		v, wait, err := s.replica.Holds.Cancel(s.Now(), tenant, id)
 		s.settleDraw(draw, &v, &hold.Settlement{})
@@ -202,7 +202,7 @@ func (s *Service) CancelHold(ctx context.Context, tenant, id string) (out wire.H
 
 // GetHold implements api.Holds.
 func (s *Service) GetHold(ctx context.Context, tenant, id string) (out wire.Hold, err error) {
-	err = s.withHold(ctx, tenant, id, holdPatience, func(id hold.ID) (commit.Wait, error) {
+	err = s.withHold(ctx, tenant, id, holdTimeout, func(id hold.ID) (commit.Wait, error) {
 		v, err := s.replica.Holds.Get(s.Now(), tenant, id)
 		out = holdOf(&v)
 		return commit.Wait{}, err
@@ -279,8 +279,8 @@ func (s *Service) awaitHold(ctx context.Context, tenant string, id hold.ID, pati
 	}
 }
 
-// holdPatience is how long a call waits for a hold from another node: a few flushes.
-const holdPatience = time.Second
+// holdTimeout is how long a call waits for a hold from another node: a few flushes.
+const holdTimeout = time.Second
 
 var errHoldOnItsWay = fmt.Errorf("%w: this node does not know the hold yet; repeat the call, or send it to the node that opened the hold",
 	api.ErrPostponed)

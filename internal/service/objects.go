@@ -14,8 +14,8 @@ import (
 // characters.
 const objectsTenant = "\tobjects"
 
-// objectPatience is how long the creation of an object waits for other nodes to learn its owner.
-const objectPatience = time.Second
+// objectTimeout is how long the creation of an object waits for other nodes to learn its owner.
+const objectTimeout = time.Second
 
 // objectKey has a constant size, whatever a provider or a caller sends as an ID.
 func objectKey(id string) string {
@@ -45,7 +45,7 @@ func (s *Service) recordFirst(ctx context.Context, key string, value []byte, lif
 	}
 	if err == nil && s.Store.Clustered() && s.Store.CheckReplicas(api.ReplicasAll) == nil {
 		// The next call of the program may reach another node. A node that is late gets the record with the next push.
-		_, _ = s.Store.AwaitReplicas(ctx, api.ReplicasAll, s.Store.FarTimeout(objectPatience))
+		_, _ = s.Store.AwaitReplicas(ctx, api.ReplicasAll, s.Store.FarTimeout(objectTimeout))
 	}
 	return err
 }

@@ -34,9 +34,9 @@ func (s *Service) Redivide(ctx context.Context) (wire.Redivided, error) {
 	return wire.Redivided{Pending: !isDivided}, nil
 }
 
-// awaitDivision reports whether the members end a division within strictPatience.
+// awaitDivision reports whether the members end a division within strictTimeout.
 func awaitDivision(ctx context.Context, hasEnded func() bool) bool {
-	ctx, cancel := context.WithTimeout(ctx, strictPatience)
+	ctx, cancel := context.WithTimeout(ctx, strictTimeout)
 	defer cancel()
 	for !hasEnded() && ctx.Err() == nil {
 		task.Sleep(ctx, 20*time.Millisecond)
@@ -44,8 +44,8 @@ func awaitDivision(ctx context.Context, hasEnded func() bool) bool {
 	return hasEnded()
 }
 
-// changePatience is how long a refund or a usage event waits for a new division. Its client must not give up meanwhile.
-const changePatience = 2 * time.Second
+// changeTimeout is how long a refund or a usage event waits for a new division. Its client must not give up meanwhile.
+const changeTimeout = 2 * time.Second
 
 // awaitStillRows delays a change of an agent's strict budgets while the nodes read them for a new division. Some nodes would
 // otherwise count the change and others not, and a part of it would stay locked. The change goes ahead in any case, because
@@ -59,7 +59,7 @@ func (s *Service) awaitStillRows(ctx context.Context, tenant string, agents ...s
 		return slices.ContainsFunc(applied.Plan.Rules, func(r *ratelimit.Rule) bool { return r.Strict && r.Budget != nil })
 	}
 	if slices.ContainsFunc(agents, hasStrictBudget) {
-		ctx, cancel := context.WithTimeout(ctx, changePatience)
+		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 		defer cancel()
 		awaitDivision(ctx, func() bool { return !s.replica.Rights.RowsStandStill(s.Now()) })
 	}

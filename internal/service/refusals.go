@@ -23,8 +23,8 @@ import (
 // Each node knows only the calls that it has refused itself. This file asks all nodes, and adds up their answers.
 
 const (
-	// refusalsPatience is how long an explanation or the status waits for the other nodes.
-	refusalsPatience = 2 * time.Second
+	// refusalsTimeout is how long an explanation or the status waits for the other nodes.
+	refusalsTimeout = 2 * time.Second
 	// These bound the answer of one node.
 	maxDenyingLimits = 20
 	maxNamedAgents   = 100
@@ -179,7 +179,7 @@ func (s *Service) askAllNodes(ctx context.Context, q *refusalsQuery) (answers []
 	if s.AskRefusals == nil {
 		return answers, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, refusalsPatience)
+	ctx, cancel := context.WithTimeout(ctx, refusalsTimeout)
 	defer cancel()
 	others := slices.DeleteFunc(s.Others(), func(m membership.Member) bool { return m.Presence != membership.Alive })
 	ofOthers := make([]*nodeRefusals, len(others))

@@ -21,8 +21,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// strictPatience is how long a new strict limit waits until all members have agreed on their parts.
-const strictPatience = 5 * time.Second
+// strictTimeout is how long a new strict limit waits until all members have agreed on their parts.
+const strictTimeout = 5 * time.Second
 
 // prepareStrict makes sure that the nodes have divided the strict limits before one is stored. A node that does not know
 // strict limits would otherwise admit requests without rights.
@@ -39,7 +39,7 @@ func (s *Service) prepareStrict(ctx context.Context, p *ratelimit.Policy) error 
 		if err != nil || ready {
 			return translate.Error(err)
 		}
-		if waited < strictPatience && ctx.Err() == nil {
+		if waited < strictTimeout && ctx.Err() == nil {
 			task.Sleep(ctx, pause)
 			continue
 		}
@@ -145,7 +145,7 @@ func (s *Service) keepPlace(ctx context.Context, text string, settlement *hold.S
 	}
 	var place replica.Place
 	var limited bool
-	err := s.withHold(ctx, settlement.Tenant, text, holdPatience, func(id hold.ID) (commit.Wait, error) {
+	err := s.withHold(ctx, settlement.Tenant, text, holdTimeout, func(id hold.ID) (commit.Wait, error) {
 		_, err := s.replica.Holds.Get(s.Now(), settlement.Tenant, id)
 		place, limited = s.replica.Holds.PlaceOf(s.Now(), settlement.Tenant, id)
 		return commit.Wait{}, err

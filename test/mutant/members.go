@@ -3,7 +3,7 @@ package mutant
 // memberChanges are bugs that the histories of whole nodes must find.
 var memberChanges = []Mutant{
 	ofMembers("leavefirst", "a node leaves although no member has its data",
-		Edit{"internal/cluster/peering.(*Exchange).AwaitHeir", "len(others) == 0", "true"}),
+		Edit{"internal/cluster/peering.(*Exchange).AwaitRecipient", "len(others) == 0", "true"}),
 	{
 		Name:   "newvote",
 		Why:    "a new member votes at once",

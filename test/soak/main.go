@@ -30,8 +30,8 @@ const (
 	nodes        = 3
 	callers      = 32
 	patience     = 3 * time.Minute
-	// loadPatience is for a new node, which loads about 600 bytes for each earlier call while the load continues.
-	loadPatience = 15 * time.Minute
+	// loadTimeout is for a new node, which loads about 600 bytes for each earlier call while the load continues.
+	loadTimeout = 15 * time.Minute
 )
 
 func main() {
@@ -146,7 +146,7 @@ func (s *soak) start(ctx context.Context) (n *cluster.Node, sidecar string, err 
 
 // replace does what an autoscaling group does: it starts a new node, drains the old one, and stops it with SIGTERM.
 func (s *soak) replace(ctx context.Context, at *slot) error {
-	ctx, cancel := context.WithTimeout(ctx, loadPatience)
+	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
 	n, sidecar, err := s.start(ctx)
 	if err != nil {

@@ -196,12 +196,12 @@ func (a *account) holdMoney(ctx context.Context, c *call, h *sidecar.Hold) (*sid
 	}
 	a.asking.Lock()
 	defer a.asking.Unlock()
-	own, err := a.keeper.runStandings(ctx, c.run)
+	own, err := a.keeper.runBudgetStates(ctx, c.run)
 	if err != nil {
 		return &sidecar.Denial{Message: "cannot read the budget of the run: " + err.Error(), Wait: time.Second}, nil
 	}
 	// The node lowers the output of the call to what the nearest budget has.
-	nearest := terms.Standing{Amount: terms.MaxBudgetAmount}
+	nearest := terms.BudgetState{Amount: terms.MaxBudgetAmount}
 	for _, s := range own {
 		if !s.Refills() && s.Available() <= nearest.Available() {
 			nearest = s
@@ -233,7 +233,7 @@ func (a *account) holdMoney(ctx context.Context, c *call, h *sidecar.Hold) (*sid
 }
 
 // smallestRate returns the most that all budgets which refill can ever allow for one call.
-func smallestRate(all []terms.Standing) rating.Nano {
+func smallestRate(all []terms.BudgetState) rating.Nano {
 	most := terms.MaxBudgetAmount
 	for _, s := range all {
 		if s.Refills() {
@@ -284,10 +284,10 @@ func (a *account) withRemedy(ctx context.Context, d *sidecar.Denial) *sidecar.De
 		return d
 	}
 	k := a.keeper
-	all, _ := terms.ReadStandings(ctx, k.node.Client, k.root.Agent) // Without them, the denial has its cause only.
-	at := slices.IndexFunc(all, func(s terms.Standing) bool { return s.Policy+"/"+s.Name == d.Limit })
+	all, _ := terms.ReadBudgetStates(ctx, k.node.Client, k.root.Agent) // Without them, the denial has its cause only.
+	at := slices.IndexFunc(all, func(s terms.BudgetState) bool { return s.Policy+"/"+s.Name == d.Limit })
 	if d.Cause == wire.CauseTooLarge && len(all) > 0 { // The node has asked no limit, because the smallest one can never allow the call.
-		at = slices.Index(all, slices.MinFunc(all, func(a, b terms.Standing) int { return cmp.Compare(a.Amount, b.Amount) }))
+		at = slices.Index(all, slices.MinFunc(all, func(a, b terms.BudgetState) int { return cmp.Compare(a.Amount, b.Amount) }))
 	}
 	if at < 0 || all[at].Refills() {
 		return d

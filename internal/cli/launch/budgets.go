@@ -123,11 +123,11 @@ func (k *keeper) openNestedBudgets(ctx context.Context, r *run) error {
 	})
 }
 
-// runStandings returns the budgets of a run and of the runs around it.
-func (k *keeper) runStandings(ctx context.Context, r *run) ([]terms.Standing, error) {
-	var all []terms.Standing
+// runBudgetStates returns the budgets of a run and of the runs around it.
+func (k *keeper) runBudgetStates(ctx context.Context, r *run) ([]terms.BudgetState, error) {
+	var all []terms.BudgetState
 	for _, owner := range r.owners {
-		some, err := terms.ReadStandings(ctx, k.state.Client, owner)
+		some, err := terms.ReadBudgetStates(ctx, k.state.Client, owner)
 		if err != nil {
 			return nil, err
 		}
@@ -136,9 +136,9 @@ func (k *keeper) runStandings(ctx context.Context, r *run) ([]terms.Standing, er
 	return all, nil
 }
 
-// standings returns all limits of money that the calls of a run must pass.
-func (k *keeper) standings(ctx context.Context, r *run) ([]terms.Standing, error) {
-	own, ownErr := k.runStandings(ctx, r)
-	ofAgent, err := terms.ReadStandings(ctx, k.node.Client, k.root.Agent)
+// budgetStates returns all limits of money that the calls of a run must pass.
+func (k *keeper) budgetStates(ctx context.Context, r *run) ([]terms.BudgetState, error) {
+	own, ownErr := k.runBudgetStates(ctx, r)
+	ofAgent, err := terms.ReadBudgetStates(ctx, k.node.Client, k.root.Agent)
 	return append(own, ofAgent...), errors.Join(ownErr, err)
 }

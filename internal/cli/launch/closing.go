@@ -15,7 +15,7 @@ const rejectionTime = 5 * time.Second
 
 // report asks the nodes what a run has cost. It returns a report even with an error.
 func (k *keeper) report(ctx context.Context, r *run) (*runreport.Report, error) {
-	waiting, cancel := context.WithTimeout(ctx, drainPatience/2)
+	waiting, cancel := context.WithTimeout(ctx, drainTimeout/2)
 	defer cancel()
 	k.account.awaitCharges(waiting)
 	r.mu.Lock()
@@ -37,7 +37,7 @@ func (k *keeper) report(ctx context.Context, r *run) (*runreport.Report, error) 
 	if r.parent == nil && t.calls > t.plan.Covered {
 		report.OldPrices = terms.OldPrices(ctx, k.node.Client, time.Now())
 	}
-	all, err := k.standings(ctx, r)
+	all, err := k.budgetStates(ctx, r)
 	report.Budget, _ = terms.NearestOf(all)
 	report.SpansPeriods = report.Budget.Began.After(r.began)
 	return report, errors.Join(err, report.ReadUsage(ctx, k.node.Client, k.root.Agent, r.began))

@@ -29,12 +29,12 @@ import (
 )
 
 const (
-	// holdPatience is how long a call waits for the node, which may have to start again.
-	holdPatience = 10 * time.Second
-	// drainPatience limits the end of a run: half of it for calls that are still open, half for their usage.
-	drainPatience = 10 * time.Second
-	// ratePatience is how long a call waits for a budget that refills. Clients close a silent connection after a minute.
-	ratePatience = 50 * time.Second
+	// holdTimeout is how long a call waits for the node, which may have to start again.
+	holdTimeout = 10 * time.Second
+	// drainTimeout limits the end of a run: half of it for calls that are still open, half for their usage.
+	drainTimeout = 10 * time.Second
+	// rateTimeout is how long a call waits for a budget that refills. Clients close a silent connection after a minute.
+	rateTimeout = 50 * time.Second
 	// statusFinal makes agents show a denial and stop, where 429 makes them sleep until the budget starts again.
 	statusFinal = 402
 )
@@ -149,8 +149,8 @@ func (k *keeper) open(ctx context.Context, request *opening) (err error) {
 	if err := k.storeTerms(ctx); err != nil {
 		return err
 	}
-	if standings, _ := k.standings(ctx, r); slices.ContainsFunc(standings, terms.Standing.Refills) { // After an error, calls fail, too.
-		settings.MaxDelay = ratePatience
+	if budgetStates, _ := k.budgetStates(ctx, r); slices.ContainsFunc(budgetStates, terms.BudgetState.Refills) { // After an error, calls fail, too.
+		settings.MaxDelay = rateTimeout
 	}
 	k.log = runreport.OpenLog(runstate.Beside(runstate.LogsSuffix), session)
 	k.account.plans.Dir = runstate.Beside(runstate.PlansSuffix)
@@ -224,7 +224,7 @@ func (k *keeper) listen(ctx context.Context, settings sidecar.Settings) (err err
 	}
 	k.account.keeper = k
 	k.meter, err = standalone.Open(ctx, standalone.Options{
-		Settings: settings, Client: k.node.Client, Addr: runstate.AnyPort, OnUnavailable: standalone.Deny, HoldTimeout: holdPatience,
+		Settings: settings, Client: k.node.Client, Addr: runstate.AnyPort, OnUnavailable: standalone.Deny, HoldTimeout: holdTimeout,
 		Wrap: k.account.wrap, Front: f.before, Transport: k.outbound.Transport, Logger: k.log.Logger,
 	})
 	if err != nil {
@@ -240,14 +240,14 @@ func (k *keeper) listen(ctx context.Context, settings sidecar.Settings) (err err
 // stopListening lets the open calls end, and fails if their usage is not recorded.
 func (k *keeper) stopListening(ctx context.Context) error {
 	if k.proxy != nil {
-		intercepted, cancel := context.WithTimeout(ctx, drainPatience/2)
+		intercepted, cancel := context.WithTimeout(ctx, drainTimeout/2)
 		defer cancel()
 		k.proxy.Close(intercepted)
 	}
 	if k.meter == nil {
 		return nil
 	}
-	draining, cancel := context.WithTimeout(ctx, drainPatience)
+	draining, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	err := errors.Join(k.meter.Close(draining), k.meter.Unrecorded())
 	k.account.close(draining, err == nil)

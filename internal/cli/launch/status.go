@@ -14,14 +14,14 @@ import (
 	"github.com/openclaw/clawd/sidecar"
 )
 
-// chargePatience is how long a status waits for the price of a call that has just ended.
-const chargePatience = 200 * time.Millisecond
+// chargeTimeout is how long a status waits for the price of a call that has just ended.
+const chargeTimeout = 200 * time.Millisecond
 
 func (k *keeper) status(ctx context.Context, r *run) (terms.Status, error) {
-	waiting, cancel := context.WithTimeout(ctx, chargePatience)
+	waiting, cancel := context.WithTimeout(ctx, chargeTimeout)
 	defer cancel()
 	k.account.awaitCharges(waiting)
-	all, err := k.standings(ctx, r)
+	all, err := k.budgetStates(ctx, r)
 	s := terms.Status{Share: r.Plan}
 	s.Budget, _ = terms.NearestOf(all)
 	r.mu.Lock()

@@ -25,12 +25,12 @@ func TestAdviceComesOnceForEachLevel(t *testing.T) {
 		{50, "main", ""}, // after a top-up
 		{85, "main", "80%"},
 	} {
-		got := r.advice(terms.Status{Budget: terms.Standing{Owner: "bot", Amount: 100 * cent, Spent: step.spent * cent}}, step.listener)
+		got := r.advice(terms.Status{Budget: terms.BudgetState{Owner: "bot", Amount: 100 * cent, Spent: step.spent * cent}}, step.listener)
 		if !strings.Contains(got, step.want) || step.want == "" && got != "" {
 			t.Errorf("at %d%%, %s is told %q, want %q", step.spent, step.listener, got, step.want)
 		}
 	}
-	spent := terms.Standing{Owner: "bot", Amount: terms.SmallestBudget}
+	spent := terms.BudgetState{Owner: "bot", Amount: terms.SmallestBudget}
 	for share, want := range map[int]float64{50: 80, 100: 40} {
 		if got := (terms.Status{Budget: spent, Share: share, Window: &terms.Window{Used: 40}}).UsedPercent(); got != want {
 			t.Errorf("a plan at 40%% of %d%% without money counts as %v%%, want %v%%", share, got, want)

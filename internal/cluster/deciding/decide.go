@@ -9,8 +9,8 @@ import (
 	"github.com/openclaw/clawd/internal/platform/task"
 )
 
-// handOverPatience is how long a question waits for greetings and positions.
-const handOverPatience = 2 * time.Second
+// handOverTimeout is how long a question waits for greetings and positions.
+const handOverTimeout = 2 * time.Second
 
 // decision is the work on the writes of one question.
 type decision struct {
@@ -25,7 +25,7 @@ type decision struct {
 func (n *Node) decide(ctx context.Context, q *Question) Answer {
 	d := &decision{Node: n, question: q, batch: n.Store.Begin(ctx)}
 	a := Answer{Results: make([]Result, len(q.Writes))}
-	patience, cancel := context.WithTimeout(ctx, handOverPatience)
+	patience, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	for i, w := range q.Writes {
 		a.Results[i].Verdict = d.decideOne(patience, w, &a.Results[i])
@@ -44,7 +44,7 @@ func (n *Node) decide(ctx context.Context, q *Question) Answer {
 	}
 	n.lock()
 	defer n.mu.Unlock()
-	a.Standing = n.standingLocked(q)
+	a.Candidacy = n.candidacyLocked(q)
 	return a
 }
 
@@ -92,7 +92,7 @@ func (d *decision) abstention() Verdict {
 	now := d.lock()
 	defer d.mu.Unlock()
 	switch {
-	case d.standingLocked(d.question).Phase != decider.Deciding:
+	case d.candidacyLocked(d.question).Phase != decider.Deciding:
 		return skipped
 	case !d.canStoreLocked(now):
 		return unable
@@ -126,7 +126,7 @@ func (d *decision) applyIfFirst(w *Write, r *Result) Verdict {
 func (d *decision) leaseFor(w *Write) (*decider.Lease, Verdict) {
 	now := d.lock()
 	defer d.mu.Unlock()
-	if !d.table.Standing().Claims() {
+	if !d.table.Candidacy().Claims() {
 		return nil, refused
 	}
 	lease := d.table.Lease(now)

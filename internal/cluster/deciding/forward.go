@@ -152,7 +152,7 @@ func (n *Node) exchange(ctx context.Context, q *Question) (a Answer, err error) 
 	}
 	n.lock()
 	defer n.mu.Unlock()
-	n.table.NoteStanding(q.To, a.Standing)
+	n.table.NoteCandidacy(q.To, a.Candidacy)
 	return a, nil
 }
 

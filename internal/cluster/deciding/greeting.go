@@ -67,7 +67,7 @@ func (n *Node) judge(round *decider.Round) bool {
 	defer n.mu.Unlock()
 	if n.table.IsCurrent(round) {
 		n.refused = !n.table.IsAccepted(now, round)
-		n.updateStandingLocked(now)
+		n.updateCandidacyLocked(now)
 	}
 	return n.table.IsCurrent(round)
 }
@@ -107,7 +107,7 @@ func (n *Node) hear(ctx context.Context, q *Question) (a Answer, err error) {
 	if !q.Probe {
 		a.Reply = n.table.Hear(now, q.From, q.Greeting)
 	}
-	a.Standing = n.standingLocked(q)
+	a.Candidacy = n.candidacyLocked(q)
 	refusesSilent := a.Refused && q.Claims() && n.table.IsSilent(q.From)
 	n.mu.Unlock()
 	if refusesSilent {
@@ -120,13 +120,13 @@ func (n *Node) hear(ctx context.Context, q *Question) (a Answer, err error) {
 	return a, err
 }
 
-// standingLocked returns the standing of the process that a question is meant for.
-func (n *Node) standingLocked(q *Question) decider.Standing {
-	standing := n.table.Standing()
+// candidacyLocked returns the candidacy of the process that a question is meant for.
+func (n *Node) candidacyLocked(q *Question) decider.Candidacy {
+	candidacy := n.table.Candidacy()
 	if q.To != n.Self {
-		standing.Phase = decider.Stopped // that process had this address before
+		candidacy.Phase = decider.Stopped // that process had this address before
 	}
-	return standing
+	return candidacy
 }
 
 // saveDecisions returns when all decisions that have begun are on disk.

@@ -104,11 +104,11 @@ func (n *Node) lock() int64 {
 	}
 	n.updated = now
 	n.table.SetAlive(now.Mono, n.Cluster.Peers())
-	n.updateStandingLocked(now.Mono)
+	n.updateCandidacyLocked(now.Mono)
 	return now.Mono
 }
 
-func (n *Node) updateStandingLocked(now int64) {
+func (n *Node) updateCandidacyLocked(now int64) {
 	phase := decider.Starting
 	select {
 	case <-n.Ready:
@@ -118,7 +118,7 @@ func (n *Node) updateStandingLocked(now int64) {
 	if n.stopped {
 		phase = decider.Stopped
 	}
-	n.table.SetStanding(phase, n.refused || !n.canStoreLocked(now))
+	n.table.SetCandidacy(phase, n.refused || !n.canStoreLocked(now))
 }
 
 func (n *Node) canStoreLocked(now int64) bool {
@@ -126,8 +126,8 @@ func (n *Node) canStoreLocked(now int64) bool {
 	return !fails && (!slow || now < n.standsInUntil)
 }
 
-// farewellPatience bounds the time that a silent member adds to a stop.
-const farewellPatience = 250 * time.Millisecond
+// farewellTimeout bounds the time that a silent member adds to a stop.
+const farewellTimeout = 250 * time.Millisecond
 
 // Stop leaves all keys to the other nodes. Call it while flushes still run.
 func (n *Node) Stop(ctx context.Context) error {
@@ -135,7 +135,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.stopped = true
 	n.mu.Unlock()
 	err := n.saveDecisions(ctx)
-	ctx, cancel := context.WithTimeout(ctx, n.Cluster.Timeout(farewellPatience))
+	ctx, cancel := context.WithTimeout(ctx, n.Cluster.Timeout(farewellTimeout))
 	defer cancel()
 	n.greet(ctx) // the members then send no write into a closing connection
 	return err

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// searchPatience is how long a write follows a key from node to node. The sender and the next
+	// searchTimeout is how long a write follows a key from node to node. The sender and the next
 	// node may notice one after the other that a member is silent.
-	searchPatience = answerTimeout + greetingTimeout + time.Second
+	searchTimeout = answerTimeout + greetingTimeout + time.Second
 	// The pause between two attempts doubles from the first to the second value.
 	firstSearchPause, longestSearchPause = 5 * time.Millisecond, 100 * time.Millisecond
 	// provenSilence is longer than a probe takes after this node itself was paused.
@@ -26,7 +26,7 @@ var errNoDecider = errkind.New(errkind.Unavailable,
 // Write has the deciding node of its key execute a write. After the verdict Undecided, no node has
 // executed the write or ever will, and the caller may decide it alone.
 func (n *Node) Write(ctx context.Context, w *Write) Result {
-	end := n.Now().Mono + searchPatience.Nanoseconds()
+	end := n.Now().Mono + searchTimeout.Nanoseconds()
 	for pause := firstSearchPause; ctx.Err() == nil; pause = min(2*pause, longestSearchPause) {
 		r := n.offer(ctx, w)
 		if r.Verdict == Decided || r.Verdict == Undecided {

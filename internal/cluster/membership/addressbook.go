@@ -109,13 +109,13 @@ func (b *AddressBook) call(ctx context.Context, lost Member) {
 // A node that joins during a partition learns nothing about the other side from gossip. It asks its
 // neighbours, because they may all have left when the partition ends.
 const (
-	addressQuery    = "address"
-	addressPatience = time.Second
+	addressQuery   = "address"
+	addressTimeout = time.Second
 )
 
 // askAddress returns the address that another member has noted for a node, or "".
 func (m *Membership) askAddress(ctx context.Context, node crdt.NodeID) string {
-	query, err := m.Serf.Query(addressQuery, []byte(node.String()), &serf.QueryParam{Timeout: addressPatience})
+	query, err := m.Serf.Query(addressQuery, []byte(node.String()), &serf.QueryParam{Timeout: addressTimeout})
 	if err != nil {
 		return ""
 	}

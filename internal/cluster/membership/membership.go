@@ -70,11 +70,11 @@ type Membership struct {
 	announcing chan struct{}
 	joining    chan struct{} // likewise, for the lock of Serf.Join
 
-	mu      sync.Mutex
-	tags    Tags
-	rivals  map[crdt.Origin]Member // other processes that claim this node's name or id, by run
-	yielded bool                   // the name belongs to another process
-	foreign report.LogLimiter      // the line about members of other clusters
+	mu         sync.Mutex
+	tags       Tags
+	duplicates map[crdt.Origin]Member // other processes that claim this node's name or id, by run
+	yielded    bool                   // the name belongs to another process
+	foreign    report.LogLimiter      // the line about members of other clusters
 
 	udp       udpWatch
 	addresses atomic.Pointer[map[string]string] // of the AddressBook
@@ -116,7 +116,7 @@ func Open(c Config) (*Membership, error) {
 	m := &Membership{
 		log: c.Log, transport: c.Transport, name: c.Name, cluster: c.Tags.Cluster, clusterID: c.ClusterID, tags: c.Tags,
 		patience:   c.ProbeInterval / 2,
-		rivals:     make(map[crdt.Origin]Member),
+		duplicates: make(map[crdt.Origin]Member),
 		announcing: make(chan struct{}, 1),
 		joining:    make(chan struct{}, 1),
 		Changed:    make(chan struct{}, 1),
@@ -201,7 +201,7 @@ func (m *Membership) NotifyMerge(members []*serf.Member) error {
 			continue
 		}
 		ours = ours || t.ClusterID != 0
-		m.noteRival(other, t)
+		m.noteDuplicate(other, t)
 	}
 	if foreign == nil || ours {
 		return nil

@@ -15,8 +15,8 @@ import (
 	"github.com/openclaw/clawd/internal/net/network"
 )
 
-// answerPatience is how long an address may take to accept or refuse a connection, and to react to a byte.
-const answerPatience = 3 * time.Second
+// answerTimeout is how long an address may take to accept or refuse a connection, and to react to a byte.
+const answerTimeout = 3 * time.Second
 
 // ConfirmAlone returns nil if the sources name no node that this one may have missed: each address refuses connections, does not
 // exist, or was just asked to join. The caller then looks at the members again. The error names what is silent.
@@ -60,7 +60,7 @@ const (
 // probe sends a byte that is no valid message. Gossip closes the connection then, while the kernel of a suspended node accepts it and
 // keeps it open.
 func probe(ctx context.Context, network network.Network, addr string) reaction {
-	ctx, cancel := context.WithTimeout(ctx, answerPatience)
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	conn, err := network.Dial(ctx, addr)
 	if name, ok := errors.AsType[*net.DNSError](err); ok && name.IsNotFound || errors.Is(err, syscall.ECONNREFUSED) {

@@ -56,7 +56,7 @@ func (x *Exchange) CatchUp(ctx context.Context, wait, interval time.Duration) {
 // awaitsRebuild reports whether a node that began to catch up at an instant, mono ns, should not
 // serve yet, because it will soon load the state of a peer.
 func (x *Exchange) awaitsRebuild(began int64) bool {
-	return x.RebuildDue.Load() && x.Now().Mono-began < donorPatience.Nanoseconds()
+	return x.RebuildDue.Load() && x.Now().Mono-began < donorTimeout.Nanoseconds()
 }
 
 // Sources returns the members that have data, in their order. Members that are still catching up

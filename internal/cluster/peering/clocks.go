@@ -11,12 +11,12 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/membership"
 )
 
-// clockPatience limits the round trip of a reading, and thereby its error.
-const clockPatience = time.Second
+// clockTimeout limits the round trip of a reading, and thereby its error.
+const clockTimeout = time.Second
 
 // ReadClocks returns the clocks of the peers that answer in time.
 func (x *Exchange) ReadClocks(ctx context.Context, peers []membership.Member) (readings []clock.Reading) {
-	ctx, cancel := context.WithTimeout(ctx, clockPatience)
+	ctx, cancel := context.WithTimeout(ctx, clockTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -25,7 +25,7 @@ func (x *Exchange) ReadClocks(ctx context.Context, peers []membership.Member) (r
 			began := time.Duration(x.Now().Mono)
 			theirs, err := x.Client.pulse(ctx, m)
 			took := time.Duration(x.Now().Mono) - began
-			if err != nil || took > clockPatience {
+			if err != nil || took > clockTimeout {
 				return
 			}
 			mu.Lock()

@@ -12,8 +12,8 @@ import (
 	"github.com/openclaw/clawd/internal/platform/report"
 )
 
-// donorPatience is how long a starting node that has missed deletions waits for a peer that is ready to send its snapshot.
-const donorPatience = time.Minute
+// donorTimeout is how long a starting node that has missed deletions waits for a peer that is ready to send its snapshot.
+const donorTimeout = time.Minute
 
 // catchUpOnDeletions compares the keys of this node with those of a peer, and then pulls what it has refused until now.
 func (x *Exchange) catchUpOnDeletions(ctx context.Context, m membership.Member) {
@@ -69,5 +69,5 @@ func (b watchedBody) Read(p []byte) (int, error) {
 
 // awaitsComparison reports whether a node that began to catch up at an instant, mono ns, must not serve yet, because it has deleted keys.
 func (x *Exchange) awaitsComparison(began int64) bool {
-	return x.Replica.KV.MissedDeletions() && (x.comparing.Load() || x.Now().Mono-began < donorPatience.Nanoseconds())
+	return x.Replica.KV.MissedDeletions() && (x.comparing.Load() || x.Now().Mono-began < donorTimeout.Nanoseconds())
 }

@@ -16,8 +16,8 @@ const (
 	// confirmFor is how long pushes ask for confirmations after a write has wanted one. The push of a write leaves before the write
 	// begins to wait, so the time has to reach to the next write of the client.
 	confirmFor = 200 * time.Millisecond
-	// confirmPatience is how long a receiver waits for its disk. Meanwhile, the pushes of the sender fill its outbox.
-	confirmPatience = 200 * time.Millisecond
+	// confirmTimeout is how long a receiver waits for its disk. Meanwhile, the pushes of the sender fill its outbox.
+	confirmTimeout = 200 * time.Millisecond
 	// confirmRest is how long a peer is not asked again after it has not confirmed a push, for example because its stream has failed.
 	confirmRest = time.Second
 )
@@ -104,7 +104,7 @@ func (x *Exchange) isFetchingFrom(peer crdt.Origin) bool {
 
 // storeMerged writes what this node has merged to its disk. It returns earlier if that takes too long.
 func (x *Exchange) storeMerged() {
-	ctx, cancel := context.WithTimeout(context.Background(), confirmPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), confirmTimeout)
 	defer cancel()
 	x.Replica.Node.RequestFull()
 	_ = x.Wait(ctx, x.Replica.Node.RequestFlush()) // after an error, the acknowledgement names less

@@ -29,8 +29,8 @@ const (
 	looks = 3
 	// checkAgain is the time until a failed check is repeated, or a reported difference examined.
 	checkAgain = time.Minute
-	// stepPatience is how long a step waits for a peer that is behind or slow.
-	stepPatience = 20 * time.Second
+	// stepTimeout is how long a step waits for a peer that is behind or slow.
+	stepTimeout = 20 * time.Second
 	// freshAnswer is the age up to which an answer may cause repairs. A tombstone lasts longer.
 	freshAnswer = 4 * time.Second
 	// billSteps bounds the steps over bills in one check, to about ten million sums. A year of bills
@@ -191,7 +191,7 @@ func (c *Consistency) step(
 		found, err = c.compare(ctx, m, st, floor)
 		task.Sleep(ctx, 3*time.Since(began))
 		passing := errors.Is(err, replication.ErrBehind) || errors.Is(err, errSlowAnswer)
-		if !passing || time.Since(first) >= stepPatience {
+		if !passing || time.Since(first) >= stepTimeout {
 			return found, st.Upto, err
 		}
 	}

@@ -76,12 +76,12 @@ func (d *Duplicates) AwaitPeer(ctx context.Context) error {
 	return nil
 }
 
-// confirmRival returns the current entry of a rival if it runs. Everybody with the gossip key
-// can claim a name, so a rival must authenticate itself where nodes do.
-func (d *Duplicates) confirmRival(ctx context.Context, rival membership.Member) (membership.Member, bool) {
-	now, alive := d.Membership.Confirm(rival)
+// confirmDuplicate returns the current entry of a duplicate if it runs. Everybody with the gossip key
+// can claim a name, so a duplicate must authenticate itself where nodes do.
+func (d *Duplicates) confirmDuplicate(ctx context.Context, duplicate membership.Member) (membership.Member, bool) {
+	now, alive := d.Membership.Confirm(duplicate)
 	if !alive {
-		d.Membership.Outlived(rival)
+		d.Membership.Outlived(duplicate)
 		return membership.Member{}, false
 	}
 	if d.Client.Authenticates() {
@@ -97,9 +97,9 @@ func (d *Duplicates) confirmRival(ctx context.Context, rival membership.Member) 
 // Reject returns an error if another process has the name or the id of this node. If
 // both start at the same time, the one with the smaller run continues.
 func (d *Duplicates) Reject(ctx context.Context) error {
-	for _, rival := range d.Membership.TakeRivals() {
+	for _, duplicate := range d.Membership.TakeDuplicates() {
 		for {
-			now, alive := d.confirmRival(ctx, rival)
+			now, alive := d.confirmDuplicate(ctx, duplicate)
 			if !alive {
 				break
 			}
@@ -120,31 +120,31 @@ func (d *Duplicates) Reject(ctx context.Context) error {
 func (d *Duplicates) Loop(ctx context.Context) error {
 	known := make(map[crdt.Origin]membership.Member)
 	return task.Every(ctx, d.Interval, func() {
-		for _, rival := range d.Membership.TakeRivals() {
-			if now, alive := d.confirmRival(ctx, rival); alive {
+		for _, duplicate := range d.Membership.TakeDuplicates() {
+			if now, alive := d.confirmDuplicate(ctx, duplicate); alive {
 				known[now.Run] = now
 			}
 		}
 		d.Membership.ClaimName()
 		var names, ids []string
-		for run, rival := range known {
-			at, err := netip.ParseAddrPort(rival.Gossip)
+		for run, duplicate := range known {
+			at, err := netip.ParseAddrPort(duplicate.Gossip)
 			switch {
-			case err != nil || !d.Membership.Answers(rival.Name, at):
+			case err != nil || !d.Membership.Answers(duplicate.Name, at):
 				delete(known, run)
-			case rival.Node == d.Node:
-				d.compareRuns(ctx, rival)
-				ids = append(ids, rival.Name+" at "+rival.Gossip)
+			case duplicate.Node == d.Node:
+				d.compareRuns(ctx, duplicate)
+				ids = append(ids, duplicate.Name+" at "+duplicate.Gossip)
 			default:
-				names = append(names, rival.Gossip)
+				names = append(names, duplicate.Gossip)
 			}
 		}
-		d.Health.Degrade(health.ReasonIdentity, describeRivals(names, ids))
+		d.Health.Degrade(health.ReasonIdentity, describeDuplicates(names, ids))
 	})
 }
 
-// describeRivals returns the problem and its remedy, or nothing.
-func describeRivals(names, ids []string) string {
+// describeDuplicates returns the problem and its remedy, or nothing.
+func describeDuplicates(names, ids []string) string {
 	slices.Sort(names)
 	slices.Sort(ids)
 	var parts []string
@@ -161,20 +161,20 @@ func describeRivals(names, ids []string) string {
 // compareRuns ends one of two processes of one node. Each learns of the other's
 // run, and the one that started first ends with ErrReplaced, as the other members
 // know it: they take the run that started last for the living one.
-func (d *Duplicates) compareRuns(ctx context.Context, rival membership.Member) {
-	if err := d.Pull(ctx, rival); err != nil && ctx.Err() == nil {
-		d.Log.Debug("a process on a copy of this node's data does not answer", "member", rival.Name, "address", rival.Peer, "error", err)
+func (d *Duplicates) compareRuns(ctx context.Context, duplicate membership.Member) {
+	if err := d.Pull(ctx, duplicate); err != nil && ctx.Err() == nil {
+		d.Log.Debug("a process on a copy of this node's data does not answer", "member", duplicate.Name, "address", duplicate.Peer, "error", err)
 	}
 }
 
-func (d *Duplicates) errDuplicate(rival membership.Member) error {
-	if rival.Name == d.Name {
+func (d *Duplicates) errDuplicate(duplicate membership.Member) error {
+	if duplicate.Name == d.Name {
 		d.Membership.Yield()
 	}
-	if rival.Node != d.Node {
-		return fmt.Errorf("%w: %q runs at %s; stop that node, or start this one with another --name", ErrNameTaken, rival.Name, rival.Gossip)
+	if duplicate.Node != d.Node {
+		return fmt.Errorf("%w: %q runs at %s; stop that node, or start this one with another --name", ErrNameTaken, duplicate.Name, duplicate.Gossip)
 	}
 	return fmt.Errorf("%s: %w: it is a copy of the data of %q, which runs at %s; start this node with an empty data directory, "+
 		"or fill it from a backup with 'clawd restore'",
-		d.DataDir, ErrIdentityInUse, rival.Name, rival.Gossip)
+		d.DataDir, ErrIdentityInUse, duplicate.Name, duplicate.Gossip)
 }

@@ -17,8 +17,8 @@ const (
 	// members know soon after one of them forgot it. Otherwise, the answer to the first push
 	// contains it.
 	askedMembers = 3
-	// askPatience limits the time for their answers.
-	askPatience = time.Second
+	// askTimeout limits the time for their answers.
+	askTimeout = time.Second
 )
 
 // WasForgotten asks some peers whether this node was forgotten while it was down.
@@ -27,7 +27,7 @@ func (x *Exchange) WasForgotten(ctx context.Context, idle *antientropy.Page) (fo
 		return m.Phase == health.Joining.String()
 	})
 	peers = peers[:min(len(peers), askedMembers)]
-	ctx, cancel := context.WithTimeout(ctx, x.Client.Distances.TimeoutForAll(askPatience))
+	ctx, cancel := context.WithTimeout(ctx, x.Client.Distances.TimeoutForAll(askTimeout))
 	defer cancel()
 	body := Frames(idle)[0]
 	answers := make(chan error, len(peers))

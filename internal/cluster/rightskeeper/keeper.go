@@ -1,4 +1,4 @@
-// Package rightskeeper drives the protocol of internal/core/rights on a running node: it publishes the node's statements, asks peers
+// Package rightskeeper drives the protocol of internal/core/rights on a running node: it publishes the node's declarations, asks peers
 // for rights, joins and leaves the roster, and reports the rights that are unusable.
 //
 // A [Keeper] is safe for concurrent use. What it publishes is durable with the next flush.
@@ -236,7 +236,7 @@ func (k *Keeper) LeaveRoster(ctx context.Context, permanent bool) {
 		return
 	}
 	// A roster that a silent member cannot agree on would leave this node's part to nobody.
-	if !k.chooseHeirs(ctx) || !k.Replica.Rights.Leave(k.Now(), permanent) {
+	if !k.chooseRecipients(ctx) || !k.Replica.Rights.Leave(k.Now(), permanent) {
 		return
 	}
 	if !k.tickRightsWhile(ctx, min(RosterPatience, k.DrainTimeout/3), k.Replica.Rights.Leaving) {
@@ -244,9 +244,9 @@ func (k *Keeper) LeaveRoster(ctx context.Context, permanent bool) {
 	}
 }
 
-// chooseHeirs excludes the members that stop, too, or are silent although gossip still lists them.
+// chooseRecipients excludes the members that stop, too, or are silent although gossip still lists them.
 // It reports whether all members with a part have answered.
-func (k *Keeper) chooseHeirs(ctx context.Context) bool {
+func (k *Keeper) chooseRecipients(ctx context.Context) bool {
 	if k.Replica.Buckets.Shares().Nodes() == 0 {
 		return true // there are no strict limits
 	}

@@ -23,15 +23,15 @@ func (u *cacheUse) isCold(now int64) bool { return u.sent == 0 || now-u.at > cac
 // noteInput learns from a call that has ended. The first prompt of an agent can be cached, too, if
 // agents share its beginning.
 func (c *call) noteInput(now, uncached int64) {
-	if c.seat.cache.isCold(c.started) {
+	if c.inLane.cache.isCold(c.started) {
 		c.lane.firstPrompts.add(now, c.input, uncached)
 	}
-	c.seat.cache.add(now, c.input, uncached)
+	c.inLane.cache.add(now, c.input, uncached)
 }
 
 // expectedInput returns the tokens of a call's input that are probably not cached.
 func (c *call) expectedInput() float64 {
-	u := &c.seat.cache
+	u := &c.inLane.cache
 	if u.isCold(c.heard) {
 		u = &c.lane.firstPrompts
 	}

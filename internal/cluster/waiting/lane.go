@@ -56,7 +56,7 @@ func (q *Queue) laneOf(now int64, model string) *lane {
 // firstOutput is the expected output until a call has ended. The maximum of a request says little.
 const firstOutput = 256
 
-func (c *call) expectedOutput() float64 { return cmp.Or(c.seat.output, c.lane.output, firstOutput) }
+func (c *call) expectedOutput() float64 { return cmp.Or(c.inLane.output, c.lane.output, firstOutput) }
 
 func (c *call) expectedTokens() float64 { return c.expectedInput() + c.expectedOutput() }
 
@@ -74,8 +74,8 @@ func (q *Queue) nextOf(now int64, l *lane) *call {
 		if at < 0 || agent.line[at].isPaused(now) {
 			return nil
 		}
-		if seat := agent.line[at].seat; now < seat.hurriesUntil {
-			return seat.line[len(seat.line)-1]
+		if inLane := agent.line[at].inLane; now < inLane.hurriesUntil {
+			return inLane.line[len(inLane.line)-1]
 		}
 		return agent.line[at]
 	})
@@ -92,10 +92,10 @@ func (q *Queue) nextOf(now int64, l *lane) *call {
 	return l.callForKeptSlot(now)
 }
 
-func (c *call) isPaused(now int64) bool { return now < c.seat.rejections.pausedUntil }
+func (c *call) isPaused(now int64) bool { return now < c.inLane.rejections.pausedUntil }
 
 func (c *call) fitsQuotas(now int64) bool {
-	return c.seat.rejections.isHopeless() || c.lane.quotas.allows(now, c)
+	return c.inLane.rejections.isHopeless() || c.lane.quotas.allows(now, c)
 }
 
 // knownSlots returns the slots of the model, or 0 if it has shown no limit.

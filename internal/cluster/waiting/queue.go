@@ -86,8 +86,8 @@ type call struct {
 	state  wire.TurnState
 	lane   *lane
 	agent  *party // in the order of the pool
-	seat   *party // the same agent in the order of the lane
-	number uint64 // among the started calls of the seat
+	inLane *party // the same agent in the order of the lane
+	number uint64 // among the started calls of inLane
 	via    uint64
 
 	input, bytes   int64
@@ -104,7 +104,7 @@ type call struct {
 	observation
 }
 
-func (c *call) parties() [2]*party { return [2]*party{c.agent, c.seat} }
+func (c *call) parties() [2]*party { return [2]*party{c.agent, c.inLane} }
 
 // NewQueue returns an empty queue. known is what another node had learned.
 func NewQueue(now int64, model *mlrefill.Model, known Learned) *Queue {
@@ -149,7 +149,7 @@ func (q *Queue) Update(now int64, path []Share, t *wire.Turn, via uint64) wire.T
 	}
 	if t.State == wire.TurnEnded {
 		if c.state == wire.TurnWaiting || c.isAbandoned(t) {
-			c.seat.hurriesUntil = max(c.seat.hurriesUntil, now+cmp.Or(c.started, now)-c.arrived)
+			c.inLane.hurriesUntil = max(c.inLane.hurriesUntil, now+cmp.Or(c.started, now)-c.arrived)
 		}
 		q.end(now, c, t)
 	}
@@ -188,7 +188,7 @@ func (q *Queue) add(now int64, id CallID, path []Share, t *wire.Turn) *call {
 	c.lane = q.laneOf(now, t.Model)
 	c.lane.open++
 	c.lane.usedAt = now
-	c.seat = c.lane.order.find(now, path)
+	c.inLane = c.lane.order.find(now, path)
 	c.lane.room.classify(now, c)
 	for _, p := range c.parties() {
 		if len(p.line) == 0 {
@@ -239,11 +239,11 @@ func (q *Queue) start(now int64, c *call) {
 		q.requests.holding = append(q.requests.holding, c)
 	}
 	c.stated = q.stated.Take(now, c.expected)
-	c.exempt = c.seat.rejections.isHopeless()
+	c.exempt = c.inLane.rejections.isHopeless()
 	if !c.exempt {
 		l.quotas.take(now, c)
 	}
-	c.seat.rejections.begin(now, c)
+	c.inLane.rejections.begin(now, c)
 	q.totals.Started++
 	q.totals.WaitedSeconds += time.Duration(now - c.arrived).Seconds()
 }
@@ -285,7 +285,7 @@ func (q *Queue) settle(now int64, c *call, report *wire.Turn) {
 	}
 	if used > 0 {
 		output := max(float64(report.OutputTokens), 1)
-		c.seat.output = average(c.seat.output, output)
+		c.inLane.output = average(c.inLane.output, output)
 		l.output = average(l.output, output)
 		l.input = average(l.input, float64(c.input))
 		c.noteInput(now, report.InputTokens)
@@ -294,7 +294,7 @@ func (q *Queue) settle(now int64, c *call, report *wire.Turn) {
 	q.stated.Settle(now, c.stated, used)
 	l.quotas.settle(now, c, report)
 	if Rejected(report.Status) {
-		c.seat.restedAt = 0 // A batch pauses after a failure, too.
+		c.inLane.restedAt = 0 // A batch pauses after a failure, too.
 		q.totals.Rejected++
 	}
 }

@@ -191,7 +191,7 @@ func (k *quotas) observe(now int64, c *call, t *wire.Turn) (heard bool) {
 	if isAccepted && !c.draws.accepted {
 		c.draws.accepted = true
 		k.acceptedAt = max(k.acceptedAt, c.started)
-		c.seat.rejections.accept(c)
+		c.inLane.rejections.accept(c)
 	}
 	if t.Status == 0 || c.draws.answered || c.adopted || c.exempt {
 		return false
@@ -223,7 +223,7 @@ func (k *quotas) settle(now int64, c *call, t *wire.Turn) {
 	if !Rejected(t.Status) {
 		return
 	}
-	isOwn := c.seat.rejections.add(now, c, k.acceptedAt, retryAfter(t.Headers))
+	isOwn := c.inLane.rejections.add(now, c, k.acceptedAt, retryAfter(t.Headers))
 	if isOwn || c.exempt || t.Status != http.StatusTooManyRequests {
 		return
 	}

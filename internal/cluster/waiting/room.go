@@ -50,12 +50,12 @@ func newRoom(now int64, model *mlrefill.Model) room {
 // classify decides whether a new call is light. The first call of an agent is, but only an agent
 // that returns makes the queue expect more.
 func (r *room) classify(now int64, c *call) {
-	c.light = c.seat.open == 0 && now >= c.seat.restedAt
+	c.light = c.inLane.open == 0 && now >= c.inLane.restedAt
 	if !c.light {
 		return
 	}
 	r.waiting = append(r.waiting, c)
-	c.returns = c.seat.restedAt != 0
+	c.returns = c.inLane.restedAt != 0
 	if c.returns {
 		r.noteLightUser(now)
 		r.company += (float64(c.lane.lightCalls()+len(r.waiting)-1) - r.company) / 8
@@ -68,7 +68,7 @@ func (r *room) noteLightUser(now int64) {
 }
 
 func (r *room) noteEnd(now int64, c *call) {
-	c.seat.restedAt = now + min(max((now-c.started)/4, leastPause), longPause)
+	c.inLane.restedAt = now + min(max((now-c.started)/4, leastPause), longPause)
 	r.duration = average(r.duration, float64(now-c.started))
 }
 
@@ -87,7 +87,7 @@ func (q *Queue) keepsRoom(now int64, l *lane) bool {
 }
 
 // isLight reports whether a call is still the only one of its agent.
-func isLight(c *call) bool { return c.light && c.seat.open == 1 }
+func isLight(c *call) bool { return c.light && c.inLane.open == 1 }
 
 func (l *lane) runsLightCall() bool { return slices.ContainsFunc(l.running, isLight) }
 

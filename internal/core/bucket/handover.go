@@ -15,15 +15,16 @@ import (
 )
 
 // A node that stops hands its parts of the running budgets to another node, and a running node
-// gives some away if it has more than its share. rights/will.go has the protocol, in which the
-// record of a handover is a will, its receiver is the heir, and a handover by a running node is a
-// gift. A will has seats, which give a part of every budget, and a balance for each budget of
-// which the node has a record. This file makes the balances from the stocks, which are this node's
-// rights to each budget, and adds them at the heir.
+// gives some away if it has more than its share. rights/handover.go has the protocol. A handover by
+// a running node is called a rebalancing. A handover has entitlements, which give a part of every
+// budget, and a balance for each budget of which the node has a record. This file makes the
+// balances from the allowances, which are this node's rights to each budget, and adds them at the
+// recipient.
 //
-// The invariant is that a seat moves together with the balances of all its budgets, in one flush.
-// Suppose that A has spent 40 of its 100 tokens of a budget, and that this record is only on A's
-// disk. If the will lacked it, B would gain the seat's whole 100, and the 40 would be spent twice.
+// The invariant is that an entitlement moves together with the balances of all its budgets, in one
+// flush. Suppose that A has spent 40 of its 100 tokens of a budget, and that this record is only on
+// A's disk. If the handover lacked it, B would gain the entitlement's whole 100, and the 40 would
+// be spent twice.
 //
 // So each side works in two passes. The first loads all budgets and pins them in memory. If it
 // fails, no rights have moved. The second changes the pinned budgets.
@@ -40,8 +41,8 @@ type Handover struct {
 	loadedFor uint32 // generation of the policies; see LoadPartlyFilled
 }
 
-// maxBalances bounds the budgets in a will. The node and its heir each hold all of them in memory
-// for one flush.
+// maxBalances bounds the budgets in a handover. The node and its recipient each hold all of them in
+// memory for one flush.
 const maxBalances = 250_000
 
 // budgetStart returns the start of the period that a bucket counts, in unix ms. ok is false if the
@@ -97,16 +98,16 @@ func (ho *Handover) LoadBudgets(tx commit.Tx, until int64) error {
 // which prevents their eviction.
 func (ho *Handover) pinBudgets(tx commit.Tx, keys []string) error {
 	for _, key := range keys {
-		if err := ho.editStock(tx.Now, key, func(*cell, *escrow.Account) {}); err != nil {
+		if err := ho.editAllowance(tx.Now, key, func(*cell, *escrow.Account) {}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// editStock changes the rights to a budget. A budget that is not strict on this node keeps them
+// editAllowance changes the rights to a budget. A budget that is not strict on this node keeps them
 // for later.
-func (ho *Handover) editStock(now crdt.Instant, key string, change func(*cell, *escrow.Account)) error {
+func (ho *Handover) editAllowance(now crdt.Instant, key string, change func(*cell, *escrow.Account)) error {
 	_, ok := budgetStart(key)
 	if !ok || ho.epochs.Deleted(key) {
 		return nil
@@ -129,13 +130,13 @@ func (ho *Handover) editStock(now crdt.Instant, key string, change func(*cell, *
 	return cmp.Or(err, failed)
 }
 
-// CedeBudgets empties the stocks that a will hands over, and returns their balances. The caller
+// CedeBudgets empties the allowances that a handover covers, and returns their balances. The caller
 // has called LoadBudgets under the earlier shares, and has since set shares that close all
-// budgets. withHolds is set if the heir, and not this node, will regain the unused rest of the
+// budgets. withHolds is set if the recipient, and not this node, will regain the unused rest of the
 // open holds.
-func (ho *Handover) CedeBudgets(tx commit.Tx, w *rights.Will, earlier *rights.Shares, withHolds bool) (balances []rights.Balance, err error) {
+func (ho *Handover) CedeBudgets(tx commit.Tx, w *rights.Handover, earlier *rights.Shares, withHolds bool) (balances []rights.Balance, err error) {
 	for _, key := range slices.Sorted(maps.Keys(ho.residentBudgets(w.Until))) {
-		err := ho.editStock(tx.Now, key, func(c *cell, s *escrow.Account) {
+		err := ho.editAllowance(tx.Now, key, func(c *cell, s *escrow.Account) {
 			var held int64
 			if !withHolds {
 				held = ho.opts.Holds.Amount(key)
@@ -151,15 +152,15 @@ func (ho *Handover) CedeBudgets(tx commit.Tx, w *rights.Will, earlier *rights.Sh
 	return balances, nil
 }
 
-// GiveBudgets is CedeBudgets for a gift. The caller has called LoadBudgets, and has since set
-// shares without the seats of the gift.
-func (ho *Handover) GiveBudgets(tx commit.Tx, w *rights.Will) (balances []rights.Balance, err error) {
+// GiveBudgets is CedeBudgets for a rebalancing. The caller has called LoadBudgets, and has since
+// set shares without the entitlements of the rebalancing.
+func (ho *Handover) GiveBudgets(tx commit.Tx, w *rights.Handover) (balances []rights.Balance, err error) {
 	for _, key := range slices.Sorted(maps.Keys(ho.residentBudgets(w.Until))) {
-		if start, _ := budgetStart(key); !w.Seats.Cover(start) {
+		if start, _ := budgetStart(key); !w.Entitlements.Cover(start) {
 			continue
 		}
-		err := ho.editStock(tx.Now, key, func(c *cell, s *escrow.Account) {
-			b := s.GiveSeats(c.terms(), ho.binder.shares.Load(), w.Seats)
+		err := ho.editAllowance(tx.Now, key, func(c *cell, s *escrow.Account) {
+			b := s.GiveEntitlements(c.terms(), ho.binder.shares.Load(), w.Entitlements)
 			b.Bucket = []byte(key)
 			balances = append(balances, b)
 		})
@@ -170,9 +171,9 @@ func (ho *Handover) GiveBudgets(tx commit.Tx, w *rights.Will) (balances []rights
 	return balances, nil
 }
 
-// InheritBudgets adds the balances of a will to the stocks. The caller then sets shares that
-// contain the seats.
-func (ho *Handover) InheritBudgets(tx commit.Tx, seats rights.Seats, balances []rights.Balance) error {
+// InheritBudgets adds the balances of a handover to the allowances. The caller then sets shares
+// that contain the entitlements.
+func (ho *Handover) InheritBudgets(tx commit.Tx, entitlements rights.Entitlements, balances []rights.Balance) error {
 	keys := make([]string, len(balances))
 	for i := range balances {
 		keys[i] = string(balances[i].Bucket)
@@ -181,8 +182,8 @@ func (ho *Handover) InheritBudgets(tx commit.Tx, seats rights.Seats, balances []
 		return err
 	}
 	for i, b := range balances {
-		err := ho.editStock(tx.Now, keys[i], func(c *cell, s *escrow.Account) {
-			s.Inherit(c.terms(), ho.binder.shares.Load(), seats, b)
+		err := ho.editAllowance(tx.Now, keys[i], func(c *cell, s *escrow.Account) {
+			s.Inherit(c.terms(), ho.binder.shares.Load(), entitlements, b)
 		})
 		if err != nil {
 			return err
@@ -197,7 +198,7 @@ func (ho *Handover) CountMissing(tx commit.Tx, key string, n int64) error {
 	if !ho.binder.policies.Load().Of(key).Strict {
 		return nil
 	}
-	return ho.editStock(tx.Now, key, func(c *cell, s *escrow.Account) {
+	return ho.editAllowance(tx.Now, key, func(c *cell, s *escrow.Account) {
 		s.CountMissing(c.terms(), n)
 	})
 }

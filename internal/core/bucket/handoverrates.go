@@ -127,7 +127,7 @@ var ErrUnknownLimit = errors.New("the bucket has no strict refilling limit on th
 
 // DeductShortfalls charges this node's part of what other nodes list as missing. The caller then
 // sets shares in which the larger parts come full. After an error, it must not.
-func (ho *Handover) DeductShortfalls(tx commit.Tx, h *rights.Handover, list []rights.Shortfall) error {
+func (ho *Handover) DeductShortfalls(tx commit.Tx, h *rights.Transition, list []rights.Shortfall) error {
 	missing := make(map[string]int64)
 	for _, s := range list {
 		missing[string(s.Bucket)] += min(max(s.Missing, 0), crdt.MaxCounter/1024)

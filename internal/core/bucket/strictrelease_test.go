@@ -181,7 +181,7 @@ func TestStrictRefundsReturnOnceOnAnyNode(t *testing.T) {
 	}
 }
 
-func TestStrictVoidReachesTheHeirOfTheNodeThatAdmitted(t *testing.T) {
+func TestStrictVoidReachesTheRecipientOfTheNodeThatAdmitted(t *testing.T) {
 	w := newStrictWorld(t, 3, daily(90))
 	w.spend(w.Nodes[2], 90)
 	w.scaleIn(w.Nodes[2])

@@ -37,7 +37,7 @@ const (
 // sender nor helps another member to do so. A greeting from a sender that does not claim its names
 // releases the member from that promise instead.
 type Greeting struct {
-	Standing
+	Candidacy
 	// With has the members that the sender greets. It takes over the names of all others.
 	With []Member `json:"with,omitempty"`
 	// Renewal is set if nothing has changed since the sender fetched the decisions of the members.
@@ -46,7 +46,7 @@ type Greeting struct {
 
 // Reply answers a Greeting.
 type Reply struct {
-	Standing
+	Candidacy
 	Epoch   uint64 `json:"epoch,omitempty"`
 	Refused bool   `json:"refused,omitempty"`
 }
@@ -55,10 +55,10 @@ type Reply struct {
 // reply after its running decisions have ended.
 func (t *Table) Hear(now int64, from Member, g Greeting) Reply {
 	p := t.peer(from)
-	t.NoteStanding(from, g.Standing)
+	t.NoteCandidacy(from, g.Candidacy)
 	with := append(slices.Clone(g.With), from)
 	refused := t.excludes(p) || t.hasPromiseBeyond(now, with)
-	if !refused && p.standing.Claims() {
+	if !refused && p.candidacy.Claims() {
 		p.promised = true
 		p.promisedUntil = now + promiseTerm
 		t.goOnWith(with)
@@ -66,7 +66,7 @@ func (t *Table) Hear(now int64, from Member, g Greeting) Reply {
 			t.view++
 		}
 	}
-	return Reply{Standing: t.standing, Epoch: p.epoch, Refused: refused}
+	return Reply{Candidacy: t.candidacy, Epoch: p.epoch, Refused: refused}
 }
 
 // excludes reports whether this node and others go on without a peer. A node that is alone or in
@@ -103,14 +103,14 @@ type Round struct {
 
 // BeginRound returns a round without replies.
 func (t *Table) BeginRound(now int64) *Round {
-	g := Greeting{Standing: t.standing, With: t.reachable()}
+	g := Greeting{Candidacy: t.candidacy, With: t.reachable()}
 	g.Renewal = !g.Claims() || (t.lease != nil && t.IsCurrent(t.lease.round))
 	return &Round{Greeting: g, Began: now, view: t.view, epochs: make(map[Member]uint64)}
 }
 
 // NoteReply adds the reply of a member to a round.
 func (t *Table) NoteReply(r *Round, from Member, reply Reply) {
-	t.NoteStanding(from, reply.Standing)
+	t.NoteCandidacy(from, reply.Candidacy)
 	if p := t.peer(from); p.givenEpoch != reply.Epoch {
 		p.givenEpoch = reply.Epoch
 		t.view++

@@ -24,34 +24,34 @@ const (
 	Stopped
 )
 
-// Standing says whether a process wants to decide the names for which it is first in the order.
-type Standing struct {
+// Candidacy says whether a process wants to decide the names for which it is first in the order.
+type Candidacy struct {
 	Phase Phase `json:"phase"`
 	// Rests is set while the process leaves its names to the next members.
 	Rests bool `json:"rests,omitempty"`
-	// Stamp orders the standings of one process.
+	// Stamp orders the candidacies of one process.
 	Stamp uint64 `json:"stamp,omitempty"`
 }
 
 // Claims reports whether the process wants to decide.
-func (s Standing) Claims() bool { return s.Phase == Deciding && !s.Rests }
+func (s Candidacy) Claims() bool { return s.Phase == Deciding && !s.Rests }
 
 // Table is what one node knows about who decides. All times are monotonic ns.
 type Table struct {
-	self     Member
-	standing Standing
-	peers    []*peer
-	epochs   uint64 // the last epoch that this node has issued
+	self      Member
+	candidacy Candidacy
+	peers     []*peer
+	epochs    uint64 // the last epoch that this node has issued
 
-	// view counts the changes of the members and of their standings. Each change ends the lease.
+	// view counts the changes of the members and of their candidacies. Each change ends the lease.
 	view  uint64
 	lease *Lease
 }
 
 type peer struct {
 	Member
-	standing Standing
-	alive    bool // according to gossip
+	candidacy Candidacy
+	alive     bool // according to gossip
 
 	silent      bool // the peer is passed over until it answers again
 	silentSince int64
@@ -67,7 +67,7 @@ type peer struct {
 func (p *peer) reachable() bool { return p.alive && !p.silent }
 
 // NewTable returns the table of a starting process.
-func NewTable(self Member) *Table { return &Table{self: self, standing: Standing{Stamp: 1}} }
+func NewTable(self Member) *Table { return &Table{self: self, candidacy: Candidacy{Stamp: 1}} }
 
 func (t *Table) peer(m Member) *peer {
 	for _, p := range t.peers {
@@ -101,27 +101,27 @@ func (t *Table) SetAlive(now int64, alive []Member) {
 	t.peers = slices.DeleteFunc(t.peers, func(p *peer) bool { return !p.alive && now >= p.promisedUntil })
 }
 
-// Standing returns the standing of this node.
-func (t *Table) Standing() Standing { return t.standing }
+// Candidacy returns the candidacy of this node.
+func (t *Table) Candidacy() Candidacy { return t.candidacy }
 
-// SetStanding changes the standing of this node.
-func (t *Table) SetStanding(phase Phase, rests bool) {
-	if t.standing.Phase != phase || t.standing.Rests != rests {
-		t.standing = Standing{Phase: phase, Rests: rests, Stamp: t.standing.Stamp + 1}
+// SetCandidacy changes the candidacy of this node.
+func (t *Table) SetCandidacy(phase Phase, rests bool) {
+	if t.candidacy.Phase != phase || t.candidacy.Rests != rests {
+		t.candidacy = Candidacy{Phase: phase, Rests: rests, Stamp: t.candidacy.Stamp + 1}
 		t.view++
 	}
 }
 
-// NoteStanding takes the standing of a member from a message, which may be late.
-func (t *Table) NoteStanding(m Member, s Standing) {
+// NoteCandidacy takes the candidacy of a member from a message, which may be late.
+func (t *Table) NoteCandidacy(m Member, s Candidacy) {
 	p := t.peer(m)
-	next := p.standing
+	next := p.candidacy
 	if s.Stamp > next.Stamp {
 		next = s
 	}
-	next.Phase = max(p.standing.Phase, s.Phase)
-	if next != p.standing {
-		p.standing = next
+	next.Phase = max(p.candidacy.Phase, s.Phase)
+	if next != p.candidacy {
+		p.candidacy = next
 		t.view++
 	}
 	if !next.Claims() {
@@ -170,7 +170,7 @@ func (t *Table) Epoch(m Member) uint64 { return t.peer(m).epoch }
 func (t *Table) Candidates(name string) []Member {
 	members := make([]Member, 0, len(t.peers)+1)
 	for _, p := range t.peers {
-		if p.reachable() && p.standing.Phase != Stopped {
+		if p.reachable() && p.candidacy.Phase != Stopped {
 			members = append(members, p.Member)
 		}
 	}
@@ -182,7 +182,7 @@ func (t *Table) Candidates(name string) []Member {
 // IsFirst reports whether no member before this node claims a name.
 func (t *Table) IsFirst(name string) bool {
 	return !slices.ContainsFunc(t.peers, func(p *peer) bool {
-		return p.reachable() && p.standing.Claims() && compare(p.Node, t.self.Node, name) < 0
+		return p.reachable() && p.candidacy.Claims() && compare(p.Node, t.self.Node, name) < 0
 	})
 }
 
@@ -191,7 +191,7 @@ func (t *Table) HasMajority() bool {
 	lead := 1
 	for _, p := range t.peers {
 		switch {
-		case !p.alive || p.standing.Phase == Stopped:
+		case !p.alive || p.candidacy.Phase == Stopped:
 		case p.silent:
 			lead--
 		default:

@@ -16,8 +16,8 @@ import (
 // asking another node. The replicated rows of the limit's bucket only count what was consumed.
 //
 // A refilling limit keeps its rights in a token bucket. A budget and a limit of concurrency do not
-// refill, and keep theirs in a stock: this node's part, plus what it has received, minus what it
-// has given and used.
+// refill, and keep theirs in an allowance: this node's part, plus what it has received, minus what
+// it has given and used.
 type Account struct {
 	shares *rights.Shares
 	bound  uint32 // generation of the policies
@@ -28,9 +28,9 @@ type Account struct {
 	bucket rights.Bucket // of a refilling limit
 
 	// The following fields are for budgets and limits of concurrency.
-	part   int64
-	stock  rights.Stock
-	roster uint64 // in which places were transferred; of a budget, its division
+	part      int64
+	allowance rights.Allowance
+	roster    uint64 // in which places were transferred; of a budget, its division
 	budgetRights
 
 	kept       keptRights
@@ -165,7 +165,7 @@ func (s *Account) Left(mono int64) int64 {
 	case s.part == rights.Closed:
 		return 0
 	}
-	return s.stock.Left(s.part)
+	return s.allowance.Left(s.part)
 }
 
 // Capacity is this node's part.
@@ -179,7 +179,7 @@ func (s *Account) Capacity() int64 {
 // Charge spends n, into debt if necessary.
 func (s *Account) Charge(mono, n int64) {
 	if s.kind != Refilling {
-		s.stock.Used += n
+		s.allowance.Used += n
 		return
 	}
 	s.bucket.Charge(mono, n)
@@ -188,7 +188,7 @@ func (s *Account) Charge(mono, n int64) {
 // GiveBack returns n that this node has spent.
 func (s *Account) GiveBack(mono, n int64) {
 	if s.kind != Refilling {
-		s.stock.Used -= min(n, s.stock.Used+s.before)
+		s.allowance.Used -= min(n, s.allowance.Used+s.before)
 		return
 	}
 	s.bucket.Return(mono, n)
@@ -196,7 +196,7 @@ func (s *Account) GiveBack(mono, n int64) {
 
 // ReturnRest returns the unused rest of a hold to a budget. The rest may exceed what this node has
 // spent: all nodes have paid for a hold that was opened while the budget was not strict.
-func (s *Account) ReturnRest(n int64) { s.stock.Used -= n }
+func (s *Account) ReturnRest(n int64) { s.allowance.Used -= n }
 
 // Full reports whether a bucket without a record would have the same rights.
 func (s *Account) Full(mono int64) bool {

@@ -20,7 +20,8 @@ import (
 //     the rights of the earlier one.
 //   - The rollover is the unused amount that a budget takes over from earlier periods.
 
-// budgetRights is what a node knows of one period of a strict budget, beside its stock of rights.
+// budgetRights is what a node knows of one period of a strict budget, beside its allowance of
+// rights.
 type budgetRights struct {
 	start  int64 // of the period, unix ms
 	before int64 // consumed before the budget was first strict; the nodes divide the rest
@@ -60,9 +61,9 @@ func (s *Account) Pause(t Terms) {
 // Start returns the start of a budget's period, in unix ms.
 func (s *Account) Start() int64 { return s.start }
 
-// portion returns what seats have of an amount in this period.
-func (s *Account) portion(seats rights.Seats, amount int64) int64 {
-	return seats.Budget(s.start, amount, s.unit, s.seed)
+// portion returns what entitlements have of an amount in this period.
+func (s *Account) portion(entitlements rights.Entitlements, amount int64) int64 {
+	return entitlements.Budget(s.start, amount, s.unit, s.seed)
 }
 
 // CountMissing adds consumption that the rows lack to what a new division has subtracted.
@@ -77,7 +78,7 @@ func (s *Account) CountMissing(t Terms, n int64) {
 // before the given flush is durable.
 func (s *Account) RollOver(earlier *Account, t Terms, whole int64, flush uint64) (moved, missing int64) {
 	whole -= max(s.before-t.budgetSize(), 0) // The parts have paid for the rest of s.before.
-	moved, missing = s.stock.Carry(&earlier.stock, earlier.part, s.shares.Budget(s.start, whole, s.unit, s.seed))
+	moved, missing = s.allowance.Carry(&earlier.allowance, earlier.part, s.shares.Budget(s.start, whole, s.unit, s.seed))
 	if moved > 0 {
 		s.carryFlush = flush
 	}
@@ -88,7 +89,7 @@ func (s *Account) RollOver(earlier *Account, t Terms, whole int64, flush uint64)
 // return its rights to the period before.
 func (s *Account) AwaitsFlush(durable uint64) bool { return s.carryFlush > durable }
 
-// FollowDivision voids the stock if the nodes have divided the running periods again. They then
+// FollowDivision voids the allowance if the nodes have divided the running periods again. They then
 // divide the budget minus the recorded consumption.
 //
 // Each node counts as having spent what that consumption takes from its part, so that a refund can
@@ -98,10 +99,10 @@ func (s *Account) AwaitsFlush(durable uint64) bool { return s.carryFlush > durab
 func (s *Account) FollowDivision(t Terms, shares *rights.Shares) {
 	if number, ok := shares.Division(); ok && number > s.roster {
 		s.roster = number
-		s.stock = rights.Stock{}
+		s.allowance = rights.Allowance{}
 		s.before = t.Spent
 		s.pausedAt = t.Spent
-		s.stock.Inherit(rights.Balance{Used: s.spentPart(t, shares)})
+		s.allowance.Inherit(rights.Balance{Used: s.spentPart(t, shares)})
 	}
 }
 

@@ -48,7 +48,7 @@ func (s *Account) Give(now crdt.Instant, self, to crdt.NodeID, ask *rights.Ask) 
 	} else {
 		need = (need + s.unit - 1) / s.unit * s.unit
 		wish := min(ask.Wish, (spare-need)/2) / s.unit * s.unit
-		a.Total = s.stock.Give(s.part, uint64(to), need, wish)
+		a.Total = s.allowance.Give(s.part, uint64(to), need, wish)
 		a.Given = left - s.Left(now.Mono)
 	}
 	a.Left, a.Spent = s.spare(now.Mono), s.Refundable(now.Mono)

@@ -4,51 +4,51 @@ import (
 	"github.com/openclaw/clawd/internal/core/rights"
 )
 
-// A node that stops, or that has more than its share, hands seats to another node. A seat is a
-// part of every budget; rights.Will has the protocol. This file computes the balance that goes
-// with the seats for one budget, and adds it at the receiver. The invariant is that the receiver
-// gains no more than the giver has lost.
+// A node that stops, or that has more than its share, hands entitlements to another node. An
+// entitlement is a part of every budget; rights.Handover has the protocol. This file computes the
+// balance that goes with the entitlements for one budget, and adds it at the recipient. The
+// invariant is that the recipient gains no more than the giver has lost.
 //
 // The difficulty is that each node divides the budget minus its own reading of what was consumed
 // before the budget became strict, and two readings can differ. So the balance of a strict budget
-// refers to the seats' part of the whole budget, on which both nodes agree.
+// refers to the entitlements' part of the whole budget, on which both nodes agree.
 //
 // Suppose that three nodes share a budget of 900. A has read 300, so its part is 200. It has spent
-// 40, and has 160 left. Its seat has 300 of the whole budget, so its balance is −140. B has read
-// 330, so the seat adds only 190 to B's part. Inherit adds the difference of 110 to the balance,
-// and B gains 190 − 30 = 160. If A had just sent the −40 that it has spent, B would have gained
-// 150, and with a lower reading than A's, it would have gained too much.
+// 40, and has 160 left. Its entitlement has 300 of the whole budget, so its balance is −140. B has
+// read 330, so the entitlement adds only 190 to B's part. Inherit adds the difference of 110 to the
+// balance, and B gains 190 − 30 = 160. If A had just sent the −40 that it has spent, B would have
+// gained 150, and with a lower reading than A's, it would have gained too much.
 
-// Cede empties the account of a budget whose seats this node hands over, and returns its balance.
-// held is the amount in open holds whose rest will return to this node; those rights stay spent
-// here.
-func (s *Account) Cede(t Terms, w *rights.Will, earlier *rights.Shares, held int64) rights.Balance {
-	b := s.stock.Cede(held)
+// Cede empties the account of a budget whose entitlements this node hands over, and returns its
+// balance. held is the amount in open holds whose rest will return to this node; those rights stay
+// spent here.
+func (s *Account) Cede(t Terms, w *rights.Handover, earlier *rights.Shares, held int64) rights.Balance {
+	b := s.allowance.Cede(held)
 	b.Basis = s.basis(t)
 	if !t.Policy.Strict {
-		_, most := s.reduction(w.Seats, s.before)
+		_, most := s.reduction(w.Entitlements, s.before)
 		b.Beyond -= most
 		return b
 	}
 	// What was consumed before the budget became strict reduces the part.
 	size := t.budgetSize()
-	b.Beyond += earlier.Part(s.start, size-s.before, s.unit, s.seed) - s.portion(w.Seats, size)
+	b.Beyond += earlier.Part(s.start, size-s.before, s.unit, s.seed) - s.portion(w.Entitlements, size)
 	return b
 }
 
-// GiveSeats is Cede for a running node that gives only some of its seats away. kept are the node's
-// shares without those seats.
-func (s *Account) GiveSeats(t Terms, kept *rights.Shares, seats rights.Seats) (b rights.Balance) {
+// GiveEntitlements is Cede for a running node that gives only some of its entitlements away. kept
+// are the node's shares without those entitlements.
+func (s *Account) GiveEntitlements(t Terms, kept *rights.Shares, entitlements rights.Entitlements) (b rights.Balance) {
 	split := func(amount int64) rights.Split {
-		return rights.Split{Kept: kept.Part(s.start, amount, s.unit, s.seed), Given: s.portion(seats, amount)}
+		return rights.Split{Kept: kept.Part(s.start, amount, s.unit, s.seed), Given: s.portion(entitlements, amount)}
 	}
 	if t.Policy.Strict {
 		size := t.budgetSize()
-		b = s.stock.Divide(split(size-s.before), split(t.Policy.Rule.Budget.Rollover()), s.unit)
-		b.Beyond -= s.portion(seats, size)
+		b = s.allowance.Divide(split(size-s.before), split(t.Policy.Rule.Budget.Rollover()), s.unit)
+		b.Beyond -= s.portion(entitlements, size)
 	} else {
 		b = s.dividePaused(split)
-		_, most := s.reduction(seats, s.before)
+		_, most := s.reduction(entitlements, s.before)
 		b.Beyond -= most
 	}
 	b.Basis = s.basis(t)
@@ -64,46 +64,46 @@ func (s *Account) basis(t Terms) *rights.Basis {
 	return basis
 }
 
-// Inherit adds the result of another node's Cede or GiveSeats. had are the shares of this node
-// without the new seats.
-func (s *Account) Inherit(t Terms, had *rights.Shares, seats rights.Seats, b rights.Balance) {
+// Inherit adds the result of another node's Cede or GiveEntitlements. had are the shares of this
+// node without the new entitlements.
+func (s *Account) Inherit(t Terms, had *rights.Shares, entitlements rights.Entitlements, b rights.Balance) {
 	if b.Basis != nil && had.Part(s.start, hugeBudget, 1, s.seed) == 0 {
 		s.adopt(t, b.Basis)
 	}
-	// The balance lacks the seats' portion of what the other node has subtracted from the budget.
-	// From now on, the shares subtract s.before instead.
+	// The balance lacks the entitlements' portion of what the other node has subtracted from the
+	// budget. From now on, the shares subtract s.before instead.
 	var subtracted int64
 	if b.Basis != nil && b.Basis.Paused {
 		subtracted = b.Basis.Before
-		_, most := s.reduction(seats, subtracted)
+		_, most := s.reduction(entitlements, subtracted)
 		b.Beyond += most
 	}
 	switch {
 	case !t.Policy.Strict && s.differsOnlyInReading(b.Basis):
 	case t.Policy.Strict:
 		size := t.budgetSize()
-		b.Beyond += s.portion(seats, size-subtracted) - s.portion(seats, size-s.before)
+		b.Beyond += s.portion(entitlements, size-subtracted) - s.portion(entitlements, size-s.before)
 	case s.before >= subtracted:
-		least, _ := s.reduction(seats, s.before-subtracted)
+		least, _ := s.reduction(entitlements, s.before-subtracted)
 		b.Beyond += least
 	default:
-		_, most := s.reduction(seats, subtracted-s.before)
+		_, most := s.reduction(entitlements, subtracted-s.before)
 		b.Beyond -= most
 	}
-	s.stock.Inherit(b)
+	s.allowance.Inherit(b)
 }
 
 // differsOnlyInReading reports whether two nodes have each divided a paused budget as of their own
 // reading of the rows, and have spent no rights since. A limit that is not strict goes on counting
-// during a new division, so one node may read 149 and another 169. A seat then has its portion of
-// what the reading of its present node leaves, because resume starts from that reading.
+// during a new division, so one node may read 149 and another 169. An entitlement then has its
+// portion of what the reading of its present node leaves, because resume starts from that reading.
 func (s *Account) differsOnlyInReading(other *rights.Basis) bool {
 	isOwnReading := s.paused && s.before == s.pausedAt
 	return isOwnReading && other != nil && other.Paused && other.Before == other.PausedAt
 }
 
-// adopt makes a node without seats divide a budget as their giver has. Nothing is rounded between
-// nodes with the same basis.
+// adopt makes a node without entitlements divide a budget as their giver has. Nothing is rounded
+// between nodes with the same basis.
 func (s *Account) adopt(t Terms, basis *rights.Basis) {
 	s.before = basis.Before
 	if t.Policy.Strict {
@@ -121,6 +121,6 @@ func (s *Account) adopt(t Terms, basis *rights.Basis) {
 func (s *Account) Shortfall() int64 { return s.shares.Shortfall(&s.bucket) }
 
 // Deduct charges this node's part of the shortfalls of other nodes.
-func (s *Account) Deduct(t Terms, mono int64, h *rights.Handover, missing int64) {
+func (s *Account) Deduct(t Terms, mono int64, h *rights.Transition, missing int64) {
 	s.Charge(mono, h.Deduction(missing, &t.Policy.Limit, s.unit, s.seed))
 }

@@ -15,9 +15,10 @@ import (
 // node halves its rights, to 150, 100 and 50. If the nodes kept them, the period would admit
 // 1,200. resume has this rule, and its variants for debt, refunds and rollover.
 //
-// A node may also have to hand a paused budget to another node, with some or all of its seats,
-// which are its parts of all budgets; see rights.Will. Without a strict policy, it does not know
-// the size of the budget. So givenOf and reduction compute bounds that hold for every size.
+// A node may also have to hand a paused budget to another node, with some or all of its
+// entitlements, which are its parts of all budgets; see rights.Handover. Without a strict policy,
+// it does not know the size of the budget. So givenOf and reduction compute bounds that hold for
+// every size.
 //
 // The file uses these terms:
 //
@@ -28,19 +29,19 @@ import (
 // hugeBudget is larger than any budget with its top-ups.
 const hugeBudget = 1 << 62
 
-// dividePaused removes from the stock what goes to the receiver of some seats, and returns it.
-// split tells how the kept and the given seats divide any amount.
+// dividePaused removes from the allowance what goes to the recipient of some entitlements, and
+// returns it. split tells how the kept and the given entitlements divide any amount.
 func (s *Account) dividePaused(split func(int64) rights.Split) rights.Balance {
-	left := s.stock.Left(0)
+	left := s.allowance.Left(0)
 	given := s.givenOf(left, split) - s.givenOf(-left, split)
-	carried := s.givenOf(s.stock.Carried, split)
-	s.stock.Inherit(rights.Balance{Beyond: carried - given, Carried: -carried})
+	carried := s.givenOf(s.allowance.Carried, split)
+	s.allowance.Inherit(rights.Balance{Beyond: carried - given, Carried: -carried})
 	return rights.Balance{Beyond: given - carried, Carried: carried}
 }
 
-// givenOf returns the piece of an amount that goes with the given seats. It splits the amount as
-// the seats would split the smallest budget that covers it. No part shrinks when a budget grows,
-// so the real budget covers the piece of each node, too.
+// givenOf returns the piece of an amount that goes with the given entitlements. It splits the
+// amount as the entitlements would split the smallest budget that covers it. No part shrinks when a
+// budget grows, so the real budget covers the piece of each node, too.
 func (s *Account) givenOf(amount int64, split func(int64) rights.Split) int64 {
 	if amount <= 0 {
 		return 0
@@ -57,20 +58,21 @@ func (s *Account) givenOf(amount int64, split func(int64) rights.Split) int64 {
 	return min(split(low*s.unit).Given, amount)
 }
 
-// reduction bounds how much seats lose when a budget of any size and unit shrinks by an amount.
-func (s *Account) reduction(seats rights.Seats, amount int64) (least, most int64) {
-	for i, seat := range seats {
-		if seat.Of <= 0 || !seats[i:i+1].Cover(s.start) {
+// reduction bounds how much entitlements lose when a budget of any size and unit shrinks by an
+// amount.
+func (s *Account) reduction(entitlements rights.Entitlements, amount int64) (least, most int64) {
+	for i, entitlement := range entitlements {
+		if entitlement.Of <= 0 || !entitlements[i:i+1].Cover(s.start) {
 			continue
 		}
-		round := int64(seat.Of) * ratelimit.Token // one token for each seat
+		round := int64(entitlement.Of) * ratelimit.Token // one token for each entitlement
 		each := amount / round * ratelimit.Token
 		least += each
 		most += each
 		if amount%round != 0 {
 			most += ratelimit.Token
 		}
-		if amount%ratelimit.Token != 0 { // one seat has the fraction of a token
+		if amount%ratelimit.Token != 0 { // one entitlement has the fraction of a token
 			least -= ratelimit.Token
 		}
 	}
@@ -91,18 +93,18 @@ func (s *Account) resume(t Terms) {
 	size, left := t.budgetSize(), s.Left(0)
 	switch {
 	case hasShrunk && s.before <= size:
-		s.stock.Used -= s.shares.Part(s.start, s.pausedAt-t.Spent, s.unit, s.seed)
+		s.allowance.Used -= s.shares.Part(s.start, s.pausedAt-t.Spent, s.unit, s.seed)
 	case t.Policy.Rule.Budget.Rolls():
-		// The whole remainder depends on earlier periods, so each node pays for its seats.
-		s.stock.Used += s.shares.Part(s.start, max(t.Spent-s.pausedAt, 0), s.unit, s.seed)
+		// The whole remainder depends on earlier periods, so each node pays for its entitlements.
+		s.allowance.Used += s.shares.Part(s.start, max(t.Spent-s.pausedAt, 0), s.unit, s.seed)
 	case left < 0 && s.pausedAt < t.Spent && t.Spent <= size:
 		// A debt shrinks by the same fraction as the rights below. Otherwise, the nodes together
 		// would have less than is left, and the debt would swallow the rest of this node's holds.
-		s.stock.Used -= MulDiv(-left, t.Spent-s.pausedAt, size-s.pausedAt)
+		s.allowance.Used -= MulDiv(-left, t.Spent-s.pausedAt, size-s.pausedAt)
 	case left <= 0:
 	case t.Spent > s.pausedAt, s.before > size:
 		// All nodes reduce their rights by the same fraction, so that together they have what is
 		// left.
-		s.stock.Used += left - MulDiv(left, max(size-t.Spent, 0), size-s.pausedAt)
+		s.allowance.Used += left - MulDiv(left, max(size-t.Spent, 0), size-s.pausedAt)
 	}
 }

@@ -10,16 +10,28 @@ import (
 // strict limit. It is agreed once no node uses an earlier one.
 //
 // A strict limit of concurrency has places instead of tokens, and each open hold occupies one.
-// Nodes transfer free places like the tokens of a budget. A lease is an open hold of a node that
-// has left the roster, and counts on every other node. rights/places.go has the protocol.
+// Nodes transfer free places like the tokens of a budget. This file keeps one node's count for one
+// limit. The invariant is that all nodes together never open a hold beyond the limit. A node's free
+// places are:
+//
+//	its part of the roster − the excess of the other nodes + received − given − its holds − leases
+//
+// A node's excess is the number of its open holds that did not fit into its part when the roster
+// began. A lease is an open hold of a node that has left the roster. Every other node keeps places
+// free for both; rights/places.go has the protocol by which the nodes state them.
+//
+// Suppose that A has a part of 2 under a limit of 6, and has 3 open holds on places of an earlier
+// roster. Its excess is 1, so B and C each have 1 free place instead of 2.
 
-// dividePlaces sets this node's part. A new roster ends the transfers.
+// dividePlaces sets this node's part, from which the excess of the other nodes is already
+// subtracted. A new roster ends the transfers on all nodes. That is safe although holds are open on
+// received places, because their node has stated them as its excess.
 func (s *Account) dividePlaces(t Terms) {
 	part, roster := s.shares.Places(t.Policy.Rule.Size, s.seed)
 	s.part = part
 	if roster > s.roster {
 		s.roster = roster
-		s.stock = rights.Stock{}
+		s.allowance = rights.Allowance{}
 	}
 }
 
@@ -27,14 +39,15 @@ func (s *Account) dividePlaces(t Terms) {
 func (s *Account) Leases() []rights.Lease { return s.shares.Leases(s.seed) }
 
 // Occupy sets the places that this node's own holds and its leases occupy.
-func (s *Account) Occupy(open, leased int) { s.stock.Used = int64(open+leased) * ratelimit.Token }
+func (s *Account) Occupy(open, leased int) { s.allowance.Used = int64(open+leased) * ratelimit.Token }
 
 // OccupyForPeer is Occupy before an answer to a peer. It does not count the leases or the excess
 // holds of other nodes. This node must keep places free for those when it opens a hold itself, but
-// may pass these places on, because the peer must then keep them free in turn.
+// may pass these places on, because the peer must then keep them free in turn. The part already
+// lacks the excess, so the excess is added back here, which can make Used negative.
 func (s *Account) OccupyForPeer(open int) {
-	s.stock.Used = int64(open)*ratelimit.Token - s.shares.Excess(s.seed)
+	s.allowance.Used = int64(open)*ratelimit.Token - s.shares.Excess(s.seed)
 }
 
 // Transferred reports whether rights have moved to or from other nodes.
-func (s *Account) Transferred() bool { return s.stock.Transferred() }
+func (s *Account) Transferred() bool { return s.allowance.Transferred() }

@@ -60,7 +60,7 @@ func (s *Account) Write(k *storage.Checkpoint, self crdt.NodeID, mono int64) {
 	case Concurrent:
 		mark(strictRoster, int64(s.roster))
 	case Periodic:
-		mark(strictUsed, s.stock.Used)
+		mark(strictUsed, s.allowance.Used)
 		if s.roster != 0 {
 			mark(strictDivision, int64(s.roster))
 		}
@@ -79,11 +79,11 @@ func (s *Account) Write(k *storage.Checkpoint, self crdt.NodeID, mono int64) {
 		if s.eventual {
 			mark(strictEventual, 1)
 		}
-		if s.stock.Carried != 0 {
-			mark(strictCarried, s.stock.Carried)
+		if s.allowance.Carried != 0 {
+			mark(strictCarried, s.allowance.Carried)
 		}
 	}
-	for _, x := range s.stock.Transfers {
+	for _, x := range s.allowance.Transfers {
 		mark(crdt.NodeID(x.Node), x.Given)
 		mark(crdt.NodeID(x.Node), x.Received)
 	}
@@ -92,7 +92,7 @@ func (s *Account) Write(k *storage.Checkpoint, self crdt.NodeID, mono int64) {
 // Read returns the account in a record that this node owns. startMono is the start of the process.
 func Read(key string, p *ratelimit.Compiled, k *storage.Checkpoint, shares *rights.Shares, startMono int64) *Account {
 	s := empty(key, p)
-	stored := s.readStock(k.Marks[slices.IndexFunc(k.Marks, isStrictMark)+1:])
+	stored := s.readAllowance(k.Marks[slices.IndexFunc(k.Marks, isStrictMark)+1:])
 	if s.kind == Refilling {
 		s.shares = shares
 		level := shares.AtStart(k.Level, stored, &p.Limit, s.unit, s.seed)
@@ -101,12 +101,12 @@ func Read(key string, p *ratelimit.Compiled, k *storage.Checkpoint, shares *righ
 	return s
 }
 
-func (s *Account) readStock(marks []storage.Mark) (stored rights.Uptime) {
+func (s *Account) readAllowance(marks []storage.Mark) (stored rights.Uptime) {
 	s.kind = Refilling
 	for ; len(marks) > 0; marks = marks[1:] {
 		switch number, value := marks[0].Node, int64(marks[0].Mark); {
 		case number == strictUsed:
-			s.kind, s.stock.Used = Periodic, value
+			s.kind, s.allowance.Used = Periodic, value
 		case number == strictDivision:
 			s.roster = uint64(value)
 		case number == strictUnit:
@@ -120,7 +120,7 @@ func (s *Account) readStock(marks []storage.Mark) (stored rights.Uptime) {
 		case number == strictEventual:
 			s.eventual = true
 		case number == strictCarried:
-			s.stock.Carried = value
+			s.allowance.Carried = value
 		case number == strictRoster:
 			s.kind, s.roster = Concurrent, uint64(value)
 		case number == strictUpRoster:
@@ -129,7 +129,7 @@ func (s *Account) readStock(marks []storage.Mark) (stored rights.Uptime) {
 			stored.Age = value
 		case len(marks) > 1 && marks[1].Node == number:
 			marks = marks[1:]
-			s.stock.Transfers = append(s.stock.Transfers, rights.Transfer{Node: uint64(number), Given: value, Received: int64(marks[0].Mark)})
+			s.allowance.Transfers = append(s.allowance.Transfers, rights.Transfer{Node: uint64(number), Given: value, Received: int64(marks[0].Mark)})
 		}
 	}
 	return stored

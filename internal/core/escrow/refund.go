@@ -19,7 +19,7 @@ func (s *Account) Refundable(mono int64) int64 {
 	case Refilling:
 		return max(s.bucket.Room(mono), 0)
 	case Periodic:
-		return max(s.stock.Used, 0)
+		return max(s.allowance.Used, 0)
 	}
 	return 0
 }
@@ -31,7 +31,7 @@ func (s *Account) Refundable(mono int64) int64 {
 func (s *Account) Refund(mono, n, ownUse int64) (rest int64) {
 	here := s.Refundable(mono)
 	if isDividedAgain := s.roster > 0; s.kind == Periodic && !isDividedAgain {
-		here = max(here, min(ownUse, s.stock.Used+s.before))
+		here = max(here, min(ownUse, s.allowance.Used+s.before))
 	}
 	s.GiveBack(mono, min(n, here))
 	return max(n-here, 0)

@@ -11,8 +11,8 @@ import (
 
 // Rights are the tokens of a strict limit that a node may spend without asking. A node keeps the
 // rights to a refilling limit in a token bucket, whose capacity is the node's part of the limit. It
-// keeps the rights to a budget or to a limit of concurrency in a stock, which is a balance that
-// does not refill.
+// keeps the rights to a budget or to a limit of concurrency in an allowance, which is a balance
+// that does not refill.
 //
 // A transfer fetches rights from other nodes, without holding the lock of the account while the
 // messages travel:
@@ -32,7 +32,7 @@ import (
 // Reserved room is capacity that the refill may not use. Suppose that A and B have parts of 200,
 // and B gives 100 tokens to A. Without the reservation, both buckets could refill to 200 while the
 // answer is delayed, and the limit of 400 would admit a burst of 500. With it, the refill of A
-// stops at 100. A stock does not refill, and so needs no room.
+// stops at 100. An allowance does not refill, and so needs no room.
 
 // Transfer collects rights of other nodes for a request that needs more than this node has. The
 // caller of the request waits for it as it waits for the disk, and then repeats the call.
@@ -266,13 +266,13 @@ func (s *Account) Receive(now crdt.Instant, g *Transfer, results []Result) bool 
 // receive adds the tokens of the answers to the account. Under a refilling limit, they first pay a
 // debt, then fill the reserved room, and the remainder becomes the credit of the request.
 func (s *Account) receive(now crdt.Instant, g *Transfer, results []Result) bool {
-	had := s.stock.Left(0)
+	had := s.allowance.Left(0)
 	var got int64
 	for i := range results {
 		if a := &results[i]; !a.Silent {
 			got += a.Given
 			if s.kind != Refilling {
-				s.stock.Receive(uint64(a.Node), a.Total)
+				s.allowance.Receive(uint64(a.Node), a.Total)
 			}
 		}
 	}
@@ -303,5 +303,5 @@ func (s *Account) receive(now crdt.Instant, g *Transfer, results []Result) bool 
 			s.backOff(now, g, got, others)
 		}
 	}
-	return got > 0 || s.stock.Left(0) != had
+	return got > 0 || s.allowance.Left(0) != had
 }

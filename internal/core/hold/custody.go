@@ -12,12 +12,12 @@ import (
 // The unused rest of a hold returns to the rights of one node, which has the custody of the hold;
 // see charge.go. The opener has it first. But a node that shuts down may never return, and the
 // rest of its open holds would be lost. So it passes the custody to the node that takes over its
-// budgets, its heir. The record of that handover, the will, lists the holds:
+// budgets, the recipient. The record of that handover lists the holds:
 //
-//	Bequeath ──► the will lists the holds ──► Inherit
+//	CedeCustody ──► the handover lists the holds ──► Inherit
 //
-// Suppose that A reserves 100 tokens, and stops with B as its heir. After a settlement with 60, B
-// gains 40. A gains nothing, even if it has returned by then.
+// Suppose that A reserves 100 tokens, and stops with B as the recipient. After a settlement with
+// 60, B gains 40. A gains nothing, even if it has returned by then.
 //
 // The invariant is that at most one node has the custody, also after a crash. So each of the two
 // nodes stores its Moved list in the same flush as its rights.
@@ -40,9 +40,9 @@ func (t *Table) setCustody(h *Hold, has bool) {
 	}
 }
 
-// Bequeath gives up the custody of the open holds that may return something to a strict limit, and
+// CedeCustody gives up the custody of the open holds that may return something to a strict limit, and
 // returns their IDs. The caller has taken the charges.
-func (t *Table) Bequeath(isStrict func(bucket string) bool) (ids []ID) {
+func (t *Table) CedeCustody(isStrict func(bucket string) bool) (ids []ID) {
 	for _, h := range t.open {
 		hasRest := h.charged.Tokens == h.Held.Tokens && h.charged.Money == h.Held.Money
 		if t.hasCustody(h) && hasRest && h.meets(isStrict) {

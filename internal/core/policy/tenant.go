@@ -164,11 +164,11 @@ func (t *tenant) owners() map[string]*record {
 			continue
 		}
 		name := r.policy.Name
-		if rival := owners[name]; rival != nil {
-			if compareClaims(rival, r) < 0 {
-				r, rival = rival, r
+		if other := owners[name]; other != nil {
+			if compareClaims(other, r) < 0 {
+				r, other = other, r
 			}
-			displaced = append(displaced, rival)
+			displaced = append(displaced, other)
 		}
 		owners[name] = r
 	}

@@ -180,17 +180,17 @@ func (p *Pool) beginLocked() (Beginning, bool) {
 	return Beginning{Founders: founders, First: unbegun && !p.ledger.HasStatements()}, true
 }
 
-// Stop returns the statements by which a stopping node gives its part of each pool away. heirs are
-// the nodes that receive it. If there are none, the statements only ask the other nodes to give
+// Stop returns the statements by which a stopping node gives its part of each pool away. recipients
+// are the nodes that receive it. If there are none, the statements only ask the other nodes to give
 // nothing more to this node.
-func (c *Controller) Stop(now int64, heirs []uint64) (writes []Write) {
+func (c *Controller) Stop(now int64, recipients []uint64) (writes []Write) {
 	if c.members.Load().count() == 1 {
 		return nil
 	}
 	for _, p := range c.Pools() {
 		p.mu.Lock()
 		if p.ledger.Version() != 0 {
-			writes = p.appendStatementLocked(p.ledger.Stop(heirs), writes)
+			writes = p.appendStatementLocked(p.ledger.Stop(recipients), writes)
 			p.adoptLocked(now)
 		}
 		p.mu.Unlock()

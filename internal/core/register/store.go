@@ -180,10 +180,10 @@ func (s *Store) Head(key string) (reg crdt.Register, found bool, err error) {
 	return s.get(key, storage.Queries.Head)
 }
 
-// rivalOf returns the register that this node has under a key, so that next can be joined with it.
+// storedForJoin returns the register that this node has under a key, so that next can be joined with it.
 // It usually returns only the head, which omits a large value. It reads the value only if both
 // registers come from the same write and the value may stay.
-func (s *Store) rivalOf(tx commit.Tx, key string, next *crdt.Register) (have crdt.Register, found bool, err error) {
+func (s *Store) storedForJoin(tx commit.Tx, key string, next *crdt.Register) (have crdt.Register, found bool, err error) {
 	have, found, err = s.Head(key)
 	isSameWrite := have.Version == next.Version && have.Writer == next.Writer
 	endsValue := next.Deleted && next.ExpiresAt <= tx.Now.Wall
@@ -341,7 +341,7 @@ func (s *Store) Offer(tx commit.Tx, key string, reg crdt.Register, seen *Seen) (
 	case current:
 		have, found = seen.Register, seen.Found
 	default:
-		if have, found, err = s.rivalOf(tx, key, &reg); err != nil {
+		if have, found, err = s.storedForJoin(tx, key, &reg); err != nil {
 			return err
 		}
 	}
@@ -362,9 +362,9 @@ func (s *Store) Offer(tx commit.Tx, key string, reg crdt.Register, seen *Seen) (
 
 // Join joins a register from a peer.
 func (s *Store) Join(tx commit.Tx, key string, in crdt.Register) error {
-	have, found, err := s.rivalOf(tx, key, &in)
+	have, found, err := s.storedForJoin(tx, key, &in)
 	if errors.Is(err, storage.ErrValueMissing) && s.RestoreValue(tx, key, &in) {
-		have, found, err = s.rivalOf(tx, key, &in)
+		have, found, err = s.storedForJoin(tx, key, &in)
 	}
 	if err != nil {
 		return err

@@ -31,13 +31,13 @@ type Census []MemberInfo
 
 // MemberInfo is one member as this node sees it.
 type MemberInfo struct {
-	Node     crdt.NodeID
-	Name     string
-	Run      crdt.Origin
-	Self     bool
-	State    PeerState
-	Standing Standing
-	Gone     string // "left" or "forgotten" if it is a former member
+	Node          crdt.NodeID
+	Name          string
+	Run           crdt.Origin
+	Self          bool
+	State         PeerState
+	Participation Participation
+	Gone          string // "left" or "forgotten" if it is a former member
 
 	Newcomer bool // it has never had a vote
 	Returned bool // it is back from a stop, and waits for its vote
@@ -55,7 +55,7 @@ type MemberInfo struct {
 }
 
 // Serves reports whether the member runs or has crashed.
-func (m *MemberInfo) Serves() bool { return m.Standing == Serving }
+func (m *MemberInfo) Serves() bool { return m.Participation == Serving }
 
 // Votes reports whether the member counts for the majorities of the store.
 func (m *MemberInfo) Votes() bool { return m.Serves() && !m.Newcomer && !m.Returned }
@@ -82,8 +82,8 @@ func (s *State) censusOf(tx commit.Tx, peers []crdt.NodeID) Census {
 	self.Self = true
 	self.State = PeerAlive
 	self.wasAlive = true
-	if self.Standing == Stopped { // a node answers calls before it has said that it is back
-		self.Standing = Serving
+	if self.Participation == Stopped { // a node answers calls before it has said that it is back
+		self.Participation = Serving
 		self.Returned = self.Returned || !s.stopping
 	}
 	c := append(make(Census, 0, 1+len(peers)), self)
@@ -97,7 +97,7 @@ func (s *State) censusOf(tx commit.Tx, peers []crdt.NodeID) Census {
 func (s *State) recordedInfo(tx commit.Tx, n crdt.NodeID) MemberInfo {
 	record := s.stops[n]
 	return MemberInfo{
-		Node: n, Standing: s.Standing(tx, n), Gone: s.former.reason(n),
+		Node: n, Participation: s.Participation(tx, n), Gone: s.former.reason(n),
 		Newcomer: record.waitsAs == waitsAsNew, Returned: record.waitsAs == waitsAsReturned, Abstains: record.abstains.set,
 	}
 }
@@ -127,7 +127,7 @@ func (s *State) peerInfo(tx commit.Tx, p *peer) MemberInfo {
 // poll counts the members that take part, and how many of them are reached.
 func (c Census) poll(takesPart, isReached func(*MemberInfo) bool) (q Quorum) {
 	for i := range c {
-		if m := &c[i]; m.Standing != Former && takesPart(m) {
+		if m := &c[i]; m.Participation != Former && takesPart(m) {
 			q.Add(m.Node, isReached(m))
 		}
 	}

@@ -217,7 +217,7 @@ func (s *State) RefillMembers(now crdt.Instant) refill.Members {
 	for i := range census {
 		info := &census[i]
 		id := uint64(info.Node)
-		if info.Standing == Former && !info.Self {
+		if info.Participation == Former && !info.Self {
 			m.Gone = append(m.Gone, id)
 			continue
 		}
@@ -225,7 +225,7 @@ func (s *State) RefillMembers(now crdt.Instant) refill.Members {
 		if info.State == PeerAlive {
 			m.Ready = append(m.Ready, id)
 		}
-		if info.Standing == Stopped {
+		if info.Participation == Stopped {
 			m.Stopped = append(m.Stopped, id)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 // writes them. The invariant is that a page moves the receiver's vector only if the receiver then
 // has all changes up to that seq. Suppose that a stalled flush has a register with seq 11, and a
 // row then gets seq 12. A sends the row in a partial page: B counts its tokens, but B's vector
-// stays at 10.
+// stays at 10. Once a complete page is possible again, A sends that row once more, under a new seq.
 //
 // Some changes are never published in this way:
 //
@@ -36,7 +36,10 @@ import (
 //   - A run is one process of a node, and numbers its changes with seqs. A node's vector of a run
 //     is the seq up to which it has all those changes.
 //   - A row is the replicated record of what one run has consumed under a key.
-//   - A page is one message with changes of one run.
+//   - A page is one message with changes of one run. A session is a series of pages that cover a
+//     range of seqs. The receiver moves its vector only at the complete page that ends a session.
+//   - own.seq is the last seq that this run has assigned. own.pushed is the seq up to which it has
+//     sent complete pages, and own.partial is the last seq in a partial page.
 //   - A register is a replicated value of which the last write wins.
 //   - A reserve mark is the stored amount up to which a bucket may admit calls without waiting for
 //     the disk.
@@ -72,16 +75,22 @@ func (s *State) publish(now crdt.Instant, last bool) *Publication {
 	f, seq, silent := s.flushing, s.own.seq, what.Stamp.NoPeers || s.node.Store.Tainted()
 	// A complete page says that the peers have everything up to its seq. That is untrue while a
 	// flush waits for its fsync with unsent pages. It is also untrue if a failed flush may have
-	// reached the disk, because no peer has received that flush.
+	// reached the disk, because no peer has received that flush. PushEarly is set if the waiting flush
+	// has sent its pages before its fsync.
 	what.Complete = (f == nil || f.PushEarly) && !s.own.uncertain
 	repeat := now.Mono-s.repeated >= repeatPause && s.pushLost.Swap(false)
 	if repeat {
 		s.repeated = now.Mono
 	}
+	// Rows that went only into partial pages are sent again if these pages can cover them at last, if no
+	// flush is under way that will send them, or if a push was lost.
 	what.Again = what.Complete || f == nil || repeat
 	p := &Publication{Gen: s.node.NextFlush()}
 	if f == nil {
-		s.node.Advance(tx, 2) // as after a refused flush, so that dirty cells keep their generation
+		// The caller answers what waits for generation p.Gen, so later changes need a later generation.
+		// A dirty cell notes only whether its generation is odd or even. A step of 2 keeps that note
+		// true, so the next flush still takes the cell.
+		s.node.Advance(tx, 2)
 	}
 	tx.End()
 	if silent {
@@ -117,13 +126,16 @@ func (s *State) completePages(tx commit.Tx, rows []crdt.Entry, rowTime int64) []
 	pages, renumbered := s.ownPages(tx, rows, upto), s.own.partial > s.own.pushed
 	s.own.pushed = upto
 	s.own.written(upto, rowTime)
-	if renumbered { // the first page would cover the earlier seq of a row that is only in a later page
+	if renumbered {
+		// Some rows had a lower seq in a partial page, which a peer may have missed. If the first page
+		// were complete by itself, it would cover that seq, although the row is only in a later page.
 		return pages
 	}
 	// Each page becomes a session of its own. Otherwise, if a later page were lost and this
-	// process then crashed, the peers would keep rows that no vector covers. The answer to a pull
-	// must not do this, but here it is safe: a peer that has all earlier pushes lacks no older
-	// state of these rows.
+	// process then crashed, the peers would keep rows that no vector covers. This is safe
+	// because a peer that has all earlier pushes lacks no older state of these rows. The answer to a
+	// pull must not do it: its receiver may lack a row's change with seq 3, while the answer has that
+	// row only under its latest seq 90. A first page up to seq 50 would claim the change without it.
 	for i, page := range pages[:len(pages)-1] {
 		page.Complete, page.Upto, page.Stable = true, page.LastSeq(), s.own.stable
 		next := pages[i+1]

@@ -38,7 +38,7 @@ func TestReachesMajority(t *testing.T) {
 	near := replication.MemberInfo{Node: 3, State: replication.PeerAlive, Staleness: time.Second}
 	far := replication.MemberInfo{Node: 4, State: replication.PeerAlive, Staleness: time.Minute}
 	dead := replication.MemberInfo{Node: 1, State: replication.PeerFailed}
-	gone := replication.MemberInfo{Node: 1, State: replication.PeerFailed, Standing: replication.Former}
+	gone := replication.MemberInfo{Node: 1, State: replication.PeerFailed, Participation: replication.Former}
 	stopped := replication.MemberInfo{Node: 5, State: replication.PeerLeft, Abstains: true}
 	returned := replication.MemberInfo{Node: 6, Self: true, Abstains: true}
 	returnedToo := replication.MemberInfo{Node: 7, State: replication.PeerAlive, Abstains: true}
@@ -70,7 +70,7 @@ func TestNobodyVotesBeforeItHasTheOnlyReachableCopyOfAWrite(t *testing.T) {
 		return replication.MemberInfo{Node: n, Self: n == self, Returned: true}
 	}
 	stopped := func(n crdt.NodeID) replication.MemberInfo {
-		return replication.MemberInfo{Node: n, Standing: replication.Stopped}
+		return replication.MemberInfo{Node: n, Participation: replication.Stopped}
 	}
 	isFourth := func(m *replication.MemberInfo) bool { return m.Node == fourth }
 	amongFirst := func(n crdt.NodeID) func(*replication.MemberInfo) bool {

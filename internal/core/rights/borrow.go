@@ -20,10 +20,10 @@ import "slices"
 //     agreed once no node uses an earlier one.
 //   - A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
 //     that to the used amount.
-//   - A statement is what one node publishes about its rosters and its parts.
+//   - A declaration is what one node publishes about its rosters and its parts.
 
 // pending returns the first roster that the node has adopted and does not know as agreed, or nil.
-func (s *Statement) pending() *Roster {
+func (s *Declaration) pending() *Roster {
 	in := s.inUse()
 	if at := slices.IndexFunc(in, func(x Roster) bool { return !x.Agreed }); at >= 0 {
 		return &in[at]
@@ -32,7 +32,7 @@ func (s *Statement) pending() *Roster {
 }
 
 // joins reports whether a node has adopted a roster that will give it a part.
-func (s *Statement) joins() bool {
+func (s *Declaration) joins() bool {
 	return slices.ContainsFunc(s.inUse(), func(x Roster) bool { return !x.Agreed && x.lists(s.Node) })
 }
 

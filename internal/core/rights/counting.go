@@ -16,9 +16,9 @@ import "slices"
 // steps:
 //
 //  1. Each node reads the spending of all budgets, and states that in Counted.
-//  2. Each node learns that all nodes have read it, and states so in HeardCounts. This statement
+//  2. Each node learns that all nodes have read it, and states so in HeardCounts. This declaration
 //     follows every settlement of that node which another node may have read.
-//  3. A node that has all those statements lets such rests return, and states so in FinalCounts.
+//  3. A node that has all those declarations lets such rests return, and states so in FinalCounts.
 //
 // So that the 40 tokens are not lost either, the caller keeps the rows still during these steps.
 // It closes the budgets with AwaitCounts, and postpones the booking of holds that end.
@@ -30,17 +30,17 @@ import "slices"
 //   - A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
 //     that to the used amount.
 //   - The rest of a hold is the amount that it has reserved and not used.
-//   - A statement is what one node publishes about its rosters and its parts.
+//   - A declaration is what one node publishes about its rosters and its parts.
 
 // countsOf reports whether each node that takes part in the last division has reached a step for
-// it. count returns the last division for which a statement has reached that step.
-func (r *Rosters) countsOf(count func(*Statement) uint64) bool {
+// it. count returns the last division for which a declaration has reached that step.
+func (r *Rosters) countsOf(count func(*Declaration) uint64) bool {
 	at := slices.IndexFunc(r.own.Rosters, func(x Roster) bool { return x.Anew && x.Division == r.own.Division })
 	if at < 0 {
 		return count(&r.own) >= r.own.Division
 	}
 	return !slices.ContainsFunc(r.own.Rosters[at].Nodes, func(id uint64) bool {
-		s := r.statement(id)
+		s := r.declaration(id)
 		if id == r.own.Node {
 			s = &r.own
 		}
@@ -52,17 +52,17 @@ func (r *Rosters) countsOf(count func(*Statement) uint64) bool {
 // HasCounted reports whether this node has read the spending for the last division.
 func (r *Rosters) HasCounted() bool { return r.own.Counted >= r.own.Division }
 
-// Count states that this node has read the spending of all budgets. The statement and the stocks
-// must reach the disk together.
+// Count states that this node has read the spending of all budgets. The declaration and the
+// allowances must reach the disk together.
 func (r *Rosters) Count() {
 	r.own.Counted = r.own.Division
 	r.changed()
 }
 
-// HearCounts takes the second and the third step, as far as the statements of the other nodes
+// HearCounts takes the second and the third step, as far as the declarations of the other nodes
 // allow.
 func (r *Rosters) HearCounts() {
-	if !r.closed && r.own.HeardCounts < r.own.Division && r.HasCounted() && r.countsOf(func(s *Statement) uint64 { return s.Counted }) {
+	if !r.closed && r.own.HeardCounts < r.own.Division && r.HasCounted() && r.countsOf(func(s *Declaration) uint64 { return s.Counted }) {
 		r.own.HeardCounts = r.own.Division
 		r.changed()
 	}
@@ -74,7 +74,7 @@ func (r *Rosters) HearCounts() {
 
 // CountsAreFinal reports whether the rest of the holds from before the last division may return.
 func (r *Rosters) CountsAreFinal() bool {
-	return r.own.Division == 0 || r.HasCounted() && r.countsOf(func(s *Statement) uint64 { return s.HeardCounts })
+	return r.own.Division == 0 || r.HasCounted() && r.countsOf(func(s *Declaration) uint64 { return s.HeardCounts })
 }
 
 // AwaitCounts closes the budgets of a division, and of all later ones, until all nodes have
@@ -96,5 +96,5 @@ func (s *Shares) AwaitsCounts() bool { return s.counting }
 
 // RestsReturnEverywhere reports whether all nodes have stated that their counts are final.
 func (r *Rosters) RestsReturnEverywhere() bool {
-	return r.own.Division == 0 || r.HasCounted() && r.countsOf(func(s *Statement) uint64 { return s.FinalCounts })
+	return r.own.Division == 0 || r.HasCounted() && r.countsOf(func(s *Declaration) uint64 { return s.FinalCounts })
 }

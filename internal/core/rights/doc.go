@@ -8,9 +8,9 @@
 //   - [Rosters] is the protocol by which the nodes agree on who has a part. [Shares] is its
 //     result.
 //   - [Bucket] has the rights to a refilling limit.
-//   - [Stock] has the rights to the budget of one period, or to the [Places] of a limit of
+//   - [Allowance] has the rights to the budget of one period, or to the [Places] of a limit of
 //     concurrency.
-//   - [Will] hands the budgets of one node to another node.
+//   - [Handover] hands the budgets of one node to another node.
 //
 // # Guarantee
 //

@@ -9,9 +9,10 @@ import (
 // Only a new division of the running periods repairs that; see Rosters.Redivide. It needs every
 // member, so until then, each node that sees the excess closes its budgets.
 //
-// A node finds the excess in the statements, in which each node publishes its seats. A seat is a
-// node's part of the budgets of all periods that begin in some interval: one of three seats gives a
-// third of each budget. To close the budgets is to admit nothing under them; see Withhold.
+// A node finds the excess in the declarations, in which each node publishes its entitlements. An
+// entitlement is a node's part of the budgets of all periods that begin in some interval: one of
+// three entitlements gives a third of each budget. To close the budgets is to admit nothing under
+// them; see Withhold.
 
 // Overdivided reports whether the parts of the running budgets add up to more than the whole. Two
 // clusters that have merged each bring a whole division.
@@ -22,12 +23,12 @@ import (
 // all weights therefore to 2. In a cluster of three, each node has 1/3 + 1/3. If A and B each ran
 // alone, each has 1 + 1, and the sum is 4.
 //
-// Statements of different ages can count one seat twice while it passes from one node to another,
-// so the caller must confirm that they are current.
+// Declarations of different ages can count one entitlement twice while it passes from one node to
+// another, so the caller must confirm that they are current.
 func (r *Rosters) Overdivided(wall int64) bool {
 	const rounding = 1e-6
 	var weight float64
-	for s := range r.statements {
+	for s := range r.declarations {
 		if !slices.Contains(r.gone, s.Node) {
 			weight += s.weight(wall)
 		}
@@ -37,7 +38,7 @@ func (r *Rosters) Overdivided(wall int64) bool {
 
 // CanRedivide reports whether all members have their rights, and no new division is on its way.
 func (r *Rosters) CanRedivide() bool {
-	for s := range r.statements {
+	for s := range r.declarations {
 		isDividing := s.Division != r.own.Division || s.Redivide > s.Division
 		isReady := !isDividing && r.hasRights(s)
 		if !isReady && !slices.Contains(r.gone, s.Node) {

@@ -10,11 +10,11 @@ import (
 func TestBudgetsOfAForgottenNode(t *testing.T) {
 	first := Roster{Version: 1, Nodes: []uint64{1, 2}, First: true, Agreed: true}
 	r := NewRosters(2)
-	r.Restore(Statement{Node: 2, Epoch: 1, Rosters: []Roster{first}, Horizon: 100})
-	r.Hear(1, Statement{Node: 1, Epoch: 1, Rosters: []Roster{first}, Horizon: 100})
+	r.Restore(Declaration{Node: 2, Epoch: 1, Rosters: []Roster{first}, Horizon: 100})
+	r.Hear(1, Declaration{Node: 1, Epoch: 1, Rosters: []Roster{first}, Horizon: 100})
 	second := Roster{Version: 2, Nodes: []uint64{1, 2, 3}, From: 200}
 	r.Adopt(1, second)
-	r.Hear(1, Statement{Node: 3, Epoch: 1, Rosters: []Roster{second}})
+	r.Hear(1, Declaration{Node: 3, Epoch: 1, Rosters: []Roster{second}})
 
 	r.SetMembers(1, []uint64{2, 3}, []uint64{1})
 	if r.newest().Agreed {
@@ -26,7 +26,7 @@ func TestBudgetsOfAForgottenNode(t *testing.T) {
 	}
 	third.Version = 3
 	r.Adopt(1, third)
-	r.Hear(1, Statement{Node: 3, Epoch: 2, Rosters: []Roster{second, third}})
+	r.Hear(1, Declaration{Node: 3, Epoch: 2, Rosters: []Roster{second, third}})
 	if !r.newest().Agreed {
 		t.Error("the nodes do not agree on the roster without the forgotten node")
 	}
@@ -37,7 +37,7 @@ func TestOnlyOneSuccessorOfAGoneRosterBecomesAgreed(t *testing.T) {
 	first := Roster{Version: 1, Nodes: []uint64{1}, First: true, Agreed: true}
 	nodes := []*Rosters{NewRosters(2), NewRosters(3)}
 	for i, r := range nodes {
-		r.Restore(Statement{Node: r.own.Node, Epoch: 1, Rosters: []Roster{first}})
+		r.Restore(Declaration{Node: r.own.Node, Epoch: 1, Rosters: []Roster{first}})
 		r.SetMembers(1, []uint64{1, 2, 3}, []uint64{1})
 		r.Adopt(1, Roster{Version: uint64(2 + i), Nodes: []uint64{r.own.Node}})
 	}
@@ -52,8 +52,8 @@ func TestOnlyOneSuccessorOfAGoneRosterBecomesAgreed(t *testing.T) {
 	}
 	nodes[0].Adopt(1, *nodes[1].newest())
 	for range 2 {
-		nodes[0].Hear(1, nodes[1].Statement(1))
-		nodes[1].Hear(1, nodes[0].Statement(1))
+		nodes[0].Hear(1, nodes[1].Declaration(1))
+		nodes[1].Hear(1, nodes[0].Declaration(1))
 	}
 	if sum := parts(); sum != 1 {
 		t.Errorf("the nodes have %v of each limit after the partition", sum)
@@ -61,18 +61,18 @@ func TestOnlyOneSuccessorOfAGoneRosterBecomesAgreed(t *testing.T) {
 }
 
 // Node 2 returns and gets a part from node 1, which is then lost. Node 3 has missed that, and sees
-// the same statements as if node 2 had stayed stopped.
+// the same declarations as if node 2 had stayed stopped.
 func TestAStoppedMemberMayHaveAPartThatOnlyGoneNodesKnew(t *testing.T) {
 	last := Roster{Version: 2, Nodes: []uint64{1}, Agreed: true}
 	start := func(node uint64) *Rosters {
 		r := NewRosters(node)
-		r.Restore(Statement{Node: node, Epoch: 1, Rosters: []Roster{last}})
+		r.Restore(Declaration{Node: node, Epoch: 1, Rosters: []Roster{last}})
 		r.SetMembers(1, []uint64{1, 2, 3}, nil)
 		return r
 	}
 	lost, returned, cutOff := start(1), start(2), start(3)
-	cutOff.Hear(1, lost.Statement(1))
-	cutOff.Hear(1, Statement{Node: 2, Epoch: 1, Rosters: []Roster{last}, Stopped: true, Leaving: 1})
+	cutOff.Hear(1, lost.Declaration(1))
+	cutOff.Hear(1, Declaration{Node: 2, Epoch: 1, Rosters: []Roster{last}, Stopped: true, Leaving: 1})
 	if got := cutOff.StoppedDeciders(); len(got) > 0 {
 		t.Errorf("the roster waits for %v, although a node with a part remains", got)
 	}
@@ -80,7 +80,7 @@ func TestAStoppedMemberMayHaveAPartThatOnlyGoneNodesKnew(t *testing.T) {
 	unseen := Roster{Version: 3, Nodes: []uint64{1, 2}}
 	lost.Adopt(1, unseen)
 	returned.Adopt(1, unseen)
-	returned.Hear(1, lost.Statement(1))
+	returned.Hear(1, lost.Declaration(1))
 	if part := returned.Shares(1).Fraction(); part != 0.5 {
 		t.Fatalf("the returned node has %v of each limit, want 0.5", part)
 	}

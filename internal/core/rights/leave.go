@@ -17,7 +17,7 @@ import (
 //  1. C states that it is leaving.
 //  2. The others create a roster without C.
 //  3. C adopts that roster, and learns that it is agreed. A and B now have 300 each.
-//  4. C hands over its parts of the running budgets (see will.go), and stops.
+//  4. C hands over its parts of the running budgets (see handover.go), and stops.
 //
 // C is then outside. The invariant is that a later roster does without a node's announcement only
 // if that node has stated an agreed roster without itself, for all periods to which the later
@@ -41,7 +41,7 @@ func (r *Rosters) reaches(node uint64) bool {
 // SetLasting sets the other members that have just answered, and have not begun to stop.
 func (r *Rosters) SetLasting(nodes []uint64) { r.lasting = append([]uint64{}, nodes...) }
 
-func (r *Rosters) stays(s *Statement) bool {
+func (r *Rosters) stays(s *Declaration) bool {
 	lasts := r.lasting == nil || slices.Contains(r.lasting, s.Node)
 	return lasts && !s.Stopped && s.Leaving == 0 && !slices.Contains(r.gone, s.Node)
 }
@@ -85,9 +85,9 @@ func (r *Rosters) Leave() bool {
 	return true
 }
 
-// mayLeave reports whether some node stays, and all nodes with a part respond and know wills.
+// mayLeave reports whether some node stays, and all nodes with a part respond and know handovers.
 func (r *Rosters) mayLeave() bool {
-	return r.Complete() && r.current() && slices.ContainsFunc(r.peers, func(s Statement) bool { return r.serves(&s) })
+	return r.Complete() && r.current() && slices.ContainsFunc(r.peers, func(s Declaration) bool { return r.serves(&s) })
 }
 
 // Complete reports whether all nodes with a part respond. They can then agree on a roster, however
@@ -99,17 +99,17 @@ func (r *Rosters) Complete() bool {
 
 // responds reports whether a node can announce a roster, or need not.
 func (r *Rosters) responds(node uint64) bool {
-	s := r.statement(node)
+	s := r.declaration(node)
 	return node == r.own.Node || slices.Contains(r.gone, node) || s != nil && (s.outside() != nil || r.reaches(node) && !s.Stopped)
 }
 
-// current reports whether no member runs a version of clawd that knows no wills.
+// current reports whether no member runs a version of clawd that knows no handovers.
 func (r *Rosters) current() bool {
-	return !slices.ContainsFunc(r.peers, func(s Statement) bool { return s.Term == 0 && !slices.Contains(r.gone, s.Node) })
+	return !slices.ContainsFunc(r.peers, func(s Declaration) bool { return s.Term == 0 && !slices.Contains(r.gone, s.Node) })
 }
 
 // serves reports whether a member runs and wants a part.
-func (r *Rosters) serves(s *Statement) bool {
+func (r *Rosters) serves(s *Declaration) bool {
 	return s.Leaving == 0 && !s.Stopped && r.reaches(s.Node) && !slices.Contains(r.gone, s.Node)
 }
 
@@ -138,7 +138,7 @@ func (r *Rosters) Joining() bool {
 }
 
 // outside returns the last roster that a node knows as agreed, if that does not list it.
-func (s *Statement) outside() *Roster {
+func (s *Declaration) outside() *Roster {
 	if in := s.inUse(); len(in) > 0 && in[0].Agreed && !in[0].lists(s.Node) {
 		return &in[0]
 	}
@@ -148,7 +148,7 @@ func (s *Statement) outside() *Roster {
 // hasLeft reports whether a node has given up its part in the roster of a version, for all periods
 // to which x applies.
 func (r *Rosters) hasLeft(node, version uint64, x *Roster) bool {
-	s := r.statement(node)
+	s := r.declaration(node)
 	if s == nil {
 		return false
 	}
@@ -179,7 +179,7 @@ func (r *Rosters) deciders(x *Roster) []uint64 {
 // part are gone. Only those nodes could know whether such a member has returned and got a part.
 func (r *Rosters) StoppedDeciders() (nodes []uint64) {
 	var last Roster
-	for s := range r.statements {
+	for s := range r.declarations {
 		if in := s.inUse(); len(in) > 0 && in[0].Agreed && in[0].Version >= last.Version {
 			last = in[0]
 		}
@@ -200,7 +200,7 @@ func (r *Rosters) StoppedDeciders() (nodes []uint64) {
 // reports that some node waits for that roster in order to stop.
 func (r *Rosters) wanted(x *Roster) (nodes []uint64, awaited bool) {
 	for _, id := range slices.Concat(r.members, x.Nodes) {
-		s := r.statement(id)
+		s := r.declaration(id)
 		if id == r.own.Node {
 			s = &r.own
 		}
@@ -223,7 +223,7 @@ func (r *Rosters) settled(x *Roster) bool {
 		if id == r.own.Node || slices.Contains(r.gone, id) {
 			return false
 		}
-		s := r.statement(id)
+		s := r.declaration(id)
 		return s == nil || s.find(x.Version) == nil || !s.find(x.Version).Agreed
 	}))
 }
@@ -231,7 +231,7 @@ func (r *Rosters) settled(x *Roster) bool {
 // earliestFrom returns the earliest From of a roster that needs no announcement of the nodes
 // outside.
 func (r *Rosters) earliestFrom() (from int64) {
-	for s := range r.statements {
+	for s := range r.declarations {
 		if z := s.outside(); z != nil && z.From != math.MaxInt64 && !slices.Contains(r.gone, s.Node) {
 			from = max(from, z.From)
 		}

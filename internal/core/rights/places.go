@@ -12,21 +12,26 @@ import (
 // strict limit. It is agreed once no node uses an earlier one.
 //
 // A strict limit of concurrency has places instead of tokens. An open hold occupies a place of the
-// node that opened it, and nodes transfer free places like a budget, in a Stock. The invariant is
-// that no node opens a hold if all nodes together could then have more than the limit.
+// node that opened it, and nodes transfer free places like a budget, in an Allowance. The invariant
+// is that no node opens a hold if all nodes together could then have more than the limit.
 //
 // A new roster divides all places again and ends all transfers, but holds stay open. Suppose that
 // A and B have 3 places each of a limit of 6, A has 3 open holds, and C joins. If B and C each
 // used their new part of 2, there would be 7 holds.
 //
 // So a node first stops using the earlier roster, and states its excess: by how much its open
-// holds exceed its new part. The new parts apply when all nodes have made that statement, and each
+// holds exceed its new part. The new parts apply when all nodes have stated that, and each
 // node subtracts the excess of the others from its part. In the example, A states 1, and B and C
 // each have 1 place to use until one of A's holds has ended.
 //
 // A node outside the roster may stop, and could then never withdraw an excess. It lists its holds
 // instead, as leases, which the others count until each has ended or run out. If C leaves with 1
 // open hold, A's part grows to 3, but A uses only 2 of these places meanwhile.
+//
+// A new node that waits for its first roster has no part either. It may borrow: it uses the roster
+// of a peer, with a part of zero, and opens holds only on places that others transfer to it; see
+// borrow.go. Each node publishes its Places in its declaration, which is the record of its rosters
+// and parts. A node is gone if it has left the cluster for good, or was forgotten.
 
 // Places is what a node states about the limits of concurrency: the roster by which it opens
 // holds, and the open holds that do not fit into its part.
@@ -55,7 +60,7 @@ type Lease struct {
 	Heard int64 `json:"-"`
 }
 
-// MaxListed bounds the excesses and the leases in a statement.
+// MaxListed bounds the excesses and the leases in a declaration.
 const MaxListed = 4096
 
 func (p *Places) equal(q *Places) bool {
@@ -70,9 +75,9 @@ func (p *Places) closes() []uint16 {
 	return p.Crowded
 }
 
-// classOf returns the class of a limit, which is 12 bits of its hash. A statement thus has at most
-// 4,096 classes, however many limits are crowded. A limit is closed together with all others of
-// its class.
+// classOf returns the class of a limit, which is 12 bits of its hash. A declaration thus has at
+// most 4,096 classes, however many limits are crowded. A limit is closed together with all others
+// of its class.
 func classOf(seed uint64) uint16 { return uint16(seed >> 52) }
 
 // Occupied are the places of one limit that the open holds of this node occupy. A place counts as
@@ -145,7 +150,12 @@ type placement struct {
 	leasing   []uint64           // their nodes
 }
 
-// places returns the roster by which all nodes open holds, and what they have stated.
+// places returns the roster by which all nodes open holds, and what they have stated. It returns no
+// roster, which closes all strict limits of concurrency on this node, in three cases:
+//
+//   - This node's move to its roster is not on disk. After a crash, it would not know of that move.
+//   - This node may use no rights at all, because its disk may be a copy or may have gone back.
+//   - Another node may still open holds by a different roster.
 func (r *Rosters) places() (p placement) {
 	x := r.lentRoster()
 	borrowers := r.borrowers()
@@ -163,12 +173,15 @@ func (r *Rosters) places() (p placement) {
 	}
 	for i := range r.peers {
 		s := &r.peers[i]
+		// An excess refers to the part in one roster, so it counts only if that is x. A node without
+		// places has the same part, zero, in x, so what it states holds for x, too.
 		if s.Places.Roster == x.Version || !slices.Contains(r.gone, s.Node) && s.placeless() {
 			p.crowded = append(p.crowded, s.Places.closes()...)
 			for _, e := range s.Places.Excess {
 				p.excess[e.Seed] += min(max(e.Amount, 0), maxDebt/MaxListed)
 			}
 		}
+		// A lease is a whole hold, whatever the roster. It counts until it ends, even if its node is gone.
 		if len(s.Places.Leases) > 0 {
 			p.leasing = append(p.leasing, s.Node)
 		}
@@ -182,15 +195,24 @@ func (r *Rosters) places() (p placement) {
 }
 
 // placeless reports whether a node opens holds by a roster that gives it no places.
-func (s *Statement) placeless() bool {
+func (s *Declaration) placeless() bool {
 	z := s.find(s.Places.Roster)
 	return z != nil && !z.lists(s.Node)
 }
 
-// unplaced returns the other nodes that may open holds by another roster than x.
+// unplaced returns the other nodes that may open holds by another roster than x. It examines each
+// node of each roster y up to x, because such a node may still use its places of y. Three kinds of
+// nodes are safe:
+//
+//   - A node that has moved to x has stated its excess.
+//   - A node that has moved past y, to a roster without it, has given up its places of y, and has
+//     listed its holds as leases. If it were placeless only in a roster before y, it could yet move
+//     to y, and get places there.
+//   - A node that is gone, and that x does not list, opens no further holds. Its open ones count on
+//     every node; see HasPlaces.
 func (r *Rosters) unplaced(x *Roster) (nodes []uint64) {
 	seen := make(map[uint64]bool)
-	for of := range r.statements {
+	for of := range r.declarations {
 		for _, y := range of.Rosters {
 			if y.Version > x.Version || seen[y.Version] {
 				continue
@@ -200,7 +222,7 @@ func (r *Rosters) unplaced(x *Roster) (nodes []uint64) {
 				if id == r.own.Node || slices.Contains(r.gone, id) && !x.lists(id) || slices.Contains(nodes, id) {
 					continue
 				}
-				s := r.statement(id)
+				s := r.declaration(id)
 				if s == nil || s.Places.Roster != x.Version && (s.Places.Roster <= y.Version || !s.placeless()) {
 					nodes = append(nodes, id)
 				}

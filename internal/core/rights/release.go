@@ -28,14 +28,21 @@ import (
 // The invariant is that the receivers gain no more tokens than the others have dropped. No node
 // refills the capacity in between, so the tokens cannot count twice. If a list is missing, or
 // another roster came in between, a larger part comes empty.
+//
+// A node lists only the buckets of which it has a record. The other buckets are unused, but they
+// need not be full, because the node's own part may have come empty a moment ago. So a release also
+// states its idle time, for which such buckets have been refilling. The larger part of a limit comes
+// full only if that time is long enough for the limit; Shares.Fill applies the rule. If C's part
+// came empty 10 minutes before C leaves, A and B get their new capacity full under a limit that
+// refills in a minute, and empty under one that refills in an hour.
 
 // Release states that a node went from an agreed roster directly to the next one, and has listed
 // its shortfalls.
 type Release struct {
 	Roster uint64 `json:"roster"` // the next one
 	Pages  int    `json:"pages,omitempty"`
-	// Idle is the time, in ns, for which nobody has spent from the node's part of the buckets that
-	// it does not list.
+	// Idle is the time, in ns, for which the buckets that the node does not list have refilled without
+	// being used: on this node, and before that on the nodes from which it got its part.
 	Idle int64 `json:"idle"`
 }
 
@@ -47,7 +54,8 @@ type Shortfall struct {
 
 // fills reports whether a part of a limit is certainly full after nobody has spent from it for the
 // time idle. That takes four times as long as the whole limit needs to fill. Rounding can double
-// the time that a part needs, and a node with a partly filled bucket releases the empty end of it.
+// the time that a part needs. That time counts twice, because a node whose part is still filling
+// keeps its tokens and releases empty capacity, which the next node has to fill from the start.
 func fills(idle int64, whole *ratelimit.Limit) bool {
 	return idle >= forever || idle > 0 && idle/4 >= whole.TimeToFill().Nanoseconds()
 }
@@ -76,8 +84,9 @@ func (r *Rosters) Released(pages int) {
 	r.changed()
 }
 
-// Handover has the releases of all nodes of the earlier roster.
-type Handover struct {
+// Transition is the change from one roster to the next, with the Release of each node of the earlier
+// roster.
+type Transition struct {
 	Releases []Release
 	Nodes    []uint64 // of the releases
 
@@ -88,10 +97,10 @@ type Handover struct {
 
 // Deduction returns this node's share of what all nodes together list as missing in a bucket. The
 // shares follow the capacity that each node gains, and are rounded up.
-func (h *Handover) Deduction(missing int64, whole *ratelimit.Limit, unit int64, seed uint64) int64 {
+func (h *Transition) Deduction(missing int64, whole *ratelimit.Limit, unit int64, seed uint64) int64 {
 	own := growth(&h.from, &h.to, h.self, whole.Capacity, unit, seed)
 	if own == 0 || !fills(h.idle, whole) {
-		return 0
+		return 0 // This node gains no capacity, or gains it empty, so it has no tokens to deduct from.
 	}
 	var all int64
 	for _, id := range h.to.Nodes {
@@ -102,13 +111,13 @@ func (h *Handover) Deduction(missing int64, whole *ratelimit.Limit, unit int64, 
 	return int64(part + min(rest, 1))
 }
 
-// releasePatience is how long a node waits for releases after the nodes have agreed on a roster.
-const releasePatience = int64(10 * time.Second)
+// releaseTimeout is how long a node waits for releases after the nodes have agreed on a roster.
+const releaseTimeout = int64(10 * time.Second)
 
 // Concludable reports whether the transition to the newest roster may end. h is nil if a larger
 // part must come empty. If the lists of shortfalls that h names have not arrived, the caller tries
 // again later, unless the transition is overdue.
-func (r *Rosters) Concludable(now int64) (h *Handover, may, overdue bool) {
+func (r *Rosters) Concludable(now int64) (h *Transition, may, overdue bool) {
 	x := r.newest()
 	if x == nil || x.Agreed || r.closed || !r.agreed(x) {
 		return nil, false, false
@@ -116,28 +125,28 @@ func (r *Rosters) Concludable(now int64) (h *Handover, may, overdue bool) {
 	if r.concludable.Roster != x.Version {
 		r.concludable = Uptime{x.Version, now}
 	}
-	h, overdue = r.handover(x), now-r.concludable.Age >= releasePatience
+	h, overdue = r.transitionTo(x), now-r.concludable.Age >= releaseTimeout
 	return h, h != nil || overdue || r.others(x, func(nodes []uint64) bool { return r.announced(x, nodes) }), overdue
 }
 
-// handover returns the releases for a roster, or nil if one is missing. All nodes of the earlier
+// transitionTo returns the releases for a roster, or nil if one is missing. All nodes of the earlier
 // roster went directly to x, so no roster in between can have been agreed.
-func (r *Rosters) handover(x *Roster) *Handover {
-	released := func(s *Statement) *Roster {
+func (r *Rosters) transitionTo(x *Roster) *Transition {
+	released := func(s *Declaration) *Roster {
 		at := slices.IndexFunc(s.Rosters, func(y Roster) bool { return y.Version == x.Version })
 		if at < 1 || s.Release.Roster != x.Version {
 			return nil
 		}
 		return &s.Rosters[at-1]
 	}
-	var h *Handover
-	for s := range r.statements {
+	var h *Transition
+	for s := range r.declarations {
 		from := released(s)
 		if from == nil {
 			continue
 		}
 		if h == nil {
-			h = &Handover{self: r.own.Node, from: *from, to: *x, idle: forever}
+			h = &Transition{self: r.own.Node, from: *from, to: *x, idle: forever}
 		}
 		if from.Version != h.from.Version || !from.lists(s.Node) {
 			return nil
@@ -152,9 +161,9 @@ func (r *Rosters) handover(x *Roster) *Handover {
 	return h
 }
 
-// Conclude ends a transition for which Concludable is true. With a handover, the caller has
-// charged the deductions, and stores them together with the statement.
-func (r *Rosters) Conclude(now int64, h *Handover) {
+// Conclude ends a transition for which Concludable is true. If h is not nil, the caller has
+// charged the deductions, and stores them together with the declaration.
+func (r *Rosters) Conclude(now int64, h *Transition) {
 	if h != nil {
 		r.newest().Idle = h.idle
 	}

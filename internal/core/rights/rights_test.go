@@ -61,7 +61,7 @@ func TestNoScheduleExceedsALimit(t *testing.T) {
 
 func TestSimulatorCatchesMistakes(t *testing.T) {
 	// Few schedules show these mistakes. The search begins at one that does, until the generator changes.
-	first := map[mistake]uint64{statementBeforeDisk: 114_571, budgetDividedAgain: 546_906, transfersOutliveRoster: 19_783}
+	first := map[mistake]uint64{declarationBeforeDisk: 114_571, budgetDividedAgain: 546_906, transfersOutliveRoster: 19_783}
 	for m := none + 1; m < mistakes; m++ {
 		seed, _ := hunt(m, max(first[m], 1), 600_000)
 		if seed == 0 {
@@ -106,8 +106,8 @@ func (w *simWorld) describe(b *strings.Builder, p *simNode) {
 			b.WriteByte('*')
 		}
 	}
-	for i := range p.stocks {
-		s, part := w.stockOf(p, p.stocks[i].start)
+	for i := range p.allowances {
+		s, part := w.allowanceOf(p, p.allowances[i].start)
 		if part != Closed {
 			fmt.Fprintf(b, " [%d: %d of %d]", s.start, s.Left(part)/simToken, part/simToken)
 		}
@@ -174,7 +174,7 @@ func TestARequestLargerThanThePart(t *testing.T) {
 }
 
 func TestALostAnswerIsRepeated(t *testing.T) {
-	var a, b Stock
+	var a, b Allowance
 	b.Give(10, 1, 4, 0) // its answer is lost
 	a.Receive(2, b.Give(10, 1, 3, 0))
 	a.Receive(2, 4) // a late one

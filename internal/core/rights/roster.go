@@ -22,7 +22,7 @@ type Roster struct {
 	// roster.
 	From int64 `json:"from,omitempty"`
 	// Began is the original From, if the node that publishes the roster has raised From in order
-	// to give a part of the earlier periods away; see gift.go.
+	// to give a part of the earlier periods away; see rebalancing.go.
 	Began int64 `json:"began,omitempty"`
 	// First is set if the creator knew of no earlier roster.
 	First bool `json:"first,omitempty"`

@@ -10,10 +10,10 @@ import (
 // A and B under a limit of 600. If C used its new part of 200 while A and B still used 300 each,
 // they would admit 800.
 //
-// The invariant is that the parts in use never add up to more than the limit. So a node that
-// adopts a roster announces it in its Statement, and uses the smaller of its old and its new part.
-// The roster is agreed, and the new parts apply, once every node that may use an earlier roster
-// has announced it:
+// The invariant is that the parts in use never add up to more than the limit. So a node that adopts
+// a roster announces it in its Declaration, and uses the smaller of its old and its new part. The
+// roster is agreed, and the new parts apply, once every node that may use an earlier roster has
+// announced it:
 //
 //	{1} ── adopts 2 ──► min(1, 2) ── all others have announced 2 ──► {2}
 //
@@ -26,13 +26,13 @@ import (
 // budgets of periods that begin before it. A roster applies to the periods that begin at or after
 // its From, and a node adopts it only if its horizon is not later than From.
 //
-// The parts of the running periods move by other means: a node hands them over in a will
-// (will.go), or an operator has them divided again, which begins a new division (counting.go). A
-// node's part of the budgets of certain periods is called a seat.
+// The parts of the running periods move by other means: a node hands them over (handover.go), or an
+// operator has them divided again, which begins a new division (counting.go). A node's part of the
+// budgets of certain periods is called an entitlement.
 
-// Statement is what one node publishes about rosters. Only that node writes it, and it leaves the
+// Declaration is what one node publishes about rosters. Only that node writes it, and it leaves the
 // node only when it is on disk.
-type Statement struct {
+type Declaration struct {
 	Node uint64 `json:"node"`
 	// Epoch grows with every change.
 	Epoch uint64 `json:"epoch"`
@@ -46,10 +46,10 @@ type Statement struct {
 	Awaits []uint64 `json:"awaits,omitempty"`
 	Places Places   `json:"places,omitzero"`
 
-	// Seats are the node's parts of budgets beside Rosters: inherited ones, and those of rosters
-	// that it no longer lists.
-	Seats Seats `json:"seats,omitempty"`
-	// Term grows with each will of the node. It is 0 for versions of clawd that cannot inherit.
+	// Entitlements are the node's parts of budgets beside Rosters: inherited ones, and those of
+	// rosters that it no longer lists.
+	Entitlements Entitlements `json:"seats,omitempty"`
+	// Term grows with each handover of the node. It is 0 for versions of clawd that cannot inherit.
 	Term uint64 `json:"term,omitempty"`
 	// Revision tells which later parts of the protocol the node knows. An earlier version of clawd
 	// drops it.
@@ -57,7 +57,7 @@ type Statement struct {
 	// Run is the last process of the node that had its rights. An earlier version of clawd drops
 	// it.
 	Run uint64 `json:"run,omitempty"`
-	// Accepted has all wills that the node has accepted in the terms after Unlisted.
+	// Accepted has all handovers that the node has accepted in the terms after Unlisted.
 	Accepted []Acceptance `json:"accepted,omitempty"`
 	Unlisted uint64       `json:"unlisted,omitempty"`
 	// Stopped is set if the process has shut down cleanly.
@@ -70,8 +70,8 @@ type Statement struct {
 	// most recently noted start comes first.
 	Starts []int64 `json:"starts,omitempty"`
 
-	// Division is the division to which the node's seats and stocks belong. Redivide is the
-	// division that the node asks for.
+	// Division is the division to which the node's entitlements and allowances belong. Redivide is
+	// the division that the node asks for.
 	Division uint64 `json:"division,omitempty"`
 	Redivide uint64 `json:"redivide,omitempty"`
 	// Counted is the last division for which the node has read the spending. HeardCounts is the
@@ -81,11 +81,11 @@ type Statement struct {
 	// FinalCounts is the last division in which the rest of older holds returns to this node.
 	FinalCounts uint64 `json:"final_counts,omitempty"`
 
-	heard int64 // when this process received the statement
+	heard int64 // when this process received the declaration
 }
 
-// find returns a roster of the statement, or nil.
-func (s *Statement) find(version uint64) *Roster {
+// find returns a roster of the declaration, or nil.
+func (s *Declaration) find(version uint64) *Roster {
 	for i := range s.Rosters {
 		if s.Rosters[i].Version == version {
 			return &s.Rosters[i]
@@ -95,7 +95,7 @@ func (s *Statement) find(version uint64) *Roster {
 }
 
 // inUse returns the rosters by which the node may still determine its part.
-func (s *Statement) inUse() []Roster {
+func (s *Declaration) inUse() []Roster {
 	for i := len(s.Rosters) - 1; i > 0; i-- {
 		if s.Rosters[i].Agreed {
 			return s.Rosters[i:]
@@ -104,16 +104,16 @@ func (s *Statement) inUse() []Roster {
 	return s.Rosters
 }
 
-// maxRosters bounds the rosters in a statement. Older ones become seats.
+// maxRosters bounds the rosters in a declaration. Older ones become entitlements.
 const maxRosters = 64
 
 // Rosters is the protocol by which nodes agree on who has a part of the strict limits, from the
 // view of one node. During a transition, each node uses the smaller of its old and its new part,
 // until every node that may use an earlier roster has announced the new one.
 type Rosters struct {
-	own     Statement
+	own     Declaration
 	saved   int64 // the horizon on disk
-	peers   []Statement
+	peers   []Declaration
 	members []uint64
 	gone    []uint64
 	counted int64 // instant up to which the newest age is counted
@@ -139,11 +139,11 @@ type Rosters struct {
 
 // NewRosters returns the state of a node that has no part yet.
 func NewRosters(node uint64) *Rosters {
-	return &Rosters{own: Statement{Node: node}, members: []uint64{node}}
+	return &Rosters{own: Declaration{Node: node}, members: []uint64{node}}
 }
 
-// Restore continues from this node's last statement on disk.
-func (r *Rosters) Restore(s Statement) {
+// Restore continues from this node's last declaration on disk.
+func (r *Rosters) Restore(s Declaration) {
 	r.own = s.clone()
 	r.saved = s.Horizon
 	r.savedPlaces = s.Places
@@ -153,7 +153,7 @@ func (r *Rosters) Restore(s Statement) {
 	r.changes++
 }
 
-func (s *Statement) clone() Statement {
+func (s *Declaration) clone() Declaration {
 	c := *s
 	c.Rosters, c.Accepted = slices.Clone(s.Rosters), slices.Clone(s.Accepted)
 	return c
@@ -188,13 +188,13 @@ func (r *Rosters) Alone() bool {
 		others = slices.Concat(others, x.Nodes)
 	}
 	return !slices.ContainsFunc(others, func(id uint64) bool {
-		s := r.statement(id)
+		s := r.declaration(id)
 		return id != r.own.Node && !slices.Contains(r.gone, id) && (s == nil || !s.Stopped || s.outside() == nil)
 	})
 }
 
-// statements yields the statements of all nodes, the own one first.
-func (r *Rosters) statements(yield func(*Statement) bool) {
+// declarations yields the declarations of all nodes, the own one first.
+func (r *Rosters) declarations(yield func(*Declaration) bool) {
 	more := yield(&r.own)
 	for i := 0; more && i < len(r.peers); i++ {
 		more = yield(&r.peers[i])
@@ -231,7 +231,7 @@ func (r *Rosters) Newer(in *Roster) bool { return !r.Known() || in.Version > r.V
 
 // Adopt takes a roster that another node or this one has created. It returns false if the roster is
 // not newer, or if this node has used the budget of a period to which it applies. After true, the
-// caller saves and publishes the statement.
+// caller saves and publishes the declaration.
 func (r *Rosters) Adopt(now int64, in Roster) bool {
 	if r.closed || !r.Newer(&in) || r.own.Horizon > in.From {
 		return false
@@ -245,13 +245,13 @@ func (r *Rosters) Adopt(now int64, in Roster) bool {
 	if in.Division > r.own.Division {
 		r.own.Division = in.Division
 		r.own.cede(in.From)
-		r.own.Seats = nil
+		r.own.Entitlements = nil
 	}
 	r.own.Rosters = append(r.own.Rosters, in)
-	r.own.Seats = r.own.Seats.endedBy(&in)
+	r.own.Entitlements = r.own.Entitlements.endedBy(&in)
 	if extra := len(r.own.Rosters) - maxRosters; extra > 0 && r.own.Rosters[extra].Agreed {
-		dropped := slices.DeleteFunc(r.own.rosterSeats(), func(s Seat) bool { return s.Roster >= r.own.Rosters[extra].Version })
-		r.own.Seats = r.bounded(append(dropped, r.own.Seats...))
+		dropped := slices.DeleteFunc(r.own.rosterEntitlements(), func(s Entitlement) bool { return s.Roster >= r.own.Rosters[extra].Version })
+		r.own.Entitlements = r.bounded(append(dropped, r.own.Entitlements...))
 		r.own.Rosters = slices.Delete(r.own.Rosters, 0, extra)
 	}
 	r.changed()
@@ -259,10 +259,10 @@ func (r *Rosters) Adopt(now int64, in Roster) bool {
 	return true
 }
 
-// Hear records the statement of another node. If it is a later one of this node than this node
-// knows, the disk was rolled back, and the node is suspended. It reports whether the own statement
-// has changed.
-func (r *Rosters) Hear(now int64, s Statement) bool {
+// Hear records the declaration of another node. If it is a later one of this node than this node
+// knows, the disk was rolled back, and the node is suspended. It reports whether the own
+// declaration has changed.
+func (r *Rosters) Hear(now int64, s Declaration) bool {
 	if s.Node == r.own.Node {
 		if s.Epoch > r.own.Epoch {
 			r.Suspend()
@@ -284,7 +284,7 @@ func (r *Rosters) Hear(now int64, s Statement) bool {
 }
 
 // SetMembers sets the members that this node knows, and the nodes that are gone for good because
-// they have left or were forgotten. It reports whether the own statement has changed.
+// they have left or were forgotten. It reports whether the own declaration has changed.
 func (r *Rosters) SetMembers(now int64, members, gone []uint64) bool {
 	if !slices.Equal(gone, r.gone) {
 		r.changes++ // of places
@@ -296,9 +296,10 @@ func (r *Rosters) SetMembers(now int64, members, gone []uint64) bool {
 	return r.agree(now)
 }
 
-// Involves reports whether a node has published a statement, or is in a roster of any statement.
+// Involves reports whether a node has published a declaration, or is in a roster of any
+// declaration.
 func (r *Rosters) Involves(node uint64) bool {
-	for s := range r.statements {
+	for s := range r.declarations {
 		if s.Node == node || slices.ContainsFunc(s.Rosters, func(x Roster) bool { return x.lists(node) }) {
 			return true
 		}
@@ -333,7 +334,7 @@ func (r *Rosters) conclude(now int64) {
 		x.Age = forever
 	}
 	if at, listed := slices.BinarySearch(x.Nodes, r.own.Node); listed && x.Anew && x.Division == r.own.Division {
-		r.own.Seats = Seats{{Roster: x.Version, Until: x.From, At: at, Of: len(x.Nodes)}}
+		r.own.Entitlements = Entitlements{{Roster: x.Version, Until: x.From, At: at, Of: len(x.Nodes)}}
 	}
 	r.changed()
 }
@@ -363,7 +364,7 @@ func (r *Rosters) agreed(x *Roster) bool {
 }
 
 // isOrphaned reports whether all nodes that have stated an agreed roster are gone. The new members
-// then have nobody to wait for, and know the earlier rosters from those statements.
+// then have nobody to wait for, and know the earlier rosters from those declarations.
 func (r *Rosters) isOrphaned() bool {
 	found := false
 	for i := range r.peers {
@@ -382,7 +383,7 @@ func (r *Rosters) isOrphaned() bool {
 // others calls fn with the nodes of each roster, except x, that any node may still use. It reports
 // whether fn returned true for all of them.
 func (r *Rosters) others(x *Roster, fn func(nodes []uint64) bool) bool {
-	each := func(s *Statement) bool {
+	each := func(s *Declaration) bool {
 		for _, y := range s.inUse() {
 			if y.Version != x.Version && !fn(r.staying(y.Nodes, y.Version, x)) {
 				return false
@@ -413,15 +414,15 @@ func (r *Rosters) announced(x *Roster, nodes []uint64) bool {
 		if id == r.own.Node || r.excused(x, id) {
 			continue
 		}
-		if s := r.statement(id); s == nil || s.find(x.Version) == nil {
+		if s := r.declaration(id); s == nil || s.find(x.Version) == nil {
 			return false
 		}
 	}
 	return true
 }
 
-// statement returns the last statement of another node, or nil.
-func (r *Rosters) statement(node uint64) *Statement {
+// declaration returns the last declaration of another node, or nil.
+func (r *Rosters) declaration(node uint64) *Declaration {
 	if at, found := r.search(node); found {
 		return &r.peers[at]
 	}
@@ -429,7 +430,7 @@ func (r *Rosters) statement(node uint64) *Statement {
 }
 
 func (r *Rosters) search(node uint64) (at int, found bool) {
-	return slices.BinarySearchFunc(r.peers, node, func(s Statement, id uint64) int { return cmp.Compare(s.Node, id) })
+	return slices.BinarySearchFunc(r.peers, node, func(s Declaration, id uint64) int { return cmp.Compare(s.Node, id) })
 }
 
 // Missing returns the members that have not announced the newest roster, or do not open holds by
@@ -463,14 +464,14 @@ func (r *Rosters) Begun() bool { return r.Agreed() || r.Known() && !r.newest().F
 
 // untouched reports whether no node has ever had another roster, so that all buckets are full.
 func (r *Rosters) untouched(version uint64) bool {
-	alone := func(s *Statement) bool {
+	alone := func(s *Declaration) bool {
 		return !slices.ContainsFunc(s.Rosters, func(x Roster) bool { return x.Version != version })
 	}
-	return alone(&r.own) && !slices.ContainsFunc(r.peers, func(s Statement) bool { return !alone(&s) })
+	return alone(&r.own) && !slices.ContainsFunc(r.peers, func(s Declaration) bool { return !alone(&s) })
 }
 
 // Extend moves the horizon at least to until, in unix ms. The budgets up to there can be used when
-// the caller has saved the statement and has called [Rosters.Saved].
+// the caller has saved the declaration and has called [Rosters.Saved].
 func (r *Rosters) Extend(until int64) bool {
 	if r.closed || until <= r.own.Horizon {
 		return false
@@ -480,8 +481,8 @@ func (r *Rosters) Extend(until int64) bool {
 	return true
 }
 
-// Saved notes that a statement of this node is on disk.
-func (r *Rosters) Saved(s *Statement) {
+// Saved notes that a declaration of this node is on disk.
+func (r *Rosters) Saved(s *Declaration) {
 	r.savedAccepted = s.Accepted
 	if s.Horizon > r.saved || !s.Places.equal(&r.savedPlaces) {
 		r.saved, r.savedPlaces = max(r.saved, s.Horizon), s.Places
@@ -491,7 +492,7 @@ func (r *Rosters) Saved(s *Statement) {
 
 // Next returns the roster that should follow if the members have changed since the newest one, or
 // if some node cannot adopt the newest one. The caller chooses its version. Only the first
-// reachable node should create it. A member takes part once it has published a statement.
+// reachable node should create it. A member takes part once it has published a declaration.
 //
 // The From of the result is margin later than wall and than all horizons, because the nodes extend
 // their horizons while the roster spreads. The last horizon of a node that is gone may be unknown,
@@ -534,11 +535,11 @@ func (r *Rosters) Next(wall, margin int64) (next Roster, due bool) {
 // that lack x will never announce it.
 func (r *Rosters) isDisplaced(x *Roster) bool {
 	displaces := func(y Roster) bool { return y.Version > x.Version && y.From < r.own.Horizon }
-	return slices.ContainsFunc(r.peers, func(s Statement) bool { return slices.ContainsFunc(s.Rosters, displaces) })
+	return slices.ContainsFunc(r.peers, func(s Declaration) bool { return slices.ContainsFunc(s.Rosters, displaces) })
 }
 
 // Redivide asks for a roster that divides the rest of all running periods again, by what the rows
-// show as consumed. This returns the budgets of nodes that are gone without a will, at a risk:
+// show as consumed. This returns the budgets of nodes that are gone without a handover, at a risk:
 // what they admitted without telling a peer can be spent again. It returns the number of that
 // division, or 0 if a member could not take part.
 func (r *Rosters) Redivide() (division uint64) {
@@ -546,7 +547,7 @@ func (r *Rosters) Redivide() (division uint64) {
 	if r.closed || !r.Known() || !r.current() || slices.ContainsFunc(r.members, absent) {
 		return 0
 	}
-	for s := range r.statements {
+	for s := range r.declarations {
 		division = max(division, s.Division+1)
 	}
 	r.own.Redivide = division
@@ -554,12 +555,12 @@ func (r *Rosters) Redivide() (division uint64) {
 	return division
 }
 
-// nextDivision returns the division of the roster after x. A node drops its seats when it adopts a
-// new division, so the next roster divides again if the last attempt may not have ended on all
-// nodes.
+// nextDivision returns the division of the roster after x. A node drops its entitlements when it
+// adopts a new division, so the next roster divides again if the last attempt may not have ended on
+// all nodes.
 func (r *Rosters) nextDivision(x *Roster) (division uint64, anew bool) {
 	division, anew = x.Division, x.Anew && !r.settled(x)
-	for s := range r.statements {
+	for s := range r.declarations {
 		division, anew = max(division, s.Division), anew || max(s.Division, s.Redivide) > x.Division
 	}
 	if anew {
@@ -568,8 +569,8 @@ func (r *Rosters) nextDivision(x *Roster) (division uint64, anew bool) {
 	return division, anew
 }
 
-// Statement returns what this node publishes.
-func (r *Rosters) Statement(now int64) Statement {
+// Declaration returns what this node publishes.
+func (r *Rosters) Declaration(now int64) Declaration {
 	r.count(now)
 	return r.own.clone()
 }
@@ -583,7 +584,7 @@ func (r *Rosters) Shares(now int64) *Shares {
 	return &Shares{
 		Generation: r.changes, self: r.own.Node, rosters: slices.Clone(r.own.Rosters), counted: now, horizon: r.saved, closed: r.closed,
 		history: r.history, placement: r.places(), frozen: r.frozen, division: r.own.Division, dividing: x != nil && x.Anew && !x.Agreed,
-		holders: r.holders(), seats: r.own.Seats, stopping: r.stopping, restored: r.restored, endless: r.endless(), withheld: r.withheld,
+		holders: r.holders(), entitlements: r.own.Entitlements, stopping: r.stopping, restored: r.restored, endless: r.endless(), withheld: r.withheld,
 		counting: r.awaitsCounts(),
 	}
 }

@@ -21,8 +21,8 @@ import (
 // The file uses these terms:
 //
 //   - The age of a roster is the time for which the node has run with its part in it.
-//   - A seat is a part of the budgets of certain periods that the node has in addition to its
-//     rosters, for example from a node that has stopped; see will.go.
+//   - An entitlement is a part of the budgets of certain periods that the node has in addition to
+//     its rosters, for example from a node that has stopped; see handover.go.
 //   - The horizon is a time that the node has published. It uses no period that begins then or
 //     later, so that a new roster can divide those periods.
 //   - A division is one distribution of the running periods among the nodes. A new division voids
@@ -53,10 +53,10 @@ type Shares struct {
 	withheld bool
 	endless  bool
 
-	holders  []holder
-	seats    Seats
-	stopping bool
-	restored []Roster
+	holders      []holder
+	entitlements Entitlements
+	stopping     bool
+	restored     []Roster
 }
 
 // part returns the smallest part in all rosters that other nodes may use for the periods that begin
@@ -121,7 +121,7 @@ func (s *Shares) Fraction() float64 {
 // FractionOf returns the part of any node in the last roster that this node knows as agreed, or
 // else in its oldest one.
 func (s *Shares) FractionOf(node uint64) float64 {
-	if in := (&Statement{Rosters: s.rosters}).inUse(); len(in) > 0 && in[0].lists(node) {
+	if in := (&Declaration{Rosters: s.rosters}).inUse(); len(in) > 0 && in[0].lists(node) {
 		return 1 / float64(len(in[0].Nodes))
 	}
 	return 0
@@ -143,7 +143,7 @@ func (s *Shares) Budget(start, size, unit int64, seed uint64) int64 {
 
 // Part is Budget, whether or not the node may use the part yet.
 func (s *Shares) Part(start, size, unit int64, seed uint64) int64 {
-	return s.part(start, size, unit, seed).amount + s.seats.Budget(start, size, unit, seed)
+	return s.part(start, size, unit, seed).amount + s.entitlements.Budget(start, size, unit, seed)
 }
 
 // Fill returns the tokens in a bucket of which this node has no record. Nobody has taken anything
@@ -198,7 +198,7 @@ func (s *Shares) Uptime(now int64) Uptime {
 
 // AtStart returns the level that a stored bucket had when this process started. It adds the refill
 // of the time for which earlier processes have provably run since they stored the level, and uses
-// no wall clock. If the record has the age 100 s, the last statement has 160 s, and the part
+// no wall clock. If the record has the age 100 s, the last declaration has 160 s, and the part
 // refills 1 token a second, the bucket starts with 60 more tokens.
 func (s *Shares) AtStart(level int64, stored Uptime, whole *ratelimit.Limit, unit int64, seed uint64) int64 {
 	if !slices.ContainsFunc(s.restored, func(r Roster) bool { return r.Agreed && r.Version >= stored.Roster }) {

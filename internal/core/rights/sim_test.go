@@ -35,7 +35,7 @@ const (
 	oldPartInUse                   // a node announces a roster and continues to use its earlier part
 	callNumbersRepeat              // after a restart, a node uses the numbers of earlier calls again
 	restoredDiskHasPart            // a node uses its part after a restored backup, or on a copied disk
-	statementBeforeDisk            // a node announces a roster before that is on disk
+	declarationBeforeDisk          // a node announces a roster before that is on disk
 	budgetBeforeHorizon            // a node uses the budget of a period before its horizon is on disk
 	refillByWallClock              // a restarted node refills for the time that its wall clock shows
 	agreedTooEarly                 // a node ends a transition without the announcements of all others
@@ -63,29 +63,29 @@ func (r *simRand) n(most int) int { return int(r.next() % uint64(most)) }
 
 func (r *simRand) oneIn(n int) bool { return r.n(n) == 0 }
 
-// simStock is the stock of one period.
-type simStock struct {
+// simAllowance is the allowance of one period.
+type simAllowance struct {
 	start int64
-	Stock
+	Allowance
 }
 
 // simDisk is what a node has on disk.
 type simDisk struct {
-	statement Statement
-	level     int64
-	wall      int64
-	used      bool // there is a record of the bucket
-	stocks    []simStock
+	declaration Declaration
+	level       int64
+	wall        int64
+	used        bool // there is a record of the bucket
+	allowances  []simAllowance
 }
 
 func (d *simDisk) clone() simDisk {
 	c := *d
-	c.statement = d.statement.clone()
-	c.stocks = cloneStocks(d.stocks)
+	c.declaration = d.declaration.clone()
+	c.allowances = cloneAllowances(d.allowances)
 	return c
 }
 
-func cloneStocks(list []simStock) []simStock {
+func cloneAllowances(list []simAllowance) []simAllowance {
 	list = slices.Clone(list)
 	for i := range list {
 		list[i].Transfers = slices.Clone(list[i].Transfers)
@@ -104,13 +104,13 @@ type simNode struct {
 	drift   int64 // 64ths by which its clock is too fast
 	wall    int64 // ms that its wall clock is ahead
 
-	rosters *Rosters
-	shares  *Shares
-	bucket  Bucket
-	used    bool
-	stocks  []simStock
-	period  int64
-	held    int64 // places that clients occupy
+	rosters    *Rosters
+	shares     *Shares
+	bucket     Bucket
+	used       bool
+	allowances []simAllowance
+	period     int64
+	held       int64 // places that clients occupy
 
 	calls     []simCall
 	lastCall  int
@@ -167,22 +167,22 @@ type simWorld struct {
 	changes int // share of the events that change members, clocks and processes, of 100
 	gossips int // share of the events that deliver published facts, of 100
 
-	places   bool // the stock is a limit of concurrency
+	places   bool // the allowance is a limit of concurrency
 	rollover int64
 	mostOpen int64 // places that clients occupied at one time
 
-	now        int64
-	lastGone   int64 // the last horizon of all nodes that are gone
-	nodes      []*simNode
-	messages   []simMessage
-	log        []simEntry
-	budgets    map[int64]int64
-	members    []uint64
-	gone       []uint64
-	rosters    []Roster
-	statements []Statement
-	version    uint64
-	allowed    int
+	now          int64
+	lastGone     int64 // the last horizon of all nodes that are gone
+	nodes        []*simNode
+	messages     []simMessage
+	log          []simEntry
+	budgets      map[int64]int64
+	members      []uint64
+	gone         []uint64
+	rosters      []Roster
+	declarations []Declaration
+	version      uint64
+	allowed      int
 
 	spare []*simNode // memory of earlier schedules
 }
@@ -234,9 +234,9 @@ func (w *simWorld) drain(p *simNode) {
 		p.bucket.Take(w.monoOf(p), n)
 		w.spend(p, n)
 	}
-	w.stockOf(p, w.presentStock(p))
-	for i := range p.stocks {
-		s, part := w.stockOf(p, p.stocks[i].start)
+	w.allowanceOf(p, w.presentAllowance(p))
+	for i := range p.allowances {
+		s, part := w.allowanceOf(p, p.allowances[i].start)
 		if n := s.Left(part); n > 0 && s.Take(part, n) {
 			p.admitted = append(p.admitted, simUse{period: s.start, amount: n})
 		}
@@ -248,7 +248,7 @@ func (w *simWorld) reset(seed uint64, m mistake) {
 	clear(w.budgets)
 	*w = simWorld{
 		simRand: simRand(seed), mistake: m, now: simSecond, budgets: w.budgets, spare: append(w.spare, w.nodes...), nodes: w.nodes[:0],
-		messages: w.messages[:0], log: w.log[:0], members: w.members[:0], gone: w.gone[:0], rosters: w.rosters[:0], statements: w.statements[:0],
+		messages: w.messages[:0], log: w.log[:0], members: w.members[:0], gone: w.gone[:0], rosters: w.rosters[:0], declarations: w.declarations[:0],
 	}
 	if w.budgets == nil {
 		w.budgets = make(map[int64]int64)
@@ -260,7 +260,7 @@ func (w *simWorld) add(id uint64) *simNode {
 	p := &simNode{}
 	if n := len(w.spare); n > 0 {
 		p, w.spare = w.spare[n-1], w.spare[:n-1]
-		*p = simNode{calls: p.calls[:0], answers: p.answers[:0], admitted: p.admitted[:0], stocks: p.stocks[:0]}
+		*p = simNode{calls: p.calls[:0], answers: p.answers[:0], admitted: p.admitted[:0], allowances: p.allowances[:0]}
 	}
 	p.id = id
 	w.nodes = append(w.nodes, p)
@@ -291,9 +291,9 @@ func (w *simWorld) begin(seed uint64, m mistake) {
 	w.rosters = append(w.rosters, first)
 	first.Agreed, first.Age = true, forever
 	for _, p := range w.nodes {
-		p.disk.statement = Statement{Node: p.id, Epoch: 1, Rosters: []Roster{first}, Horizon: w.wallOf(p) + simReach}
-		p.disk.statement.Places.Roster = first.Version
-		w.statements = append(w.statements, p.disk.statement.clone())
+		p.disk.declaration = Declaration{Node: p.id, Epoch: 1, Rosters: []Roster{first}, Horizon: w.wallOf(p) + simReach}
+		p.disk.declaration.Places.Roster = first.Version
+		w.declarations = append(w.declarations, p.disk.declaration.clone())
 		w.start(p)
 	}
 	if w.places && seed%2 == 0 && n > 1 {
@@ -317,7 +317,7 @@ func (w *simWorld) join() {
 	p := w.add(uint64(len(w.members) + 1))
 	p.drift, p.wall = int64(w.n(3)-1), int64(w.n(4000))
 	w.members = append(w.members, p.id)
-	p.disk.statement.Node = p.id
+	p.disk.declaration.Node = p.id
 	w.start(p)
 }
 
@@ -331,17 +331,17 @@ func (w *simWorld) wallOf(p *simNode) int64 { return w.now/1e6 + p.wall }
 // start starts a process on a disk.
 func (w *simWorld) start(p *simNode) {
 	p.running, p.started, p.paused, p.frozen = true, w.now, 0, 0
-	p.rosters, p.shares, p.published = NewRosters(p.id), nil, p.disk.statement.Epoch
+	p.rosters, p.shares, p.published = NewRosters(p.id), nil, p.disk.declaration.Epoch
 	p.calls, p.answers, p.admitted = p.calls[:0], p.answers[:0], p.admitted[:0]
 	if w.mistake == callNumbersRepeat {
 		p.lastCall = 0
 	}
-	p.rosters.Restore(p.disk.statement)
+	p.rosters.Restore(p.disk.declaration)
 	if p.copied && w.mistake != restoredDiskHasPart {
 		p.rosters.Suspend()
 	}
 	p.rosters.SetMembers(w.monoOf(p), w.members[:max(int(p.id), 1+w.n(len(w.members)))], nil)
-	p.used, p.period, p.stocks = false, 0, cloneStocks(p.disk.stocks)
+	p.used, p.period, p.allowances = false, 0, cloneAllowances(p.disk.allowances)
 	w.refresh(p)
 	if p.disk.used {
 		l := w.limitOf(p)
@@ -391,8 +391,8 @@ func (w *simWorld) bucketOf(p *simNode) *Bucket {
 	return &p.bucket
 }
 
-// stockOf returns the stock of a period, and this node's part.
-func (w *simWorld) stockOf(p *simNode, period int64) (*simStock, int64) {
+// allowanceOf returns the allowance of a period, and this node's part.
+func (w *simWorld) allowanceOf(p *simNode, period int64) (*simAllowance, int64) {
 	w.refresh(p)
 	if w.places {
 		return w.placesOf(p, period)
@@ -401,13 +401,13 @@ func (w *simWorld) stockOf(p *simNode, period int64) (*simStock, int64) {
 	if w.mistake == budgetBeforeHorizon && !p.rosters.closed {
 		part = p.shares.part(period, simSize, simToken, simSeed).amount
 	}
-	for i := range p.stocks {
-		if p.stocks[i].start == period {
-			return &p.stocks[i], part
+	for i := range p.allowances {
+		if p.allowances[i].start == period {
+			return &p.allowances[i], part
 		}
 	}
-	p.stocks = append(p.stocks, simStock{start: period})
-	return &p.stocks[len(p.stocks)-1], part
+	p.allowances = append(p.allowances, simAllowance{start: period})
+	return &p.allowances[len(p.allowances)-1], part
 }
 
 func (w *simWorld) step() {
@@ -489,14 +489,14 @@ func (w *simWorld) stopped(p *simNode) {
 	case slices.Contains(w.gone, p.id):
 	case k < 5:
 		w.start(p)
-	case k == 5 && p.backup.statement.Epoch > 0:
+	case k == 5 && p.backup.declaration.Epoch > 0:
 		p.disk, p.copied = p.backup.clone(), true
 		w.start(p)
 	case k == 6 && w.alone(p):
 		w.gone = append(w.gone, p.id)
-		for i := range w.statements {
-			if w.statements[i].Node == p.id {
-				w.lastGone = max(w.lastGone, w.statements[i].Horizon)
+		for i := range w.declarations {
+			if w.declarations[i].Node == p.id {
+				w.lastGone = max(w.lastGone, w.declarations[i].Horizon)
 			}
 		}
 	}
@@ -519,8 +519,8 @@ func (w *simWorld) settle() {
 			}
 			gone := slices.DeleteFunc(slices.Clone(w.gone), func(id uint64) bool { return id == p.id })
 			p.rosters.SetMembers(w.monoOf(p), w.members, gone)
-			for i := range w.statements {
-				p.rosters.Hear(w.monoOf(p), w.statements[i])
+			for i := range w.declarations {
+				p.rosters.Hear(w.monoOf(p), w.declarations[i])
 			}
 			w.statePlaces(p)
 			w.refresh(p)
@@ -542,16 +542,16 @@ func (w *simWorld) gossip(p *simNode) {
 		w.adopt(p, w.rosters[len(w.rosters)-1-min(w.n(len(w.rosters)), w.n(len(w.rosters)))])
 	case k == 3:
 		p.rosters.Extend(w.wallOf(p) + simReach)
-	case len(w.statements) > 0:
-		n := len(w.statements)
-		p.rosters.Hear(now, w.statements[n-1-min(w.n(n), w.n(n))])
+	case len(w.declarations) > 0:
+		n := len(w.declarations)
+		p.rosters.Hear(now, w.declarations[n-1-min(w.n(n), w.n(n))])
 	}
 	if x := p.rosters.newest(); w.mistake == agreedTooEarly && x != nil && !p.rosters.closed && len(p.rosters.own.Rosters) > 1 {
 		x.Agreed = true
 		p.rosters.changes++
 	}
 	w.statePlaces(p)
-	if w.mistake == statementBeforeDisk {
+	if w.mistake == declarationBeforeDisk {
 		w.publish(p, p.rosters.own)
 	}
 	w.refresh(p)
@@ -566,26 +566,26 @@ func (w *simWorld) adopt(p *simNode, r Roster) {
 	p.rosters.Adopt(w.monoOf(p), r)
 }
 
-func (w *simWorld) publish(p *simNode, s Statement) {
+func (w *simWorld) publish(p *simNode, s Declaration) {
 	if s.Epoch > p.published && !p.rosters.closed {
 		p.published = s.Epoch
-		w.statements = append(w.statements, s.clone())
+		w.declarations = append(w.declarations, s.clone())
 	}
 }
 
 // flush writes the state of a node to its disk. Then its answers may leave.
 func (w *simWorld) flush(p *simNode) {
 	now := w.monoOf(p)
-	if p.rosters.own.Epoch != p.disk.statement.Epoch {
-		s := p.rosters.Statement(now)
-		p.disk.statement = s
+	if p.rosters.own.Epoch != p.disk.declaration.Epoch {
+		s := p.rosters.Declaration(now)
+		p.disk.declaration = s
 		p.rosters.Saved(&s)
 		w.publish(p, s)
 	}
 	if p.used {
 		p.disk.used, p.disk.level, p.disk.wall = true, p.bucket.Left(now), w.wallOf(p)
 	}
-	p.disk.stocks = cloneStocks(p.stocks)
+	p.disk.allowances = cloneAllowances(p.allowances)
 	w.messages = append(w.messages, p.answers...)
 	p.answers = p.answers[:0]
 	for _, u := range p.admitted {
@@ -619,8 +619,8 @@ func (w *simWorld) request(p *simNode) {
 
 // requestBudget asks a node for a part of the budget of its present period, or for places.
 func (w *simWorld) requestBudget(p *simNode) {
-	period, n := w.presentStock(p), int64(1+w.n(5))*simToken
-	s, part := w.stockOf(p, period)
+	period, n := w.presentAllowance(p), int64(1+w.n(5))*simToken
+	s, part := w.allowanceOf(p, period)
 	if s.Take(part, n) {
 		p.admitted = append(p.admitted, simUse{period: period, amount: n})
 		return
@@ -680,7 +680,7 @@ func (w *simWorld) deliver() {
 func (w *simWorld) give(p *simNode, m *simMessage) {
 	a := simMessage{answer: true, from: p.id, to: m.from, call: m.call, period: m.period}
 	if m.period != 0 {
-		s, part := w.stockOf(p, m.period)
+		s, part := w.allowanceOf(p, m.period)
 		a.amount = s.Give(part, m.from, m.need, simSize)
 	} else {
 		a.amount = w.bucketOf(p).Give(w.monoOf(p), m.need, m.wish)
@@ -696,7 +696,7 @@ func (w *simWorld) give(p *simNode, m *simMessage) {
 
 func (w *simWorld) receive(p *simNode, m *simMessage) {
 	if m.period != 0 {
-		s, _ := w.stockOf(p, m.period)
+		s, _ := w.allowanceOf(p, m.period)
 		if w.mistake == answerCountsTwice {
 			t := s.transfer(m.from)
 			t.Received += m.amount - min(t.Received, m.amount)/2
@@ -726,7 +726,7 @@ func (w *simWorld) finish(p *simNode, at int) {
 	c := p.calls[at]
 	p.calls = slices.Delete(p.calls, at, at+1)
 	if c.period != 0 {
-		if s, part := w.stockOf(p, c.period); s.Take(part, c.need) {
+		if s, part := w.allowanceOf(p, c.period); s.Take(part, c.need) {
 			p.admitted = append(p.admitted, simUse{period: c.period, amount: c.need})
 		}
 		return

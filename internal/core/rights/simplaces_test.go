@@ -3,12 +3,12 @@ package rights
 import "slices"
 
 // Some schedules have a limit of concurrency in place of the budget, and some have a budget with rollover. The places of a
-// roster are a stock, too: its "period" is the negative version of the roster.
+// roster are an allowance, too: its "period" is the negative version of the roster.
 
 const simRollover = 5 * simToken
 
-// presentStock returns the period of the stock from which a node admits requests.
-func (w *simWorld) presentStock(p *simNode) int64 {
+// presentAllowance returns the period of the allowance from which a node admits requests.
+func (w *simWorld) presentAllowance(p *simNode) int64 {
 	if w.places {
 		w.refresh(p)
 		_, roster := p.shares.Places(simSize, simSeed)
@@ -19,21 +19,21 @@ func (w *simWorld) presentStock(p *simNode) int64 {
 	return p.period
 }
 
-// placesOf is stockOf for the places of a roster.
-func (w *simWorld) placesOf(p *simNode, period int64) (*simStock, int64) {
+// placesOf is allowanceOf for the places of a roster.
+func (w *simWorld) placesOf(p *simNode, period int64) (*simAllowance, int64) {
 	part, roster := p.shares.Places(simSize, simSeed)
 	if -int64(roster) != period {
 		part = Closed
 	}
-	if len(p.stocks) == 0 {
-		p.stocks = append(p.stocks, simStock{})
+	if len(p.allowances) == 0 {
+		p.allowances = append(p.allowances, simAllowance{})
 	}
-	s := &p.stocks[0]
+	s := &p.allowances[0]
 	if period > s.start { // an earlier roster
-		return &simStock{}, Closed
+		return &simAllowance{}, Closed
 	}
 	if period < s.start && part == Closed { // a roster that this node does not use yet
-		return &simStock{}, Closed
+		return &simAllowance{}, Closed
 	}
 	if period < s.start && w.mistake != transfersOutliveRoster {
 		s.Transfers = nil
@@ -49,10 +49,10 @@ func (w *simWorld) statePlaces(p *simNode) {
 	}
 	p.rosters.StatePlaces(func() []Occupied {
 		hidesLoans := w.mistake == borrowedHoldsNotStated && p.rosters.own.placeless() && p.rosters.own.Places.Roster == 1
-		if len(p.stocks) == 0 || w.mistake == openHoldsNotStated || hidesLoans {
+		if len(p.allowances) == 0 || w.mistake == openHoldsNotStated || hidesLoans {
 			return nil
 		}
-		return []Occupied{{Seed: simSeed, Open: p.stocks[0].Used, Size: simSize}}
+		return []Occupied{{Seed: simSeed, Open: p.allowances[0].Used, Size: simSize}}
 	})
 }
 
@@ -79,7 +79,7 @@ func (w *simWorld) beginBorrowing() {
 	borrower := w.nodes[len(w.nodes)-1]
 	for _, lender := range w.nodes {
 		if lender.running && lender != borrower {
-			w.give(lender, &simMessage{from: borrower.id, period: w.presentStock(borrower), need: int64(w.n(7)) * simToken})
+			w.give(lender, &simMessage{from: borrower.id, period: w.presentAllowance(borrower), need: int64(w.n(7)) * simToken})
 			w.flush(lender)
 		}
 	}
@@ -91,9 +91,9 @@ func (w *simWorld) beginBorrowing() {
 
 // endHold ends a hold of a node, whose client may never have received the answer.
 func (w *simWorld) endHold(p *simNode) {
-	if len(p.stocks) > 0 && p.stocks[0].Used > 0 && len(p.admitted) == 0 {
-		p.stocks[0].Used -= simToken
-		p.held = min(p.held, p.stocks[0].Used)
+	if len(p.allowances) > 0 && p.allowances[0].Used > 0 && len(p.admitted) == 0 {
+		p.allowances[0].Used -= simToken
+		p.held = min(p.held, p.allowances[0].Used)
 	}
 }
 
@@ -114,10 +114,10 @@ func (w *simWorld) rollOver(p *simNode, period int64) {
 	if w.rollover == 0 {
 		return
 	}
-	w.stockOf(p, period) // so that the list does not grow below
-	from, part := w.stockOf(p, period-simPeriod)
-	to, _ := w.stockOf(p, period)
-	moved, _ := to.Carry(&from.Stock, part, p.shares.Budget(period, w.rollover, simToken, simSeed))
+	w.allowanceOf(p, period) // so that the list does not grow below
+	from, part := w.allowanceOf(p, period-simPeriod)
+	to, _ := w.allowanceOf(p, period)
+	moved, _ := to.Carry(&from.Allowance, part, p.shares.Budget(period, w.rollover, simToken, simSeed))
 	if w.mistake == carryStaysInPeriod {
 		from.Used -= moved
 	}

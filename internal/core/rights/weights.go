@@ -45,7 +45,7 @@ func (r *Rosters) checkWeights() {
 		return
 	}
 	x.allWeighted = !slices.ContainsFunc(x.Nodes, func(id uint64) bool {
-		s := r.statement(id)
+		s := r.declaration(id)
 		if id == r.own.Node {
 			s = &r.own
 		}

@@ -152,7 +152,7 @@ func (b *Ledger) correctPart(
 	if err != nil {
 		return nil, false, err
 	}
-	if known := claim.Rivals(all, event.At); len(known) > 0 {
+	if known := claim.Competitors(all, event.At); len(known) > 0 {
 		first := claim.Winner(known, b.claims.Gone(tx))
 		if first.Usage != usage || usage != ch.Usage && !slices.Equal(first.Lines, lines) {
 			return nil, false, fmt.Errorf("event %q: %w: %s", ch.EventID, ErrCorrected, first.Reason)
@@ -333,7 +333,7 @@ func (b *Ledger) resolveCorrection(tx commit.Tx, id claim.ID) error {
 		return nil
 	}
 	next := *own
-	if next.Applied = claim.Winner(claim.Rivals(all, own.Base.At), b.claims.Gone(tx)) == own; next.Applied {
+	if next.Applied = claim.Winner(claim.Competitors(all, own.Base.At), b.claims.Gone(tx)) == own; next.Applied {
 		events, _, err := claim.Find(tx, b.claims, id, claim.DecodeEvent)
 		if err != nil {
 			return err

@@ -135,7 +135,7 @@ func (b *Book) Space(id byte, life func() time.Duration, resolve func(commit.Tx,
 }
 
 // spreadOrphans republishes the claims that former members have left for a contested ID. A node rewrites such a claim when it learns
-// of its rival, and from then on sends only the new version. If that version is lost with the node, some members have the old one and
+// of its competitor, and from then on sends only the new version. If that version is lost with the node, some members have the old one and
 // others have none, although their version vectors are equal. They would choose different winners.
 func (b *Book) spreadOrphans(tx commit.Tx, id ID) error {
 	gone := b.Gone(tx)

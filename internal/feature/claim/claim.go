@@ -124,6 +124,6 @@ func Own[C Claim](node crdt.NodeID, wall int64, claims []C, gone func(crdt.NodeI
 		return own, false
 	}
 	own = claims[i]
-	rivals := slices.DeleteFunc(slices.Clone(claims), func(c C) bool { return c != own && !c.header().overlaps(own.header()) })
-	return own, Winner(rivals, gone) == own
+	competitors := slices.DeleteFunc(slices.Clone(claims), func(c C) bool { return c != own && !c.header().overlaps(own.header()) })
+	return own, Winner(competitors, gone) == own
 }

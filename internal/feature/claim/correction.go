@@ -99,19 +99,19 @@ func (b *Base) sameEvent(at crdt.HLC) bool {
 	return apart.Abs() < EventLife
 }
 
-// Rivals returns the corrections of the event that a claim of the given time is about.
-func Rivals(all []*Correction, event crdt.HLC) []*Correction {
+// Competitors returns the corrections of the event that a claim of the given time is about.
+func Competitors(all []*Correction, event crdt.HLC) []*Correction {
 	return slices.DeleteFunc(slices.Clone(all), func(c *Correction) bool { return !c.Base.sameEvent(event) })
 }
 
 // Corrected returns the claim that a correction has to be about. It is nil once the base of the correction was forgotten: the
 // correction then remains as it is.
 func Corrected(base *Base, events []*Event, gone func(crdt.NodeID) bool) *Event {
-	rivals := slices.DeleteFunc(slices.Clone(events), func(e *Event) bool { return !base.sameEvent(e.At) })
-	if !slices.ContainsFunc(rivals, func(e *Event) bool { return e.Node == base.Node && e.At == base.At }) {
+	competitors := slices.DeleteFunc(slices.Clone(events), func(e *Event) bool { return !base.sameEvent(e.At) })
+	if !slices.ContainsFunc(competitors, func(e *Event) bool { return e.Node == base.Node && e.At == base.At }) {
 		return nil
 	}
-	return Winner(rivals, gone)
+	return Winner(competitors, gone)
 }
 
 // Only corrections with lines have the second format, so that older nodes can read the others.

@@ -46,12 +46,12 @@ func TestCorrectionRoundTrip(t *testing.T) {
 }
 
 // An ID may name another event after its life. The corrections of both are independent.
-func TestCorrectionsOfAReusedIDAreNoRivals(t *testing.T) {
+func TestCorrectionsOfAReusedIDAreNoCompetitors(t *testing.T) {
 	first, second := correction(), correction()
 	second.Base.At += crdt.HLC(EventLife.Milliseconds()) << 16
 	second.Node = 8
 	all := []*Correction{first, second}
-	if got := Rivals(all, first.Base.At); len(got) != 1 || got[0] != first {
+	if got := Competitors(all, first.Base.At); len(got) != 1 || got[0] != first {
 		t.Errorf("%+v", got)
 	}
 	events := []*Event{{Header: Header{Node: 6, At: first.Base.At}}, {Header: Header{Node: 6, At: second.Base.At}}}

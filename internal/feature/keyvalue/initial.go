@@ -35,8 +35,8 @@ const maxWindowStart = 1 << 53
 // beginsWindow reports whether Set begins a counter that the nodes share: the caller has found the key absent, and stores a number
 // that expires. If it stored a value, each node would count from its own one, and all but the last would lose their counts.
 func (t *Txn) beginsWindow(it *item, value []byte, expiresAt int64) (n int64, ok bool) {
-	hasNoRivals := !t.clustered || t.Decided
-	if hasNoRivals || it.found || !it.missed || expiresAt == 0 {
+	isOnlyWriter := !t.clustered || t.Decided
+	if isOnlyWriter || it.found || !it.missed || expiresAt == 0 {
 		return 0, false
 	}
 	n, ok = wholeNumber(value)
@@ -107,7 +107,7 @@ func (s *Store) stateInitial(tx commit.Tx, tenant, key string, i initial) error 
 	if err != nil {
 		return err
 	}
-	if rival, ok := initialOf(&seen.Register); ok && rival.epoch == i.epoch && seen.Writer != s.node.ID {
+	if other, ok := initialOf(&seen.Register); ok && other.epoch == i.epoch && seen.Writer != s.node.ID {
 		// It has arrived during the transaction, and its writer may never see a later one.
 		return s.add(tx, tenant, key, i.epoch, Decimal{}.minus(i.number))
 	}

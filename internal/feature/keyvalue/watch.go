@@ -300,7 +300,7 @@ func (w *Watch) fromIndex(now crdt.Instant) (Batch, error) {
 	w.delivered = view.Flush
 	w.reset = false
 	if !w.live {
-		w.store.tombstones.readUntil.Store(now.Mono + batchPatience.Nanoseconds())
+		w.store.tombstones.readUntil.Store(now.Mono + batchTimeout.Nanoseconds())
 	}
 	return b, nil
 }
@@ -327,8 +327,8 @@ func (w *Watch) listPrefix(now crdt.Instant, view *storage.SyncedView) (list []C
 	return list, bytes < maxBatchBytes, err
 }
 
-// batchPatience is how long tombstones wait for a watch to read its next batch from the index.
-const batchPatience = 30 * time.Second
+// batchTimeout is how long tombstones wait for a watch to read its next batch from the index.
+const batchTimeout = 30 * time.Second
 
 // missesTombstones reports whether this node has ended tombstones that the watch has not delivered. stored are the vectors of a view
 // that was taken before the call.

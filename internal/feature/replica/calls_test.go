@@ -145,8 +145,8 @@ func TestALosingCallGivesBackAllItTook(t *testing.T) {
 }
 
 // A call was reversed in favour of another, of which only the record that it also lost remains. The call counts again
-// when the nodes of both rivals are forgotten.
-func TestACallCountsWhereItsRivalsAreLost(t *testing.T) {
+// when the nodes of both competitors are forgotten.
+func TestACallCountsWhereItsCompetitorsAreLost(t *testing.T) {
 	w := NewWorld(t, 3, PerHour(100))
 	a, b, c := w.Nodes[0], w.Nodes[1], w.Nodes[2]
 	for _, h := range []*Host{c, b, a} {

@@ -23,17 +23,17 @@ const (
 
 func custodyPrefix(node crdt.NodeID) string { return node.String() + "/custody/" }
 
-// bequeath gives up the custody of the open holds under strict limits, and returns them.
-func (b *Holds) bequeath(tx commit.Tx) ([]hold.ID, error) {
+// cedeCustody gives up the custody of the open holds under strict limits, and returns them.
+func (b *Holds) cedeCustody(tx commit.Tx) ([]hold.ID, error) {
 	policies := b.buckets.Policies()
-	ids := b.table.Bequeath(func(bucket string) bool { return policies.Of(bucket).Strict })
+	ids := b.table.CedeCustody(func(bucket string) bool { return policies.Of(bucket).Strict })
 	if len(ids) == 0 {
 		return nil, nil
 	}
 	return ids, b.saveCustody(tx)
 }
 
-// inherit takes the custody of the holds in a will. The caller has added the balances of the will.
+// inherit takes the custody of the holds in a handover. The caller has added the balances of the handover.
 func (b *Holds) inherit(tx commit.Tx, ids []hold.ID) error {
 	if len(ids) == 0 {
 		return nil

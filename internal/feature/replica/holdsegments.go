@@ -74,8 +74,8 @@ func (b *Holds) segmentChanged(tx commit.Tx, key crdt.RegisterKey, reg crdt.Regi
 	}
 }
 
-// correctionPatience is how long a node waits for its peers after a start before it corrects holds: its own view is old.
-const correctionPatience = 10 * time.Second
+// correctionTimeout is how long a node waits for its peers after a start before it corrects holds: its own view is old.
+const correctionTimeout = 10 * time.Second
 
 // tick ends expired holds and corrects booked amounts.
 func (b *Holds) tick(tx commit.Tx) {
@@ -91,7 +91,7 @@ func (b *Holds) tick(tx commit.Tx) {
 
 // awaitsPeers reports whether a member has not been heard since the start.
 func (b *Holds) awaitsPeers(tx commit.Tx) bool {
-	return tx.Now.Mono-b.startMono < correctionPatience.Nanoseconds() && slices.ContainsFunc(b.peers.Others(tx), func(n crdt.NodeID) bool {
+	return tx.Now.Mono-b.startMono < correctionTimeout.Nanoseconds() && slices.ContainsFunc(b.peers.Others(tx), func(n crdt.NodeID) bool {
 		heard, _, _ := b.peers.Heard(tx, n)
 		return heard <= b.startMono
 	})
@@ -100,7 +100,7 @@ func (b *Holds) awaitsPeers(tx commit.Tx) bool {
 // present reports whether a node can correct a hold.
 func (b *Holds) present(tx commit.Tx, n crdt.NodeID) bool {
 	heard, alive, member := b.peers.Heard(tx, n)
-	return n == b.node.ID || member && (alive || tx.Now.Mono-heard < correctionPatience.Nanoseconds())
+	return n == b.node.ID || member && (alive || tx.Now.Mono-heard < correctionTimeout.Nanoseconds())
 }
 
 // forget forgets ended holds as soon as this node knows what the other members did to them, and they know what was done here: a

@@ -149,9 +149,9 @@ func (d *draft) put(p ratelimit.Policy) error {
 func (d *draft) restore(p ratelimit.Policy) error {
 	if have, found := d.policies[p.Name]; found {
 		p.CountsAs = have.CountsAs
-	} else if heir := d.Before.Table(d.Tenant).ByGroup(p.GroupName()); heir != nil {
+	} else if recipient := d.Before.Table(d.Tenant).ByGroup(p.GroupName()); recipient != nil {
 		return fmt.Errorf("%w: the policy %q has taken over the spending of the deleted policy %q: delete it first, or create %[3]q anew",
-			errkind.Conflict, heir.Policy.Name, p.Name)
+			errkind.Conflict, recipient.Policy.Name, p.Name)
 	}
 	d.set(p)
 	return nil

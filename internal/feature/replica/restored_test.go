@@ -20,7 +20,7 @@ func TestARestoredNodeReversesADuplicateOnce(t *testing.T) {
 				h.Flush()
 				w.Pass(time.Second)
 			}
-			b.Crash() // the rival claim is in an earlier run
+			b.Crash() // the competitor claim is in an earlier run
 			backup := a.Disk.Clone()
 			if metBefore {
 				w.Settle()

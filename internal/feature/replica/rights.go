@@ -18,7 +18,7 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// The registers in crdt.SpaceRights: the newest roster, and a statement of each node.
+// The registers in crdt.SpaceRights: the newest roster, and a declaration of each node.
 const rosterName = "roster"
 
 func rightsKey(name string) crdt.RegisterKey {
@@ -26,7 +26,7 @@ func rightsKey(name string) crdt.RegisterKey {
 }
 
 // budgetHorizon is how far ahead a node states that it uses budgets. A new member has a part of the
-// periods that begin after that; of earlier ones, it gets gifts.
+// periods that begin after that; of earlier ones, it gets rebalancings.
 const budgetHorizon = 2 * time.Hour
 
 // Rights divides the strict limits with the other nodes; see package rights.
@@ -43,33 +43,33 @@ type Rights struct {
 	stillUntil atomic.Int64  // mono ns; see RowsStandStill
 
 	// The state lock guards these.
-	rosters      *rights.Rosters
-	statedEpoch  uint64 // of the last statement written
-	writtenEpoch uint64 // of the last one that this process began to write
-	unsaved      []unsavedStatement
-	caughtUp     bool           // this process has had all that some other member had
-	postponed    *rights.Roster // until then, or until the next tick
-	excess       excess
-	useCount     uint64
-	vouched      bool
-	noGiftUntil  int64 // mono ns
-	countedAt    int64 // mono ns; until this process has counted, its start
-	noCountUntil int64 // mono ns
-	phase        divisionPhase
-	wills        map[string]*storedWill // by name
-	missing      map[string]int64       // by bucket; see noteMissing
+	rosters            *rights.Rosters
+	statedEpoch        uint64 // of the last declaration written
+	writtenEpoch       uint64 // of the last one that this process began to write
+	unsaved            []unsavedDeclaration
+	caughtUp           bool           // this process has had all that some other member had
+	postponed          *rights.Roster // until then, or until the next tick
+	excess             excess
+	useCount           uint64
+	vouched            bool
+	noRebalancingUntil int64 // mono ns
+	countedAt          int64 // mono ns; until this process has counted, its start
+	noCountUntil       int64 // mono ns
+	phase              divisionPhase
+	handovers          map[string]*storedHandover // by name
+	missing            map[string]int64           // by bucket; see noteMissing
 }
 
-// unsavedStatement is a statement of this node on its way to the disk.
-type unsavedStatement struct {
-	statement rights.Statement
-	wait      commit.Wait
+// unsavedDeclaration is a declaration of this node on its way to the disk.
+type unsavedDeclaration struct {
+	declaration rights.Declaration
+	wait        commit.Wait
 }
 
 func newRights(r *Replica, o *Options) *Rights {
 	rk := &Rights{
 		node: r.Node, regs: r.Registers, buckets: r.Buckets, peers: r.Peers, holds: r.Holds, rolledBack: o.RolledBack, doubted: o.Unconfirmed,
-		rightsDue: make(chan struct{}, 1), rosters: rights.NewRosters(uint64(o.Node)), wills: make(map[string]*storedWill),
+		rightsDue: make(chan struct{}, 1), rosters: rights.NewRosters(uint64(o.Node)), handovers: make(map[string]*storedHandover),
 		missing: make(map[string]int64),
 	}
 	rk.rosters.MoveTokens()
@@ -78,7 +78,7 @@ func newRights(r *Replica, o *Options) *Rights {
 		rk.rosters.Suspend()
 	}
 	rk.regs.Add(register.Space{ID: crdt.SpaceRights, Load: true, Changed: rk.rosterChanged})
-	rk.regs.Add(register.Space{ID: crdt.SpaceWill, Load: true, Changed: rk.willChanged, Collect: isPage})
+	rk.regs.Add(register.Space{ID: crdt.SpaceWill, Load: true, Changed: rk.handoverChanged, Collect: isPage})
 	rk.peers.Add(replication.Hooks{Left: rk.end, AfterPage: rk.noteMissing})
 	tx := rk.node.Read()
 	defer tx.End()
@@ -105,7 +105,7 @@ func (rk *Rights) signalRights() {
 	}
 }
 
-// rosterChanged takes a roster or a statement, from the disk, from a peer or from this node.
+// rosterChanged takes a roster or a declaration, from the disk, from a peer or from this node.
 func (rk *Rights) rosterChanged(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register) {
 	if reg.Deleted {
 		return
@@ -123,18 +123,18 @@ func (rk *Rights) rosterChanged(tx commit.Tx, k crdt.RegisterKey, reg crdt.Regis
 			rk.adoptRoster(tx)
 		}
 	} else {
-		var s rights.Statement
+		var s rights.Declaration
 		if json.Unmarshal(reg.Value, &s) != nil || crdt.NodeID(s.Node).String() != k.Name {
 			rk.regs.NoteUnreadable()
 			return
 		}
-		rk.hearStatement(tx, s)
+		rk.hearDeclaration(tx, s)
 	}
 	rk.refreshShares(tx)
 	rk.signalRights()
 }
 
-func (rk *Rights) hearStatement(tx commit.Tx, s rights.Statement) {
+func (rk *Rights) hearDeclaration(tx commit.Tx, s rights.Declaration) {
 	switch {
 	case s.Node != uint64(rk.node.ID):
 		rk.rosters.Hear(tx.Now.Mono, s)
@@ -148,7 +148,7 @@ func (rk *Rights) hearStatement(tx commit.Tx, s rights.Statement) {
 }
 
 // adoptRoster adopts the newest roster. If that lists this node although it has stated nothing, the node may run on a backup
-// from before the first roster. It therefore first catches up with another member, who would have its statement.
+// from before the first roster. It therefore first catches up with another member, who would have its declaration.
 func (rk *Rights) adoptRoster(tx commit.Tx) (adopted bool) {
 	next := rk.postponed
 	if !rk.rosters.Known() && slices.Contains(next.Nodes, uint64(rk.node.ID)) && len(next.Nodes) > 1 && !rk.catchUp(tx) {
@@ -214,7 +214,7 @@ func (rk *Rights) tick(now crdt.Instant, first bool) (wait commit.Wait, err erro
 	return wait.Join(later), errors.Join(err, failed)
 }
 
-// fromStep is the grid, in ms, of the instants from which rosters apply. Rosters that follow each other closely then leave no seats.
+// fromStep is the grid, in ms, of the instants from which rosters apply. Rosters that follow each other closely then leave no entitlements.
 const fromStep = int64(15 * time.Minute / time.Millisecond)
 
 func (rk *Rights) followMembers(tx commit.Tx, m *refill.Members) {
@@ -226,9 +226,9 @@ func (rk *Rights) followMembers(tx commit.Tx, m *refill.Members) {
 	rk.rosters.SetMembers(tx.Now.Mono, members, rk.formerNodes(tx))
 }
 
-// advance takes all steps that depend on this node alone, and writes its statement with their results.
+// advance takes all steps that depend on this node alone, and writes its declaration with their results.
 func (rk *Rights) advance(tx commit.Tx) (commit.Wait, error) {
-	rk.saveStatements(tx)
+	rk.saveDeclarations(tx)
 	if _, divided := rk.buckets.Shares().Division(); !divided {
 		rk.holds.spendCharges(tx) // The new division finds these amounts in the rows.
 	}
@@ -248,23 +248,23 @@ func (rk *Rights) advance(tx commit.Tx) (commit.Wait, error) {
 	}
 	rk.refreshShares(tx)
 	failed = errors.Join(failed, rk.countSpending(tx), rk.inherit(tx), rk.give(tx), rk.countUse(tx))
-	wait, err := rk.putStatement(tx)
+	wait, err := rk.putDeclaration(tx)
 	return wait, errors.Join(failed, err)
 }
 
-// putStatement writes the statement of this node if it has changed.
-func (rk *Rights) putStatement(tx commit.Tx) (commit.Wait, error) {
-	statement := rk.rosters.Statement(tx.Now.Mono)
-	if statement.Epoch == rk.statedEpoch || rk.rosters.Suspended() {
+// putDeclaration writes the declaration of this node if it has changed.
+func (rk *Rights) putDeclaration(tx commit.Tx) (commit.Wait, error) {
+	declaration := rk.rosters.Declaration(tx.Now.Mono)
+	if declaration.Epoch == rk.statedEpoch || rk.rosters.Suspended() {
 		return commit.Wait{}, nil
 	}
-	rk.writtenEpoch = statement.Epoch
-	if err := rk.putJSON(tx, rightsKey(rk.node.ID.String()).Encode(), statement); err != nil {
+	rk.writtenEpoch = declaration.Epoch
+	if err := rk.putJSON(tx, rightsKey(rk.node.ID.String()).Encode(), declaration); err != nil {
 		return commit.Wait{}, err
 	}
 	wait := rk.node.RequestFlush()
-	rk.statedEpoch = statement.Epoch
-	rk.unsaved = append(rk.unsaved, unsavedStatement{statement, wait})
+	rk.statedEpoch = declaration.Epoch
+	rk.unsaved = append(rk.unsaved, unsavedDeclaration{declaration, wait})
 	return wait, nil
 }
 
@@ -276,16 +276,16 @@ func (rk *Rights) putJSON(tx commit.Tx, key string, v any) error {
 	return rk.regs.Put(tx, key, crdt.Register{Value: value}, 0)
 }
 
-// saveStatements tells the rosters which statements are on disk.
-func (rk *Rights) saveStatements(commit.Tx) {
+// saveDeclarations tells the rosters which declarations are on disk.
+func (rk *Rights) saveDeclarations(commit.Tx) {
 	durable := rk.node.Durable()
 	for len(rk.unsaved) > 0 && rk.unsaved[0].wait.Flush <= durable {
-		rk.rosters.Saved(&rk.unsaved[0].statement)
+		rk.rosters.Saved(&rk.unsaved[0].declaration)
 		rk.unsaved = rk.unsaved[1:]
 	}
 }
 
-// Unsaved returns a wait that ends when the statements of this node are on disk.
+// Unsaved returns a wait that ends when the declarations of this node are on disk.
 func (rk *Rights) Unsaved() commit.Wait {
 	defer rk.node.Read().End()
 	if len(rk.unsaved) == 0 {

@@ -9,7 +9,7 @@ import (
 )
 
 // Old files that are copied back into a data directory look like the original. Only a peer can tell that the node has since used its
-// rights: it has a later statement, or a higher count of the seconds in which the node used them. A process therefore uses no rights
+// rights: it has a later declaration, or a higher count of the seconds in which the node used them. A process therefore uses no rights
 // until it has all that another member has, or the caller vouches for its files.
 
 func useCountKey(node crdt.NodeID) crdt.RegisterKey {

@@ -22,24 +22,24 @@ import (
 //   - A hold can end, but its node books the difference only when the rest returns on all nodes.
 //   - Refunds and usage events wait for that moment, too; see RowsStandStill.
 //
-// None of these rules is needed to keep the limit; withholdRests does that. All end after divisionPatience,
+// None of these rules is needed to keep the limit; withholdRests does that. All end after divisionTimeout,
 // so that a node that fails, or that has an earlier release, cannot block the others.
 
-// divisionPatience is how long a node waits for the others in each phase of a new division.
-const divisionPatience = 10 * time.Second
+// divisionTimeout is how long a node waits for the others in each phase of a new division.
+const divisionTimeout = 10 * time.Second
 
 // divisionPhase is the agreement on a division, or the time after it.
 type divisionPhase struct {
 	division uint64
 	isAgreed bool
-	until    int64 // mono ns: the end of divisionPatience
+	until    int64 // mono ns: the end of divisionTimeout
 }
 
 // stillRows applies the rules above.
 func (rk *Rights) stillRows(tx commit.Tx) {
 	division, isAgreed := rk.buckets.Shares().Division()
 	if rk.phase.division != division || rk.phase.isAgreed != isAgreed {
-		rk.phase = divisionPhase{division, isAgreed, tx.Now.Mono + divisionPatience.Nanoseconds()}
+		rk.phase = divisionPhase{division, isAgreed, tx.Now.Mono + divisionTimeout.Nanoseconds()}
 	}
 	if isAgreed && rk.rosters.RestsReturnEverywhere() {
 		rk.stillUntil.Store(0)
@@ -61,7 +61,7 @@ func (rk *Rights) stillRows(tx commit.Tx) {
 func (rk *Rights) RowsStandStill(now crdt.Instant) bool { return now.Mono < rk.stillUntil.Load() }
 
 // countSpending reads all budgets after a new division, and decides which holds may return their rest; see rights.Rosters.Count. The
-// caller puts the statement under the same tx.
+// caller puts the declaration under the same tx.
 func (rk *Rights) countSpending(tx commit.Tx) (err error) {
 	if rk.rosters.RestsReturnEverywhere() && !rk.buckets.WithholdsRests() {
 		return nil
@@ -73,7 +73,7 @@ func (rk *Rights) countSpending(tx commit.Tx) (err error) {
 		if err = rk.buckets.Handover.LoadBudgets(tx, math.MaxInt64); err == nil {
 			rk.rosters.Count()
 		} else {
-			rk.noCountUntil = tx.Now.Mono + giftPause.Nanoseconds()
+			rk.noCountUntil = tx.Now.Mono + rebalancingPause.Nanoseconds()
 			err = fmt.Errorf("the rest of the holds from before the new division of the strict budgets stays unusable: %w", err)
 		}
 	}

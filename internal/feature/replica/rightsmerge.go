@@ -17,7 +17,7 @@ type excess struct {
 // excessProof is longer than the acknowledgement of a live member is on its way.
 const excessProof = 2 * time.Second
 
-// divideAfterMerge asks for a new division when two clusters have merged. The statements prove that
+// divideAfterMerge asks for a new division when two clusters have merged. The declarations prove that
 // if none has changed while this node caught up with all members. Closing the budgets until then
 // can be undone, so the confirmation of one member suffices for that.
 func (rk *Rights) divideAfterMerge(tx commit.Tx, ready []uint64) {
@@ -35,7 +35,7 @@ func (rk *Rights) divideAfterMerge(tx commit.Tx, ready []uint64) {
 	}
 	if slices.ContainsFunc(rk.peers.Others(tx), func(n crdt.NodeID) bool { return confirm(n) }) {
 		rk.rosters.Withhold(true)
-		rk.excess.generation = rk.rosters.Generation() // no statement has changed
+		rk.excess.generation = rk.rosters.Generation() // no declaration has changed
 	}
 	isFirst := slices.Min(ready) == uint64(rk.node.ID)
 	if isFirst && rk.rosters.CanRedivide() && confirm(rk.peers.Serving(tx)...) {

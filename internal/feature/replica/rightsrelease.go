@@ -61,7 +61,7 @@ func (rk *Rights) adoptAndRelease(tx commit.Tx) error {
 	return nil
 }
 
-// conclude ends the transition to the newest roster if the nodes have agreed on it. The caller puts the statement under the same tx.
+// conclude ends the transition to the newest roster if the nodes have agreed on it. The caller puts the declaration under the same tx.
 func (rk *Rights) conclude(tx commit.Tx) (err error) {
 	h, may, overdue := rk.rosters.Concludable(tx.Now.Mono)
 	if !may {
@@ -86,7 +86,7 @@ func (rk *Rights) conclude(tx commit.Tx) (err error) {
 
 var errPageMissing = errors.New("a page of a release has not arrived")
 
-func (rk *Rights) deductShortfalls(tx commit.Tx, h *rights.Handover) error {
+func (rk *Rights) deductShortfalls(tx commit.Tx, h *rights.Transition) error {
 	var all []rights.Shortfall
 	for i, release := range h.Releases {
 		for number := range release.Pages {
@@ -132,7 +132,7 @@ func (rk *Rights) Leaving() bool {
 // Joining reports whether this node is about to get its part.
 func (rk *Rights) Joining() bool {
 	defer rk.node.Read().End()
-	inherits := rk.rosters.ExpectsGift() || rk.expectsWill(uint64(rk.node.ID))
+	inherits := rk.rosters.ExpectsRebalancing() || rk.expectsHandover(uint64(rk.node.ID))
 	awaitsDisk := len(rk.unsaved) > 0 // a horizon and places count only once they are stored
 	return rk.rosters.Frozen() && rk.caughtUp || rk.rosters.Joining() || inherits || awaitsDisk
 }

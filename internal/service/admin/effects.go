@@ -157,13 +157,13 @@ func (c *comparison) comparePolicy(name string, p *ratelimit.Policy) error {
 // movesAgents adds the effect of a new pattern, and says what the agents of the earlier one get.
 func (c *comparison) movesAgents(name, earlier, later string) {
 	e := wire.Effect{Kind: wire.EffectMovesAgents, Owner: name}
-	heir, _ := c.after.Lookup(earlier)
-	if heir.Policy.Name == name {
+	recipient, _ := c.after.Lookup(earlier)
+	if recipient.Policy.Name == name {
 		c.add(e, "%s applies to %s instead of %s.", name, later, earlier)
 		return
 	}
 	e.Lifts = true
-	c.add(e, "%s applies to %s instead of %s. Agents that match only %[3]s get the policy %s.", name, later, earlier, heir.Policy.Name)
+	c.add(e, "%s applies to %s instead of %s. Agents that match only %[3]s get the policy %s.", name, later, earlier, recipient.Policy.Name)
 }
 
 // successorOf returns the rule that goes on with the buckets of an earlier one, or nil.

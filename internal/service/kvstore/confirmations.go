@@ -8,15 +8,15 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// confirmationPatience is how long a write relies on confirmations before it pulls. Under a steady load, one is always on its way,
+// confirmationTimeout is how long a write relies on confirmations before it pulls. Under a steady load, one is always on its way,
 // also if the peer lacks a change of the session that this node does not push.
-const confirmationPatience = 250 * time.Millisecond
+const confirmationTimeout = 250 * time.Millisecond
 
 // awaitAcks returns when enough members have acknowledged a write, or false if that takes too long. check returns the members that
 // have not, and how many of them are needed.
 func (s *Store) awaitAcks(ctx context.Context, patience time.Duration, check func() (lacking []crdt.NodeID, needed int)) bool {
 	began := s.node.Now().Mono
-	if s.node.WantConfirmations != nil && s.awaitConfirmations(ctx, min(patience, s.FarTimeout(confirmationPatience)), check) {
+	if s.node.WantConfirmations != nil && s.awaitConfirmations(ctx, min(patience, s.FarTimeout(confirmationTimeout)), check) {
 		return true
 	}
 	left := patience - time.Duration(s.node.Now().Mono-began)

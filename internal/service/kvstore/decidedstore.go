@@ -21,17 +21,17 @@ type decidedStore struct{ s *Store }
 var _ deciding.Store = decidedStore{}
 
 const (
-	// pushPatience is how long a node expects a push that is on its way, before it pulls.
-	pushPatience = 20 * time.Millisecond
-	// writerPatience is how long a node pulls only from the writers of what it lacks.
-	writerPatience = 250 * time.Millisecond
-	// relayPatience is longer than the silence after which the rows of a failed node are relayed.
-	relayPatience = 4 * time.Second
+	// pushTimeout is how long a node expects a push that is on its way, before it pulls.
+	pushTimeout = 20 * time.Millisecond
+	// writerTimeout is how long a node pulls only from the writers of what it lacks.
+	writerTimeout = 250 * time.Millisecond
+	// relayTimeout is longer than the silence after which the rows of a failed node are relayed.
+	relayTimeout = 4 * time.Second
 )
 
 // Reach implements deciding.Store.
 func (d decidedStore) Reach(ctx context.Context, from decider.Member, position string) bool {
-	return d.reach(ctx, from, position, d.s.FarTimeout(positionPatience))
+	return d.reach(ctx, from, position, d.s.FarTimeout(positionTimeout))
 }
 
 func (d decidedStore) reach(ctx context.Context, from decider.Member, position string, patience time.Duration) bool {
@@ -43,13 +43,13 @@ func (d decidedStore) reach(ctx context.Context, from decider.Member, position s
 	if arrival == nil {
 		return true
 	}
-	late := time.NewTimer(pushPatience)
+	late := time.NewTimer(pushTimeout)
 	defer late.Stop()
 	for ; arrival != nil; _, arrival = d.s.replica.KV.Missing(&p) {
 		select {
 		case <-arrival:
 		case <-late.C:
-			return d.s.pullPosition(ctx, writerPatience, &p) || d.s.pullUntil(ctx, patience-writerPatience, func() ([]crdt.NodeID, <-chan struct{}, bool) {
+			return d.s.pullPosition(ctx, writerTimeout, &p) || d.s.pullUntil(ctx, patience-writerTimeout, func() ([]crdt.NodeID, <-chan struct{}, bool) {
 				writers, arrival := d.s.replica.KV.Missing(&p)
 				return append(writers, crdt.NodeID(from.Node)), arrival, arrival == nil // a writer may be silent
 			})
@@ -61,13 +61,13 @@ func (d decidedStore) reach(ctx context.Context, from decider.Member, position s
 // CatchUp implements deciding.Store. The pull is needed because the text of a position leaves out
 // what all members had before this node joined.
 func (d decidedStore) CatchUp(ctx context.Context, from decider.Member, position string) error {
-	pulling, cancel := context.WithTimeout(ctx, relayPatience)
+	pulling, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 	if err := d.s.node.Pull(pulling, crdt.NodeID(from.Node)); err != nil {
 		return err
 	}
 	// The pull has brought all that the member has decided, even if the position stays out of reach.
-	d.reach(ctx, from, position, relayPatience)
+	d.reach(ctx, from, position, relayTimeout)
 	return nil
 }
 
@@ -213,7 +213,7 @@ func (b *decidedBatch) Finish() string {
 			continue
 		}
 		if _, known := replicated[want]; !known {
-			_, err := b.s.AwaitReplicas(&b.session, want, confirmationPatience)
+			_, err := b.s.AwaitReplicas(&b.session, want, confirmationTimeout)
 			replicated[want] = err == nil
 		}
 		r.Replicated = replicated[want]

@@ -67,11 +67,11 @@ func (s *Store) FetchMajority(ctx context.Context) error {
 	suffice := func(fetched []crdt.NodeID) bool {
 		return len(fetched)+1 >= need && s.census().MissingVotes(func(n crdt.NodeID) bool { return slices.Contains(fetched, n) }) <= 0
 	}
-	ctx, cancel := context.WithTimeout(ctx, replicaPatience)
+	ctx, cancel := context.WithTimeout(ctx, replicaTimeout)
 	defer cancel()
 	if !s.Conditions.Fetch(ctx, suffice) {
 		return fmt.Errorf("%w: the read needs %d nodes, but too few have answered within %v: try another node",
-			api.ErrUnavailable, need, replicaPatience)
+			api.ErrUnavailable, need, replicaTimeout)
 	}
 	return nil
 }

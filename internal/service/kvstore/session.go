@@ -18,8 +18,8 @@ var _ api.Sessions = (*Store)(nil)
 
 // The bounds of waits for other nodes.
 const (
-	positionPatience = time.Second
-	replicaPatience  = 5 * time.Second
+	positionTimeout = time.Second
+	replicaTimeout  = 5 * time.Second
 	// A call that waits repeats its pulls. The pause doubles from the first to the second value.
 	firstPullPause, longestPullPause = time.Millisecond, 50 * time.Millisecond
 )
@@ -72,7 +72,7 @@ var (
 	// The status is 400, on which released clients already begin a new session.
 	errLostPosition = api.Invalid("Clawd-After", "names writes that were lost with a forgotten node: begin a new session without this header")
 	errBehind       = fmt.Errorf("%w: this node has not received the changes that Clawd-After names within %v: try another node, or "+
-		"repeat the request without that header", api.ErrUnavailable, positionPatience)
+		"repeat the request without that header", api.ErrUnavailable, positionTimeout)
 )
 
 // BeginSession implements api.Sessions.
@@ -86,7 +86,7 @@ func (s *Store) BeginSession(ctx context.Context, after string) (api.Session, er
 		return nil, errNoPosition
 	}
 	began := s.node.Now().Mono
-	reached := s.pullPosition(ctx, s.FarTimeout(positionPatience), &sess.position)
+	reached := s.pullPosition(ctx, s.FarTimeout(positionTimeout), &sess.position)
 	if !reached && kv.Lost(&sess.position, began) {
 		return nil, errLostPosition
 	}
@@ -122,7 +122,7 @@ func (s *Store) tryToFlush(ctx context.Context) error {
 	if s.node.FlushFails() {
 		return nil
 	}
-	bounded, cancel := context.WithTimeout(ctx, positionPatience)
+	bounded, cancel := context.WithTimeout(ctx, positionTimeout)
 	defer cancel()
 	if s.node.Wait(bounded, s.replica.Node.RequestFlush()) != nil {
 		return ctx.Err()
@@ -159,7 +159,7 @@ func (s *Store) awaitCopies(ctx context.Context, sess *session, want api.Replica
 	p := &sess.position
 	if sess.decided != "" || s.positionOf(ctx) == nil && s.sessionless.addTo(p) {
 		// This node counts as a replica of what other nodes have written for it.
-		if !s.pullPosition(ctx, s.FarTimeout(positionPatience), p) {
+		if !s.pullPosition(ctx, s.FarTimeout(positionTimeout), p) {
 			return 1, errBehind
 		}
 		if err := s.node.Wait(ctx, s.replica.Node.RequestFlush()); err != nil {
@@ -168,7 +168,7 @@ func (s *Store) awaitCopies(ctx context.Context, sess *session, want api.Replica
 	}
 	s.replica.KV.Saved(p)
 	need := 0
-	reached := s.awaitAcks(ctx, cmp.Or(patience, replicaPatience), func() ([]crdt.NodeID, int) {
+	reached := s.awaitAcks(ctx, cmp.Or(patience, replicaTimeout), func() ([]crdt.NodeID, int) {
 		members, lacking := s.replica.KV.Lacking(p)
 		have, need = members-len(lacking), neededReplicas(want, s.census())
 		if want == api.ReplicasMajority {
@@ -216,7 +216,7 @@ func (s *Store) pullUntil(
 
 // FetchFromPeers fetches what the other members have now, as far as they answer in time.
 func (s *Store) FetchFromPeers(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, s.FarTimeout(positionPatience))
+	ctx, cancel := context.WithTimeout(ctx, s.FarTimeout(positionTimeout))
 	defer cancel()
 	tx := s.replica.Node.Read()
 	others := s.replica.Peers.Serving(tx)

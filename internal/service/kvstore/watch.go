@@ -10,9 +10,9 @@ import (
 	"github.com/openclaw/clawd/internal/service/translate"
 )
 
-// watchPatience is the longest time for which a change waits for a reader. The stream then ends, and the client resumes with
+// watchTimeout is the longest time for which a change waits for a reader. The stream then ends, and the client resumes with
 // its last token.
-const watchPatience = 30 * time.Second
+const watchTimeout = 30 * time.Second
 
 // WatchKeys implements api.Store.
 func (s *Store) WatchKeys(ctx context.Context, tenant, prefix, token string) (api.Subscription, error) {
@@ -84,16 +84,16 @@ func (s *Store) follow(ctx, stopping context.Context, w *keyvalue.Watch, changes
 	}
 }
 
-// catchUpPatience is the longest time for which a client of another node waits until this node has received the changes that
+// catchUpTimeout is the longest time for which a client of another node waits until this node has received the changes that
 // the client knows.
-const catchUpPatience = 10 * time.Second
+const catchUpTimeout = 10 * time.Second
 
 // catchesUp waits until this node has all changes that the client knows. It returns false if they do not arrive, for example
 // because a backup was restored: the client must then discard them.
 func (s *Store) catchesUp(ctx context.Context, w *keyvalue.Watch) bool {
-	ctx, cancel := context.WithTimeout(ctx, catchUpPatience)
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	ticker := time.NewTicker(catchUpPatience / 100)
+	ticker := time.NewTicker(catchUpTimeout / 100)
 	defer ticker.Stop()
 	for w.Ahead() {
 		if !s.node.HasPeers() {
@@ -133,12 +133,12 @@ func deliver(ctx context.Context, to chan<- api.Change, list []api.Change) bool 
 	if len(list) == 0 {
 		return ctx.Err() == nil
 	}
-	patience := time.NewTimer(watchPatience)
+	patience := time.NewTimer(watchTimeout)
 	defer patience.Stop()
 	for i := range list {
 		select {
 		case to <- list[i]:
-			patience.Reset(watchPatience)
+			patience.Reset(watchTimeout)
 		case <-patience.C:
 			return false
 		case <-ctx.Done():

@@ -83,7 +83,7 @@ func (w *world) runOrderly() {
 		switch change := w.Rand.IntN(5); {
 		case change == 0:
 			exchanges := 20
-			if w.agents[0] == heldAgent && w.OneIn(2) { // budgets need no new roster; each machine is then an heir that stops, too
+			if w.agents[0] == heldAgent && w.OneIn(2) { // budgets need no new roster; each machine is then a recipient that stops, too
 				exchanges = 0
 			}
 			w.stopTogether(exchanges, running)

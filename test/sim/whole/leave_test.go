@@ -91,7 +91,7 @@ func TestANodeThatIsCutOffWhileItLeavesRemainsAMember(t *testing.T) {
 	})
 }
 
-func TestTheHeirOfACutOffRegionDoesNotLeave(t *testing.T) {
+func TestTheRecipientOfACutOffRegionDoesNotLeave(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		sites := w.cluster("us1", "ap1", "ap2")
@@ -108,7 +108,7 @@ func TestTheHeirOfACutOffRegionDoesNotLeave(t *testing.T) {
 	})
 }
 
-func TestAMemberWithAFullDiskIsNoHeir(t *testing.T) {
+func TestAMemberWithAFullDiskIsNoRecipient(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		sites := newWorld(t, 0).cluster("us1", "us2")
 		pass(time.Minute) // us2 has all data of us1

@@ -15,8 +15,8 @@ import (
 // session or has lost its parent is found as well.
 
 const (
-	// stragglerPatience is how long the end of a run waits for helpers that end with the program, such as its tool servers.
-	stragglerPatience = 250 * time.Millisecond
+	// stragglerTimeout is how long the end of a run waits for helpers that end with the program, such as its tool servers.
+	stragglerTimeout = 250 * time.Millisecond
 	// rescanPause separates two searches. One search can miss a process that forks and exits, or that starts another program.
 	rescanPause = 10 * time.Millisecond
 	// survivorPause is how often the keeper looks whether its survivors have ended.
@@ -83,7 +83,7 @@ func (f *Family) findSurvivors(ctx context.Context) []int {
 
 // AwaitStragglers returns the number of members that do not end soon.
 func (f *Family) AwaitStragglers(ctx context.Context) int {
-	deadline := time.Now().Add(stragglerPatience)
+	deadline := time.Now().Add(stragglerTimeout)
 	for {
 		found := f.findSurvivors(ctx)
 		if len(found) == 0 || ctx.Err() != nil {

@@ -23,8 +23,8 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/wiring"
 )
 
-// connectPatience limits the time to open a connection, including the answer of the user's proxy.
-const connectPatience = 30 * time.Second
+// connectTimeout limits the time to open a connection, including the answer of the user's proxy.
+const connectTimeout = 30 * time.Second
 
 // Outbound reaches other hosts as the program would have: through the user's proxy, if there is one, and with the user's roots.
 type Outbound struct {
@@ -87,7 +87,7 @@ func (o *Outbound) proxyFor(target *url.URL) (*url.URL, error) {
 
 // dial opens a connection for a tunnel to host:port.
 func (o *Outbound) dial(ctx context.Context, address string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, connectPatience)
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	via, err := o.proxyFor(&url.URL{Scheme: "https", Host: address})
 	switch {

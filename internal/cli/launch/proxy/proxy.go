@@ -259,7 +259,7 @@ func (p *Proxy) decrypt(client net.Conn, find func(*tls.ClientHelloInfo) (Destin
 		certificate, err := p.authority.issue(to.Origin.Hostname())
 		return &tls.Config{Certificates: []tls.Certificate{certificate}, NextProtos: to.protocols()}, err
 	}})
-	ctx, cancel := context.WithTimeout(p.closing, connectPatience)
+	ctx, cancel := context.WithTimeout(p.closing, connectTimeout)
 	defer cancel()
 	if err := conn.HandshakeContext(ctx); err != nil {
 		if to.Origin != nil {

@@ -32,7 +32,7 @@ type Report struct {
 	Models    []ModelUse
 	Uncapped  Uncapped
 	// Budget is the one with the least money left. SpansPeriods reports that its period has begun during the run.
-	Budget       terms.Standing
+	Budget       terms.BudgetState
 	SpansPeriods bool
 	// Share is Request.Plan.
 	Share int
@@ -222,18 +222,18 @@ func listHosts(hosts []string) string {
 
 func (r *Report) summary(now time.Time) string {
 	b := r.Budget
-	standing := fmt.Sprintf("%s of %s%s", b.Money(b.Spent), b.Money(b.Amount), b.During())
-	line := r.Agent + " spent " + standing
+	progress := fmt.Sprintf("%s of %s%s", b.Money(b.Spent), b.Money(b.Amount), b.During())
+	line := r.Agent + " spent " + progress
 	switch {
 	case b.Owner == "":
 		line = fmt.Sprintf("%s spent %s in %s", r.Agent, r.money(r.Spent), calls(r.Calls))
 	case !b.BelongsTo(r.Agent):
-		line = fmt.Sprintf("%s spent %s in %s under the budget of %s, which has spent %s", r.Agent, r.money(r.Spent), calls(r.Calls), b.Owner, standing)
+		line = fmt.Sprintf("%s spent %s in %s under the budget of %s, which has spent %s", r.Agent, r.money(r.Spent), calls(r.Calls), b.Owner, progress)
 	case r.missedProgram():
 	case b.Refills():
 		line = fmt.Sprintf("%s spent %s in %s of this run; its budget is %s%s", r.Agent, r.money(r.Spent), calls(r.Calls), b.Money(b.Amount), b.During())
 	case r.SpansPeriods, r.Spent > b.Spent && b.Period != terms.PerRun: // The run is then no part of what the budget has counted.
-		line = fmt.Sprintf("%s spent %s in %s of this run, and has spent %s", r.Agent, r.money(r.Spent), calls(r.Calls), standing)
+		line = fmt.Sprintf("%s spent %s in %s of this run, and has spent %s", r.Agent, r.money(r.Spent), calls(r.Calls), progress)
 	case r.money(r.Spent) == r.money(b.Spent):
 		line += " in " + calls(r.Calls)
 	default:

@@ -30,7 +30,7 @@ func TestEveryReportNamesWorkThatIsNotCapped(t *testing.T) {
 
 func TestClosingLineAddsUpAcrossMidnight(t *testing.T) {
 	now := time.Date(2026, 1, 2, 0, 5, 0, 0, time.UTC)
-	today := terms.Standing{Owner: "bot", Amount: 100 * cent, Spent: cent, Period: "day", Resets: now.Add(23*time.Hour + 55*time.Minute)}
+	today := terms.BudgetState{Owner: "bot", Amount: 100 * cent, Spent: cent, Period: "day", Resets: now.Add(23*time.Hour + 55*time.Minute)}
 	r := Report{Agent: "bot", Calls: 5, Spent: 5 * cent, Budget: today, SpansPeriods: true}
 	if got, want := r.summary(now), "bot spent $0.05 in 5 calls of this run, and has spent $0.01 of $1.00 today; the budget starts again at 00:00"; got != want {
 		t.Errorf("the line is %q, want %q", got, want)

@@ -16,10 +16,10 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
 )
 
-// agentStandings are the limits of one agent.
-type agentStandings struct {
+// agentBudgetStates are the limits of one agent.
+type agentBudgetStates struct {
 	Agent  string
-	Limits []terms.Standing
+	Limits []terms.BudgetState
 }
 
 // Status returns in one line what the agents of a state have left at the time now, or one agent if its name is given. It
@@ -28,13 +28,13 @@ func Status(ctx context.Context, dir string, command []string, agent string, now
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
-	var all []agentStandings
+	var all []agentBudgetStates
 	if text, err := os.ReadFile(filepath.Join(dir, snapshotFile)); err != nil || json.Unmarshal(text, &all) != nil {
 		s, err := Open(ctx, dir, command)
 		if err != nil {
 			return "", err
 		}
-		all, err = readAllStandings(ctx, s.Client)
+		all, err = readAllBudgetStates(ctx, s.Client)
 		if err := errors.Join(err, s.Close(ctx)); err != nil {
 			return "", err
 		}
@@ -58,10 +58,10 @@ func Status(ctx context.Context, dir string, command []string, agent string, now
 	return strings.Join(parts, "; "), nil
 }
 
-// readAllStandings returns the limits of each agent that has a policy of its own. Those of an agent include its open runs.
-func readAllStandings(ctx context.Context, cl *client.Client) ([]agentStandings, error) {
-	var all []agentStandings
-	runs := map[string][]terms.Standing{}
+// readAllBudgetStates returns the limits of each agent that has a policy of its own. Those of an agent include its open runs.
+func readAllBudgetStates(ctx context.Context, cl *client.Client) ([]agentBudgetStates, error) {
+	var all []agentBudgetStates
+	runs := map[string][]terms.BudgetState{}
 	for p, err := range cl.Policies.All(ctx) {
 		if err != nil {
 			return nil, err
@@ -69,7 +69,7 @@ func readAllStandings(ctx context.Context, cl *client.Client) ([]agentStandings,
 		if p.Match != "" {
 			continue
 		}
-		limits, err := terms.ReadStandings(ctx, cl, p.Name)
+		limits, err := terms.ReadBudgetStates(ctx, cl, p.Name)
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +77,7 @@ func readAllStandings(ctx context.Context, cl *client.Client) ([]agentStandings,
 			agent := strings.TrimSuffix(p.Name, "@"+session)
 			runs[agent] = append(runs[agent], limits...)
 		} else {
-			all = append(all, agentStandings{p.Name, limits})
+			all = append(all, agentBudgetStates{p.Name, limits})
 		}
 	}
 	for i := range all {
@@ -97,7 +97,7 @@ func (s *State) writeSnapshot(ctx context.Context, addr string) error {
 	if err != nil {
 		return err
 	}
-	all, err := readAllStandings(ctx, cl)
+	all, err := readAllBudgetStates(ctx, cl)
 	if err != nil {
 		return err
 	}

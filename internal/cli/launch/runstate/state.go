@@ -40,8 +40,8 @@ const (
 
 const (
 	pollInterval = 2 * time.Millisecond
-	// nodePatience limits the wait for the node to start or to stop.
-	nodePatience = 30 * time.Second
+	// nodeTimeout limits the wait for the node to start or to stop.
+	nodeTimeout = 30 * time.Second
 	// AnyPort is the address of all listeners of a run and of its node.
 	AnyPort = "127.0.0.1:0"
 )
@@ -185,7 +185,7 @@ func (s *State) dial(ctx context.Context, network, _ string) (net.Conn, error) {
 
 // address returns where the node listens. It starts the node if none runs.
 func (s *State) address(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, nodePatience)
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	for ctx.Err() == nil {
 		lock, err := s.lock(nodeFile, exclusive|nonBlocking)
@@ -237,7 +237,7 @@ func (s *State) startNode(lock *os.File) error {
 func (s *State) Close(ctx context.Context) error {
 	s.transport.CloseIdleConnections()
 	err := s.users.Close()
-	ctx, cancel := context.WithTimeout(ctx, nodePatience)
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	for ctx.Err() == nil && !s.canLock(nodeFile, exclusive) && !s.hasUsers() {
 		task.Sleep(ctx, pollInterval)

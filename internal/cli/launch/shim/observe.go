@@ -15,8 +15,8 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/proc"
 )
 
-// shellPatience ends a shell whose startup files wait for something.
-const shellPatience = 20 * time.Second
+// shellTimeout ends a shell whose startup files wait for something.
+const shellTimeout = 20 * time.Second
 
 // sighting is what the name of the agent means in one kind of shell.
 type sighting struct {
@@ -35,7 +35,7 @@ func (s Sightings) all() []sighting { return []sighting{s.interactive, s.interac
 
 // Observe asks new shells what the name of the agent means. It does not start the agent.
 func (l *Lasting) Observe(ctx context.Context) (seen Sightings) {
-	ctx, cancel := context.WithTimeout(ctx, shellPatience)
+	ctx, cancel := context.WithTimeout(ctx, shellTimeout)
 	defer cancel()
 	var shells sync.WaitGroup
 	shells.Go(func() { seen.interactiveLogin = l.ask(ctx, "-l", "-i") })

@@ -23,7 +23,7 @@ func OwnerName(agent, separator, suffix string) string {
 }
 
 // BelongsTo reports whether a budget is that of an agent or of its run, and not of a run around it.
-func (s Standing) BelongsTo(agent string) bool {
+func (s BudgetState) BelongsTo(agent string) bool {
 	short := plaintext.Cut(agent, MaxOwnerPrefix)
 	return s.Owner == agent || strings.HasPrefix(s.Owner, short+"@") || strings.HasSuffix(s.Owner, "/"+short)
 }

@@ -9,9 +9,9 @@ import (
 
 // Status is what a run has left.
 type Status struct {
-	Budget Standing // the nearest one; without an Owner, there is none
-	Share  int      // see Request.Plan
-	Window *Window  // the fullest window of the plan, or nil
+	Budget BudgetState // the nearest one; without an Owner, there is none
+	Share  int         // see Request.Plan
+	Window *Window     // the fullest window of the plan, or nil
 	Recent Recent
 	// Estimated reports that the spent money rests on the price of another model.
 	Estimated bool

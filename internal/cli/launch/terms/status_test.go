@@ -9,7 +9,7 @@ import (
 
 func TestStatusAllowsForTheNextHold(t *testing.T) {
 	const cent = rating.Unit / 100
-	s := Status{Budget: Standing{Owner: "bot", Amount: 500 * cent, Spent: 250 * cent, Period: "day"}, Estimated: true}
+	s := Status{Budget: BudgetState{Owner: "bot", Amount: 500 * cent, Spent: 250 * cent, Period: "day"}, Estimated: true}
 	s.Recent = s.Recent.With(Cost{Charge: 80 * cent, Prompt: 80 * cent})
 	if s.FewCallsLeft() {
 		t.Error("the call that fills the cache counts as a usual call")

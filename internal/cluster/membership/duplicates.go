@@ -12,14 +12,14 @@ import (
 const (
 	// pingAttempts is how many pings a process must miss to count as suspended.
 	pingAttempts = 3
-	// maxRivals limits the members that are recorded with the name or the id of this node.
-	maxRivals = 64
+	// maxDuplicates limits the members that are recorded with the name or the id of this node.
+	maxDuplicates = 64
 )
 
-// noteRival records a member with the name or the id of this node. It may be a process that
+// noteDuplicate records a member with the name or the id of this node. It may be a process that
 // has ended, for example an earlier one of this node at another address, so the caller of
-// TakeRivals checks it with Confirm.
-func (m *Membership) noteRival(other *serf.Member, t Tags) {
+// TakeDuplicates checks it with Confirm.
+func (m *Membership) noteDuplicate(other *serf.Member, t Tags) {
 	self := m.current()
 	at := netip.AddrPortFrom(netip.MustParseAddr(other.Addr.String()).Unmap(), other.Port)
 	switch {
@@ -28,27 +28,27 @@ func (m *Membership) noteRival(other *serf.Member, t Tags) {
 	case at == m.transport.Advertise:
 		return // this process has the address, so that one has ended
 	}
-	rival, err := m.describe(*other)
+	duplicate, err := m.describe(*other)
 	if err != nil {
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.rivals) < maxRivals {
-		m.rivals[rival.Run] = rival
+	if len(m.duplicates) < maxDuplicates {
+		m.duplicates[duplicate.Run] = duplicate
 	}
 }
 
-// TakeRivals returns the members noted since the last call.
-func (m *Membership) TakeRivals() []Member {
+// TakeDuplicates returns the members noted since the last call.
+func (m *Membership) TakeDuplicates() []Member {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	list := slices.Collect(maps.Values(m.rivals))
-	clear(m.rivals)
+	list := slices.Collect(maps.Values(m.duplicates))
+	clear(m.duplicates)
 	return list
 }
 
-// Confirm contacts the address of a rival and returns its current entry if the process there
+// Confirm contacts the address of a duplicate and returns its current entry if the process there
 // is that member. It is not if nobody answers, or if the address belongs to this process.
 func (m *Membership) Confirm(o Member) (Member, bool) {
 	at, err := netip.ParseAddrPort(o.Gossip)
@@ -56,21 +56,21 @@ func (m *Membership) Confirm(o Member) (Member, bool) {
 		return Member{}, false
 	}
 	m.mu.Lock()
-	delete(m.rivals, o.Run)
+	delete(m.duplicates, o.Run)
 	m.mu.Unlock()
 	if _, err := m.Serf.Memberlist().Join([]string{o.Gossip}); err != nil {
 		return Member{}, false
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now, found := m.rivals[o.Run]
-	delete(m.rivals, o.Run)
+	now, found := m.duplicates[o.Run]
+	delete(m.duplicates, o.Run)
 	return now, found
 }
 
 // Outlived notes that gossip still lists an ended process under the name of this node.
-func (m *Membership) Outlived(rival Member) {
-	if rival.Name == m.name {
+func (m *Membership) Outlived(duplicate Member) {
+	if duplicate.Name == m.name {
 		m.unclaimed.Store(true)
 	}
 }

@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// heirSilence is how long AwaitHeir waits while no member that stays is heard.
-	heirSilence = 8 * time.Second
-	heirPoll    = 50 * time.Millisecond
+	// recipientSilence is how long AwaitRecipient waits while no member that stays is heard.
+	recipientSilence = 8 * time.Second
+	recipientPoll    = 50 * time.Millisecond
 )
 
-// AwaitHeir returns nil when a member that stays has all present data of this node on its disk, or
+// AwaitRecipient returns nil when a member that stays has all present data of this node on its disk, or
 // when the store names no other member. It changes nothing: ordinary replication moves the data.
-func (x *Exchange) AwaitHeir(ctx context.Context, patience time.Duration) error {
+func (x *Exchange) AwaitRecipient(ctx context.Context, patience time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	x.Replica.Node.RequestFull()
@@ -28,8 +28,8 @@ func (x *Exchange) AwaitHeir(ctx context.Context, patience time.Duration) error 
 		return fmt.Errorf("it cannot store its last changes: %w", err)
 	}
 	version := x.Replica.Peers.Stored()
-	for heard := time.Now(); ctx.Err() == nil; task.Sleep(ctx, heirPoll) {
-		others, staying := x.possibleHeirs()
+	for heard := time.Now(); ctx.Err() == nil; task.Sleep(ctx, recipientPoll) {
+		others, staying := x.possibleRecipients()
 		if len(others) == 0 {
 			return nil
 		}
@@ -39,7 +39,7 @@ func (x *Exchange) AwaitHeir(ctx context.Context, patience time.Duration) error 
 			}
 			heard = time.Now()
 		}
-		if time.Since(heard) >= heirSilence {
+		if time.Since(heard) >= recipientSilence {
 			return fmt.Errorf("no other member (%s) is ready and in reach to take its data", strings.Join(others, ", "))
 		}
 	}
@@ -55,8 +55,8 @@ func (x *Exchange) canStore(ctx context.Context, m membership.Member) bool {
 	return err == nil && !theirs.WritesFail
 }
 
-// possibleHeirs returns the names of all other members, and the ready members that send data.
-func (x *Exchange) possibleHeirs() (others []string, staying []membership.Member) {
+// possibleRecipients returns the names of all other members, and the ready members that send data.
+func (x *Exchange) possibleRecipients() (others []string, staying []membership.Member) {
 	for _, info := range x.Replica.Peers.Members(x.Now()) {
 		if info.Self || info.Gone != "" {
 			continue

@@ -20,7 +20,7 @@ func TestAConfirmedWriteHasTwoCopiesInEveryCluster(t *testing.T) {
 	} {
 		got := make(replication.Census, c.members)
 		for i := c.serving; i < c.members; i++ {
-			got[i].Standing = replication.Stopped
+			got[i].Participation = replication.Stopped
 		}
 		if got.Majority() != c.majority || got.All() != c.all {
 			t.Errorf("%+v: majority %d, all %d", c, got.Majority(), got.All())

@@ -57,10 +57,10 @@ func (w *strictWorld) usableRights() (tokens int64) {
 
 func TestTheRestOfAHoldReturnsOnceAfterItsNodeHasStopped(t *testing.T) {
 	for name, between := range map[string]func(w *strictWorld){
-		"the opener stays away": func(*strictWorld) {},
-		"the opener returns":    func(w *strictWorld) { w.restart(w.Nodes[0]) },
-		"the heir restarts":     func(w *strictWorld) { w.restart(w.Nodes[1]) },
-		"the heir stops, too":   func(w *strictWorld) { w.leaveForGood(w.Nodes[1]) },
+		"the opener stays away":    func(*strictWorld) {},
+		"the opener returns":       func(w *strictWorld) { w.restart(w.Nodes[0]) },
+		"the recipient restarts":   func(w *strictWorld) { w.restart(w.Nodes[1]) },
+		"the recipient stops, too": func(w *strictWorld) { w.leaveForGood(w.Nodes[1]) },
 		"the hold returns to its opener": func(w *strictWorld) {
 			w.restart(w.Nodes[0])
 			w.stopInOrder(w.Nodes[1])
@@ -87,7 +87,7 @@ func TestAHoldThatIsSettledWhileItsNodeStopsReturnsItsRest(t *testing.T) {
 	w.tickRights()
 	id := w.hold(w.Nodes[0], 20)
 	w.tickRights()
-	w.settle(w.Nodes[1], id, 1) // the opener makes its will without knowing this
+	w.settle(w.Nodes[1], id, 1) // the opener makes its handover without knowing this
 	w.stopInOrder(w.Nodes[0])
 	if got := w.usableRights(); got != 89 {
 		t.Errorf("%d tokens are usable, expected 89", got)
@@ -130,7 +130,7 @@ func TestAnOpenerThatReturnsGetsNoRestOfAHoldThatItHasHandedOver(t *testing.T) {
 	}
 }
 
-func TestARestoredNodeIsNoHeir(t *testing.T) {
+func TestARestoredNodeIsNoRecipient(t *testing.T) {
 	w := newStrictWorld(t, 3, daily(90))
 	w.tickRights()
 	w.Nodes[1].Configure(func(o *replica.Options) { o.Copied = true })

@@ -15,13 +15,13 @@ func followRoster(version uint64, from int64, nodes ...*Rosters) {
 		r.Adopt(1, next)
 		r.Serve()
 	}
-	exchangeStatements(nodes...)
+	exchangeDeclarations(nodes...)
 }
 
-func exchangeStatements(nodes ...*Rosters) {
+func exchangeDeclarations(nodes ...*Rosters) {
 	for range 2 {
 		for _, r := range nodes {
-			own := r.Statement(1)
+			own := r.Declaration(1)
 			r.Saved(&own)
 			for _, o := range nodes {
 				o.Hear(1, own)
@@ -40,47 +40,47 @@ func TestABudgetKeepsItsPartOverAThousandRosters(t *testing.T) {
 	if part := r.Shares(1).Part(month, 300, 1, 0); part != 300 {
 		t.Errorf("the part is %d, expected 300", part)
 	}
-	if text, err := json.Marshal(r.Statement(1)); err != nil || len(text) > 32<<10 {
-		t.Errorf("the statement has %d bytes, error %v", len(text), err)
+	if text, err := json.Marshal(r.Declaration(1)); err != nil || len(text) > 32<<10 {
+		t.Errorf("the declaration has %d bytes, error %v", len(text), err)
 	}
 }
 
-func TestOnlyOneHeirAcceptsAWill(t *testing.T) {
+func TestOnlyOneRecipientAcceptsAHandover(t *testing.T) {
 	for _, firstAccepts := range []bool{false, true} {
 		a, b, c := NewRosters(1), NewRosters(2), NewRosters(3)
 		followRoster(1, 0, a, b, c)
 		for _, r := range []*Rosters{a, b, c} {
 			r.Extend(1000)
 		}
-		exchangeStatements(a, b, c)
-		will, ok := a.Will(1, []uint64{2, 3}, false)
-		a.Cede(&will)
-		if !ok || !b.IsHeir(&will) || c.IsHeir(&will) || a.IsHeir(&will) {
-			t.Fatalf("node 2 is not the only heir of %+v", will)
+		exchangeDeclarations(a, b, c)
+		handover, ok := a.Handover(1, []uint64{2, 3}, false)
+		a.Cede(&handover)
+		if !ok || !b.IsRecipient(&handover) || c.IsRecipient(&handover) || a.IsRecipient(&handover) {
+			t.Fatalf("node 2 is not the only recipient of %+v", handover)
 		}
 		if firstAccepts {
-			if b.Accept(&will) {
-				t.Error("the heir may execute a will before its acceptance is on disk")
+			if b.Accept(&handover) {
+				t.Error("the recipient may execute a handover before its acceptance is on disk")
 			}
-			b.Execute(&will)
+			b.Execute(&handover)
 		}
-		next, _ := b.Will(1, []uint64{3}, false)
+		next, _ := b.Handover(1, []uint64{3}, false)
 		b.Cede(&next)
-		exchangeStatements(a, b, c)
-		if c.IsHeir(&will) == firstAccepts || b.IsHeir(&will) {
-			t.Errorf("the first heir has accepted: %v; the second may accept: %v", firstAccepts, c.IsHeir(&will))
+		exchangeDeclarations(a, b, c)
+		if c.IsRecipient(&handover) == firstAccepts || b.IsRecipient(&handover) {
+			t.Errorf("the first recipient has accepted: %v; the second may accept: %v", firstAccepts, c.IsRecipient(&handover))
 		}
 	}
 }
 
-func TestALaterRosterEndsAnInheritedSeat(t *testing.T) {
+func TestALaterRosterEndsAnInheritedEntitlement(t *testing.T) {
 	a, b := NewRosters(1), NewRosters(2)
 	followRoster(1, 0, a, b)
 	b.Extend(1000)
-	exchangeStatements(a, b)
-	will, _ := a.Will(1, []uint64{2}, true)
-	b.Accept(&will)
-	b.Execute(&will)
+	exchangeDeclarations(a, b)
+	handover, _ := a.Handover(1, []uint64{2}, true)
+	b.Accept(&handover)
+	b.Execute(&handover)
 	b.SetMembers(1, []uint64{2}, []uint64{1})
 	followRoster(2, 5000, b)
 	for _, start := range []int64{0, 4999, 5000} {
@@ -90,8 +90,8 @@ func TestALaterRosterEndsAnInheritedSeat(t *testing.T) {
 	}
 }
 
-// Each change gives the node another position, so that no two seats can be joined.
-func TestSeatsThatBudgetsNeedSurviveAThousandChanges(t *testing.T) {
+// Each change gives the node another position, so that no two entitlements can be joined.
+func TestEntitlementsThatBudgetsNeedSurviveAThousandChanges(t *testing.T) {
 	const step = 40 * 60_000
 	month := monthStart(1_800_000_000_000)
 	anchor := month + 300*step + step/4 // of a budget whose month begins on the ninth
@@ -106,7 +106,7 @@ func TestSeatsThatBudgetsNeedSurviveAThousandChanges(t *testing.T) {
 			r.Extend(from)
 			r.Adopt(1, Roster{Version: uint64(i + 2), From: from, Nodes: [][]uint64{{1, 2}, {1}}[i%2]})
 		}
-		exchangeStatements(nodes...)
+		exchangeDeclarations(nodes...)
 	}
 	for _, start := range []int64{1000, month, month - 9*3600_000, anchor, month + 1040*step} {
 		if sum := a.Shares(1).Part(start, 300, 1, 0) + b.Shares(1).Part(start, 300, 1, 0); sum != 300 {

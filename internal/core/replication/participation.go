@@ -24,7 +24,7 @@ import (
 // if C crashes, too. If D and E still counted, a majority would need three nodes, and the writes
 // would fail. When D returns, it withdraws the announcement, and waits for its vote; see votes.go.
 
-// Standing is how a node counts in the cluster:
+// Participation is how a node counts in the cluster:
 //
 //	         majorities and copies   a read that needs its writes    collection
 //	Serving  counts                  waits for them                  waits for it
@@ -35,11 +35,11 @@ import (
 // leaves hands them to another node if it can; see package rights.
 //
 // Two floors apply, so that stops cannot shrink a quorum to one node: see minVoters and minCopies.
-type Standing uint8
+type Participation uint8
 
 const (
 	// Serving members run, or have crashed.
-	Serving Standing = iota
+	Serving Participation = iota
 	// Stopped members have shut down cleanly, and have handed over their data. They may return
 	// with their disks.
 	Stopped
@@ -48,7 +48,7 @@ const (
 )
 
 // String returns the name that operators see.
-func (s Standing) String() string { return [...]string{"serving", "stopped", "removed"}[s] }
+func (s Participation) String() string { return [...]string{"serving", "stopped", "removed"}[s] }
 
 // A member writes two registers about its own stop. Each is deleted when the member is back.
 const (
@@ -65,7 +65,7 @@ type stopRecord struct {
 	away, abstains stopFlag
 	waitsAs        string // why the member waits for its vote, or ""; see votes.go
 	returnedAt     int64  // mono ns when this node learned that the member is back; 0 = longer ago than gossipDelay
-	overdue        bool   // the member has run for returnPatience since it wrote the registers
+	overdue        bool   // the member has run for returnTimeout since it wrote the registers
 }
 
 type stopFlag struct {
@@ -116,12 +116,12 @@ func (s *State) followStop(tx commit.Tx, name string, reg *crdt.Register) bool {
 	return true
 }
 
-// returnPatience is how long after its start a member counts again although it has not said that
+// returnTimeout is how long after its start a member counts again although it has not said that
 // it is back. A member that was downgraded never says so.
-const returnPatience = time.Minute
+const returnTimeout = time.Minute
 
 // ageStops applies the two timeouts of members that have stopped or returned: gossipDelay and
-// returnPatience.
+// returnTimeout.
 func (s *State) ageStops(tx commit.Tx) {
 	for n, record := range s.stops {
 		if tx.Now.Mono-record.returnedAt >= gossipDelay.Nanoseconds() {
@@ -129,14 +129,14 @@ func (s *State) ageStops(tx commit.Tx) {
 		}
 		if p := s.peers[n]; p != nil && p.state == PeerAlive {
 			started := s.runs.of(p.run).Started
-			record.overdue = started > record.last().version && tx.Now.Wall-started.WallMS() >= returnPatience.Milliseconds()
+			record.overdue = started > record.last().version && tx.Now.Wall-started.WallMS() >= returnTimeout.Milliseconds()
 		}
 		s.stops[n] = record
 	}
 }
 
-// Standing returns how a node counts.
-func (s *State) Standing(_ commit.Tx, n crdt.NodeID) Standing {
+// Participation returns how a node counts.
+func (s *State) Participation(_ commit.Tx, n crdt.NodeID) Participation {
 	record := s.stops[n]
 	switch {
 	case s.former.has(n):
@@ -149,7 +149,7 @@ func (s *State) Standing(_ commit.Tx, n crdt.NodeID) Standing {
 
 // Serving returns the other members that run or have crashed, in the order of their IDs.
 func (s *State) Serving(tx commit.Tx) []crdt.NodeID {
-	return slices.DeleteFunc(s.otherMembers(), func(n crdt.NodeID) bool { return s.Standing(tx, n) != Serving })
+	return slices.DeleteFunc(s.otherMembers(), func(n crdt.NodeID) bool { return s.Participation(tx, n) != Serving })
 }
 
 // gossipDelay is how long gossip may still list a member as left after the member has said that it
@@ -210,7 +210,7 @@ func (s *State) Resume(now crdt.Instant) (wait commit.Wait, err error) {
 	tx := s.node.Begin(now)
 	defer tx.End()
 	s.buckets.Absence().End(now)
-	if s.stopping || s.Standing(tx, s.self) != Stopped {
+	if s.stopping || s.Participation(tx, s.self) != Stopped {
 		return wait, nil
 	}
 	if !s.awaitsVote() {

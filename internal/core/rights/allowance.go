@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// A stock is what one node may spend of an amount that does not refill, such as the budget of one
-// period. It is the node's part, plus what the node has received, minus what it has given and
-// used. The invariant is that the stocks of all nodes never add up to more than is left of the
+// An allowance is what one node may spend of an amount that does not refill, such as the budget of
+// one period. It is the node's part, plus what the node has received, minus what it has given and
+// used. The invariant is that the allowances of all nodes never add up to more than is left of the
 // budget.
 //
 // A budget does not refill, so tokens in a lost answer would be missing for the whole period, and
@@ -17,10 +17,10 @@ import (
 // Suppose that A and B each have 100 tokens. B gives 30 to A, and the answer is lost. Later, B
 // gives 20 more, and answers 50. A then has 150 and B has 50, however often either answer arrives.
 
-// Stock has the rights of one node to an amount that does not refill: the budget of one period, or
-// the places of a limit of concurrency. The caller passes the node's part, from [Shares.Budget] or
-// [Shares.Places].
-type Stock struct {
+// Allowance has the rights of one node to an amount that does not refill: the budget of one period,
+// or the places of a limit of concurrency. The caller passes the node's part, from [Shares.Budget]
+// or [Shares.Places].
+type Allowance struct {
 	Used      int64
 	Carried   int64 // moved here from the period before
 	Transfers []Transfer
@@ -32,7 +32,7 @@ type Transfer struct {
 	Given, Received int64
 }
 
-func (s *Stock) transfer(node uint64) *Transfer {
+func (s *Allowance) transfer(node uint64) *Transfer {
 	for i := range s.Transfers {
 		if s.Transfers[i].Node == node {
 			return &s.Transfers[i]
@@ -43,7 +43,7 @@ func (s *Stock) transfer(node uint64) *Transfer {
 }
 
 // Left returns what this node may spend; negative in debt.
-func (s *Stock) Left(part int64) int64 {
+func (s *Allowance) Left(part int64) int64 {
 	left := part + s.Carried - s.Used
 	for i := range s.Transfers {
 		left += s.Transfers[i].Received - s.Transfers[i].Given
@@ -52,7 +52,7 @@ func (s *Stock) Left(part int64) int64 {
 }
 
 // Take spends n if this node has it.
-func (s *Stock) Take(part, n int64) bool {
+func (s *Allowance) Take(part, n int64) bool {
 	if n < 0 || n > s.Left(part) {
 		return false
 	}
@@ -62,9 +62,9 @@ func (s *Stock) Take(part, n int64) bool {
 
 // Carry moves unused rights of the period before into this one, until this node has its part of
 // the rollover. If three nodes may carry 90 tokens over, a node that ends the day with 50 carries
-// 30. Carry returns what it has moved and what is still missing. Both stocks must be on disk
+// 30. Carry returns what it has moved and what is still missing. Both allowances must be on disk
 // before the moved rights are spent.
-func (s *Stock) Carry(from *Stock, fromPart, rolloverPart int64) (moved, missing int64) {
+func (s *Allowance) Carry(from *Allowance, fromPart, rolloverPart int64) (moved, missing int64) {
 	missing = rolloverPart - s.Carried
 	moved = max(min(missing, from.Left(fromPart)), 0)
 	from.Used += moved
@@ -73,9 +73,9 @@ func (s *Stock) Carry(from *Stock, fromPart, rolloverPart int64) (moved, missing
 }
 
 // Give gives a part of this node's rights to another node that needs some and wishes for more. It
-// returns the total that this node ever gave to it. The stock must be on disk before the answer
+// returns the total that this node ever gave to it. The allowance must be on disk before the answer
 // leaves.
-func (s *Stock) Give(part int64, to uint64, need, wish int64) (total int64) {
+func (s *Allowance) Give(part int64, to uint64, need, wish int64) (total int64) {
 	n := portion(s.Left(part), need, wish)
 	t := s.transfer(to)
 	t.Given += n
@@ -83,30 +83,30 @@ func (s *Stock) Give(part int64, to uint64, need, wish int64) (total int64) {
 }
 
 // Receive records the total that another node ever gave to this one.
-func (s *Stock) Receive(from uint64, total int64) {
+func (s *Allowance) Receive(from uint64, total int64) {
 	t := s.transfer(from)
 	t.Received = max(t.Received, total)
 }
 
 // Transferred reports whether this node has given or received anything.
-func (s *Stock) Transferred() bool {
+func (s *Allowance) Transferred() bool {
 	return slices.ContainsFunc(s.Transfers, func(t Transfer) bool { return t.Given|t.Received != 0 })
 }
 
-// wills is the node ID, which no real node has, under which a stock records what it has handed
-// over and taken over in wills; see will.go.
-const wills = 0
+// handovers is the node ID, which no real node has, under which an allowance records what it has
+// handed over and taken over in handovers; see handover.go.
+const handovers = 0
 
-// Cede empties the stock for a handover, and returns what it had beyond the node's part. held is
-// the amount in open holds whose unused rest will return to this node; it stays used here.
-func (s *Stock) Cede(held int64) Balance {
+// Cede empties the allowance for a handover, and returns what it had beyond the node's part. held
+// is the amount in open holds whose unused rest will return to this node; it stays used here.
+func (s *Allowance) Cede(held int64) Balance {
 	b := Balance{Beyond: s.Left(0) - s.Carried, Carried: s.Carried, Used: max(s.Used-held, 0)}
 	s.Inherit(Balance{Beyond: -b.Beyond, Carried: -b.Carried, Used: -b.Used})
 	return b
 }
 
 // Split is how a node's part of an amount is divided when the node gives a piece of that part
-// away; see gift.go.
+// away; see rebalancing.go.
 type Split struct{ Kept, Given int64 }
 
 // of returns the fraction of an amount that corresponds to the given part.
@@ -119,14 +119,15 @@ func (s Split) of(amount int64) int64 {
 	return int64(result)
 }
 
-// Divide removes from the stock what goes to the receiver of a gift, and returns it. What is left
-// of the budget is split in the same ratio as the node's part, in multiples of unit. Unlike in the
-// result of Cede, Beyond still includes the part that the receiver gets with the seats.
+// Divide removes from the allowance what goes to the recipient of a rebalancing, and returns it.
+// What is left of the budget is split in the same ratio as the node's part, in multiples of unit.
+// Unlike in the result of Cede, Beyond still includes the part that the recipient gets with the
+// entitlements.
 //
 // Carried is split in the ratio of the node's part of the greatest rollover, which is rounded
 // differently. Each node may carry rights over until it has its own part, so neither must count
 // more than that part.
-func (s *Stock) Divide(budget, rollover Split, unit int64) Balance {
+func (s *Allowance) Divide(budget, rollover Split, unit int64) Balance {
 	given := budget.of(s.Left(budget.Kept+budget.Given)) / unit * unit
 	carried := rollover.of(s.Carried)
 	s.Inherit(Balance{Beyond: budget.Given - given + carried, Carried: -carried})
@@ -134,11 +135,11 @@ func (s *Stock) Divide(budget, rollover Split, unit int64) Balance {
 }
 
 // Inherit adds the balance of another node.
-func (s *Stock) Inherit(b Balance) {
+func (s *Allowance) Inherit(b Balance) {
 	s.Carried += b.Carried
 	s.Used += b.Used
 	if b.Beyond+b.Used != 0 {
-		t := s.transfer(wills)
+		t := s.transfer(handovers)
 		net := t.Received - t.Given + b.Beyond + b.Used
 		t.Received, t.Given = max(net, 0), max(-net, 0)
 	}

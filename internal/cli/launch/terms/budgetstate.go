@@ -13,8 +13,8 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
-// Standing is the state of a limit of money.
-type Standing struct {
+// BudgetState is the state of a limit of money.
+type BudgetState struct {
 	// Owner is the agent, the team or the run that has the limit, and Name is the name of the limit in its Policy.
 	Owner, Policy, Name string
 	// Amount includes ToppedUp. Spent does not include what open calls hold.
@@ -27,16 +27,16 @@ type Standing struct {
 }
 
 // Refills reports whether the budget refills steadily.
-func (s Standing) Refills() bool { return IsRate(s.Period) }
+func (s BudgetState) Refills() bool { return IsRate(s.Period) }
 
 // Left returns the amount that is not spent.
-func (s Standing) Left() rating.Nano { return max(s.Amount-s.Spent, 0) }
+func (s BudgetState) Left() rating.Nano { return max(s.Amount-s.Spent, 0) }
 
 // Available returns the amount that is neither spent nor held.
-func (s Standing) Available() rating.Nano { return max(s.Amount-s.Spent-s.Held, 0) }
+func (s BudgetState) Available() rating.Nano { return max(s.Amount-s.Spent-s.Held, 0) }
 
 // Money formats an amount of the limit, in which SmallestBudget counts as nothing.
-func (s Standing) Money(amount rating.Nano) string {
+func (s BudgetState) Money(amount rating.Nano) string {
 	if amount == SmallestBudget {
 		amount = 0
 	}
@@ -44,7 +44,7 @@ func (s Standing) Money(amount rating.Nano) string {
 }
 
 // During returns the words for the current period, with a space before them.
-func (s Standing) During() string {
+func (s BudgetState) During() string {
 	switch {
 	case s.Period == PerRun:
 		return " in this run"
@@ -57,7 +57,7 @@ func (s Standing) During() string {
 }
 
 // Title names the budget within a sentence.
-func (s Standing) Title() string {
+func (s BudgetState) Title() string {
 	if s.Period == PerRun {
 		return "the budget of this run"
 	}
@@ -65,7 +65,7 @@ func (s Standing) Title() string {
 }
 
 // TopUp returns the remedy for a spent budget. flags select the node.
-func (s Standing) TopUp(flags string) string {
+func (s BudgetState) TopUp(flags string) string {
 	if s.Period != PerRun {
 		flags = " --name " + s.Name + flags
 	}
@@ -73,30 +73,30 @@ func (s Standing) TopUp(flags string) string {
 }
 
 // NearestOf returns the limit with the least money left. A limit that refills counts only if there is no other.
-func NearestOf(all []Standing) (nearest Standing, found bool) {
-	if lasting := slices.DeleteFunc(slices.Clone(all), Standing.Refills); len(lasting) > 0 {
+func NearestOf(all []BudgetState) (nearest BudgetState, found bool) {
+	if lasting := slices.DeleteFunc(slices.Clone(all), BudgetState.Refills); len(lasting) > 0 {
 		all = lasting
 	}
 	if len(all) == 0 {
-		return Standing{}, false
+		return BudgetState{}, false
 	}
-	return slices.MinFunc(all, func(a, b Standing) int { return cmp.Compare(a.Left(), b.Left()) }), true
+	return slices.MinFunc(all, func(a, b BudgetState) int { return cmp.Compare(a.Left(), b.Left()) }), true
 }
 
-// ReadStandings returns the limits of money that all calls of an agent must pass.
-func ReadStandings(ctx context.Context, cl *client.Client, agent string) ([]Standing, error) {
+// ReadBudgetStates returns the limits of money that all calls of an agent must pass.
+func ReadBudgetStates(ctx context.Context, cl *client.Client, agent string) ([]BudgetState, error) {
 	state, err := cl.Agents.Get(ctx, agent)
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return nil, err
 	}
 	// Only this list tells what open calls hold. A key that may not read it gets the rest.
 	budgets, _ := cl.Budgets.List(ctx, client.BudgetOptions{Agent: agent, Unit: "money"})
-	var all []Standing
+	var all []BudgetState
 	for _, l := range state.Limits {
 		if l.Unit != ratelimit.Money || l.Shadow || l.Name == ceilingName || len(l.Models) > 0 {
 			continue
 		}
-		s := Standing{Owner: agent, Policy: l.Policy, Name: l.Name, Currency: l.Currency}
+		s := BudgetState{Owner: agent, Policy: l.Policy, Name: l.Name, Currency: l.Currency}
 		s.Amount, s.Spent = rating.Nano(l.Limit), rating.Nano(l.Limit-l.Remaining)
 		if periods[l.Period] != "" {
 			s.Period = l.Period
@@ -120,7 +120,7 @@ func ReadStandings(ctx context.Context, cl *client.Client, agent string) ([]Stan
 }
 
 // complete takes the amounts from the entry in a list of budgets.
-func (s *Standing) complete(b *client.Budget) {
+func (s *BudgetState) complete(b *client.Budget) {
 	amount := func(text string) rating.Nano {
 		n, _ := ratelimit.Money.ParseAmount(text) // An absent amount is 0.
 		return rating.Nano(n)
@@ -136,7 +136,7 @@ func (s *Standing) complete(b *client.Budget) {
 }
 
 // countFromStart corrects the amounts of a run's budget, because the node counts a balance from its last top-up.
-func (s *Standing) countFromStart(ctx context.Context, cl *client.Client) {
+func (s *BudgetState) countFromStart(ctx context.Context, cl *client.Client) {
 	if s.ToppedUp == 0 {
 		return
 	}
