@@ -12,6 +12,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/storage"
 	"github.com/openclaw/clawd/test/faults"
 	"github.com/openclaw/clawd/test/virtual"
 )
@@ -307,10 +308,24 @@ func TestScriptsStayLocalBesideTheLastRelease(t *testing.T) {
 	})
 }
 
-// This test needs real time, because calls gather while the disk works.
+// Scripts gather while the disk works. On a real disk, their number would depend on the speed of the machine, so the
+// test gives each write a fixed duration of virtual time.
 func TestPipelinedScriptsKeepTheirOrderAndShareFlushes(t *testing.T) {
-	t.Parallel()
-	a, c, _ := redisPair(t)
+	virtual.Test(t, func(t *testing.T) {
+		onLateDisk := func(o Options) *Node {
+			o.tuning.openStore = onto(lateDisk{storage.NewMemory()})
+			return open(t, o)
+		}
+		a := onLateDisk(withRedis(t, "a"))
+		b := onLateDisk(withRedis(t, "b", a))
+		waitReady(t, a, b)
+		meet(t, a, b)
+		checkPipelinedScripts(t, a, dialRedis(t, a))
+	})
+}
+
+func checkPipelinedScripts(t *testing.T, a *Node, c *redisConn) {
+	t.Helper()
 	const swap, many = `return redis.call('GETSET', KEYS[1], ARGV[1])`, 500
 	var pipeline strings.Builder
 	var want []string
