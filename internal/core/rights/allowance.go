@@ -76,6 +76,7 @@ func (s *Allowance) Carry(from *Allowance, fromPart, rolloverPart int64) (moved,
 // returns the total that this node ever gave to it. The allowance must be on disk before the answer
 // leaves.
 func (s *Allowance) Give(part int64, to uint64, need, wish int64) (total int64) {
+	// The other node gets its need, and of its wish at most half of what then remains.
 	n := portion(s.Left(part), need, wish)
 	t := s.transfer(to)
 	t.Given += n
@@ -99,6 +100,11 @@ const handovers = 0
 
 // Cede empties the allowance for a handover, and returns what it had beyond the node's part. held
 // is the amount in open holds whose unused rest will return to this node; it stays used here.
+//
+// In a handover, a node passes its part of a budget to another node, together with a Balance that
+// corrects that part. A hold is a reservation for a running call, and its rest is what the call
+// does not use. If the node has used 40 of a part of 100, the balance has Beyond −40 and Used 40.
+// The recipient gains 100 − 40 tokens, and a refund can return 40 to it.
 func (s *Allowance) Cede(held int64) Balance {
 	b := Balance{Beyond: s.Left(0) - s.Carried, Carried: s.Carried, Used: max(s.Used-held, 0)}
 	s.Inherit(Balance{Beyond: -b.Beyond, Carried: -b.Carried, Used: -b.Used})
@@ -127,6 +133,10 @@ func (s Split) of(amount int64) int64 {
 // Carried is split in the ratio of the node's part of the greatest rollover, which is rounded
 // differently. Each node may carry rights over until it has its own part, so neither must count
 // more than that part.
+//
+// A rebalancing is a handover of only a piece of the node's part, and the entitlements name that
+// piece. Suppose that the node keeps 300 and gives 300 of a part of 600, and has 400 left. It gives
+// 200. Its part shrinks by 300, so its allowance gains 100, and it also has 200 left.
 func (s *Allowance) Divide(budget, rollover Split, unit int64) Balance {
 	given := budget.of(s.Left(budget.Kept+budget.Given)) / unit * unit
 	carried := rollover.of(s.Carried)
@@ -135,6 +145,10 @@ func (s *Allowance) Divide(budget, rollover Split, unit int64) Balance {
 }
 
 // Inherit adds the balance of another node.
+//
+// The rights of this node change by b.Carried + b.Beyond. b.Used must not lower them, because
+// Beyond already lacks that amount. So the pseudo-transfer that records Beyond also gives Used
+// back.
 func (s *Allowance) Inherit(b Balance) {
 	s.Carried += b.Carried
 	s.Used += b.Used

@@ -49,6 +49,10 @@ func (r *Rosters) lentRoster() *Roster {
 		if !isInReach || next == nil || !next.lists(r.own.Node) {
 			continue
 		}
+		// x is the lender's last agreed roster. The lender must open its holds by x, because
+		// transfers count only within one roster, and this node must not go back to an earlier
+		// roster than it has stated. Borrowing is for a lender that has places in x, and a borrower
+		// that has none.
 		x := &lender.inUse()[0]
 		isInUse := x.Version == lender.Places.Roster && x.Version >= r.own.Places.Roster
 		if isInUse && x.lists(lender.Node) && !x.lists(r.own.Node) {

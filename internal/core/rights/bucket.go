@@ -43,6 +43,10 @@ func (b *Bucket) SetLimit(now int64, l ratelimit.Limit) {
 
 // release is SetLimit for a change of the roster. If the bucket loses capacity, release records
 // its shortfall: the tokens that were missing in the lost capacity, plus any debt.
+//
+// The roster lists the nodes that share the limit, and division numbers its change. The nodes that
+// gain the capacity start it full, minus the shortfall. If a part of 200 with 170 tokens shrinks to
+// 150, the bucket loses a capacity of 50 but drops only 20 tokens, so the shortfall is 30.
 func (b *Bucket) release(now int64, l ratelimit.Limit, division uint64) {
 	lost, before := b.capacity-l.Capacity, max(b.Left(now), 0)
 	b.SetLimit(now, l)

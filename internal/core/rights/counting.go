@@ -36,6 +36,8 @@ import "slices"
 // it. count returns the last division for which a declaration has reached that step.
 func (r *Rosters) countsOf(count func(*Declaration) uint64) bool {
 	at := slices.IndexFunc(r.own.Rosters, func(x Roster) bool { return x.Anew && x.Division == r.own.Division })
+	// The roster that began the division (Anew) names the nodes that take part in it. If this
+	// node's declaration lacks that roster, only its own step counts.
 	if at < 0 {
 		return count(&r.own) >= r.own.Division
 	}
@@ -44,6 +46,7 @@ func (r *Rosters) countsOf(count func(*Declaration) uint64) bool {
 		if id == r.own.Node {
 			s = &r.own
 		}
+		// A node that has left the newest roster, or has left the cluster for good, is not awaited.
 		takesPart := r.newest().lists(id) && !slices.Contains(r.gone, id)
 		return takesPart && (s == nil || count(s) < r.own.Division)
 	})
@@ -61,6 +64,8 @@ func (r *Rosters) Count() {
 
 // HearCounts takes the second and the third step, as far as the declarations of the other nodes
 // allow.
+//
+// A closed node, whose disk was copied or restored, states nothing.
 func (r *Rosters) HearCounts() {
 	if !r.closed && r.own.HeardCounts < r.own.Division && r.HasCounted() && r.countsOf(func(s *Declaration) uint64 { return s.Counted }) {
 		r.own.HeardCounts = r.own.Division

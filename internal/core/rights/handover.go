@@ -39,6 +39,12 @@ import (
 //     agreed once no node uses an earlier one.
 //   - A declaration is what one node publishes about its rosters and its parts.
 //   - Rights are the tokens of a strict limit that a node may spend without asking another node.
+//   - A node's horizon is a time that it has published. It uses no period that begins then or
+//     later, so that a new roster can divide those periods, from the roster's From on.
+//   - A division is one distribution of the running budgets. A roster with Anew begins a new one,
+//     which voids all earlier entitlements and handovers.
+//   - A node is outside if its last agreed roster does not list it, and gone if it has left the
+//     cluster for good. It is closed if it has lost its rights to a copy or a restore of its disk.
 
 // Entitlement is one node's part of the budgets of all periods that begin in an interval.
 type Entitlement struct {
@@ -136,6 +142,9 @@ const dayMS = int64(24 * time.Hour / time.Millisecond)
 //   - 1 if this month or the last one begins in it, in some time zone.
 //   - 0 otherwise.
 func (s Entitlement) need(starts []int64, horizon int64) int {
+	// A local month begins at most 14 hours before or after the month in UTC. month is the last
+	// start of a month that the entitlement may cover. 63 days span two months of 31 days, and a
+	// day for the time zones.
 	const zones = dayMS * 14 / 24
 	at, _ := slices.BinarySearch(starts, s.From)
 	month := monthStart(min(s.Until, horizon) + zones)
@@ -153,6 +162,9 @@ const maxStarts = 128
 
 // NoteStart states that a budget is in use whose period began at start, more than a day ago. All
 // nodes then keep its entitlements.
+//
+// The list drops its last entry when it is full. A start that is in the first half is in no danger
+// yet, so it does not cost a new declaration.
 func (r *Rosters) NoteStart(start int64) {
 	if at := slices.Index(r.own.Starts, start); r.closed || !r.Known() || at >= 0 && at < maxStarts/2 {
 		return
@@ -201,9 +213,12 @@ func (r *Rosters) holders() (list []holder) {
 		s := &r.peers[i]
 		h := holder{node: s.Node, stopped: s.Stopped, outside: s.outside() != nil, gone: slices.Contains(r.gone, s.Node), earlier: s.Term == 0}
 		h.borrows = s.joins() && !s.Stopped
+		// The entitlements of an earlier division are void.
 		if s.Division >= r.own.Division {
 			h.entitlements = s.allEntitlements()
 		}
+		// A gone node adopts no further rosters, so its declaration still claims the periods that
+		// those rosters have divided again.
 		if h.gone && len(h.entitlements) > 0 {
 			h.entitlements = r.Inheritance(&Handover{Entitlements: h.entitlements})
 		}
@@ -290,6 +305,7 @@ func (s *Shares) running(wall int64, of func(*holder) bool) (most float64) {
 		var part float64
 		for i := range s.holders {
 			if h := &s.holders[i]; of(h) {
+				// maxDebt serves as a budget so large that rounding does not matter.
 				part += float64(h.entitlements.Budget(start, maxDebt, 1, 0)) / maxDebt
 			}
 		}
@@ -399,11 +415,14 @@ func (r *Rosters) Serve() {
 		r.own.Run = r.runs[r.own.Node]
 		r.changed()
 	}
+	// The declaration may still say that an earlier process has stopped, or wanted to leave the
+	// roster. This process withdraws both, but keeps a wish to leave if it is about to stop itself.
 	if r.own.Term != 0 && !r.own.Stopped && (r.own.Leaving == 0 || r.declining) {
 		return
 	}
 	r.changed()
 	r.own.Stopped, r.own.Leaving = false, 0
+	// The epoch grows with every change of the declaration, so it exceeds every earlier term.
 	if r.own.Term == 0 { // an earlier version may have dropped the acceptances
 		r.own.Term, r.own.Unlisted = r.own.Epoch, r.own.Epoch-1
 	}
@@ -523,6 +542,8 @@ func (s *Declaration) cede(until int64) {
 // IsRecipient reports whether this node may accept a handover, or has accepted it and has yet to
 // execute it.
 func (r *Rosters) IsRecipient(w *Handover) bool {
+	// The handover must wait if it belongs to a division that this node has not adopted yet, or
+	// while the nodes change to a new division.
 	if x := r.newest(); w.Division > r.own.Division || x != nil && x.Anew && !x.Agreed {
 		return false
 	}
@@ -581,6 +602,8 @@ func (r *Rosters) Void(w *Handover) bool { return w.Division < r.own.Division }
 func (r *Rosters) Inheritance(w *Handover) Entitlements {
 	entitlements := w.Entitlements
 	for _, x := range r.own.Rosters {
+		// This node raises From when it gives its own part of earlier periods away. For the
+		// entitlements of another node, the original From counts, which Began keeps.
 		x.From = cmp.Or(x.Began, x.From)
 		entitlements = entitlements.endedBy(&x)
 	}
@@ -594,6 +617,8 @@ func (r *Rosters) Execute(w *Handover) {
 		r.own.Entitlements = r.bounded(slices.Concat(r.own.Entitlements, r.Inheritance(w)))
 	}
 	r.own.acceptance(w.HandoverID).Executed = true
+	// A dropped acceptance would look like a refusal, and the next recipient would execute the
+	// handover again. Unlisted tells the others that the list proves nothing about those terms.
 	for len(r.own.Accepted) > maxAccepted && r.own.Accepted[0].Executed {
 		r.own.Unlisted = max(r.own.Unlisted, r.own.Accepted[0].Term)
 		r.own.Accepted = r.own.Accepted[1:]

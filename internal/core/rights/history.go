@@ -36,6 +36,8 @@ func (r *Rosters) noteDivision(now int64) {
 		rosters = nil
 	}
 	same := func(a, b Roster) bool { return a.Version == b.Version && a.Agreed == b.Agreed }
+	// The parts can stay while the rates change: once all nodes of a roster have announced it
+	// (allWeighted), each refills in proportion to its part instead of at an equal rate.
 	sameRates := func(a, b Roster) bool { return a.allWeighted == b.allWeighted }
 	n := len(r.history)
 	sameParts := n > 0 && slices.EqualFunc(r.history[n-1].rosters, rosters, same)
@@ -60,6 +62,9 @@ func lastDivision(history []division) uint64 {
 
 // Shortfall returns what was missing in the capacity that a bucket has released with the last
 // change of these shares.
+//
+// A node that loses capacity lists these amounts while the new roster is not agreed yet. The nodes
+// that gain the capacity get it full, minus the listed amounts.
 func (s *Shares) Shortfall(b *Bucket) int64 {
 	if b.releasedIn != lastDivision(s.history) {
 		return 0
@@ -87,6 +92,8 @@ func (s *Shares) Resume(start, level int64, whole *ratelimit.Limit, unit int64, 
 // replay brings a bucket up to date. The bucket has followed the history up to the instant since,
 // at which the entry with the number known applied. replay applies that entry and all later ones.
 func (s *Shares) replay(b *Bucket, since int64, known uint64, whole *ratelimit.Limit, unit int64, seed uint64) {
+	// The history does not reach back to the bucket's entry, so the parts in between are unknown. A
+	// part of zero empties the bucket, and refills nothing until the first known entry.
 	if len(s.history) == 0 || s.history[0].number > known {
 		b.SetLimit(since, part{}.limit(whole))
 	}
@@ -101,6 +108,10 @@ func (s *Shares) replay(b *Bucket, since int64, known uint64, whole *ratelimit.L
 			continue
 		}
 		b.release(at, then.Limit(whole, unit, seed), d.number)
+		// With a single roster in use, the transition is over. Idle is set only if the nodes that
+		// lost capacity have listed what it lacked, and says for how long their unlisted buckets
+		// had refilled. If that was long enough to fill this limit, the gained capacity comes full.
+		// The listed amounts are charged separately.
 		if len(d.rosters) == 1 && fills(d.rosters[0].Idle, whole) {
 			b.Return(at, growth(&d.before, &d.rosters[0], s.self, whole.Capacity, unit, seed))
 		}

@@ -41,6 +41,7 @@ func (r *Rosters) reaches(node uint64) bool {
 // SetLasting sets the other members that have just answered, and have not begun to stop.
 func (r *Rosters) SetLasting(nodes []uint64) { r.lasting = append([]uint64{}, nodes...) }
 
+// stays reports whether a node is expected to keep running, so that it can take rights over.
 func (r *Rosters) stays(s *Declaration) bool {
 	lasts := r.lasting == nil || slices.Contains(r.lasting, s.Node)
 	return lasts && !s.Stopped && s.Leaving == 0 && !slices.Contains(r.gone, s.Node)
@@ -62,6 +63,8 @@ func (r *Rosters) WouldGather(reachable []uint64) bool {
 	return staying == 0 || (staying == 1 && r.recentSize() > 2)
 }
 
+// recentSize returns the greatest number of nodes, without the gone ones, in the rosters under
+// which this node has run for the last shrinkingTime.
 func (r *Rosters) recentSize() (size int) {
 	var age int64
 	for _, x := range slices.Backward(r.own.Rosters) {
@@ -98,12 +101,16 @@ func (r *Rosters) Complete() bool {
 }
 
 // responds reports whether a node can announce a roster, or need not.
+//
+// A node need not if it is gone, which means that it has left the cluster for good, or if it is
+// outside. A node's declaration is what it has published about its rosters.
 func (r *Rosters) responds(node uint64) bool {
 	s := r.declaration(node)
 	return node == r.own.Node || slices.Contains(r.gone, node) || s != nil && (s.outside() != nil || r.reaches(node) && !s.Stopped)
 }
 
-// current reports whether no member runs a version of clawd that knows no handovers.
+// current reports whether no member runs a version of clawd that knows no handovers. Such a version
+// publishes the term 0.
 func (r *Rosters) current() bool {
 	return !slices.ContainsFunc(r.peers, func(s Declaration) bool { return s.Term == 0 && !slices.Contains(r.gone, s.Node) })
 }
@@ -121,6 +128,9 @@ func (r *Rosters) Leaving() bool {
 		return false
 	}
 	x := r.newest()
+	// If such a roster is agreed, the node only has yet to move its limits of concurrency to it,
+	// and to list its open holds for the others. Until then, waiting is useful while the others can
+	// agree on a roster, or while one without this node is on its way.
 	if r.own.outside() == x && x.Version > r.own.Leaving {
 		return r.own.Places.Roster != x.Version
 	}
@@ -147,6 +157,11 @@ func (s *Declaration) outside() *Roster {
 
 // hasLeft reports whether a node has given up its part in the roster of a version, for all periods
 // to which x applies.
+//
+// z is the agreed roster without the node. It must lie between the two versions: it has then ended
+// the node's part in the earlier roster, and x does not precede it. A roster applies to the budgets
+// of the periods that begin at or after its From. If x began before z, the node might still have
+// its old part of the periods in between.
 func (r *Rosters) hasLeft(node, version uint64, x *Roster) bool {
 	s := r.declaration(node)
 	if s == nil {
@@ -207,7 +222,10 @@ func (r *Rosters) wanted(x *Roster) (nodes []uint64, awaited bool) {
 		switch {
 		case slices.Contains(r.gone, id):
 		case s != nil && s.Leaving != 0:
+			// Leaving is the newest version that the node knew when it asked. It waits for a later
+			// one, even if x does not list it.
 			awaited = awaited || s.Leaving >= x.Version && !s.Stopped
+		// A listed node keeps its part even while it is silent. A new node must respond.
 		case x.lists(id) || s != nil && r.serves(s):
 			nodes = append(nodes, id)
 		}

@@ -48,6 +48,9 @@ func (r *Rosters) surplus(giver, taker *Declaration) (given, kept Entitlements) 
 		giver: giver.allEntitlements(), taker: taker.allEntitlements(), movable: giver.Entitlements,
 		nodes: len(r.newest().Nodes), maySplit: func(Entitlement) bool { return false },
 	}
+	// A node of an earlier revision of the protocol gives only whole entitlements that it has
+	// inherited. A later one also gives those of its rosters, and may split them. It keeps the
+	// periods from the newest roster's From on, because that roster divides them equally.
 	if giver.Revision >= revisionOfSplits && len(giver.Rosters) > 0 {
 		s.movable = slices.Concat(giver.rosterEntitlements().between(math.MinInt64, giver.lastFrom()), giver.Entitlements)
 		s.maySplit = r.isNeeded(giver.Horizon)
@@ -78,6 +81,11 @@ func (r *Rosters) keepOnly(entitlements Entitlements, until int64) {
 
 // exchangesRebalancings reports whether a node runs, knows rebalancings, and has its part in the
 // newest roster.
+//
+// The roster lists the nodes that have equal parts, and is agreed once no node uses an earlier one.
+// This node takes no part while it may use no rights (closed or frozen), or is about to stop
+// (declining). Both nodes must be in the same division, because a new division of the running
+// budgets voids all entitlements. A node with the horizon 0 has not begun to use budgets.
 func (r *Rosters) exchangesRebalancings(s *Declaration) bool {
 	x := r.newest()
 	if x == nil || !x.Agreed || r.closed || r.frozen || r.declining {
@@ -99,6 +107,8 @@ func (r *Rosters) Rebalancing(wall int64, expectsHandover func(node uint64) bool
 		if len(given) == 0 || expectsHandover(taker.Node) {
 			continue
 		}
+		// The recipients may accept in this order, each only if those before it have declined: the
+		// taker, the other nodes, and at last this node, so that the entitlements are not lost.
 		return r.rebalancingOf(given, termsOf(slices.Concat(recipients[i:], recipients[:i], []*Declaration{&r.own}))), true
 	}
 	return w, false
@@ -125,6 +135,7 @@ func (r *Rosters) Give(w *Handover) {
 // each gets 30. The first recipient would otherwise have most of the budgets, and might stop before
 // it has passed any on.
 func (r *Rosters) GiveToSecondRecipient(w *Handover) (rebalancing Handover, due bool) {
+	// A node that may return names itself as the last recipient, so two others make three.
 	hasTwoRecipients := len(w.Recipients) == 3 && w.Recipients[2].Node == r.own.Node
 	if !hasTwoRecipients || !r.PassesHolds(w) {
 		return rebalancing, false

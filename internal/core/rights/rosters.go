@@ -242,6 +242,7 @@ func (r *Rosters) Adopt(now int64, in Roster) bool {
 	in.Idle = 0
 	in.Weighted = true
 	in.allWeighted = false
+	// A new division voids this node's parts of all running periods. conclude gives it new ones.
 	if in.Division > r.own.Division {
 		r.own.Division = in.Division
 		r.own.cede(in.From)
@@ -249,6 +250,8 @@ func (r *Rosters) Adopt(now int64, in Roster) bool {
 	}
 	r.own.Rosters = append(r.own.Rosters, in)
 	r.own.Entitlements = r.own.Entitlements.endedBy(&in)
+	// The oldest rosters may go only if an agreed one follows them, so that they are not in use.
+	// They still give this node parts of old periods, which it keeps as entitlements.
 	if extra := len(r.own.Rosters) - maxRosters; extra > 0 && r.own.Rosters[extra].Agreed {
 		dropped := slices.DeleteFunc(r.own.rosterEntitlements(), func(s Entitlement) bool { return s.Roster >= r.own.Rosters[extra].Version })
 		r.own.Entitlements = r.bounded(append(dropped, r.own.Entitlements...))
@@ -311,12 +314,18 @@ func (r *Rosters) changed() {
 	r.own.Epoch++
 	r.changes++
 	r.own.Awaits = nil
+	// A first roster has no predecessor whose nodes must announce it. The others wait for the
+	// members that this node knows instead, because one of those may know an earlier roster.
 	if x := r.newest(); x != nil && x.First && !x.Agreed {
 		r.own.Awaits = r.members
 	}
 }
 
 // agree ends a transition if no other node can use an earlier roster any more.
+//
+// If tokens move with the capacity (movesTokens), the caller ends the transition with Conclude
+// instead, after it has charged what the released capacity lacked. The first roster releases
+// nothing.
 func (r *Rosters) agree(now int64) bool {
 	x := r.newest()
 	if x == nil || x.Agreed || r.closed || r.movesTokens && !x.First || !r.agreed(x) {
@@ -330,9 +339,11 @@ func (r *Rosters) conclude(now int64) {
 	r.count(now)
 	x := r.newest()
 	x.Agreed = true
+	// The age is the time for which unused buckets have refilled, so forever makes them full.
 	if x.First && r.untouched(x.Version) {
 		x.Age = forever
 	}
+	// A roster that begins a new division also divides all periods before its From.
 	if at, listed := slices.BinarySearch(x.Nodes, r.own.Node); listed && x.Anew && x.Division == r.own.Division {
 		r.own.Entitlements = Entitlements{{Roster: x.Version, Until: x.From, At: at, Of: len(x.Nodes)}}
 	}
@@ -513,6 +524,10 @@ func (r *Rosters) Next(wall, margin int64) (next Roster, due bool) {
 	var awaited bool
 	next.Nodes, awaited = r.wanted(x)
 	next.From = max(r.own.Horizon, wall)
+	// refused means that x may never be agreed, so that a new roster must replace it. There are
+	// four causes: x lists a gone node that has not announced it; a peer cannot adopt x because its
+	// horizon has passed x.From; x applies to periods of which a node that has left the roster may
+	// still have a part; or a later roster has displaced x.
 	refused := !x.First && slices.ContainsFunc(x.Nodes, func(id uint64) bool {
 		return slices.Contains(r.gone, id) && !r.announced(x, []uint64{id})
 	})
@@ -526,6 +541,8 @@ func (r *Rosters) Next(wall, margin int64) (next Roster, due bool) {
 	isStuck := x.From < earliest || r.isDisplaced(x)
 	refused = refused || !x.Agreed && isStuck
 	next.Division, next.Anew = r.nextDivision(x)
+	// awaited means that a stopping node waits for a further roster. An ordinary change waits until
+	// all nodes use x, because a node that skipped x would lose the tokens that come with it.
 	changed := awaited || next.Anew || !slices.Equal(x.Nodes, next.Nodes)
 	return next, len(next.Nodes) > 0 && (refused || changed && r.settled(x))
 }

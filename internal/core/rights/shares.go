@@ -133,6 +133,9 @@ const Closed = -maxDebt
 // Budget returns this node's part of the budget of a period that begins at start, in unix ms. It is
 // Closed on a suspended, frozen or stopping node and beyond the horizon; see [Rosters.Extend].
 func (s *Shares) Budget(start, size, unit int64, seed uint64) int64 {
+	// Besides, the budgets are closed while the nodes change to a new division (dividing), until
+	// all have read the spending for it (counting), and while the parts of two merged clusters
+	// exceed the whole (withheld).
 	isUnable := s.closed || s.frozen || s.stopping
 	awaitsDivision := s.dividing || s.counting || s.withheld
 	if isUnable || awaitsDivision || start >= s.horizon {
@@ -163,6 +166,8 @@ func (s *Shares) Fill(now int64, whole *ratelimit.Limit, unit int64, seed uint64
 		}
 		level = refill(level, age, r.part(s.self, whole.Capacity, unit, seed).limit(whole))
 	}
+	// r.Idle is the time for which unused buckets had refilled on the nodes from which the part
+	// came. Together with the age, that may be long enough for any part of this limit to be full.
 	if fills(idle, whole) {
 		level = whole.Capacity
 	}
@@ -201,6 +206,8 @@ func (s *Shares) Uptime(now int64) Uptime {
 // no wall clock. If the record has the age 100 s, the last declaration has 160 s, and the part
 // refills 1 token a second, the bucket starts with 60 more tokens.
 func (s *Shares) AtStart(level int64, stored Uptime, whole *ratelimit.Limit, unit int64, seed uint64) int64 {
+	// restored has the rosters of the last declaration on disk. A bucket can reach the disk with
+	// tokens of a roster that this declaration does not show as agreed.
 	if !slices.ContainsFunc(s.restored, func(r Roster) bool { return r.Agreed && r.Version >= stored.Roster }) {
 		return min(level, 0) // the level may contain tokens that came with a roster, and the node will conclude that transition again
 	}
@@ -208,9 +215,13 @@ func (s *Shares) AtStart(level int64, stored Uptime, whole *ratelimit.Limit, uni
 		if r.Version == stored.Roster {
 			r.Age -= stored.Age
 		}
+		// A later roster has brought its added capacity full if that capacity had been idle for
+		// long enough. The roster 0 means that the record's instant is unknown, so nothing is
+		// added.
 		if i > 0 && stored.Roster != 0 && r.Version > stored.Roster && fills(r.Idle, whole) {
 			level += growth(&s.restored[i-1], &r, s.self, whole.Capacity, unit, seed)
 		}
+		// The age is negative if the record is newer than the declaration.
 		if stored.Roster != 0 && r.Version >= stored.Roster && r.Age >= 0 {
 			level = refill(level, r.Age, r.part(s.self, whole.Capacity, unit, seed).limit(whole))
 		}

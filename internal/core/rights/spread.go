@@ -107,12 +107,17 @@ func (s *spread) divideInterval(entitlements Entitlements) (given, kept Entitlem
 	}
 	last := len(entitlements) - 1
 	// Pieces are never joined again, so a small imbalance is not worth them.
+	//
+	// A split needs a giver with more than half of the budgets, or a taker with less than 70 % of
+	// an equal part. The last entitlement is the smallest.
 	isLopsided := rich > 0.5+rounding || poor < 0.7*fair
 	if isLopsided && s.maySplit(entitlements[last]) {
 		if given, kept = slices.Concat(entitlements[:last], entitlements[last].splitAmong(s.nodes)).pick(due); len(given) > 0 {
 			return given, kept
 		}
 	}
+	// Nothing fits into what is due. The smallest entitlement still moves if it is smaller than the
+	// difference, because the difference then shrinks.
 	if rich-poor > entitlements[last].size()+rounding {
 		return entitlements[last:], entitlements[:last]
 	}

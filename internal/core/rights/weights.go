@@ -28,6 +28,8 @@ func smaller(a, b fraction) fraction {
 // refillOf returns the refill of a node whose part has an equal rate so far.
 func (r *Roster) refillOf(p part, size, unit int64) fraction {
 	units := size / unit
+	// Equal rates are right if the parts are equal: the limit has at most one unit for each node,
+	// divides evenly, or is large. They also apply if this node has not stated Weighted.
 	if !r.Weighted || units <= int64(len(r.Nodes)) || units > maxWeightedUnits || units%int64(len(r.Nodes)) == 0 {
 		return p.refill
 	}
