@@ -106,11 +106,14 @@ func Open(key string, t Terms, shares *rights.Shares, mono, wholeLeft int64) *Ac
 	s := empty(key, t.Policy)
 	s.shares = shares
 	if s.kind != Refilling {
+		// What was consumed so far has spent no rights, so the nodes divide only the remainder.
 		s.before = t.Spent
 		return s
 	}
 	whole := &t.Policy.Limit
 	part := shares.Limit(whole, s.unit, s.seed)
+	// Fill is what an unused part has refilled. The node also gets no more than its fraction of
+	// wholeLeft, because the limit may have been used before it became strict.
 	level := min(shares.Fill(mono, whole, s.unit, s.seed), MulDiv(max(wholeLeft, 0), part.Capacity, whole.Capacity))
 	s.bucket = rights.NewBucket(mono, level, part)
 	return s
@@ -119,7 +122,7 @@ func Open(key string, t Terms, shares *rights.Shares, mono, wholeLeft int64) *Ac
 // Kind returns how the rights come back.
 func (s *Account) Kind() Kind { return s.kind }
 
-// Shares returns the shares that the account follows.
+// Shares returns the shares that the account follows: this node's part of each limit.
 func (s *Account) Shares() *rights.Shares { return s.shares }
 
 // Follows reports whether the account is up to date with shares and a generation of the policies.
@@ -188,6 +191,8 @@ func (s *Account) Charge(mono, n int64) {
 // GiveBack returns n that this node has spent.
 func (s *Account) GiveBack(mono, n int64) {
 	if s.kind != Refilling {
+		// A refund may also concern what was consumed before the budget became strict (before).
+		// Used then becomes negative.
 		s.allowance.Used -= min(n, s.allowance.Used+s.before)
 		return
 	}
@@ -199,6 +204,9 @@ func (s *Account) GiveBack(mono, n int64) {
 func (s *Account) ReturnRest(n int64) { s.allowance.Used -= n }
 
 // Full reports whether a bucket without a record would have the same rights.
+//
+// An open transfer has reserved room in the bucket. A bucket that is releasing has lost capacity to
+// a new roster of nodes, and must stay until the node has listed what that capacity lacked.
 func (s *Account) Full(mono int64) bool {
 	if s.kind != Refilling || s.transfer != nil {
 		return false

@@ -45,6 +45,10 @@ func OpenPaused(key string, t Terms) *Account {
 }
 
 // Pause notes the consumption at which a budget has ceased to be strict.
+//
+// The caller calls it at each change of the policy while the budget is not strict. Without a rule,
+// the limit is deleted and no call counts in it. With a rule, it is eventual: calls count, but
+// spend no rights. The budget is dormant only if it went from strict to deleted, and has stayed so.
 func (s *Account) Pause(t Terms) {
 	hasLimit := t.Policy.Rule != nil
 	s.dormant = s.kind == Periodic && !hasLimit && (s.dormant || !s.paused)

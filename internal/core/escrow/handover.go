@@ -26,6 +26,8 @@ func (s *Account) Cede(t Terms, w *rights.Handover, earlier *rights.Shares, held
 	b := s.allowance.Cede(held)
 	b.Basis = s.basis(t)
 	if !t.Policy.Strict {
+		// The size of the budget is unknown, so assume the most that s.before can take from the
+		// part.
 		_, most := s.reduction(w.Entitlements, s.before)
 		b.Beyond -= most
 		return b
@@ -66,7 +68,12 @@ func (s *Account) basis(t Terms) *rights.Basis {
 
 // Inherit adds the result of another node's Cede or GiveEntitlements. had are the shares of this
 // node without the new entitlements.
+//
+// A budget is paused while it is not strict. Its size is then unknown, so reduction can only bound
+// what the entitlements lose when the budget shrinks. Each case takes the bound that gives this
+// node less.
 func (s *Account) Inherit(t Terms, had *rights.Shares, entitlements rights.Entitlements, b rights.Balance) {
+	// A node that has no part even of a huge budget has no entitlements for this period.
 	if b.Basis != nil && had.Part(s.start, hugeBudget, 1, s.seed) == 0 {
 		s.adopt(t, b.Basis)
 	}

@@ -33,6 +33,8 @@ const hugeBudget = 1 << 62
 // returns it. split tells how the kept and the given entitlements divide any amount.
 func (s *Account) dividePaused(split func(int64) rights.Split) rights.Balance {
 	left := s.allowance.Left(0)
+	// left is the allowance without the node's part, and may have either sign. givenOf is 0 for a
+	// negative amount, so only one of the two terms counts.
 	given := s.givenOf(left, split) - s.givenOf(-left, split)
 	carried := s.givenOf(s.allowance.Carried, split)
 	s.allowance.Inherit(rights.Balance{Beyond: carried - given, Carried: -carried})
@@ -65,6 +67,8 @@ func (s *Account) reduction(entitlements rights.Entitlements, amount int64) (lea
 		if entitlement.Of <= 0 || !entitlements[i:i+1].Cover(s.start) {
 			continue
 		}
+		// The tokens of a budget are dealt in turn to Of positions. Each full round costs an
+		// entitlement one token, and an incomplete round costs it at most one.
 		round := int64(entitlement.Of) * ratelimit.Token // one token for each entitlement
 		each := amount / round * ratelimit.Token
 		least += each
@@ -85,6 +89,11 @@ func (s *Account) Dormant() bool { return s.dormant }
 
 // resume takes from the rights what was consumed while the budget was not strict. If holds have
 // returned more than that, each node adds its part of the difference.
+//
+// pausedAt is the consumption when the pause began, and t.Spent is the present one. before is what
+// was consumed before the budget was first strict. If before exceeds the size, nothing was left to
+// divide, so a lower consumption adds no rights. Only an eventual limit keeps the unused rest of
+// holds from returning to the rights at once, so only then is a lower consumption made up for.
 func (s *Account) resume(t Terms) {
 	hasShrunk := s.eventual && t.Spent < s.pausedAt
 	s.paused = false

@@ -135,6 +135,8 @@ func (s *Account) backOff(now crdt.Instant, g *Transfer, got, others int64) {
 		least, most = min(max(fill/64, 10*time.Millisecond), least), min(max(fill/8, 10*time.Millisecond), most)
 	}
 	if s.isAskingCostly() {
+		// With far peers, the pause lasts at least four round trips, or half of the time in which
+		// the part fills if that is shorter.
 		least = max(least, min(s.bucket.TimeToFill()/2, 4*s.roundTrip))
 		most = max(most, least)
 	}
@@ -177,6 +179,8 @@ func (s *Account) ReviewBackoff(refunded uint64, fits bool) {
 
 // MayAsk reports whether a request to the other nodes can be useful now.
 func (s *Account) MayAsk(mono int64) bool {
+	// The far peers were short at the last question, and a transfer is still open. A further one
+	// would reserve more room, and cost this node its own refill.
 	if s.fruitless > 0 && s.Busy() && s.isAskingCostly() {
 		return false
 	}

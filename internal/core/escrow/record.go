@@ -101,6 +101,9 @@ func Read(key string, p *ratelimit.Compiled, k *storage.Checkpoint, shares *righ
 	return s
 }
 
+// readAllowance reads the marks that Write has added after the owner. The marks, and not the
+// present policy, decide the kind, because the policy may have changed. The result is the instant
+// of a refilling limit's level, on a clock that runs only while the node has its part.
 func (s *Account) readAllowance(marks []storage.Mark) (stored rights.Uptime) {
 	s.kind = Refilling
 	for ; len(marks) > 0; marks = marks[1:] {
