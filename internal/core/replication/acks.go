@@ -51,6 +51,9 @@ func (s *State) acknowledged(commit.Tx) crdt.VersionVector {
 	out := make(crdt.VersionVector, len(s.runs.all))
 	for o, seq := range s.durableVV {
 		run := s.runs.all[o]
+		// A run is sealed when its process has ended. The members delete its rows once they all
+		// acknowledge the same seq, so the seq must be all that this node has of it. incomplete is
+		// set while this node has rows beyond its vector, and s.recv has the vector in memory.
 		if run == nil || run.incomplete == 0 && run.stage < runCollected && (s.recv.Vector(o).Seq <= seq || !run.Sealed()) {
 			out[o] = seq
 		}

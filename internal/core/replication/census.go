@@ -167,6 +167,9 @@ func (c Census) All() int { return max(c.Serving(), c.Majority()) }
 
 // MissingVotes returns how many more voters a majority needs, beside this node and the peers that
 // have something.
+//
+// A stranger counts among the voters, but its copy does not: the register in which it waits for its
+// vote may not have arrived yet.
 func (c Census) MissingVotes(has func(crdt.NodeID) bool) int {
 	return c.Votes() - c.count(func(m *MemberInfo) bool { return m.Votes() && !m.isStranger && (m.Self || has(m.Node)) })
 }
@@ -259,6 +262,8 @@ const quorumMemory = 24 * time.Hour
 // begins, the peers of the other side are found to have failed one after the other, and each would
 // vouch for the failure of those before it.
 func (c Census) mayTakeShares(sinceFailure time.Duration) bool {
+	// A member counts if it was alive within quorumMemory, has not left, and has had a vote. A peer
+	// that abstains since a clean stop does not count, but this node always counts itself.
 	takesPart := func(m *MemberInfo) bool {
 		return m.wasAlive && m.State != PeerLeft && !m.Newcomer && (m.Self || !m.Abstains)
 	}

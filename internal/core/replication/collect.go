@@ -165,6 +165,8 @@ func (c *cellPass) dropRows(kind crdt.Kind, key string) (ahead bool, err error) 
 			return false
 		}
 		c.stats.Dropped++
+		// Short-lived rows, which have a shorter idle time, stay out of this record. The merge uses
+		// it to notice a row that continues a collected one.
 		if c.idle == c.s.opts.Idle {
 			c.dropped[o] = max(c.dropped[o], row.Seq)
 		}
@@ -240,6 +242,8 @@ func (s *State) runDue(tx commit.Tx, run *knownRun, members []crdt.NodeID) bool 
 	age := max(tx.Now.Proven()-run.SealedAt, time.Duration(tx.Now.Mono-run.sealedSeen).Milliseconds()) // SealedAt may be misdated
 	overdue := age >= s.opts.ForgetAfter.Milliseconds()
 	switch {
+	// An overdue run needs no quiet time: it is enough that all members have ever acknowledged
+	// exactly what this node has stored. The seq is at least 1, for the reason given below.
 	case run.stage >= runCollectedByPeer, overdue && s.acks.Agree(o, max(s.durableVV[o], 1), members, 0):
 		return true
 	case tx.Now.Mono < quiet, age < s.opts.Idle.Milliseconds():

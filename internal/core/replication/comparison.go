@@ -203,11 +203,13 @@ type Findings struct {
 func (s *State) EndStep(
 	now crdt.Instant, st *Step, peer crdt.NodeID, theirs *antientropy.Differences, floor crdt.VersionVector,
 ) (f Findings, err error) {
+	// The peer may have reached its bound on keys or bytes before the end of the range.
 	shortened := theirs.Upto > st.After && st.Contains(theirs.Upto)
 	if len(theirs.Sums) != len(st.Sums) || theirs.Upto != st.Upto && !shortened {
 		return f, fmt.Errorf("%w: the answer is about another range", antientropy.ErrMalformed)
 	}
 	for o, seq := range floor {
+		// The greatest seq stands for a run that this node has collected, which no repair touches.
 		if theirs.Have[o] < seq && st.have[o] != math.MaxUint64 {
 			return f, ErrBehind
 		}
@@ -231,6 +233,8 @@ func (s *State) EndStep(
 		if equal || !st.Contains(key) {
 			continue
 		}
+		// Only a total that all nodes keep must be equal. Each node deletes the others at its own
+		// time.
 		if st.Kind != crdt.KindRegister && s.buckets.Collector.Lasts(latest, st.Kind, key) {
 			f.Unequal = append(f.Unequal, key)
 			f.HasMore = f.HasMore || !there.Covers(here)
@@ -303,6 +307,8 @@ func (s *State) repairRecord(now crdt.Instant, st *Step, peer crdt.NodeID, ours,
 		tx := s.node.Read()
 		run := s.runs.of(o)
 		tx.End()
+		// An entry beyond this node's vector, or of an unknown run, is not lost: a pull will bring
+		// it.
 		if e.Seq() > st.have[o] || run.Origin == 0 {
 			continue
 		}

@@ -132,17 +132,22 @@ func (s *State) Repair(now crdt.Instant, p *antientropy.Page) (repaired int, err
 	due := s.collectable(now).due
 	tx := s.node.Begin(now)
 	defer tx.End()
+	// Only this process writes its own run. The rows of a run that is collected, or due for that,
+	// are missing on purpose.
 	if p.Run.Origin == s.node.Run || s.runs.isCollected(p.Run.Origin) || due[p.Run.Origin] {
 		return 0, nil
 	}
 	if s.clockWentBack(tx) {
 		return 0, nil // what this node has collected by its age would look lost
 	}
+	// The run is live, and its own node is in contact with this one, so another node's copy of its
+	// rows is not trusted.
 	if !s.runs.of(p.Run.Origin).Sealed() && s.recv.NeedsNoRelay(p, now.Mono) {
 		return 0, nil // a check with the node of the run itself repairs these
 	}
 	m := s.mergerOf(tx, p)
 	m.from.Repair, m.from.Deferred = true, false
+	// A run announces a stable time, and every node collects the rows that were idle by that time.
 	stable := max(p.Stable, s.recv.Vector(p.Run.Origin).Stable) // also of a sealed run, whose rows were collected by it
 	before := s.regs.Stats().Written
 	for i := range p.Entries {

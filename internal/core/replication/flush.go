@@ -157,6 +157,9 @@ func (s *State) takeChanges(tx commit.Tx, f *Flush) {
 	s.limitVectors(tx, f.vectors)
 	s.takeCollectedRuns(tx, f) // first, so that the flush does not describe a run that it forgets
 	f.runs = s.runs.takeDirty(f.upto > 0)
+	// A node that has copied a donor's snapshot begins that import again if it restarts. That must
+	// end as soon as a peer knows of the node, or the node writes something that a new copy would
+	// lose.
 	if s.importOpen && (s.contacted || f.upto > f.base || f.Registers.Len() > 0) {
 		f.Batch.FinishImport()
 		f.finishesImport = true
@@ -265,6 +268,7 @@ func (s *State) EndFlush(f *Flush, now crdt.Instant, err error) {
 	s.buckets.Collector.Evict(now)
 }
 
+// noteStored records the vectors of a flush as durable, so that this node acknowledges them.
 func (s *State) noteStored(f *Flush, now crdt.Instant) {
 	defer s.node.Begin(now).End()
 	for o, v := range f.vectors {
@@ -275,6 +279,9 @@ func (s *State) noteStored(f *Flush, now crdt.Instant) {
 }
 
 // restamp moves the stable time of the own run as far as the members allow.
+//
+// The stable time travels in this run's pages. All nodes delete a row of the run once that time is
+// Options.Idle past the row's last change.
 func (s *State) restamp(tx commit.Tx) {
 	s.own.advance(tx.Now, s.acks.Min(s.node.Run, s.otherMembers()), s.opts.Idle, s.opts.MessageLife)
 }
@@ -305,6 +312,8 @@ func (s *State) revert(f *Flush, uncertain bool) {
 	s.runs.collected = append(s.runs.collected, f.collected...)
 	s.runs.purged = append(s.runs.purged, f.purged...)
 	s.flushing = nil
+	// While uncertain is set, this node publishes no page that claims to be complete without a
+	// flush.
 	s.own.uncertain = s.own.uncertain || uncertain && !f.PushEarly
 	if f.PushEarly && len(f.Pages) > 0 {
 		s.own.unstored = true // A peer may have missed that push.

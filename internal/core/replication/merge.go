@@ -88,9 +88,12 @@ func (s *State) mergePage(now crdt.Instant, p *antientropy.Page, pushed bool) er
 	s.node.Clock.Observe(p.Clock, now.Wall)
 	tx := s.node.Begin(now)
 	defer tx.End()
+	// A preface only lets the features decide whether this node may merge the rest of the answer.
 	if !pushed && p.Session == antientropy.PrefaceSession {
 		return s.askFeatures(tx, p, pushed)
 	}
+	// wasForgotten means that this node has collected the run so long ago that it has deleted the
+	// run's description, too. The run looks new, but its rows are already in the totals.
 	wasForgotten := s.forgotRun(tx, p.Run)
 	if err := s.node.Store.Err(); err != nil { // also if the run's receipt could not be read
 		return err
@@ -107,6 +110,7 @@ func (s *State) mergePage(now crdt.Instant, p *antientropy.Page, pushed bool) er
 	s.merging = true
 	defer s.endPage(tx)
 	s.learnRun(tx, p.Run)
+	// learnRun has just recorded the run again, and it must not count as uncollected.
 	if p.Collected && wasForgotten {
 		s.runs.collect(s.runs.all[p.Run.Origin])
 	}
@@ -155,6 +159,8 @@ func (s *State) Merging(commit.Tx) bool { return s.merging }
 
 // admitPage checks whether this node accepts the page's run from its sender.
 func (s *State) admitPage(tx commit.Tx, p *antientropy.Page, pushed, wasForgotten bool) error {
+	// A forgotten node may send nothing. Neither may a process that started after its node had
+	// left. A member may still relay the changes of either.
 	if s.former.forgotten[p.From] != 0 || p.Run.Node == p.From && s.former.refuses(p.Run) {
 		return antientropy.ErrForgotten
 	}
@@ -166,6 +172,7 @@ func (s *State) admitPage(tx commit.Tx, p *antientropy.Page, pushed, wasForgotte
 		// A compromised member could forge rows of others, or seal their runs.
 		return &antientropy.GapError{Origin: p.Run.Origin, Have: s.recv.Vector(p.Run.Origin).Seq, From: p.AfterSeq, Relayed: true}
 	}
+	// The rows would count a second time. A page that is marked as collected brings only registers.
 	if !p.Collected && wasForgotten {
 		if pushed {
 			return antientropy.ErrCollected
@@ -198,6 +205,10 @@ func (m *merger) finish(p *antientropy.Page) {
 // mergeCollected merges a page of a run that this node or the sender has collected. All members
 // had the rows of that run, so mergeCollected joins only the registers, which refer to the run
 // until a running process republishes them.
+//
+// It skips two kinds of registers that may have been deleted here without a trace: those of a
+// feature that drops old ones (Forgets), and those whose tombstones are kept only briefly
+// (EndsEarly).
 func (s *State) mergeCollected(tx commit.Tx, p *antientropy.Page) error {
 	run := s.runs.all[p.Run.Origin]
 	before := run.stage >= runCollected

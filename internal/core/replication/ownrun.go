@@ -108,6 +108,8 @@ func (o *ownRun) advance(now crdt.Instant, acked uint64, idle, messageLife time.
 		}
 	}
 	life := messageLife.Nanoseconds()
+	// About 16 candidates cover the lifetime of a message. The first one is the newest that is old
+	// enough, if there is any.
 	if n := len(o.candidates); n == 0 || now.Mono-o.candidates[n-1].at >= life/16 {
 		o.candidates = append(o.candidates, stableCandidate{now.Mono, stable, acked})
 	}

@@ -98,6 +98,7 @@ func (s *State) followStop(tx commit.Tx, name string, reg *crdt.Register) bool {
 	switch "." + suffix {
 	case awaySuffix:
 		record.away = flag
+		// A deletion that is read from the disk at the start is no recent return.
 		if reg.Deleted && s.regs.Loaded() {
 			record.returnedAt = tx.Now.Mono
 		}
@@ -194,6 +195,9 @@ func (s *State) Stop(now crdt.Instant) (stated bool, err error) {
 // BeginCatchUp tells the buckets since when this node has missed the rows of its peers. Resume
 // ends the catch-up. After a crash, the last time on the disk stands for the end of the previous
 // process.
+//
+// The buckets credit the refill of that time, so that the missed consumption causes no debt.
+// ranUntil is 0 on a node that has never run.
 func (s *State) BeginCatchUp(now crdt.Instant) {
 	tx := s.node.Begin(now)
 	defer tx.End()

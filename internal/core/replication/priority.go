@@ -50,6 +50,9 @@ func (s *State) AnswerPriority(now crdt.Instant, q *antientropy.Pull, spaces []b
 	}
 	for _, o := range known {
 		entries := missing[o.run.Origin]
+		// A run is one process of a node, and each page has the changes of one run. The asking
+		// process has its own changes, and the pull has separate pages for runs whose rows are
+		// deleted.
 		if o.stage >= runCollected || o.run.Origin == q.Run.Origin {
 			continue
 		}
@@ -58,6 +61,7 @@ func (s *State) AnswerPriority(now crdt.Instant, q *antientropy.Pull, spaces []b
 		if err := g.Cut(entries); err != nil {
 			return err
 		}
+		// Pause sends the remaining entries without the complete page that would move the vector.
 		if err := g.Pause(); err != nil {
 			return err
 		}

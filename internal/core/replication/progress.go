@@ -15,6 +15,9 @@ import (
 
 // Reached reports whether this node has the changes of a run up to a seq, or what has replaced
 // them.
+//
+// A vector is in doubt if a peer has left out a replaced register, and the register that replaced
+// it has not arrived yet.
 func (s *State) Reached(tx commit.Tx, run crdt.Origin, seq uint64) bool {
 	return s.doubts.limit(run, s.knownUpTo(tx, run)) >= seq
 }
@@ -27,6 +30,10 @@ func (s *State) Running(_ commit.Tx, run crdt.Origin) bool {
 
 // Visible returns a version that covers all that a reader can see on this node, except the own
 // changes that no flush has taken yet.
+//
+// A run is one process of a node, and its vector is the seq up to which this node has all its
+// changes. A reader also sees the changes beyond the vector, from a series of pages whose end is
+// missing. incomplete is the last seq of those.
 func (s *State) Visible(commit.Tx) crdt.VersionVector {
 	version := s.recv.Version()
 	for o, run := range s.runs.all {
@@ -51,6 +58,8 @@ func (s *State) Written(commit.Tx) uint64 { return s.durableVV[s.node.Run] }
 func (s *State) Settled(commit.Tx) crdt.VersionVector {
 	version, others := make(crdt.VersionVector, len(s.runs.all)), s.otherMembers()
 	for o := range s.runs.all {
+		// If some member has collected a run, which means deleted its rows, all members had all of
+		// it.
 		version[o] = math.MaxUint64
 		if !s.runs.everyMemberHas(o) {
 			version[o] = min(s.durableVV[o], s.acks.Min(o, others))
@@ -82,6 +91,9 @@ func (s *State) HeardAll(tx commit.Tx) int64 {
 // hurryFor starts a full flush if the asking node may be waiting for this node to acknowledge its
 // writes.
 func (s *State) hurryFor(_ commit.Tx, q *antientropy.Pull) {
+	// The asking node has stored more of its run than this node has, and this node has further
+	// changes of that run in memory. Only a full flush writes those, and only stored changes are
+	// acknowledged.
 	if o := q.Run.Origin; s.durableVV[o] < q.Durable[o] && s.dirtyVectors[o] {
 		s.node.RequestFull()
 		s.node.RequestFlush()

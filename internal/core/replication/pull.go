@@ -102,6 +102,8 @@ func (s *State) AnswerPull(now crdt.Instant, q *antientropy.Pull, emit func(*ant
 		if nothingNew := !listed || q.Have[o.run.Origin] > v.Seq; nothingNew && !o.incomplete {
 			continue
 		}
+		// If this node has deleted rows that the asking replica lacks, it leaves the run out. The
+		// replica's vector would otherwise pass those rows, and hide their loss.
 		if dropped, err := a.hasDroppedMore(o); err != nil {
 			return err
 		} else if !dropped {
@@ -188,6 +190,8 @@ func (a *answer) newerRun(known []offer) error {
 // republished, and for ever if the node that must republish them were lost.
 func (a *answer) collectedRun(o *offer) error {
 	have, asked := a.q.Have[o.run.Origin]
+	// A run is collected when all members had its rows, and this node deletes them. It is purged
+	// when no row or register of it is left. A replica that does not name it then needs nothing.
 	if o.stage == runPurged && !asked {
 		return nil
 	}
@@ -211,6 +215,7 @@ func (a *answer) lacks(o *offer) bool {
 func (a *answer) runs(list []*offer) error {
 	var open []*antientropy.Pager
 	for i, o := range list {
+		// The session can end at once if it has no entries, or if no later run has any.
 		if !a.lacks(o) || !slices.ContainsFunc(list[i+1:], a.lacks) {
 			if err := a.run(o, a.vectors[o.run.Origin]); err != nil {
 				return err

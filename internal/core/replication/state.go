@@ -13,7 +13,13 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// Options configure replication. replica.Options describes them, and has the defaults.
+// Options configure replication. replica.Options has the defaults.
+//
+// A row, which is what one process of a node has consumed under a key, is deleted after Idle
+// without a change. MessageLife is the longest time for which a message can be on its way. After
+// ForgetAfter, the deletion stops waiting for an absent member. The rows of peers wait in memory
+// for at most MergeInterval before a flush writes them. After ReleaseAfter, the limits keep nothing
+// free for a failed peer any more. PageRows and PageBytes bound one message.
 type Options struct {
 	Cluster, Name                  string
 	Idle, MessageLife, ForgetAfter time.Duration

@@ -47,6 +47,11 @@ func (s *State) PublishUrgent(now crdt.Instant) (p Publication, needsFlush bool)
 // belong to a register, such as a hold or the claim of an idempotency key. If a crash lost that
 // register while the peers have the row, a repeated call would count twice.
 func (s *State) mayPublishAlone(tx commit.Tx) bool {
+	// The pages claim that the peers have every change of this process up to their sequence number
+	// (seq). That is untrue if some seq was not pushed yet, if a flush holds its pages back until
+	// its fsync, or if a failed flush that no peer has may be on the disk (uncertain). syncFirst
+	// means that a row follows from a peer's register, and would be changed again after a crash.
+	// After an error of the store, the rows may be wrong.
 	earlierPagesWait := s.own.seq != s.own.pushed || s.flushing != nil && !s.flushing.PushEarly
 	if earlierPagesWait || s.own.uncertain || s.syncFirst || len(s.peers) == 0 || s.node.Store.Err() != nil {
 		return false

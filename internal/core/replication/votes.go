@@ -70,6 +70,9 @@ func (s *State) admit(tx commit.Tx) {
 	if !s.awaitsVote() || s.stopping {
 		return
 	}
+	// CaughtUp says whether this node has all that a member named in its last acknowledgement, and
+	// when that arrived. A member may be ahead if it is in contact, and this node does not have all
+	// that.
 	isCaughtUp := func(m *MemberInfo) bool {
 		at, isKnown := s.CaughtUp(tx, m.Node)
 		return m.Self || isKnown && tx.Now.Mono-at <= voteSilence.Nanoseconds()
