@@ -85,6 +85,8 @@ func (d *debit) adaptive() *refill.Agent {
 // member and its parent have the same pool, only the member draws, so that the call counts once.
 func drawerAt(debits []debit, i int) *refill.Agent {
 	a := debits[i].adaptive()
+	// Limited marks the bucket of a further limit, such as a parent's. The agent's own bucket
+	// always draws.
 	if a == nil || !debits[i].c.policy.Limited {
 		return a
 	}
@@ -113,6 +115,7 @@ func drawPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view *rat
 			pool, total = a.Pool(), poolTotal(debits, a.Pool())
 		}
 		draw := drawOf(q, pool, i, d.amount, max(d.left, d.amount))
+		// If the call has to wait for other nodes, it asks for all its debits of this pool at once.
 		if draw.Await > 0 && q.PoolTokens == 0 {
 			draw.Await = total
 		}

@@ -55,6 +55,9 @@ func (t *Table) ConsumeBatch(
 	b := BatchOutcome{Allowed: true, Binding: -1}
 	least := t.Policies().MinCapacity
 	for i := range qs {
+		// A request that no limit can ever allow must fail the batch before the others take
+		// anything. That check locks the request's buckets, so skip it for a request that only asks
+		// for tokens within the smallest capacity of all policies, and brings no limit of its own.
 		if q := &qs[i]; q.Inline.Capacity == 0 && q.Tokens <= least && q.Money|q.Holds|q.Classes.Input|q.Classes.Output == 0 &&
 			q.Calls <= ratelimit.Token {
 			continue // fits whichever policy it is
@@ -126,6 +129,8 @@ func (b *batch) sharesOf(i int) []share {
 
 // add adds a debit of the i-th request.
 func (b *batch) add(i int, d debit) {
+	// A debit under a limit of concurrency has no cell, so it stays separate. A sum that overflows
+	// becomes the greatest amount.
 	at, seen := b.at[d.c]
 	if !seen || d.c == nil {
 		at = len(b.debits)

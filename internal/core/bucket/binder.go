@@ -48,6 +48,8 @@ type binder struct {
 // policy's limit.
 func (bn *binder) bindLocked(c *cell, now crdt.Instant) {
 	set := bn.policies.Load()
+	// present is set once the cell's bucket has a level. A cell that only counts needs none: it
+	// belongs to a budget, whose remainder follows from the total, or to a strict limit.
 	if c.bound == set.Gen && (c.present || c.policy.CountsOnly) {
 		return
 	}
@@ -96,6 +98,8 @@ func (bn *binder) rebindLocked(c *cell, now crdt.Instant, since int64) {
 		// As of the time at which the policy arrived, so that it does not matter when the bucket
 		// is used.
 		c.bucket.Resize(min(now.Mono, since), &old.Limit, c.limit(), bn.view.Load())
+		// The policy may have changed while this node was down. The peers have then admitted calls
+		// at the higher rate, so the bucket gets the refill that it has missed.
 		if bn.absence.IsCatchingUp(since) {
 			c.bucket.Refund(min(now.Mono, since), c.limit(), bn.view.Load(), bn.absence.missedRefill(&old.Limit, c.limit()))
 		}
@@ -141,6 +145,9 @@ func (bn *binder) bindAdaptive(c *cell, now crdt.Instant) {
 func (bn *binder) bindRights(c *cell, now crdt.Instant) {
 	switch s := c.strict(); {
 	case c.policy.Strict:
+		// The rights are the tokens of a strict limit that this node may spend. They cannot wait
+		// for the first call if they depend on the present state: the consumption of a budget, the
+		// level of a limit that was eventual, or existing rights.
 		if c.strictKind() == escrow.Periodic || c.present || s != nil {
 			bn.strictOf(c, now)
 		}
@@ -242,6 +249,8 @@ func (bn *binder) lastReset(rule *ratelimit.Rule, owner []byte) crdt.HLC {
 	return 0
 }
 
+// evictable reports whether a cell may leave the memory, because loading it again would give the
+// same decisions. crowded means that its shard is far above its bound.
 func (bn *binder) evictable(c *cell, now crdt.Instant, crowded bool) bool {
 	age := evictAge
 	if crowded {

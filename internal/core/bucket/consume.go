@@ -87,6 +87,8 @@ func (t *Table) decideSingleLocked(
 	if n > limit.Capacity {
 		return &LimitError{Rule: c.policy.Plan.Rules[0]}
 	}
+	// With the durability `reserve`, a call may pass only within a mark on the disk. If the mark is
+	// too low, coverLocked asks for a higher one, and the caller repeats the call after that flush.
 	if limit.Durability == ratelimit.Reserve && c.bucket.Level(now.Mono, limit, view) >= n && !t.coverLocked(sh, c, n, out) {
 		return nil
 	}
@@ -96,6 +98,8 @@ func (t *Table) decideSingleLocked(
 		out.Decision = c.bucket.Decide(now.Mono, c.policy, view, n)
 	}
 	if out.Decision.Allowed {
+		// The agent's other inline buckets count the call, too, so that a caller gains nothing by
+		// sending another limit.
 		if c.policy.Inline && !sh.alone(hash, c) { // Passing the hash saves computing it again.
 			t.editor.shareLocked(sh, c, now, n)
 		}
@@ -179,6 +183,9 @@ func (t *Table) newBucketLocked(sh *shard, hash uint64, key []byte, now crdt.Ins
 	if err := t.Cells.roomLocked(sh); err != nil {
 		return nil, err
 	}
+	// An inline limit is one that the caller sends with its request, and each has a bucket of its
+	// own. An agent may have only so many. Counting them reads the disk, so that happens only if
+	// memory cannot rule out an excess, and the bucket is really new.
 	if q.Inline.Capacity == 0 || t.editor.hasRoomForInlineLocked(sh, hash, key) {
 		return t.editor.loadLocked(sh, hash, key, now, true)
 	}

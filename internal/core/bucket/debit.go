@@ -135,6 +135,8 @@ func denierOf(debits []debit) (denier *debit) {
 // that denied.
 func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, out *Outcome) (denier *debit) {
 	if denier = denierOf(debits); denier != nil {
+		// If the debits lack only rights to strict limits, this node asks its peers, and out tells
+		// the caller to repeat the call.
 		if t.transferAll(debits, now, out) {
 			return nil
 		}
@@ -156,6 +158,9 @@ func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, 
 	wouldDeny := isShadowed(debits)
 	for i := range debits {
 		d := &debits[i]
+		// The one exception to all or none: a simulated rate is a shadow limit, which only reports.
+		// It takes nothing for a call that enforcement would deny, or that debt would make it
+		// report later calls, too.
 		if wouldDeny && d.rule != nil && d.rule.Simulated {
 			d.spared = true
 			continue

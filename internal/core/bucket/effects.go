@@ -42,6 +42,8 @@ func (t *Table) charge(tx commit.Tx, q *ratelimit.Request, spared func(*ratelimi
 		if spared != nil && d.rule != nil && spared(d.rule) {
 			return true
 		}
+		// Leave out limits of concurrency, which have no cell, and limits for other models (idle).
+		// For usage of the past, also leave out every limit that is not a budget.
 		return d.c == nil || d.idle || q.Occurred != 0 && d.rule != nil && d.rule.Budget == nil
 	})
 	view := t.View()

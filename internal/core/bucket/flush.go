@@ -254,6 +254,10 @@ func (fl *Flusher) RevertFlush(c Changes, pushed bool) {
 }
 
 // Publishing says which rows Publish takes.
+//
+// A page is one message with rows. Only a complete page moves the receiver's version vector, so a
+// row that has left in an incomplete page, or not at all, keeps the flag resend until a complete
+// one has it.
 type Publishing struct {
 	Stamp    Stamp
 	Unsent   *Changes // of a flush whose pages wait for its fsync; nil = none
@@ -329,6 +333,8 @@ func (fl *Flusher) UnstoredRows(from, upto, pushed uint64, last bool) (rows []cr
 		sh.mu.Lock()
 		for _, list := range sh.unsaved() {
 			for _, c := range list {
+				// Complete pages have covered the seqs up to pushed, but not a row that still needs
+				// to be sent again. A later row has left only if it need not wait for the disk.
 				sent := !c.resend
 				if c.own.Seq > pushed {
 					sent = !c.waitsForDisk(last)
@@ -350,6 +356,9 @@ func (fl *Flusher) completeShard(sh *shard, k *capture) {
 	defer sh.mu.Unlock()
 	sh.flushing = nil
 	for _, m := range k.marks {
+		// A reserve mark is the amount up to which a bucket may admit calls without waiting for the
+		// disk. It applies from now on, unless the row has begun a new generation (Birth) since the
+		// capture. A mark from before the first row, with the birth 0, applies to that row.
 		if m.cell.own.Birth == m.birth || m.birth == 0 {
 			marks := &m.cell.needExtra().marks
 			marks.mark = max(marks.mark, m.mark)

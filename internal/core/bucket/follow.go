@@ -62,6 +62,7 @@ func (gs *Gauges) TakeAdmitted(now crdt.Instant, most int) (taken []Admitted, mo
 				gs.cells.removeLocked(sh, c)
 			} else if c.pendingConsumed > 0 {
 				a := Admitted{Key: keys.of(c), Amount: int64(min(c.pendingConsumed, crdt.MaxCounter))}
+				// A use of at most 5 % of the limit counts as negligible.
 				if gs.read(c, now, &r) && r.Used > r.Size/20 {
 					a.Used = r.Used
 				}
@@ -88,6 +89,7 @@ func (gs *Gauges) Follow(now crdt.Instant, g *Gauge, wallMS, ageMS, unseen int64
 		switch {
 		case c.policy.CountsOnly:
 			c.setTotal(crdt.Total{}.Add(crdt.Delta{Consumed: uint64(g.Used) + own}))
+		// A gauge from before the bucket's last reset is ignored.
 		case g.Reset >= c.extra().reset:
 			c.followReset(now, g.Reset) // its register may arrive later, and must not fill the bucket again
 			if c.limit().Period == 0 {
@@ -133,6 +135,8 @@ func (gs *Gauges) DropIdle(now crdt.Instant, round int) {
 		idle := tickOf(now.Mono) - c.used
 		switch {
 		case c.dirty != clean || idle <= tickOf(fullIdle.Nanoseconds()):
+		// A bucket may go if no limit depends on it, or if it is full. A budget, which has no
+		// Limit, may also go with less than 1 % used, if it has no rollover and has long been idle.
 		case r == nil, r.Used <= 0, r.Limit == nil && r.Most == r.Size && r.Used < r.Size/100 && idle > tickOf(budgetIdle.Nanoseconds()):
 			gs.cells.removeLocked(sh, c)
 		}

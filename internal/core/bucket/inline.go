@@ -20,6 +20,7 @@ import (
 // inlineBase is the part of a cell key that all inline buckets of an agent share: names and epoch.
 func inlineBase(key []byte) []byte {
 	n := len(placement(key)) + 1
+	// The epoch is a varint, whose last byte is the first one below 0x80.
 	for n < len(key) && key[n] >= 0x80 {
 		n++
 	}
@@ -71,6 +72,8 @@ func (ed *editor) catchUpLocked(sh *shard, c *cell, now crdt.Instant) error {
 	base := string(inlineBase(name)[1:])
 	siblings := string(siblingBase(name)[1:])
 	return ed.node.Store.Cells(crdt.KindBucket, siblings, siblings, func(key string, rec *storage.Cell) bool {
+		// Skip this bucket, records without a level, levels from before the agent's last reset, and
+		// the siblings in memory, which were handled above.
 		if key == own || !rec.Check.Present || rec.Check.Reset < reset || sh.find(hash, appendCellKey(nil, crdt.KindBucket, key)) != nil {
 			return true
 		}
@@ -86,6 +89,9 @@ func (ed *editor) catchUpLocked(sh *shard, c *cell, now crdt.Instant) error {
 
 // relimited is the level of a bucket under another limit: what was consumed stays
 // consumed.
+//
+// The change adds no debt beyond the new limit's Floor, which is its largest debt, and keeps a debt
+// that is deeper already.
 func relimited(level int64, old, next *ratelimit.Limit) int64 {
 	return max(next.Capacity-(old.Capacity-level), min(level, -next.Floor))
 }

@@ -7,6 +7,11 @@ import "sync"
 //
 // An agent is added when a bucket leaves memory, and when the collection walk meets a bucket. Each
 // walk fills a new filter, so that forgotten agents do not saturate it.
+//
+// An inline limit is one that a caller sends with its request. Each has a bucket of its own, which
+// also counts the consumption of the agent's other inline buckets, its siblings. The filter may
+// name an agent wrongly, which only costs a scan. It must never miss one, or a caller would get a
+// full bucket by changing its limit.
 type inlineFilter struct {
 	mu       sync.Mutex
 	complete *bloom // nil until the first walk has ended
@@ -16,6 +21,7 @@ type inlineFilter struct {
 // bloom has 4 MiB, which are allocated in pages. With 4 million agents, 3 % of new agents match.
 type bloom struct{ pages map[uint16]*[512]uint64 }
 
+// bloomBits selects one of 1,024 pages, one of its 512 words, and four bits in that word.
 func bloomBits(hash uint64) (page, word uint16, bits uint64) {
 	return uint16(hash >> 54), uint16(hash >> 45 & 511), 1<<(hash&63) | 1<<(hash>>6&63) | 1<<(hash>>12&63) | 1<<(hash>>18&63)
 }

@@ -47,6 +47,10 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 			if e.Row.Seq <= from.Known {
 				return false // merged before, and collected since
 			}
+			// The row is new here, but its generation began at a seq (Birth) that this node has
+			// covered. So this node has had the row, and has collected it. Short-lived rows are
+			// those that nodes collect sooner than usual, because their agent keeps no lifetime
+			// total.
 			isResumed = e.Row.Birth <= from.Known && t.Cells.isShortLived(c)
 			if e.Row.Birth <= from.Dropped && !isResumed { // its run would have begun a new generation if the row had been idle
 				t.Cells.stats.recounted.Add(1)
@@ -78,6 +82,8 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 			}
 			t.Cells.stats.merged.Add(1)
 		}
+		// An annex is a separate record with the rows of ended runs, and must be written again.
+		// Other rows of buckets may wait in memory for a full flush, which also writes the vectors.
 		if have.annex != 0 {
 			c.more.annexesStale = true
 		} else if from.Deferred && c.kind == crdt.KindBucket {
@@ -107,6 +113,7 @@ func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Sourc
 		return 0
 	}
 	diff := signed(d)
+	// A row from before the bucket's last reset counts in the total, but not in the level.
 	if c.forgives(now, from.Run) {
 		diff = 0
 	}
@@ -114,6 +121,8 @@ func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Sourc
 		c.noteStrictUse(now.Mono, diff)
 	}
 	if c.policy.CountsOnly {
+		// A budget or a strict limit has no level to lower. If this node has spent more than its
+		// rights to a strict limit, it asks the peers to pay that debt.
 		t.collectDebt(c, now)
 		return 0
 	}

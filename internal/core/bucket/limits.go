@@ -233,6 +233,8 @@ func (t *Table) appendDebits(
 	var space [keySpace]byte
 	owner := own.appendKey(space[:0])
 	for _, rule := range plan.Rules {
+		// A limit of concurrency applies only to a call that opens a hold, unless the mode asks for
+		// all limits. A limit of sessions applies only if the request names one.
 		if rule.Unit == ratelimit.Concurrency && q.Holds == 0 && m&allLimits == 0 || rule.Scope == ratelimit.ScopeSession && q.Session == "" {
 			continue
 		}
@@ -271,6 +273,8 @@ func (t *Table) findBucket(d *debit, hash uint64, owner []byte, now crdt.Instant
 		at, hash = t.Cells.locateGroup(owner, q.Tenant, rule.Group)
 		d.sh = &t.Cells.shards[at]
 	}
+	// A budget has one bucket, called a sum, for each period, and a reset begins a further one. The
+	// key has the start of that sum. Usage that occurred in an earlier period counts there.
 	var sums sumNames
 	if rule.Budget != nil {
 		d.period = rule.Budget.Period(now.Wall)
@@ -287,6 +291,8 @@ func (t *Table) findBucket(d *debit, hash uint64, owner []byte, now crdt.Instant
 	if d.c, err = t.cellOf(d, hash, key.Append(owner), now); err != nil || rule.Budget == nil {
 		return err
 	}
+	// A budget with rollover also needs what the earlier periods have spent, unless a reset has
+	// forgiven them.
 	for i := range d.period.Carry {
 		if key.Start = sums.before(d.period, i); key.Start == forgiven {
 			continue
@@ -297,6 +303,8 @@ func (t *Table) findBucket(d *debit, hash uint64, owner []byte, now crdt.Instant
 		}
 		d.before[i] = c.spent()
 	}
+	// If a change of the agent's policy has ended periods early, their unspent top-ups pass to this
+	// one, as the outlasting amount.
 	wasShortened := len(d.period.Ended) > 0 || d.c.extra().outlasting != 0
 	if !wasShortened || rule.Scope != ratelimit.ScopeAgent {
 		return nil

@@ -88,6 +88,8 @@ func (t *Table) admitBatch(now crdt.Instant, qs []ratelimit.Request) (bad int, e
 	return -1, nil
 }
 
+// admitFresh checks the quota of agents for one request of a batch of n. fresh has the new agents
+// of the earlier requests. No lookup is needed if all n requests could be new agents.
 func (t *Table) admitFresh(bounded *access.Tenant, q *ratelimit.Request, fresh map[string]bool, n int) error {
 	most := bounded.Quota().Agents
 	if most == 0 || bounded.Agents.Size()+int64(n) <= most || fresh[agentName(q.Tenant, q.Agent)] {

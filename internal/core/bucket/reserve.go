@@ -153,6 +153,8 @@ func (t *Table) ChargeMarks(now crdt.Instant, last crdt.Origin) (found bool, err
 			return false, err
 		}
 		var flushed uint64
+		// Birth names the generation of the row to which the mark applies. A mark with the birth 0
+		// was written while the run had no row, so no stored consumption counts against it.
 		if row := rec.Slot(last); row != nil && hw.Birth != 0 {
 			flushed = row.Consumed
 		}

@@ -33,12 +33,18 @@ func RowLife(kind crdt.Kind, key string, usual time.Duration) time.Duration {
 	if err != nil {
 		return usual
 	}
+	// Only a limit that callers send with their requests (inline) is part of the key. Its rows stay
+	// for one time to fill the bucket, and a second one to repay a debt of the same size.
 	withDebt := 2 * min(limit.TimeToFill(), usual)
 	return min(max(withDebt, shortestRowLife), usual)
 }
 
 // Outdated is the one rule by which an idle row may be collected, and after which its run must
 // begin a new generation. stable is the stable time of that run.
+//
+// A run announces its stable time to all nodes, and keeps it less than idle past every row that
+// some member lacks. A new generation counts from 0, so peers add it in full whether or not they
+// have deleted the old row.
 func Outdated(stable int64, row *crdt.Row, idle time.Duration) bool {
 	return stable >= row.TS+idle.Milliseconds()
 }

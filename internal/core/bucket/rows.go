@@ -21,6 +21,12 @@ import (
 
 // writeOwnRow adds the pending increments to the own row. It begins a new generation of the
 // row if peers may have collected the present one.
+//
+// It also begins one if a count would pass crdt.MaxCounter. That must wait until all members have
+// the row, because the new generation replaces it.
+//
+// A reserve mark is the stored amount up to which the row may grow without waiting for the disk. It
+// counts from the start of the generation, so it moves with each new one.
 func (cs *Cells) writeOwnRow(k *capture, c *cell, seq uint64) {
 	consumed, refunded := c.pending()
 	if row := &c.own; !c.hasOwn() {
@@ -34,6 +40,8 @@ func (cs *Cells) writeOwnRow(k *capture, c *cell, seq uint64) {
 		cs.beginOwnRow(c, seq)
 		cs.stats.births.Add(1)
 	}
+	// An agent's usage is reported only from its own bucket, or a call would count once for each of
+	// its limits.
 	spends := c.kind == crdt.KindBucket && consumed != refunded && (c.policy == nil || !c.policy.Limited)
 	var key string
 	if spends || !k.stamp.NoPeers {

@@ -71,6 +71,7 @@ func (t *Table) admitSession(sh *shard, key string, now crdt.Instant) error {
 		c.needExtra().sessions = make(map[string]*sessionCount)
 	}
 	n := c.more.sessions[k.Limit.Name]
+	// Between two scans the count only grows, although sessions become inactive.
 	if n == nil || n.fresh >= sessionSweep || n.full() && now.Mono >= n.until {
 		if n, err = t.countSessions(sh, hash, own, k.Limit.Name, now); err != nil {
 			return err
@@ -155,6 +156,8 @@ func sessionHash(owner uint64, session string) uint64 {
 	return partHash(owner, xxh3.HashString(session)%sessionParts)
 }
 
+// partHash changes only the upper half of the hash, which is the tag in the shard's index. The
+// factor, 2^32 divided by the golden ratio, spreads the parts over that index.
 func partHash(owner, part uint64) uint64 { return owner + (part+1)*0x9E3779B9<<32 }
 
 // cellHash is the hash of a cell in its shard. rest is the key after the name of its owner.

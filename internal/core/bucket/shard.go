@@ -52,6 +52,9 @@ func (sh *shard) find(hash uint64, key []byte) *cell {
 }
 
 // revive restores the cell of a limit that was about to be deleted because it was empty.
+//
+// It leaves the cell of a deleted agent void. Limited marks the bucket of a further limit, beside
+// the agent's own bucket.
 func (sh *shard) revive(hash uint64, key []byte, deleted func(key string) bool) *cell {
 	p := sh.index.probe(tagOf(hash))
 	for number, ok := p.next(); ok; number, ok = p.next() {

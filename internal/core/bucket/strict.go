@@ -58,15 +58,20 @@ func (t *Table) allowStrictLocked(
 	sh *shard, c *cell, now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect, out *Outcome,
 ) bool {
 	rules := c.policy.Plan.Rules
+	// The general path handles a limit of 0, warnings, and a request that is repeated after a
+	// transfer, which may have tokens of its own.
 	if len(rules) != 1 || !rules[0].Own() || rules[0].Size == 0 || len(rules[0].WarnAt) > 0 || len(q.Pending) > 0 {
 		return false
 	}
 	n := q.Tokens
 	s := t.binder.strictOf(c, now)
 	limit := c.limit()
+	// A frozen node does not know yet whether its disk went back in time, and uses no rights.
 	if s.Shares().Frozen() {
 		return false
 	}
+	// The call would pass the mark on the disk up to which this node may admit calls. If it has the
+	// rights, coverLocked asks for a higher mark, and the caller repeats the call after that flush.
 	if limit.Durability == ratelimit.Reserve && c.ownConsumed()+uint64(n) > c.more.marks.mark {
 		return s.Left(now.Mono) >= n && !t.coverLocked(sh, c, n, out)
 	}
@@ -118,6 +123,8 @@ func (t *Table) rightsOf(d *debit, now crdt.Instant, q *ratelimit.Request) (c *c
 			return nil, nil, err
 		}
 	}
+	// Exactly the debits of concurrency have no cell of their own. If the cell's policy disagrees,
+	// it is not the one from which the debit was made.
 	if !c.policy.Strict || (c.strictKind() == escrow.Concurrent) != (d.c == nil) {
 		return c, nil, nil // the policy changes this very moment
 	}
@@ -149,6 +156,7 @@ func (t *Table) checkStrict(d *debit, now crdt.Instant, q *ratelimit.Request) er
 		return err
 	}
 	d.transfer = transferOf(q, c)
+	// The credit is what earlier transfers have brought for this request alone.
 	missing := d.amount - s.Left(now.Mono) - d.transfer.Credit()
 	switch {
 	case s.Shares().Frozen():
@@ -163,6 +171,8 @@ func (t *Table) checkStrict(d *debit, now crdt.Instant, q *ratelimit.Request) er
 		}
 		d.verdict, d.wait, d.rights = denied, t.waitForRights(d, s, now), s
 		d.transfer = t.prepareTransfer(c, d, now, q, missing)
+	// The rights were just carried over from the previous period, and a crash would return them
+	// there.
 	case s.AwaitsFlush(t.node.Durable()):
 		d.verdict = denied
 		d.wait = time.Millisecond
@@ -189,6 +199,7 @@ func (t *Table) waitForRights(d *debit, s *escrow.Account, now crdt.Instant) tim
 			refill = d.c.limit().TimeFor(max(d.amount-d.left, 0))
 		}
 		wait = max(wait, refill)
+	// No node that could answer has rights, and no rollover can add any.
 	case s.Kind() == escrow.Periodic && s.Exhausted(now.Mono) && !d.rule.Budget.Rolls():
 		wait = untilEnd(d.period, now)
 	default:

@@ -60,6 +60,9 @@ func (t *Table) rollOver(sh *shard, c *cell, now crdt.Instant) error {
 	}
 	period := rule.Budget.Period(now.Wall)
 	cells, err := t.periodCells(sh, c, period, now)
+	// Begin with the oldest period, so that rights can pass through several. receiving describes
+	// cells[i] with the periods before it. What it has left after spending exactly its own size is
+	// its rollover.
 	for i := len(cells) - 2; i >= 0; i-- {
 		var before [ratelimit.MaxCarry]int64
 		for j, earlier := range cells[i+1:] {

@@ -30,6 +30,8 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 	if !t.Policies().Of(key).Strict || t.Epochs.Deleted(key) {
 		return a, wait, nil
 	}
+	// A question about a limit of concurrency always has a roster. Its answer depends on the open
+	// holds, which need the state lock.
 	if ask.Roster != 0 {
 		tx := t.node.Begin(now)
 		defer tx.End()
@@ -47,10 +49,13 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 		}
 		s := t.binder.strictOf(c, now)
 		var repeated bool
+		// A peer repeats a question with the same ID if the answer was lost. It gets the same
+		// answer, without a second deduction.
 		a, wait, repeated = t.strict.answers.Recall(to, ask.ID)
 		switch {
 		case repeated:
 			return false
+		// This node may use no rights at present, or the two nodes divide the limit differently.
 		case !s.Serves(ask):
 			return false
 		case ask.Refund > 0:
@@ -67,6 +72,8 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 			}
 		}
 		a = s.Give(now, t.node.ID, to, ask)
+		// Total is all that this node has ever given the peer of a budget. The peer credits it even
+		// if this answer adds nothing, so an answer with a total must wait for the disk, too.
 		if a.Given == 0 && a.Total == 0 {
 			return false
 		}
@@ -113,6 +120,8 @@ func (t *Table) foresee(d *debit, now crdt.Instant, q *ratelimit.Request) (holde
 	if s == nil || err != nil { // the check has reported the error
 		return nil
 	}
+	// With fresh answers, the call can get what all nodes have. Without them, assume that the peers
+	// have what the check has found left of the whole limit.
 	reachable := s.Left(now.Mono) + s.LeftElsewhere()
 	holders = s.Holders(uint64(t.node.ID), now)
 	switch {

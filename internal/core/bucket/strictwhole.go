@@ -29,6 +29,8 @@ func (c *cell) movesWholeCalls(s *escrow.Account, mono, amount, size int64) bool
 	if s.Kind() == escrow.Concurrent || nodes < 2 {
 		return false
 	}
+	// The limit refills a call sooner than a far peer can send it, and this node's part holds two
+	// calls.
 	if s.OutrunsTransfers(amount) && 2*amount <= s.Capacity() {
 		return false // each call would wait for another region, so the node asks ahead instead
 	}
@@ -49,6 +51,8 @@ func (c *cell) usedLimit() ratelimit.Limit {
 }
 
 // noteStrictUse follows consumption of any node, or a refund if diff is negative.
+//
+// It leaves the bucket alone while that still has the level of an eventual limit (present).
 func (c *cell) noteStrictUse(mono, diff int64) {
 	if c.strictKind() != escrow.Refilling || c.present {
 		return

@@ -35,6 +35,9 @@ func (t *Table) permitModel(q *ratelimit.Request) error {
 func (t *Table) ChargeInTeams(tx commit.Tx, q *ratelimit.Request, teams []string) ([]ratelimit.Effect, error) {
 	table := t.Policies().Table(q.Tenant)
 	c, _ := table.Lookup(q.Agent)
+	// joined selects the shared limits of the teams that the agent has now, but did not have then.
+	// The agent's own policy is not such a team. left has the effects on the teams that it has
+	// left.
 	joined := func(rule *ratelimit.Rule) bool {
 		return rule.Scope == ratelimit.ScopeGroup && rule.Policy != c.Policy.Name && !slices.Contains(teams, rule.Policy)
 	}

@@ -41,9 +41,13 @@ func (t *Table) prepareTransfer(c *cell, d *debit, now crdt.Instant, q *ratelimi
 	}
 	s := c.strict()
 	var call int64
+	// A limit that holds only a few calls moves each call as a whole, so that its tokens are not
+	// scattered over the nodes.
 	if c.movesWholeCalls(s, now.Mono, d.amount, d.size) {
 		call = d.amount
 	}
+	// The request has used all its tries. If the replicated rows still say that the call fits, this
+	// node corrects its estimate of the whole limit by the answers of the peers.
 	if before.GiveUp() {
 		if c.fitsElsewhere(s, now.Mono, call) { // the rows do not show refill that a full part has forfeited
 			c.setWholeLeft(now.Mono, s.Left(now.Mono)+s.LeftElsewhere())
@@ -98,6 +102,8 @@ func (t *Table) transferAll(debits []debit, now crdt.Instant, out *Outcome) bool
 			out.Again, out.Wait = true, out.Wait.Join(t.requestRights(d, now))
 		}
 	}
+	// A bucket with the durability `reserve` needs a mark on the disk before it admits the call.
+	// Asking for it here saves the repeated call a second wait.
 	var marks Outcome // are raised in the meantime
 	for i := range debits {
 		if d := &debits[i]; d.amount > 0 && d.c != nil && d.c.limit().Durability == ratelimit.Reserve {

@@ -50,6 +50,7 @@ func (fl *Flusher) Urgency(commit.Tx) (urgent, needsFlush bool) {
 	for i := range fl.cells.shards {
 		sh := &fl.cells.shards[i]
 		sh.mu.Lock()
+		// counted means that the shard has unwritten billed usage, to which these rows may belong.
 		needsFlush = needsFlush || sh.counted
 		for _, c := range sh.urgent {
 			urgent = true

@@ -168,6 +168,8 @@ func (t *Table) dueWarning(tx commit.Tx, key string) (w Warning, err error) {
 		w.Request.Agent = k.Agent
 	}
 	err = t.withLimit(tx.Now, &w.Request, &debit{rule: rule}, func(d *debit) {
+		// d.held is still 0, so this counts the open holds as consumed. If even that reaches no new
+		// fraction, no warning is due.
 		if d.reached(d.settled()) <= d.reported().given {
 			return
 		}
