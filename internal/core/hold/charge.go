@@ -21,14 +21,24 @@ type Charge struct {
 
 // trackCharge notes by how much the target charge of a hold has changed, if this node has its
 // custody.
+//
+// A hold reserves an amount for a call. Each node that acts on it writes a part, which says what
+// that node has booked in its rows, the replicated counters of consumption. The target charge is
+// what the hold must count for: the held amount while it is open, and the used amount after its
+// settlement.
 func (t *Table) trackCharge(mono int64, h *Hold) {
 	if !t.hasCustody(h) {
 		return
 	}
 	charge := h.storedCharge()
+	// While the parts have booked exactly the held amount, the rights stay as they are. Otherwise,
+	// the rights pay the greater of the two charges: usage counts at once, and a rest returns only
+	// when storedCharge allows it.
 	if t.loaded && !h.isBookedAsHeld() {
 		charge = charge.atLeast(h.targetCharge(mono))
 	}
+	// The first charge of a hold, and all charges while the table is loaded from the disk, only set
+	// the starting point: the stored rights already contain them.
 	if diff := charge.minus(h.charged); h.tracked && t.loaded && diff != (Amount{}) {
 		t.charges = append(t.charges, Charge{h.Buckets, h.MoneyBuckets, diff, h.since()})
 	}
@@ -43,6 +53,9 @@ func (h *Hold) storedCharge() Amount {
 		return Amount{Tokens: h.Held.Tokens, Money: h.Held.Money}
 	}
 	unexpired := h.targetCharge(math.MinInt64)
+	// Cancels means that an expiry returns the held amount. A lower booked sum shows that some node
+	// has booked that return. It never counts as less than the reported usage, because two nodes
+	// may have booked the same return.
 	if booked := h.booked().atLeast(h.Used()); h.Cancels && booked.below(unexpired) {
 		return booked
 	}

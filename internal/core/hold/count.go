@@ -23,6 +23,7 @@ type group struct {
 }
 
 func (t *Table) joinGroups(h *Hold) {
+	// ungrouped means that the opener has just found the agent in no group, which saves the lookup.
 	if t.GroupsOf == nil || h.ungrouped {
 		h.ungrouped = false // the policy may have changed when the hold is opened again
 		return

@@ -29,5 +29,5 @@
 // holds that were settled or cancelled.
 //
 // Nothing here is safe for concurrent use. The replica calls all methods with
-// its merge lock held.
+// its state lock held.
 package hold

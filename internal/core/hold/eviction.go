@@ -93,6 +93,10 @@ func (t *Table) evict(id ID, times archivedTimes) {
 // forgetEvicted drops the pages whose holds Forget would have dropped by now.
 func (t *Table) forgetEvicted(mono, heard int64) {
 	for key, page := range t.evicted {
+		// heard is the instant up to which this node has all that the members did, and Times.Cut
+		// ends the wait for that. t.forgotten is the expiry up to which the table ignores all
+		// unknown holds, so a page below it needs no bits. Holds are forgotten in the order of
+		// their expiry, so a page raises that number only if no remembered hold comes before it.
 		due := page.at <= mono && (heard >= page.at || mono-page.at >= t.Times.Cut.Nanoseconds())
 		first := len(t.ended) == 0 || t.ended[0].at > page.at
 		if due && first {

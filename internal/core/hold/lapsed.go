@@ -50,6 +50,7 @@ func (t *Table) ReturnCharge(now crdt.Instant, rows Rows, s *Settlement) (effect
 	if !s.MoneyGiven {
 		diff.Money = 0 // Without a cost, the held money counts.
 	}
+	// The caller has reported no number of tokens, so the held tokens go on counting.
 	if s.AsHeld {
 		diff = Amount{Money: diff.Money}
 	}

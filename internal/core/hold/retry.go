@@ -180,6 +180,8 @@ type duplicate struct {
 // noteRetry takes the key of a hold into the index, and notes a duplicate that concerns this node.
 func (t *Table) noteRetry(now crdt.Instant, r *Retry, in carrier) {
 	have, found := t.retries.get(r.Key)
+	// An empty answer withdraws the key of its hold. Neither a withdrawal nor a hold that the index
+	// already has adds anything.
 	if found && have.id == in.id && len(r.Answer) == 0 {
 		t.retries.remove(r.Key)
 	}

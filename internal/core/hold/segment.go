@@ -411,6 +411,8 @@ func readBuckets(d *crdt.Reader) ([]string, error) {
 	return keys, nil
 }
 
+// maxBucketKey bounds a key: the tenant and the agent, each with a zero byte, the epoch as a varint
+// of up to 10 bytes, and the limit.
 const maxBucketKey = 2*crdt.MaxNameBytes + 2 + 10 + max(crdt.MaxInlineBytes, crdt.MaxLimitKeyBytes)
 
 // check returns an error if the terms do not name valid buckets of their tenant.

@@ -81,6 +81,9 @@ func (t *Table) Settle(now crdt.Instant, rows Rows, h *Hold, s *Settlement, pric
 		p.Used = p.Used.atLeast(used)
 		p.Used.split = classes
 		p.Settled = p.Settled || s.Final
+		// Late records that the hold was ended, or was seen to expire, after its time. A final
+		// settlement sets it if the hold has expired. An interim one keeps it, unless it extends
+		// the hold.
 		p.Late = (p.Late && s.TTL == 0 || s.Final) && now.Mono >= h.due
 		if s.TTL > 0 {
 			ttl := min(max(s.TTL, MinTTL), MaxTTL)
@@ -120,10 +123,14 @@ func (t *Table) Cancel(now crdt.Instant, rows Rows, h *Hold) error {
 func (t *Table) change(now crdt.Instant, rows Rows, h *Hold, change func(p *Part)) error {
 	var backup [4]Part
 	parts, due := append(backup[:0], h.Parts...), h.due
+	// counted is the usage that the metrics have for the hold so far. They follow the rows, so
+	// addUsage below gets the change of the usage minus the change of the rows.
 	counted := h.Used().Tokens + t.estimate(h)
 	p := h.needPart(t.Node)
 	change(p)
 	diff := h.targetCharge(now.Mono).minus(h.booked())
+	// While the nodes divide the budgets again, the rows must stand still. Correct books the
+	// difference later.
 	if t.postpones(now.Mono, h) {
 		diff = Amount{}
 	}
