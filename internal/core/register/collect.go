@@ -207,6 +207,7 @@ func (s *Store) read(st *step) error {
 	for skipped := true; skipped; {
 		skipped = false
 		err := s.node.Store.Heads(prefix, w.from, func(key string, reg crdt.Register) bool {
+			// This space has a walk of its own, so continue with the next space.
 			if skipped = s.walkOf(key) != w; skipped {
 				w.from = string(key[0] + 1)
 				return false
@@ -237,9 +238,12 @@ func (s *Store) examine(st *step, key string, reg crdt.Register) {
 	if space.ShortLived {
 		wall = st.now.Wall
 	}
+	// A deletion cannot be undone, so a recent jump of the clock does not count for the age.
 	wall = min(wall, s.provenFor(st.now, &reg))
 	switch {
 	case s.isExpiredValue(st.expiry, key, &reg): // its timer makes a tombstone of it first
+	// The owner of a space with an Ending decides itself when a tombstone is old enough. The
+	// tombstone of an expired value keeps its expiry, and any other has the expiry 0.
 	case space.Ending != nil && reg.Deleted && reg.ExpiresAt < wall:
 		reg.Value = bytes.Clone(reg.Value)
 		st.young = append(st.young, foundRegister{key, reg})

@@ -85,6 +85,10 @@ func (s *Store) expireBatch(now crdt.Instant, queue byte, due deadlines) (more b
 }
 
 // fire handles one timer, unless too much waits for the disk.
+//
+// A fired timer waits in memory for a flush. Normally, expiry pauses at maxFired of them, or when
+// the buffer is crowded, so that writes go first. On a full disk no flush succeeds, and expiry is
+// what frees space. It then goes on up to twice that number, but only for large values.
 func (s *Store) fire(now crdt.Instant, t storage.Timer, due deadlines) (handled bool, err error) {
 	tx := s.node.Begin(now)
 	defer tx.End()
@@ -119,6 +123,8 @@ func (s *Store) expireValue(tx commit.Tx, t storage.Timer, due deadlines) error 
 	}
 	if queue, waits := s.waitsIn(tx.Now, due, key, &reg); waits {
 		s.setTimer(tx, queue, reg.ExpiresAt, key)
+		// The value only moves on to another queue. Watchers learn of the expiry from the timer of
+		// the first queue.
 		if t.Queue != expiring {
 			return nil
 		}
@@ -154,6 +160,9 @@ func (s *Store) NoteJump(wall int64) { s.jumped.Store(wall) }
 
 // provenFor returns the time by which a register may be deleted. A register that was written after
 // all jumps ages by the wall clock, so that short-lived ones do not pile up after a downtime.
+//
+// now.Proven is the wall time without its recent jumps. A version beyond that time, by more than
+// clocks may differ, was written by the clock after the jump.
 func (s *Store) provenFor(now crdt.Instant, reg *crdt.Register) int64 {
 	written := reg.Version.WallMS()
 	if written >= s.jumped.Load() && written > now.Proven()+crdt.MaxSkew.Milliseconds() {

@@ -95,6 +95,8 @@ func (s *Store) Write(c Changes, batch *storage.Batch) {
 	s.flushingFired = len(c.timers.fired)
 	s.flushingTimers = slices.Clip(c.timers.set)
 	for _, w := range c.writes {
+		// fresh means that the disk has nothing under the key. drop deletes the register without a
+		// tombstone.
 		stays := !w.fresh && s.leaveIndex(batch, w)
 		if w.drop {
 			batch.DeleteRegister(w.key)

@@ -333,6 +333,8 @@ func (s *Store) Overtaken(_ commit.Tx, key string, seen *Seen) bool {
 func (s *Store) Offer(tx commit.Tx, key string, reg crdt.Register, seen *Seen) (err error) {
 	s.buffer.mu.Lock()
 	have, waiting := s.buffer.get(key)
+	// A write since the caller's read stays in the buffer until the flush seen.flush completes.
+	// Before that, seen is still right unless the buffer has the key.
 	current := s.buffer.completed < seen.flush
 	s.buffer.mu.Unlock()
 	found := true
@@ -377,7 +379,11 @@ func (s *Store) Join(tx commit.Tx, key string, in crdt.Register) error {
 	if joining := s.spaceOf(key).Joining; joining != nil {
 		joining(tx, key, have, in)
 	}
+	// value reports that the content changes, and index that the register gets a new place.
 	joined, value, index := have.Join(in)
+	// An expired value becomes a tombstone with the same version, which wins the join. If the value
+	// has not expired by this node's clock, it stays: a clock that is ahead must not delete it
+	// here.
 	if s.expiredTooEarly(tx.Now.Wall, key, &have, &in) {
 		live := &have
 		if have.Deleted {
@@ -441,6 +447,7 @@ func (s *Store) Repeat(tx commit.Tx, key string, reg crdt.Register) error {
 // process.
 func (s *Store) repeated(key string, reg crdt.Register) *write {
 	reg.Origin, reg.Seq = s.node.Run, 0
+	// Of two copies with the same version, the place with the greater Gen wins.
 	reg.Gen++
 	return &write{key: key, reg: reg, own: true}
 }

@@ -119,6 +119,9 @@ const backfillStep = 20_000
 
 // ResumeTimers continues the timers of the last run, or begins the backfill. b is the batch that
 // makes the run of this process the current one.
+//
+// A run is one process of this node. Each run marks the store once all values have timers. If the
+// mark does not name the last run, the store is a snapshot, or an earlier release has written it.
 func (s *Store) ResumeTimers(last crdt.Origin, b *storage.Batch) error {
 	complete, err := s.node.Store.IsTimed(last)
 	for _, space := range s.order {
