@@ -136,6 +136,7 @@ func (a *Agent) currentCallerRate() float64 {
 	case a.pool == nil:
 		return a.plannedRate()
 	}
+	// With a pool, the pool decides, and the caller's bucket is only a ceiling.
 	if most := a.policy.Policy.MostRate(); most > 0 {
 		return most
 	}
@@ -239,6 +240,9 @@ func (a *Agent) Take(now int64, d Draw, v *ratelimit.View) Drawn {
 		return Drawn{OK: d.Fits, Room: math.MaxInt64}
 	}
 	a.updateGuarantee(now, d.Tokens, v)
+	// ahead is what earlier requests of this agent wait for from other nodes. The agent's buckets
+	// have not paid that yet, so it counts for the tier, and this request may wait only if the
+	// caller's bucket covers those requests, too. A request with a ticket has waited already.
 	var ahead int64
 	if d.Ticket == nil {
 		ahead = a.awaitedTokens()

@@ -35,6 +35,9 @@ const (
 // had last time.
 func (p *Part) askAtOnce(now int64, t *Transfer) []Question {
 	list := p.askToLevel(now, t)
+	// A tier says how far a request may drain a bucket: guaranteed, planned and borrowed, from the
+	// furthest to the least. The tickets are sorted in that order. The first attempt asks only for
+	// spare tokens, which are those of the borrowed tier.
 	tier := mlrefill.Borrowed
 	if len(t.tickets) > 0 && t.tickets[0].moves > 0 {
 		tier = t.tickets[0].tier // the spare tokens have not sufficed
@@ -66,6 +69,8 @@ func (p *Part) moveOn(t *Transfer, spare int64) {
 	var moved []*Ticket
 	var wanted int64
 	t.tickets = slices.DeleteFunc(t.tickets, func(k *Ticket) bool {
+		// Assume that each remaining round brings what this one has brought, plus what the other
+		// nodes still had for the tier.
 		expected := int64(maxMoves-k.moves) * (t.received + max(t.elsewhere[k.tier], 0))
 		if k.moves == maxMoves || wanted+k.lacks() > expected {
 			return false

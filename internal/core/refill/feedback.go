@@ -155,6 +155,9 @@ func (p *Pool) ReturnUnused(now, n int64) {
 }
 
 // withheldLocked returns the tokens a second by which a guessed limit lowers the capacity.
+//
+// A guessed limit is a lower rate that mlrefill.Downstream has inferred from a backlog, from errors
+// or from a spent quota.
 func (p *Pool) withheldLocked() float64 { return p.capacity.Capacity.Rate() - p.capacity.Rate() }
 
 // Correct adds what a call has used beyond its draw, in µtok. A negative amount returns tokens.
@@ -172,12 +175,15 @@ func (p *Pool) Correct(now, more int64) {
 func (p *Pool) feedbackLocked(now int64, elapsed float64) {
 	f := &p.feedback
 	m := p.c.members.Load()
+	// The queue factor deepens this node's bucket while it cannot fetch tokens from all members. It
+	// depends on their number, and then follows the reported delay.
 	if p.queueMembers != m.serving() {
 		p.queueMembers = m.serving()
 		p.queueFactors = mlrefill.NewQueueFactor(p.queueMembers)
 		p.queueFactor = p.queueFactors.Value()
 	}
 	allowed := p.allowedDelayLocked()
+	// The reported calls may have been admitted under the delay of the previous tick.
 	longest := max(allowed, p.prevAllowed)
 	p.prevAllowed = allowed
 	t := p.trafficLocked(now, elapsed)

@@ -166,9 +166,12 @@ func (p *Pool) beginLocked() (Beginning, bool) {
 	if unbegun && len(p.ledger.Peers()) > 0 {
 		return Beginning{}, false // whoever publishes a part has a ledger, which will arrive
 	}
+	// Settled means that only one ledger is open, so that the previous change has ended.
 	if !unbegun && !(p.ledger.Settled() && p.ledger.NeedsSuccessor()) {
 		return Beginning{}, false
 	}
+	// The present founders stay unless they are gone, even if this node does not know them as
+	// members.
 	founders := slices.Clone(m.Nodes)
 	for _, id := range p.ledger.Founders() {
 		if !slices.Contains(m.Gone, id) && !slices.Contains(founders, id) {

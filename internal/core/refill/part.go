@@ -95,6 +95,10 @@ func (p *Part) build() {
 	if s.Rate > 0 {
 		p.share = min(s.Rate/s.Capacity, 1)
 	}
+	// A lender computes the depth of a bucket, and for each tier the floor below which it may not
+	// draw. own is the bucket that this node uses alone, and pool is the bucket of one node with
+	// the whole capacity. Above its shared floor, a tier has this node's share of what it would
+	// have there.
 	own := mlrefill.NewLender(s.Rate, s.Delay*p.queueFactor(), 1, s.Occupancy)
 	pool := mlrefill.NewLender(s.Capacity, s.Delay, 1, s.Occupancy)
 	own.KeepParallel(s.Parallel * p.share)

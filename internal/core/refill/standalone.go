@@ -174,6 +174,8 @@ func (s *standaloneAgents) statement(expect []expectation, decided []decision, n
 		return nil
 	}
 	empty := len(r.Expect) == 0 && len(r.Rates) == 0
+	// An empty statement is sent once, to withdraw the previous one. An unchanged one is sent again
+	// only to renew its decisions. The comparison leaves out the epoch, which always changes.
 	if empty && len(s.lastStatement) == 0 || bytes.Equal(same, s.lastStatement) && now-s.sentAt < ratesRenewal {
 		return nil
 	}

@@ -79,6 +79,9 @@ func (r *planRound) plan(a *Agent, o agentForecast) {
 		if own && rate != t.static {
 			r.decided = append(r.decided, decision{[]byte(a.name), rate})
 		}
+		// The owner needs only the forecasts that matter. If each of the n nodes stays below this
+		// bound, all of them together expect less than half of the static rate. Activity is what
+		// callers have reported about the agent's downstream.
 		if o.bound >= t.static/float64(2*n) || activity != (mlrefill.Activity{}) {
 			r.expect = append(r.expect, expectation{[]byte(a.name), o.mean, o.bound, o.trust, activity})
 		}
@@ -122,6 +125,8 @@ func (r *planRound) rateOf(a *Agent, o *agentForecast, capacity float64) (rate f
 	}
 	rate, source = claim.StandaloneRate(), SourcePlan
 	several := r.members.count() > 1
+	// In a cluster, each change costs a message, so a small one is skipped, unless it returns to
+	// the static rate.
 	if several && math.Abs(rate-prev) <= rateHysteresis*static && rate != static {
 		rate = prev
 	}

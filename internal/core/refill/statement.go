@@ -86,6 +86,9 @@ func (p *Pool) publishLocked(now int64, seconds float64) (mlrefill.Statement, bo
 	hasReports := p.feedback.lastOutcomes != 0 && now-p.feedback.lastOutcomes < feedbackTimeout
 	hasDemand := p.window.offered > 0 || p.lastWindow.offered > 0 || p.peersExpectDemandLocked()
 	idle := !hasDemand && !hasReports && p.ledger.Settled()
+	// The first statement is always due, and so is each one while the nodes change to a new ledger,
+	// which means that it is not settled. Otherwise, a node without peers sends none, and an idle
+	// node one in each quietStatement.
 	if m.count() == 1 && p.ledger.Settled() && p.exchange.sent != 0 || idle && p.exchange.sent != 0 && now-p.exchange.sent < quietStatement {
 		return mlrefill.Statement{}, false
 	}
@@ -101,6 +104,7 @@ func (p *Pool) publishLocked(now int64, seconds float64) (mlrefill.Statement, bo
 	case p.c.opts.NoForecast:
 		d = mlrefill.Demand{Forecast: d.Offered, Offered: d.Offered, Admitted: d.Admitted}
 	}
+	// Without reports, the estimate says nothing, and the peers ignore the value 0.
 	own := 0.0
 	if hasReports {
 		own = p.capacity.Rate()

@@ -203,6 +203,9 @@ func (p *Part) Await(now, n int64, t mlrefill.Tier) *Ticket {
 // the answers in the list, and calls Step again. Without questions, the transfer has ended and all
 // its tickets are decided or have moved on. The first Step of a transfer must follow the last one
 // of the previous transfer.
+//
+// If a member is in another region (isFar), there is only one round, which also asks for what the
+// tickets lack. Unpaid tickets then move on to the next transfer.
 func (p *Part) Step(now int64, t *Transfer) []Question {
 	switch t.round++; t.round {
 	case 1:
@@ -236,6 +239,9 @@ func (p *Part) Step(now int64, t *Transfer) []Question {
 
 // reserve reserves room for up to n µtok and returns its size. It leaves room for the own refill of
 // two rounds, which would be lost otherwise.
+//
+// It fills the room with placeholder tokens, so that the refill cannot use it. level leaves them
+// out, and receive charges back those that no real token has replaced.
 func (p *Part) reserve(now, n int64) int64 {
 	n = max(min(n, p.queue(now)-micro(2*p.size.Rate*p.roundTime.Seconds())), 0)
 	p.Refund(now, n)
@@ -267,6 +273,8 @@ func (p *Part) askForTickets(now int64, t *Transfer) (list []Question) {
 	level := p.level(now)
 	var sum, missing int64
 	for _, k := range t.tickets {
+		// sum is what the chosen tickets need, and missing is the part of it that this node lacks
+		// above the floor of the tier.
 		if lack := sum + k.tokens + p.floor(k.tier) - level; lack <= t.elsewhere[k.tier] {
 			sum, missing = sum+k.tokens, lack
 		}
@@ -291,6 +299,8 @@ func (p *Part) askForTickets(now int64, t *Transfer) (list []Question) {
 		}
 	}
 	if len(list) > 0 {
+		// Set this node's own part of the payment aside, so that no other request takes it during
+		// the round.
 		t.withheld = max(sum-missing, 0)
 		p.Charge(now, t.withheld)
 		p.reserve(now, t.withheld+missing)
@@ -374,6 +384,8 @@ func (p *Part) end(now int64, t *Transfer) {
 // Give answers a valid Ask of another node, and deducts what it gives.
 func (p *Part) Give(now int64, ask Ask) (a Answer) {
 	level := p.level(now)
+	// Queues are level if they are in the proportion of the shares. With shares of 1/2 each, an
+	// asking queue of 40 and an own queue of 10, this node gives 20 − 5, and both queues become 25.
 	levelling := scaled(ask.Queue, p.share) - scaled(p.limit.Capacity-level, float64(ask.Share)/mlrefill.Whole)
 	a.Given = max(min(max(ask.Need, levelling), level-p.sharedFloor[ask.Tier]), 0)
 	p.Charge(now, a.Given)
