@@ -178,6 +178,7 @@ func DecodeDigest(b []byte) (*Digest, error) {
 		return nil, malformed(err)
 	}
 	g := &Digest{From: crdt.NodeID(d.Uint64()), Vector: d.VersionVector()}
+	// A bucket takes at least 17 bytes: a sum of 16, and a count.
 	n := d.Count(17)
 	for range n {
 		var k DigestBucket

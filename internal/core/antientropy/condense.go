@@ -36,6 +36,8 @@ func Condense(pages []*Page) (condensed []*Page, isShorter bool) {
 // wholeSessions counts the first pages that form complete sessions without a gap.
 func wholeSessions(pages []*Page) (n int) {
 	for i, p := range pages {
+		// A session is a series of pages from the seq FromSeq, of which only the last is Complete,
+		// and moves the receiver's vector to Upto. AfterSeq is the seq after which one page begins.
 		follows := p.AfterSeq == p.FromSeq
 		switch {
 		case i == 0:

@@ -18,6 +18,9 @@ const shortPageVersion = 0x13
 // headNumbers are the numbers of an encoded page before its entries. The clock lies between the
 // sender and the run. The session follows the run, and has eight bytes like the clock. The others
 // are varints.
+//
+// Those five are FromSeq, AfterSeq, the flags, Upto and Stable, in the order of Page.Append. The
+// flags are one byte below 0x80, and so read as a varint.
 type headNumbers [7]uint64
 
 const (
