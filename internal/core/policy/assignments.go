@@ -16,6 +16,11 @@ import (
 // Assignments has the assignments of one tenant. All generations of a Set share it, because one
 // assignment must neither copy the others nor make all buckets look their policy up again.
 // Calls of Follow must not be concurrent with each other. All other calls may be.
+//
+// An assignment puts one agent under a policy, or gives it its own amounts. Agents with equal terms
+// share one copy of them. The kept credit, which is the starting credit that an agent keeps of
+// earlier policies, differs for each agent, and so is stored apart. An assignment that has ended
+// can remain, to remember the budgets whose periods still run.
 type Assignments struct {
 	shards atomic.Pointer[[assignmentShards]assignmentShard] // nil until the first assignment
 
@@ -135,6 +140,7 @@ func (s *Set) KeptCredit(key string, rule *ratelimit.Rule) int64 {
 		return 0
 	}
 	kept := s.Assignments(k.Tenant).CreditOf(k.Agent).Of(k.Limit.Name)
+	// A parked credit belongs to a balance that the agent's present policy does not continue.
 	if kept.IsParked || kept.Unit != rule.Unit {
 		return 0
 	}

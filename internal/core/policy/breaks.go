@@ -93,6 +93,9 @@ func (t *tenant) findBreaks() *breaks {
 		if plan.Missing == "" && !plan.Cut {
 			continue
 		}
+		// The chain is the policy and its parents. It ends early at a parent that is Missing, or is
+		// Cut. That is no break if the chain is a circle, or if its last policy is a plain one,
+		// whose record is not stamped, and some limit still applies.
 		last := t.byName[plan.Chain[len(plan.Chain)-1]]
 		isCircle := slices.Contains(plan.Chain, last.policy.Parent) // all its limits apply
 		if isCircle || !last.record.stamped && len(plan.Rules) > 0 {

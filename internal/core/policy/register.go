@@ -116,6 +116,8 @@ func decode(c *Change) (r *record, readable bool) {
 	r.revokesKeys = lineage.RevokesKeys
 	r.stamps = lineage.Stamps
 	r.stamped = true
+	// The stamps must agree with the register: a policy exists exactly if its register is no
+	// tombstone.
 	if cmp.Or(crdt.ValidName(r.id), crdt.ValidName(r.policy.Name)) != nil || r.exists() == c.Register.Deleted {
 		return nil, false
 	}
@@ -124,6 +126,10 @@ func decode(c *Change) (r *record, readable bool) {
 
 // stampWhole gives every field the same stamp. It stamps the name only if the policy has another
 // name than its ID, which means that it was renamed.
+//
+// A stamp is the version and the writer of the last change of one field. Two states of a policy
+// merge field by field, and the later stamp wins. A plain policy stores no stamps, so its
+// register's own version stands for all of them.
 func (r *record) stampWhole(stamp Stamp) {
 	stamp.Version = max(stamp.Version, 1)
 	r.stamps = Stamps{Created: stamp, Parent: stamp, Kind: stamp, Models: stamp, Limits: stamp}

@@ -73,6 +73,7 @@ func (t *tenant) successor() *tenant {
 		return &tenant{registers: make(map[string]contents), records: make(map[string]*record)}
 	}
 	next := &tenant{registers: maps.Clone(t.registers), records: maps.Clone(t.records), newest: t.newest}
+	// Each record and each register belongs to an existing policy, so there is nothing to drop.
 	if len(t.records) == len(t.policies) && len(t.registers) == len(t.policies) {
 		return next
 	}
@@ -231,6 +232,8 @@ func (t *tenant) findRepairs(owners map[string]*record) {
 		if v, exists := t.byName[name]; exists {
 			parent = v.policy.Parent // earlier releases read only that name
 		}
+		// The register needs no repair if it has this policy, with every field and the parent's
+		// present name. merge returns its first argument if the second adds nothing.
 		if have != nil && have.id == r.id && merge(have, r) == have && have.policy.Parent == parent {
 			continue
 		}
@@ -243,6 +246,8 @@ func (t *tenant) findRepairs(owners map[string]*record) {
 		t.repairs = append(t.repairs, repair{name, &complete})
 	}
 	for name, c := range t.registers {
+		// This register still has a policy that goes by another name. It gets a trace, which is a
+		// tombstone that only tells the new name.
 		if r := t.records[c.record.id]; owners[name] == nil && c.record.exists() && r != nil {
 			t.repairs = append(t.repairs, repair{name, r.trace()})
 		}

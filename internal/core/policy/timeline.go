@@ -188,6 +188,9 @@ func (s *Set) Timeline(tenant string, past []Past) *Timeline {
 // have now.
 func (t *tenant) underPresentNames(past []Past) (places []Past) {
 	later := make(map[string]string)
+	// The identity gives the present name, unless the policy was deleted after until and then
+	// created again. Otherwise, the recorded renames give it: the loop goes backwards, so later has
+	// the renames that came after each record.
 	present := func(name, id string, until int64) string {
 		if r := t.records[id]; r != nil && (!r.exists() || r.stamps.Deleted.Version.WallMS() < until) {
 			return cmp.Or(t.names[id], r.policy.Name)

@@ -76,6 +76,8 @@ func (w *Writer) Put(put Put) (Change, error) {
 	wanted.stampWhole(w.stamp)
 	wanted.stamps.Name = w.stamp
 	have := w.before.records[wanted.id]
+	// A plain policy is stored without stamps, and the later write replaces it as a whole. Teams,
+	// their members and renamed policies have stamps, and a policy that has them keeps them.
 	isPlain := put.Whole && !isTeamOrRenamed(p) && !isTeamOrRenamed(put.Parent) && (have == nil || !have.stamped)
 	switch {
 	case isPlain:
@@ -86,6 +88,8 @@ func (w *Writer) Put(put Put) (Change, error) {
 		w.create(have, wanted, &put)
 	}
 	wanted.policy.Parent = p.Parent
+	// The record names its parent by identity. If that parent has not arrived, or only as the trace
+	// that a rename leaves under the old name, the record keeps that identity.
 	named := w.before.records[wanted.parentID]
 	awaitsParent := wanted.parentID != "" && (named == nil || named.isTrace()) // another policy has its name only meanwhile
 	if put.Parent != nil && !awaitsParent {
