@@ -57,11 +57,15 @@ func (t *Table) Hear(now int64, from Member, g Greeting) Reply {
 	p := t.peer(from)
 	t.NoteCandidacy(from, g.Candidacy)
 	with := append(slices.Clone(g.With), from)
+	// This node refuses if it has gone on without the sender, or if the sender leaves out a member
+	// to which a promise of this node still runs.
 	refused := t.excludes(p) || t.hasPromiseBeyond(now, with)
 	if !refused && p.candidacy.Claims() {
 		p.promised = true
 		p.promisedUntil = now + promiseTerm
 		t.goOnWith(with)
+		// view counts the changes that end this node's own lease. That lease leaves the sender out,
+		// which the new promise forbids.
 		if !p.reachable() {
 			t.view++
 		}

@@ -12,6 +12,9 @@ type Member struct {
 }
 
 // Choose returns the deciding node of a name, or 0 if there are no nodes.
+//
+// It uses rendezvous hashing: the node with the greatest hash of node and name comes first. All
+// nodes thus agree without a message, and the loss of a node moves only that node's names.
 func Choose(nodes []uint64, name string) uint64 {
 	if len(nodes) == 0 {
 		return 0

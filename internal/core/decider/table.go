@@ -98,6 +98,8 @@ func (t *Table) SetAlive(now int64, alive []Member) {
 			t.view++
 		}
 	}
+	// A dead peer stays while this node's promise to it runs. The promise is not to decide without
+	// that peer, which may still have a lease.
 	t.peers = slices.DeleteFunc(t.peers, func(p *peer) bool { return !p.alive && now >= p.promisedUntil })
 }
 
