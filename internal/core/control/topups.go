@@ -106,6 +106,8 @@ func (t *TopUps) Space() register.Space {
 	return register.Space{
 		ID: crdt.SpaceTopUp, Load: true, Round: t.prune,
 		Collect: func(commit.Tx, crdt.RegisterKey, crdt.Register) bool { return true },
+		// Changed counts only the stored registers at the start. Later writes count in Replacing,
+		// which also gets the register that they replace.
 		Changed: func(tx commit.Tx, _ crdt.RegisterKey, reg crdt.Register) {
 			if !t.regs.Loaded() {
 				t.count(tx, &reg, 1)

@@ -197,6 +197,7 @@ func (t *Waivers) Put(now crdt.Instant, tenant string, waivers []Waiver) (commit
 		if err != nil {
 			return commit.Wait{}, err
 		}
+		// The slash keeps the name from being empty for AllPolicies. changed removes it again.
 		key := crdt.RegisterKey{Space: crdt.SpaceWaiver, Tenant: tenant, Name: "/" + waivers[i].Policy}
 		if err := t.regs.Put(tx, key.Encode(), crdt.Register{Value: value}, 0); err != nil {
 			return commit.Wait{}, err
