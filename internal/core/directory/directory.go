@@ -59,6 +59,7 @@ func (d *Directory) IsAgent(tenant, name string) (bool, error) {
 	if name == "" {
 		return false, nil
 	}
+	// In a key, a zero byte ends the agent's name, so this prefix matches no longer name.
 	names, err := d.agentNames(tenant, name+"\x00", "", 1)
 	return len(names) > 0, err
 }
