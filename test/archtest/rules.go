@@ -297,8 +297,11 @@ var packages = []packageRule{
 	},
 	{path: "api/wire", job: "the JSON types that server and Go client share", imports: []string{"ratelimit", "rating"}, stdlib: true},
 	{path: "client", job: "the Go client, for the command line and for programs", imports: []string{
-		"api/wire", "ratelimit", "internal/caller/fallback", "internal/caller/lease",
+		"api/wire", "ratelimit", "internal/caller/fallback", "internal/caller/lease", "internal/caller/wirescan",
 	}, stdlib: true},
+	{path: "internal/caller/wirescan", job: "reads the most frequent responses without reflection", imports: []string{
+		"api/wire", "internal/format/jsonlex", "ratelimit", "rating",
+	}, pure: true, stdlib: true},
 	{path: "internal/caller/fallback", job: "decides calls while no node answers", imports: []string{"api/wire", "ratelimit"}, stdlib: true},
 	{path: "internal/caller/lease", job: "renews the holds that take a slot of concurrency", stdlib: true},
 	{
