@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -76,23 +77,30 @@ func (b *bench) startKeyedNodes(ctx context.Context, encrypted bool, count int) 
 	return nodes, nodes[0].prepare(ctx)
 }
 
-// connect gives the node a Go client with its default transport, which also trusts the node's authority.
+// connect gives the node its Go client, and an HTTP client on the same connections.
 func (n *keyedNode) connect() (err error) {
-	if n.Client, err = client.New(n.url, client.Options{APIKey: n.key, MaxRetries: -1}); err != nil {
+	if n.Client, err = n.newClient(client.Options{MaxRetries: -1}); err != nil {
 		return err
 	}
+	n.http = &http.Client{Transport: withKey{n.key, n.Options().HTTPClient.Transport.(*http.Transport)}}
+	return nil
+}
+
+// newClient returns a Go client with its default transport, which trusts the node's authority as it would by SSL_CERT_FILE.
+func (n *keyedNode) newClient(o client.Options) (*client.Client, error) {
+	o.APIKey = n.key
+	c, errClient := client.New(n.url, o)
 	authority, err := pki.ReadCert(n.authority)
-	if err != nil {
-		return err
+	if err := errors.Join(errClient, err); err != nil {
+		return nil, err
 	}
-	transport := n.Options().HTTPClient.Transport.(*http.Transport)
+	transport := c.Options().HTTPClient.Transport.(*http.Transport)
 	if transport.TLSClientConfig == nil {
 		transport.TLSClientConfig = new(tls.Config)
 	}
 	transport.TLSClientConfig.RootCAs = x509.NewCertPool()
 	transport.TLSClientConfig.RootCAs.AddCert(authority)
-	n.http = &http.Client{Transport: withKey{n.key, transport}}
-	return nil
+	return c, nil
 }
 
 // withKey adds an API key to each request.

@@ -41,7 +41,7 @@ func (b *bench) startClawdSeller(ctx context.Context, binary string, count int) 
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
 	for _, n := range nodes {
-		c, err := client.New(n.url, client.Options{APIKey: n.key, HTTPClient: n.Options().HTTPClient})
+		c, err := n.newClient(client.Options{})
 		if err != nil {
 			return nil, err
 		}
