@@ -186,6 +186,8 @@ func TestContractSchemas(t *testing.T) {
 		"Cost": wire.Cost{}, "ContextPrice": rating.ContextPrice{}, "ContextPriceInput": rating.ContextPrice{},
 		"StatementItem": wire.StatementItem{}, "HoldRequest": wire.HoldRequest{}, "HoldGranted": wire.HoldGranted{},
 		"HoldMoney": wire.HoldMoney{}, "SettleAmounts": wire.SettleAmounts{}, "Standing": wire.Standing{},
+		"SharedRequest": wire.SharedRequest{}, "SharedCall": wire.SharedCall{},
+		"SharedResponse": wire.SharedResponse{}, "SharedResult": wire.SharedResult{},
 
 		"UsageConflictList": wire.UsageConflictList{}, "UsageClaim": wire.UsageClaim{},
 		"HoldEstimate": wire.HoldEstimate{}, "Hold": wire.Hold{}, "HoldList": wire.HoldList{}, "SettleRequest": wire.SettleRequest{},

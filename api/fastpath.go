@@ -28,6 +28,7 @@ import (
 type FastPath struct {
 	consumer   consumer
 	holds      holds
+	shared     *sharedHolds
 	keeper     OnceKeeper
 	usage      usage
 	keys       keys
@@ -41,8 +42,8 @@ type FastPath struct {
 	correction func() time.Duration
 	firstHost  atomic.Pointer[string] // see servedAt
 
-	single, batch, opening, settling, rating series
-	getting, putting, deleting, incrementing series
+	single, batch, opening, settling, sharing, rating series
+	getting, putting, deleting, incrementing          series
 }
 
 var _ fastpath.Handler = (*FastPath)(nil)
@@ -55,6 +56,10 @@ func NewFastPath(o Options) (*FastPath, error) {
 		return nil, err
 	}
 	f := newFastPath(o)
+	if f.shared, err = newSharedHolds(o); err != nil {
+		return nil, err
+	}
+	f.sharing = m.fastSeries(http.MethodPost, sharedHoldsTemplate)
 	f.single = m.fastSeries(http.MethodPost, consumeTemplate)
 	f.batch = m.fastSeries(http.MethodPost, batchTemplate)
 	f.opening = m.fastSeries(http.MethodPost, openTemplate)
@@ -106,6 +111,8 @@ func FastBodyLimit(req *fastpath.Request) int {
 		return maxValueBody
 	case string(req.Path) == batchTemplate || string(req.Path) == usageTemplate:
 		return maxBatchBody
+	case string(req.Path) == sharedHoldsTemplate:
+		return wire.MaxSharedBytes
 	}
 	return maxConsumeBody
 }
@@ -121,6 +128,8 @@ func (f *FastPath) route(ctx context.Context, req *fastpath.Request, out []byte)
 		return f.answerBatch(ctx, req, out)
 	case usageTemplate:
 		return f.answerUsage(ctx, req, out)
+	case sharedHoldsTemplate:
+		return f.answerSharedHolds(ctx, req, out)
 	}
 	if agent, ok := nameIn(req.Path, agents, "/consume"); ok {
 		return f.answerConsume(ctx, req, agent, out)

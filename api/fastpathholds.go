@@ -2,7 +2,9 @@ package api
 
 import (
 	"context"
+	"net/http"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/net/fastpath"
 )
@@ -38,6 +40,23 @@ func (f *FastPath) answerHold(
 		return f.refuse(ctx, req, out, of, err)
 	}
 	return f.respond(ctx, req, out, of, call.status, call.contentType, call.shown, call.out), true
+}
+
+// answerSharedHolds answers a shared request.
+func (f *FastPath) answerSharedHolds(ctx context.Context, req *fastpath.Request, out []byte) ([]byte, bool) {
+	if len(req.Query) > 0 || len(req.Body) > wire.MaxSharedBytes || req.IdempotencyKey != nil {
+		return out, false
+	}
+	caller, err := f.admit(req)
+	if err != nil {
+		return f.refuse(ctx, req, out, &f.sharing, err)
+	}
+	body := bodies.Get().(*[]byte)
+	defer releaseBody(body)
+	if *body, err = f.shared.answer(ctx, caller, mono(req.Began), req.Body, (*body)[:0]); err != nil {
+		return f.refuse(ctx, req, out, &f.sharing, err)
+	}
+	return f.respond(ctx, req, out, &f.sharing, http.StatusOK, typeJSON, nil, *body), true
 }
 
 // knowsHold reports whether a hold has reached this node. It does not wait.

@@ -1420,6 +1420,44 @@ paths:
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/reservations:
+    post:
+      operationId: shareHoldCalls
+      tags: [holds]
+      summary: Open and settle several unrelated holds with one request.
+      description: |
+        The clients for Go and Node.js use this for calls that are ready at the same moment. Each call has the path, the
+        idempotency key and the body of the request that would make it alone. A reservation needs a key that begins with
+        `clawd-retry:`. A settlement must be final, and has no key. The response leaves when all settlements are on disk.
+
+        A call that has an error, or that could wait for another node, gets `deferred: true`. Send that call alone, with the
+        same path, key and body. Do the same with all calls if the response is lost. No call then takes effect twice.
+        Keys and quotas apply to each call.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/SharedRequest" }
+            examples:
+              two:
+                value:
+                  calls:
+                    - { path: /v1/agents/support-bot/reservations, key: "clawd-retry:3f2a", body: { tokens: 5 } }
+                    - { path: /v1/agents/search-bot/reservations, key: "clawd-retry:91c7", body: { tokens: 2 } }
+      responses:
+        "200":
+          description: A result for each call, in the order of the calls.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/SharedResponse" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /v1/reservations/{id}:
     parameters:
       - $ref: "#/components/parameters/hold"
@@ -5198,6 +5236,41 @@ components:
         provider: { type: string, description: As in a settlement. }
         host: { type: string, description: As in a settlement. }
         free: { type: boolean, description: As in a settlement. }
+    SharedRequest:
+      type: object
+      additionalProperties: false
+      required: [calls]
+      properties:
+        calls:
+          type: array
+          minItems: 1
+          maxItems: 64
+          items: { $ref: "#/components/schemas/SharedCall" }
+    SharedCall:
+      type: object
+      additionalProperties: false
+      required: [path, body]
+      properties:
+        path:
+          type: string
+          description: "`/v1/agents/{agent}/reservations` or `/v1/reservations/{id}/settle`, with the name percent-encoded."
+        key: { type: string, description: The idempotency key of a reservation. }
+        body: { description: "A `HoldRequest` or a `SettleRequest`." }
+    SharedResponse:
+      type: object
+      required: [results]
+      properties:
+        results:
+          type: array
+          items: { $ref: "#/components/schemas/SharedResult" }
+    SharedResult:
+      type: object
+      properties:
+        status: { type: integer, description: "201 or 429 for a reservation, 200 for a settlement." }
+        body: { description: The body of the response that the call would have got alone. }
+        ratelimit: { type: string, description: The header field RateLimit of a reservation. }
+        ratelimit_policy: { type: string, description: The header field RateLimit-Policy of a reservation. }
+        deferred: { type: boolean, description: Send the call alone. The result then has no other member. }
     SettleRequest:
       type: object
       additionalProperties: false

@@ -65,10 +65,14 @@ func publicRoutes(o Options) ([]route, error) {
 	if err != nil {
 		return nil, err
 	}
+	shared, err := newSharedHolds(o)
+	if err != nil {
+		return nil, err
+	}
 	effects := newEffectReporter(b, o.Now)
 	// The most frequent calls come first, since the router tries the routes in this order.
-	routes := slices.Concat(limitRoutes(b, o), prices{b, effects}.routes(), agents{b, effects}.routes(b), stops{b}.routes(),
-		corrections{b, effects}.routes(), messageBatches{b}.routes(), closings{b}.routes(), policies{b, effects}.routes(),
+	routes := slices.Concat(limitRoutes(b, o), shared.routes(), prices{b, effects}.routes(), agents{b, effects}.routes(b),
+		stops{b}.routes(), corrections{b, effects}.routes(), messageBatches{b}.routes(), closings{b}.routes(), policies{b, effects}.routes(),
 		teams{b, o.Sidecar}.routes(), pools{b}.routes(), keys{b}.routes(w, b), cluster{b}.routes(),
 		apiKeys{b}.routes(), tenants{b}.routes(), auditLog{b}.routes(), newPulse(b, o).routes(), streams.routes(),
 		assignments{b}.routes(), enforcement{b}.routes(), undoing{b}.routes())

@@ -94,9 +94,9 @@ func (a *Agents) consume(ctx context.Context, agent string, in wire.ConsumeReque
 }
 
 func (a *Agents) consumeTimed(ctx context.Context, agent string, in wire.ConsumeRequest) (timedDecision, error) {
-	hasCompany := a.t.sharing.active.Add(1) > 1
-	defer a.t.sharing.active.Add(-1)
-	if hasCompany && in.Amounts == nil && a.t.mayShare(ctx, agent) {
+	hasCompany := a.t.sharing.consumptions.enter()
+	defer a.t.sharing.consumptions.leave()
+	if hasCompany {
 		if d, decided, err := a.t.consumeShared(ctx, agent, &in); decided {
 			return d, err
 		}

@@ -56,7 +56,14 @@ type HoldDecision struct {
 // program is soon free. The client renews the lease until the hold is settled or cancelled: for five
 // minutes in any case, and up to an hour while ctx has not ended.
 func (h *Holds) Create(ctx context.Context, agent string, in HoldRequest) (HoldDecision, error) {
-	return h.open(ctx, agent, in, h.t.decide)
+	return h.open(ctx, agent, in, func(ctx context.Context, path string, in any) (call, response, error) {
+		c, err := decisionCall(path, in)
+		if err != nil {
+			return c, response{}, err
+		}
+		r, err := h.t.doShared(ctx, &h.t.sharing.reservations, agent, c)
+		return c, r, err
+	})
 }
 
 func (a response) holdDecision(c call) (HoldDecision, error) {

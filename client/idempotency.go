@@ -20,8 +20,10 @@ func WithIdempotencyKey(ctx context.Context, key string) context.Context {
 // withRetryKey gives a reservation a key that covers only the attempts of one call. Its prefix
 // lets the nodes forget the key after ten minutes.
 func withRetryKey(ctx context.Context) context.Context {
-	return WithIdempotencyKey(ctx, "clawd-retry:"+rand.Text())
+	return WithIdempotencyKey(ctx, retryKeyPrefix+rand.Text())
 }
+
+const retryKeyPrefix = "clawd-retry:"
 
 // idempotencyKey returns the idempotency key of a call, or "".
 func (c call) idempotencyKey(ctx context.Context) string {

@@ -21,7 +21,17 @@ func (c *Client) Unbilled() int { return int(c.t.open.unbilled.Load()) }
 
 func (h *Holds) sendSettlement(ctx context.Context, id string, s Settlement) (out Settled, err error) {
 	c := call{method: http.MethodPost, path: holdPath(id) + "/settle", idempotent: true, repeatable: true}
-	err = h.t.json(ctx, c, s, &out)
+	if isFinal := s.Final == nil || *s.Final; !isFinal {
+		err = h.t.json(ctx, c, s, &out)
+		return out, err
+	}
+	if c, err = c.withJSON(s); err != nil {
+		return out, err
+	}
+	ans, err := h.t.doShared(ctx, &h.t.sharing.settlements, s.Agent, c)
+	if err == nil {
+		err = ans.decode(c, &out)
+	}
 	return out, err
 }
 

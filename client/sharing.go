@@ -2,175 +2,39 @@ package client
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"net/http"
 	"net/http/httptrace"
 	"runtime"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
-	"unicode/utf8"
-
-	"github.com/openclaw/clawd/api/wire"
 )
 
-// An HTTP request costs the caller many times more than its decision. Consume calls that are ready
-// at the same moment therefore share one request. No call waits for another to arrive.
+// An HTTP request costs the caller and the node many times more than a decision. Calls of one kind
+// that are ready at the same moment therefore share one request. No call waits for another to arrive.
 
 const (
-	maxShared = 256
 	// maxDeferred bounds the agents whose calls are known to travel alone.
 	maxDeferred = 10_000
-	// refusalPause is how long calls travel alone after a proxy or a quota has refused a batch.
+	// refusalPause is how long calls travel alone after a proxy, a quota or an older node has refused a batch.
 	refusalPause = time.Minute
 )
 
-// sharing collects the consume calls of a client.
+// sharing collects the calls of a client. Reservations and settlements have separate lanes, because
+// only settlements wait for the disk.
 type sharing struct {
-	active    atomic.Int64              // consume calls in progress
-	refusedAt atomic.Pointer[time.Time] // nil if no batch was refused
+	consumptions              consumeLane
+	reservations, settlements holdLane
 
-	mu       sync.Mutex
-	forming  *sharedBatch
+	mu sync.Mutex
+	// deferred are the agents whose calls could delay others, as under a strict limit.
 	deferred map[string]struct{}
 }
 
-type sharedBatch struct {
-	base   string
-	checks []wire.BatchCheck
-	done   chan struct{}
-	// After done. Without results and without an error, the batch had no effect.
-	results []wire.SharedDecision
-	err     error
-}
-
-// mayShare reports whether a request carries nothing of its own but the body. An HTTP client of the
-// program could read anything from the context.
-func (t *transport) mayShare(ctx context.Context, agent string) bool {
-	isPlain := ctx.Value(idempotencyKey{}) == nil && httptrace.ContextClientTrace(ctx) == nil
-	isTraced := t.opts.Traceparent != nil && t.opts.Traceparent(ctx) != ""
-	if !t.ownsHTTPClient || !isPlain || isTraced {
-		return false
-	}
-	return ctx.Err() == nil && utf8.ValidString(agent) && !t.sharing.wasRefused()
-}
-
-func (s *sharing) wasRefused() bool {
-	at := s.refusedAt.Load()
-	return at != nil && time.Since(*at) < refusalPause
-}
-
-// consumeShared decides a call together with others. If decided is false, the call had no effect,
-// and must be sent alone.
-func (t *transport) consumeShared(ctx context.Context, agent string, in *ConsumeRequest) (d timedDecision, decided bool, err error) {
-	check := wire.BatchCheck{Agent: agent, Session: in.Session, Model: in.Model, Tokens: clone(in.Tokens), Policy: clone(in.Policy)}
-	b, index := t.join(&check)
-	if b == nil || (index == 0 && !t.dispatch(b)) {
-		return d, false, nil
-	}
-	select {
-	case <-b.done:
-		err = b.err
-	case <-ctx.Done():
-		err = asTimeout(ctx, ctx.Err())
-		t.noteAttempt(ctx, b.base, err)
-	}
-	switch {
-	case err != nil:
-		return d, true, err
-	case b.results == nil || b.results[index].Deferred:
-		return d, false, nil
-	}
-	result := &b.results[index]
-	d.Decision = Decision{Decision: result.Decision, Violated: result.Violated}
-	d.window = result.WindowSeconds
-	return d, true, nil
-}
-
-// clone copies an argument, which a caller may change as soon as it has given up.
-func clone[T any](p *T) *T {
-	if p == nil {
-		return nil
-	}
-	return new(*p)
-}
-
-// join adds a check to the batch that is forming. It returns nil for an agent that travels alone.
-func (t *transport) join(check *wire.BatchCheck) (b *sharedBatch, index int) {
-	s := &t.sharing
+func (s *sharing) isDeferred(agent string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, alone := s.deferred[check.Agent]; alone {
-		return nil, 0
-	}
-	if s.forming == nil || len(s.forming.checks) == maxShared {
-		s.forming = &sharedBatch{base: t.pick(nil), done: make(chan struct{})}
-	}
-	s.forming.checks = append(s.forming.checks, *check)
-	return s.forming, len(s.forming.checks) - 1
-}
-
-// dispatch lets the goroutines that are ready add their checks, and sends the batch. It returns
-// false if it has not sent anything.
-func (t *transport) dispatch(b *sharedBatch) bool {
-	runtime.Gosched()
-	s := &t.sharing
-	s.mu.Lock()
-	if s.forming == b {
-		s.forming = nil
-	}
-	s.mu.Unlock()
-	if len(b.checks) > 1 && t.background.start(func(ctx context.Context) { t.sendShared(ctx, b) }) {
-		return true
-	}
-	close(b.done)
-	return false
-}
-
-// sendShared makes one attempt. Calls that are sent alone have their own repetitions.
-func (t *transport) sendShared(ctx context.Context, b *sharedBatch) {
-	defer close(b.done)
-	body, err := json.Marshal(wire.BatchRequest{Shared: true, Checks: b.checks})
-	if err != nil {
-		return
-	}
-	c := call{base: b.base, method: http.MethodPost, path: "/v1/consume", body: body}
-	c.header = withHeader(nil, "Content-Type", wire.ContentTypeJSON)
-	ans, err := t.exchange(ctx, c)
-	t.noteOutcome(b.base, err)
-	switch refusal, _ := errors.AsType[*Error](err); {
-	case err == nil:
-		b.err = t.readShared(c, ans, b)
-	case !isUnanswered(err):
-		// An invalid check concerns only this batch, but a proxy or a quota refuses all of them.
-		if !strings.HasPrefix(refusal.Problem.Field, "checks") {
-			t.sharing.refusedAt.Store(new(time.Now()))
-		}
-	case !hadNoEffect(err) && !errors.Is(err, ErrUnreachable):
-		b.err = err
-	}
-}
-
-func (t *transport) readShared(c call, ans response, b *sharedBatch) error {
-	var out struct {
-		Results []wire.SharedDecision `json:"results"`
-	}
-	out.Results = make([]wire.SharedDecision, 0, len(b.checks))
-	if err := ans.decode(c, &out); err != nil {
-		return err
-	}
-	if len(out.Results) != len(b.checks) {
-		return c.wrap(errors.New("the response lacks decisions"))
-	}
-	b.results = out.Results
-	for i := range b.results {
-		if b.results[i].Deferred {
-			t.sharing.noteDeferred(b.checks[i].Agent)
-		}
-	}
-	return nil
+	_, alone := s.deferred[agent]
+	return alone
 }
 
 func (s *sharing) noteDeferred(agent string) {
@@ -180,4 +44,91 @@ func (s *sharing) noteDeferred(agent string) {
 		s.deferred = make(map[string]struct{})
 	}
 	s.deferred[agent] = struct{}{}
+}
+
+// mayShare reports whether the context of a call adds nothing to its request, apart from an
+// idempotency key. An HTTP client of the program could read anything from the context.
+func (t *transport) mayShare(ctx context.Context, agent string) bool {
+	isTraced := httptrace.ContextClientTrace(ctx) != nil || t.opts.Traceparent != nil && t.opts.Traceparent(ctx) != ""
+	return t.ownsHTTPClient && !isTraced && ctx.Err() == nil && !t.sharing.isDeferred(agent)
+}
+
+// lane collects calls of one kind into batches.
+type lane[Call, Result any] struct {
+	active    atomic.Int64              // calls in progress
+	refusedAt atomic.Pointer[time.Time] // nil if no batch was refused
+
+	mu      sync.Mutex
+	forming *batch[Call, Result]
+}
+
+// batch is one shared request.
+type batch[Call, Result any] struct {
+	base  string
+	calls []Call
+	done  chan struct{}
+	// After done. Without results and without an error, each call must be sent alone.
+	results []Result
+	err     error
+}
+
+// enter counts a call until leave, and reports whether it is worth looking for others to share a request with.
+func (l *lane[Call, Result]) enter() (hasCompany bool) {
+	if l.active.Add(1) == 1 {
+		return false
+	}
+	at := l.refusedAt.Load()
+	return at == nil || time.Since(*at) >= refusalPause
+}
+
+func (l *lane[Call, Result]) leave() { l.active.Add(-1) }
+
+func (l *lane[Call, Result]) noteRefusal() { l.refusedAt.Store(new(time.Now())) }
+
+// share sends a call to base in a batch of at most size calls. send makes one attempt for a batch,
+// and sets its results or its error. Without a result and without an error, the call must be sent alone.
+func (l *lane[Call, Result]) share(
+	ctx context.Context, t *transport, base string, c *Call, size int, send func(context.Context, *batch[Call, Result]),
+) (*Result, error) {
+	b, index := l.join(base, c, size)
+	if index == 0 {
+		l.dispatch(t, b, send)
+	}
+	select {
+	case <-b.done:
+	case <-ctx.Done():
+		return nil, asTimeout(ctx, ctx.Err())
+	}
+	if b.results == nil {
+		return nil, b.err
+	}
+	return &b.results[index], nil
+}
+
+// join adds a call to the batch that is forming, or begins a new one.
+func (l *lane[Call, Result]) join(base string, c *Call, size int) (b *batch[Call, Result], index int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.forming == nil || l.forming.base != base || len(l.forming.calls) == size {
+		l.forming = &batch[Call, Result]{base: base, done: make(chan struct{})}
+	}
+	l.forming.calls = append(l.forming.calls, *c)
+	return l.forming, len(l.forming.calls) - 1
+}
+
+// dispatch lets the goroutines that are ready add their calls, and then has the batch sent, unless it has only one call.
+func (l *lane[Call, Result]) dispatch(t *transport, b *batch[Call, Result], send func(context.Context, *batch[Call, Result])) {
+	runtime.Gosched()
+	l.mu.Lock()
+	if l.forming == b {
+		l.forming = nil
+	}
+	l.mu.Unlock()
+	isSent := len(b.calls) > 1 && t.background.start(func(ctx context.Context) {
+		defer close(b.done)
+		send(ctx, b)
+	})
+	if !isSent {
+		close(b.done)
+	}
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/caller/wirescan"
 )
 
 // maxAnswerBytes limits the size of a response in memory. The largest valid one is a batch of
@@ -81,7 +82,7 @@ func (t *transport) exchange(ctx context.Context, c call) (response, error) {
 		return response{}, err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes+1))
+	body, err := readBody(resp)
 	if err != nil {
 		return response{}, c.wrap(asTimeout(ctx, err))
 	}
@@ -91,6 +92,15 @@ func (t *transport) exchange(ctx context.Context, c call) (response, error) {
 	return response{status: resp.StatusCode, header: resp.Header, body: body}, nil
 }
 
+// readBody reads up to one byte more than maxAnswerBytes. A body of a known, usual length needs only one allocation.
+func readBody(resp *http.Response) ([]byte, error) {
+	const usualBytes = 256 << 10
+	var body bytes.Buffer
+	body.Grow(int(min(max(resp.ContentLength, 0), usualBytes)) + bytes.MinRead)
+	_, err := body.ReadFrom(io.LimitReader(resp.Body, maxAnswerBytes+1))
+	return body.Bytes(), err
+}
+
 // stream performs the call and returns the open body, which the caller closes. Only ctx limits
 // its duration.
 func (t *transport) stream(ctx context.Context, c call) (*http.Response, error) {
@@ -98,14 +108,11 @@ func (t *transport) stream(ctx context.Context, c call) (*http.Response, error) 
 }
 
 // json performs a call with the body in and decodes the response to out; both can be nil.
-func (t *transport) json(ctx context.Context, c call, in, out any) error {
+func (t *transport) json(ctx context.Context, c call, in, out any) (err error) {
 	if in != nil {
-		body, err := json.Marshal(in)
-		if err != nil {
-			return fmt.Errorf("%s %s: %w", c.method, c.path, err)
+		if c, err = c.withJSON(in); err != nil {
+			return err
 		}
-		c.body = body
-		c.header = withHeader(c.header, "Content-Type", "application/json")
 	}
 	a, err := t.do(ctx, c)
 	if err != nil || out == nil {
@@ -116,18 +123,33 @@ func (t *transport) json(ctx context.Context, c call, in, out any) error {
 
 // decide sends a request that the node answers with a decision; a denial has status 429.
 func (t *transport) decide(ctx context.Context, path string, in any) (call, response, error) {
-	c := call{method: http.MethodPost, path: path, accept: []int{http.StatusTooManyRequests}, idempotent: true}
-	body, err := json.Marshal(in)
+	c, err := decisionCall(path, in)
 	if err != nil {
 		return c, response{}, err
 	}
-	c.header, c.body = withHeader(nil, "Content-Type", wire.ContentTypeJSON), body
 	r, err := t.do(ctx, c)
 	return c, r, err
 }
 
+func decisionCall(path string, in any) (call, error) {
+	c := call{method: http.MethodPost, path: path, accept: []int{http.StatusTooManyRequests}, idempotent: true}
+	return c.withJSON(in)
+}
+
+// withJSON returns the call with a body.
+func (c call) withJSON(in any) (_ call, err error) {
+	if c.body, err = json.Marshal(in); err != nil {
+		return c, c.wrap(err)
+	}
+	c.header = withHeader(c.header, "Content-Type", wire.ContentTypeJSON)
+	return c, nil
+}
+
 // decode accepts unknown fields, because a newer node may send more.
 func (a response) decode(c call, out any) error {
+	if wirescan.Read(a.body, out) {
+		return nil
+	}
 	if err := json.Unmarshal(a.body, out); err != nil {
 		return fmt.Errorf("%s %s: the response does not come from a clawd node (is this the right address?): %w", c.method, c.path, err)
 	}

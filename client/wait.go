@@ -2,13 +2,10 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"net/url"
 	"strconv"
 	"time"
-
-	"github.com/openclaw/clawd/api/wire"
 )
 
 // ConsumeWithin is ConsumeAmounts for a call that may wait for its tokens, for at most a minute. The node serves the waiting
@@ -34,15 +31,14 @@ func (h *Holds) CreateWithin(ctx context.Context, agent string, wait time.Durati
 
 // decideWithin is decide for a call that may wait. The time limit of a call begins after that.
 func (t *transport) decideWithin(ctx context.Context, path string, wait time.Duration, in any) (call, response, error) {
-	c := call{method: http.MethodPost, path: path, accept: []int{http.StatusTooManyRequests}, idempotent: true, slow: true}
-	if ms := wait.Milliseconds(); ms > 0 {
-		c.query = url.Values{"wait_ms": {strconv.FormatInt(ms, 10)}}
-	}
-	body, err := json.Marshal(in)
+	c, err := decisionCall(path, in)
 	if err != nil {
 		return c, response{}, err
 	}
-	c.header, c.body = withHeader(nil, "Content-Type", wire.ContentTypeJSON), body
+	c.slow = true
+	if ms := wait.Milliseconds(); ms > 0 {
+		c.query = url.Values{"wait_ms": {strconv.FormatInt(ms, 10)}}
+	}
 	ctx, cancel := withTimeout(ctx, wait+t.opts.Timeout)
 	defer cancel()
 	r, err := t.do(ctx, c)

@@ -129,12 +129,7 @@ func (s *Service) SettleHold(ctx context.Context, id string, settlement *hold.Se
 	var out replica.SettleOutcome
 	err := s.withHold(ctx, settlement.Tenant, id, patienceFor(settlement, prompt), func(id hold.ID) (wait commit.Wait, err error) {
 		settlement.ID = id
-		if err := s.priceSettlement(settlement); err != nil {
-			return commit.Wait{}, err
-		}
-		draw := s.poolDrawOf(settlement.Tenant, id)
-		out, wait, err = s.replica.Holds.Settle(s.Now(), settlement)
-		s.settleDraw(draw, &out.Hold, settlement)
+		out, wait, err = s.applySettlement(settlement)
 		s.RequestFlush(wait.Flush)
 		return wait, err
 	})
@@ -153,15 +148,48 @@ func (s *Service) SettleHold(ctx context.Context, id string, settlement *hold.Se
 	} else {
 		s.freePlace(ctx, settlement.Tenant, id)
 	}
+	answer := s.concludeSettlement(settlement, &out)
+	answer.Detached = detached
+	return answer, nil
+}
+
+// SettleWithoutWaiting implements api.SharedHolds.
+func (s *Service) SettleWithoutWaiting(id string, settlement *hold.Settlement) (answer wire.SettleResponse, flush uint64, err error) {
+	if settlement.ID, err = s.holdID(id); err != nil {
+		return answer, 0, err
+	}
+	if _, hasPlace := s.replica.Holds.PlaceOf(s.Now(), settlement.Tenant, settlement.ID); hasPlace {
+		return answer, 0, api.ErrPostponed // The node that keeps its place must free it; see freePlace.
+	}
+	out, wait, err := s.applySettlement(settlement)
+	if err != nil {
+		return answer, 0, translate.Error(err)
+	}
+	return s.concludeSettlement(settlement, &out), wait.Flush, nil
+}
+
+// applySettlement prices a settlement, and counts it in the limits, the bill and the pool of its hold.
+func (s *Service) applySettlement(settlement *hold.Settlement) (replica.SettleOutcome, commit.Wait, error) {
+	if err := s.priceSettlement(settlement); err != nil {
+		return replica.SettleOutcome{}, commit.Wait{}, err
+	}
+	draw := s.poolDrawOf(settlement.Tenant, settlement.ID)
+	out, wait, err := s.replica.Holds.Settle(s.Now(), settlement)
+	s.settleDraw(draw, &out.Hold, settlement)
+	return out, wait, err
+}
+
+// concludeSettlement tells waiting calls, estimates and warnings of a settlement that has counted, and returns its response.
+func (s *Service) concludeSettlement(settlement *hold.Settlement, out *replica.SettleOutcome) wire.SettleResponse {
 	s.lines.Wake(waiting.Line{Tenant: settlement.Tenant, Agent: out.Hold.Agent})
-	s.learnSize(settlement, &out)
+	s.learnSize(settlement, out)
 	s.warnAfter(settlement, out.Hold.Agent)
-	answer := wire.SettleResponse{Hold: holdOf(&out.Hold), Repeated: out.Again, Detached: detached}
+	answer := wire.SettleResponse{Hold: holdOf(&out.Hold), Repeated: out.Again}
 	if settlement.Usage != nil {
 		res := usageResult(out.EventID, &out.Usage)
 		answer.Usage = &res
 	}
-	return answer, nil
+	return answer
 }
 
 // patienceFor returns how long a settlement waits for its hold.

@@ -93,6 +93,14 @@ func (p Public) SettleHold(ctx context.Context, id string, s *hold.Settlement, p
 	return p.Service.SettleHold(ctx, id, s, prompt)
 }
 
+// SettleWithoutWaiting implements api.SharedHolds.
+func (p Public) SettleWithoutWaiting(id string, s *hold.Settlement) (wire.SettleResponse, uint64, error) {
+	s.Agent = p.Spelling(s.Tenant, s.Agent)
+	return p.Service.SettleWithoutWaiting(id, s)
+}
+
+var _ api.SharedHolds = Public{}
+
 // ListHolds implements api.Holds.
 func (p Public) ListHolds(ctx context.Context, page api.Page, agent string) ([]wire.Hold, bool, error) {
 	return p.Service.ListHolds(ctx, page, p.Spelling(page.Tenant, agent))

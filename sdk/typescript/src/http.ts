@@ -1,6 +1,7 @@
-import { dispatch, dispatcherOfFetch, parsed } from "./dispatch.js";
+import { dispatch, dispatcherOfFetch, isUnobserved, parsed } from "./dispatch.js";
 import { APIConnectionError, APIStatusError, ConfigurationError } from "./errors.js";
 import { type ClientOptions, secret, urls } from "./settings.js";
+import { SharedHolds } from "./sharedholds.js";
 import { startTimeout } from "./timeout.js";
 
 /** One call of the REST API. However often it is sent, it keeps its idempotency key. */
@@ -15,6 +16,8 @@ export interface Call {
   readonly afterRefusal?: () => Call;
   /** The call may bypass `fetch` on Node.js. */
   readonly frequent?: boolean;
+  /** The agent of a reservation or of a final settlement that may share a request with others. */
+  readonly sharedFor?: string | undefined;
   readonly headers?: Readonly<Record<string, string | undefined>> | undefined;
   /** Doing it twice is the same as doing it once. */
   readonly repeatable?: boolean;
@@ -41,6 +44,7 @@ interface Endpoint {
   readonly origin: string;
   /** The path of the URL, without a slash at the end. */
   readonly prefix: string;
+  shared?: SharedHolds;
   down: boolean;
   failures: number;
   errors: number;
@@ -141,6 +145,8 @@ export class Http {
   readonly #timeout: number;
   readonly #retries: number;
   readonly #fetch: typeof fetch | undefined;
+  /** How many attempts are in progress that may share a request. */
+  #sharers = 0;
   /** How many calls have succeeded. */
   successes = 0;
   /** Called when a node needs to be probed. */
@@ -207,7 +213,7 @@ export class Http {
       }
       let answer: Answer;
       try {
-        answer = await this.#send(endpoint, call);
+        answer = await (call.sharedFor ? this.#sendShared(endpoint, call) : this.#send(endpoint, call));
       } catch (cause) {
         if (!(cause instanceof APIConnectionError)) throw cause;
         if (!spare) {
@@ -271,7 +277,20 @@ export class Http {
     return abandoned;
   }
 
-  async #send(endpoint: Endpoint, call: Call): Promise<Answer> {
+  /** Make an attempt together with other calls. A call without company does not wait for the end of the turn. */
+  async #sendShared(endpoint: Endpoint, call: Call): Promise<Answer> {
+    const hasCompany = this.#sharers++ > 0;
+    try {
+      if (!hasCompany || !isUnobserved(this.dispatcher)) return await this.#send(endpoint, call);
+      const batch = { method: "POST", path: "/v1/reservations", frequent: true };
+      endpoint.shared ??= new SharedHolds((json) => this.#send(endpoint, batch, json), this.now);
+      return (await endpoint.shared.send(call)) ?? (await this.#send(endpoint, call));
+    } finally {
+      this.#sharers--;
+    }
+  }
+
+  async #send(endpoint: Endpoint, call: Call, json = JSON.stringify(call.body)): Promise<Answer> {
     const query = call.waitMs || call.query ? given({ wait_ms: call.waitMs, ...call.query }) : [];
     const path = call.path + (query.length ? `?${new URLSearchParams(query)}` : "");
     const headers: Record<string, string> = { ...this.#headers };
@@ -279,9 +298,9 @@ export class Http {
     if (call.key) headers["idempotency-key"] = `"${call.key}"`;
     // The API key goes to the configured node only.
     const init: RequestInit = { method: call.method, headers, redirect: "manual" };
-    if (call.body !== undefined) {
+    if (json !== undefined) {
       headers["content-type"] = "application/json";
-      init.body = JSON.stringify(call.body);
+      init.body = json;
     }
     try {
       const timeoutMs = this.#timeout + (call.waitMs ?? 0);

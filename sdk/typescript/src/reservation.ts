@@ -113,6 +113,7 @@ export async function reserve(
     key: `clawd-retry:${newKey()}`,
     waitMs,
     frequent: true,
+    sharedFor: waitMs ? undefined : agent,
   };
   let need: Need | undefined;
   let decision: Decision;
@@ -286,8 +287,8 @@ export class Reservation {
   /** A final settlement names its agent, so that any node can count it without the hold. */
   #settlement(members: object): Call {
     const path = `/v1/reservations/${this.id}/settle`;
-    const body = { ...members, agent: this.bucket.agent };
-    return { method: "POST", path, body, repeatable: true, frequent: true };
+    const { agent } = this.bucket;
+    return { method: "POST", path, body: { ...members, agent }, repeatable: true, frequent: true, sharedFor: agent };
   }
 
   async #settle(used: number): Promise<Settlement> {

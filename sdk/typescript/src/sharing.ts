@@ -1,11 +1,10 @@
 import { isUnobserved } from "./dispatch.js";
 import { APIStatusError } from "./errors.js";
 import { type Answer, type Http, mayHaveCounted } from "./http.js";
+import { afterThisTurn, REFUSAL_PAUSE } from "./sharedholds.js";
 
 const MAX_CHECKS = 256;
 const MAX_DEFERRED = 10_000;
-/** How long calls travel alone after a batch was refused. */
-const REFUSAL_PAUSE = 60_000;
 
 interface Waiting {
   readonly check: { readonly agent: string };
@@ -58,6 +57,3 @@ export class Sharing {
     });
   }
 }
-
-/** Fake timers of a test replace the global function, and must not stop the calls. */
-const afterThisTurn = (globalThis as unknown as { setImmediate(work: () => void): void }).setImmediate;
