@@ -126,6 +126,20 @@ func TestNoRateLimitIsInDebtWhenEnforcementReturns(t *testing.T) {
 	}
 }
 
+// The refill has repaid only half of the debt when the agent returns.
+func TestAnAgentThatReturnsLateHasNoDebtFromAWaiver(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n := openReady(t, peered(t, "a"))
+		putJSON(t, n, "/v1/policies/bot", `{"capacity":6,"refill_rate":6,"interval_seconds":10,"floor":60}`)
+		turnOff(t, n, wire.EnforcementOffRequest{ForSeconds: 1})
+		passing(t, []*Node{n}, "/v1/agents/bot/consume", `{"tokens":6}`, 11)
+		time.Sleep(50 * time.Second) // of the bubble
+		if got := passing(t, []*Node{n}, "/v1/agents/bot/consume", `{}`, 9); got != 6 {
+			t.Errorf("afterwards, %d calls pass a limit of 6", got)
+		}
+	})
+}
+
 func TestEnforcementOffOutlastsARestartAndReachesEdgeNodes(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		o := peered(t, "a")

@@ -50,9 +50,11 @@ func (bn *binder) fillAfterWaiver(c *cell, now crdt.Instant) {
 	if rule == nil || rule.Budget != nil || rule.Unit == ratelimit.Concurrency {
 		return
 	}
-	// After this time, the refill alone has repaid the largest debt and has filled the bucket.
-	recovery := 2 * c.limit().TimeToFill().Milliseconds()
-	if now.Wall-lastEnd > recovery {
+	// Nothing is left to do once the refill alone has repaid the largest debt and has filled the
+	// bucket. With a capacity of 10 and a floor of 25, that takes at most four times as long as one fill.
+	limit := c.limit()
+	fills := 2 + limit.FloorAmong(bn.view.Load().Members)/max(limit.Capacity, 1)
+	if (now.Wall-lastEnd)/fills > limit.TimeToFill().Milliseconds() {
 		return
 	}
 	if k, err := crdt.ParseBucketKey(c.key()); err == nil {
