@@ -132,7 +132,6 @@ func (c *Controller) SetPool(now int64, tenant, name string, spec *ratelimit.Poo
 	}
 	next := maps.Clone(*c.pools.Load())
 	if spec == nil {
-		have.retired.Store(true)
 		delete(next, id)
 		c.remember(id, have)
 	} else {

@@ -46,7 +46,6 @@ type Pool struct {
 	guaranteeScale atomic.Uint64 // float64 bits: fraction of the guarantees in effect
 	maxRate        atomic.Uint64 // float64 bits: upper limit of the capacity, tokens a second
 	maxQueue       atomic.Uint64 // float64 bits: the tokens of max_queue_delay at maxRate
-	retired        atomic.Bool
 
 	mu   sync.Mutex // guards the following
 	spec ratelimit.Pool
@@ -152,7 +151,6 @@ func (p *Pool) configure(spec ratelimit.Pool, now int64) {
 	defer p.mu.Unlock()
 	old := p.spec
 	p.spec = spec
-	p.retired.Store(false)
 	if old.CapacityPerSecond != spec.CapacityPerSecond || old.HardMax != spec.HardMax {
 		if old.HardMax == 0 && spec.HardMax == 0 {
 			p.capacity.SetStated(spec.CapacityPerSecond.Float())

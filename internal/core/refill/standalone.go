@@ -33,12 +33,10 @@ type standaloneAgents struct {
 type StandaloneTotals struct {
 	Agents, Raised, Lowered, Fallback int    // at the last tick
 	Expired                           uint64 // decisions that were not renewed in time
-	Refused                           uint64 // invalid statements
 }
 
 // peerRates is the latest statement of a peer.
 type peerRates struct {
-	epoch  uint64
 	at     int64
 	expect map[string]expectation
 	rates  map[string]float64
@@ -102,7 +100,7 @@ func (c *Controller) HearRates(now int64, name string, value []byte) bool {
 	if json.Unmarshal(value, &r) != nil || len(r.Expect) > maxRates || len(r.Rates) > maxRates {
 		return false
 	}
-	p := &peerRates{epoch: r.Epoch, at: now, expect: make(map[string]expectation), rates: make(map[string]float64)}
+	p := &peerRates{at: now, expect: make(map[string]expectation), rates: make(map[string]float64)}
 	for _, e := range r.Expect {
 		hasForecast := isValid(e.Mean) && isValid(e.Bound)
 		hasTrust := e.Trust >= 0 && e.Trust <= 1
@@ -148,7 +146,7 @@ func (s *standaloneAgents) tick(c *Controller, now int64, writes []Write) []Writ
 	})
 	r.totals.Agents = len(agents)
 	s.mu.Lock()
-	r.totals.Expired, r.totals.Refused = s.totals.Expired, s.totals.Refused
+	r.totals.Expired = s.totals.Expired
 	s.totals = r.totals
 	s.mu.Unlock()
 	if r.members.count() == 1 {

@@ -106,13 +106,14 @@ type Ranked struct {
 // Top returns the n agents with the highest forecast demand.
 func (p *Pool) Top(n int) []Ranked {
 	p.agents.mu.Lock()
-	list := make([]Ranked, 0, len(p.agents.list))
-	for _, a := range p.agents.list {
+	agents := slices.Clone(p.agents.list) // An agent's lock comes before that of its set.
+	p.agents.mu.Unlock()
+	list := make([]Ranked, 0, len(agents))
+	for _, a := range agents {
 		a.mu.Lock()
 		list = append(list, Ranked{Name: a.name, AgentStatus: a.statusLocked()})
 		a.mu.Unlock()
 	}
-	p.agents.mu.Unlock()
 	slices.SortFunc(list, func(a, b Ranked) int {
 		return cmp.Or(cmp.Compare(b.Forecast.Mean, a.Forecast.Mean), cmp.Compare(a.Name, b.Name))
 	})
