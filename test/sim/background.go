@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/openclaw/clawd/crdt"
@@ -37,7 +38,7 @@ func (w *world) tick(p *process) {
 	}
 }
 
-// opConsistencyCheck runs the consistency check between two machines with equal version vectors.
+// opConsistencyCheck runs the consistency check between two machines, whatever their version vectors are.
 func (w *world) opConsistencyCheck(m *machine, op *Op, _ *chance) {
 	o := w.machines[op.P]
 	if o.proc == nil || o == m || m.faulty || o.faulty {
@@ -46,62 +47,74 @@ func (w *world) opConsistencyCheck(m *machine, op *Op, _ *chance) {
 	w.audit(m.proc, o.proc)
 }
 
-// audit repairs the ranges whose digests differ although the version vectors are equal. A repair means that a row was
-// lost, which is a violation.
+// audit compares all keys of p with those of o, in the steps that a node takes.
 func (w *world) audit(p, o *process) {
-	w.auditWith(p, o, w.digest(p), w.digest(o))
-}
-
-func (w *world) digest(p *process) *antientropy.Digest {
-	d, err := p.rep.Peers.Digest(w.instant(p))
-	w.must(err)
-	return d
-}
-
-func (w *world) auditWith(p, o *process, ours, theirs *antientropy.Digest) {
-	if w.broken != nil || !ours.Comparable(theirs) {
-		return
+	floor := p.rep.Peers.Stored()
+	for _, r := range p.rep.Peers.Ranges() {
+		for more := true; more; more = r.After != "" {
+			upto, goesOn := w.auditStep(p, o, r, floor)
+			if !goesOn {
+				return
+			}
+			r.After = upto
+		}
 	}
 	w.coverage.hit(covAudit)
-	for i := range ours.Buckets {
-		if ours.Buckets[i] == theirs.Buckets[i] {
-			continue
-		}
-		err := o.rep.Peers.DigestBucket(w.instant(o), i, func(page *antientropy.Page) error {
-			page, err := antientropy.DecodePage(page.Append(nil))
-			if err != nil {
-				return err
-			}
-			return w.repair(p, o, page)
-		})
-		w.must(err)
-	}
 }
 
-// repair applies the entries of a consistency check one by one, to find those that change the replica.
-func (w *world) repair(p, o *process, page *antientropy.Page) error {
-	one := *page
-	for i := range page.Entries {
-		one.Entries = page.Entries[i : i+1]
-		n, err := p.rep.Peers.Repair(w.instant(p), &one)
-		if err != nil {
-			return err
-		}
-		if n == 0 {
-			continue
-		}
-		if !p.know.lossy && !o.know.lossy && !w.forgotLiveNode && !w.superseded(&page.Entries[i]) && !w.dropped(p, &page.Entries[i]) {
-			w.fail("I3", "an audit of %s with %s: expected nothing that its vector says is there, got %s", p.m.name, o.m.name, w.entryNames([]*antientropy.Page{&one}))
-			return nil
-		}
-		w.coverage.hit(covRepaired)
-		w.learnPage(p, &one, true)
-		w.followBills(p)
-		if !p.alive() {
-			return nil
-		}
+// auditStep compares the first keys of a range, and returns the last of them, or "" at the end of the range.
+func (w *world) auditStep(p, o *process, r antientropy.Range, floor crdt.VersionVector) (upto string, goesOn bool) {
+	if w.broken != nil || !p.alive() {
+		return "", false
 	}
-	return nil
+	step, err := p.rep.Peers.BeginStep(w.instant(p), r)
+	var theirs *antientropy.Differences
+	if err == nil {
+		theirs, err = w.answerStep(o, step.Append(nil))
+	}
+	var found replication.Findings
+	if err == nil {
+		found, err = p.rep.Peers.EndStep(w.instant(p), step, o.rep.Node.ID, theirs, floor)
+	}
+	if errors.Is(err, replication.ErrBehind) {
+		return "", false // A node would ask again later.
+	}
+	if w.must(err); err != nil {
+		return "", false
+	}
+	for _, page := range found.Restored {
+		w.checkRestored(p, o, page)
+	}
+	if len(found.Restored) > 0 {
+		w.followBills(p)
+	}
+	return step.Upto, true
+}
+
+// answerStep passes a question and its answer through their encodings.
+func (w *world) answerStep(o *process, encoded []byte) (*antientropy.Differences, error) {
+	question, err := antientropy.DecodeComparison(encoded)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := o.rep.Peers.AnswerStep(w.instant(o), question)
+	if err != nil {
+		return nil, err
+	}
+	return antientropy.DecodeDifferences(answer.Append(nil))
+}
+
+// checkRestored follows an entry that p has taken from o although its vector covered it. Unless a fault explains that,
+// the entry was lost, which is a violation.
+func (w *world) checkRestored(p, o *process, page *antientropy.Page) {
+	e := &page.Entries[0]
+	if !p.know.lossy && !o.know.lossy && !w.forgotLiveNode && !w.superseded(e) && !w.dropped(p, e) {
+		w.fail("I3", "an audit of %s with %s: expected nothing that its vector says is there, got %s",
+			p.m.name, o.m.name, w.entryNames([]*antientropy.Page{page}))
+		return
+	}
+	w.coverage.hit(covRepaired)
+	w.learnPage(p, page, true)
 }
 
 // superseded reports whether a later write voids an entry: a newer value of a register, or the deletion of the agent or

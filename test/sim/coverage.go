@@ -129,7 +129,7 @@ var covNames = [covCount]string{
 	covOwnDenies: "capacity denies beside budgets", covCallsDeny: "hourly budget denies", covTeamDenies: "daily budget of a team denies",
 	covMultiPage: "session of several pages", covGap: "gap", covRelayed: "row relayed by a third node", covVoidLate: "row of a deleted key after all before it", covDup: "message twice",
 	covDamaged: "message damaged", covTruncated: "message cut short", covBurst: "burst", covLink: "link cut both ways", covFloor: "floor hit",
-	covCorrupt: "disk damaged", covRebuilt: "damaged disk given up", covSplit: "partition", covOneWay: "link cut one way", covAudit: "digests compared", covRepaired: "entry brought back by an audit",
+	covCorrupt: "disk damaged", covRebuilt: "damaged disk given up", covSplit: "partition", covOneWay: "link cut one way", covAudit: "consistency check completed", covRepaired: "entry brought back by an audit",
 	covBirth: "birth rolled over", covCollected: "row collected", covRetired: "run retired", covCrash: "crash",
 	covCrashInFlush: "crash within a flush", covFlushLostAfterPush: "flush lost after its push", covFlushRefused: "flush refused", covFlushPart: "flush without what was merged",
 	covRecovered: "reserve mark charged", covRestore: "backup restored", covDiskLost: "disk lost", covDead: "machine dead for good", covDiskFull: "disk full",

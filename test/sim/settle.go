@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/core/antientropy"
 )
 
 // settle ends all faults, lets all nodes synchronise, and checks that they agree with each other and with the ledger.
@@ -232,7 +231,7 @@ func (w *world) checkEqual() {
 		w.checkKnows(m, &best, regs)
 	}
 	w.checkVectors()
-	w.checkDigests()
+	w.checkAudits()
 	w.checkBills()
 }
 
@@ -331,32 +330,22 @@ func (w *world) disowned(o crdt.Origin) bool {
 	return known && w.ledger.runs[i].disowned
 }
 
-// checkDigests checks that consistency checks find no difference.
-func (w *world) checkDigests() {
+// checkAudits checks that consistency checks find no difference.
+func (w *world) checkAudits() {
 	members := w.members()
-	digests := w.digests(members)
 	for i := 1; i < len(members); i++ {
-		w.auditWith(members[0].proc, members[i].proc, digests[0], digests[i])
+		w.audit(members[0].proc, members[i].proc)
 	}
-}
-
-func (w *world) digests(of []*machine) []*antientropy.Digest {
-	list := make([]*antientropy.Digest, len(of))
-	for i, m := range of {
-		list[i] = w.digest(m.proc)
-	}
-	return list
 }
 
 // checkConsistency runs the consistency check between all nodes, because a write on a lost disk may have kept an older one from
 // being sent; see superseded.
 func (w *world) checkConsistency() {
 	members := w.members()
-	digests := w.digests(members)
 	for i, a := range members {
 		for j, b := range members {
 			if i != j {
-				w.auditWith(a.proc, b.proc, digests[i], digests[j])
+				w.audit(a.proc, b.proc)
 			}
 		}
 	}

@@ -169,28 +169,12 @@ type Pull struct {
 	Durable crdt.VersionVector // on disk: an acknowledgement
 }
 
-// Digest sums everything that a replica has, for the consistency check: if two replicas have equal
-// vectors, their buckets must be equal, too.
+// Digest sums everything that a replica has. If two replicas have equal vectors, their buckets
+// must be equal, too.
 type Digest struct {
 	From    crdt.NodeID
 	Vector  crdt.VersionVector
 	Buckets []DigestBucket
-}
-
-// Comparable reports whether a difference between the buckets shows an error: the vectors must be
-// equal for all runs that both digests list. A run in only one of them is about to be collected on
-// the other node, or unknown there. A repair ignores its rows, so it does not prevent the
-// comparison of the others.
-func (d *Digest) Comparable(o *Digest) bool {
-	if len(d.Buckets) != len(o.Buckets) {
-		return false
-	}
-	for origin, seq := range d.Vector {
-		if other, both := o.Vector[origin]; both && other != seq {
-			return false
-		}
-	}
-	return true
 }
 
 // DigestBucket is the sum of one 1024th of the key space, independent of the order.

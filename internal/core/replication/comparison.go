@@ -190,6 +190,8 @@ func differing(records []antientropy.Record, ours, theirs []uint64) []antientrop
 // Findings are the result of a step.
 type Findings struct {
 	Repaired int
+	// Restored has the repaired rows and registers, each in a page of its own that names its run.
+	Restored []*antientropy.Page
 	// Unequal has the keys whose totals differed. A deletion on its way can cause that, and a
 	// repair can end it, so the caller looks at these keys again.
 	Unequal []string
@@ -240,9 +242,7 @@ func (s *State) EndStep(
 			f.HasMore = f.HasMore || !there.Covers(here)
 			f.HasLess = f.HasLess || !here.Covers(there)
 		}
-		repaired, err := s.repairRecord(now, st, peer, &p.ours, &p.theirs)
-		f.Repaired += repaired
-		if err != nil {
+		if err := s.repairRecord(now, st, peer, &p.ours, &p.theirs, &f); err != nil {
 			return f, err
 		}
 	}
@@ -281,15 +281,16 @@ func sharedTotal(r, other *antientropy.Record, otherHas crdt.VersionVector) crdt
 	return r.Total.Minus(ahead)
 }
 
-// repairRecord merges the entries of a peer that this node lacks although its vector covers them.
-func (s *State) repairRecord(now crdt.Instant, st *Step, peer crdt.NodeID, ours, theirs *antientropy.Record) (repaired int, err error) {
+// repairRecord merges the entries of a peer that this node lacks although its vector covers them,
+// and adds them to f.
+func (s *State) repairRecord(now crdt.Instant, st *Step, peer crdt.NodeID, ours, theirs *antientropy.Record, f *Findings) error {
 	if theirs.Register != nil && slices.Contains(st.missing, theirs.Key) {
 		tx := s.node.Begin(now)
 		defer tx.End()
 		if s.regs.RoomToMerge() == nil && s.regs.RestoreValue(tx, theirs.Key, theirs.Register) {
-			repaired++
+			f.Repaired++
 		}
-		return repaired, nil
+		return nil
 	}
 	newer := make(map[crdt.Origin]crdt.Entry)
 	for _, row := range theirs.Rows {
@@ -312,11 +313,15 @@ func (s *State) repairRecord(now crdt.Instant, st *Step, peer crdt.NodeID, ours,
 		if e.Seq() > st.have[o] || run.Origin == 0 {
 			continue
 		}
-		n, err := s.Repair(now, &antientropy.Page{Cluster: s.opts.Cluster, From: peer, Run: run, Entries: []crdt.Entry{e}})
-		repaired += n
+		page := &antientropy.Page{Cluster: s.opts.Cluster, From: peer, Run: run, Entries: []crdt.Entry{e}}
+		n, err := s.repair(now, page)
 		if err != nil {
-			return repaired, err
+			return err
+		}
+		if n > 0 {
+			f.Repaired += n
+			f.Restored = append(f.Restored, page)
 		}
 	}
-	return repaired, nil
+	return nil
 }

@@ -1,0 +1,75 @@
+package replication
+
+import (
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/antientropy"
+	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/core/commit"
+)
+
+// This file restores the changes that a node has lost through a bug or a disk fault, once a
+// comparison with a peer has found them (comparison.go). A node's vector of a run, which is one
+// process of a node, is the sequence number (seq) up to which it has all changes of that run. A pull
+// asks only for later changes, so it never brings a lost one again.
+//
+// The invariant is that a repair never restores what this node has collected, which means deleted
+// on purpose. Suppose that A and B both have the vector 10 for a run of C, and that only A has C's
+// row with seq 7 and 30 tokens. If B has lost that row, B must add the 30 tokens. If B has collected
+// it, the total of its key still contains them, and they would count twice.
+
+// repair merges a peer's entries that differ although the vectors cover them:
+// this replica has lost an entry that its vector covers. It returns the number of repaired
+// entries. More than 0 means a bug or a disk fault.
+func (s *State) repair(now crdt.Instant, p *antientropy.Page) (repaired int, err error) {
+	if p.Cluster != s.opts.Cluster {
+		return 0, s.reject(antientropy.ErrForeignCluster)
+	}
+	if err := p.Check(); err != nil {
+		return 0, s.reject(err)
+	}
+	due := s.collectable(now).due
+	tx := s.node.Begin(now)
+	defer tx.End()
+	// Only this process writes its own run. The rows of a run that is collected, or due for that,
+	// are missing on purpose.
+	if p.Run.Origin == s.node.Run || s.runs.isCollected(p.Run.Origin) || due[p.Run.Origin] {
+		return 0, nil
+	}
+	if s.clockWentBack(tx) {
+		return 0, nil // what this node has collected by its age would look lost
+	}
+	// The run is live, and its own node is in contact with this one, so another node's copy of its
+	// rows is not trusted.
+	if !s.runs.of(p.Run.Origin).Sealed() && s.recv.NeedsNoRelay(p, now.Mono) {
+		return 0, nil // a check with the node of the run itself repairs these
+	}
+	m := s.mergerOf(tx, p)
+	m.from.Repair, m.from.Deferred = true, false
+	// A run announces a stable time, and every node collects the rows that were idle by that time.
+	stable := max(p.Stable, s.recv.Vector(p.Run.Origin).Stable) // also of a sealed run, whose rows were collected by it
+	before := s.regs.Stats().Written
+	for i := range p.Entries {
+		e := &p.Entries[i]
+		if e.Seq() > m.from.Known {
+			continue // the peer has only part of a session: this node need not have it
+		}
+		if e.Kind != crdt.KindRegister && bucket.Outdated(stable, &e.Row, bucket.RowLife(e.Kind, e.Key, s.opts.Idle)) ||
+			e.Kind == crdt.KindRegister && s.regs.MayBeCollected(tx, e.Key, &e.Register) {
+			continue // collected, or about to be
+		}
+		if err := m.join(e); err != nil {
+			return 0, err
+		}
+	}
+	repaired = m.news + int(s.regs.Stats().Written-before)
+	s.stats.repaired.Add(uint64(repaired))
+	return repaired, nil
+}
+
+// clockWentBack reports whether this node has collected by a much later time within the last day.
+func (s *State) clockWentBack(tx commit.Tx) bool {
+	const slack, memory = 10 * time.Minute, 24 * time.Hour
+	return tx.Now.Wall+slack.Milliseconds() < s.latestFlush.Proven() && tx.Now.Mono-s.latestFlush.Mono < memory.Nanoseconds()
+}
