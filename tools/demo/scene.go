@@ -28,11 +28,11 @@ type arrival struct {
 // loadScenes reads the recordings and gives each a policy that denies a part of its traffic. A limit that is never
 // reached would show nothing.
 func loadScenes(o options) ([]*scene, error) {
-	chat, err := loadScene("chat", "LLM tokens", o.chat, o, tokensOf)
+	chat, err := loadScene("chat", "LLM tokens", o.chat, o)
 	if err != nil {
 		return nil, err
 	}
-	agents, err := loadScene("agent", "requests", o.agents, o, func(trace.Point) int64 { return 1 })
+	agents, err := loadScene("agent", "requests", o.agents, o)
 	if err != nil {
 		return nil, err
 	}
@@ -45,33 +45,25 @@ func loadScenes(o options) ([]*scene, error) {
 	return []*scene{chat, agents}, nil
 }
 
-// tokensOf is the mean tokens of a request in its second.
-func tokensOf(p trace.Point) int64 {
-	var sum int64
-	for _, n := range p.Extra {
-		sum += n
-	}
-	return max(sum/max(p.Requests, 1), 1)
-}
-
-func loadScene(name, unit, file string, o options, cost func(trace.Point) int64) (*scene, error) {
-	t, err := trace.Open(file)
+// loadScene reads a file of request counts. A request costs the mean tokens of its second, or 1 if the file has no tokens.
+func loadScene(name, unit, file string, o options) (*scene, error) {
+	r, err := (&trace.Source{File: file, Format: trace.Counts}).Read()
 	if err != nil {
 		return nil, err
 	}
 	s := &scene{name: name, unit: unit}
-	for _, p := range t.Points {
-		begin := time.Duration(p.Second) * time.Second
+	for _, q := range r.Requests {
+		begin := time.Duration(q.At)
 		if begin >= o.span {
 			break
 		}
 		agent := name
-		if p.ID != "" {
-			agent = name + ":" + p.ID
+		if id := r.Agents[q.Agent]; id != "" {
+			agent = name + ":" + id
 		}
-		for i := range p.Requests { // spread evenly over the second
-			at := begin + time.Duration(i)*time.Second/time.Duration(p.Requests)
-			s.arrivals = append(s.arrivals, arrival{time.Duration(float64(at) / o.speedup), s, agent, cost(p)})
+		for i := range q.Count { // spread evenly over the second
+			at := begin + time.Duration(i)*time.Second/time.Duration(q.Count)
+			s.arrivals = append(s.arrivals, arrival{time.Duration(float64(at) / o.speedup), s, agent, max(q.Tokens, 1)})
 		}
 	}
 	if len(s.arrivals) == 0 {

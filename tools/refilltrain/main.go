@@ -38,11 +38,14 @@ func run(out string, files []string) error {
 	}
 	quick, slow := newFit(), newFit()
 	for _, name := range files {
-		t, err := trace.Open(name)
+		r, err := (&trace.Source{File: name}).Read()
 		if err != nil {
 			return err
 		}
-		for _, s := range series(t) {
+		if r.Input.Skipped > 0 {
+			return fmt.Errorf("%s: %d rows cannot be read: %v", name, r.Input.Skipped, r.Input.Reasons[0])
+		}
+		for _, s := range series(r) {
 			learn(s, quick, slow)
 		}
 	}
@@ -59,22 +62,16 @@ func run(out string, files []string) error {
 }
 
 // series takes the agents of a trace, and their sum, as requests by second.
-func series(t *trace.Trace) (all [][]float64) {
-	if len(t.Points) == 0 {
-		return nil
+func series(r *trace.Recording) (all [][]float64) {
+	first, last := r.Start().Unix(), r.End().Unix()
+	for range r.Agents {
+		all = append(all, make([]float64, last-first+1))
 	}
-	first, last := t.Points[0].Second, t.Points[len(t.Points)-1].Second
-	index := make(map[string]int)
 	total := make([]float64, last-first+1)
-	for _, p := range t.Points {
-		i, ok := index[p.ID]
-		if !ok {
-			i = len(all)
-			index[p.ID] = i
-			all = append(all, make([]float64, last-first+1))
-		}
-		all[i][p.Second-first] += float64(p.Requests)
-		total[p.Second-first] += float64(p.Requests)
+	for _, q := range r.Requests {
+		at := q.At/second - first
+		all[q.Agent][at] += float64(q.Count)
+		total[at] += float64(q.Count)
 	}
 	if len(all) > 1 {
 		all = append(all, total)

@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"reflect"
 	"strconv"
 	"strings"
@@ -283,31 +281,17 @@ func FuzzSource(f *testing.F) {
 	})
 }
 
-// Both readers of request counts agree about the committed traces.
-func TestCountsAgree(t *testing.T) {
-	for _, name := range []string{"azure_llm_2023_conv_1s.csv.gz", "servegen_msmall_agents_1s.csv.gz"} {
-		file := filepath.Join("..", "..", "..", "testdata", "traces", name)
-		points, err := Open(file)
+func TestCommittedTraces(t *testing.T) {
+	for name, want := range map[string]int64{
+		"azure_llm_2023_conv_1s.csv.gz":    19366,
+		"servegen_msmall_agents_1s.csv.gz": 522649,
+	} {
+		r, err := (&Source{File: "../../../testdata/traces/" + name}).Read()
 		if err != nil {
 			t.Fatal(err)
 		}
-		f, err := os.Open(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		s := Source{File: file, Input: f}
-		r, err := s.Read()
-		if err = errors.Join(err, f.Close()); err != nil {
-			t.Fatal(err)
-		}
-		if len(r.Requests) != len(points.Points) || !r.Totals || !r.Relative {
-			t.Fatalf("%s: %d rows, want %d", name, len(r.Requests), len(points.Points))
-		}
-		for i, p := range points.Points {
-			q := r.Requests[i]
-			if q.At != int64(p.Second)*int64(time.Second) || r.Agents[q.Agent] != p.ID || int64(q.Count) != p.Requests {
-				t.Fatalf("%s: %+v, want %+v", name, q, p)
-			}
+		if r.Count() != want || r.Input.Skipped != 0 {
+			t.Errorf("%s: %d requests, want %d; %d rows were skipped", name, r.Count(), want, r.Input.Skipped)
 		}
 	}
 }

@@ -19,6 +19,12 @@ import (
 // ErrSource is the kind of every error about the content of a file.
 var ErrSource = errors.New("not a recording")
 
+// Limits of a file.
+const (
+	maxRows     = 50_000_000
+	maxRequests = 1 << 40
+)
+
 // fileError names the file.
 type fileError struct {
 	file string
