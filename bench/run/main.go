@@ -39,15 +39,11 @@ var parts = []part{
 	{name: "callers", about: "the CPU time of the calling process beside the usual limiters on Redis", run: callerCosts},
 	{name: "consume", about: "one call at a time: clawd beside other servers", run: consume},
 	{name: "metered", about: "a reservation and its priced settlement beside Redis, and beside the binary that -before names", run: metered},
-	{name: "ordinary", about: "mixed connections, wait_ms and checks beside a plain call, with an API key", run: ordinaryRequests, printed: true},
-	{name: "clients", about: "the Go client and both SDKs with and without TLS", run: encryptedClients, printed: true},
 	{name: "denials", about: "429 beside 200", run: denials},
 	{name: "kinds", about: "four limits and adaptive rates beside a plain call", run: callKinds},
 	{name: "windows", about: "a sliding window beside a token bucket, and beside the moving window of limits in Redis", run: slidingWindows, printed: true},
-	{name: "watched", about: "a call while a console is open and Prometheus scrapes", run: monitored, printed: true},
 	{name: "batch", about: "1000 checks a request", run: batch},
 	{name: "check", about: "the check endpoint beside a service with Redis", run: checkEndpoint},
-	{name: "envoy", about: "the rate limit service beside the envoyproxy/ratelimit that -ratelimit names", run: envoyService, printed: true},
 	{name: "redis", about: "CL.THROTTLE for clients of Redis beside a script in Redis", run: redisClients},
 	{name: "scripts", about: "the script of rate-limiter-flexible in clawd and in Redis", run: redisScripts},
 	{name: "store", about: "the key-value store beside Redis and a consume call", run: keyValueStore},
@@ -62,11 +58,8 @@ var parts = []part{
 	{name: "capacity", about: "servers with the resources of a t3.medium (root, cgroup v1)", run: capacity, apart: true, page: "bench/README.md"},
 	{name: "neighbour", about: "a tenant at fifty times its quota beside a quiet one", run: neighbour, apart: true, page: "test/abuse/README.md"},
 	{name: "versions", about: "each kind of call beside the binary that -before names", run: versions, apart: true, printed: true},
-	{name: "plans", about: "200,000 assigned customers beside the same policy by pattern", run: plans, apart: true, printed: true},
 	{name: "clusters", about: "three nodes beside three of the binary that -before names", run: clusterVersions, apart: true, printed: true},
 	{name: "accuracy", about: "small and large limits beside Gubernator and Redis (root)", run: accuracy, apart: true},
-	{name: "sizes", about: "each operation at ten times the keys, the value size and the deleted keys", run: sizes, printed: true},
-	{name: "addresses", about: "a million addresses: their cost, and the disk after they are forgotten; 20 minutes", run: addresses, apart: true, printed: true},
 	{name: "soak", about: "steady load for long: what grows", run: soak, apart: true},
 }
 
@@ -80,7 +73,6 @@ type options struct {
 	serve       string // further flags of clawd serve
 	clawd       string
 	before      string
-	ratelimit   string
 	soak        time.Duration
 	write       bool
 	goals       bool
@@ -185,7 +177,6 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	flags.StringVar(&o.serve, "serve", "", "further `flags` of clawd serve")
 	flags.StringVar(&o.clawd, "clawd", "bin/clawd", "the clawd `binary`")
 	flags.StringVar(&o.before, "before", "", "the `binary` that the parts versions, metered and usage compare with")
-	flags.StringVar(&o.ratelimit, "ratelimit", "", "the `binary` of envoyproxy/ratelimit that the part envoy compares with")
 	flags.DurationVar(&o.soak, "soak", 30*time.Minute, "length of -only soak")
 	flags.BoolVar(&o.goals, "goals", false, "print the project's bounds and aims, and fail if a bound is broken")
 	flags.BoolVar(&o.write, "write", false, "update the page, its plots and the results file")

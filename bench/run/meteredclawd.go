@@ -57,6 +57,10 @@ func (b *bench) startClawdSeller(ctx context.Context, binary string, count int) 
 	return s, settle(ctx, s.processes())
 }
 
+// planLimits are the limits of the plan that all customers have. They deny no call.
+const planLimits = `"limits":[{"name":"rate","unit":"requests","capacity":1000000,"refill_rate":1000000,"interval_seconds":60},` +
+	`{"name":"monthly","capacity":1000000000,"window":{"unit":"month"}},{"name":"parallel","unit":"concurrency","capacity":10}]`
+
 // offerPlan stores a plan and a price, and assigns the customers.
 func offerPlan(ctx context.Context, c *client.Client, customers int) error {
 	var plan client.Policy

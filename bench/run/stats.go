@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"time"
 )
@@ -125,3 +126,18 @@ func micros(us float64) string {
 }
 
 func latency(d time.Duration) string { return micros(float64(d) / float64(time.Microsecond)) }
+
+// medianInterval returns the 95 % confidence interval of the median. Its ends are two of the values, chosen by the
+// binomial distribution.
+func medianInterval(values []float64) (low, high float64) {
+	sorted := slices.Sorted(slices.Values(values))
+	n := float64(len(sorted))
+	k := max(int((n-1.96*math.Sqrt(n))/2), 0)
+	return sorted[k], sorted[len(sorted)-1-k]
+}
+
+// within formats the median of ratios with its confidence interval.
+func within(digits int, ratios []float64) string {
+	low, high := medianInterval(ratios)
+	return fmt.Sprintf("%.*f (%.*f–%.*f)", digits, median(ratios), digits, low, digits, high)
+}

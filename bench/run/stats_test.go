@@ -75,3 +75,19 @@ func TestABusyMachineIsReported(t *testing.T) {
 		t.Errorf("%d samples: %s", len(r.samples), r)
 	}
 }
+
+// The ranks of the interval are those of the sign test: 2 and 9 of ten, 10 and 21 of thirty.
+func TestTheIntervalOfAMedian(t *testing.T) {
+	for _, row := range []struct {
+		n         int
+		low, high float64
+	}{{1, 1, 1}, {3, 1, 3}, {10, 2, 9}, {30, 10, 21}} {
+		values := make([]float64, row.n)
+		for i := range values {
+			values[i] = float64(row.n - i)
+		}
+		if low, high := medianInterval(values); low != row.low || high != row.high {
+			t.Errorf("of %d values: %v to %v, want %v to %v", row.n, low, high, row.low, row.high)
+		}
+	}
+}
