@@ -3,7 +3,7 @@ version: "2"
 
 run:
   timeout: 40m # the first run of a machine compiles every dependency for its export data
-  build-tags: [accidents, aws, root, upgrade] # tests that need minutes, a substitute for AWS, root, an older binary
+  build-tags: [accidents, aws, root, system, upgrade] # tests that need minutes, a substitute for AWS, root, real processes, an older binary
   allow-parallel-runners: true # two checkouts on one machine may run at the same time
 
 linters:

@@ -11,7 +11,7 @@ else
 endif
 
 bench-neighbour: build ## Effect of a tenant at 50 times its quota on another one; fails above 20 % of p99
-	@$(GO) test -short -run '^$$' -bench NeighbourAtEachLimit -benchtime 3x -timeout 20m $(MODULE)/test/abuse
+	@$(GO) test -tags system -short -run '^$$' -bench NeighbourAtEachLimit -benchtime 3x -timeout 20m $(MODULE)/test/abuse
 	@$(GO) run ./bench/run -goals -only neighbour $(BENCHARGS)
 
 bench-aged: build ## Calls, commands and the estimate of the disk, on a store with 400 days of bills, 30 minutes; BENCHARGS="-only NAME" selects

@@ -1,6 +1,6 @@
 # The checks of the Go code and of the binary; included by the Makefile.
 
-# Tests with real processes.
+# Tests that start real processes, or need other programs. They have the build tag system, so a plain `go test ./...` leaves them out.
 E2E     := test/e2e tools/demo test/cluster
 LEDGER  := test/ledger
 NETNS   := test/netns
@@ -25,7 +25,7 @@ SERIAL  := internal/core/antientropy internal/feature/claim internal/core/hold i
 
 MODULE   := github.com/openclaw/clawd
 # The first use lists the packages, and keeps the result for later uses.
-all_pkgs  = $(eval all_pkgs := $(or $(shell GOTOOLCHAIN=$(GOTOOLCHAIN) $(GO) list ./...),$(error go list ./... failed)))$(all_pkgs)
+all_pkgs  = $(eval all_pkgs := $(or $(shell GOTOOLCHAIN=$(GOTOOLCHAIN) $(GO) list -tags system ./...),$(error go list ./... failed)))$(all_pkgs)
 # $(call under,DIRECTORIES): the packages in these directories, of those that exist.
 under     = $(filter $(foreach d,$(1),$(MODULE)/$(d) $(MODULE)/$(d)/%),$(all_pkgs))
 unit_pkgs = $(filter-out $(call under,$(E2E) $(LEDGER) $(NETNS) $(CHAOS) $(DOC) $(UI) $(ABUSE) $(OBSERVE) $(GATEWAY) $(RELEASE) $(NOT_HERE)),$(all_pkgs))
@@ -33,7 +33,10 @@ unit_pkgs = $(filter-out $(call under,$(E2E) $(LEDGER) $(NETNS) $(CHAOS) $(DOC) 
 # Property tests repeat the same cases, so a failure is caused by the change.
 export RAPID_SEED ?= 1
 
-GOTEST = $(GO) test -vet=off -timeout $(TIMEOUT)
+# $(call tags,TAG): the flag for the build tag system, a further one, and those of GOFLAGS, which the flag would otherwise replace.
+comma := ,
+tags   = -tags=$(subst $() ,$(comma),$(strip system $(1) $(patsubst -tags=%,%,$(filter -tags=%,$(GOFLAGS)))))
+GOTEST = $(GO) test -vet=off -timeout $(TIMEOUT) $(call tags)
 NEED_NAMESPACES = tools/need.sh ip=iproute2 nft=nftables setpriv=util-linux strace=strace
 NEED_BROWSER    = tools/need.sh chromium=chromium node=nodejs npm=npm && tools/ui-tools.sh
 NEED_AGENTS     = tools/need.sh node=nodejs npm=npm python3=python3 curl=curl git=git make=make openssl=openssl unshare=util-linux \
@@ -126,14 +129,14 @@ smoke-test: ## The parts of make doc and make e2e that run the commands of the R
 	@$(PROCESS_TEST) -v -run '^TestKillNineUnderLoad|^TestPagesDoWhatTheyShow$$/^README' ./test/e2e ./$(DOC)
 
 # The files of test/e2e that need root have the build tag root.
-root_tests = $(shell grep -l '^//go:build root' test/e2e/*_test.go | xargs sed -n 's/^func \(Test[A-Za-z0-9]*\).*/\1/p' | paste -s -d '|' -)
+root_tests = $(shell grep -l '^//go:build system && root' test/e2e/*_test.go | xargs sed -n 's/^func \(Test[A-Za-z0-9]*\).*/\1/p' | paste -s -d '|' -)
 e2e-root: ## Real processes in namespaces: partitions, mounted volumes, a memory limit (root). long: at full length
 	@$(NEED_NAMESPACES)
 	@$(PROCESS_TEST) $(call under,$(NETNS))
-	@$(PROCESS_TEST) -tags root -run '^($(root_tests))$$' ./test/e2e
+	@$(PROCESS_TEST) $(call tags,root) -run '^($(root_tests))$$' ./test/e2e
 
 # The tests with the build tag accidents take minutes.
-ACCIDENTS  = $(GOTEST) -count=1 -tags accidents ./test/ledger
+ACCIDENTS  = $(GOTEST) -count=1 $(call tags,accidents) ./test/ledger
 YEARS     ?= 4
 HISTORIES ?= 10
 ledger: ## The binary keeps what it has confirmed. long: YEARS (4) years of accidents, and each alert (root). search: the cost of a recovery
@@ -150,7 +153,7 @@ endif
 failover: build ## What each client loses when nodes and workers fail (root). long: 30 minutes; updates docs/reference/failures.md. search: a new seed
 ifeq ($(FORM),long)
 	@$(NEED_NAMESPACES)
-	@$(PROCESS_TEST) -parallel 1 -tags root -run AnyOneNodeOfThree ./test/e2e -failover-page $(CURDIR)/docs/reference/failures.md
+	@$(PROCESS_TEST) -parallel 1 $(call tags,root) -run AnyOneNodeOfThree ./test/e2e -failover-page $(CURDIR)/docs/reference/failures.md
 	@test/callers/run.sh -page $(CURDIR)/docs/reference/failures.md
 else
 	@test/callers/run.sh -test.short $(if $(FORM),-seed $(FIRST_SEED))

@@ -52,7 +52,7 @@ done
 # The clusters below use every *.clawd.yaml. This one has fixed ports and real providers, which check_sidecar_examples.py replaces.
 mv "$work/gateways.clawd.yaml" "$work/example.yaml"
 # Clusters with these settings, and everybody who may try to use them.
-TEST_CLAWD_BINARY=$work/clawd go test -count=1 ./test/abuse -run TestDeployedSettings -rendered "$work"
+TEST_CLAWD_BINARY=$work/clawd go test -tags system -count=1 ./test/abuse -run TestDeployedSettings -rendered "$work"
 ok
 # The nodes of the compose file, by their environment.
 # shellcheck disable=SC2046 # one variable a word

@@ -31,7 +31,7 @@ lint_vet() {
 		echo "vet: run make fmt: $unformatted" >&2
 		return 1
 	fi
-	go vet ./...
+	go vet -tags system ./...
 }
 
 lint_gosec() {

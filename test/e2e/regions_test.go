@@ -1,4 +1,4 @@
-//go:build root
+//go:build system && root
 
 package e2e
 

@@ -1,4 +1,4 @@
-//go:build accidents
+//go:build system && accidents
 
 package ledger
 
