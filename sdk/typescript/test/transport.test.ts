@@ -8,7 +8,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { dispatcherOfFetch, isUnobserved } from "../src/dispatch.js";
 import { OpenClawClient, TokenBucket } from "../src/index.js";
-import { ClawdNode, serve } from "./support.js";
+import { bodyOf, ClawdNode, serve } from "./support.js";
 
 const limit = { capacity: 100, refillRate: 1, intervalSeconds: 86_400 };
 const options = { timeoutMs: 60_000, onUnavailable: "raise", maxRetries: 0 } as const;
@@ -82,6 +82,48 @@ test("a pause of the process is no failure of the node", async () => {
   await Promise.all(calls);
   assert.equal((await bucket.tryConsume("paused")).remaining, 100 - calls.length - 1);
 });
+
+/** Reserve and settle, and describe all that a program can see of it. */
+async function meter(through: TokenBucket, agent: string, tokens: number): Promise<unknown[]> {
+  const seen: unknown[] = [];
+  for (let round = 0; round < 3; round++) {
+    try {
+      const held = await through.reserve(agent, tokens);
+      seen.push(held.decision.remaining, held.decision.timing?.window, await held.settle(tokens - 1));
+    } catch (error) {
+      seen.push(Object(error).constructor.name, Object(error).decision?.remaining);
+    }
+  }
+  return [...seen, (await bucket.tryConsume(agent)).remaining];
+}
+
+const fates = ["answered", "unknown to an older node", "given up by a gateway", "lost"] as const;
+for (const fate of fates) {
+  test(`reservations and settlements have their own outcomes if their shared request is ${fate}`, async (t) => {
+    let batches = 0;
+    const server = await serve(async (request, response) => {
+      const isStruck = request.url === "/v1/reservations" && ++batches === 1;
+      if (isStruck && fate === "unknown to an older node") return void response.writeHead(404).end();
+      const key = request.headers["idempotency-key"];
+      const headers = { ...JSON_TYPE, ...(key && { "idempotency-key": String(key) }) };
+      const answer = await fetch(node.url + request.url, { method: "POST", headers, body: await bodyOf(request) });
+      const text = await answer.text();
+      if (isStruck && fate === "lost") return void request.socket.destroy();
+      const status = isStruck && fate === "given up by a gateway" ? 504 : answer.status;
+      response.writeHead(status, Object.fromEntries(answer.headers)).end(text);
+    });
+    t.after(server.close);
+    const client = new OpenClawClient({ ...options, maxRetries: 2, baseUrl: server.url });
+    const proxied = new TokenBucket(client, limit);
+    const sizes = [2, 40, 101, 2, 40, 60];
+    const alone: unknown[] = [];
+    for (const [i, tokens] of sizes.entries()) alone.push(await meter(bucket, `alone ${fate} ${i}`, tokens));
+    const shared = await Promise.all(sizes.map((tokens, i) => meter(proxied, `é/"${fate}" ${i}`, tokens)));
+    assert.deepEqual(shared, alone);
+    assert.ok(fate === "unknown to an older node" ? batches === 1 : batches > 1, `${batches} shared requests`);
+    await client.close();
+  });
+}
 
 test("a tracer sees each call in the context of its caller", async (t) => {
   const context = new AsyncLocalStorage<number>();
