@@ -121,6 +121,7 @@ func drawPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view *rat
 		}
 		r := a.Take(now.Mono, draw, view)
 		if r.OK {
+			d.isGuaranteed = r.IsGuaranteed
 			continue
 		}
 		returnToPools(debits[:i], now, q, view)
@@ -151,7 +152,7 @@ func returnToPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view 
 	for i := range debits {
 		if a := drawerAt(debits, i); a != nil {
 			drawn := drawOf(q, a.Pool(), i, debits[i].amount, 0)
-			a.GiveBack(now.Mono, drawn.Tokens, drawn.Ticket, view)
+			a.GiveBack(now.Mono, drawn.Tokens, debits[i].isGuaranteed, drawn.Ticket, view)
 		}
 	}
 }

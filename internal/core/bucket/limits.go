@@ -55,13 +55,14 @@ type debit struct {
 	amount int64
 	first  int // index of the first request that takes of the bucket, in a batch
 
-	period   *ratelimit.Period         // the current one, of a budget
-	began    int64                     // unix ms, of its sum
-	before   [ratelimit.MaxCarry]int64 // consumed in the periods before it
-	excess   *cell                     // the bucket of the throttle that lets the debit pass
-	transfer *escrow.Transfer          // what other nodes give for the debit, of a strict limit
-	rights   *escrow.Account           // of this node, to a strict limit
-	fullPool *refill.Pool              // denies the debit, although the bucket allows it
+	period       *ratelimit.Period         // the current one, of a budget
+	began        int64                     // unix ms, of its sum
+	before       [ratelimit.MaxCarry]int64 // consumed in the periods before it
+	excess       *cell                     // the bucket of the throttle that lets the debit pass
+	transfer     *escrow.Transfer          // what other nodes give for the debit, of a strict limit
+	rights       *escrow.Account           // of this node, to a strict limit
+	fullPool     *refill.Pool              // denies the debit, although the bucket allows it
+	isGuaranteed bool                      // the guarantee of its agent has covered what it has drawn from a pool
 
 	size, left   int64
 	held         int64 // in open holds, of what is not left

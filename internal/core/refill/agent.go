@@ -210,6 +210,8 @@ type Drawn struct {
 	// Ticket, if set, postpones the decision: the caller repeats the request when the ticket is
 	// decided.
 	Ticket *Ticket
+	// IsGuaranteed reports that the agent's guarantee covers the request. GiveBack needs it.
+	IsGuaranteed bool
 }
 
 // Want counts a request as demand. An agent without a pool needs no other call. It returns the
@@ -252,6 +254,7 @@ func (a *Agent) Take(now int64, d Draw, v *ratelimit.View) Drawn {
 	}
 	tier := a.tier(now, ahead+d.Tokens, current, v)
 	r := a.pool.take(now, &d, demand, tier)
+	r.IsGuaranteed = tier == mlrefill.Guaranteed
 	switch {
 	case r.Ticket != nil:
 		if a.awaited == nil {
@@ -311,11 +314,14 @@ func (a *Agent) earliest(now, n int64, tier mlrefill.Tier, wait time.Duration, v
 
 // GiveBack undoes a Take of the same moment, for example because another limit of the batch
 // refused the request. k is the Ticket of its Draw.
-func (a *Agent) GiveBack(now int64, n int64, k *Ticket, v *ratelimit.View) {
-	if a.pool != nil {
-		a.guarantee.Refund(now, &a.guaranteeLimit, v, n)
-		a.pool.giveBack(now, n, k)
+func (a *Agent) GiveBack(now int64, n int64, isGuaranteed bool, k *Ticket, v *ratelimit.View) {
+	if a.pool == nil {
+		return
 	}
+	if isGuaranteed {
+		a.guarantee.Refund(now, &a.guaranteeLimit, v, n)
+	}
+	a.pool.giveBack(now, n, isGuaranteed, k)
 }
 
 // Observe subtracts what other nodes consumed from the agent's guarantee, which applies to the

@@ -307,7 +307,7 @@ func (p *Pool) waitFor(now int64, n int64) time.Duration {
 
 // giveBack undoes a take of n µtok, because another limit has denied the call. k is the ticket of
 // the request, or nil.
-func (p *Pool) giveBack(now int64, n int64, k *Ticket) {
+func (p *Pool) giveBack(now int64, n int64, isGuaranteed bool, k *Ticket) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !k.giveBack(n) { // the bucket has kept no room for the tokens of a ticket
@@ -317,6 +317,10 @@ func (p *Pool) giveBack(now int64, n int64, k *Ticket) {
 	p.window.admitted -= tokens
 	p.window.admittedRequests--
 	p.totals.Admitted -= tokens
+	if !isGuaranteed {
+		p.window.borrowed -= tokens
+		p.totals.Borrowed -= tokens
+	}
 }
 
 // tick does the periodic work of the pool, and appends the registers to send to writes. seconds is

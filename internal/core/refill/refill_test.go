@@ -126,6 +126,27 @@ func TestBorrowAndProtect(t *testing.T) {
 	}
 }
 
+func TestABorrowedDrawThatIsUndoneLeavesNoTrace(t *testing.T) {
+	r := newTestNode(t, 1)
+	pool := r.pool(poolOf1000())
+	b := r.agent("a", poolPolicy(1))
+	draw := Draw{Tokens: ratelimit.Token, Fits: true}
+	drawn := b.a.Take(r.now, draw, nil)
+	for drawn.IsGuaranteed {
+		drawn = b.a.Take(r.now, draw, nil)
+	}
+	if !drawn.OK {
+		t.Fatal("the agent cannot borrow")
+	}
+	b.a.GiveBack(r.now, draw.Tokens, drawn.IsGuaranteed, nil, nil)
+	if pool.totals.Borrowed != 0 {
+		t.Errorf("%v tokens count as borrowed", pool.totals.Borrowed)
+	}
+	if b.a.Take(r.now, draw, nil).IsGuaranteed {
+		t.Error("the borrowed token has refilled the guarantee")
+	}
+}
+
 func TestMaxRateBounds(t *testing.T) {
 	r := newTestNode(t, 1)
 	r.pool(poolOf1000())
