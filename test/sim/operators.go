@@ -68,7 +68,7 @@ func (v *regValue) policy() ratelimit.Policy {
 func (w *world) opReset(m *machine, _ *Op, c *chance) {
 	p := m.proc
 	agent := agentName(c.below(w.plan.Agents))
-	wait, err := p.rep.Buckets.Epochs.ResetAgent(w.instant(p), tenant, agent)
+	wait, err := p.rep.Buckets.Epochs.ResetOwn(w.instant(p), tenant, agent)
 	if w.failed(p, "reset", err) {
 		return
 	}

@@ -102,7 +102,7 @@ func TestEvictionIsInvisible(t *testing.T) {
 				})
 			case 1:
 				w.both(t, what+": reset", func(r *replica.Replica) string {
-					_, err := r.Buckets.Epochs.ResetAgent(w.now, q.Tenant, q.Agent)
+					_, err := r.Buckets.Epochs.ResetOwn(w.now, q.Tenant, q.Agent)
 					return fmt.Sprint(err)
 				})
 			case 2:

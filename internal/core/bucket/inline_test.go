@@ -113,7 +113,7 @@ func TestAResetFillsAllInlineBuckets(t *testing.T) {
 		if cold {
 			h.Crash()
 		}
-		if _, err := h.Buckets.Epochs.ResetAgent(w.Now, "default", "x"); err != nil {
+		if _, err := h.Buckets.Epochs.ResetOwn(w.Now, "default", "x"); err != nil {
 			t.Fatal(err)
 		}
 		h.Flush()

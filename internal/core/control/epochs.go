@@ -112,11 +112,6 @@ func (t *Epochs) Apply(_ commit.Tx, k crdt.RegisterKey, reg crdt.Register) Epoch
 	return e
 }
 
-// ResetAgent fills the agent's buckets once on every node. Rows and totals stay.
-func (t *Epochs) ResetAgent(now crdt.Instant, tenant, agent string) (wait commit.Wait, err error) {
-	return t.write(now, crdt.RegisterKey{Space: crdt.SpaceReset, Tenant: tenant, Name: agent})
-}
-
 // DeleteAgent deletes the rows and totals of the agent on every node. At its next call, the agent
 // starts like a new one.
 func (t *Epochs) DeleteAgent(now crdt.Instant, tenant, agent string) (wait commit.Wait, err error) {

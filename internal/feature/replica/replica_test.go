@@ -277,7 +277,7 @@ func TestAResetDoesNotUndoADeletion(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.Pass(time.Second)
-	if _, err := b.Buckets.Epochs.ResetAgent(w.Now, "default", "x"); err != nil {
+	if _, err := b.Buckets.Epochs.ResetOwn(w.Now, "default", "x"); err != nil {
 		t.Fatal(err)
 	}
 	w.Settle()
@@ -298,7 +298,7 @@ func TestResetAndDeleteReachPeers(t *testing.T) {
 	a, b := w.Nodes[0], w.Nodes[1]
 	a.Take("x", 600)
 	a.FlushTo(b)
-	if _, err := b.Buckets.Epochs.ResetAgent(w.Now, "default", "x"); err != nil {
+	if _, err := b.Buckets.Epochs.ResetOwn(w.Now, "default", "x"); err != nil {
 		t.Fatal(err)
 	}
 	b.FlushTo(a)

@@ -140,7 +140,7 @@ func TestAnEdgeNodeLoadsAndFollowsALargeConfiguration(t *testing.T) {
 	early := w.start(1)[0]
 	const resets = 20_000 // more than one answer carries, and more than a home keeps
 	for i := range resets {
-		_, err := w.full[0].Buckets.Epochs.ResetAgent(w.Now, "default", fmt.Sprint("a", i))
+		_, err := w.full[0].Buckets.Epochs.ResetOwn(w.Now, "default", fmt.Sprint("a", i))
 		w.must(err)
 	}
 	_, _, err := w.full[0].Buckets.Stops.Stop(w.Now, "default", control.Stop{Agent: "stopped"})
