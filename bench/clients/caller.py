@@ -30,8 +30,16 @@ BLOCKING: dict[str, Callable[[str], bool]] = {
     "redis": lambda agent: limiter.hit(LIMIT, agent),
     "redis-moving": lambda agent: moving_limiter.hit(MOVING_LIMIT, agent),
 }
+
+
+async def reserve_and_settle(agent: str) -> bool:
+    reservation = await async_bucket.reserve(agent, 100)
+    return not (await reservation.settle(50)).pending
+
+
 AWAITING: dict[str, Callable[[str], Awaitable[bool]]] = {
     "consume": async_bucket.consume,
+    "reserve": reserve_and_settle,
     "redis": lambda agent: async_limiter.hit(LIMIT, agent),
 }
 

@@ -49,6 +49,7 @@ var callerScenes = []struct {
 	{"one at a time, three limits", callerLoad{"consume", threeLimits, 1, 3000}, false, nil},
 	{"50 at once, three limits", callerLoad{"consume", threeLimits, 50, 6000}, false, nil},
 	{"reservation and settlement", callerLoad{"reserve", threeLimits, 1, 1000}, false, nil},
+	{"reservation and settlement, 50 at once", callerLoad{"reserve", threeLimits, 50, 3000}, false, nil},
 }
 
 // callerServers are a node and a Redis, both with TLS or both without.
@@ -109,6 +110,9 @@ func callerCosts(ctx context.Context, b *bench) (s section, err error) {
 			s.row(label, wholeMedian(ours.cpu), wholeMedian(theirs.cpu), spread(ratio),
 				wholeMedian(ours.server), wholeMedian(theirs.server), wholeMedian(ours.latency), wholeMedian(theirs.latency), spread(growth))
 			growths = append(growths, growth...)
+			if language.name == "Go" && scene.load.Call == "reserve" {
+				s.boundAndAim(label+": CPU of the caller ÷ 0.9.0", median(growth), 0.75, 0.5)
+			}
 			if most, has := scene.goals[language.name]; has {
 				s.Goals = append(s.Goals, goal.AtMost(label+": CPU of the caller ÷ baseline", median(ratio), most, "%.2f"))
 			}
