@@ -129,6 +129,7 @@ func TestBorrowAndProtect(t *testing.T) {
 func TestABorrowedDrawThatIsUndoneLeavesNoTrace(t *testing.T) {
 	r := newTestNode(t, 1)
 	pool := r.pool(poolOf1000())
+	r.seconds(3, nil, poolPolicy(1), nil) // fills the pool
 	b := r.agent("a", poolPolicy(1))
 	draw := Draw{Tokens: ratelimit.Token, Fits: true}
 	drawn := b.a.Take(r.now, draw, nil)
