@@ -117,6 +117,8 @@ func (j *limitJSON) key() (k crdt.LimitKey) {
 	}
 	if len(j.Window) == 1 {
 		k.Unit = j.Window[0]
+	} else if j.Window != "" {
+		k.Unit = '?'
 	}
 	return k
 }
@@ -341,6 +343,9 @@ func DecodePullJSON(b []byte) (*Pull, error) {
 	var j pullJSON
 	if err := decodeStrict(b, &j); err != nil {
 		return nil, err
+	}
+	if len(j.Cluster) > MaxName || len(j.Run.Name) > MaxName {
+		return nil, fmt.Errorf("%w: too large", ErrMalformed)
 	}
 	p := &Pull{Cluster: string(j.Cluster), Run: j.Run.run(), Clock: j.Clock, Have: j.Have, Durable: j.Durable}
 	return p, p.check()

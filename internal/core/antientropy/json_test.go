@@ -71,6 +71,28 @@ func TestJSONRefusesWhatItDoesNotKnow(t *testing.T) {
 	}
 }
 
+// The row would otherwise count for a rate of the same name, and not for the budget.
+func TestJSONRefusesAWindowThatIsSpelledOut(t *testing.T) {
+	for window, isValid := range map[string]bool{"d": true, "day": false} {
+		limit := limitJSON{Scope: string(rune(crdt.ScopeAgent)), Name: "daily", Window: window}
+		key := crdt.BucketKey{Tenant: "t", Agent: "a", Limit: limit.key()}
+		if _, err := crdt.ParseBucketKey(key.Encode()); (err == nil) != isValid {
+			t.Errorf("the window %q gives the error %v", window, err)
+		}
+	}
+}
+
+func TestJSONRefusesAPullWithALongName(t *testing.T) {
+	pull := Pull{Cluster: strings.Repeat("c", MaxName+1), Run: crdt.Run{Origin: 7, Node: 3}}
+	text, err := pull.JSON()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := DecodePullJSON(text); !errors.Is(err, ErrMalformed) {
+		t.Errorf("the error is %v, want ErrMalformed", err)
+	}
+}
+
 func TestJSONRefusesAnythingAfterTheDocument(t *testing.T) {
 	for _, rest := range []string{"{}", "]junk", "}", " 1"} {
 		if err := decodeStrict([]byte("{}"+rest), &struct{}{}); !errors.Is(err, ErrMalformed) {
