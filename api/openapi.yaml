@@ -3709,8 +3709,9 @@ components:
       enum: ["", token-bucket, fixed-window, sliding-window]
       description: |
         How a limit returns its tokens. A `token-bucket`, the default, refills continuously. A `fixed-window` allows `capacity` in
-        each interval, and intervals count from 1970. A `sliding-window` allows `capacity` in any span of `interval_seconds`. A
-        window needs no `refill_rate`, and does not go with the mode `strict`, a pool or an adaptive rate.
+        each interval, and intervals count from 1970. A `sliding-window` allows `capacity` in any span of `interval_seconds`.
+        The two kinds of windows need no `refill_rate`. You cannot combine them with the mode `strict`, with a pool, or with
+        `min_rate` and `max_rate`.
     Capacity:
       type: integer
       format: int64
@@ -4078,22 +4079,24 @@ components:
           minimum: 0
           maximum: 1000000000000
           description: |
-            The size of the bucket in tokens, at most 9007199254. With `window`, the budget for each period. A capacity of 0 denies
-            every call, and responses show it as an element of `limits` with the name `capacity`. However, if the policy has
-            `limits` or a `parent`, and has neither a refill nor a window, 0 means that the policy has no capacity of its own.
+            The size of the bucket in tokens, at most 9007199254. If the policy has a `window`, this is instead the budget for
+            each period, and can be larger. A capacity of 0 with a `refill_rate` or a `window` denies every call. Without those
+            two fields, 0 is the same as leaving the capacity out, provided that the policy has `limits` or a `parent`.
+            Otherwise, it denies every call, too.
         refill_rate: { $ref: "#/components/schemas/RefillRate" }
         interval_seconds: { $ref: "#/components/schemas/IntervalSeconds" }
         algorithm:
           allOf: [{ $ref: "#/components/schemas/Algorithm" }]
           description: |
-            The algorithm of the policy's own capacity, and of each of its limits that refills and states none.
+            The algorithm for the policy's `capacity`. It is also the default for each entry of `limits` that refills.
         durability:
           type: string
           enum: [async, reserve, sync]
           description: |
             What a crash of a node can lose. With `async`, the default, a crash loses about 100 ms of consumption. With `reserve`,
             it loses nothing, but the node may count a little too much afterwards. With `sync`, it loses nothing, but each answer
-            waits for the disk. A strict limit has at least `reserve`, and a strict prepaid limit has `sync` unless you state `reserve`.
+            waits for the disk. A limit with the mode `strict` never uses `async`. Its default is `reserve`, or `sync` if the
+            limit is `prepaid`.
         floor:
           type: integer
           format: int64
@@ -4124,13 +4127,16 @@ components:
             sets each agent's rate, up to `max_rate`. If no pool has this name, the policy's own rate applies.
         guarantee:
           allOf: [{ $ref: "#/components/schemas/PerSecond" }]
-          description: "The guaranteed rate of an agent from the pool. Default: `refill_rate` per second, and none in a pool with an upstream."
+          description: |
+            The tokens per second that an agent can always get from a pool. If the policy names a `pool`, the default is the
+            rate at which the policy's bucket refills. If it names none, a stated guarantee applies in each pool that has an
+            `upstream`, and by default there is no guarantee.
         weight:
           allOf: [{ $ref: "#/components/schemas/PerSecond" }]
           description: |
-            Without `pool`, the weight and the guarantee apply in all pools with an upstream, where the default weight is 1. Otherwise:
-            how much of the pool's unused capacity an agent gets, relative to the weights of the other agents. The default is the
-            agent's `guarantee`.
+            How much of a pool's spare capacity an agent gets, compared with other agents. An agent with the weight 2 gets twice
+            as much as one with the weight 1. If the policy names a `pool`, the default is the policy's `guarantee`. If it names
+            none, the default is 1, and the weight applies in each pool that has an `upstream`.
         min_rate:
           allOf: [{ $ref: "#/components/schemas/PerSecond" }]
           description: |
@@ -4253,8 +4259,9 @@ components:
               type: string
               maxLength: 2048
               description: |
-                A second pattern, which an import sets for long descriptors. The longer of `match` and `alias` matches the
-                descriptors, and the shorter one the abbreviated names of their agents.
+                A second pattern, which `clawd policy import` sets if a descriptor is too long for the name of an agent. The
+                node abbreviates such names, so the policy needs one pattern for the descriptors and one for the abbreviated
+                names. You do not need to set this field.
             imported:
               type: boolean
               description: |
@@ -4317,8 +4324,10 @@ components:
           type: string
           enum: ["", deny, assume, allow]
           description: |
-            What a limit of money does with the reservation of a model call that has no price or, if the limit is strict, no upper bound.
-            The default is `deny`. With `assume`, they run under a cautious assumption, and count. With `allow`, such calls can exceed the limit.
+            What a limit of money does with a model call whose cost is unknown. That is the case if the model has no price.
+            Under a strict limit, it is also the case if the call's cost has no upper bound.
+            The default is `deny`. With `assume`, the node allows such a call, and reserves a cautious guess of its cost. With
+            `allow`, the node lets it pass, so it can exceed the limit.
         prepaid:
           type: boolean
           description: Makes the limit a balance without a window or a refill. It begins with `capacity`, and top-ups add to it.
@@ -4366,8 +4375,8 @@ components:
       additionalProperties: false
       required: [unit]
       description: |
-        A calendar period. In a zone that changes its clocks, a day has 23 to 25 hours, and a local hour that comes twice is
-        two periods.
+        A calendar period. In a time zone with daylight saving time, a day can have 23 or 25 hours. When the clocks go back, one
+        local hour occurs twice, and an hourly budget renews for each of the two.
       properties:
         unit: { type: string, enum: [hour, day, week, month] }
         zone: { type: string, description: "IANA time zone such as Europe/Berlin; UTC when absent." }
@@ -4375,7 +4384,9 @@ components:
     WindowAnchor:
       type: object
       additionalProperties: false
-      description: "When periods begin. Default: midnight, Monday, the first of the month. Only fields finer than the unit are allowed."
+      description: |
+        When periods begin. Default: midnight, Monday, the first of the month. You can state only what is shorter than the
+        period: a daily window can have an `hour` and a `minute`, but no `day`.
       properties:
         day: { type: integer, format: int64, minimum: 0, maximum: 31, description: "The day of the month. In a month that has fewer days, the period begins on the last day." }
         weekday: { type: integer, format: int64, minimum: 0, maximum: 7, description: "1 is Monday." }
@@ -4520,20 +4531,25 @@ components:
           type: string
           maxLength: 128
           description: |
-            The name of a sidecar's upstream, or of an SDK's provider. All model calls to it take turns, and the pool finds the
-            capacity. `capacity_per_second` is then an upper bound, of which one minute may be used at once, and
-            `max_queue_delay_ms` is the longest wait for a turn, by default as long as the client waits.
+            Makes the pool a queue in front of a server. Give the name by which a sidecar, an SDK or a middleware calls that
+            server, such as `ollama`. The pool finds out by itself how many model calls the server can take. Two other fields
+            then have another meaning. `capacity_per_second` is an upper bound on the tokens, and the tokens of a whole minute
+            may be used at once. `max_queue_delay_ms` is the longest time that a call waits in this queue. By default, a call
+            waits until its client gives up.
         models:
           type: string
-          description: Patterns of the upstream's models, with spaces between them. Such a pool goes before one for all models.
+          description: |
+            Patterns of the upstream's models, with spaces between them. The pool then queues only calls of these models. A pool
+            without this field queues the upstream's other calls.
         max_calls: { type: integer, format: int64, minimum: 0, maximum: 4096, description: An upper bound of the calls that are open at the upstream. }
         learn_slots:
           type: boolean
           description: |
             The pool learns how many requests of middlewares may be open at once, as with `--capacity auto`. Without
-            `max_queue_delay_ms`, those requests wait for 500 ms. It needs `upstream`, and does not go with `max_calls` or `models`.
-            While a member runs 0.9.0, a node answers 409.
-        lend_all: { type: boolean, description: No slot of the upstream stays free for light users. }
+            `max_queue_delay_ms`, those requests wait for 500 ms. The field needs `upstream`, and you cannot combine it with
+            `max_calls` or `models`. While any node of the cluster runs release 0.9.0, storing such a pool fails with status
+            409.
+        lend_all: { type: boolean, description: "By default, the queue keeps some capacity free for agents that call rarely, such as chats. With this field, any call can use that capacity." }
     Turn:
       type: object
       additionalProperties: false

@@ -76,7 +76,8 @@ Further fields are name, algorithm, scope, models, rollover, warn_at, shadow,
 on_exhaustion, throttle_rate, mode, unknown_cost, weights.input, weights.cached
 and weights.output. A limit replaces an existing one with the same name. The default
 name is the unit; a second limit of that unit in one command also has its period
-in its name, as in requests-month. A call must pass all limits; otherwise it
+in its name, as in requests-month. A limit with models is named after its unit and
+its first pattern, as in money-gpt-5. A call must pass all limits; otherwise it
 consumes nothing.
 
 The command prints which limits and teams the agents lose. In a terminal, it asks

@@ -65,12 +65,11 @@ export class SharedHolds {
     const isAnswered = answer.status === 200 && answer.body?.results?.length === batch.length;
     if (!isAnswered && answer.status < 500) this.#refusedUntil = this.now() + REFUSAL_PAUSE;
     if (this.#deferred.size > MAX_DEFERRED) this.#deferred.clear();
-    batch.forEach(({ call, resolve }, index) => {
+    for (const [index, { call, resolve }] of batch.entries()) {
       const result = isAnswered ? answer.body.results[index] : undefined;
       if (result?.deferred && call.key) this.#deferred.add(call.sharedFor);
-      if (!result?.status) return resolve();
       const headers = { get: (name: string): string | null => result[name.replace("-", "_")] ?? null };
-      resolve({ status: result.status, headers, body: result.body });
-    });
+      resolve(result?.status ? { status: result.status, headers, body: result.body } : undefined);
+    }
   }
 }
