@@ -304,7 +304,7 @@ func TestNoSuchRoute(t *testing.T) {
 	b := newBench(t, api.Options{})
 	for _, line := range []string{
 		"GET /", "GET /v1", "GET /v2/agents", "POST /v1/agents/x/consume/", "POST /v1//agents/x/consume", "GET /v1/agents/a/b",
-		"POST /v1/agents/x/leases", "POST /v1/reservations/r/close", "DELETE /v1/reservations/",
+		"POST /v1/agents/x/leases", "POST /v1/reservations/r/close", "DELETE /v1/reservations",
 		"GET /v1/nothing", "GET /v1/events", "GET /ui/", "POST /v1/merge", "GET /v1/snapshot", "GET /metrics", "GET /debug/pprof/",
 		"GET /openapi.yaml/", "GET /v1/cluster/../kv",
 	} {

@@ -44,7 +44,7 @@ func (f *FastPath) answerHold(
 
 // answerSharedHolds answers a shared request.
 func (f *FastPath) answerSharedHolds(ctx context.Context, req *fastpath.Request, out []byte) ([]byte, bool) {
-	if len(req.Query) > 0 || len(req.Body) > wire.MaxSharedBytes || req.IdempotencyKey != nil {
+	if len(req.Query) > 0 || len(req.Body) > wire.MaxSharedBytes {
 		return out, false
 	}
 	caller, err := f.admit(req)

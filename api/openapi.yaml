@@ -1420,7 +1420,7 @@ paths:
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
-  /v1/reservations:
+  /v1/hold-batch:
     post:
       operationId: shareHoldCalls
       tags: [holds]

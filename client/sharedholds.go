@@ -51,7 +51,7 @@ func (t *transport) doShared(ctx context.Context, l *holdLane, agent string, c c
 // sendHoldCalls makes one attempt. If no response arrives, that is the error of each call. After any
 // other failure, the calls are sent alone, so that each gets an error about itself.
 func (t *transport) sendHoldCalls(ctx context.Context, l *holdLane, b *holdBatch) {
-	c := call{base: b.base, method: http.MethodPost, path: "/v1/reservations", body: encodeHoldCalls(b.calls)}
+	c := call{base: b.base, method: http.MethodPost, path: "/v1/hold-batch", body: encodeHoldCalls(b.calls)}
 	c.header = withHeader(nil, "Content-Type", wire.ContentTypeJSON)
 	ans, err := t.exchange(ctx, c)
 	_, isRefused := errors.AsType[*Error](err)

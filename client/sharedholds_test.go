@@ -26,7 +26,7 @@ func behindProxy(t *testing.T, node *client.Client, shared func(w http.ResponseW
 	}
 	forward := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }}
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/v1/reservations" {
+		if r.URL.Path == "/v1/hold-batch" {
 			shared(w, r, forward)
 		} else {
 			forward.ServeHTTP(w, r)

@@ -62,8 +62,8 @@ var matrix = map[string]attempt{
 	"POST /v1/consume":                     {"/v1/consume", `{"checks":[{"agent":"shared"}]}`, spenders, named},
 	"POST /v1/agents/{agent}/reservations": {"/v1/agents/shared/reservations", `{"tokens":1}`, spenders, named},
 	"GET /v1/agents/{agent}/reservations":  {"/v1/agents/shared/reservations", "", selfReaders, named},
-	"POST /v1/reservations": {
-		"/v1/reservations", `{"calls":[{"path":"/v1/reservations/SHAREDHOLD/settle","body":{"tokens":1}}]}`, spenders, filtered,
+	"POST /v1/hold-batch": {
+		"/v1/hold-batch", `{"calls":[{"path":"/v1/reservations/SHAREDHOLD/settle","body":{"tokens":1}}]}`, spenders, filtered,
 	},
 	"GET /v1/hold-stream":               {"/v1/hold-stream", "", tenantly, nameless},
 	"GET /v1/reservations/{id}":         {"/v1/reservations/SHAREDHOLD", "", selfReaders, named},

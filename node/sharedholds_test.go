@@ -22,7 +22,7 @@ func sharedSettlement(id, body string) wire.SharedCall {
 
 func share(t *testing.T, n *Node, calls ...wire.SharedCall) []wire.SharedResult {
 	t.Helper()
-	status, answer := call[wire.SharedResponse](t, http.MethodPost, n.HTTPAddr(), "/v1/reservations", wire.SharedRequest{Calls: calls})
+	status, answer := call[wire.SharedResponse](t, http.MethodPost, n.HTTPAddr(), "/v1/hold-batch", wire.SharedRequest{Calls: calls})
 	if status != http.StatusOK || len(answer.Results) != len(calls) {
 		t.Fatalf("status %d and %d results for %d calls", status, len(answer.Results), len(calls))
 	}
@@ -132,7 +132,7 @@ func TestSharedCallsStayInTheScopeOfTheirKey(t *testing.T) {
 			sharedSettlement(g.hold, `{"tokens":0,"agent":"shared"}`),
 		}})
 		var answer wire.SharedResponse
-		g.expect(http.StatusOK, "POST", "/v1/reservations", string(request), g.bound(access.Agent).Key, &answer)
+		g.expect(http.StatusOK, "POST", "/v1/hold-batch", string(request), g.bound(access.Agent).Key, &answer)
 		for i, r := range answer.Results {
 			if r.Deferred != (i > 0) {
 				t.Errorf("call %d got %d %s", i, r.Status, r.Body)

@@ -8,7 +8,7 @@ const (
 	MaxSharedBytes = 256 << 10
 )
 
-// SharedRequest is the body of POST /v1/reservations. It carries unrelated reservations and final
+// SharedRequest is the body of POST /v1/hold-batch. It carries unrelated reservations and final
 // settlements of one client, which then pay for one HTTP request together.
 type SharedRequest struct {
 	Calls []SharedCall `json:"calls"`

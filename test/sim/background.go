@@ -79,7 +79,8 @@ func (w *world) auditStep(p, o *process, r antientropy.Range, floor crdt.Version
 	if errors.Is(err, replication.ErrBehind) {
 		return "", false // A node would ask again later.
 	}
-	if w.must(err); err != nil {
+	w.must(err)
+	if err != nil {
 		return "", false
 	}
 	for _, page := range found.Restored {

@@ -282,7 +282,7 @@ export class Http {
     const hasCompany = this.#sharers++ > 0;
     try {
       if (!hasCompany || !isUnobserved(this.dispatcher)) return await this.#send(endpoint, call);
-      const batch = { method: "POST", path: "/v1/reservations", frequent: true };
+      const batch = { method: "POST", path: "/v1/hold-batch", frequent: true };
       endpoint.shared ??= new SharedHolds((json) => this.#send(endpoint, batch, json), this.now);
       return (await endpoint.shared.send(call)) ?? (await this.#send(endpoint, call));
     } finally {

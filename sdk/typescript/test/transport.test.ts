@@ -102,7 +102,7 @@ for (const fate of fates) {
   test(`reservations and settlements have their own outcomes if their shared request is ${fate}`, async (t) => {
     let batches = 0;
     const server = await serve(async (request, response) => {
-      const isStruck = request.url === "/v1/reservations" && ++batches === 1;
+      const isStruck = request.url === "/v1/hold-batch" && ++batches === 1;
       if (isStruck && fate === "unknown to an older node") return void response.writeHead(404).end();
       const key = request.headers["idempotency-key"];
       const headers = { ...JSON_TYPE, ...(key && { "idempotency-key": String(key) }) };
