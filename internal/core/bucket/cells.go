@@ -20,6 +20,10 @@ import (
 //
 // A cell is clean if the store has all of its state. A dirty cell waits for the next flush. In a
 // deferred cell, only the rows of peers are new, and they wait for a full flush; see deferred.go.
+//
+// A row is the replicated record of what one run, which is one process of a node, has consumed
+// under a key. A cell is active if it has a row, or consumption that will become one. A cell is
+// void if its agent or counter was deleted, or if the collector has forgotten its key.
 
 // Cells keeps the cells in memory, in shards, and knows which of them the store lacks. It computes
 // no limit. A cell that is not clean is in a list of its shard, and stays in memory.
@@ -82,6 +86,8 @@ func (cs *Cells) groupIndex(hash uint64) int {
 // removeLocked removes a cell to which neither a dirty list nor a flush refers.
 func (cs *Cells) removeLocked(sh *shard, c *cell) {
 	_, hash := cs.locate(c.appendKey(nil))
+	// An inline limit is one that a caller sends with its request. Each has its own bucket, and a
+	// new one must find the agent's others. The filter tells it to look for them on the disk.
 	if !c.void && c.policy != nil && c.policy.Inline {
 		cs.inlineOnDisk.add(hash)
 	}
@@ -118,6 +124,8 @@ func (cs *Cells) markDirtyLocked(sh *shard, c *cell) {
 	}
 	c.dirty, c.order = generationOf(cs.node.NextFlush()), uint32(len(sh.dirty))
 	sh.dirty = append(sh.dirty, c)
+	// Billed usage is published only with a flush, and the rows of buckets may belong to it. So the
+	// shard's urgent rows need a flush, too; see Urgency.
 	if c.kind == crdt.KindUsage {
 		sh.counted = true
 	}
@@ -127,7 +135,8 @@ func (cs *Cells) markDirtyLocked(sh *shard, c *cell) {
 }
 
 // WatchLimits sets the function that is called when the bucket of a named limit gets a new row.
-// The function must not call the table.
+// Those are all buckets but an agent's own, and their policy is marked as Limited. The function
+// must not call the table.
 func (cs *Cells) WatchLimits(fn func(key string)) { cs.onLimitRow.Store(&fn) }
 
 func (cs *Cells) noteNewRow(c *cell) {
@@ -188,6 +197,8 @@ func (cs *Cells) storedKeys(kind crdt.Kind, prefix string) (keys []string, err e
 // twice. fn must not call the table.
 func (cs *Cells) Unsaved(kind crdt.Kind, prefix string, fn func(key string, total crdt.Total)) {
 	shards := cs.shards
+	// A prefix that goes beyond the owner selects one shard. That does not hold for buckets,
+	// because a group with the owner's name is in another shard.
 	if owner := placement(prefix); kind != crdt.KindBucket && len(owner) < len(prefix) {
 		shards = shards[cs.shardIndex(cs.hashOwner(appendCellKey(nil, kind, owner))):][:1]
 	}

@@ -17,6 +17,12 @@ import (
 // A decision does not wait for the disk or for other nodes while it holds the lock. It returns that
 // wait in the Outcome. countLocked adds the admitted tokens to the cell, which is the state of the
 // bucket's key, and the next flush stores them and sends them to the peers.
+//
+// A strict limit is divided among the nodes, and each spends only its part. An inline limit is one
+// that a caller sends with its request, and has a bucket of its own. A limit is waived while an
+// operator has turned its enforcement off; decidePlanLocked handles that case, even for a single
+// limit. A policy is Limited if its bucket belongs to one limit of a plan, and is not the agent's
+// own.
 
 // mode says how a request is evaluated, beside what it asks for.
 type mode uint8
@@ -69,6 +75,7 @@ func (t *Table) decideLocked(
 	if c.policy.Single && !t.isSingleLimitWaived(q.Tenant, c) {
 		return t.decideSingleLocked(sh, hash, c, now, q, effects, out)
 	}
+	// If the fast path cannot allow the request, the general one decides.
 	if c.policy.Strict && t.allowStrictLocked(sh, c, now, q, effects, out) {
 		return nil
 	}
@@ -87,8 +94,10 @@ func (t *Table) decideSingleLocked(
 	if n > limit.Capacity {
 		return &LimitError{Rule: c.policy.Plan.Rules[0]}
 	}
-	// With the durability `reserve`, a call may pass only within a mark on the disk. If the mark is
-	// too low, coverLocked asks for a higher one, and the caller repeats the call after that flush.
+	// With the durability `reserve`, the disk has a mark, which is an upper bound of what this
+	// process has consumed, and a call may pass only within it. If the mark is too low, coverLocked
+	// asks for a higher one, and the caller repeats the call after that flush. A call that the
+	// bucket denies needs no mark.
 	if limit.Durability == ratelimit.Reserve && c.bucket.Level(now.Mono, limit, view) >= n && !t.coverLocked(sh, c, n, out) {
 		return nil
 	}
@@ -100,7 +109,7 @@ func (t *Table) decideSingleLocked(
 	if out.Decision.Allowed {
 		// The agent's other inline buckets count the call, too, so that a caller gains nothing by
 		// sending another limit.
-		if c.policy.Inline && !sh.alone(hash, c) { // Passing the hash saves computing it again.
+		if c.policy.Inline && !sh.alone(hash, c) {
 			t.editor.shareLocked(sh, c, now, n)
 		}
 		t.countLocked(sh, c, now, uint64(n))
@@ -137,12 +146,13 @@ func (t *Table) countLocked(sh *shard, c *cell, now crdt.Instant, n uint64) {
 	}
 }
 
-// waitOf returns what an answer about c has to wait for.
+// waitOf returns what an answer about c has to wait for. With the durability `sync`, that is the
+// next flush, which takes the change that the caller has just made.
 func (t *Table) waitOf(c *cell) commit.Wait {
 	if c.limit().Durability != ratelimit.Sync {
 		return commit.Wait{}
 	}
-	return t.node.RequestFlush() // a dirty cell that is about to change belongs to the next flush
+	return t.node.RequestFlush()
 }
 
 // lockBucket finds the bucket a request is about and returns it with its
@@ -183,9 +193,9 @@ func (t *Table) newBucketLocked(sh *shard, hash uint64, key []byte, now crdt.Ins
 	if err := t.Cells.roomLocked(sh); err != nil {
 		return nil, err
 	}
-	// An inline limit is one that the caller sends with its request, and each has a bucket of its
-	// own. An agent may have only so many. Counting them reads the disk, so that happens only if
-	// memory cannot rule out an excess, and the bucket is really new.
+	// An agent may have only so many inline buckets. Counting them reads the disk, so that happens
+	// only if memory cannot rule out an excess, and the bucket is really new. The last argument of
+	// loadLocked says whether to create a bucket that the disk lacks.
 	if q.Inline.Capacity == 0 || t.editor.hasRoomForInlineLocked(sh, hash, key) {
 		return t.editor.loadLocked(sh, hash, key, now, true)
 	}

@@ -13,6 +13,10 @@ import (
 // buckets with their levels and their rows, and consumes nothing. A row is what one run, which is
 // one process of a node, has consumed of a bucket. Beside the bucket of its policy, an agent has a
 // bucket for each inline limit, which is a limit that its callers have sent with their requests.
+//
+// A policy has several limits if one token bucket cannot express it, for example because it has a
+// budget or belongs to a team. Its plan lists these limits, and explainLimits evaluates them. Their
+// buckets have a scope in their keys, and are not in AgentView.Buckets.
 
 // AgentView is what this node knows of an agent, with the reasons for its next decision.
 type AgentView struct {
@@ -76,6 +80,8 @@ func (t *Table) Explain(now crdt.Instant, q *ratelimit.Request) (AgentView, erro
 			v.lead(len(v.Buckets) - 1)
 		}
 	}
+	// The question has no inline limit, but the agent's callers may send one. The bucket of the
+	// last call is then the best guess for the next call.
 	if q.Inline.Capacity == 0 && t.Policies().Table(q.Tenant).InlineAllowed(q.Agent) {
 		v.lead(v.latest())
 	}
@@ -149,11 +155,16 @@ func (t *Table) explainBucket(now crdt.Instant, key string, tokens int64) (View,
 		_, b.Source = t.Policies().Table(k.Tenant).Lookup(k.Agent)
 	}
 	b.Staleness = time.Duration(view.Staleness(now.Mono))
-	if c.policy.CountsOnly { // it only counts, see AgentView.Plan
+	// Such a bucket only counts consumption, and has no level; see AgentView.Plan.
+	if c.policy.CountsOnly {
 		return b, nil
 	}
 	b.Level = c.bucket.Level(now.Mono, c.limit(), view)
+	// The tokens are also allowed if the bucket is the agent's only limit (Single), and an operator
+	// has waived it, which turns its enforcement off.
 	b.Decision = c.bucket.Describe(now.Mono, c.policy, view, tokens, b.Level >= tokens || c.policy.Single && t.isSingleLimitWaived(k.Tenant, c))
+	// An agent with an adaptive rate may also draw from a pool, which is a capacity that several
+	// agents share. The pool may have less room than the bucket.
 	if a := c.adaptive(); a != nil {
 		could, room, wait := a.Could(now.Mono, tokens, view)
 		b.Decision.Allowed = b.Decision.Allowed && could
@@ -198,6 +209,8 @@ func (t *Table) Overshoot(now crdt.Instant, tenant, agent string) (unseen, debt 
 	return unseen, debt
 }
 
+// rowViews lists the rows of a cell. It leaves out the collected ones, which the next flush
+// deletes. This run's row includes what is pending, which means not written into the row yet.
 func (t *Table) rowViews(c *cell, now crdt.Instant) []RowView {
 	var rows []RowView
 	view := func(o crdt.Origin, row *crdt.Row) RowView {

@@ -15,8 +15,8 @@ import (
 // agents that share the limits of one policy, and its keys have the policy's name in place of an
 // agent. An inline limit is one that a caller sends with its request.
 
-// placement is the part of a cell key that selects the shard. All buckets of an agent share one shard, so that its inline buckets
-// can be counted under one lock.
+// placement returns the owner in a key: all that precedes the second zero byte. All buckets of an
+// agent share one shard, so that its inline buckets can be counted under one lock.
 func placement[K string | []byte](key K) K {
 	names := 0
 	for i := range len(key) {
@@ -42,8 +42,8 @@ func appendCellKey(b []byte, kind crdt.Kind, key string) []byte {
 	return append(append(b, byte(kind)), key...)
 }
 
-// appendBucketCellKey writes the shard's key of an agent's configured bucket.
-// That of an inline policy has its encoding behind it.
+// appendBucketCellKey appends the cell key of an agent's own bucket, in the agent's present epoch.
+// The key of an inline limit continues with the encoding of that limit.
 func (bn *binder) appendBucketCellKey(b []byte, tenant, agent string) []byte {
 	var epoch crdt.HLC
 	if bn.epochs.Any() {
@@ -65,7 +65,9 @@ func isGroup[K string | []byte](key K, owner int) bool {
 
 // isGroupTail is isGroup for what follows the owner.
 func isGroupTail[K string | []byte](rest K) bool {
-	const tail = "\x00\x00\x00g" // end of the name, epoch 0, limit, scope
+	// The four bytes are the end of the policy's name, the epoch, which is always 0 for a group,
+	// the mark that a limit follows, and crdt.ScopeGroup. The name of the limit comes after them.
+	const tail = "\x00\x00\x00g"
 	return len(rest) > len(tail) && string(rest[:len(tail)]) == tail
 }
 
@@ -79,8 +81,8 @@ func tenantIn(owner []byte) string {
 	return string(owner)
 }
 
-// bucketOf is the cell key for q: the inline policy is part of it, unless the
-// agent's policy forbids inline ones.
+// bucketOf appends the cell key for q. It contains the inline limit, unless q has none, which a
+// capacity of 0 means, or the agent's policy forbids inline limits.
 func (bn *binder) bucketOf(b []byte, q *ratelimit.Request) []byte {
 	if q.Inline.Capacity == 0 || !bn.policies.Load().Table(q.Tenant).InlineAllowed(q.Agent) {
 		return bn.appendBucketCellKey(b, q.Tenant, q.Agent)

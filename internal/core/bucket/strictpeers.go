@@ -19,6 +19,14 @@ import (
 // is on this node's disk before the answer leaves. Suppose that B has 200 tokens, gives 50 to A,
 // and crashes. If the answer had left before the flush, A would have the 50, and B would start
 // again with 200. So GiveRights returns a wait for that flush together with the answer.
+//
+// A strict limit has one of three kinds:
+//
+//   - A Refilling limit is a token bucket. An answer says only what it gives, so this node
+//     remembers the answer for a peer that repeats its question.
+//   - A Periodic limit is a budget, whose rights come back with the next period.
+//   - A Concurrent limit has places instead of tokens. A hold, which is the reservation for a
+//     running call, occupies a place until it ends.
 
 // GiveRights answers another node's request for rights. The caller must not send the answer before
 // the returned wait is over.
@@ -30,8 +38,9 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 	if !t.Policies().Of(key).Strict || t.Epochs.Deleted(key) {
 		return a, wait, nil
 	}
-	// A question about a limit of concurrency always has a roster. Its answer depends on the open
-	// holds, which need the state lock.
+	// A roster is the numbered list of the nodes that divide the limits, and a question about a
+	// limit of concurrency always names one. Its answer depends on the open holds, which need the
+	// state lock.
 	if ask.Roster != 0 {
 		tx := t.node.Begin(now)
 		defer tx.End()
@@ -58,9 +67,12 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 		// This node may use no rights at present, or the two nodes divide the limit differently.
 		case !s.Serves(ask):
 			return false
+		// The peer forwards a refund, so this node takes back rights that it has spent.
 		case ask.Refund > 0:
 			a = s.AcceptRefund(now.Mono, ask.Refund)
 			return true
+		// This node gives nothing if it could not remember the answer. A question with the ID 0 is
+		// not repeatable.
 		case s.Kind() == escrow.Refilling && ask.ID != 0 && !t.strict.answers.HasRoom(now):
 			failed = escrow.ErrTooManyAnswers
 			return false
@@ -114,7 +126,8 @@ func (t *Table) SurveyRights(now crdt.Instant, q *ratelimit.Request) (waits []co
 }
 
 // foresee changes a checked debit into the result that a call would get after asking the other
-// nodes for rights. It returns the rights of all nodes if they have just answered.
+// nodes for rights. A debit is what a request takes of one limit. foresee returns the rights of all
+// nodes if they have just answered, and otherwise nil.
 func (t *Table) foresee(d *debit, now crdt.Instant, q *ratelimit.Request) (holders []ratelimit.Holder) {
 	_, s, err := t.rightsOf(d, now, q)
 	if s == nil || err != nil { // the check has reported the error
@@ -134,6 +147,8 @@ func (t *Table) foresee(d *debit, now crdt.Instant, q *ratelimit.Request) (holde
 	default:
 		reachable = max(reachable, d.left)
 	}
+	// mayWait means that the debit was denied only for lack of rights that a transfer or a flush
+	// can bring. A real call would wait for them, and pass.
 	if d.rights != nil && d.mayWait() && d.amount <= reachable {
 		d.verdict = fits
 		d.wait = 0

@@ -14,6 +14,10 @@ import (
 // A decision calls noteLeftLocked, which may list the row as urgent and signal UrgentRows. Package
 // replication then takes the rows with PublishUrgent, or flushes if Urgency says that they must be
 // on the disk first.
+//
+// A row needs a flush if its limit has the durability `reserve`, or is a strict prepaid balance
+// with the durability `sync`; waitsForDisk reports that. The peers would otherwise count a call
+// that a crash has left without an answer.
 
 // A row is urgent when its unsent consumption is at least an eighth of what the limit has left,
 // such as 10 tokens when 80 are left. The peers could admit those tokens again until the next
@@ -50,7 +54,8 @@ func (fl *Flusher) Urgency(commit.Tx) (urgent, needsFlush bool) {
 	for i := range fl.cells.shards {
 		sh := &fl.cells.shards[i]
 		sh.mu.Lock()
-		// counted means that the shard has unwritten billed usage, to which these rows may belong.
+		// counted means that the shard has billed usage that is not on the disk yet. The urgent
+		// rows may belong to that usage, which leaves only with a flush.
 		needsFlush = needsFlush || sh.counted
 		for _, c := range sh.urgent {
 			urgent = true
@@ -61,7 +66,9 @@ func (fl *Flusher) Urgency(commit.Tx) (urgent, needsFlush bool) {
 	return urgent, needsFlush
 }
 
-// PublishUrgent is Publish for the urgent rows alone.
+// PublishUrgent takes the urgent rows without a flush, and empties the lists. The rows get the
+// sequence numbers after seq, and upto is the last one. It skips a cell that has no unsent
+// consumption, that is void because it was deleted, or that needs a flush.
 func (fl *Flusher) PublishUrgent(tx commit.Tx, stamp Stamp, seq uint64) (rows []crdt.Entry, spent []Spent, upto uint64) {
 	k := capture{now: tx.Now, stamp: stamp}
 	for i := range fl.cells.shards {

@@ -103,7 +103,8 @@ func (n *Node) Exclusively(now crdt.Instant, fn func(Tx)) {
 // NextFlush returns the generation of the flush that will take what changes now.
 func (n *Node) NextFlush() uint64 { return n.next.Load() }
 
-// Advance raises the generation of the next flush.
+// Advance raises the generation of the next flush. A flush does so when it takes its changes, so
+// that later changes wait for the flush after it.
 func (n *Node) Advance(_ Tx, generations uint64) { n.next.Add(generations) }
 
 // Durable returns the generation of the last flush that is on disk.
@@ -137,8 +138,9 @@ func (n *Node) RequestFlush() Wait {
 // WaitForNext returns the wait for the next flush, and does not request it.
 func (n *Node) WaitForNext() Wait { return Wait{Flush: n.NextFlush()} }
 
-// RequestFull makes the next flush a full one, which also writes the deferred rows of peers. Call
-// it before the change that needs it.
+// RequestFull makes the next flush a full one. Other flushes may defer the rows of peers, which are
+// the replicated records of what those have consumed, and leave them in memory. A full flush writes
+// them, too. Call RequestFull before the change that needs it.
 func (n *Node) RequestFull() { n.fullDue.Store(true) }
 
 // FullRequested reports whether the next flush has to be a full one.

@@ -8,9 +8,19 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// A suspension is a stop that precedes the removal of a person. It shares one register with an
-// operator's stop of the same name, and the reason tells the two apart. If an operator has also
-// stopped the person, that stop stays when the suspension ends.
+// A stop keeps an agent from beginning calls, and is stored in a register, which is a replicated
+// value. A suspension is a stop that precedes the removal of a person. It has one of two causes: an
+// import, which is an uploaded list of all people, lacks the person, or an administrator has named
+// the person (ByName). A later import ends only the first kind.
+//
+// A suspension shares one register with an operator's stop of the same name. SuspendedAt is set
+// while the suspension lasts, and the reason says whether there is an operator's stop, too. The
+// invariant is that the end of a suspension never lifts an operator's stop. Suppose that an
+// operator stops "ann" for "abuse", one import lacks her, and the next lists her again. The reason
+// remains "abuse", so EndAbsence only clears SuspendedAt. Without the operator's stop, it would
+// delete the register.
+
+// The reasons of a stop that is only a suspension.
 const (
 	absentReason = "suspended, because the latest import of people lacks this person"
 	namedReason  = "suspended by an administrator"

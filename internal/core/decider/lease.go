@@ -23,6 +23,12 @@ import (
 // Epochs keep a late write from taking effect. A member sends each write with its epoch for the
 // deciding node, and raises that epoch when it gives up on the node. If B sent A a write with
 // epoch 4, and its reply to A's next greeting has epoch 5, A refuses the write; see Lease.Admits.
+//
+// A name is what one node at a time decides about, such as a key or a pool. A member claims its
+// names while it wants to decide, which its Candidacy says. A peer is reachable if gossip lists it
+// as alive, and this node has not passed over it for failing to answer. The view counts the changes
+// that end this node's lease: those of the members, of their candidacies and of the epochs in their
+// replies. A round is current while the view is the one in which it began.
 
 const (
 	// Term is how long a node may decide after it has begun a round of greetings.
@@ -64,8 +70,7 @@ func (t *Table) Hear(now int64, from Member, g Greeting) Reply {
 		p.promised = true
 		p.promisedUntil = now + promiseTerm
 		t.goOnWith(with)
-		// view counts the changes that end this node's own lease. That lease leaves the sender out,
-		// which the new promise forbids.
+		// This node's own lease leaves the sender out, which the new promise forbids.
 		if !p.reachable() {
 			t.view++
 		}

@@ -13,6 +13,16 @@ import (
 // the order for a name is A, B, C, and that B passes over A. B is now first, but may lack A's last
 // decisions. So B needs a new lease, for which it fetches the decisions of the members that it
 // reaches; see lease.go.
+//
+// The file uses these terms:
+//
+//   - A name is what one node at a time decides about, such as a key or a pool. A hash of the name
+//     gives the order of the members.
+//   - A lease is this node's right to decide for a short time. The members grant it by promising
+//     not to go on without this node until some time after its end.
+//   - An epoch is a number that this node keeps for each peer, and sends with each write to it. It
+//     rises when this node goes on without the peer. The peer learns the new epoch with its next
+//     lease, and then refuses the earlier writes.
 
 // Phase is a step in the life of a process. It never goes back.
 type Phase int
@@ -126,13 +136,15 @@ func (t *Table) NoteCandidacy(m Member, s Candidacy) {
 		p.candidacy = next
 		t.view++
 	}
+	// A member that does not want to decide releases this node from its promise.
 	if !next.Claims() {
 		p.promisedUntil = 0
 	}
 }
 
-// PassOver notes that a member has not answered. From the returned time on, the member executes
-// no write that this node has sent so far.
+// PassOver notes that a member has not answered. From the returned time on, the member executes no
+// write that this node has sent so far: its lease ends before this node's promise does, and its
+// next lease has the new epoch.
 func (t *Table) PassOver(now int64, m Member) (fenced int64) {
 	p := t.peer(m)
 	t.beginEpoch(p)

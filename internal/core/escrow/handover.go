@@ -18,6 +18,19 @@ import (
 // read 330, so the entitlement adds only 190 to B's part. Inherit adds the difference of 110 to the
 // balance, and B gains 190 − 30 = 160. If A had just sent the −40 that it has spent, B would have
 // gained 150, and with a lower reading than A's, it would have gained too much.
+//
+// The file uses these terms:
+//
+//   - s.before is this node's reading, 300 for A. A Basis tells the recipient the giver's reading.
+//     Releases up to 0.8.0 send no Basis.
+//   - Beyond is the amount of a balance, −140 in the example. The recipient adds it to the part
+//     that the entitlements give it.
+//   - portion is what some entitlements have of an amount.
+//   - A budget is paused while it has been strict in this period, but is not strict at present.
+//     s.pausedAt is the consumption when the pause began. The size of the budget is then unknown,
+//     so portion cannot be used. reduction gives the least and the most that the entitlements lose
+//     when a budget of any size shrinks by an amount.
+//   - The rollover is the unused amount that a budget takes over from earlier periods.
 
 // Cede empties the account of a budget whose entitlements this node hands over, and returns its
 // balance. held is the amount in open holds whose rest will return to this node; those rights stay
@@ -69,16 +82,19 @@ func (s *Account) basis(t Terms) *rights.Basis {
 // Inherit adds the result of another node's Cede or GiveEntitlements. had are the shares of this
 // node without the new entitlements.
 //
-// A budget is paused while it is not strict. Its size is then unknown, so reduction can only bound
-// what the entitlements lose when the budget shrinks. Each case takes the bound that gives this
-// node less.
+// Where the budget is paused, each case takes the bound of reduction that gives this node less.
 func (s *Account) Inherit(t Terms, had *rights.Shares, entitlements rights.Entitlements, b rights.Balance) {
 	// A node that has no part even of a huge budget has no entitlements for this period.
 	if b.Basis != nil && had.Part(s.start, hugeBudget, 1, s.seed) == 0 {
 		s.adopt(t, b.Basis)
 	}
-	// The balance lacks the entitlements' portion of what the other node has subtracted from the
-	// budget. From now on, the shares subtract s.before instead.
+	// subtracted is the reading to which the balance refers. It is 0 for a strict giver, whose
+	// balance refers to the whole budget. A paused giver has deducted the most that its reading can
+	// take from the entitlements. Undo that, so that the balance refers to the budget minus that
+	// reading.
+	//
+	// From now on, the shares subtract s.before instead, and the switch makes up for the
+	// difference.
 	var subtracted int64
 	if b.Basis != nil && b.Basis.Paused {
 		subtracted = b.Basis.Before
@@ -86,10 +102,13 @@ func (s *Account) Inherit(t Terms, had *rights.Shares, entitlements rights.Entit
 		b.Beyond += most
 	}
 	switch {
+	// No correction is needed; see differsOnlyInReading.
 	case !t.Policy.Strict && s.differsOnlyInReading(b.Basis):
 	case t.Policy.Strict:
 		size := t.budgetSize()
 		b.Beyond += s.portion(entitlements, size-subtracted) - s.portion(entitlements, size-s.before)
+	// The budget is paused here. The entitlements give this node less than they gave the other, or,
+	// in the last case, more.
 	case s.before >= subtracted:
 		least, _ := s.reduction(entitlements, s.before-subtracted)
 		b.Beyond += least
@@ -125,6 +144,8 @@ func (s *Account) adopt(t Terms, basis *rights.Basis) {
 }
 
 // Shortfall returns the tokens that were missing in the capacity that this node has just released.
+// It concerns a refilling limit, whose capacity moves when the set of nodes changes. The nodes that
+// gain the capacity get it full, and then each pays its part of the shortfall with Deduct.
 func (s *Account) Shortfall() int64 { return s.shares.Shortfall(&s.bucket) }
 
 // Deduct charges this node's part of the shortfalls of other nodes.

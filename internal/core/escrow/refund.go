@@ -12,6 +12,10 @@ import (
 //
 // The invariant is that a node never takes back more than it has spent. If each node added a
 // refund to its own rights, two nodes that refund the same 40 tokens would create 40 new ones.
+//
+// A Refilling limit is a token bucket, and what a node has spent of it is the room in its bucket. A
+// Periodic limit is a budget, and the node's allowance counts what it has used. A limit of
+// concurrency has no refunds.
 
 // Refundable is what a refund can return to this node.
 func (s *Account) Refundable(mono int64) int64 {
@@ -25,9 +29,14 @@ func (s *Account) Refundable(mono int64) int64 {
 }
 
 // Refund gives up to n back to this node, and returns the remainder, which the caller forwards.
-// ownUse is what this process has consumed of a budget, including the time before the budget
-// became strict. It no longer counts after a new division, which has spread that consumption over
-// all nodes.
+//
+// s.before is what all nodes had consumed of a budget before it became strict. That consumption has
+// spent no rights, but has reduced what the nodes divide, so its refund returns rights, too. ownUse
+// is what this process has consumed of the budget, including that time. With a use of 10 since and
+// 25 before, the node takes back up to 35 instead of 10.
+//
+// For a budget, s.roster counts the new divisions, in which all nodes take their parts of what is
+// left. ownUse no longer counts after one, because it has spread that consumption over all nodes.
 func (s *Account) Refund(mono, n, ownUse int64) (rest int64) {
 	here := s.Refundable(mono)
 	if isDividedAgain := s.roster > 0; s.kind == Periodic && !isDividedAgain {
@@ -42,8 +51,8 @@ func (s *Account) ForwardRefund(key string, n int64) *Transfer {
 	return s.newTransfer(key, forRefund, n)
 }
 
-// Refunds are the refunds that have yet to be forwarded. Those of one bucket add up, so there is
-// at most one for each bucket.
+// Refunds are the refunds that have yet to be forwarded. Those of one bucket and one division of
+// its budget add up, so there is at most one for each such pair.
 type Refunds struct {
 	order    []*Transfer
 	byBucket map[refundTarget]*Transfer
@@ -84,6 +93,8 @@ func (w *Refunds) Take() *Transfer {
 // forwardRefund asks what the nodes have spent, and then divides the refund among them. It never
 // repeats a message, because the receiver would take the amount back a second time.
 func (g *Transfer) forwardRefund(results []Result, ask func([]Question)) {
+	// A question that asks for nothing only fills in the results: what each node has spent, or that
+	// it is silent, which means that it has not answered.
 	g.round(results, ask, func(*Result) (need, wish int64) { return 0, 0 })
 	var list []Question
 	rest := g.Need

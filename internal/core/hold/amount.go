@@ -2,15 +2,20 @@ package hold
 
 import "math"
 
-// Amount is a quantity of tokens, in µtok, and of money, in 10⁻⁹ of a unit.
+// Amount is a quantity of tokens, in µtok, and of money, in 10⁻⁹ of a unit. A hold reserves an
+// Amount for a call, and each node books, or adds to its counters, a share of what the call costs.
+//
+// A weighted bucket counts each class of tokens, such as cached input or output, with its own
+// factor. For a hold with such a bucket, split divides Tokens into these classes. It is zero
+// otherwise.
 type Amount struct {
 	Tokens, Money int64
 	split         split // of Tokens, in a hold with weighted buckets
 }
 
 const (
-	// MaxAmount bounds each amount of a hold, and maxBooked what one node books for it, so that the sum of a few dozen
-	// parts fits into an int64.
+	// MaxAmount bounds each amount of a hold, and maxBooked what one node books for it. The sum of
+	// what 127 nodes have booked thus fits into an int64.
 	MaxAmount = 1 << 53
 	maxBooked = 1 << 56
 )
@@ -42,7 +47,8 @@ func (a Amount) after(b Amount) bool {
 	return a.split.after(b.split)
 }
 
-// bookable reports whether one node may have booked the amount.
+// bookable reports whether one node may have booked the amount, which is negative if the node has
+// returned more than it took. math.MinInt64 needs its own check, because its negation overflows.
 func (a Amount) bookable() bool {
 	return max(a.Tokens, -a.Tokens, a.Money, -a.Money) <= maxBooked && a.Tokens != math.MinInt64 && a.Money != math.MinInt64
 }

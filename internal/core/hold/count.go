@@ -23,9 +23,11 @@ type group struct {
 }
 
 func (t *Table) joinGroups(h *Hold) {
-	// ungrouped means that the opener has just found the agent in no group, which saves the lookup.
+	// ungrouped means that this node has just opened the hold, and found the agent in no group.
+	// That saves only the first lookup: if the hold ends and opens again, the policy may have
+	// changed.
 	if t.GroupsOf == nil || h.ungrouped {
-		h.ungrouped = false // the policy may have changed when the hold is opened again
+		h.ungrouped = false
 		return
 	}
 	h.groups = t.GroupsOf(h.Tenant, h.Agent)
@@ -52,8 +54,10 @@ func (t *Table) leaveGroups(h *Hold) {
 
 // addHeld adds what an open hold takes of its buckets to their sums, or subtracts it.
 func (t *Table) addHeld(h *Hold, sign int64) {
+	// oneBucket is set if this node has opened the hold on the agent's own bucket, and on no other.
+	// A decision about such an agent lists no states of limits, and so needs no sum.
 	if h.oneBucket[0] != "" {
-		return // the decisions about an agent with one plain bucket have no states of limits to fill in
+		return
 	}
 	add := func(bucket string, n int64) {
 		if n = t.held[bucket] + sign*n; n == 0 {
@@ -68,13 +72,14 @@ func (t *Table) addHeld(h *Hold, sign int64) {
 	for _, bucket := range h.MoneyBuckets {
 		add(bucket, h.Held.Money)
 	}
+	// A weighted bucket counts each class of tokens, such as input and output, with its own factor.
 	for i := range h.Weighted {
 		add(h.Weighted[i].Bucket, h.Weighted[i].Factors.Of(h.Held.split.value()))
 	}
 }
 
-// HeldIn returns how much of a bucket the open holds take. It leaves out the holds of agents with
-// one plain bucket.
+// HeldIn returns how much of a bucket the open holds take. It leaves out the holds that this node
+// has opened on an agent's own bucket alone.
 func (t *Table) HeldIn(bucket string) int64 { return t.held[bucket] }
 
 // TenantOpen is the number of open holds of a tenant.

@@ -25,6 +25,19 @@ import (
 // until 12:06, because clocks may differ by a minute. It then stays until this node has what all
 // members did up to that time, they have its own part, and the hold needs no correction. That wait
 // ends after a day, or when memory is short.
+//
+// These three times are Times.Late (5 min), Times.Skew (1 min) and Times.Cut (a day). A hold passes
+// through these states:
+//
+//   - It is open, and in t.open, until it is settled, is cancelled or expires.
+//   - It has then ended, and is in t.ended. It is dirty while this node's part waits for a flush,
+//     and uncorrected while the nodes together have booked another amount than it should cost, as
+//     after two settlements. If it has only expired, a late part can open it again.
+//   - Once it is neither dirty nor uncorrected, it may move from t.byID to the archive, a packed
+//     form.
+//   - Beyond MaxEnded, a settled or cancelled hold may be evicted, which keeps only one bit of it;
+//     see eviction.go.
+//   - It is forgotten when t.forgotten covers its expiry.
 
 // Expire ends the open holds that have expired.
 func (t *Table) Expire(mono int64) {
@@ -32,6 +45,8 @@ func (t *Table) Expire(mono int64) {
 		h := t.open[0]
 		t.vacatePlace(h)
 		t.updateState(mono, h)
+		// The opener, which is the node that created the hold, adds to the metrics of usage an
+		// estimate for what nobody has reported.
 		t.addUsage(h, t.estimate(h))
 		if t.OnExpiry != nil && h.Opener == t.Node {
 			t.OnExpiry(h.Tenant, new(h.View(mono)))
@@ -84,9 +99,13 @@ func (t *Table) forgetEnded(mono, heard, acked int64) {
 			times, ended = h.times(), h.ended
 		}
 		if !ended || times.at != e.at {
-			heap.Pop(&t.ended) // open again, or to be forgotten later
+			// The entry is outdated: the hold is open again, is gone, or has another entry.
+			heap.Pop(&t.ended)
 			continue
 		}
+		// agreed means that this node has all that the members did until the hold could be
+		// forgotten, and that they have stored this node's part. Without that, the hold waits for
+		// Times.Cut, or until the table is crowded.
 		agreed := heard >= e.at && acked >= times.flushedAt && (h == nil || !h.dirty)
 		due := e.at <= mono && (agreed || mono-e.at >= t.Times.Cut.Nanoseconds())
 		crowded := t.endedCount > t.MaxEnded
@@ -95,8 +114,9 @@ func (t *Table) forgetEnded(mono, heard, acked int64) {
 			return
 		}
 		heap.Pop(&t.ended)
+		// Nobody corrects a forgotten hold, so look at this one again later.
 		if h != nil && h.uncorrected && !crowded && mono-h.due < t.Times.Cut.Nanoseconds() {
-			t.forgetFrom(h, mono+t.Times.Skew.Nanoseconds()) // nobody corrects a forgotten hold
+			t.forgetFrom(h, mono+t.Times.Skew.Nanoseconds())
 			continue
 		}
 		t.drop(e.id, times.expires)

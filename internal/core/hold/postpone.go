@@ -22,7 +22,9 @@ func (t *Table) Postpone(until int64, isAffected func(bucket string) bool) {
 	t.isPostponed = isAffected
 }
 
-// postpones reports whether this node may not book a change of a hold yet.
+// postpones reports whether this node may not book a change of a hold yet. To book is to write into
+// the rows. Only the first change waits: once the rows differ from the amount with which the hold
+// was opened, further changes are booked at once.
 func (t *Table) postpones(mono int64, h *Hold) bool {
 	return t.isPostponed != nil && mono < t.postponedUntil && h.isBookedAsHeld() && h.meets(t.isPostponed)
 }

@@ -9,6 +9,18 @@ import (
 	"github.com/openclaw/clawd/internal/core/refill"
 )
 
+// This file has the three kinds of requests that a decision can make of other nodes:
+//
+//   - A transfer of rights, which are the tokens of a strict limit that a node may spend without
+//     asking. It fetches rights, or forwards a refund to the nodes that have spent them.
+//   - A transfer of tokens of a pool, which is a capacity that several agents share.
+//   - A question about a hold, which is the reservation for a running call.
+//
+// A decision holds locks, so it only adds its request, and its caller waits afterwards. The node
+// takes the requests of each kind, sends them, and ends each exactly once. The invariant is that
+// q.open counts the requests between add and release. It bounds the callers that wait; see
+// Available.
+
 // Start adds a transfer of rights.
 func (q *Queue) Start(g *escrow.Transfer) commit.Wait {
 	g.Start()
@@ -16,7 +28,8 @@ func (q *Queue) Start(g *escrow.Transfer) commit.Wait {
 	return commit.Wait{Peers: g.Ended()}
 }
 
-// StartRefund adds the transfer of a refund. At the bound, it waits for the end of another request.
+// StartRefund adds the transfer of a refund, and does not block. While MaxOpenRefunds requests are
+// open, the refund stays in q.refunds, and each release starts the oldest one.
 func (q *Queue) StartRefund(g *escrow.Transfer) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -37,7 +50,8 @@ func (q *Queue) startRefundLocked() {
 // Transfers returns the transfers to send. The caller passes their results to the table of buckets.
 func (q *Queue) Transfers() []*escrow.Transfer { return takeAll(q, &q.rights) }
 
-// EndTransfer wakes the callers that wait for a transfer.
+// EndTransfer wakes the callers that wait for a transfer. A transfer that was never started has no
+// callers, and does not count as open.
 func (q *Queue) EndTransfer(g *escrow.Transfer) {
 	if g.Started() {
 		q.release()
@@ -45,7 +59,8 @@ func (q *Queue) EndTransfer(g *escrow.Transfer) {
 	}
 }
 
-// PoolTransfer collects tokens of a pool from other nodes. The requests of a pool share a transfer, and each has a ticket.
+// PoolTransfer collects tokens of a pool from other nodes. The calls that wait for a pool share a
+// transfer, and each has a refill.Ticket in it.
 type PoolTransfer struct {
 	*refill.Pool
 	Transfer *refill.Transfer
@@ -70,8 +85,9 @@ func (q *Queue) CollectPool(g *PoolTransfer, now func() crdt.Instant, ask func([
 	close(g.ended)
 }
 
-// HoldQuestion is about a hold under a strict limit of concurrency. With a TTL, it asks the opener to extend the hold. Without one, it
-// asks all nodes to answer when they know that the hold has ended.
+// HoldQuestion is about a hold under a strict limit of concurrency. With a TTL, it asks the opener,
+// which is the node that created the hold, to extend it. Without one, it asks all nodes to answer
+// when they know that the hold has ended.
 type HoldQuestion struct {
 	Tenant string        `json:"tenant"`
 	ID     string        `json:"id"`

@@ -48,7 +48,8 @@ type sharedTerms struct {
 
 var assignmentSeed = maphash.MakeSeed()
 
-// AssignmentKey returns the register of an agent's assignment. It covers both spellings of a name.
+// AssignmentKey returns the register of an agent's assignment. Unicode can write an accented letter
+// as one character or as two, and both spellings of a name have the same register.
 func AssignmentKey(tenant, agent string) crdt.RegisterKey {
 	return crdt.RegisterKey{Space: crdt.SpaceAssignment, Tenant: tenant, Name: glob.Composed(agent)}
 }
@@ -74,6 +75,8 @@ func (s *Set) IsAgentsOwn(tenant string, p *ratelimit.Policy) bool {
 }
 
 // WithAmountsOf returns the set whose MinCapacity covers an assignment, which may be nil.
+// MinCapacity must not exceed the capacity of any limit of tokens, because a batch skips the check
+// of capacities for requests up to that size. A Set is shared, so a lower value needs a copy.
 func (s *Set) WithAmountsOf(a *ratelimit.Assignment) *Set {
 	if a == nil {
 		return s
@@ -134,20 +137,26 @@ func (all *Assignments) CreditOf(agent string) ratelimit.KeptCredit {
 }
 
 // KeptCredit returns the least starting credit of a bucket with a prepaid rule, or 0.
+//
+// A prepaid limit is a balance that begins with the policy's starting credit. An agent that changes
+// its policy keeps the part of that credit that it has spent. If it has spent $30 of a trial's
+// $100, its balance under the next policy starts from at least $30, so the $30 do not become a
+// debt.
 func (s *Set) KeptCredit(key string, rule *ratelimit.Rule) int64 {
 	k, err := crdt.ParseBucketKey(key)
 	if err != nil || k.Limit.Scope != crdt.ScopeAgent {
 		return 0
 	}
 	kept := s.Assignments(k.Tenant).CreditOf(k.Agent).Of(k.Limit.Name)
-	// A parked credit belongs to a balance that the agent's present policy does not continue.
+	// A credit is parked if the agent's present policy lacks its limit.
 	if kept.IsParked || kept.Unit != rule.Unit {
 		return 0
 	}
 	return kept.Unit.Amount(kept.Amount)
 }
 
-// Follow applies the register of an agent. An unreadable register counts as no assignment.
+// Follow applies the register of an agent, which is the replicated value that stores its
+// assignment. An unreadable register counts as no assignment.
 func (all *Assignments) Follow(agent string, reg *crdt.Register) (readable bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -161,6 +170,8 @@ func (all *Assignments) Follow(agent string, reg *crdt.Register) (readable bool)
 	if !reg.Deleted {
 		next, credit = all.decodeLocked(reg.Value)
 	}
+	// Count the new terms first. If they equal the replaced ones, their count would otherwise reach
+	// 0, which deletes them from all.terms.
 	all.countLocked(next, 1)
 	all.countLocked(all.shardOf(agent).swap(agent, next, credit), -1)
 	return reg.Deleted || next != nil
@@ -189,6 +200,7 @@ func (sh *assignmentShard) swap(agent string, next *sharedTerms, credit ratelimi
 
 // decodeLocked returns the shared terms of a stored assignment, or nil, and the agent's own credit.
 func (all *Assignments) decodeLocked(value []byte) (*sharedTerms, ratelimit.KeptCredit) {
+	// The keys of all.terms are encoded without credit, so a value that equals one has no credit.
 	if terms := all.terms[string(value)]; terms != nil {
 		return terms, nil
 	}

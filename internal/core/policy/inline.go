@@ -9,11 +9,13 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// inlineLimits compiles the limits that callers send, once for all buckets with the same limit. It refers to the results weakly,
-// since callers may send any number of different limits.
+// inlineLimits compiles the limits that callers send with their requests, once for all buckets with
+// the same limit. Callers may send any number of different limits, so it refers to the results
+// weakly: an entry goes when no bucket uses it any more.
 type inlineLimits struct {
-	// Encoded limit → weak.Pointer[ratelimit.Compiled]. It is apart, since each policy
-	// refers to it and must not keep all other policies of its time in memory.
+	// compiled maps an encoded limit to a weak.Pointer[ratelimit.Compiled]. The cleanup of each
+	// result refers to this map. If the map were a part of the Set, one inline limit in use would
+	// keep the whole Set in memory, with all its policies.
 	compiled *sync.Map
 }
 

@@ -21,6 +21,11 @@ import (
 // exceptions. A deletion wins against all edits, even later ones, until the policy is created
 // again. And if two valid changes give an invalid policy together, the later one wins with all its
 // fields but the name; see takeLater.
+//
+// A register is the replicated value that stores a policy under its name, and a tombstone is a
+// deleted register. Only stamped policies merge in this way: teams, their members and renamed
+// policies. A policy that has stamps keeps them. A plain policy is any other one that was written
+// as a whole. It is stored without stamps, and the later register replaces it.
 
 // Fields is a set of the parts of a policy that change independently.
 type Fields uint8
@@ -148,6 +153,8 @@ func (r *record) take(field Fields, from *record) {
 	case FieldModels:
 		to.AllowedModels = p.AllowedModels
 	default:
+		// FieldLimits is all that the other fields leave. So copy the whole policy, and then
+		// restore those.
 		others := *r
 		r.policy = *p
 		for _, other := range [...]Fields{FieldName, FieldParent, FieldKind, FieldModels} {
@@ -174,6 +181,7 @@ func merge(a, b *record) *record {
 			out.take(field, b)
 		}
 	}
+	// A deleted policy keeps only its name and the stamps of that name and of the deletion.
 	if !out.exists() {
 		out = out.trace()
 	}
@@ -201,8 +209,10 @@ func parentUnlike(parent, name string) string {
 	return parent
 }
 
-// takeLater is for two changes that give an invalid policy together. The later one then counts as
-// a change of all fields.
+// takeLater is for two changes that give an invalid policy together. The later one then counts as a
+// change of all fields but the name. A record that is deleted has no fields, so the other one
+// counts as later. The new stamp is just above all stamps of both records, so the result wins
+// against either, and every node that merges these two computes the same stamp.
 func (r *record) takeLater(a, b *record) {
 	later := a
 	if !a.exists() || b.exists() && b.stamps.latest().after(a.stamps.latest()) {

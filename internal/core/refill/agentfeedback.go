@@ -62,6 +62,7 @@ func (c *Controller) ReportAgent(now int64, a *Agent, o Outcome) bool {
 	if a.pool != nil {
 		return a.pool.reportOf(now, a.name, o)
 	}
+	// The policy names a pool, but the agent is bound to none. It gets no estimate of its own.
 	if a.policy.Policy.Pool != "" {
 		return true
 	}
@@ -97,6 +98,8 @@ func (s *standaloneAgents) estimate(a *Agent, now int64, drawn agentDraws, elsew
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := s.feedback[a.name]
+	// Calls counts the reported outcomes. A report to another node starts or renews the feedback
+	// here, too.
 	if elsewhere.Calls > 0 {
 		f = s.noteReportLocked(a, now)
 	}
@@ -116,10 +119,15 @@ func (s *standaloneAgents) estimate(a *Agent, now int64, drawn agentDraws, elsew
 	t := all.Traffic(seconds, f.size.observe(all.AdmittedTokens, all.AdmittedCalls))
 	t.MaxDelay = agentQueueDelay
 	excess := f.capacity.ExcessDelay(f.capacity.Observe(now, t), agentQueueDelay)
+	// The downstream's quota is spent, and it takes less than the policy's fixed rate. It would
+	// reject a burst that the agent has saved, so spentAt makes Agent.Renew empty the agent's
+	// bucket.
 	if f.capacity.IsOverQuota() && f.capacity.Rate() < a.policy.Policy.StaticRate() {
 		a.spentAt.Store(now)
 	}
 	// A pool drains a queue at the downstream through its bucket. An agent has only its rate for
 	// that, so the rate stays below the estimate while the queue is too long, by at most half.
+	// excess is the delay to drain, in seconds. With a maxDrain of 5 s, an excess of 1 s turns an
+	// estimate of 100 tokens a second into a rate of 80.
 	return f.capacity.Rate() * max(1-excess/maxDrain, leastWhileDraining), own
 }

@@ -21,6 +21,10 @@
 // within its planned rate. A chat agent within its guarantee still finds those 69 tokens. On three
 // nodes, each has a part of the rate and of the bucket, and the parts follow the demand.
 //
+// These numbers come from [mlrefill.NewLender]. The queue of 0.5 s is 500 tokens, or 501 with one
+// request. Guarantees may queue for 0.07 s more, which makes 570, and the reserve is the
+// difference. The margin is 5 % of the 501.
+//
 // # Requests
 //
 // [Controller.Bind] returns the [Agent] of a bucket. The agent remains limited by the caller's
@@ -36,6 +40,9 @@
 // their answer with a [Ticket]; see [Transfer] and [Controller.EnableTransfers].
 //
 // # Plans
+//
+// A register is a replicated value. A statement is the register in which a node publishes its
+// demand and its share of a pool, and a ledger is the account of which node has which share.
 //
 // [Controller.Tick], about once a second, processes the reports about the downstreams,
 // estimates the capacity of each pool and this node's part of it, plans the rates, and
@@ -58,7 +65,4 @@
 // exported methods are safe for concurrent use except those of Part and Ticket. Take, Observe,
 // Renew and the bucket of an Agent need the caller's lock of that bucket, and only one Tick may
 // run at a time.
-//
-// A register is a replicated value. A statement is the register in which a node publishes its
-// demand and its share of a pool, and a ledger is the account of which node has which share.
 package refill

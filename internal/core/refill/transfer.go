@@ -28,6 +28,18 @@ import (
 // while the 20 tokens travel, and the pool would admit a burst of 20 more than it holds. Tokens
 // that arrive late are lost. Nothing needs to be durable, because a node starts with an empty
 // bucket.
+//
+// The file uses these terms:
+//
+//   - A Part is this node's bucket of a pool. Its level is its tokens, and poolDepth is the
+//     capacity that the bucket would have on a single node.
+//   - The floor of a tier is the level below which the tier may not draw. It is lowest for
+//     guaranteed requests, which sort first, and highest for borrowed ones. A node gives to others
+//     only above sharedFloor, where a tier has this node's share of what it would have on a single
+//     node.
+//   - A ticket stands for a waiting request. The transfer pays it, refuses it, or moves it on to
+//     the next transfer. A paid ticket has a credit, which the request spends when it is repeated.
+//   - A peer that has failed to answer is not asked until its silence ends.
 
 // Ask asks another node for tokens of a pool. Amounts are µtok.
 type Ask struct {
@@ -62,6 +74,8 @@ type Question struct {
 	Answer *Answer
 }
 
+// answered reports whether the node has answered with numbers in range. It must not give more than
+// it was asked for.
 func (q *Question) answered() bool {
 	a := q.Answer
 	return a != nil && a.Given >= 0 && a.Given <= max(q.Ask.Queue, q.Ask.Need) &&
@@ -255,7 +269,8 @@ func (p *Part) askToLevel(now int64, t *Transfer) (list []Question) {
 		return nil
 	}
 	// Each node gives at most its share of Queue, so all that they give fits into the reserved
-	// room.
+	// room. With a share of 1/4 and a queue of 40, this node reserves up to 30 for the other 3/4.
+	// If it can reserve only 15, it states a queue of 20.
 	if others := 1 - p.share; others > 0 {
 		ask.Queue = min(scaled(p.reserve(now, scaled(p.queue(now)+t.wanted, others)), 1/others), unlimitedDebt)
 	}
@@ -282,6 +297,8 @@ func (p *Part) askForTickets(now int64, t *Transfer) (list []Question) {
 	if missing <= 0 {
 		return nil
 	}
+	// Draw the other buckets down no further than necessary: ask for the highest floor above which
+	// they have enough.
 	tier := mlrefill.Borrowed
 	for tier > mlrefill.Guaranteed && t.elsewhere[tier] < missing {
 		tier--
@@ -325,6 +342,8 @@ func (p *Part) receive(now int64, t *Transfer) (spare int64) {
 	p.roundTime += (time.Duration(now-t.asked) - p.roundTime) / 4
 	t.received += got
 	rest := p.pay(now, t, got+t.withheld)
+	// The tokens that no ticket has taken replace the placeholders in the reserved room. Remove the
+	// other placeholders.
 	p.Charge(now, p.reserved-min(rest, p.reserved))
 	spare = max(rest-p.reserved, 0)
 	p.reserved = 0
@@ -361,13 +380,18 @@ func (p *Part) end(now int64, t *Transfer) {
 		k.decided.Store(true)
 	}
 	pause := max(p.queueDelay()/(1<<pauseDoublings), minPause)
+	// A transfer is fruitful if what the others gave and could still spare exceeds fruitfulLevel of
+	// their buckets.
 	fruitful := t.received+t.elsewhere[mlrefill.Borrowed] > scaled(p.poolDepth, (1-p.share)*fruitfulLevel)
 	if fruitful {
 		p.ahead = backoff{}
 	}
 	p.ahead.extend(now, pause, pauseDoublings)
 	for i := range tiers {
-		hasRefilled := t.isFar && fruitful // since its answer left
+		// A tier pauses if one of its tickets was refused, or if the others have nothing left for
+		// it. The answer of a far node is old, though: after a fruitful transfer, assume that the
+		// node has refilled since.
+		hasRefilled := t.isFar && fruitful
 		short := refused[i] || (t.elsewhere[i] <= 0 && !hasRefilled)
 		if fruitful || !short {
 			p.pauses[i] = backoff{}

@@ -40,6 +40,15 @@ import (
 //   - A register is a replicated value of which the last write wins.
 //   - A page is one message with changes of one run.
 //   - A run is sealed when it is known to have ended.
+//   - A session is the sequence of pages that one answer has for one run. Only its last page moves
+//     the receiver's vector. That page also has the stable time, up to which the receiver then has
+//     all changes, by the clock of the run.
+//   - The stages of a run are, in this order: live, sealed, collected by a peer, collected, and
+//     purged. A node collects a sealed run when all members have its rows, and then deletes those.
+//     The run is purged when no row or register of it is left.
+//   - An offer is incomplete if this node has entries of the run beyond its vector, as after a
+//     session that broke off, or if the vector is in doubt, because a write that it covers may be
+//     missing; see doubt.go.
 
 // PullRequest asks for everything that this replica lacks. It names collected runs as long as
 // their vectors are kept, since registers may refer to them, but does not acknowledge them.
@@ -190,15 +199,16 @@ func (a *answer) newerRun(known []offer) error {
 // republished, and for ever if the node that must republish them were lost.
 func (a *answer) collectedRun(o *offer) error {
 	have, asked := a.q.Have[o.run.Origin]
-	// A run is collected when all members had its rows, and this node deletes them. It is purged
-	// when no row or register of it is left. A replica that does not name it then needs nothing.
+	// Nothing of a purged run is left, so a replica that does not name it needs nothing.
 	if o.stage == runPurged && !asked {
 		return nil
 	}
 	head := a.s.pageOf(a.now, o.run, have)
 	head.Collected = true
 	g := a.s.pager(head, a.emit)
-	found, err := a.add(&g, crdt.KindRegister) // the rows are about to be deleted
+	// Send only the registers, because the rows are about to be deleted. Ending the session at have
+	// leaves the replica's vector where it is.
+	found, err := a.add(&g, crdt.KindRegister)
 	if err != nil || !found && !asked {
 		return err
 	}
@@ -210,8 +220,9 @@ func (a *answer) lacks(o *offer) bool {
 	return a.q.Have[o.run.Origin] < a.vectors[o.run.Origin].Seq || o.incomplete
 }
 
-// runs sends the changes of several runs. No session ends before the entries of all runs are sent;
-// see doubt.go.
+// runs sends the changes of several runs. No session with entries ends before the entries of all
+// runs are sent. The view lacks a register that another run has overwritten, so the replica must
+// see the newer write before its vector passes the older one; see doubt.go.
 func (a *answer) runs(list []*offer) error {
 	var open []*antientropy.Pager
 	for i, o := range list {
@@ -304,6 +315,8 @@ func (s *State) owes(_ commit.Tx, to crdt.NodeID, o *offer) bool {
 	if o.run.Node != s.self || o.stage >= runCollectedByPeer {
 		return false
 	}
+	// Of an earlier run, this node has written what its disk has. The present run counts up to the
+	// last seq that it has pushed.
 	wrote := s.durableVV[run]
 	if run == s.node.Run {
 		wrote = s.own.pushed

@@ -18,10 +18,15 @@ import (
 // on purpose. Suppose that A and B both have the vector 10 for a run of C, and that only A has C's
 // row with seq 7 and 30 tokens. If B has lost that row, B must add the 30 tokens. If B has collected
 // it, the total of its key still contains them, and they would count twice.
+//
+// A row is the record of what one run has consumed under a key, and a register is a value of which
+// the last write wins. An entry is either of them, and a page is one message with entries of one
+// run. A run is sealed when it is known to have ended. A node collects all rows of a sealed run
+// once every member has them, and single rows of any run once they have been idle for long enough.
 
-// repair merges a peer's entries that differ although the vectors cover them:
-// this replica has lost an entry that its vector covers. It returns the number of repaired
-// entries. More than 0 means a bug or a disk fault.
+// repair merges the entries of a peer's page that this node's vector covers, and that this node
+// should therefore have. It returns the number of entries that were missing or older here. More
+// than 0 means a bug or a disk fault.
 func (s *State) repair(now crdt.Instant, p *antientropy.Page) (repaired int, err error) {
 	if p.Cluster != s.opts.Cluster {
 		return 0, s.reject(antientropy.ErrForeignCluster)
@@ -37,23 +42,31 @@ func (s *State) repair(now crdt.Instant, p *antientropy.Page) (repaired int, err
 	if p.Run.Origin == s.node.Run || s.runs.isCollected(p.Run.Origin) || due[p.Run.Origin] {
 		return 0, nil
 	}
+	// This node has collected by a later time than its clock shows. The checks of age below would
+	// take those entries for lost.
 	if s.clockWentBack(tx) {
-		return 0, nil // what this node has collected by its age would look lost
+		return 0, nil
 	}
 	// The run is live, and its own node is in contact with this one, so another node's copy of its
-	// rows is not trusted.
+	// rows is not trusted. A comparison with the run's own node repairs them.
 	if !s.runs.of(p.Run.Origin).Sealed() && s.recv.NeedsNoRelay(p, now.Mono) {
-		return 0, nil // a check with the node of the run itself repairs these
+		return 0, nil
 	}
 	m := s.mergerOf(tx, p)
+	// Repair makes the merge accept rows that the vector covers. They are not deferred, so the next
+	// flush writes them.
 	m.from.Repair, m.from.Deferred = true, false
-	// A run announces a stable time, and every node collects the rows that were idle by that time.
-	stable := max(p.Stable, s.recv.Vector(p.Run.Origin).Stable) // also of a sealed run, whose rows were collected by it
+	// The stable time of a run is the time, by its clock, up to which a node has all its changes.
+	// Every node collects the rows that were idle by that time, also those of a sealed run. Take
+	// the later of the peer's time and this node's.
+	stable := max(p.Stable, s.recv.Vector(p.Run.Origin).Stable)
 	before := s.regs.Stats().Written
 	for i := range p.Entries {
 		e := &p.Entries[i]
+		// Known is this node's vector of the run. A later entry is not lost: the peer can have it
+		// from a pull that is still incomplete.
 		if e.Seq() > m.from.Known {
-			continue // the peer has only part of a session: this node need not have it
+			continue
 		}
 		if e.Kind != crdt.KindRegister && bucket.Outdated(stable, &e.Row, bucket.RowLife(e.Kind, e.Key, s.opts.Idle)) ||
 			e.Kind == crdt.KindRegister && s.regs.MayBeCollected(tx, e.Key, &e.Register) {
@@ -69,6 +82,7 @@ func (s *State) repair(now crdt.Instant, p *antientropy.Page) (repaired int, err
 }
 
 // clockWentBack reports whether this node has collected by a much later time within the last day.
+// Proven is the wall time of that flush without recent jumps of the clock, and deletions go by it.
 func (s *State) clockWentBack(tx commit.Tx) bool {
 	const slack, memory = 10 * time.Minute, 24 * time.Hour
 	return tx.Now.Wall+slack.Milliseconds() < s.latestFlush.Proven() && tx.Now.Mono-s.latestFlush.Mono < memory.Nanoseconds()

@@ -23,11 +23,26 @@ import (
 //
 // A member says in a register that it waits, and deletes that register to take its vote. A member
 // without the register is a voter.
+//
+// A clean stop also concerns a second majority, the one that revokes API keys. A member that
+// abstains does not count for that one, and says so in another register. So a member passes through
+// these states:
+//
+//   - A newcomer has the register ".new" with the value "new" (Enrol), until it deletes it (admit).
+//   - A voter has no such register.
+//   - When it stops cleanly, it announces that (participation.go). It also writes ".stopped"
+//     (abstain), provided that more than minVoters members count for revocation, and it reaches a
+//     majority of them.
+//   - When it returns, it has ".new" with the value "back", until it deletes it (admit).
+//     Independently, it deletes ".stopped" when it reaches a majority for revocation
+//     (endAbstention).
+//
+// A Census lists the members as this node sees them, and begins with this node.
 
-// newSuffix follows the node ID in the name of that register.
+// newSuffix follows the node ID in the name of the register of a member that waits for its vote.
 const newSuffix = ".new"
 
-// The values of that register. 0.8.0 takes both for the first.
+// The values of that register. Release 0.8.0 reads both as waitsAsNew.
 const (
 	waitsAsNew      = "new"
 	waitsAsReturned = "back"
@@ -84,8 +99,11 @@ func (s *State) admit(tx commit.Tx) {
 	if !s.Census(tx).admits(isCaughtUp, mayBeAhead) {
 		return
 	}
-	s.node.RequestFull()                                                            // what the voters had is on the disk before any peer learns of the vote
-	_ = s.regs.Put(tx, stopKey(s.self, newSuffix), crdt.Register{Deleted: true}, 0) // the next tick tries again
+	// A full flush also writes the rows of peers that otherwise wait in memory. So what the voters
+	// had is on the disk before any peer learns of the vote. If the write fails, the next tick
+	// tries again.
+	s.node.RequestFull()
+	_ = s.regs.Put(tx, stopKey(s.self, newSuffix), crdt.Register{Deleted: true}, 0)
 }
 
 // abstain takes this node, which is shutting down cleanly, out of the majority that revokes API
@@ -105,7 +123,9 @@ func (s *State) endAbstention(tx commit.Tx) {
 	}
 	members := s.Census(tx)
 	for i := range members {
-		if !members[i].Heard { // the staleness of such a member is only the age of this process
+		// The staleness of a member that this process has never heard is only the age of the
+		// process. Just after the start, that would look like recent contact.
+		if !members[i].Heard {
 			members[i].State = PeerUnknown
 		}
 	}

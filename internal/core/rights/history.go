@@ -16,6 +16,14 @@ import (
 // Suppose that A, B and C share a refill of 6 tokens a second. A's bucket is empty at second 0, C
 // leaves at second 10, and the next call comes at second 20. A's refill is 10 × 2 + 10 × 3 = 50
 // tokens. At its present rate, A would count 60, of which 10 were C's.
+//
+// While a new roster is not agreed, the earlier ones are in use, too, and the node has the smallest
+// of its parts in them. So a part shrinks when the node adopts a roster, and grows only when the
+// roster is agreed. Each of the two moments adds an entry to the history. A closed, or suspended,
+// node has lost its rights, because its disk was copied or restored, and has no part.
+//
+// The parameter whole is the undivided limit, unit is the smallest amount that is worth dividing,
+// and seed is a hash of the limit's key.
 
 // division is one entry of that history: how the refilling limits were divided from an instant of
 // this process on. It is unrelated to Roster.Division, which concerns budgets.
@@ -45,8 +53,10 @@ func (r *Rosters) noteDivision(now int64) {
 		return
 	}
 	d := division{number: lastDivision(r.history) + 1, since: now, rosters: slices.Clone(rosters)}
+	// replay credits the growth from before to the first roster. If only the rates have changed,
+	// the two are the same roster, so that no capacity is credited twice.
 	if sameParts {
-		d.before = rosters[0] // no part grows
+		d.before = rosters[0]
 	} else if at := len(r.own.Rosters) - len(rosters); at > 0 {
 		d.before = r.own.Rosters[at-1]
 	}
@@ -61,7 +71,8 @@ func lastDivision(history []division) uint64 {
 }
 
 // Shortfall returns what was missing in the capacity that a bucket has released with the last
-// change of these shares.
+// change of these shares. If a part of 200 with 170 tokens shrinks to 150, the bucket releases a
+// capacity of 50 but drops only 20 tokens, so the shortfall is 30.
 //
 // A node that loses capacity lists these amounts while the new roster is not agreed yet. The nodes
 // that gain the capacity get it full, minus the listed amounts.

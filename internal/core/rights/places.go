@@ -32,6 +32,10 @@ import (
 // of a peer, with a part of zero, and opens holds only on places that others transfer to it; see
 // borrow.go. Each node publishes its Places in its declaration, which is the record of its rosters
 // and parts. A node is gone if it has left the cluster for good, or was forgotten.
+//
+// A seed is the hash of a limit's key, and identifies the limit in a declaration. A closed limit
+// admits no hold. A node is closed if it has lost its rights, because its disk was copied or
+// restored, and frozen while it does not know yet whether that has happened.
 
 // Places is what a node states about the limits of concurrency: the roster by which it opens
 // holds, and the open holds that do not fit into its part.
@@ -67,7 +71,8 @@ func (p *Places) equal(q *Places) bool {
 	return p.Roster == q.Roster && slices.Equal(p.Crowded, q.Crowded) && slices.Equal(p.Excess, q.Excess) && slices.Equal(p.Leases, q.Leases)
 }
 
-// closes returns the classes that no node may use.
+// closes returns the classes that no node may use. Crowded classes without any excess or lease mean
+// that the lists were longer than MaxListed, and were left out.
 func (p *Places) closes() []uint16 {
 	if len(p.Excess)+len(p.Leases) > 0 {
 		return nil
@@ -89,12 +94,14 @@ type Occupied struct {
 }
 
 // StatePlaces moves this node to the last agreed roster, and updates its excess. It calls occupied
-// only if there is something to state. No hold may be opened until the caller has new shares.
+// only if there is something to state. No hold may be opened until the caller has new shares, which
+// are the snapshot of its parts by which it decides.
 func (r *Rosters) StatePlaces(occupied func() []Occupied) {
 	if r.closed || !r.Agreed() {
 		return
 	}
 	x, have := &r.own.inUse()[0], &r.own.Places
+	// The node has moved to x, and has no excess left. None can arise again; see mostExcess.
 	if have.Roster == x.Version && len(have.Crowded) == 0 {
 		return
 	}
@@ -131,6 +138,7 @@ func (r *Rosters) StatePlaces(occupied func() []Occupied) {
 // roster. An excess never grows, because further holds occupy places that the node has received
 // from others.
 func (p *Places) mostExcess(seed uint64) int64 {
+	// The node has stated no amount for a closed class, so it may state any.
 	if _, closed := slices.BinarySearch(p.closes(), classOf(seed)); closed {
 		return maxDebt
 	}
@@ -157,6 +165,8 @@ type placement struct {
 //   - This node may use no rights at all, because its disk may be a copy or may have gone back.
 //   - Another node may still open holds by a different roster.
 func (r *Rosters) places() (p placement) {
+	// A borrower uses the roster of its lender. Any other node uses the roster that it has stated,
+	// once that statement is on its disk.
 	x := r.lentRoster()
 	borrowers := r.borrowers()
 	if x != nil {

@@ -26,8 +26,9 @@ type Roster struct {
 	Began int64 `json:"began,omitempty"`
 	// First is set if the creator knew of no earlier roster.
 	First bool `json:"first,omitempty"`
-	// Division counts how often the running periods were divided again; see [Rosters.Redivide].
-	// Anew is set if this roster does so.
+	// Division counts how often the running periods were divided again, which lets each node take
+	// its part of what is left of a budget; see [Rosters.Redivide]. Anew is set if this roster does
+	// so.
 	Division uint64 `json:"division,omitempty"`
 	Anew     bool   `json:"anew,omitempty"`
 
@@ -36,8 +37,10 @@ type Roster struct {
 	Agreed bool `json:"agreed,omitempty"`
 	// Age is the time, in ns, for which that node has had its part since then.
 	Age int64 `json:"age,omitempty"`
-	// Idle is the least Idle of the releases from which that node got its part; 0 if a larger part
-	// came empty.
+	// Idle says whether the capacity that the publishing node has gained with this roster came with
+	// tokens. A node that loses capacity lists what its buckets lacked, and states for how long, in
+	// ns, its unlisted buckets had refilled. Idle is the least of these times, or 0 if the gained
+	// capacity came empty; see release.go.
 	Idle int64 `json:"idle,omitempty"`
 	// Weighted is set if that node refills at most in proportion to its part; see weights.go.
 	Weighted bool `json:"weighted,omitempty"`
@@ -74,6 +77,11 @@ func (r *Roster) part(node uint64, size, unit int64, seed uint64) part {
 }
 
 // partAt returns the part of the node at a position among a number of nodes.
+//
+// The seed rotates the positions into ranks. The lowest ranks get the units that do not divide
+// evenly, and rank 0 also gets the fraction of a unit: of 10.5 tokens, the ranks 0, 1 and 2 get
+// 4.5, 3 and 3. The refill goes in equal parts to the nodes that have any capacity. Of a limit of 2
+// tokens, two of three nodes get 1 token and half of the refill each, and the third gets nothing.
 func partAt(at, nodes int, size, unit int64, seed uint64) part {
 	if size <= 0 || at < 0 || at >= nodes {
 		return part{}
@@ -94,7 +102,7 @@ func partAt(at, nodes int, size, unit int64, seed uint64) part {
 	return p
 }
 
-// within returns the smaller of two parts.
+// within returns the smaller amount and the smaller refill of two parts.
 func (p part) within(q part) part {
 	if p.refill.num == 0 || q.refill.num == 0 {
 		return part{}
@@ -114,7 +122,9 @@ func (p part) limit(whole *ratelimit.Limit) ratelimit.Limit {
 	numHi, numLo := bits.Mul64(l.RateNum, p.refill.num)
 	l.RateNum = numLo
 	hi, lo := bits.Mul64(l.RateDen, p.refill.den)
-	if shift := bits.Len64(hi | numHi); shift > 0 { // round the rate down to what 64 bits can represent
+	// If a product exceeds 64 bits, drop the same low bits of both. Adding 1 to the denominator
+	// rounds the rate down, so that the parts never refill more than the whole limit.
+	if shift := bits.Len64(hi | numHi); shift > 0 {
 		l.RateNum = numHi<<(64-shift) | numLo>>shift
 		lo = (hi<<(64-shift) | lo>>shift) + 1
 	}
