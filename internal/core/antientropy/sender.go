@@ -71,7 +71,8 @@ func (g *Pager) Pause() error {
 	return nil
 }
 
-// Close ends the session: the receiver then has all changes up to upto.
+// Close ends the session: the receiver then has all changes up to the seq upto, and up to the time
+// stable, in unix ms by the clock of the run.
 func (g *Pager) Close(upto uint64, stable int64) error {
 	g.begin()
 	g.page.Complete = true

@@ -20,8 +20,11 @@ import (
 type BatchOutcome struct {
 	Allowed bool
 	Binding int // index of the request that denied an atomic batch, -1 = none
-	Wait    commit.Wait
-	Again   bool
+	// Wait must be over before the answer leaves.
+	Wait commit.Wait
+	// Again reports that the batch, or one of its independent requests, was not decided yet, and
+	// must be repeated after Wait.
+	Again bool
 }
 
 // BatchError is an error about one request of a batch.
@@ -67,7 +70,10 @@ func (t *Table) ConsumeBatch(
 		}
 	}
 	for i := range qs {
-		if effects != nil && len(qs) > 1 { // the caller would undo the other requests, and a pool takes nothing back
+		// A pool is the capacity of a downstream service, and may let a request wait for tokens of
+		// other nodes. A caller that collects effects would then undo the other requests, and a
+		// pool takes nothing back. So the pool must decide at once.
+		if effects != nil && len(qs) > 1 {
 			qs[i].NoPoolWaits = true
 		}
 		if err := t.consume(now, &qs[i], admitted, effects, &outs[i]); err != nil {
@@ -140,6 +146,8 @@ func (b *batch) add(i int, d debit) {
 	} else if b.debits[at].amount += d.amount; b.debits[at].amount < 0 {
 		b.debits[at].amount = math.MaxInt64
 	}
+	// A debit is unclassified if its request has tokens that may be of the class, such as input or
+	// output, that the limit counts.
 	b.debits[at].unclassified = b.debits[at].unclassified || d.unclassified
 	b.shares = append(b.shares, share{at, d.amount})
 }
@@ -161,7 +169,8 @@ func (t *Table) consumeAtomic(now crdt.Instant, qs []ratelimit.Request, effects 
 		}
 	}
 	var out Outcome
-	var call *ratelimit.Request // keeps what the batch waits for
+	// The first request keeps what the batch waits for, until the caller repeats the batch.
+	var call *ratelimit.Request
 	if len(qs) > 0 {
 		call = &qs[0]
 	}
@@ -241,8 +250,9 @@ func (t *Table) lockShards(b *batch, numbers []int) {
 	}
 }
 
-// denyStopped denies an atomic batch if an agent in it is stopped. It returns the index of that
-// request, or -1. The other requests get the state of their limits.
+// denyStopped denies an atomic batch if an agent in it is stopped, which means that all its calls
+// are denied whatever its limits have left. It returns the index of the last such request, or -1.
+// The other requests get the state of their limits.
 func (t *Table) denyStopped(now crdt.Instant, qs []ratelimit.Request, outs []Outcome) (binding int, err error) {
 	binding = -1
 	if !t.Stops.Any() {

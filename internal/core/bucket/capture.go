@@ -30,6 +30,8 @@ import (
 //     without waiting for the disk; see reserve.go.
 //   - An annex is a separate record with rows of ended runs, so that a change of the cell need not
 //     write them again; see record.go.
+//   - A cell is void if its agent or counter was deleted, and present if its bucket has been set
+//     up. A policy is CountsOnly if its bucket needs no level, as for budgets and strict limits.
 
 // capture is what one shard contributes to a flush: the state that its dirty cells had when the
 // flush began. It also has what Flusher.EndFlush and Flusher.RevertFlush need to complete or undo
@@ -37,7 +39,7 @@ import (
 type capture struct {
 	shard      *shard
 	generation flushGeneration
-	base       uint64 // seqs of this shard follow it, by the cell's place in the list
+	base       uint64 // a cell's new seq is base + 1 + its position in list
 	now        crdt.Instant
 	stamp      Stamp
 	list       []*cell
@@ -52,7 +54,7 @@ type capture struct {
 	marks      []raisedMark
 	totals     []keyTotal // of the cells of crdt.KindCounter
 	afterSync  bool       // rows here may not leave before the fsync
-	urgent     bool       // see Changes.Urgent
+	urgent     bool       // the peers should get the rows without delay
 	full       bool       // it contains the rows of peers that have waited
 	annexed    []*cell    // the cells whose annexes the flush writes
 }
@@ -126,6 +128,8 @@ func (ed *editor) captureLocked(sh *shard, k *capture, c *cell) {
 		k.erase(ed.node.Run, c, key)
 		return
 	}
+	// resend means that the own row was in pages that were never sent. The row then needs a new seq
+	// even without a change, so that the pages of this flush contain it.
 	if consumed, refunded := c.pending(); consumed|refunded != 0 || c.resend && c.hasOwn() {
 		ed.cells.writeOwnRow(k, c, k.base+uint64(c.order)+1)
 	}
@@ -141,7 +145,9 @@ func (ed *editor) captureLocked(sh *shard, k *capture, c *cell) {
 	rec.Reset()
 	k.writeAnnexes(c, key, rec)
 	rec.Total, rec.Annexes = c.total(), c.extra().annexes
-	if w := c.waiting(); w != nil { // the record has the rows of peers as the last full flush left them
+	// While rows of peers wait, the record keeps those rows and their share of the total as the
+	// last full flush left them. The cell stays deferred, so that a full flush captures it again.
+	if w := c.waiting(); w != nil {
 		rec.Total = crdt.Total{Consumed: rec.Total.Consumed.Sub(w.total.Consumed), Refunded: rec.Total.Refunded.Sub(w.total.Refunded)}
 		rec.Slots = append(rec.Slots, w.stored...)
 		c.dirty = deferred
@@ -154,8 +160,10 @@ func (ed *editor) captureLocked(sh *shard, k *capture, c *cell) {
 			rec.Slots = append(rec.Slots, storage.Slot{Origin: s.origin, Row: s.row})
 		}
 	}
+	// A reader takes the stored level for one under the present policy. So a bucket that was bound
+	// under earlier policies must look up its limit again first.
 	if c.present && c.kind == crdt.KindBucket && c.bound != ed.binder.policies.Load().Gen {
-		ed.binder.bindLocked(c, k.now) // readers take the stored level for one under the present policy
+		ed.binder.bindLocked(c, k.now)
 	}
 	if c.present && !c.policy.CountsOnly {
 		ed.binder.writeCheckpoint(c, k.now, &rec.Check)

@@ -109,7 +109,10 @@ func (cn *Counters) Tally(key string, row func(crdt.Origin, crdt.Row)) (tally Ta
 	}
 	up, down := c.pending()
 	tally = Tally{Total: c.total(), Found: true, Unsaved: up|down != 0}
-	if max(c.own.Consumed+up, c.own.Refunded+down) > 1<<63 { // the own row grows until all members have it; see writeOwnRow
+	// A run replaces a row that passes crdt.MaxCounter, 2^62, by a new one, but only when all
+	// members have the old row; see writeOwnRow. Until then, the row keeps growing. The refusal at
+	// 2^63 stops it before its 64 bits overflow.
+	if max(c.own.Consumed+up, c.own.Refunded+down) > 1<<63 {
 		tally.Refusal = ErrOverflow
 	}
 	return tally, nil
@@ -129,7 +132,9 @@ func (cn *Counters) RoomFor(key string) error {
 // refusal.
 func (cn *Counters) Count(now crdt.Instant, key string, by int64) error {
 	return cn.editor.edit(now, crdt.KindCounter, key, lookup{create: true}, func(sh *shard, c *cell) bool {
-		if by == 0 { // a row that does not grow is not written, and no peer would learn that the counter exists
+		// A row that does not grow is not written, and no peer would learn that the counter exists.
+		// So a change of 0 adds 1 and subtracts 1.
+		if by == 0 {
 			cn.addLocked(sh, c, now, deltaOf(1))
 			by = -1
 		}
@@ -142,6 +147,8 @@ func (cn *Counters) Count(now crdt.Instant, key string, by int64) error {
 const counterEffect = "\x00"
 
 // CounterEffect returns the effect of Count, for Apply and Revert.
+// An effect records what a call has changed under one key, so that the change can be repeated or
+// undone.
 func CounterEffect(key string, by int64) ratelimit.Effect {
 	return ratelimit.Effect{Bucket: counterEffect + key, Tokens: by}
 }

@@ -22,6 +22,16 @@ import (
 //
 // Suppose that a bucket has 20 tokens, and a caller charges 50. No limit denies that, and the
 // bucket goes into a debt of 30.
+//
+// The policy of a cell, which is the state of one key in memory, says what kind of bucket it has:
+//
+//   - CountsOnly: the bucket has no level. That applies to budgets and strict limits, where the
+//     totals or the rights decide.
+//   - Limited: the bucket belongs to a further limit, and is not the agent's own bucket.
+//   - Inline: a caller has sent the limit with its request. The agent's inline buckets count each
+//     other's consumption; see inline.go.
+//
+// A debit without a rule belongs to an agent's own bucket that limits nothing, and only counts.
 
 // Charge takes what was consumed already: no limit denies it, and what a bucket lacks becomes
 // debt. Usage of the past counts only in the budgets of its time, since all other limits have
@@ -50,7 +60,8 @@ func (t *Table) charge(tx commit.Tx, q *ratelimit.Request, spared func(*ratelimi
 	for i := range debits {
 		if d := &debits[i]; d.amount > 0 {
 			t.debitLocked(d.sh, d.c, tx.Now, d.amount, view)
-		} else if d.unit() == ratelimit.Money { // a price of 0 may be corrected, too
+		} else if d.unit() == ratelimit.Money {
+			// List a bucket of money even for a price of 0, because that price may be corrected.
 			taken = append(taken, ratelimit.Effect{Bucket: d.c.key(), Unit: ratelimit.Money})
 		}
 	}
@@ -60,6 +71,9 @@ func (t *Table) charge(tx commit.Tx, q *ratelimit.Request, spared func(*ratelimi
 // ChargeModel is Charge for a settlement that names a model which its hold did not name. It takes
 // only from the limits of tokens and money for that model that are not among the buckets of the
 // hold. It fails only if the store does.
+//
+// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
+// that to the used amount. held has the keys of the buckets of the hold.
 func (t *Table) ChargeModel(tx commit.Tx, q *ratelimit.Request, held []string) (taken []ratelimit.Effect, err error) {
 	c, _ := t.Policies().Table(q.Tenant).Lookup(q.Agent)
 	for _, rule := range c.Plan.Rules {
@@ -117,6 +131,7 @@ func (t *Table) Refund(now crdt.Instant, q *ratelimit.Request, effects *[]rateli
 		if d.c == l.own {
 			given = back
 		}
+		// Check a debit of 0, which only measures the limit for the answer.
 		d.amount = 0
 		if err := t.checkLocked(d, now, q); err != nil {
 			return given, out, err

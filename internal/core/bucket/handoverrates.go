@@ -25,6 +25,14 @@ import (
 // shortfall of 60, A and B would gain 100 tokens each instead of 70. So C first loads all strict
 // buckets that are not full. If that fails, or A cannot charge a listed bucket, the new capacity
 // comes empty.
+//
+// The file uses these terms:
+//
+//   - A cell is the state of one key in memory. It is void if its agent was deleted, and present if
+//     its bucket has been set up. A stored checkpoint is Present if it has a level or rights.
+//   - Rights are the tokens of a strict limit that a node may spend without asking another node. An
+//     eventual limit is one that is not strict.
+//   - The shares are this node's parts of all strict limits under its rosters.
 
 // refillsStrictly reports whether a cell is the bucket of a strict refilling limit. Its policy is
 // bound.
@@ -35,6 +43,8 @@ func refillsStrictly(c *cell) bool {
 // LoadPartlyFilled prepares Shortfalls: it loads the strict buckets that are not full, which then
 // stay in memory. It reads the store once for each state of the policies. Calls must not be
 // concurrent.
+//
+// It fails if more than maxBalances buckets are not full, because the list must fit into memory.
 func (ho *Handover) LoadPartlyFilled(now crdt.Instant) error {
 	set := ho.binder.policies.Load()
 	if !set.Strict || ho.loadedFor == set.Gen {
@@ -71,6 +81,9 @@ var errTooManyBuckets = fmt.Errorf("more than %d strict buckets are not full", m
 
 // storedFull reports whether a stored record gives this node as many rights as it would have
 // without a record.
+//
+// A record of rights names their owner. A new member starts with a copy of another node's records,
+// and ignores that node's rights, so such a record is the same as none.
 func (ho *Handover) storedFull(c *cell, k *storage.Checkpoint, shares *rights.Shares, now crdt.Instant) bool {
 	owner, found := escrow.Owner(k)
 	if !found {
@@ -130,10 +143,13 @@ var ErrUnknownLimit = errors.New("the bucket has no strict refilling limit on th
 func (ho *Handover) DeductShortfalls(tx commit.Tx, h *rights.Transition, list []rights.Shortfall) error {
 	missing := make(map[string]int64)
 	for _, s := range list {
+		// The bound keeps the sum of up to 1,024 shortfalls within MaxCounter, whatever peers list.
 		missing[string(s.Bucket)] += min(max(s.Missing, 0), crdt.MaxCounter/1024)
 	}
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(missing)), ho.epochs.Deleted)
-	for _, charges := range []bool{false, true} { // the first pass pins all buckets, so that an error has no effect
+	// The first pass loads and checks all buckets, and keeps them in memory. Only the second pass
+	// charges them, so an error leaves all buckets uncharged.
+	for _, charges := range []bool{false, true} {
 		for _, key := range keys {
 			if _, err := crdt.ParseBucketKey(key); err != nil {
 				return err

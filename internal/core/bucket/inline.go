@@ -17,7 +17,9 @@ import (
 // sends a limit of 120. The new bucket begins with 40, and not with 120. From then on, a call
 // under either limit takes from both buckets.
 
-// inlineBase is the part of a cell key that all inline buckets of an agent share: names and epoch.
+// inlineBase is the part of a cell key that all inline buckets of an agent share. That is the kind,
+// the tenant and the agent (the placement), a zero byte, and the epoch, which is the version of the
+// agent's last deletion. The limit's name, if it has one, and its numbers follow.
 func inlineBase(key []byte) []byte {
 	n := len(placement(key)) + 1
 	// The epoch is a varint, whose last byte is the first one below 0x80.
@@ -48,6 +50,11 @@ func (ed *editor) shareRefundLocked(sh *shard, c *cell, now crdt.Instant, n, tak
 }
 
 // catchUpLocked charges a loaded inline bucket with what its siblings have counted meanwhile.
+//
+// It converts the level of each sibling to the limit of c, and lowers c to the least of these
+// levels. It does not add them up, because each sibling already counts the consumption of all.
+// reset is the version of the last reset that has filled a bucket. A sibling with an earlier
+// version still shows consumption that the reset has forgiven, and does not count.
 func (ed *editor) catchUpLocked(sh *shard, c *cell, now crdt.Instant) error {
 	view := ed.binder.view.Load()
 	l := c.limit()

@@ -28,6 +28,9 @@ import (
 // peer's last page arrived. IDs that no node has serve as the names of further fields. In loadMark,
 // the mark is the amount up to which a bucket with the durability `reserve` may admit calls without
 // waiting for the disk; see reserve.go.
+//
+// A policy is CountsOnly if its bucket has no level, as for budgets and strict limits. A cell is
+// present if its bucket has been set up, and a checkpoint is Present if it has a level or rights.
 
 // readRecord fills a cell from its record in the store.
 func (bn *binder) readRecord(c *cell, rec *storage.Cell, now crdt.Instant) {
@@ -66,9 +69,9 @@ func (bn *binder) readRecord(c *cell, rec *storage.Cell, now crdt.Instant) {
 // peers that have no mark of their own is stored under node 0, and further values under the IDs
 // below, which no node has. Earlier versions skip the marks of nodes that they do not know.
 const (
-	usedMark  = ^crdt.NodeID(0) // Checkpoint.Used
-	cutMark   = usedMark - 1    // Checkpoint.Cut
-	cutMSMark = usedMark - 2    // Checkpoint.CutMS
+	usedMark  = ^crdt.NodeID(0) // Checkpoint.Used: the consumption that has not been refilled
+	cutMark   = usedMark - 1    // Checkpoint.Cut: the debt beyond the largest one, which was cut off
+	cutMSMark = usedMark - 2    // Checkpoint.CutMS: the time of that cut
 )
 
 // Each entry of a sliding window is a mark with its amount. The upper half of the mark's node is
@@ -124,6 +127,7 @@ func checkpointOf(k *storage.Checkpoint) ratelimit.Checkpoint {
 // writeCheckpoint stores the level of an eventual limit in k. It leaves out the effect of the
 // peers' rows that wait for a full flush: the record lacks those rows, so they would lower the
 // level a second time when they arrive again after a crash.
+// Only a full flush writes the rows of peers; see deferred.go.
 func (bn *binder) writeCheckpoint(c *cell, now crdt.Instant, k *storage.Checkpoint) {
 	var marks [16]ratelimit.Mark
 	ck := c.bucket.Checkpoint(now.Mono, now.Wall, c.limit(), bn.view.Load(), marks[:0])
@@ -180,6 +184,9 @@ func (bn *binder) writeStrict(c *cell, now crdt.Instant, k *storage.Checkpoint) 
 // refill. What counts is the time for which earlier processes have stated that they ran, plus the
 // time since this process started. That time cannot count twice, because a bucket that this
 // process has used leaves the memory only when it is full.
+//
+// A record of a refilling limit that was strict and is eventual at present also gives false. Its
+// level is then the rights that this node had left.
 func (bn *binder) readStrict(c *cell, k *storage.Checkpoint, now crdt.Instant) bool {
 	owner, found := escrow.Owner(k)
 	if !found || !c.policy.CountsOnly {
@@ -216,6 +223,8 @@ func (k *capture) writeAnnexes(c *cell, key string, rec *storage.Cell) {
 	if before == 0 && !stale && (len(slots) < firstAnnex || len(k.stamp.Ended) < firstAnnex) {
 		return
 	}
+	// A row can move if it is in no annex yet, does not wait for a full flush, and its run has
+	// ended.
 	movable := func(s *slot) bool { return s.annex == 0 && !s.waiting && k.stamp.Ended[s.origin] }
 	count := 0
 	for i := range slots {
@@ -267,6 +276,7 @@ func (k *capture) deleteAnnexes(c *cell, key string, from uint8) {
 
 // loadMark reads the stored mark of a bucket with the durability `reserve`. The mark applies only
 // to the generation of the own row for which it was written, and Birth identifies that generation.
+// A run begins a new generation, which counts from 0, when peers may have deleted its idle row.
 func (bn *binder) loadMark(c *cell) error {
 	if c.policy.Limit.Durability != ratelimit.Reserve {
 		return nil

@@ -29,6 +29,9 @@ import (
 // After a new division of the budgets, another node may still read that refund in the rows, and
 // count it into its own part; see rights/counting.go. It applies to the holds that were opened
 // until an instant, in mono ns. The value 0 ends it.
+//
+// A hold reserves an amount for a call, and its rest is what the call has not used. A division is
+// one distribution of the running budgets among the nodes.
 func (t *Table) WithholdRests(_ commit.Tx, openedUntil int64) { t.strict.withheld.Store(openedUntil) }
 
 // WithholdsRests reports whether WithholdRests applies.
@@ -36,6 +39,10 @@ func (t *Table) WithholdsRests() bool { return t.strict.withheld.Load() != 0 }
 
 // checkBudget denies what the rows do not allow. Rights alone would allow it if another node is in
 // debt, after an overrun or because the budget was lowered.
+//
+// d is what the call takes from the budget. An amount that no period can ever allow is an error. An
+// amount beyond d.left, the remainder according to the rows, is denied until the period ends. If
+// the rows allow the amount and only this node's rights do not, the rollover may supply rights.
 func (t *Table) checkBudget(d *debit, s *escrow.Account, now crdt.Instant) error {
 	switch most := d.measureBudget(); {
 	case d.amount == 0:
@@ -78,6 +85,11 @@ func (t *Table) rollOver(sh *shard, c *cell, now crdt.Instant) error {
 
 // periodCells returns c and the buckets of the periods that carry something over to it, the latest
 // first.
+//
+// Each period has a bucket of its own. Limit.Start in its key is the start of the period, or the
+// second after a reset within the period. The result is empty if c is not the bucket that counts at
+// present. It ends before a period that is forgiven, which means that the period ended before the
+// last reset.
 func (t *Table) periodCells(sh *shard, c *cell, period *ratelimit.Period, now crdt.Instant) ([]*cell, error) {
 	rule, name := c.policy.Rule, c.appendKey(nil)
 	sums := sumNames{t.binder.lastReset(rule, name)}

@@ -64,6 +64,11 @@ func (c *cell) budgetState(s *escrow.Account) budgetState {
 
 // observeRights compares the rows of a budget with the rights of all nodes, which have just
 // answered.
+//
+// Only budgets, whose kind is Periodic, can be locked. The sum of the rights is unknown if this
+// node has no part of the budget at present (Closed), or if a node with a part has not answered.
+// The suspicion then ends. If the consumption, the size or the division has changed, the minute
+// begins again.
 func (t *Table) observeRights(c *cell, s *escrow.Account, now crdt.Instant) {
 	if s.Kind() != escrow.Periodic {
 		return

@@ -25,6 +25,10 @@ import (
 //
 // A reset is a second register. It fills the agent's buckets once, and keeps their rows and
 // totals. The versions of both registers together are the agent's epoch.
+//
+// A row is what one run, which is one process of a node, has consumed under a key. A register is a
+// replicated value of which the last write wins. Its version is a timestamp of a hybrid logical
+// clock.
 
 // Epoch has the versions of an agent's last deletion and last reset. Reset is never below Deleted,
 // because a deleted agent begins with full buckets, too.
@@ -76,6 +80,8 @@ func (t *Epochs) Lookup(name []byte) Epoch {
 }
 
 // Deleted reports whether a bucket belongs to an agent that was deleted since.
+// The bucket of a group belongs to no agent, and outlives every deletion. Once any agent was
+// deleted or reset, a key that cannot be parsed counts as deleted.
 func (t *Epochs) Deleted(key string) bool {
 	if !t.Any() {
 		return false
@@ -142,6 +148,9 @@ func (t *Epochs) write(now crdt.Instant, key crdt.RegisterKey) (commit.Wait, err
 // writeReset writes the register of a reset. The second in which a reset is made becomes part of
 // the keys of the new sums of budgets. So a further reset within the same second is dated to the
 // next one.
+//
+// A time is misdated if it lies more than an hour ahead of this node's clock. A reset is not dated
+// after such a time.
 func (t *Epochs) writeReset(now crdt.Instant, tenant, name string) (wait commit.Wait, err error) {
 	key := crdt.RegisterKey{Space: crdt.SpaceReset, Tenant: tenant, Name: name}
 	last := t.Of(tenant, name)
@@ -176,6 +185,7 @@ func resetDate(reg *crdt.Register) crdt.HLC {
 }
 
 // LastReset is when what a limit counts for an agent was last reset, in unix ms; 0 for never.
+// A prepaid balance has been paid for, so a reset neither fills nor empties it.
 func (t *Epochs) LastReset(tenant, agent string, rule *ratelimit.Rule) int64 {
 	if rule.Prepaid() {
 		return 0

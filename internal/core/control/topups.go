@@ -152,6 +152,8 @@ func (t *TopUps) add(key string, sum *TopUpSum) {
 }
 
 // prune forgets the sums of periods that have long ended.
+// It goes by the proven time, which is the wall time without its recent jumps, because the
+// correction of a clock would not bring a sum back.
 func (t *TopUps) prune(tx commit.Tx) {
 	wall := tx.Now.Proven()
 	t.mu.Lock()

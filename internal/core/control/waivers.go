@@ -51,6 +51,8 @@ type Waiver struct {
 }
 
 // covers reports whether the waiver applies to a limit of its policy.
+// No waiver covers a closed limit, which has the size 0 and denies every call. A strict limit is
+// one that the nodes together must never exceed.
 func (w *Waiver) covers(r *ratelimit.Rule) bool {
 	switch {
 	case r.Closed():
@@ -156,6 +158,9 @@ func (t *Waivers) Covers(tenant string, r *ratelimit.Rule) bool {
 func (t *Waivers) LastEnd() int64 { return t.table.Load().lastEnd }
 
 // ResetOf returns the version of the reset that the end of a waiver gives to a limit, or 0.
+// A bucket is filled once for each version. The version is a time, and follows from the waiver
+// alone, so all nodes compute the same one. It lies waiverLag after the end, when no running node
+// allows calls under the waiver any more.
 func (t *Waivers) ResetOf(tenant string, r *ratelimit.Rule) (version crdt.HLC) {
 	byKey := t.table.Load().byKey
 	for _, policy := range [...]string{AllPolicies, r.Policy} {

@@ -28,10 +28,11 @@ type Summary struct {
 	Agent  string
 	Policy string // its name
 	Total  crdt.Total
-	Level  int64 // as AgentView.Standing
-	Limit  int64
-	Exact  bucket.Level
-	Pool   string // of the policy
+	Level  int64 // what is left of the limit that denies, or else of the one with the least left
+	Limit  int64 // the size of that limit
+	// Exact is Level and Limit in the smallest amounts of the limit's unit.
+	Exact bucket.Level
+	Pool  string // of the policy
 }
 
 // Agents lists the agents after the given name, in order, up to limit.
@@ -95,6 +96,10 @@ func (d *Directory) agentNames(tenant, prefix, after string, limit int) ([]strin
 }
 
 // listed returns the agent of a bucket, unless that agent was deleted or does not follow after.
+// A bucket of a group belongs to no agent: its key has the name of the group in the agent's place.
+//
+// The Epoch in a key is the version of the agent's last deletion when the bucket was created. A
+// later deletion changes that version, so the old buckets no longer match.
 func (d *Directory) listed(key, after string) (string, bool) {
 	k, err := crdt.ParseBucketKey(key)
 	if err != nil || k.Agent <= after || k.Limit.Scope == crdt.ScopeGroup {

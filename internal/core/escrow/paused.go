@@ -25,6 +25,10 @@ import (
 //   - Rights are the tokens of a strict limit that a node may spend without asking another node.
 //   - An eventual limit is one that each node enforces from the consumption that it has heard of.
 //   - The rollover is the unused amount that a budget takes over from earlier periods.
+//   - The allowance is a node's account of a budget: its part, plus what it has received, minus
+//     what it has given and used. Carried is what the rollover has moved into it.
+//   - A hold reserves an amount for a call whose cost is not known yet. Its rest is the amount that
+//     the call has not used.
 
 // hugeBudget is larger than any budget with its top-ups.
 const hugeBudget = 1 << 62
@@ -62,6 +66,10 @@ func (s *Account) givenOf(amount int64, split func(int64) rights.Split) int64 {
 
 // reduction bounds how much entitlements lose when a budget of any size and unit shrinks by an
 // amount.
+//
+// Suppose that a node has one of three entitlements, and that the budget shrinks by 10 tokens.
+// Three full rounds cost the node 3 tokens, and the tenth token may be its own, so the bounds are 3
+// and 4.
 func (s *Account) reduction(entitlements rights.Entitlements, amount int64) (least, most int64) {
 	for i, entitlement := range entitlements {
 		if entitlement.Of <= 0 || !entitlements[i:i+1].Cover(s.start) {
@@ -83,8 +91,9 @@ func (s *Account) reduction(entitlements rights.Entitlements, amount int64) (lea
 	return least, most
 }
 
-// Dormant reports whether the budget has had no limit since it was strict. The rest of a hold then
-// returns to the rights, as it would have before.
+// Dormant reports whether the budget went from strict to deleted, and has stayed so. No call has
+// then counted in it without rights, so the rest of a hold returns to the rights, as it would have
+// before the pause.
 func (s *Account) Dormant() bool { return s.dormant }
 
 // resume takes from the rights what was consumed while the budget was not strict. If holds have
@@ -94,6 +103,7 @@ func (s *Account) Dormant() bool { return s.dormant }
 // was consumed before the budget was first strict. If before exceeds the size, nothing was left to
 // divide, so a lower consumption adds no rights. Only an eventual limit keeps the unused rest of
 // holds from returning to the rights at once, so only then is a lower consumption made up for.
+// s.eventual is set if the budget had such a limit at some time in the pause.
 func (s *Account) resume(t Terms) {
 	hasShrunk := s.eventual && t.Spent < s.pausedAt
 	s.paused = false

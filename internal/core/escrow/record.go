@@ -19,6 +19,21 @@ const usedMark = ^crdt.NodeID(0)
 // The first mark names the node that owns the rights. A new member starts with a copy of another
 // node's records, and must not take that node's rights for its own. Each transfer has two marks
 // under the ID of the other node: what was given, and what was received.
+//
+// Rights are the tokens of a strict limit that a node may spend without asking another node. The
+// other fields depend on the kind of the limit:
+//
+//   - A refilling limit has its rights in the level. strictUpRoster and strictUpAge date that
+//     level.
+//   - A limit of concurrency has strictRoster: the version of the list of nodes under which its
+//     transfers were made.
+//   - A budget has strictUsed, the rights that this node has spent, and omits the following fields
+//     while they have their defaults. strictDivision numbers the distribution of the budget among
+//     the nodes. strictBefore is what was consumed before the budget was first strict, and
+//     strictCarried is the rollover that has moved here from the period before.
+//   - A budget that is not strict at present has strictPaused, the consumption when that pause
+//     began. strictDormant is set if its limit has been deleted for the whole pause, and
+//     strictEventual if a limit that is not strict has counted in it; see paused.go.
 const (
 	strictMark     = usedMark - 3
 	strictUsed     = usedMark - 4 // of every budget
@@ -140,6 +155,10 @@ func (s *Account) readAllowance(marks []storage.Mark) (stored rights.Uptime) {
 
 // Unused turns another node's record of a budget into the marks of a node that has spent nothing
 // in the same division. It returns nil for any other record.
+//
+// A node needs that for a period that began while it was away. Without a record, it would assume
+// that its peers had spent their tokens before the budget became strict, and would take its part
+// only of the remainder.
 func Unused(k *storage.Checkpoint, self crdt.NodeID) []storage.Mark {
 	at := slices.IndexFunc(k.Marks, isStrictMark)
 	if at < 0 || !slices.ContainsFunc(k.Marks, func(m storage.Mark) bool { return m.Node == strictUsed }) {

@@ -48,10 +48,15 @@ func (t *Table) trackCharge(mono int64, h *Hold) {
 // storedCharge returns the target charge according to the parts alone, without a clock. The amount
 // of an expired hold thus returns only when a part has booked that. Otherwise, a restart with an
 // earlier wall clock would let the hold expire again, and return its amount twice.
+//
+// The parts have booked exactly the held amount when a hold has just been opened, and also while
+// Postpone delays the booking of its end. The rights then keep paying the held amount, whatever the
+// state of the hold.
 func (h *Hold) storedCharge() Amount {
-	if h.isBookedAsHeld() { // see Postpone
+	if h.isBookedAsHeld() {
 		return Amount{Tokens: h.Held.Tokens, Money: h.Held.Money}
 	}
+	// At the earliest possible time, no hold has expired.
 	unexpired := h.targetCharge(math.MinInt64)
 	// Cancels means that an expiry returns the held amount. A lower booked sum shows that some node
 	// has booked that return. It never counts as less than the reported usage, because two nodes
@@ -73,7 +78,9 @@ func (t *Table) TakeCharges(strict bool) []Charge {
 	return charges
 }
 
-// Return is an amount that a peer has returned to a bucket for a hold.
+// Return is an amount that a peer has returned to a bucket for a hold. It concerns the limits that
+// are not strict. The peer's row adds the whole amount to the level of the bucket, although the
+// refill may have replaced some of it since the hold was opened. The caller corrects that.
 type Return struct {
 	Bucket   string
 	Amount   int64
@@ -82,7 +89,8 @@ type Return struct {
 }
 
 // trackReturns notes what a part of a peer has returned. before is what the parts had booked
-// without it.
+// without it. It ignores the parts that a start loads from the disk, and holds whose opener's part
+// is missing.
 func (t *Table) trackReturns(h *Hold, before Amount) {
 	if !t.loaded || h.part(h.Opener) == nil {
 		return
@@ -95,7 +103,7 @@ func (t *Table) trackReturns(h *Hold, before Amount) {
 }
 
 // TakeReturns returns what peers have returned since the last call. The list is valid until the
-// next segment is merged.
+// next segment, which is a batch of one node's parts, is merged.
 func (t *Table) TakeReturns() []Return {
 	returns := t.returns
 	t.returns = t.returns[:0]

@@ -28,8 +28,12 @@ import (
 //     that to the used amount.
 //   - The rest of a hold is the amount that it has reserved and not used.
 //   - Rights are the tokens of a strict limit that a node may spend without asking another node.
+//   - A part is what one node states about a hold.
+//   - The charge of a hold, h.charged, is the amount that this node's rights have paid for the
+//     hold.
 
-// hasCustody reports whether the rights of this node follow the charge of a hold.
+// hasCustody reports whether the rights of this node follow the charge of a hold. t.moved lists the
+// exceptions: the own holds that this node has ceded, and the other holds that it has inherited.
 func (t *Table) hasCustody(h *Hold) bool { return (h.Opener == t.Node) != t.moved[h.ID] }
 
 func (t *Table) setCustody(h *Hold, has bool) {
@@ -40,8 +44,11 @@ func (t *Table) setCustody(h *Hold, has bool) {
 	}
 }
 
-// CedeCustody gives up the custody of the open holds that may return something to a strict limit, and
-// returns their IDs. The caller has taken the charges.
+// CedeCustody gives up the custody of the open holds that may return something to a strict limit,
+// and returns their IDs. The caller has applied the result of TakeCharges to the rights.
+//
+// It cedes only holds whose charge is exactly the held amount, because Inherit assumes that charge.
+// A hold that has already used more has no rest to return.
 func (t *Table) CedeCustody(isStrict func(bucket string) bool) (ids []ID) {
 	for _, h := range t.open {
 		hasRest := h.charged.Tokens == h.Held.Tokens && h.charged.Money == h.Held.Money
@@ -65,9 +72,12 @@ func (h *Hold) meets(is func(bucket string) bool) bool {
 func (t *Table) Inherit(mono int64, ids []ID) {
 	for _, id := range ids {
 		h := t.find(id)
+		// Without the part of the opener, the amount for which the hold must count is unknown.
 		if h == nil || h.part(h.Opener) == nil {
 			continue
 		}
+		// Begin with the charge of a hold that is open and has no reported usage, which is the held
+		// amount. trackCharges then notes the difference to the real state.
 		untouched := Hold{Terms: h.Terms, due: math.MaxInt64}
 		h.charged, h.tracked = untouched.targetCharge(mono), true
 		t.setCustody(h, true)
@@ -77,6 +87,8 @@ func (t *Table) Inherit(mono int64, ids []ID) {
 
 // Moved returns the holds of this node whose custody it has given up, and those of other nodes
 // whose custody it has. A hold stays in the list for as long as a part of it may still arrive.
+// That ends after MaxTTL, the longest lifetime of a hold, plus Times.Cut, the longest partition
+// after which nodes still correct a hold.
 func (t *Table) Moved(now crdt.Instant) (ids []ID) {
 	for id := range t.moved {
 		age := time.Duration(now.Wall-id.Opened()) * time.Millisecond

@@ -20,7 +20,10 @@ import (
 // maxLapsed bounds the expired holds that a table remembers for that purpose.
 const maxLapsed = 10_000
 
-// keepLapsed remembers a hold while its state is Expired.
+// keepLapsed remembers a hold while its state is Expired: its time is over, and no node has settled
+// or cancelled it. It skips a hold while the opener's statement about it, its part, is missing,
+// because the amount for which the hold counts is then unknown. If the list is full, an arbitrary
+// hold makes room, and its estimate stays charged.
 func (t *Table) keepLapsed(mono int64, h *Hold) {
 	if h.State(mono) != Expired || h.part(h.Opener) == nil {
 		delete(t.lapsed, h.ID)
@@ -46,6 +49,9 @@ func (t *Table) ReturnCharge(now crdt.Instant, rows Rows, s *Settlement) (effect
 		return nil, nil
 	}
 	delete(t.lapsed, s.ID)
+	// At the latest possible time, every hold has expired. The target charge is then what the hold
+	// counts for in the end: the reported usage if it was cancelled or cancels on expiry, and
+	// otherwise at least the held amount.
 	diff := Amount{}.minus(h.targetCharge(math.MaxInt64))
 	if !s.MoneyGiven {
 		diff.Money = 0 // Without a cost, the held money counts.

@@ -28,7 +28,12 @@ func (t *Table) occupiesPlace(h *Hold) bool {
 	return h.Opener == t.Node && t.LimitsPlaces != nil && t.LimitsPlaces(h.Tenant, h.Agent)
 }
 
-// resumePlace sets the expiry of a hold that an earlier run of this node has opened.
+// resumePlace sets the expiry of a hold that an earlier process of this node has opened. It acts
+// only while the table is loaded from the disk, before t.loaded is set.
+//
+// h.due is the expiry on the monotonic clock. Late in the own part means that this node has seen
+// the hold expire, or has ended it after its expiry. Only then does the wall clock alone decide. In
+// the example, Late is not set, so the hold stays open until 13:05.
 func (t *Table) resumePlace(now crdt.Instant, h *Hold) {
 	if t.loaded || !t.occupiesPlace(h) {
 		return
@@ -40,7 +45,8 @@ func (t *Table) resumePlace(now crdt.Instant, h *Hold) {
 	}
 }
 
-// vacatePlace records that a hold has expired.
+// vacatePlace records in the own part that a hold has expired, so that a restart does not give the
+// hold a new lifetime.
 func (t *Table) vacatePlace(h *Hold) {
 	if own := h.part(t.Node); own != nil && !own.Late && t.occupiesPlace(h) {
 		own.Late = true
@@ -51,6 +57,10 @@ func (t *Table) vacatePlace(h *Hold) {
 
 // keepPlace moves the expiry of an open hold past the expiry of all forgotten holds. Only a step
 // of the clock makes this necessary.
+//
+// t.forgotten is the latest expiry, in unix ms, of the ended holds that this node has dropped. If
+// that is 13:00, and an open hold with the expiry 12:05 has 4 minutes left on the monotonic clock,
+// its expiry becomes 1 ms after 13:04.
 func (t *Table) keepPlace(mono int64, h *Hold) {
 	if own := h.part(t.Node); own != nil && own.Expires <= t.forgotten && t.occupiesPlace(h) {
 		own.Expires = t.forgotten + max(time.Duration(h.due-mono).Milliseconds(), 0) + 1

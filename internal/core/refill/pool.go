@@ -35,6 +35,10 @@ import (
 //   - The occupancy says whether the pool has one agent, has several, or is contended because they
 //     are expected to ask for more than this node's part.
 //   - A ticket is the claim of a waiting request on tokens that this node fetches from other nodes.
+//   - A quiet agent is one that is expected to stay within its guarantee.
+//   - The tuner adjusts the queue delay, the reserve and the growth of the rate; see tuner.go.
+//   - A node is in a minority if it reaches less than half of the members. Its part is then at most
+//     an equal one.
 
 // Pool is this node's part of the capacity of a downstream.
 type Pool struct {
@@ -177,7 +181,8 @@ func (p *Pool) sizeLocked() Size {
 }
 
 // parallelLocked returns the tokens that a contended pool keeps for the parallel requests of quiet
-// agents, if its queue has a part of the allowed depth.
+// agents, or 0 if they would be fewer than 2. depth is the factor by which the tuner scales the
+// allowed queue delay.
 func (p *Pool) parallelLocked(depth float64) float64 {
 	tokens := mlrefill.ParallelTokens(p.lastPlan.QuietGuarantee, p.agreed*p.spec.QueueDelay()*depth)
 	if p.occupancy != mlrefill.Contended || tokens < 2 {
@@ -206,11 +211,16 @@ func (p *Pool) adoptLocked(now int64) {
 }
 
 // take decides a request that adds demand tokens to the demand.
+//
+// d.Fits means that the agent's own bucket has the tokens. A request that does not fit is denied,
+// and is no demand on the pool. d.Counted means that the request is repeated after a wait for other
+// nodes, so its demand has been counted. The tokens come from the request's ticket, or else from
+// the bucket, or else as an overdraft.
 func (p *Pool) take(now int64, d *Draw, demand float64, tier mlrefill.Tier) Drawn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	tokens := float64(d.Tokens) / ratelimit.Token
-	if d.Fits && !d.Counted { // requests refused by the agent's own bucket are no demand on the pool
+	if d.Fits && !d.Counted {
 		p.demand.Observe(p.c.model, now, demand)
 		p.window.offered += demand
 		p.totals.Offered += demand
@@ -249,6 +259,7 @@ func (p *Pool) mayOverdrawLocked(now, n int64, tier mlrefill.Tier) bool {
 }
 
 // refuseLocked denies a request, unless it can wait for tokens of other nodes.
+// d.Await is what the whole call needs of the pool, or 0 if the call must not wait.
 func (p *Pool) refuseLocked(now int64, d *Draw, tier mlrefill.Tier) Drawn {
 	if d.Fits && d.Await > 0 {
 		if k := p.part.Await(now, d.Await, tier); k != nil {
@@ -271,6 +282,7 @@ func (p *Pool) could(now, n int64, tier mlrefill.Tier) (enough bool, room int64,
 
 // waitLocked returns the time until a tier gets n µtok. A node with less than an
 // equal part expects to get a larger one with the next plans, so it reports a shorter time.
+// With half of an equal part, a wait of 10 s is reported as 5 s. The shortening stops at 1 s.
 func (p *Pool) waitLocked(now, n int64, tier mlrefill.Tier) time.Duration {
 	if p.mayOverdrawLocked(now, n, tier) {
 		return 0
@@ -333,6 +345,8 @@ func (p *Pool) tick(pl *planner, now int64, seconds float64, writes []Write) []W
 	p.plan(pl, now)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// The tuner simulates queues that drain at the rate which the downstream serves. Under
+	// congestion, that is at most the rate of the calls that were reported as completed.
 	served := p.rate
 	if p.capacity.Congested() {
 		served = min(served, p.feedback.completed)

@@ -25,13 +25,13 @@ type PoolView struct {
 	Level    float64 // available tokens
 	Depth    float64 // capacity of the bucket, tokens
 	Settled  bool    // exactly one ledger is open
-	Ledger   uint64
+	Ledger   uint64  // version of the ledger
 	Scale    float64 // fraction of the guarantees in effect
 
-	Forecast    mlrefill.Forecast
-	WindowBound float64
-	Network     float64 // weight of the configured network, 0 without one
-	Trust       mlrefill.Trust
+	Forecast    mlrefill.Forecast // of the demand on this node
+	WindowBound float64           // P95 bound of the mean demand in the current window
+	Network     float64           // weight of the configured network, 0 without one
+	Trust       mlrefill.Trust    // whether past errors allow the use of the forecast
 	Plan        PoolPlan
 
 	Last   Rates
@@ -39,12 +39,12 @@ type PoolView struct {
 
 	Transfers TransferTotals
 
-	FedAt   int64 // time of the last report, 0 = never
-	Delay   float64
-	Latency float64
-	Errors  float64
-	Reports uint64
-	Refused uint64
+	FedAt   int64   // time of the last report, 0 = never
+	Delay   float64 // queue delay at the downstream in the last window, seconds
+	Latency float64 // mean of the last window, seconds
+	Errors  float64 // fraction of failed calls in the last window
+	Reports uint64  // valid reports about the downstream
+	Refused uint64  // invalid reports
 
 	Peers []PeerView
 	Tuner *TunerView
@@ -60,7 +60,9 @@ type PeerView struct {
 	Statement mlrefill.Statement
 }
 
-// TunerView describes the state of the tuner.
+// TunerView describes the state of the tuner, which simulates several combinations of settings, the
+// arms, on the offered requests. Chosen is an index into Arms, and Weights has one weight for each
+// arm.
 type TunerView struct {
 	On      bool
 	Chosen  int

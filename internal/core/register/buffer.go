@@ -21,6 +21,15 @@ import (
 // if flush 8 has not completed and the buffer lacks k, k is still absent. Once flush 8 has
 // completed, the buffer proves nothing, and the caller must read again. Absence and Seen work in
 // this way.
+//
+// The file uses these terms:
+//
+//   - A register is a replicated value of which the last write wins. A tombstone is a register that
+//     records a deletion.
+//   - A run is one process of a node, and a seq is the number of one of its changes. A register's
+//     Origin is the run that has published it.
+//   - The index by sequence lists each register under its run and seq, so that peers can pull it. A
+//     timer lists it under its expiry. A flush must remove the former entries.
 
 // buffer has the registers that are not on disk yet.
 type buffer struct {
@@ -103,6 +112,10 @@ func (b *buffer) put(w *write) {
 }
 
 // stage puts a write in the place of an earlier one that no flush has taken yet.
+//
+// The disk will never see the earlier write, so next takes over what that write owed: the report of
+// a change, the timer, and the removal of the former place. next becomes own only if it still
+// belongs to this run, and not if a peer's register has replaced the own write.
 func (b *buffer) stage(next *write, run crdt.Origin) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -151,13 +164,14 @@ func (s *Store) RoomToGrow() error {
 	return nil
 }
 
-// RoomToMerge is RoomToWrite for the registers of a peer. Its bound is twice as high, because
-// other nodes have already confirmed these writes. A refused page moves no vector, so its
-// registers arrive again later.
+// RoomToMerge is RoomToWrite for the registers of a peer. Its bound is twice as high, because other
+// nodes have already confirmed these writes. This node does not acknowledge a message that it
+// refuses, so those registers arrive again later.
 func (s *Store) RoomToMerge() error { return s.room(2 * s.opts.WaitingBytes) }
 
 // RoomToShrink is RoomToWrite for a change that frees space. The registers of peers must not take
 // all room from the remedy for a full disk.
+// So its bound on a full disk lies a quarter of WaitingBytes above the bound of RoomToMerge.
 func (s *Store) RoomToShrink() error {
 	if !s.node.Store.Full() {
 		return s.RoomToWrite()

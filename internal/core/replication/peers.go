@@ -30,6 +30,10 @@ import (
 // If the clocks of three nodes show 12:00, 12:00 and 13:00, all three use 12:00. The third node
 // would otherwise replace a value that expires at 12:30 by a tombstone, and the others could
 // receive that tombstone and never the value.
+//
+// A member whose clock is unknown counts with the time 0 after a start, so that nothing expires
+// before enough members have been heard. After MessageLife, the longest time for which a message
+// can be on its way, such a member is left out.
 func (s *State) ExpiryTime(tx commit.Tx) int64 {
 	starting := tx.Now.Mono-s.startMono < s.opts.MessageLife.Nanoseconds()
 	clocks := []int64{tx.Now.Wall}
@@ -82,9 +86,9 @@ type peer struct {
 	lastAlive int64           // wall ms when it was last seen alive
 	failedAt  int64           // mono ns
 	skew      int64           // its clock minus ours, ms, as of the last message
-	clock     int64           // its clock minus our steady one, ms, likewise; 0 = not heard since the start
+	clock     int64           // its wall clock minus our monotonic one, ms, likewise; 0 = not heard since the start
 
-	isIntroduced bool // this node knows whether the peer is a newcomer
+	isIntroduced bool // this node knows whether the peer is a newcomer, which has never had a vote
 }
 
 // setState follows the membership protocol.
@@ -106,7 +110,8 @@ func (p *peer) setState(s PeerState, now crdt.Instant) {
 	}
 }
 
-// memberTable has the other nodes, former members among them.
+// memberTable has the other nodes, former members among them. A former member has left the cluster
+// for good, or the cluster has forgotten it.
 type memberTable struct {
 	self    crdt.NodeID
 	buckets *bucket.Table // gets a view of the peers
@@ -120,8 +125,10 @@ type memberTable struct {
 func (t *memberTable) addPeer(node crdt.NodeID, now crdt.Instant) *peer {
 	v := t.buckets.View()
 	heard := now.Mono
+	// A new peer normally counts as just heard. But while this node catches up after an absence,
+	// the peer may have joined long ago, and counts as never heard.
 	if t.buckets.Absence().IsCatchingUp(now.Mono) {
-		heard = 0 // it may have joined long ago
+		heard = 0
 	}
 	p := &peer{node: node, index: len(v.Peers), facts: ratelimit.NewPeer(uint64(node), heard)}
 	t.buckets.SetView(&ratelimit.View{Peers: append(slices.Clip(v.Peers), p.facts), Members: v.Members})
@@ -189,6 +196,9 @@ func (s *State) releaseShares(tx commit.Tx, after time.Duration) (released uint6
 // isSuccessor reports whether this node must republish the registers of a node's collected runs.
 // Each node does so for its own earlier runs. For a former member, the live member with the
 // smallest ID does.
+//
+// A run is one process of a node. It is collected when it has ended and every member has all its
+// changes. To republish a register is to give it a sequence number of the present run.
 func (t *memberTable) isSuccessor(of crdt.NodeID) bool {
 	if of == t.self {
 		return true
@@ -217,9 +227,9 @@ func (s *State) peerOf(tx commit.Tx, node crdt.NodeID, name string) *peer {
 	return p
 }
 
-// peerFromDisk makes a peer of the node of a stored run. The stable time of that run serves as the
-// time at which the peer was last alive, which decides whether the peer counts for the majority
-// that releases shares.
+// peerFromDisk makes a peer of the node of a stored run. The stable time of that run, up to which
+// this node has all its changes, serves as the time at which the peer was last alive. That time
+// decides whether the peer counts for the majority that releases shares.
 func (s *State) peerFromDisk(tx commit.Tx, run crdt.Run) {
 	p := s.peerOf(tx, run.Node, run.Name)
 	p.facts.Heard.Store(0)

@@ -13,6 +13,8 @@ import (
 // entitlement is a node's part of the budgets of all periods that begin in some interval: one of
 // three entitlements gives a third of each budget. To close the budgets is to admit nothing under
 // them; see Withhold.
+//
+// A node is gone if it has left the cluster for good. Its declaration does not count here.
 
 // Overdivided reports whether the parts of the running budgets add up to more than the whole. Two
 // clusters that have merged each bring a whole division.
@@ -37,6 +39,10 @@ func (r *Rosters) Overdivided(wall int64) bool {
 }
 
 // CanRedivide reports whether all members have their rights, and no new division is on its way.
+//
+// Divisions are numbered. In a declaration, Division is the one to which the node's entitlements
+// belong, and Redivide is the one that the node asks for. A member lacks its rights if its process
+// has started on a backup or on a copy of a disk.
 func (r *Rosters) CanRedivide() bool {
 	for s := range r.declarations {
 		isDividing := s.Division != r.own.Division || s.Redivide > s.Division

@@ -25,11 +25,25 @@ import (
 //
 // C cannot simply resign without waiting, because a roster that is created at the same moment may
 // still list it.
+//
+// The file uses these terms:
+//
+//   - A declaration is what one node publishes about its rosters. To announce a roster is to list
+//     it there. r.own is the declaration of this node.
+//   - The rosters in use of a node are the last one that it knows as agreed, and all later ones.
+//   - A node is stopped if its process has shut down cleanly, and gone if it has left the cluster
+//     for good.
+//   - A closed node has lost its rights, because its disk was copied or restored. A frozen node
+//     does not know yet whether that has happened.
+//   - A place is the right to one open hold under a strict limit of concurrency. Places move to a
+//     new roster in a step of their own; see places.go.
 
-// SetReachable sets the members that respond, this node among them.
+// SetReachable sets the members that respond, this node among them. nil stands for all members.
 func (r *Rosters) SetReachable(nodes []uint64) {
+	// While a roster is not agreed yet, a node may borrow places from reachable peers; see
+	// borrow.go. A new list can therefore change the shares of this node.
 	if !slices.Equal(nodes, r.reachable) && r.own.pending() != nil {
-		r.changes++ // of borrowed places
+		r.changes++
 	}
 	r.reachable = nodes
 }
@@ -39,6 +53,7 @@ func (r *Rosters) reaches(node uint64) bool {
 }
 
 // SetLasting sets the other members that have just answered, and have not begun to stop.
+// Until the first call, all members count as lasting.
 func (r *Rosters) SetLasting(nodes []uint64) { r.lasting = append([]uint64{}, nodes...) }
 
 // stays reports whether a node is expected to keep running, so that it can take rights over.
@@ -100,10 +115,8 @@ func (r *Rosters) Complete() bool {
 	return r.Known() && !slices.ContainsFunc(r.own.inUse(), func(x Roster) bool { return slices.ContainsFunc(x.Nodes, absent) })
 }
 
-// responds reports whether a node can announce a roster, or need not.
-//
-// A node need not if it is gone, which means that it has left the cluster for good, or if it is
-// outside. A node's declaration is what it has published about its rosters.
+// responds reports whether a node can announce a roster, or need not. A node need not if it is gone
+// or outside.
 func (r *Rosters) responds(node uint64) bool {
 	s := r.declaration(node)
 	return node == r.own.Node || slices.Contains(r.gone, node) || s != nil && (s.outside() != nil || r.reaches(node) && !s.Stopped)
@@ -139,6 +152,8 @@ func (r *Rosters) Leaving() bool {
 
 // Joining reports whether this node serves but has no part yet, although the others can agree on a
 // roster with it.
+// Joining ends when the newest roster lists this node and is agreed, and no other node may still
+// open holds by an earlier roster.
 func (r *Rosters) Joining() bool {
 	x := r.newest()
 	if x == nil || r.closed || r.own.Leaving != 0 || !r.mayLeave() {
@@ -235,7 +250,8 @@ func (r *Rosters) wanted(x *Roster) (nodes []uint64, awaited bool) {
 }
 
 // settled reports whether all nodes of a roster use it. A node that skipped it would lose the
-// tokens that come with it.
+// tokens that come with it. That can happen only if tokens move with the capacity, which MoveTokens
+// turns on. Otherwise, it is enough that this node knows the roster as agreed.
 func (r *Rosters) settled(x *Roster) bool {
 	return x.Agreed && (!r.movesTokens || !slices.ContainsFunc(x.Nodes, func(id uint64) bool {
 		if id == r.own.Node || slices.Contains(r.gone, id) {
@@ -248,6 +264,9 @@ func (r *Rosters) settled(x *Roster) bool {
 
 // earliestFrom returns the earliest From of a roster that needs no announcement of the nodes
 // outside.
+//
+// It ignores a From of math.MaxInt64, which no roster can reach. A node publishes that value after
+// it has handed over the budgets of all future periods, in order to leave for good.
 func (r *Rosters) earliestFrom() (from int64) {
 	for s := range r.declarations {
 		if z := s.outside(); z != nil && z.From != math.MaxInt64 && !slices.Contains(r.gone, s.Node) {
