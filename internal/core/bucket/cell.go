@@ -24,7 +24,13 @@ import (
 //     A flush does that when it captures the cell, which means that it copies the cell for the
 //     disk.
 //   - A seq is the sequence number of a run's change. Birth is the seq at which a row began to
-//     count from 0; see rows.go.
+//     count from 0, which is called a generation of the row; see rows.go.
+//   - The by-seq index on disk lists the rows of each run in the order of their seqs.
+//   - A cell is dirty while it has changes that no flush has captured. If only rows of peers are
+//     new, the cell may be deferred: it waits for a full flush, which also writes the rows of other
+//     runs.
+//   - An annex is a further record on disk for the rows of ended runs, so that a change of the cell
+//     does not rewrite them.
 //
 // Suppose that A's own row has 30 tokens, B's row has 20, and A has admitted 5 since its last
 // flush. A's cell then has one slot, 5 pending tokens, and a total of 55.
@@ -38,9 +44,9 @@ type cell struct {
 	nameLen uint8     // longName: the key is in more
 	short   [shortName]byte
 	dirty   flushGeneration
-	present bool   // the bucket was ever set up (counters of the store have none)
+	present bool   // the field bucket has been given a level (counters of the store have none)
 	void    bool   // its agent or counter was deleted
-	resend  bool   // the own row was in pages that were never sent
+	resend  bool   // the next flush must send the own row again, even without a change
 	order   uint32 // position in the dirty list
 	bound   uint32 // generation of the policies that policy was looked up in
 	used    uint32 // when it was last used here, see tickOf
@@ -71,11 +77,13 @@ const (
 	deferred flushGeneration = 3
 )
 
-// generationOf is never clean.
+// generationOf returns the mark of the cells that wait for the flush with the number epoch. The
+// marks alternate between 1 and 2, so they differ from clean and deferred, and between two
+// successive flushes.
 func generationOf(epoch uint64) flushGeneration { return flushGeneration(1 + epoch&1) }
 
-// changed reports whether the next flush takes the cell anyway: more of it costs
-// nothing more.
+// changed reports whether the next flush writes the cell, even if that flush is not a full one. A
+// further change of such a cell costs no further write.
 func (c *cell) changed() bool { return c.dirty != clean && c.dirty != deferred }
 
 // more is the state of an agent that other nodes serve, too, or that was used before this run.
@@ -325,7 +333,7 @@ func (c *cell) active() bool {
 	return c.pendingConsumed != 0 || c.hasOwn() || len(c.slots()) > 0
 }
 
-// ownConsumed is this run's consumption in the present generation of its row.
+// ownConsumed is what this run has consumed since the birth of its row, pending amounts included.
 func (c *cell) ownConsumed() uint64 { return c.pendingConsumed + c.own.Consumed }
 
 // ownNet is what this run has consumed and not given back.

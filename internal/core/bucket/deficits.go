@@ -30,6 +30,16 @@ import (
 // 50, less the overflow, and also ends at 70.
 //
 // A sliding window needs no such history. Its log says whether the tokens of a hold have returned.
+//
+// The file uses these terms:
+//
+//   - Under a strict limit, a node spends rights, which are the tokens that it may use without
+//     asking another node. A Refilling limit keeps them in a token bucket, and a Periodic one is a
+//     budget.
+//   - A policy is CountsOnly if its cell keeps no level. That is so for a budget, for a limit of
+//     concurrency, for a bucket that limits nothing, and for a strict limit, whose level is the
+//     rights.
+//   - The rest of a hold is the amount that its call has not used.
 
 // deficits is the history that finds the smallest deficit of a bucket since any instant. It is
 // only in memory.
@@ -68,7 +78,8 @@ func (d *deficits) note(mono, amount int64) {
 }
 
 // dropClosest drops the entry whose neighbours differ least, so that the error stays below a
-// seventh of the largest deficit.
+// seventh of the largest deficit. The 16 entries contain 7 such gaps that do not overlap, and these
+// add up to at most the largest deficit.
 func (d *deficits) dropClosest() {
 	gap := func(i int) int64 { return d.lows[i+1].amount - d.lows[i-1].amount }
 	closest := 1
@@ -164,20 +175,29 @@ func (t *Table) BookHold(now crdt.Instant, key string, diff int64, opened Openin
 	})
 }
 
-// SpendHoldRights is SpendRights for the change of a hold that was opened at an instant.
+// SpendHoldRights applies the change of a hold to this node's rights. A positive diff spends
+// further rights, and a negative diff returns the rest of the hold. since is when the hold was
+// opened, in mono ns.
 func (t *Table) SpendHoldRights(now crdt.Instant, key string, diff, since int64) error {
 	if diff >= 0 {
 		return t.SpendRights(now, key, diff)
 	}
 	return t.editor.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
 		t.editor.bindIfDueLocked(sh, c, now)
+		// After the nodes have divided the budgets again, another node may still read the refund of
+		// an older hold in the rows, and count it into its own part. This node withholds such a
+		// rest, so that it does not return twice; see WithholdRests.
 		isWithheld := t.WithholdsRests() && since <= t.strict.withheld.Load()
+		// A dormant account belongs to a strict budget that was deleted. All its open holds have
+		// spent rights, so their rests return although the cell is no longer strict.
 		if s := c.strict(); s != nil && s.Dormant() && !isWithheld {
 			s.ReturnRest(-diff)
 			return true
 		}
 		switch {
 		case !c.policy.Strict:
+		// Rights that refill get only what the refill has not replaced. A budget gets the whole
+		// rest.
 		case c.strictKind() != escrow.Periodic:
 			t.adjustRights(now, c, -c.returnable(now, since, -diff))
 		case !isWithheld:

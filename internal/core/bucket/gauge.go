@@ -14,6 +14,10 @@ import (
 // A gauge states how much of an eventual limit is used, without the rows behind it. This file
 // reads gauges from a table that has all rows, and follow.go applies them to a table that has
 // none.
+//
+// A full node has all rows. An edge node has none: it reports what it admits to a full node, and
+// gets gauges back. If A has consumed 30 tokens of a budget and B 10, the gauge says that 40 are
+// used.
 
 // Gauges exchanges the use of limits between full nodes and edge nodes.
 type Gauges struct {
@@ -151,14 +155,18 @@ func (gs *Gauges) readStored(key string, rec *storage.Cell, now crdt.Instant, r 
 	return gs.read(c, now, r)
 }
 
-// eventual reports whether a decision under a limit needs nothing but the use of its bucket: no
-// rights, no pool and no disk.
+// eventual reports whether a decision under a limit needs nothing but the use of its bucket. That
+// excludes a strict limit, which needs the node's own share of the tokens, an adaptive one, whose
+// rate or pool the full nodes manage, and the limits that fitsGauge refuses.
 func eventual(p *ratelimit.Compiled) bool { return !p.Strict && !p.Adaptive && fitsGauge(&p.Limit) }
 
-// fitsGauge excludes sliding windows, because a gauge does not say when the used tokens return.
+// fitsGauge excludes limits whose calls may wait for the disk, which is any durability but Async.
+// It also excludes sliding windows, which have a Span, because a gauge does not say when the used
+// tokens return.
 func fitsGauge(l *ratelimit.Limit) bool { return l.Durability == ratelimit.Async && l.Span == 0 }
 
-// read fills in the reading of a bound cell, and reports whether an eventual limit depends on it.
+// read fills in the reading of a cell that has looked up its policy, and reports whether an
+// eventual limit depends on it.
 func (gs *Gauges) read(c *cell, now crdt.Instant, r *Reading) bool {
 	if !eventual(c.policy) {
 		return false
@@ -169,18 +177,25 @@ func (gs *Gauges) read(c *cell, now crdt.Instant, r *Reading) bool {
 		*r = Reading{Gauge: Gauge{c.borrowKey(), used, c.extra().reset}, Size: l.Capacity, Most: l.Capacity, Limit: l}
 		return true
 	}
+	// CountsOnly means that the cell keeps no level. Of those cells, only the sum of a budget has a
+	// gauge.
 	rule := c.policy.Rule
 	if rule == nil || rule.Budget == nil {
 		return false
 	}
 	size := max(c.budgetSize(), 0)
 	*r = Reading{Gauge: Gauge{Key: c.borrowKey(), Used: c.spent()}, Size: size, Most: size}
+	// A budget has one cell for each period, and the key has its start in seconds. The cell matters
+	// if its period is no older than the oldest one on which the present size depends. Those are
+	// the Carry earlier periods whose unused amounts roll over, which Before lists latest first,
+	// and the Ended periods, whose top-ups may outlast them. With a daily budget and a Carry of 2,
+	// the cells of today and of the two days before matter.
 	p := rule.Budget.Period(now.Wall)
 	oldest := p.Start
 	if p.Carry > 0 {
 		oldest, r.Most = p.Before[p.Carry-1], rule.Budget.Most(size)
 	}
-	if len(p.Ended) > 0 { // Their use decides what is left of their top-ups.
+	if len(p.Ended) > 0 {
 		oldest = min(oldest, p.Ended[0].Start)
 	}
 	k, err := crdt.ParseBucketKey(r.Key)

@@ -23,6 +23,20 @@ import (
 // locks all shards of its buckets, checks every debit, and only then takes them; see takeAll. It
 // locks the agent's shard first, and then the shards of groups in ascending order, so that two
 // decisions cannot wait for each other.
+//
+// The file uses these terms:
+//
+//   - The own bucket of an agent counts all that the agent consumes. It also enforces the agent's
+//     capacity, which is the rule for which Own is true. Other rules have buckets of their own.
+//   - A group is a set of agents, such as a team, that share the buckets of a policy. A session is
+//     a name that the caller sends, and that some limits count separately.
+//   - A hold reserves an amount for a call whose cost is not known yet. Request.Holds is above 0 if
+//     the call opens one. A limit of concurrency counts open holds, and has no bucket here.
+//   - The mode allLimits also lists the limits that do not apply to the request, so that they can
+//     be shown.
+//   - A throttle is a rate at which calls still pass after a limit is exhausted.
+//   - An effect records what a request has taken from one bucket, so that it can be corrected
+//     later.
 
 // ErrSession reports that a limit counts each session separately, and the request names none.
 var ErrSession = errors.New("is required: a limit counts each session separately")
@@ -107,6 +121,7 @@ func (t *Table) decidePlanLocked(
 		}
 	}
 	denier := t.takeAll(debits, now, q, out)
+	// Again means that nothing was decided yet. The caller waits, and then repeats the request.
 	if out.Again {
 		return nil
 	}

@@ -11,10 +11,14 @@ import (
 // A row is the replicated record of what one run, which is one process of a node, has consumed
 // under a key.
 //
-// A row stays for a day after its last change, and until all members have it. A short-lived row
-// need not: its agent keeps no lifetime total, so the row means nothing once its bucket has
-// refilled. Only the key decides, because nodes that disagreed about a policy would collect at
-// different times.
+// To collect a row is to delete it, and to keep its amount only in the total of its key. A row
+// stays for Options.Idle, a day by default, after its last change, and until all members have it.
+//
+// A row is short-lived if it may go sooner. That needs an agent whose name begins with
+// ratelimit.ForgetIdlePrefix, and a limit that callers send with their requests. Such an agent
+// keeps no lifetime total, so the row means nothing once its bucket has refilled. If a bucket of
+// 600 tokens refills 1 token a second, its rows stay for 20 minutes. Only the key decides, because
+// nodes that disagreed about a policy would collect at different times.
 
 const shortestRowLife = time.Minute
 
@@ -53,8 +57,9 @@ func (cs *Cells) rowLife(c *cell) time.Duration { return RowLife(c.kind, c.borro
 
 func (cs *Cells) isShortLived(c *cell) bool { return cs.rowLife(c) < cs.opts.Idle }
 
-// noteDropped records that only the total of a cell still contains a row. A node that lacks a
-// short-lived row has lost nothing, and must not rebuild its store for that row.
+// noteDropped records that only the total of a cell still contains a row. This node cannot send
+// that row any more, so a node that lacks it is too far behind for a pull. Short-lived rows are
+// left out: a node that lacks one has lost nothing, and must not rebuild its store for that row.
 func (cs *Cells) noteDropped(c *cell, run crdt.Origin, seq uint64) {
 	if !cs.isShortLived(c) {
 		cs.dropped.note(run, seq)

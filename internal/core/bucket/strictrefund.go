@@ -20,7 +20,10 @@ func (t *Table) refundRights(now crdt.Instant, c *cell, n int64) {
 		return
 	}
 	s := t.binder.strictOf(c, now)
+	// ownNet is what this process has consumed and not refunded, according to its row.
 	rest := s.Refund(now.Mono, n, c.ownNet())
+	// Requests is the queue of messages to the peers. Without a peer, or while that queue is not
+	// enabled, the remainder returns to no node's rights.
 	if rest == 0 || len(t.View().Peers) == 0 || !t.Requests.Enabled() {
 		return
 	}
@@ -31,7 +34,9 @@ func (t *Table) refundRights(now crdt.Instant, c *cell, n int64) {
 	t.Requests.StartRefund(g)
 }
 
-// correctRights is SpendRights for a change that may reverse what another node has admitted.
+// correctRights adds diff to what was spent of a strict limit, for a change that may reverse what
+// another node has admitted. This node pays a positive diff from its own rights. A negative diff is
+// a refund, and returns to the nodes that have spent the rights.
 func (t *Table) correctRights(now crdt.Instant, key string, diff int64) error {
 	if diff >= 0 || !t.Policies().Strict {
 		return t.SpendRights(now, key, diff)

@@ -50,19 +50,25 @@ func (bn *binder) fillAfterWaiver(c *cell, now crdt.Instant) {
 	if rule == nil || rule.Budget != nil || rule.Unit == ratelimit.Concurrency {
 		return
 	}
-	// Nothing is left to do once the refill alone has repaid the largest debt and has filled the
-	// bucket. With a capacity of 10 and a floor of 25, that takes at most four times as long as one fill.
+	// Nothing is left to do once the refill alone has repaid the largest debt, called the floor,
+	// and has filled the bucket. With a capacity of 10 and a floor of 25, that takes 3.5 times as
+	// long as one fill. The 2 stands for the fill itself, and for the remainder that the division
+	// drops.
 	limit := c.limit()
 	fills := 2 + limit.FloorAmong(bn.view.Load().Members)/max(limit.Capacity, 1)
 	if (now.Wall-lastEnd)/fills > limit.TimeToFill().Milliseconds() {
 		return
 	}
+	// The end of a waiver acts as a reset, whose version all nodes derive from the waiver.
+	// followReset applies each version once. The version is 0 if no ended waiver covers the limit.
 	if k, err := crdt.ParseBucketKey(c.key()); err == nil {
 		c.followReset(now, bn.waivers.ResetOf(k.Tenant, rule))
 	}
 }
 
 // rule returns the limit whose level a bucket has, or nil if the bucket only counts for its agent.
+// The bucket of a named limit has that limit as its Rule. An agent's own bucket has a Plan instead,
+// which lists all limits of the agent, and Own finds the one that this bucket enforces.
 func (c *cell) rule() *ratelimit.Rule {
 	if c.policy.Rule != nil || c.policy.Plan == nil {
 		return c.policy.Rule

@@ -40,13 +40,16 @@ type spenderIndex struct {
 	filled   int64               // mono ns
 }
 
-// agentBudget parses the key of one period of an agent's own budget.
+// agentBudget parses the key of one period of an agent's own budget. Limit.Unit is the length of
+// the period, such as a day, and is 0 for a limit that is no budget. Limit.Start is in unix
+// seconds.
 func agentBudget(key string) (k crdt.BucketKey, ok bool) {
 	k, err := crdt.ParseBucketKey(key)
 	return k, err == nil && k.Limit.Scope == crdt.ScopeAgent && k.Limit.Unit != 0
 }
 
-// add reports false if the index of the key's tenant takes no keys.
+// add puts a key into the index of its tenant, and ignores a key that is no agent's budget. It
+// reports false if the tenant has no index, or if that index has overflowed.
 func (s *spenders) add(key string) bool {
 	k, ok := agentBudget(key)
 	if !ok {
@@ -104,7 +107,10 @@ func (s *spenders) remove(tenant, key string) {
 	s.size += len(keys)
 }
 
-// mayRun reports whether a key is a period of an agent's budget that may not have ended.
+// mayRun reports whether a key is a period of an agent's budget that may not have ended. If no
+// policy has the budget any more, the unit in the key tells when the period is certainly over.
+// Proven is the wall time without its recent jumps, so that a wrong clock does not remove a running
+// period from the index.
 func (d *Directory) mayRun(now crdt.Instant, key string) bool {
 	k, ok := agentBudget(key)
 	if !ok {
@@ -127,6 +133,8 @@ func (d *Directory) spendingAgents(now crdt.Instant, tenant string, prefixes []s
 		d.buckets.Cells.WatchLimits(func(key string) { s.add(key) })
 		s.replace(tenant, &spenderIndex{prefixes: prefixes, keys: make(map[string]struct{}), filled: now.Mono})
 	}
+	// Neither the store nor the table's reports have all consumption that still waits for a flush,
+	// so each list adds those keys.
 	d.buckets.Cells.Unsaved(crdt.KindBucket, tenant+"\x00", func(key string, _ crdt.Total) { s.add(key) })
 	for i := 0; stale && i < len(prefixes); i++ {
 		err := d.store.Cells(crdt.KindBucket, tenant+"\x00"+prefixes[i], "", func(key string, _ *storage.Cell) bool {
@@ -139,6 +147,7 @@ func (d *Directory) spendingAgents(now crdt.Instant, tenant string, prefixes []s
 	}
 	keys, complete, _ := s.keysOf(now, tenant, prefixes)
 	for _, key := range keys {
+		// listed refuses the key of an agent that was deleted since.
 		if agent, ok := d.listed(key, ""); ok && d.mayRun(now, key) {
 			fn(agent)
 		} else {

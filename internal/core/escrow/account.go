@@ -18,6 +18,12 @@ import (
 // A refilling limit keeps its rights in a token bucket. A budget and a limit of concurrency do not
 // refill, and keep theirs in an allowance: this node's part, plus what it has received, minus what
 // it has given and used.
+//
+// The shares say which part of each limit this node has. They follow from a roster, which is a
+// numbered list of the nodes that have equal parts. If A, B and C share a budget of 300, and A has
+// received 20 from B and has used 50, A has 70 left. A transfer is one attempt to get rights from
+// other nodes. A hold is a reservation for a call that is still running, and occupies one place of
+// a limit of concurrency.
 type Account struct {
 	shares *rights.Shares
 	bound  uint32 // generation of the policies
@@ -191,8 +197,8 @@ func (s *Account) Charge(mono, n int64) {
 // GiveBack returns n that this node has spent.
 func (s *Account) GiveBack(mono, n int64) {
 	if s.kind != Refilling {
-		// A refund may also concern what was consumed before the budget became strict (before).
-		// Used then becomes negative.
+		// s.before is what was consumed before the budget became strict, and a refund may concern
+		// that, too. Used then becomes negative, but not below −before.
 		s.allowance.Used -= min(n, s.allowance.Used+s.before)
 		return
 	}
@@ -214,7 +220,9 @@ func (s *Account) Full(mono int64) bool {
 	return s.bucket.Left(mono) >= s.bucket.Capacity() && !s.shares.Releasing(&s.bucket)
 }
 
-// Closed reports whether this node has no part of a limit at present, whatever is left of it.
+// Closed reports whether this node has no part of a limit at present, whatever is left of it. A
+// node is frozen while it does not know whether its disk was copied or restored. The part
+// rights.Closed stands for all reasons for which a node must not use a budget or its places.
 func (s *Account) Closed() bool {
 	if s.kind == Refilling {
 		return s.shares.Frozen() || s.shares.Fraction() == 0

@@ -29,6 +29,8 @@ import (
 //     among the holders, so that a denial can name it, but it never answers.
 //   - Account.quiet is the end of the pause, and Account.fruitless counts the pauses since a
 //     question last brought something.
+//   - A transfer is one attempt to get rights from the other nodes. Under a refilling limit, it
+//     reserves room for them in this node's bucket, and the refill cannot use that room meanwhile.
 
 // surveyLife is how long the answers of other nodes describe their rights.
 const surveyLife = int64(time.Second)
@@ -67,6 +69,8 @@ func (s *Account) Unanswered() bool {
 }
 
 // noteHolders lists the nodes that may have rights, and returns what those that answered have left.
+// An answer is usable if it has Strict: the peer knows the limit as strict, and may use its rights
+// to it. A node without a usable answer is listed with unknownLeft.
 func (s *Account) noteHolders(results []Result) (others int64) {
 	holders := s.shares.Others()
 	s.elsewhere = nil
@@ -177,7 +181,9 @@ func (s *Account) ReviewBackoff(refunded uint64, fits bool) {
 	}
 }
 
-// MayAsk reports whether a request to the other nodes can be useful now.
+// MayAsk reports whether a request to the other nodes can be useful now. It cannot during the
+// pause, while this node must not use the limit (Closed), or while it must not spend any rights
+// (Frozen).
 func (s *Account) MayAsk(mono int64) bool {
 	// The far peers were short at the last question, and a transfer is still open. A further one
 	// would reserve more room, and cost this node its own refill.

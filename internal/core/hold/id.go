@@ -8,8 +8,10 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// ID identifies a hold in the cluster: the time at which it was opened, the run that opened it, and a number. IDs sort by
-// time.
+// ID identifies a hold in the cluster. A hold reserves an amount for a call whose cost is not known
+// yet. The ID has 6 bytes for the time at which the hold was opened, in unix ms, 8 for the run that
+// opened it, which is one process of a node, and 4 for a number. IDs sort by time, except that all
+// IDs with the compact mark follow those without it.
 type ID [idBytes]byte
 
 const (
@@ -101,8 +103,9 @@ func (id ID) Opened() int64 {
 	return int64(binary.BigEndian.Uint64(ms[:]))
 }
 
-// Marks state how a hold was opened. They are the highest bits of the number in its ID, so that every node and every earlier
-// format keeps them.
+// Marks state how a hold was opened, and have nothing to do with the compact mark. They are the
+// highest three bits of the number in its ID, so that every node and every earlier format keeps
+// them.
 type Marks uint32
 
 // The marks.

@@ -29,6 +29,10 @@ import (
 //   - A segment is one replicated record with the parts that a node has changed between two
 //     flushes. A hold is dirty while this node's part waits for a segment; see segment.go.
 //   - A place is the right to one open hold under a strict limit of concurrency; see place.go.
+//   - A hold has ended when it is settled, cancelled or expired. Its due is when it expires. An
+//     expired hold opens again if a part arrives that has extended it.
+//   - Beyond MaxEnded, the table evicts the oldest holds that were settled or cancelled, and keeps
+//     one bit for each, so that they never open again; see eviction.go.
 //   - Marks are bits in the ID of a hold that say how it was opened; see id.go.
 //   - A lapsed hold has expired without a settlement. The table remembers it apart from the others,
 //     so that a very late report of usage can replace the held amount; see lapsed.go.
@@ -290,6 +294,8 @@ func (t *Table) end(h *Hold, forgetAt int64) {
 func (t *Table) update(now crdt.Instant, h *Hold) {
 	open := !h.ended
 	t.updateState(now.Mono, h)
+	// The hold was just settled or cancelled, so its age shows how long calls take. The age of an
+	// expired hold does not.
 	if open && h.ended && h.State(now.Mono) != Expired {
 		t.delay.observe(time.Duration(now.Wall-h.ID.Opened()) * time.Millisecond)
 	}
@@ -344,7 +350,8 @@ func (t *Table) noteArchivable(h *Hold) {
 }
 
 // archiveEnded archives the ended holds that need no flush and no correction. The others are noted
-// again later.
+// again later. The archive finds a hold by its run and number, so hasPlace is false if it has
+// another hold with the same ones.
 func (t *Table) archiveEnded() {
 	for i, h := range t.archivable {
 		h.mayArchive, t.archivable[i] = false, nil

@@ -14,7 +14,9 @@ package hold
 // as used, the opener counts the rest of that amount, and subtracts it again when a late
 // settlement arrives. Two nodes that settle one hold without knowing of each other both count it.
 
-// unreported is what an expired hold counts as used beyond the reported usage, in µtok.
+// unreported is what an expired hold counts as used beyond the reported usage, in µtok. It is 0 for
+// a hold with Cancels, whose expiry returns the held amount. The state at h.due, the instant of the
+// expiry, is Expired unless some node has settled or cancelled the hold.
 func (h *Hold) unreported() int64 {
 	if !h.ended || h.Cancels || h.State(h.due) != Expired {
 		return 0
@@ -22,7 +24,9 @@ func (h *Hold) unreported() int64 {
 	return max(0, h.Held.Tokens-h.Used().Tokens)
 }
 
-// estimate is the part of unreported that this node counts.
+// estimate is the part of unreported that this node counts: all of it at the opener, which is the
+// node that has opened the hold. It is 0 until the table has loaded the holds on disk, because
+// earlier processes have counted those.
 func (t *Table) estimate(h *Hold) int64 {
 	if !t.loaded || h.Opener != t.Node {
 		return 0
@@ -30,8 +34,9 @@ func (t *Table) estimate(h *Hold) int64 {
 	return h.unreported()
 }
 
-// addUsage notes that an agent used n µtok more than the rows of this node say. Only agents with
-// open holds have a sum other than zero, which bounds the table while no flush succeeds.
+// addUsage notes that an agent used n µtok more than the rows of this node say. It deletes a sum of
+// zero. A hold that this node has both opened and settled thus leaves no entry, which keeps the map
+// small while no flush succeeds.
 func (t *Table) addUsage(h *Hold, n int64) {
 	if n == 0 {
 		return

@@ -9,6 +9,20 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
+// This file converts between a record, which is what a node knows of one policy, and the register
+// that stores it. A register is a replicated value under a name, and a tombstone is a deleted
+// register.
+//
+// Teams, their members and renamed policies are stamped: each field has a stamp, which is the
+// version and the writer of its last change. Two states of such a policy merge field by field, and
+// the later stamp wins; see record.go. Any other policy is plain, as is all that earlier releases
+// write. It is stored without a Lineage, and the later register replaces it as a whole.
+//
+// The ID of a policy is the name in the keys of the buckets that its agents share, and a rename
+// keeps it. If the team "search" becomes "discovery", the register "discovery" has the CountsAs
+// "search". The ID and the name that a policy claims are stored only if they differ from the name
+// of the register.
+
 // Change is the register of a policy.
 type Change struct {
 	Key      crdt.RegisterKey
@@ -88,7 +102,8 @@ func (r *record) encode(name string) (reg crdt.Register, err error) {
 	return reg, err
 }
 
-// decode is the reverse of encode. The record is nil for a plain tombstone.
+// decode is the reverse of encode. The record is nil for the tombstone of a plain policy, which has
+// no metadata.
 func decode(c *Change) (r *record, readable bool) {
 	var lineage *Lineage
 	r = new(record)
@@ -124,12 +139,10 @@ func decode(c *Change) (r *record, readable bool) {
 	return r, true
 }
 
-// stampWhole gives every field the same stamp. It stamps the name only if the policy has another
-// name than its ID, which means that it was renamed.
-//
-// A stamp is the version and the writer of the last change of one field. Two states of a policy
-// merge field by field, and the later stamp wins. A plain policy stores no stamps, so its
-// register's own version stands for all of them.
+// stampWhole gives every field the same stamp. A plain policy stores no stamps, so its register's
+// own version stands for all of them. The version is at least 1, because a record exists only if
+// Created is later than Deleted, which is zero here. The name gets the stamp only if it differs
+// from the ID, which means that the policy was renamed.
 func (r *record) stampWhole(stamp Stamp) {
 	stamp.Version = max(stamp.Version, 1)
 	r.stamps = Stamps{Created: stamp, Parent: stamp, Kind: stamp, Models: stamp, Limits: stamp}

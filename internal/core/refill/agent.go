@@ -24,6 +24,15 @@ import (
 // Otherwise, the request is planned if the agent has asked for at most 25 tokens in this second,
 // and borrowed beyond that. The guarantee applies to the whole cluster, so what the agent consumes
 // at other nodes also drains that small bucket; see Observe.
+//
+// The file uses these terms:
+//
+//   - The caller's bucket is the agent's ordinary token bucket, which the caller of this package
+//     keeps. A plan sets the agent's planned rate from a forecast of its demand.
+//   - The scale of a pool is the fraction of the guarantees in effect. It is below 1 only when the
+//     downstream takes less than was promised.
+//   - A transfer fetches tokens of the pool from other nodes. A ticket stands for a request that
+//     waits for one.
 
 // Agent is the additional state of a bucket whose policy has a pool or an adaptive rate. Fetching
 // agents from memory dominates the cost of a plan, so the fields that a plan reads come first.

@@ -27,7 +27,8 @@ import (
 //     node has a share of it.
 //   - The queue delay is how long requests may wait at the downstream.
 //   - The tier of a request is guaranteed, planned or borrowed, and says how far it may drain the
-//     bucket of the pool.
+//     bucket of the pool. The level at which a tier must stop is its floor. The tokens below the
+//     floor of the planned tier are kept for guarantees, and include the reserve.
 
 // tiers is the number of values of mlrefill.Tier.
 const tiers = mlrefill.Borrowed + 1
@@ -61,7 +62,9 @@ type Part struct {
 	limit    ratelimit.Limit
 	reserved int64
 
-	// Lowest levels by tier, µtok: of the whole bucket, and of the share of a single node's bucket.
+	// These are the floors by tier, in µtok. ownFloor treats this node's bucket as a pool of its
+	// own, and applies while the part is not linked. sharedFloor applies while it is linked, and
+	// leaves a tier this node's share of what the tier could draw from the whole bucket.
 	ownFloor, sharedFloor [tiers]int64
 	poolDepth             int64 // of a single node's bucket, µtok
 
@@ -144,7 +147,9 @@ func (p *Part) required(n int64, t mlrefill.Tier) int64 {
 	level := p.floor(t) + n
 	if p.linked {
 		// Transfers keep all buckets equally full, so the pool has n if this node has its share of
-		// n. The factor allows for a request that another node has just admitted.
+		// n. The factor 2 allows for a request that another node has just admitted. With a share of
+		// a third, a request for 9 tokens needs 6 above the shared floor, instead of 9. It must
+		// still leave the own floor untouched.
 		level = min(level, max(p.ownFloor[t]+n, p.sharedFloor[t]+scaled(n, 2*p.share)))
 	}
 	return min(level, p.limit.Capacity)
@@ -167,6 +172,9 @@ func (p *Part) expectedWait(now, n int64, t mlrefill.Tier) time.Duration {
 	}
 	wait := until(p.required(n, t))
 	if p.linked {
+		// A transfer may serve the request sooner. That needs this node's share of n, as a sign
+		// that the pool has n, and the end of the pause that follows when the peers had too little
+		// for the tier.
 		wait = min(wait, max(until(p.sharedFloor[t]+scaled(n, p.share)), time.Duration(p.pauses[t].until-now)))
 	}
 	return wait

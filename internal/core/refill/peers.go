@@ -14,7 +14,7 @@ import (
 type peer struct {
 	node    uint64
 	silence backoff      // zero unless the last question got no answer
-	had     [tiers]int64 // before its last answer
+	had     [tiers]int64 // what each tier could draw there, before the peer gave its last answer
 }
 
 // backoff is a pause that doubles when it is repeated.
@@ -60,6 +60,8 @@ func (x *transfers) hasPeer(now int64) bool {
 	return slices.ContainsFunc(x.peers, func(p peer) bool { return now >= p.silence.until })
 }
 
+// allAnswer reports whether there are other members, all of them are reachable, and none has left
+// its last question unanswered. The end of a pause does not suffice: the node must answer again.
 func (x *transfers) allAnswer() bool {
 	return x.complete && len(x.peers) > 0 && !slices.ContainsFunc(x.peers, func(p peer) bool { return p.silence.times > 0 })
 }

@@ -35,12 +35,15 @@ type StandaloneTotals struct {
 	Expired                           uint64 // decisions that were not renewed in time
 }
 
-// peerRates is the latest statement of a peer.
+// peerRates is the latest statement of a peer. A statement has the peer's forecasts, and the rates
+// that it has decided as an owner. It travels in a register, which is a replicated value of which
+// the last write wins.
 type peerRates struct {
 	at     int64
 	expect map[string]expectation
 	rates  map[string]float64
 
+	// hasReports is set if some expectation has reported calls in its Activity.
 	hasReports bool
 }
 
@@ -52,12 +55,15 @@ type ratesStatement struct {
 	Rates  []decision    `json:"rates,omitempty"`
 }
 
+// expectation is one node's forecast for an agent. Mean is the expected demand in a second, and
+// Bound is its 95th percentile. Trust, from 0 to 1, is the weight that the forecast has in a plan.
 type expectation struct {
 	Agent []byte  `json:"agent"` // may be invalid UTF-8
 	Mean  float64 `json:"mean"`
 	Bound float64 `json:"bound"`
 	Trust float64 `json:"trust"`
-	// Activity is set while the agent has reports. It counts a second.
+	// Activity is what callers have reported about the service that the agent calls, per second. It
+	// is zero without such reports.
 	Activity mlrefill.Activity `json:"activity,omitzero"`
 }
 
@@ -135,6 +141,8 @@ func isValid(x float64) bool { return x >= 0 && x <= math.MaxFloat32 }
 func (s *standaloneAgents) tick(c *Controller, now int64, writes []Write) []Write {
 	r := s.newRound(c, now)
 	agents := s.retain(func(a *Agent) bool {
+		// An agent leaves the set if its policy names a pool, even an unknown one, or if it has had
+		// no recent request.
 		if a.pool != nil || a.policy.Policy.Pool != "" {
 			return false
 		}
@@ -190,7 +198,8 @@ func (s *standaloneAgents) statement(expect []expectation, decided []decision, n
 	return value
 }
 
-// expire removes statements and feedback that are too old.
+// expire removes statements and feedback that are too old. It only frees memory and counts: a
+// statement stays for peerSilence, 30 s, but a plan ignores it after ratesLifetime.
 func (s *standaloneAgents) expire(now int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

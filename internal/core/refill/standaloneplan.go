@@ -14,6 +14,17 @@ import (
 // forecasts and decides. The others use its decision for 5 s, and return to the policy's static
 // rate unless the owner renews it. Every node keeps the rate within the bounds of the policy,
 // whatever it receives.
+//
+// The file uses these terms:
+//
+//   - A forecast has a mean, which is the expected demand in a second, and a bound, which is its
+//     95th percentile.
+//   - Trust, from 0 to 1, is the weight of a forecast. With a static rate of 100, a bound of 200
+//     and a trust of 0.5, the plan aims at 150. A model is in fallback while its forecasts must not
+//     be used, and its trust is then 0.
+//   - The downstream is the service that the agent calls. Its capacity is estimated from what
+//     callers report about it, and is infinite without reports. Only the capacity can lower a rate
+//     below the static one.
 
 // planRound is one plan of all agents without a pool.
 type planRound struct {
@@ -67,6 +78,8 @@ func (s *standaloneAgents) newRound(c *Controller, now int64) *planRound {
 func (r *planRound) plan(a *Agent, o agentForecast) {
 	t := &r.bounds
 	t.set(a.policy)
+	// A tick has lately come very late, so the process was suspended or its clock has jumped. The
+	// forecasts are not used for a while.
 	if r.jumped {
 		o.trust = 0
 	}
@@ -103,6 +116,8 @@ func (r *planRound) plan(a *Agent, o agentForecast) {
 // the owner's decision while it is valid, else the policy's static rate.
 func (r *planRound) rateOf(a *Agent, o *agentForecast, capacity float64) (rate float64, source string, own bool) {
 	static := r.bounds.static
+	// All nodes choose the owner among the members that they reach, by a hash of the agent's name.
+	// The result is 0 if that list is empty, and this node then decides.
 	if owner := decider.Choose(r.members.Ready, a.name); owner != r.self && owner != 0 {
 		rate, source = static, SourcePolicy
 		if peer := r.peers[owner]; peer != nil {

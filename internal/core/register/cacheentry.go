@@ -6,7 +6,9 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// cacheEntry is a register in the memory of the cache: a header, the key, Meta and the value.
+// cacheEntry is a register, which is a replicated value with its version, in the memory of the
+// cache: a header, the key, Meta and the value. Entries are plain bytes in large segments, because
+// the garbage collector would otherwise follow millions of pointers.
 type cacheEntry []byte
 
 // The offsets in the header.
@@ -25,7 +27,8 @@ const (
 	atKey      = 55
 )
 
-// The states of an entry.
+// The states of an entry say what the disk has under its key: nothing (absent), a register with a
+// value (present), or the record of a deletion (deleted).
 const (
 	absent byte = iota
 	present

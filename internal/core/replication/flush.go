@@ -36,6 +36,12 @@ import (
 //     is the seq up to which it has all those changes.
 //   - A row is the replicated record of what one run has consumed under a key.
 //   - A register is a replicated value of which the last write wins.
+//   - A page is one message with changes of one run. A cell is the state of one key, with its rows.
+//   - The stable time is a time that this run announces in its pages. All nodes delete a row of the
+//     run once that time is Options.Idle past the row's last change; see ownrun.go.
+//   - A reserve mark is the stored amount up to which a bucket may admit calls without waiting for
+//     the disk. After a crash, the next start charges the part of it that no row accounts for.
+//   - A receipt records up to which seq this node has deleted rows of a run.
 
 // Flush is everything that changed up to one instant: a batch for the store and pages for the
 // peers. The caller commits the batch with sync and then calls EndFlush. It may send the pages
@@ -154,6 +160,8 @@ func (s *State) takeChanges(tx commit.Tx, f *Flush) {
 	s.own.seq, s.own.flushBegan = f.upto, tx.Now.Mono
 	s.setVector(s.node.Run, antientropy.Vector{Seq: f.upto, Stable: s.own.stable})
 	f.vectors = s.takeVectors(s.node.Run, f.Full)
+	// A vector stays lower on disk while this node may lack a register that it covers; see
+	// doubt.go.
 	s.limitVectors(tx, f.vectors)
 	s.takeCollectedRuns(tx, f) // first, so that the flush does not describe a run that it forgets
 	f.runs = s.runs.takeDirty(f.upto > 0)
@@ -250,6 +258,8 @@ func (s *State) EndFlush(f *Flush, now crdt.Instant, err error) {
 	s.importOpen = s.importOpen && !f.finishesImport
 	s.own.flushStart = f.rowTime
 	s.own.pushed = max(s.own.pushed, f.upto)
+	// unstored says that peers may have rows that this disk lacks. It stays set if rows were
+	// published during the flush, which gave them seqs beyond f.upto.
 	s.own.unstored = s.own.unstored && f.upto < s.own.seq
 	if reuse {
 		s.spareBatch = f.Batch
@@ -279,9 +289,6 @@ func (s *State) noteStored(f *Flush, now crdt.Instant) {
 }
 
 // restamp moves the stable time of the own run as far as the members allow.
-//
-// The stable time travels in this run's pages. All nodes delete a row of the run once that time is
-// Options.Idle past the row's last change.
 func (s *State) restamp(tx commit.Tx) {
 	s.own.advance(tx.Now, s.acks.Min(s.node.Run, s.otherMembers()), s.opts.Idle, s.opts.MessageLife)
 }
@@ -316,7 +323,9 @@ func (s *State) revert(f *Flush, uncertain bool) {
 	// flush.
 	s.own.uncertain = s.own.uncertain || uncertain && !f.PushEarly
 	if f.PushEarly && len(f.Pages) > 0 {
-		s.own.unstored = true // A peer may have missed that push.
+		// The rows have left this node, but are not on its disk. A peer that has missed the push
+		// must get them from memory when it pulls.
+		s.own.unstored = true
 	}
 	tx.End()
 

@@ -36,6 +36,14 @@ import (
 //   - A page is one message with changes of one run.
 //   - A pull asks a peer for the changes that a node lacks.
 //   - To collect a row is to delete it, and to keep its amount only in the total of its key.
+//   - A push is a page that a node sends unasked. A session is a series of pages that cover a range
+//     of seqs. Its last page is complete, and only that page moves the vector.
+//   - A run is sealed once it is known to have ended, and live until then.
+//   - A register is a replicated value of which the last write wins. A tombstone records a
+//     deletion, and ends when the node drops that record.
+//   - A GapError says that changes before a page are missing, so that the node must pull. With
+//     Relayed, it only says that this node has skipped the page, and the rest of the answer still
+//     counts.
 
 // MergePush is MergePushed, followed by Ack.
 func (s *State) MergePush(now crdt.Instant, p *antientropy.Page) (antientropy.Ack, error) {
@@ -88,7 +96,8 @@ func (s *State) mergePage(now crdt.Instant, p *antientropy.Page, pushed bool) er
 	s.node.Clock.Observe(p.Clock, now.Wall)
 	tx := s.node.Begin(now)
 	defer tx.End()
-	// A preface only lets the features decide whether this node may merge the rest of the answer.
+	// A preface is a page at the start of an answer, whose registers follow again later. It only
+	// lets the features decide whether this node may merge the rest of the answer; see preface.go.
 	if !pushed && p.Session == antientropy.PrefaceSession {
 		return s.askFeatures(tx, p, pushed)
 	}
@@ -121,8 +130,11 @@ func (s *State) mergePage(now crdt.Instant, p *antientropy.Page, pushed bool) er
 		if !pushed {
 			s.noteRefused(tx, p)
 		}
+		// An empty page that is not the first of its session only ends that session. This node has
+		// refused the earlier pages as relayed, and has learnt only since then that the run is
+		// sealed. So the gap is no fault of the sender.
 		if gap, ok := errors.AsType[*antientropy.GapError](err); ok && !pushed && len(p.Entries) == 0 && p.AfterSeq > p.FromSeq {
-			gap.Relayed = true // it ends a session whose entries were refused as relayed, before this node learned that the run is sealed
+			gap.Relayed = true
 		}
 		return err
 	}
@@ -141,7 +153,9 @@ func (s *State) mergePage(now crdt.Instant, p *antientropy.Page, pushed bool) er
 		}
 	}
 	if !pushed {
-		s.noteUnmerged(tx, p, m.from.Known) // join ignores late copies
+		// join may have ignored registers that the vector already covered. This node doubts its
+		// vectors if it may lack them; see doubt.go.
+		s.noteUnmerged(tx, p, m.from.Known)
 		s.doubts.noteMove(p, m.from.Known)
 	}
 	m.finish(p)
@@ -216,8 +230,10 @@ func (s *State) mergeCollected(tx commit.Tx, p *antientropy.Page) error {
 	run.on(peerCollectsRun)
 	for i := range p.Entries {
 		e := &p.Entries[i]
+		// If this node had collected the run before this page, the register's feature knew the
+		// register then, and may have dropped it since.
 		if e.Kind != crdt.KindRegister || before && s.regs.Forgets(e.Key) {
-			continue // its owner knew it when the run was collected, and may have dropped it since
+			continue
 		}
 		merged := purged || e.Seq() <= s.recv.Vector(run.Origin).Seq
 		if merged && s.regs.EndsEarly(e.Key) {
@@ -274,6 +290,9 @@ func (m *merger) heard(direct bool) {
 }
 
 func (m *merger) join(e *crdt.Entry) error {
+	// An entry is late if the vector covered it before this page, so that it was merged before. A
+	// repair is the exception: a consistency check has found its rows missing although the vector
+	// covers them.
 	late := !m.from.Repair && e.Seq() <= m.from.Known
 	if late && e.Kind == crdt.KindCounter {
 		// If the counter was deleted and its tombstone has ended, the row would begin it again at

@@ -7,7 +7,10 @@ import (
 )
 
 // A row is the replicated record of what one run, which is one process of a node, has consumed
-// under a key. A page is one message with changes of one run.
+// under a key. A page is one message with changes of one run. A run numbers its changes with seqs,
+// and a node's vector of the run is the seq up to which it has them all. A flush writes the changes
+// to the disk. Rows are published if they go to the peers outside a flush. A new generation of a
+// row counts from 0 again.
 //
 // All nodes delete a row of a live run when it has been idle for Options.Idle, 24 hours by
 // default. If each node judged that by its own clock, one could delete a row that another still
@@ -64,13 +67,16 @@ type stableCandidate struct {
 // maxUnacked bounds the memory of rows that a member has not acknowledged.
 const maxUnacked = 1024
 
-// written notes rows that members have to acknowledge.
+// written notes that members have to acknowledge the rows up to the seq upto, which carry the time
+// ts. It adds nothing if the run has no rows, or no new ones.
 func (o *ownRun) written(upto uint64, ts int64) {
 	n := len(o.unacked)
 	if n > 0 && o.unacked[n-1].upto == upto || upto == 0 {
 		return
 	}
-	if n > 0 && o.unacked[n-1].upto > upto { // rows were published during the flush
+	// Rows with later seqs were published while this flush ran. Their entry covers the rows of the
+	// flush, too, and takes the earlier time.
+	if n > 0 && o.unacked[n-1].upto > upto {
 		o.unacked[n-1].ts = min(o.unacked[n-1].ts, ts)
 		return
 	}

@@ -20,6 +20,15 @@ import (
 // of it is left. A run is sealed when a newer run of the same node exists, or when its node has
 // left or was forgotten. Silence does not seal a run, because its process may be cut off and still
 // admit calls. collect.go decides when the rows of a sealed run may be deleted.
+//
+// The file uses these terms:
+//
+//   - A row is the replicated record of what one run has consumed under a key. A register is a
+//     replicated value of which the last write wins, and refers to the run that has published it.
+//   - A node's vector of a run is the seq up to which it has all changes of that run.
+//   - A page is one message with changes of one run. A session is a series of pages that cover a
+//     range of seqs. The receiver moves its vector only at the page that ends the session.
+//   - To collect a run is to delete its rows, and to keep their amounts only in the totals.
 
 // Runs returns the descriptions of all known runs.
 func (s *State) Runs() map[crdt.Origin]crdt.Run {
@@ -227,7 +236,10 @@ func (t *runTable) noteIncomplete(o crdt.Origin, last uint64) {
 // would bring deleted rows back.
 func (t *runTable) collect(u *knownRun) {
 	if u.on(runBecomesDue) {
-		if have := t.vectors.Vector(u.Origin).Seq; have > u.Final { // by Final, a late node is found to be too old
+		// Final must cover all rows that this node deletes. Where a store has no better record, it
+		// stands for the last deleted seq, and a node with a smaller vector is too far behind for a
+		// pull; see receipts.go.
+		if have := t.vectors.Vector(u.Origin).Seq; have > u.Final {
 			u.Final = have
 			t.dirty[u.Origin] = true
 		}
@@ -257,8 +269,8 @@ func (t *runTable) takeDirty(wroteRows bool) []crdt.Run {
 	return runs
 }
 
-// forget removes the empty runs that were sealed before an instant and that no peer needs, and
-// returns them.
+// forget removes the descriptions of the purged runs that were sealed before an instant and that no
+// peer needs, and returns those runs.
 func (t *runTable) forget(before int64, needed func(crdt.Origin) bool) (forgotten []crdt.Origin) {
 	for o, u := range t.all {
 		if u.stage == runPurged && u.SealedAt < before && !needed(o) {

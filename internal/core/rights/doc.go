@@ -12,6 +12,10 @@
 //     concurrency.
 //   - [Handover] hands the budgets of one node to another node.
 //
+// A roster is a numbered list of the nodes that have equal parts. If it lists A, B and C, each has
+// 200 of a limit of 600. A node's horizon is a time that it has published. The node uses no budget
+// period that begins then or later, so that a new roster can divide those periods.
+//
 // # Guarantee
 //
 // All nodes together admit at most capacity + refill × time of a refilling limit, and at most the

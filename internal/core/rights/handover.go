@@ -45,6 +45,13 @@ import (
 //     which voids all earlier entitlements and handovers.
 //   - A node is outside if its last agreed roster does not list it, and gone if it has left the
 //     cluster for good. It is closed if it has lost its rights to a copy or a restore of its disk.
+//   - An allowance is a node's record of its rights to one budget in one period.
+//   - A node's term is 0 if it runs a release that knows no handovers. Such a node is never a
+//     recipient.
+//   - A node stays unless it has stopped, has asked for a roster without itself (Leaving), is gone,
+//     or is not expected to keep running; see stays.
+//   - A hold reserves an amount for a call that is still running. Under a limit of concurrency, it
+//     occupies a place, which a node may borrow while it waits for its first roster; see borrow.go.
 
 // Entitlement is one node's part of the budgets of all periods that begin in an interval.
 type Entitlement struct {
@@ -389,18 +396,23 @@ type Acceptance struct {
 // maxAccepted bounds the size of a declaration.
 const maxAccepted = 64
 
+// A declaration states by its Revision which later parts of the protocol its node knows. Releases
+// before these state 0.
 const (
 	revisionOfRebalancings = 1 // the node inherits open holds, and gives inherited entitlements away
 	revisionOfSplits       = 2 // it also gives the entitlements of earlier rosters, and pieces of entitlements
 )
 
-// SetRuns sets the present process of each node, as far as it is known.
+// SetRuns sets the present run, which is one process, of each node, as far as it is known.
 func (r *Rosters) SetRuns(runs map[uint64]uint64) { r.runs = runs }
 
 // hasRights reports whether the present process of a node has stated that it has the node's
 // rights. A process on a backup or a copy never does. Suppose that run 7 of B has written its
 // declaration, and run 8 starts on a backup. A handover then passes over B. Run 8 could not decline
 // instead, because it cannot know whether another process of B has accepted that handover.
+//
+// A run of 0 is unknown, or belongs to a release that states none. The node then counts as having
+// its rights.
 func (r *Rosters) hasRights(s *Declaration) bool {
 	return s.Run == 0 || r.runs[s.Node] == 0 || s.Run == r.runs[s.Node]
 }
@@ -423,7 +435,10 @@ func (r *Rosters) Serve() {
 	r.changed()
 	r.own.Stopped, r.own.Leaving = false, 0
 	// The epoch grows with every change of the declaration, so it exceeds every earlier term.
-	if r.own.Term == 0 { // an earlier version may have dropped the acceptances
+	// A term of 0 also results if an earlier release has rewritten the declaration, and has dropped
+	// its acceptances. Unlisted therefore says that the list proves nothing about the earlier
+	// terms.
+	if r.own.Term == 0 {
 		r.own.Term, r.own.Unlisted = r.own.Epoch, r.own.Epoch-1
 	}
 }
@@ -447,6 +462,8 @@ func (r *Rosters) Stop() {
 // permanent is set if the node leaves the cluster. Otherwise, the node may return, so it names
 // itself as the last recipient.
 func (r *Rosters) Handover(wall int64, reachable []uint64, permanent bool) (w Handover, ok bool) {
+	// A node that may return keeps its rights if no other node stays, or only one of three or more.
+	// That node probably stops next, and may be the one that does not start again.
 	if !r.mayMakeHandover() || (!permanent && r.WouldGather(reachable)) {
 		return w, false
 	}
@@ -461,7 +478,8 @@ func (r *Rosters) Handover(wall int64, reachable []uint64, permanent bool) (w Ha
 	return w, len(recipients) > 0
 }
 
-// mayMakeHandover reports whether entitlements describe all that this node has.
+// mayMakeHandover reports whether entitlements describe all that this node has. They do not while
+// the node has accepted a handover that it has yet to execute.
 func (r *Rosters) mayMakeHandover() bool {
 	inheriting := slices.ContainsFunc(r.own.Accepted, func(a Acceptance) bool { return !a.Executed })
 	if r.closed || r.own.Term == 0 || inheriting {
@@ -550,6 +568,8 @@ func (r *Rosters) IsRecipient(w *Handover) bool {
 	if a := r.own.acceptance(w.HandoverID); a != nil || r.closed {
 		return !r.closed && !a.Executed
 	}
+	// This node's turn comes only if it is still in the term that the handover names, and every
+	// recipient before it has declined.
 	for _, h := range w.Recipients {
 		if h == (Recipient{r.own.Node, r.own.Term}) {
 			return !r.declining

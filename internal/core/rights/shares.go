@@ -60,7 +60,9 @@ type Shares struct {
 }
 
 // part returns the smallest part in all rosters that other nodes may use for the periods that begin
-// at an instant: those since the last agreed one.
+// at an instant: those since the last agreed one. A roster applies only to the periods that begin
+// at its From or later. A refilling limit has no periods, so its callers pass the largest start, to
+// which all rosters apply. Without an agreed roster, the node has no part.
 func (s *Shares) part(start, size, unit int64, seed uint64) part {
 	if s.closed {
 		return part{}
@@ -110,7 +112,8 @@ func (s *Shares) Limit(whole *ratelimit.Limit, unit int64, seed uint64) ratelimi
 	return s.part(math.MaxInt64, whole.Capacity, unit, seed).limit(whole)
 }
 
-// Fraction returns this node's part of a large refilling limit, from 0 to 1.
+// Fraction returns this node's part of a large refilling limit, from 0 to 1. maxDebt serves as a
+// limit so large that rounding does not matter.
 func (s *Shares) Fraction() float64 {
 	if p := s.part(math.MaxInt64, maxDebt, 1, 0); p.refill.num > 0 {
 		return float64(p.refill.num) / float64(p.refill.den)
@@ -127,7 +130,8 @@ func (s *Shares) FractionOf(node uint64) float64 {
 	return 0
 }
 
-// Closed is the part of a node that must not use a budget, whatever it has received from others.
+// Closed is the part of a node that must not use a budget, whatever it has received from others. It
+// is so negative that no received amount outweighs it.
 const Closed = -maxDebt
 
 // Budget returns this node's part of the budget of a period that begins at start, in unix ms. It is
@@ -157,6 +161,8 @@ func (s *Shares) Fill(now int64, whole *ratelimit.Limit, unit int64, seed uint64
 	var idle int64
 	for i := range s.rosters {
 		r := &s.rosters[i]
+		// The loop replays the refill under each roster in turn. The ages were measured at the
+		// instant counted. Only the age of the newest roster still grows, if that roster is agreed.
 		age := r.Age
 		if r.Agreed && i == len(s.rosters)-1 {
 			age += max(now-s.counted, 0)
@@ -206,10 +212,12 @@ func (s *Shares) Uptime(now int64) Uptime {
 // no wall clock. If the record has the age 100 s, the last declaration has 160 s, and the part
 // refills 1 token a second, the bucket starts with 60 more tokens.
 func (s *Shares) AtStart(level int64, stored Uptime, whole *ratelimit.Limit, unit int64, seed uint64) int64 {
-	// restored has the rosters of the last declaration on disk. A bucket can reach the disk with
-	// tokens of a roster that this declaration does not show as agreed.
+	// A declaration is what a node publishes about its rosters, and restored has the rosters of the
+	// last one on disk. A bucket can reach the disk with tokens of a roster that this declaration
+	// does not show as agreed. The node will then get the tokens that came with that roster again,
+	// so the bucket keeps only a debt.
 	if !slices.ContainsFunc(s.restored, func(r Roster) bool { return r.Agreed && r.Version >= stored.Roster }) {
-		return min(level, 0) // the level may contain tokens that came with a roster, and the node will conclude that transition again
+		return min(level, 0)
 	}
 	for i, r := range s.restored {
 		if r.Version == stored.Roster {

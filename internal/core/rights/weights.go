@@ -11,6 +11,12 @@ import "slices"
 //
 // Releases up to 0.5.0 use equal rates. So a node with a large part takes more than an equal rate
 // only while all nodes of the roster state that they keep to the weighted one.
+//
+// Each node states that with Weighted, in its own copy of the roster. In the example, the weighted
+// rates are 2/5, 2/5 and 1/5. If the node with the small part still refilled 1/3, and the others
+// 2/5 each, they would together refill 17/15 of the limit's rate. So until all have stated
+// Weighted, a node uses the smaller of its two rates. The invariant is that the rates never add up
+// to more than 1.
 
 // maxWeightedUnits is the size of a limit above which the parts are as good as equal.
 const maxWeightedUnits = 1000
@@ -25,7 +31,9 @@ func smaller(a, b fraction) fraction {
 	return b
 }
 
-// refillOf returns the refill of a node whose part has an equal rate so far.
+// refillOf returns the fraction of the refill that belongs to a part. p.refill is the equal rate.
+// size is the capacity of the whole limit, and unit is the smallest amount that is worth dividing,
+// usually one token.
 func (r *Roster) refillOf(p part, size, unit int64) fraction {
 	units := size / unit
 	// Equal rates are right if the parts are equal: the limit has at most one unit for each node,
