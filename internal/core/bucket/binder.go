@@ -25,6 +25,16 @@ import (
 // call comes at second 30. The binder resizes the bucket as of second 20, so it has 20 + 100
 // tokens. As of second 30, it would have only 30. Only the time of the latest change is known, so
 // this is exact if the policies have changed once since the cell was used.
+//
+// The file uses these terms:
+//
+//   - Under a strict limit, a node spends only its rights, which are its part of the tokens.
+//     c.strict() is the account of these rights, and the shares say which part each node has. Under
+//     an eventual limit, each node has a bucket for the whole limit.
+//   - A budget is an amount for a period, and its account has the kind Periodic. The account of a
+//     rate limit has the kind Refilling.
+//   - A top-up is an amount that was added to a budget. A waiver turns enforcement off for a time.
+//   - A node is catching up from its restart until it has fetched what it has missed.
 
 // binder gives one cell the limit that the present policies, shares and resets define. Each of
 // these is replaced as a whole, and a cell follows when it is used next. The caller has locked the
@@ -46,6 +56,8 @@ type binder struct {
 
 // bindLocked binds the cell to its policy in the present table, and resizes its bucket to that
 // policy's limit.
+//
+// c.bound is the generation in which the cell was bound, or 0 if it has to be bound again.
 func (bn *binder) bindLocked(c *cell, now crdt.Instant) {
 	set := bn.policies.Load()
 	// present is set once the cell's bucket has a level. A cell that only counts needs none: it
@@ -194,6 +206,9 @@ func (bn *binder) strictOf(c *cell, now crdt.Instant) *escrow.Account {
 }
 
 // newStrict begins the state of a bucket without a record of its rights.
+//
+// A rate limit that was eventual until now keeps its level: if 40 of 100 tokens are left, the node
+// starts with its part of the 40, and not of the 100.
 func (bn *binder) newStrict(c *cell, shares *rights.Shares, now crdt.Instant) *escrow.Account {
 	left := c.limit().Capacity
 	wasEventual := c.present && c.strictKind() == escrow.Refilling
@@ -206,6 +221,9 @@ func (bn *binder) newStrict(c *cell, shares *rights.Shares, now crdt.Instant) *e
 }
 
 // leaveStrict sets the level of a new bucket whose limit was strict until now.
+//
+// The node knows only its own rights, and assumes that the others have used the same fraction of
+// theirs. If it has 10 left of its part of 50, a bucket of 100 begins with 20.
 func (bn *binder) leaveStrict(c *cell, now crdt.Instant) {
 	s := c.strict()
 	if s == nil {
@@ -243,7 +261,9 @@ func (bn *binder) lastReset(rule *ratelimit.Rule, owner []byte) crdt.HLC {
 		tenant := name[:len(name)-len(rule.Group)]
 		name = crdt.AppendGroupResetName(append(space[:0], tenant...), rule.Group)
 	}
-	if ctl := bn.epochs.Lookup(name); ctl.Reset > ctl.Deleted { // a deleted agent has new keys anyway
+	// A deletion counts as a reset, too, but needs no new sum, because it gives the agent new keys.
+	// ResetDate is the time of the reset, even if a wrong clock has moved its version ahead.
+	if ctl := bn.epochs.Lookup(name); ctl.Reset > ctl.Deleted {
 		return ctl.ResetDate
 	}
 	return 0
@@ -256,6 +276,8 @@ func (bn *binder) evictable(c *cell, now crdt.Instant, crowded bool) bool {
 	if crowded {
 		age = 0
 	}
+	// The next flush has to write a dirty cell, and to delete a void one. want is a mark that the
+	// flush has to store for a limit with the durability `reserve`; see reserve.go.
 	awaitsFlush := c.dirty != clean || c.void || c.marks().want != 0
 	usedRecently := tickOf(now.Mono)-c.used <= tickOf(age.Nanoseconds())
 	if awaitsFlush || usedRecently {
@@ -263,14 +285,17 @@ func (bn *binder) evictable(c *cell, now crdt.Instant, crowded bool) bool {
 	}
 	account := c.strict()
 	hasRefillingRights := account != nil && c.policy.Strict && account.Kind() == escrow.Refilling
+	// Rights that are still refilling stay, because only the cell in memory counts all the time in
+	// which they refill.
 	if hasRefillingRights && !bn.strictOf(c, now).Full(now.Mono) {
-		return false // the time in which it refills counts only here
+		return false
 	}
 	if c.kind != crdt.KindBucket || c.policy.CountsOnly || c.bucket.Level(now.Mono, c.limit(), bn.view.Load()) >= 0 {
 		return true
 	}
-	// A bucket on disk keeps its debt, but forgets the shares held for peers. A debtor must not
-	// gain by that.
+	// The bucket is in debt. Its level may include predictions, which are tokens that peers are
+	// expected to have consumed, but have not reported yet. The record on disk keeps the debt but
+	// omits the predictions, and a debtor must not gain by that.
 	return crowded && !c.bucket.HasPredictions()
 }
 

@@ -7,7 +7,8 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A cell is the state of one key in memory.
+// A cell is the state of one key in memory. A flush writes the changed cells, which are called
+// dirty, to the store. To bind a cell is to look up its limit in the present policies.
 //
 // A flush has the cells as of the instant at which it began, but copies them later, while calls go
 // on. So a cell that the flush has yet to copy is captured, which means copied for that flush,
@@ -82,9 +83,13 @@ func (ed *editor) residentLocked(sh *shard, hash uint64, key []byte) *cell {
 // cell; else the result is nil.
 func (ed *editor) loadLocked(sh *shard, hash uint64, name []byte, now crdt.Instant, create bool) (*cell, error) {
 	kind, key := crdt.Kind(name[0]), string(name[1:])
+	// A void cell is still in memory, but is about to be deleted, and shard.find does not return
+	// it. It comes back into use unless it is the own bucket of a deleted agent.
 	if c := sh.revive(hash, name, ed.epochs.Deleted); c != nil {
 		ed.captureIfDueLocked(sh, c)
-		ed.binder.reassignLocked(c, now) // an assignment passes over void cells
+		// The agent may have been assigned another policy meanwhile, and an assignment skips void
+		// cells.
+		ed.binder.reassignLocked(c, now)
 		return c, nil
 	}
 	found, err := ed.node.Store.Cell(kind, key, &sh.scratch)
@@ -121,7 +126,9 @@ func (ed *editor) loadLocked(sh *shard, hash uint64, name []byte, now crdt.Insta
 	return c, nil
 }
 
-// eachSiblingLocked calls fn with the other resident inline buckets of c's agent.
+// eachSiblingLocked calls fn with the resident siblings of c. An inline bucket has a limit that a
+// caller has sent with its request. Its siblings are the agent's other inline buckets that count
+// the same consumption, so that a caller gains nothing by changing its limit; see inline.go.
 func (ed *editor) eachSiblingLocked(sh *shard, c *cell, now crdt.Instant, fn func(other *cell)) {
 	var space [keySpace]byte
 	key := c.appendKey(space[:0])
@@ -153,6 +160,9 @@ func (ed *editor) rebindLocked(sh *shard, c *cell, now crdt.Instant) {
 
 // captureIfDueLocked captures a cell that the flush in progress has yet to capture, so that the
 // flush has the state of its own instant.
+//
+// c.dirty names the flush that has to write the cell. Consecutive flushes have different
+// generations, so a cell that first changed after this flush began does not match.
 func (ed *editor) captureIfDueLocked(sh *shard, c *cell) {
 	if sh.capturing != nil && c.dirty == sh.capturing.generation {
 		ed.captureLocked(sh, sh.capturing, c)

@@ -15,6 +15,16 @@ import (
 // the edge node has admitted. Suppose that a gauge shows 40 tokens as used. The edge node has
 // reported 5 that the gauge does not contain yet, and has admitted 3 more since that report. It
 // sets the bucket to 48 used. With 40, it would admit those 8 tokens again.
+//
+// The file uses these terms:
+//
+//   - A cell is the state of one bucket in memory. Its pendingConsumed is what it has admitted
+//     since the last report, and it is dirty until TakeAdmitted has visited it. It is void if it
+//     was deleted.
+//   - A limit is eventual if a decision needs only the use of its bucket, and no other node, pool
+//     or disk.
+//   - A budget is an amount for a period. Its cell has no level, but only a sum (CountsOnly).
+//   - An inline limit is one that the caller sends with its request.
 
 // Eventual returns the plan of a request, nil for an inline limit, and reports whether gauges
 // suffice to decide it. A limit that refills and has warnings needs more, because only a decision
@@ -25,6 +35,8 @@ func (gs *Gauges) Eventual(q *ratelimit.Request) (plan *ratelimit.Plan, ok bool)
 		return nil, fitsGauge(&q.Inline)
 	}
 	c, _ := table.Lookup(q.Agent)
+	// The plan lists the agent's limits. A rule without Compiled is the agent's own bucket, which
+	// the last line checks.
 	for _, r := range c.Plan.Rules {
 		if r.Compiled != nil && r.Unit != ratelimit.Concurrency && (!eventual(r.Compiled) || r.Budget == nil && len(r.WarnAt) > 0) {
 			return c.Plan, false
@@ -63,6 +75,8 @@ func (gs *Gauges) TakeAdmitted(now crdt.Instant, most int) (taken []Admitted, mo
 			} else if c.pendingConsumed > 0 {
 				a := Admitted{Key: keys.of(c), Amount: int64(min(c.pendingConsumed, crdt.MaxCounter))}
 				// A use of at most 5 % of the limit counts as negligible.
+				// The full node compares any other use with its own figure, and sends a gauge if
+				// this table counts too much.
 				if gs.read(c, now, &r) && r.Used > r.Size/20 {
 					a.Used = r.Used
 				}
@@ -91,9 +105,14 @@ func (gs *Gauges) Follow(now crdt.Instant, g *Gauge, wallMS, ageMS, unseen int64
 			c.setTotal(crdt.Total{}.Add(crdt.Delta{Consumed: uint64(g.Used) + own}))
 		// A gauge from before the bucket's last reset is ignored.
 		case g.Reset >= c.extra().reset:
-			c.followReset(now, g.Reset) // its register may arrive later, and must not fill the bucket again
+			// The gauge contains its reset. Note that reset as applied, because it may also arrive
+			// on its own later, and must not fill the bucket again.
+			c.followReset(now, g.Reset)
+			// A fixed window has a Period. Its gauge is dated by the sender's clock, so that the
+			// use of one window does not empty the next. Any other limit needs only the gauge's
+			// age.
 			if c.limit().Period == 0 {
-				wallMS = now.Wall // only a fixed window depends on the other clock: the gauge must not empty the next window
+				wallMS = now.Wall
 			}
 			c.bucket = bucketAt(now, c.limit(), g.Used, wallMS-ageMS)
 			c.bucket.Charge(now.Mono, c.limit(), nil, int64(own))
@@ -104,6 +123,9 @@ func (gs *Gauges) Follow(now crdt.Instant, g *Gauge, wallMS, ageMS, unseen int64
 
 // Relieve lowers the used amount of each bucket to at most the result of most, plus what the
 // bucket has admitted since TakeAdmitted. most must not call the table.
+//
+// An edge node calls it after it has loaded all gauges anew, because an earlier gauge may have
+// shown a use that was refunded since.
 func (gs *Gauges) Relieve(now crdt.Instant, most func(*Reading) int64) {
 	for i := range gs.cells.shards {
 		gs.eachResident(i, now, func(_ *shard, c *cell, r *Reading) {
@@ -136,7 +158,8 @@ func (gs *Gauges) DropIdle(now crdt.Instant, round int) {
 		switch {
 		case c.dirty != clean || idle <= tickOf(fullIdle.Nanoseconds()):
 		// A bucket may go if no limit depends on it, or if it is full. A budget, which has no
-		// Limit, may also go with less than 1 % used, if it has no rollover and has long been idle.
+		// Limit, may also go with less than 1 % used, if it has long been idle and has no rollover.
+		// Most exceeds Size if unused amounts roll over from earlier periods.
 		case r == nil, r.Used <= 0, r.Limit == nil && r.Most == r.Size && r.Used < r.Size/100 && idle > tickOf(budgetIdle.Nanoseconds()):
 			gs.cells.removeLocked(sh, c)
 		}

@@ -13,6 +13,10 @@ import (
 //
 // Each node derives that amount from the rows and the top-ups of the ended periods. It is not
 // stored, so two nodes cannot grant it twice.
+//
+// A top-up is an amount that was added to a budget, and the allowance is what the period has
+// without top-ups. The rows are the replicated counters of consumption. Each period counts them in
+// a sum, which has its own key and its own cell, or state in memory.
 
 // followEndedPeriods gives a budget the unspent top-ups of the periods that an assignment has ended
 // early; see ratelimit.Shortened. With peeks, the buckets of those periods stay out of memory.
@@ -39,7 +43,8 @@ func (e *editor) followEndedPeriods(sh *shard, c *cell, rule *ratelimit.Rule, p 
 	return nil
 }
 
-// followOwnPeriod is followEndedPeriods for a bucket that no call has selected.
+// followOwnPeriod is followEndedPeriods for the period that the bucket's key names. It serves a
+// peer's question about rights and a handover, which name a bucket and come without a call.
 func (e *editor) followOwnPeriod(sh *shard, c *cell, now crdt.Instant) error {
 	rule := c.policy.Rule
 	if rule == nil || rule.Budget == nil || rule.Scope != ratelimit.ScopeAgent || !rule.Budget.WasShortened() {
@@ -63,6 +68,7 @@ type endedSums struct {
 // unspentTopUps returns what some consecutive periods leave of their top-ups. In each period, the
 // allowance is spent first, and then the top-ups that end with the period.
 func (s *endedSums) unspentTopUps(rule *ratelimit.Rule, periods []ratelimit.EndedPeriod) (rest int64) {
+	// rest is what the earlier periods pass on, and restEnd is the latest end of their top-ups.
 	var restEnd int64
 	for i := range periods {
 		p := &periods[i]
@@ -71,6 +77,8 @@ func (s *endedSums) unspentTopUps(rule *ratelimit.Rule, periods []ratelimit.Ende
 		}
 		name := s.name(p.Unit[0], max(s.names.between(p.Start, p.End), p.Start/1000))
 		own := s.editor.binder.topUps.Of(string(name[1:]))
+		// lasting is the amount of the top-ups that end after this period. Only they can pass on,
+		// and only as far as the spending has left them. In the example, that is min(50, 50 - 20).
 		var lasting int64
 		if restEnd > p.End {
 			lasting += rest
@@ -87,7 +95,8 @@ func (s *endedSums) unspentTopUps(rule *ratelimit.Rule, periods []ratelimit.Ende
 	return rest
 }
 
-// allowance returns what a period had without top-ups.
+// allowance returns what a period had without top-ups. That includes what rolled over to it from
+// the periods in p.Past. A past period counts as unused if a reset has forgiven it.
 func (s *endedSums) allowance(rule *ratelimit.Rule, p *ratelimit.EndedPeriod) int64 {
 	var before [ratelimit.MaxCarry]int64
 	for i, past := range p.Past {
@@ -104,6 +113,7 @@ func (s *endedSums) name(unit byte, start int64) []byte {
 	return s.key.Append([]byte{byte(crdt.KindBucket)})
 }
 
+// spent returns the consumption in a sum. After an error, which it leaves in s.err, it returns 0.
 func (s *endedSums) spent(name []byte) int64 {
 	_, hash := s.editor.cells.locate(name)
 	c := s.sh.find(hash, name)

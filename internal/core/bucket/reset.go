@@ -15,10 +15,16 @@ import (
 // So a reset begins a new sum under a key of its own, as a new period does. The nodes do not have
 // to agree on an amount, rows from before the reset that arrive late count in the old sum, and the
 // two resets grant one budget of 1,000.
+//
+// A row is what one run, which is one process of a node, has consumed of a bucket. A cell is the
+// state of a bucket in memory. It has no level (CountsOnly) if it belongs to a budget, or to a
+// strict limit, whose tokens are divided among the nodes.
 
 // ResetLimits fills the buckets of an agent, and the limits that it shares with others. Rows and
 // lifetime totals stay. The caller must not confirm the reset before the returned wait is over.
 func (t *Table) ResetLimits(now crdt.Instant, tenant, agent string) (wait commit.Wait, err error) {
+	// Single means that the agent's own bucket is its only limit. Otherwise, the agent may share
+	// limits with a group, which the agent's own reset does not reach.
 	if c, _ := t.Policies().Table(tenant).Lookup(agent); !c.Single {
 		last := ""
 		for _, rule := range c.Plan.Rules {
@@ -92,9 +98,15 @@ func (s sumNames) before(p *ratelimit.Period, i int) int64 {
 }
 
 // between is the sum of the period from start to end, in unix ms.
+//
+// Suppose that a period runs from second 3,600 to second 7,200. Without a reset in it or after it,
+// its sum is named 3,600. A reset at second 5,000.4 names it 5,001. A reset at second 7,199 or
+// later gives forgiven, because 7,200 names the next period. While that period still runs,
+// sumNames.of keeps the name 3,600 instead.
 func (s sumNames) between(start, end int64) int64 {
 	at := s.reset.WallMS()
-	next := at/1000 + 1 // after the beginning of the period, whose name is taken
+	// Adding 1 keeps a reset in the first second of a period from reusing that period's name.
+	next := at/1000 + 1
 	switch {
 	case s.reset == 0 || at < start:
 		return start / 1000

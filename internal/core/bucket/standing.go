@@ -11,6 +11,14 @@ import (
 // This file reports the standing of an agent: what its limits have left, and what they would decide
 // about a request. It runs the same checks as a decision, but takes nothing and asks no other node.
 // A debit is the amount that the request would take from one limit, with the result of its check.
+//
+// The flags of a mode say how the request is evaluated:
+//
+//   - admitted skips the quotas of the tenant.
+//   - allLimits includes the limits of open holds and of other models.
+//   - withPools also asks the pools, which are capacities that several agents share.
+//   - withLocks shows which strict budgets are locked; see strictlocked.go.
+//   - reporting records the warnings that are due as given, because the caller reports them.
 
 // Standing returns the state of an agent's limits, and takes nothing. It leaves out the limits of
 // sessions unless q names a session.
@@ -48,7 +56,9 @@ func (t *Table) standing(
 		return nil, false, err
 	}
 	defer l.unlock()
-	defer func(pending []ratelimit.Pending) { q.Pending = pending }(q.Pending) // nobody asks the questions that the checks prepare
+	// The check of a strict limit may prepare a request for the tokens of other nodes in q.Pending.
+	// Nobody sends it here, so the caller gets its own list back.
+	defer func(pending []ratelimit.Pending) { q.Pending = pending }(q.Pending)
 	q.Pending = nil
 	holders := make(map[*ratelimit.Rule][]ratelimit.Holder)
 	for i := range debits {
@@ -61,6 +71,9 @@ func (t *Table) standing(
 		} else if err != nil {
 			return nil, false, err
 		}
+		// Each node has a part of a strict limit, its rights, and a real call would fetch missing
+		// ones from the peers. foresee counts those in, and lists the rights of all nodes if it
+		// knows them.
 		if list := t.foresee(d, now, q); list != nil {
 			holders[d.rule] = list
 		}
@@ -104,6 +117,7 @@ type Level struct {
 
 // Level is Standing with the unit.
 func (v *AgentView) Level() Level {
+	// The view has no plan if the agent's own bucket is its only limit.
 	if v.Plan == nil {
 		b := &v.Buckets[0]
 		return Level{Left: b.Level, Size: b.Decision.Capacity}

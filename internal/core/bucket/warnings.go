@@ -21,8 +21,14 @@ import (
 // warning may be due, and the caller then asks TakeWarnings. A budget also changes without a call:
 // by the rows of peers, the expiry of a hold, or a price that arrives late. DueWarnings finds
 // those warnings.
+//
+// A debit is one limit's view of a request: d.size is the size of the limit, d.left is what it has
+// left, and d.held is the part of its consumption that is in open holds. A budget is a limit for a
+// period, and only its debit has d.period. The rule lists the thresholds of the warnings in
+// ascending order, as amounts in WarnAt and as fractions in Warnings.
 
-// warnings are what this node has reported of a bucket.
+// warnings are what this node has reported of a bucket: the first given thresholds, and with
+// denial, that the budget has denied a call.
 type warnings struct {
 	given   uint8 // number of fractions
 	denial  bool
@@ -177,8 +183,10 @@ func (t *Table) dueWarning(tx commit.Tx, key string) (w Warning, err error) {
 		if w.State = t.stateOf(d, tx.Now, k.Tenant, false); w.State.Crossed {
 			d.noteReported(&w.State)
 		}
+		// Only open holds keep a further warning back. A hold that uses all it has reserved ends
+		// without changing the sum, so nothing else would put the budget on the list again.
 		if d.reached(d.size-d.left) > d.reported().given {
-			t.watchLocked(d.c) // a hold may end without changing the sum
+			t.watchLocked(d.c)
 		}
 	})
 	return w, err

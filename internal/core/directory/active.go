@@ -75,7 +75,9 @@ type activeSearch struct {
 	complete bool
 }
 
-// scan reads memory first, because a flush moves cells from there to the disk.
+// scan reads memory first, because a flush moves cells, the states of buckets, from there to the
+// disk. An agent with unsaved consumption counts as active whatever s.since is, but gets rows only
+// from the disk.
 func (s *activeSearch) scan(start string) error {
 	s.buckets.Cells.Unsaved(crdt.KindBucket, start, func(key string, total crdt.Total) {
 		if total != (crdt.Total{}) {
@@ -116,6 +118,9 @@ func (s *activeSearch) agentOf(key string) *Active {
 func (s *activeSearch) addRow(key string, slot storage.Slot) {
 	agent := s.agentOf(key)
 	k, err := crdt.ParseBucketKey(key)
+	// Every bucket of an agent makes it active, but Rows has only its rate limits. It omits
+	// budgets, whose keys have the unit of a period, limits that a caller has sent along (Inline),
+	// consumption beyond an exhausted limit (Excess), and the limits of single sessions.
 	isBudget := k.Limit.Unit != 0
 	isOther := k.Inline != "" || k.Limit.Excess || k.Limit.Scope == crdt.ScopeSession
 	isOwnRate := err == nil && !isBudget && !isOther

@@ -19,6 +19,13 @@ import (
 //   - A division is one distribution of the running budgets among the nodes. A new division voids
 //     the rights of the earlier one.
 //   - The rollover is the unused amount that a budget takes over from earlier periods.
+//   - The allowance records what a node has received, given and used, beside its part of the
+//     budget.
+//   - The shares say which part each node has. s.roster is the number of the division to which the
+//     account belongs, and the part is rights.Closed while the node must not use the budget.
+//   - The rows are the replicated counters of consumption, and t.Spent is their sum for all nodes.
+//   - A hold reserves an amount for a call. Its rest is what it has reserved and not used.
+//   - A budget is paused while it is not strict, after it has been strict in this period.
 
 // budgetRights is what a node knows of one period of a strict budget, beside its allowance of
 // rights.
@@ -58,7 +65,9 @@ func (s *Account) Pause(t Terms) {
 	}
 	if s.kind == Periodic && hasLimit && !s.eventual {
 		s.eventual = true
-		s.pausedAt = min(s.pausedAt, t.Spent) // The rest of holds has returned while no limit counted.
+		// Holds that ended while the budget was dormant have lowered the consumption, and their
+		// rest has returned to the rights already. resume must not return it again.
+		s.pausedAt = min(s.pausedAt, t.Spent)
 	}
 }
 
@@ -81,7 +90,9 @@ func (s *Account) CountMissing(t Terms, n int64) {
 // of that part it lacks, because other nodes have those rights. The moved rights must not be spent
 // before the given flush is durable.
 func (s *Account) RollOver(earlier *Account, t Terms, whole int64, flush uint64) (moved, missing int64) {
-	whole -= max(s.before-t.budgetSize(), 0) // The parts have paid for the rest of s.before.
+	// The parts pay for s.before up to the size of the budget, and the rollover pays for the
+	// excess. With a size of 900 and 1,000 consumed before, a rollover of 300 leaves 200.
+	whole -= max(s.before-t.budgetSize(), 0)
 	moved, missing = s.allowance.Carry(&earlier.allowance, earlier.part, s.shares.Budget(s.start, whole, s.unit, s.seed))
 	if moved > 0 {
 		s.carryFlush = flush

@@ -35,6 +35,12 @@ import (
 //   - pressing tells the peers that this node already has more of the call than it has room for,
 //     and would lose those tokens without the remainder. A peer then gives even if it is collecting
 //     for a call of its own.
+//   - Budget is set if the limit does not refill. There is no bucket then, and any amount fits.
+//   - onCredit is set if the transfer has reserved no room, because asking is slow and the peers
+//     probably have all that it needs. What arrives is for this request alone.
+//   - purpose is forRequests if a call waits, forDebt if the node has spent more than its rights,
+//     forSurvey if it only wants to know what the peers have, and forRefund if it passes a refund
+//     on to the nodes that have spent the tokens.
 
 // Result is what another node has answered.
 type Result struct {
@@ -59,7 +65,8 @@ func (g *Transfer) Collect(nodes []crdt.NodeID, ask func([]Question)) []Result {
 		return results
 	}
 	missing := g.Need
-	lacksRoom := !g.Budget && !g.onCredit && g.Need > g.Room // the excess would be lost if the others have too little
+	// Tokens beyond the room would be lost if the peers had too little for the request.
+	lacksRoom := !g.Budget && !g.onCredit && g.Need > g.Room
 	if g.purpose == forSurvey || lacksRoom {
 		g.survey(results, ask)
 	}
@@ -145,7 +152,8 @@ func leftOf(results []Result) (left int64, unknown int) {
 }
 
 // wish returns what each of n nodes may give beyond the need, so that the next requests need not
-// ask.
+// ask. A request under a limit that does not refill sets no bound, because the giver does: half of
+// what it can spare after the need.
 func (g *Transfer) wish(n int) int64 {
 	if g.Budget && g.purpose == forRequests {
 		return math.MaxInt64

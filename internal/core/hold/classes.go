@@ -135,7 +135,9 @@ func (s *Settlement) split(h *Hold, tokens int64) split {
 
 func (h *Hold) heldClasses() ratelimit.Classes { return h.Held.split.value().Classes() }
 
-// classified adds the classes to a target charge. held reports that the held amount still counts.
+// classified adds the classes to a target charge. held reports that the held amount still counts,
+// because the hold is open, or has expired without returning it. The input and the output then each
+// count at least as much as in the hold's estimate.
 func (h *Hold) classified(charge Amount, held bool) Amount {
 	if len(h.Weighted) == 0 {
 		return charge
@@ -165,25 +167,31 @@ func (h *Hold) weigh(a Amount) (effects []ratelimit.Effect) {
 }
 
 // trackCharges is trackCharge for all buckets of a hold, including the weighted ones. It notes how
-// the hold changes this node's rights to strict limits. Only the node with the custody of the hold,
-// usually its opener, does that; see charge.go.
+// the hold changes this node's rights, which are the tokens of a strict limit that it may spend
+// without asking another node. Only the node with the custody of the hold, usually its opener, does
+// that; see charge.go.
 func (t *Table) trackCharges(mono int64, h *Hold) {
 	before, tracked := h.charged, h.tracked
 	t.trackCharge(mono, h)
 	if len(h.Weighted) == 0 || !t.hasCustody(h) {
 		return
 	}
-	// The classes must return when the tokens do. The earliest time gives the charge before the
+	// h.charged is what the rights have paid for the hold. trackCharge has just set its total, and
+	// its classes must return when its tokens do. The earliest time gives the charge before the
 	// expiry. If trackCharge has counted less than that, the held tokens have returned, and the
 	// latest time gives the charge after the expiry.
 	charge := h.targetCharge(math.MinInt64)
 	if h.charged.below(charge) {
 		charge = h.targetCharge(math.MaxInt64)
 	}
+	// While the replicated counters contain exactly the held amount, the rights pay that amount,
+	// too, whatever the state of the hold.
 	if h.isBookedAsHeld() {
 		charge = h.Held
 	}
 	h.charged.split = charge.split
+	// The first charge of a hold, and all charges while the table is loaded from the disk, only set
+	// the starting point: the stored rights already contain them.
 	if !tracked || !t.loaded {
 		return
 	}

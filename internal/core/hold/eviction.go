@@ -24,6 +24,10 @@ import (
 // repeated settlement with ErrEvicted.
 //
 // Eviction never affects another hold, or a hold that can still be settled.
+//
+// The archive has the ended holds in packed form, and t.ended is a heap of all ended holds, by the
+// time at which they may be forgotten. A hold's ID has a number and a run, which is the process
+// that opened it. A segment is a replicated value, or register, that stores many parts.
 
 // evictedPage has the bits of holds with consecutive numbers of one run.
 type evictedPage struct {
@@ -170,6 +174,8 @@ func (t *Table) MergeEvicted(now crdt.Instant, value []byte) error {
 		page.bits[i] |= b
 	}
 	page.expires = max(page.expires, expires)
+	// A hold can be settled until Times.Late after its expiry, by a clock that may differ by
+	// Times.Skew.
 	page.at = max(page.at, t.dueOf(now, expires)+(t.Times.Late+t.Times.Skew).Nanoseconds())
 	return nil
 }

@@ -19,6 +19,19 @@ import (
 // go into one register, a segment, which holds hundreds of them. A segment never changes: a later
 // state of a part goes into a later segment, and wins by its version. The name of a segment
 // consists of its node, its run and a number.
+//
+// A hold must not come back after a node has dropped it. Suppose that A opens a hold, B settles it,
+// and C later forgets it. If A's segment then reached C again, C would see an open hold. So a table
+// ignores the part of an unknown hold in three cases:
+//
+//   - The part is outdated: it expired more than Times.Cut ago, the longest partition after which
+//     nodes still correct a hold.
+//   - The hold is forgotten: it expired no later than t.forgotten. That does not apply while a
+//     start reads the segments from the disk, which lasts until t.loaded is set.
+//   - The hold is evicted: it was settled or cancelled, and the table has kept only one bit of it.
+//
+// A run is one process of a node. A Retry has the answer to the request that opened a hold, for a
+// client that repeats the request. A weighted bucket counts classes of tokens differently.
 
 const (
 	segmentFormat = 1
@@ -163,11 +176,13 @@ func (t *Table) MergeSegment(now crdt.Instant, name string, value []byte) error 
 	return nil
 }
 
+// joinPart merges one part into its hold, and creates the hold if it is unknown and was not dropped
+// here. terms are what the hold was opened with, which every part repeats.
 func (t *Table) joinPart(now crdt.Instant, id ID, terms *Terms, p *Part) {
 	h := t.find(id)
 	if h == nil {
 		if t.outdated(now, p) || t.loaded && p.Expires <= t.forgotten || t.Evicted(id) {
-			return // nobody settles or corrects it any more, or it was forgotten here
+			return
 		}
 		h = &Hold{ID: id, Terms: *terms, Parts: []Part{*p}, due: t.dueOf(now, p.Expires), arrived: now.Mono}
 		t.byID[id] = h
@@ -203,8 +218,9 @@ func (t *Table) outdated(now crdt.Instant, p *Part) bool {
 }
 
 // SegmentInUse reports whether this node must keep a segment: it knows one of its holds, a retry
-// may need its answer, or a newer version wrote it in a format that this one cannot read. outdated reports that all its holds expired
-// more than Times.Cut ago.
+// may need its answer, or a newer version wrote it in a format that this one cannot read. outdated
+// reports that all its holds expired more than Times.Cut ago. The name may also be that of a
+// register with the bits of evicted holds; see eviction.go.
 func (t *Table) SegmentInUse(now crdt.Instant, name string, value []byte) (inUse, outdated bool) {
 	if IsEvictedName(name) {
 		return t.evictedInUse(now, value)

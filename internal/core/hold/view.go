@@ -2,7 +2,13 @@ package hold
 
 import "github.com/openclaw/clawd/rating"
 
-// View is a hold as callers see it.
+// View is a hold as callers see it. A hold reserves an amount for a call whose cost is not known
+// yet. If it holds 100 tokens and is settled with 60, Charged is 60 and Returned is 40. If it is
+// settled with 130, Charged is 130 and Overrun is 30. An open hold is charged what it holds, or
+// what was reported if that is more.
+//
+// Durable makes answers about the hold wait for the disk. Model is the model for which the amount
+// was estimated, or "" if the caller gave the amount, and Input is the input of that estimate.
 type View struct {
 	ID       ID
 	Agent    string
@@ -34,6 +40,8 @@ func (h *Hold) View(mono int64) View {
 		ID: h.ID, Agent: h.Agent, State: h.State(mono), Tokens: h.Held.Tokens, Used: used.Tokens, Charged: charged.Tokens,
 		Expires: h.expires(), Cancels: h.Cancels, Durable: h.Durable, Model: h.Model, Input: h.Input,
 	}
+	// Each part is what one node states about the hold. A part can also be Late because its node
+	// has only seen the hold expire, which is no late end.
 	for i := range h.Parts {
 		p := &h.Parts[i]
 		v.Late = v.Late || p.Late && (p.Settled || p.Cancelled)

@@ -5,7 +5,18 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Of returns the policy of a bucket: that in its key, or that which matches the name of its agent.
+// This file finds the limit of a bucket from the bucket's key alone. A peer's consumption arrives
+// with only that key, and the policies may have changed since it was made. There are three kinds of
+// keys:
+//
+//   - A key with a scope belongs to one of several limits of a policy, which is called a rule. The
+//     scope says whether the limit counts for an agent, for one of its sessions, or for a group.
+//     For a group, k.Agent is the group's name.
+//   - An inline key contains the limit that a caller has sent with its request.
+//   - Any other key is the agent's own bucket, and has the policy that matches the agent's name.
+
+// Of returns the policy of a bucket. A key that does not parse gets the default policy, and one
+// with an invalid inline limit gets the policy of its agent.
 func (s *Set) Of(key string) *ratelimit.Compiled {
 	k, err := crdt.ParseBucketKey(key)
 	if err != nil {
@@ -25,6 +36,12 @@ func (s *Set) Of(key string) *ratelimit.Compiled {
 }
 
 // limitOf returns the limit of a bucket that belongs to one of several limits.
+//
+// A rule with a Throttle lets calls pass slowly once it is exhausted, and counts them in a second
+// bucket, whose key has Excess. The result is s.orphan, which counts consumption and limits
+// nothing, if the policy has no such bucket: the rule is missing, the rule uses the agent's own
+// bucket (no Compiled), the key does not fit the rule, or the rule has no throttle for an Excess
+// key.
 func (s *Set) limitOf(k *crdt.BucketKey) *ratelimit.Compiled {
 	rule := s.ruleOf(k)
 	switch {
@@ -97,7 +114,9 @@ func scopeOf(rule *ratelimit.Rule) crdt.Scope {
 	return crdt.ScopeAgent
 }
 
-// hasBucket reports whether a key has the kind of the rule's buckets. A key of an earlier form of the limit may not.
+// hasBucket reports whether a key has the kind of the rule's buckets. A key of an earlier form of
+// the limit may not. The key of a budget has the calendar unit of its period, such as a day, and
+// the start of its sum in unix seconds. The key of any other limit has the unit 0.
 func hasBucket(rule *ratelimit.Rule, k *crdt.LimitKey) bool {
 	if rule.Budget == nil {
 		return k.Unit == 0

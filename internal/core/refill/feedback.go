@@ -19,6 +19,16 @@ import (
 //
 // One agent must not lower the estimate for all. After four errors in a row, its further errors
 // are ignored if another agent has succeeded since the first of them.
+//
+// The file uses these terms:
+//
+//   - A tick is one periodic update of a pool. p.window counts what happened since the last one,
+//     and is saturated if the pool has refused a call for lack of tokens.
+//   - p.capacity is this node's own estimate, p.agreed is the estimate that the nodes share, and
+//     p.rate is this node's part of p.agreed. All are in tokens a second.
+//   - p.part is the token bucket that refills at p.rate. It counts µtok, millionths of a token.
+//   - The stated capacity is the one in the pool's settings, p.spec, and may be missing.
+//   - The queue delay is the time for which a call waits at the downstream.
 
 // Outcome is a caller's report about its requests to a downstream.
 type Outcome struct {
@@ -143,9 +153,9 @@ func (p *Pool) reportOf(now int64, agent string, o Outcome) bool {
 	return p.Report(now, o)
 }
 
-// ReturnUnused takes back the µtok of a call that has used nothing, unless a guessed limit
-// applies. The tokens of a rejected call would pass from one waiting caller to the next,
-// and the service would reject all of them.
+// ReturnUnused takes back the µtok of a call that has used nothing. It takes nothing back while a
+// guessed limit applies, because the tokens of a rejected call would then pass from one waiting
+// caller to the next, and the service would reject all of them.
 func (p *Pool) ReturnUnused(now, n int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -241,7 +251,9 @@ func (p *Pool) trafficLocked(now int64, elapsed float64) mlrefill.Traffic {
 		}
 	}
 	t := all.Traffic(elapsed, f.size.observe(all.AdmittedTokens, all.AdmittedCalls))
-	if own := &f.pending; own.Timed >= tellingCalls { // The queue in the peers' older reports may have drained.
+	// The peers' reports are older, and the queue that they show may have drained. So a lower
+	// latency at this node wins, if enough calls were reported with a latency (Timed).
+	if own := &f.pending; own.Timed >= tellingCalls {
 		t.Latency = min(t.Latency, own.LatencySum/own.Timed)
 	}
 	return t
@@ -255,8 +267,10 @@ func (p *Pool) allowedDelayLocked() float64 {
 	return max(p.part.Delay(), p.spec.QueueDelay())
 }
 
-// drainLocked subtracts from the bucket what queues at the downstream beyond what the bucket
-// accounts for. completed is in tokens a second.
+// drainLocked pauses admissions until the downstream has worked off a queue that is longer than
+// allowed. It empties the bucket, and leaves the excess as a debt. If the delay is 2 s too long and
+// this node's rate is 50 tokens a second, the debt is 100 tokens. completed is what the downstream
+// has served, in tokens a second.
 func (p *Pool) drainLocked(now int64, delay, completed float64) {
 	p.adoptLocked(now)
 	beyond := p.capacity.ExcessDelay(delay, p.allowedDelayLocked()) * p.rate * ratelimit.Token
@@ -264,7 +278,9 @@ func (p *Pool) drainLocked(now int64, delay, completed float64) {
 	if !(beyond > 0) || isOutvoted {
 		return
 	}
-	beyond *= min(completed/p.agreed, 1) // A few late answers are no long queue.
+	// A few late answers are no long queue. If the downstream has served only a tenth of its
+	// capacity, only a tenth of the debt applies.
+	beyond *= min(completed/p.agreed, 1)
 	beyond = min(beyond, p.rate*ratelimit.Token*maxDrain)
 	p.part.Drain(now, int64(beyond))
 }

@@ -20,6 +20,11 @@ import (
 // pool to B. A goes down to 40 when publishLocked makes the statement, and B goes up to 60 when
 // hear merges it. The invariant is that the giver lowers its rate before the receiver raises its
 // own. The tokens that belong to the share move from bucket to bucket in the same way.
+//
+// A tick is one periodic update of a pool, and p.window counts the tokens that callers have asked
+// for (offered) and got (admitted) since the last one. Reports are the outcomes of calls, from
+// which a node estimates the capacity. A node's activity is the admissions and the reports of its
+// last tick. p.part is this node's bucket, and adoptLocked sets its rate from the ledger.
 
 // exchange tracks the statements sent and received.
 type exchange struct {
@@ -80,6 +85,7 @@ const (
 // publishLocked returns the statement of this tick, if one is due.
 func (p *Pool) publishLocked(now int64, seconds float64) (mlrefill.Statement, bool) {
 	m := p.c.members.Load()
+	// Without a ledger, there are no shares to publish.
 	if p.ledger.Version() == 0 {
 		return mlrefill.Statement{}, false
 	}
@@ -132,7 +138,9 @@ func (p *Pool) peersExpectDemandLocked() bool {
 // agreedCapacityLocked returns the capacity from which all nodes compute their parts. Nodes that
 // exchange their activity judge the same calls, and their estimates differ only by chance. So
 // their median counts: of 90, 100 and 105, that is 100. The lowest estimate would add up the
-// mistakes of all nodes. The estimate of a node that sends no activity is an upper bound.
+// mistakes of all nodes. The estimate of a node without recent activity is an upper bound instead.
+// That includes the statements of releases up to 0.7.0, which have no activity. A Capacity of 0
+// means that the node has no estimate.
 func (p *Pool) agreedCapacityLocked(now int64) float64 {
 	estimates := []float64{p.capacity.Rate()}
 	most := p.capacity.Limit()
@@ -167,6 +175,7 @@ func (p *Pool) freshPeersLocked(now int64) []mlrefill.Statement {
 func (p *Pool) hear(now int64, s mlrefill.Statement, restored bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// A node's own statement has the shares that it has given away, which it must not use again.
 	if s.Node == p.c.opts.Self {
 		p.ledger.Restore(s)
 		p.adoptLocked(now)

@@ -18,6 +18,25 @@ import (
 // They also wait until the tombstone has the age Options.Tombstones, unless its space has another
 // rule. A space with NeededUntil is the one exception to the invariant: its expired registers wait
 // for a member only for a time.
+//
+// The file uses these terms:
+//
+//   - A register is a replicated value of which the last write wins. A space is the set of
+//     registers of one feature, its owner, and the first byte of a key names it.
+//   - A space is ShortLived if its registers end as fast as clients create them, as do claims,
+//     which record executed calls, and holds, which reserve tokens. They need not reach the age
+//     Options.Tombstones.
+//   - A run is one process of a node, and a seq numbers its changes. A register's Origin and Seq
+//     name the change that wrote it.
+//   - A flush writes the changes that wait in s.buffer to the disk.
+//
+// A register can leave the disk in three ways:
+//
+//  1. It is outdated, which means deleted or expired for long enough, no member is awaited, and the
+//     Collect function of its space agrees.
+//  2. It is a tombstone in a space with an Ending, every member has it, and the owner says that it
+//     is due and not needed. That is called ending early.
+//  3. Its owner removes it with Drop, which leaves no tombstone.
 
 // Walks over the keys find the registers that can be deleted. A round of collection consists of
 // steps, and each step examines one batch of one walk. Claims and holds end as fast as clients
@@ -92,7 +111,9 @@ func (c *census) count(key string, reg *crdt.Register, n int64) {
 
 // endCensus publishes the figures of a walk that has ended.
 func (s *Store) endCensus(_ commit.Tx, w *walk) {
-	if w.space == 0 && !w.hasEnded { // finds the space that earlier processes have freed
+	// After the first pass, tell the store how many bytes of keys are live. From that, it finds the
+	// disk space that earlier processes have freed.
+	if w.space == 0 && !w.hasEnded {
 		s.node.Store.NoteLive(string(crdt.SpaceKV), w.seen.keyBytes)
 	}
 	w.hasEnded = true
@@ -241,7 +262,8 @@ func (s *Store) examine(st *step, key string, reg crdt.Register) {
 	// A deletion cannot be undone, so a recent jump of the clock does not count for the age.
 	wall = min(wall, s.provenFor(st.now, &reg))
 	switch {
-	case s.isExpiredValue(st.expiry, key, &reg): // its timer makes a tombstone of it first
+	// An expired value stays until its timer has made a tombstone of it.
+	case s.isExpiredValue(st.expiry, key, &reg):
 	// The owner of a space with an Ending decides itself when a tombstone is old enough. The
 	// tombstone of an expired value keeps its expiry, and any other has the expiry 0.
 	case space.Ending != nil && reg.Deleted && reg.ExpiresAt < wall:
@@ -284,7 +306,8 @@ func (s *Store) awaitsMember(tx commit.Tx, f *foundRegister, members Members) bo
 		return true
 	case neededUntil(f.key, f.reg) < s.provenFor(tx.Now, &f.reg):
 		return false
-	case s.node.Store.Low(): // a full disk would refuse every reservation
+	// On a nearly full disk, the register does not wait: a full disk would refuse every new hold.
+	case s.node.Store.Low():
 		s.abandoned.Add(1)
 		return false
 	}
@@ -360,7 +383,9 @@ func (s *Store) dropFound(tx commit.Tx, st *step, f *foundRegister) (dropped boo
 		return false, err
 	}
 	st.walk.seen.count(f.key, &f.reg, -1)
-	if s.EndsEarly(f.key) { // reads of such a space pass over the deletion until the store has compacted it
+	// Reads of such a space have to skip each deleted entry until the store has compacted it, so
+	// the store learns how much there is to compact.
+	if s.EndsEarly(f.key) {
 		s.node.Store.NoteFreed(storedBytes(f.key, &f.reg))
 	}
 	return true, nil

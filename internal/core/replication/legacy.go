@@ -10,6 +10,10 @@ import (
 // collected.
 
 // ReceiptsSince returns the time, in unix ms, before which the runs of a store may lack receipts.
+//
+// The stored time is not valid if a release without receipts has used the store last. Any run that
+// the store knows may then lack one, so the time moves to the present, and past the start of each
+// of these runs. now.Proven is the wall time without its recent jumps.
 func ReceiptsSince(disk storage.Queries, now crdt.Instant) (int64, error) {
 	since, valid, err := disk.ReceiptsSince()
 	if valid || err != nil {

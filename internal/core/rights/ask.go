@@ -1,12 +1,15 @@
 package rights
 
-// Ask asks another node for a part of its rights to one limit.
+// Ask asks another node for a part of its rights to one limit. Rights are the tokens of a strict
+// limit that a node may spend without asking. The node gives Need as far as it can, and may give up
+// to Wish in addition. If both are 0, it only tells what it has left.
 type Ask struct {
 	Bucket []byte `json:"bucket"` // key of the limit's bucket
 	Need   int64  `json:"need"`   // what a request lacks
 	Wish   int64  `json:"wish"`   // what would be useful in addition
 	// Roster is the roster version for a limit of concurrency, or a budget's division number.
-	// A node that uses another one gives nothing.
+	// Either number changes when the nodes divide the limit anew, which voids earlier transfers. So
+	// a node that uses another number gives nothing.
 	Roster uint64 `json:"roster,omitempty"`
 	// ID, unless it is 0, makes a question about a refilling limit repeatable: the node gives
 	// once, and repeats its answer.
@@ -19,6 +22,10 @@ type Ask struct {
 }
 
 // Answer is the answer to an Ask.
+//
+// For a limit that does not refill, the asking node books Total, which is all that it was ever
+// given by this node, and not Given. If an answer with 10 is lost and the next one gives 5, Total
+// is 15, so no tokens are lost or counted twice.
 type Answer struct {
 	// Strict is set if the node knows the limit, it is strict, and the node may use its rights to
 	// it.

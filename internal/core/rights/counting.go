@@ -31,6 +31,9 @@ import "slices"
 //     that to the used amount.
 //   - The rest of a hold is the amount that it has reserved and not used.
 //   - A declaration is what one node publishes about its rosters and its parts.
+//   - A roster lists the nodes that have a part of every strict limit.
+//   - Divisions are numbered, and 0 means that the budgets were never divided again. Counted,
+//     HeardCounts and FinalCounts each have the last division for which a node has taken that step.
 
 // countsOf reports whether each node that takes part in the last division has reached a step for
 // it. count returns the last division for which a declaration has reached that step.
@@ -84,7 +87,7 @@ func (r *Rosters) CountsAreFinal() bool {
 
 // AwaitCounts closes the budgets of a division, and of all later ones, until all nodes have
 // counted. A node that counts later would otherwise subtract calls that have already spent new
-// rights.
+// rights. The caller ends a wait that takes too long by passing the next division.
 func (r *Rosters) AwaitCounts(division uint64) {
 	if r.awaitedFrom != division {
 		r.awaitedFrom = division

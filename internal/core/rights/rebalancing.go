@@ -20,6 +20,16 @@ import (
 // that A has all entitlements, and 400 tokens left of a budget of 600. A gives B half of the
 // entitlements, and 200 tokens. If the entitlements brought their full 300, A would keep only 100,
 // and would be in debt under every budget of which it has spent more than half.
+//
+// The file uses these terms:
+//
+//   - A roster lists the nodes that have equal parts of the budgets whose periods begin at or after
+//     its From. An entitlement is one of Of such parts, for the periods that begin in an interval.
+//   - A declaration is what one node publishes about its rosters and its entitlements. Its Revision
+//     tells which parts of the protocol the node knows, and its Epoch grows with every change.
+//   - A node's horizon is a time. The node uses only the periods that begin before it.
+//   - A term is a number that rises when a node hands over its entitlements in order to stop. A
+//     recipient may accept only in the term with which the handover names it.
 
 // rebalancingBit distinguishes the ID of a rebalancing from the ID of a stopping node's handover,
 // which is a term of its node. A rebalancing ends no term, so its node can still accept the
@@ -68,6 +78,8 @@ func (s *Declaration) lastFrom() int64 { return s.Rosters[len(s.Rosters)-1].From
 
 // keepOnly makes entitlements the node's only parts of the periods that begin before until. Its
 // rosters then apply only from that instant on.
+//
+// Began keeps the original From of a roster whose From is raised here.
 func (r *Rosters) keepOnly(entitlements Entitlements, until int64) {
 	for i := range r.own.Rosters {
 		if x := &r.own.Rosters[i]; x.From < until {
@@ -114,6 +126,8 @@ func (r *Rosters) Rebalancing(wall int64, expectsHandover func(node uint64) bool
 	return w, false
 }
 
+// rebalancingOf returns the handover of some entitlements. Its last recipient is this node in its
+// next term, which takes them back after a restart if the whole cluster stops meanwhile.
 func (r *Rosters) rebalancingOf(entitlements Entitlements, recipients []Recipient) Handover {
 	w := Handover{HandoverID: HandoverID{r.own.Node, rebalancingBit | r.own.Epoch}, Entitlements: entitlements, Division: r.own.Division}
 	for _, entitlement := range entitlements {

@@ -29,6 +29,20 @@ import (
 // The parts of the running periods move by other means: a node hands them over (handover.go), or an
 // operator has them divided again, which begins a new division (counting.go). A node's part of the
 // budgets of certain periods is called an entitlement.
+//
+// The file also uses these terms:
+//
+//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
+//   - A roster is First if its creator knew no earlier one, and Anew if it begins a new division.
+//   - x.Agreed is set when the node that publishes x has ended its transition to x. The method
+//     agreed tests whether it may do so.
+//   - A node is outside if its last agreed roster does not list it. It has then given up its part,
+//     and later rosters can do without its announcement; see leave.go.
+//   - A node is closed, or suspended, if it has lost its rights: its disk was copied or restored,
+//     or the node is gone. It adopts and announces nothing.
+//   - The age of a roster is the time for which the node has had its part in it.
+//   - Places are a node's part of the limits of concurrency, which bound the open holds, or
+//     reservations for running calls; see places.go.
 
 // Declaration is what one node publishes about rosters. Only that node writes it, and it leaves the
 // node only when it is on disk.
@@ -110,6 +124,10 @@ const maxRosters = 64
 // Rosters is the protocol by which nodes agree on who has a part of the strict limits, from the
 // view of one node. During a transition, each node uses the smaller of its old and its new part,
 // until every node that may use an earlier roster has announced the new one.
+//
+// changes counts the changes that may affect the result of Shares. With frozen, the node uses no
+// rights for the time being, and with withheld no budgets. It is declining when it accepts no more
+// handovers because it is about to stop, and stopping when it has ended its use of budgets.
 type Rosters struct {
 	own     Declaration
 	saved   int64 // the horizon on disk
@@ -181,7 +199,8 @@ func (r *Rosters) Freeze(frozen bool) {
 // Frozen reports the last argument of Freeze.
 func (r *Rosters) Frozen() bool { return r.frozen }
 
-// Alone reports whether no other member may have rights or may run.
+// Alone reports whether no other member may have rights or may run. That is so if each is gone, or
+// has stopped cleanly while it was outside.
 func (r *Rosters) Alone() bool {
 	others := r.members
 	if x := r.newest(); x != nil {
@@ -237,6 +256,8 @@ func (r *Rosters) Adopt(now int64, in Roster) bool {
 		return false
 	}
 	r.count(now)
+	// These fields describe the node that publishes the roster, so the sender's values do not
+	// apply.
 	in.Agreed = false
 	in.Age = 0
 	in.Idle = 0
@@ -282,7 +303,8 @@ func (r *Rosters) Hear(now int64, s Declaration) bool {
 	default:
 		r.peers[at] = s
 	}
-	r.changes++ // of places
+	// This node's places depend on the declarations of the others.
+	r.changes++
 	return r.agree(now)
 }
 
@@ -290,7 +312,8 @@ func (r *Rosters) Hear(now int64, s Declaration) bool {
 // they have left or were forgotten. It reports whether the own declaration has changed.
 func (r *Rosters) SetMembers(now int64, members, gone []uint64) bool {
 	if !slices.Equal(gone, r.gone) {
-		r.changes++ // of places
+		// This node's places depend on which nodes are gone.
+		r.changes++
 	}
 	r.members, r.gone = members, gone
 	if slices.Contains(gone, r.own.Node) {
@@ -323,9 +346,9 @@ func (r *Rosters) changed() {
 
 // agree ends a transition if no other node can use an earlier roster any more.
 //
-// If tokens move with the capacity (movesTokens), the caller ends the transition with Conclude
-// instead, after it has charged what the released capacity lacked. The first roster releases
-// nothing.
+// With movesTokens, a node whose part grows also gets the tokens of the capacity that the others
+// have released. The caller then ends the transition with Conclude instead, after it has subtracted
+// the tokens that were missing in their buckets; see release.go. The first roster releases nothing.
 func (r *Rosters) agree(now int64) bool {
 	x := r.newest()
 	if x == nil || x.Agreed || r.closed || r.movesTokens && !x.First || !r.agreed(x) {
@@ -335,6 +358,7 @@ func (r *Rosters) agree(now int64) bool {
 	return true
 }
 
+// conclude ends the transition to the newest roster, so that this node uses its part in it.
 func (r *Rosters) conclude(now int64) {
 	r.count(now)
 	x := r.newest()
@@ -350,6 +374,12 @@ func (r *Rosters) conclude(now int64) {
 	r.changed()
 }
 
+// agreed reports whether no other node can use a roster before x any more. There are three ways to
+// know that:
+//
+//   - x is a first roster, and all members and all nodes of other rosters in use have announced it.
+//   - A peer publishes x as agreed.
+//   - This node knows the earlier rosters, and all nodes of those still in use have announced x.
 func (r *Rosters) agreed(x *Roster) bool {
 	announced := func(nodes []uint64) bool { return r.announced(x, nodes) }
 	if x.First { // each node has to see for itself whether there was an earlier roster
@@ -391,8 +421,9 @@ func (r *Rosters) isOrphaned() bool {
 	return found
 }
 
-// others calls fn with the nodes of each roster, except x, that any node may still use. It reports
-// whether fn returned true for all of them.
+// others calls fn with the nodes of each roster, except x, that any node may still use, and with
+// the members that any node awaits for a first roster. It omits the nodes that have gone outside
+// since. It reports whether fn returned true for all of them.
 func (r *Rosters) others(x *Roster, fn func(nodes []uint64) bool) bool {
 	each := func(s *Declaration) bool {
 		for _, y := range s.inUse() {
@@ -542,7 +573,8 @@ func (r *Rosters) Next(wall, margin int64) (next Roster, due bool) {
 	refused = refused || !x.Agreed && isStuck
 	next.Division, next.Anew = r.nextDivision(x)
 	// awaited means that a stopping node waits for a further roster. An ordinary change waits until
-	// all nodes use x, because a node that skipped x would lose the tokens that come with it.
+	// x is settled, which means that all its nodes use it, because a node that skipped x would lose
+	// the tokens that come with it.
 	changed := awaited || next.Anew || !slices.Equal(x.Nodes, next.Nodes)
 	return next, len(next.Nodes) > 0 && (refused || changed && r.settled(x))
 }
@@ -558,7 +590,8 @@ func (r *Rosters) isDisplaced(x *Roster) bool {
 // Redivide asks for a roster that divides the rest of all running periods again, by what the rows
 // show as consumed. This returns the budgets of nodes that are gone without a handover, at a risk:
 // what they admitted without telling a peer can be spent again. It returns the number of that
-// division, or 0 if a member could not take part.
+// division, or 0 if a member could not take part, because it does not respond or runs a version
+// without handovers.
 func (r *Rosters) Redivide() (division uint64) {
 	absent := func(id uint64) bool { return !r.responds(id) }
 	if r.closed || !r.Known() || !r.current() || slices.ContainsFunc(r.members, absent) {
