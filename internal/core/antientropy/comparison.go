@@ -9,6 +9,14 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
+// This file has the messages of the consistency check, which finds changes that a node has lost;
+// package replication runs it. One node hashes the records of a range of keys into sums, and sends
+// a Comparison. The peer computes the same sums, and answers with its records of the sums that
+// differ. If one record of 800 differs and there are 100 sums, about eight records travel.
+//
+// A register is a value of which the last write wins. A cell has the rows of one key and their
+// total, and a row is what one run, which is one process of a node, has consumed under that key.
+
 // MaxCompared is the maximum number of keys in one step of a comparison.
 const MaxCompared = 16384
 
@@ -91,13 +99,14 @@ func DecodeComparison(b []byte) (*Comparison, error) {
 	c.Upto = d.String(crdt.MaxKeyBytes)
 	c.Sums = readSums(d)
 	known := c.Kind == crdt.KindRegister || slices.Contains(crdt.RowKinds[:], c.Kind)
+	// The start of the range must have the prefix, and must not follow its end.
 	if !known || !c.Contains(cmp.Or(c.After, c.Prefix)) {
 		d.Fail(crdt.ErrCorrupt)
 	}
 	return c, malformed(d.End())
 }
 
-// Contains reports whether a key has the prefix, and does not follow the range.
+// Contains reports whether a key has the prefix, and does not follow the range. It ignores After.
 func (r *Range) Contains(key string) bool {
 	return strings.HasPrefix(key, r.Prefix) && (r.Upto == "" || key <= r.Upto)
 }
@@ -134,6 +143,8 @@ func DecodeDifferences(b []byte) (*Differences, error) {
 		return nil, malformed(err)
 	}
 	f := &Differences{Upto: d.String(crdt.MaxKeyBytes), Have: d.VersionVector(), Sums: readSums(d)}
+	// The records have no count, and fill the rest of the message. End rejects what is left after
+	// MaxCompared of them.
 	for d.Len() > 0 && d.Err() == nil && len(f.Records) < MaxCompared {
 		r := Record{Key: d.String(crdt.MaxKeyBytes)}
 		if d.Byte() != 0 {

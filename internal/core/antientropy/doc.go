@@ -3,8 +3,13 @@
 //
 // Every run (one start of one process, see crdt.Origin) numbers its changes. The version vector of
 // a replica has for each run the sequence number up to which the replica knows all changes; it
-// requests the others from its peers. Three rules keep the vector correct if messages are lost,
-// repeated or reordered:
+// requests the others from its peers. A page is one message with changes of one run, and a session
+// is a series of pages for one range of sequence numbers.
+//
+// The invariant is that a vector never passes a change that its replica lacks. Suppose that B has
+// A's changes up to 10, the page with 11 to 20 is lost, and the page with 21 to 30 arrives. If B
+// moved its vector to 30, it would never ask for 11 to 20. Three rules keep the vector correct if
+// messages are lost, repeated or reordered:
 //
 //   - A page must not begin after the receiver's vector ends. Otherwise there is a gap, and the
 //     receiver rejects the page ([GapError]).

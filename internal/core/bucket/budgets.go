@@ -18,7 +18,11 @@ import (
 // which the consumption is forecast.
 
 // measureBudget sets the size and the remainder of a budget, and returns the most that a call can
-// take of it. The size of a prepaid balance is what it had after its last top-up.
+// ever take of it. Both include the top-ups, and the rollover: what earlier periods have left
+// unused, according to d.before.
+//
+// The size of a prepaid balance is what it had after its last top-up. If 900 of 1,000 were spent
+// before a top-up of 500, the size is 600, and not 1,500.
 func (d *debit) measureBudget() (most int64) {
 	rule, spent, added := d.rule, d.c.spent(), d.c.addedTo(d.rule)
 	d.left = rule.Budget.Left(rule.Size, d.period, spent, &d.before) + added
@@ -33,6 +37,8 @@ func (d *debit) measureBudget() (most int64) {
 // and has its warnings checked.
 func (t *Table) noteSpendingLocked(c *cell, now crdt.Instant) {
 	rule := c.policy.Rule
+	// A quiet budget keeps no trend. Budgets of sessions and of Envoy's descriptors are quiet
+	// unless they have warnings, because there are too many of them.
 	if rule == nil || rule.Budget == nil || rule.Quiet {
 		return
 	}
@@ -43,7 +49,8 @@ func (t *Table) noteSpendingLocked(c *cell, now crdt.Instant) {
 	if x.trend == nil {
 		x.trend = new(ratelimit.Trend)
 	}
-	x.trend.Observe(ratelimit.Reading{At: now.Wall, Spent: c.spent()}, rule.Budget.PeriodAt(now.Wall)) // a merge begins no period
+	// PeriodAt only looks the period up, so that the merge of a peer's row begins no period.
+	x.trend.Observe(ratelimit.Reading{At: now.Wall, Spent: c.spent()}, rule.Budget.PeriodAt(now.Wall))
 }
 
 // readings returns the consumption of a budget without the open holds that the debit knows, and
@@ -53,6 +60,7 @@ func (d *debit) readings(now crdt.Instant) (reading, earlier ratelimit.Reading) 
 	if have := d.c.extra().trend; have != nil {
 		trend = *have
 	}
+	// The sum began with its period, or with a later reset. A prepaid balance has no period.
 	began := d.began
 	if d.period.Endless() {
 		began = 0
@@ -83,6 +91,7 @@ func (t *Table) withLimit(now crdt.Instant, q *ratelimit.Request, d *debit, fn f
 	}
 	switch {
 	case d.rule.Budget == nil:
+	// A closed budget has the size 0, and denies every call, so all that it has spent is debt.
 	case d.rule.Closed():
 		d.left = -d.c.spent()
 	default:

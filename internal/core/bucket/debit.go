@@ -22,8 +22,16 @@ import (
 // The invariant is that takeAll takes all debits of a request, or none. Suppose that a call needs
 // 30 tokens, its rate has 100 left, and its budget has 20. The budget denies, and the rate keeps
 // its 100.
+//
+// A limit is a rate, whose bucket refills, a budget, which is an amount for one period, or a limit
+// of concurrency, which counts open holds. A hold is a reservation for a call that still runs. Each
+// of the three can be strict: a node then spends only its rights, which are the tokens that it may
+// use without asking another node; see strict.go.
 
-// checkLimitLocked is checkLocked while the limit is enforced.
+// checkLimitLocked sets the verdict of a debit, and takes nothing. It returns a *LimitError if the
+// limit would deny an amount that it can never allow. Its caller, checkLocked, lets a denied debit
+// pass if an operator has turned enforcement off. A debit without a rule only counts what the agent
+// consumes.
 func (t *Table) checkLimitLocked(d *debit, now crdt.Instant, q *ratelimit.Request) error {
 	rule := d.rule
 	if rule == nil {
@@ -32,11 +40,14 @@ func (t *Table) checkLimitLocked(d *debit, now crdt.Instant, q *ratelimit.Reques
 	view := t.View()
 	most := rule.Size
 	switch {
+	// A closed limit has the size 0, and denies every call. An idle debit belongs to a limit for
+	// other models, which the answer only shows.
 	case rule.Closed():
 		if !d.idle {
 			t.checkZero(d, now)
 		}
 		return nil
+	// The request states no amount, but may use some of what the limit counts.
 	case d.unclassified && d.amount == 0:
 		return t.checkUnclassified(d, now, q)
 	case rule.Strict:
@@ -46,8 +57,10 @@ func (t *Table) checkLimitLocked(d *debit, now crdt.Instant, q *ratelimit.Reques
 	case rule.Unit == ratelimit.Concurrency:
 		t.checkHolds(d, now, q)
 		return nil
+	// The rule is a rate, but its bucket has no level, because the policy changes at this very
+	// moment. The limit counts as full.
 	case d.c.policy.CountsOnly:
-		d.left, d.size = rule.Size, rule.Size // a policy that changes this very moment
+		d.left, d.size = rule.Size, rule.Size
 	default:
 		if a := d.c.adaptive(); a != nil {
 			a.Renew(now.Mono, &d.c.bucket, t.View())
@@ -97,6 +110,7 @@ func (t *Table) checkThrottle(d *debit, now crdt.Instant) error {
 	if err != nil {
 		return err
 	}
+	// The throttle's key is the limit's key with the flag Excess, and without a period.
 	name.Limit.Unit = 0
 	name.Limit.Start = 0
 	name.Limit.Excess = true
@@ -107,6 +121,7 @@ func (t *Table) checkThrottle(d *debit, now crdt.Instant) error {
 		return err
 	}
 	view := t.View()
+	// The throttle has no level, or can never hold the amount, so the verdict stays.
 	if c.policy.CountsOnly || d.amount > c.limit().Capacity {
 		return nil
 	}
@@ -132,7 +147,8 @@ func denierOf(debits []debit) (denier *debit) {
 }
 
 // takeAll takes all debits, or none if one of them is denied or has to wait. It returns the one
-// that denied.
+// that denied. If a debit has to wait, takeAll sets out.Again, and the caller repeats the call
+// after out.Wait.
 func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, out *Outcome) (denier *debit) {
 	if denier = denierOf(debits); denier != nil {
 		// If the debits lack only rights to strict limits, this node asks its peers, and out tells
@@ -144,6 +160,8 @@ func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, 
 	}
 	for i := range debits {
 		d := &debits[i]
+		// A bucket with the durability `reserve` admits only up to a mark on the disk. If the mark
+		// is too low, coverLocked asks for a higher one, and sets out.Again.
 		if d.amount > 0 && d.c != nil && d.c.limit().Durability == ratelimit.Reserve {
 			t.coverLocked(d.sh, d.c, d.amount, out)
 		}
@@ -151,6 +169,7 @@ func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, 
 	if out.Again {
 		return nil
 	}
+	// A pool is a capacity that several agents share. It may deny what their buckets allow.
 	if denier = drawPools(debits, now, q, t.View(), out); denier != nil || out.Again {
 		return denier
 	}
@@ -169,6 +188,8 @@ func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, 
 		if d.amount == 0 || d.c == nil {
 			continue
 		}
+		// The call opens a hold. The return of its unused tokens needs the history of the bucket;
+		// see deficits.go.
 		if q.Holds > 0 {
 			d.c.keepDeficits()
 		}

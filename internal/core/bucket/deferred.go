@@ -30,6 +30,10 @@ import (
 //   - A row is the replicated record of what one run has consumed under a key.
 //   - A pull asks a peer for the changes that a node lacks.
 //   - A register is a replicated value of which the last write wins.
+//   - A cell has all rows of one key, each in a slot. It is clean if no flush needs to write it,
+//     deferred if only a full flush does, and otherwise dirty: the next flush writes it.
+//   - To collect a row is to delete it, and to keep its amount only in the total. The stable time
+//     of its run says when that is safe, unless the run is sealed, which means that it has ended.
 
 // waitingRows is what the rows of peers have changed in a bucket since the last full flush.
 type waitingRows struct {
@@ -89,6 +93,7 @@ func (cs *Cells) deferLocked(sh *shard, c *cell) *waitingRows {
 	if c.more.waiting == nil {
 		c.more.waiting = spareWaitingRows.Get().(*waitingRows)
 		sh.deferred = append(sh.deferred, c)
+		// An early full flush keeps a flood of rows from growing the memory without bound.
 		if len(sh.deferred) == dirtyHigh {
 			cs.node.RequestFull()
 			cs.node.RequestFlush()
@@ -109,7 +114,8 @@ func (cs *Cells) mixLocked(c *cell) {
 
 func (cs *Cells) takeDeferredLocked(sh *shard) {
 	for _, c := range sh.deferred {
-		if c.dirty == deferred { // else it became dirty for another reason, or holds another key by now
+		// A cell in another state has become dirty for another reason, or holds another key by now.
+		if c.dirty == deferred {
 			c.dirty = clean
 			cs.markDirtyLocked(sh, c)
 		}

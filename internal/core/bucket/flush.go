@@ -29,6 +29,14 @@ import (
 //   - A shard is a group of cells with one lock.
 //   - A row is the replicated record of what one run, which is one process of a node, has consumed
 //     under a key.
+//   - The own row of a cell is the row of this process. It counts from 0 again when it begins a new
+//     generation, whose first seq is its Birth.
+//   - A cell is dirty if the next flush must write it. It is deferred if it has only new rows of
+//     peers, which wait in memory for a full flush; see deferred.go.
+//   - A reserve mark is a stored amount up to which the own row may grow without waiting for the
+//     disk. After a crash, the node charges the whole mark; see reserve.go.
+//   - A page is one message with rows, and a session is a series of pages for one range of seqs. A
+//     complete page tells the receiver that it has all changes up to the end of that range.
 
 // Flusher takes the changed cells for a flush, or their rows for peers. One flush runs at a time.
 type Flusher struct {
@@ -74,10 +82,10 @@ func (fl *Flusher) TakeDeferred() {
 	}
 }
 
-// BeginFlush ends the present generation, and takes its dirty cells. Their rows get the seqs after
-// seq, and upto is the last of these. full states that the caller has called TakeDeferred. isFull
-// reports whether the flush is a full one, which is also the case if one was requested since that
-// call.
+// BeginFlush takes the cells that are dirty at this instant, so later changes belong to the next
+// flush. Their rows get the seqs after seq, and upto is the last of these. full states that the
+// caller has called TakeDeferred. isFull reports whether the flush is a full one, which is also the
+// case if one was requested since that call.
 func (fl *Flusher) BeginFlush(tx commit.Tx, stamp Stamp, seq uint64, full bool) (c Changes, upto uint64, isFull bool) {
 	c.adjustments, fl.adjustments = fl.adjustments, nil
 	for i := range fl.cells.shards {
@@ -255,9 +263,8 @@ func (fl *Flusher) RevertFlush(c Changes, pushed bool) {
 
 // Publishing says which rows Publish takes.
 //
-// A page is one message with rows. Only a complete page moves the receiver's version vector, so a
-// row that has left in an incomplete page, or not at all, keeps the flag resend until a complete
-// one has it.
+// Only a complete page moves the receiver's version vector, so a row that has left in an incomplete
+// page, or not at all, keeps the flag resend until a complete one has it.
 type Publishing struct {
 	Stamp    Stamp
 	Unsent   *Changes // of a flush whose pages wait for its fsync; nil = none
@@ -279,9 +286,11 @@ func (fl *Flusher) Publish(now crdt.Instant, seq uint64, p *Publishing) (rows []
 	return k.rows, k.spent, seq
 }
 
-// waitsForDisk reports whether the own row must not be published without a flush. Only the rows of
-// buckets can: all others belong to registers, such as the claim of an event or the expiry of a
-// counter.
+// waitsForDisk reports whether the own row must not be published without a flush. The rows of
+// counters and of usage always wait, because they belong to registers in the same flush, such as
+// the claim of an event or the expiry of a counter. The row of a bucket waits only if it may not
+// leave before its fsync, for example under a reserve mark. Even that row leaves if last is set,
+// which means that the process ends.
 func (c *cell) waitsForDisk(last bool) bool {
 	return c.kind != crdt.KindBucket || !last && c.leavesAfterSync()
 }
@@ -294,13 +303,16 @@ func (fl *Flusher) publishShard(sh *shard, k *capture, seq uint64, p *Publishing
 		end = min(at+captureBatch, len(sh.dirty)) // the list may grow meanwhile
 		for _, c := range sh.dirty[at:end] {
 			consumed, refunded := c.pending()
+			// A row leaves if it has unwritten amounts, or if it must be sent again. A cell is void
+			// if its agent or counter was deleted, and its unwritten amounts then do not count.
 			changed := consumed|refunded != 0 && !c.void
 			if !changed && !(p.Again && c.resend && c.hasOwn()) || c.waitsForDisk(p.Last) {
 				continue
 			}
 			seq++
 			fl.cells.writeOwnRow(k, c, seq)
-			c.resend = !p.Complete // the next complete session needs it, too
+			// After an incomplete page, the next complete session must contain the row again.
+			c.resend = !p.Complete
 		}
 		last := end == len(sh.dirty)
 		sh.mu.Unlock()
@@ -317,6 +329,8 @@ func (fl *Flusher) takeUnsent(unsent *Changes, k *capture, last bool) {
 		sh := taken.shard
 		sh.mu.Lock()
 		for _, c := range taken.list {
+			// The flush has numbered its rows after base. A cell with an earlier seq was dirty for
+			// another reason than a change of its own row.
 			if c.hasOwn() && c.own.Seq > taken.base && !c.waitsForDisk(last) {
 				k.rows = append(k.rows, crdt.Entry{Kind: c.kind, Key: taken.keys.of(c), Row: c.own})
 			}
@@ -325,8 +339,9 @@ func (fl *Flusher) takeUnsent(unsent *Changes, k *capture, last bool) {
 	}
 }
 
-// UnstoredRows returns the published rows in memory within a range of seqs. Beyond what complete
-// sessions have pushed, a row may be one that waits for its fsync.
+// UnstoredRows returns the own rows that were published but may not be on the disk yet, with seqs
+// after from and up to upto, in the order of these seqs. pushed is the seq up to which complete
+// pages have covered this run. last is as in Publishing.
 func (fl *Flusher) UnstoredRows(from, upto, pushed uint64, last bool) (rows []crdt.Entry) {
 	for i := range fl.cells.shards {
 		sh := &fl.cells.shards[i]
@@ -356,16 +371,18 @@ func (fl *Flusher) completeShard(sh *shard, k *capture) {
 	defer sh.mu.Unlock()
 	sh.flushing = nil
 	for _, m := range k.marks {
-		// A reserve mark is the amount up to which a bucket may admit calls without waiting for the
-		// disk. It applies from now on, unless the row has begun a new generation (Birth) since the
-		// capture. A mark from before the first row, with the birth 0, applies to that row.
+		// The mark is on the disk, so it applies from now on, unless the row has begun a new
+		// generation since the capture. A mark from before the first row, with the birth 0, applies
+		// to that row.
 		if m.cell.own.Birth == m.birth || m.birth == 0 {
 			marks := &m.cell.needExtra().marks
 			marks.mark = max(marks.mark, m.mark)
 		}
 	}
 	for _, c := range k.erased {
-		if c.dirty == clean { // else the next flush refers to it
+		// The flush has deleted the cell on the disk. If the cell has become dirty again, the next
+		// flush refers to it, so it stays in memory.
+		if c.dirty == clean {
 			fl.cells.removeLocked(sh, c)
 		}
 	}
@@ -376,6 +393,7 @@ func (fl *Flusher) revertShard(sh *shard, k *capture, pushed bool) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	sh.flushing = nil
+	// The index on the disk still lists each row under its former seq.
 	for _, m := range k.moved {
 		if m.origin == fl.node.Run {
 			m.cell.ownDisk = m.disk
@@ -383,15 +401,19 @@ func (fl *Flusher) revertShard(sh *shard, k *capture, pushed bool) {
 			s.disk = m.disk
 		}
 	}
+	// The rows that the flush would have deleted are still on the disk.
 	for _, d := range k.dropped {
 		m := d.cell.needMore()
 		m.slots = append(m.slots, d.slot)
 	}
+	// An annex is a separate record with the rows of ended runs. The next flush must write it.
 	for _, c := range k.annexed {
 		c.more.annexesStale = true
 	}
 	for _, m := range k.marks {
-		if m.cell.own.Birth == m.birth { // else it applies to an earlier generation
+		// The next flush asks for the mark again, unless the mark belongs to an earlier generation
+		// of the row.
+		if m.cell.own.Birth == m.birth {
 			marks := &m.cell.needExtra().marks
 			marks.want = max(marks.want, m.mark)
 		}
@@ -402,7 +424,9 @@ func (fl *Flusher) revertShard(sh *shard, k *capture, pushed bool) {
 		if !pushed && c.hasOwn() && c.own.Seq > k.base {
 			c.resend = true
 		}
-		if c.reserves() { // the mark on disk still applies to the last generation
+		// The failed flush may have begun a new generation of the row, while the mark on the disk
+		// still refers to the last one. The flag rebirth makes the next flush write the mark again.
+		if c.reserves() {
 			c.needExtra().marks.rebirth = true
 		}
 		fl.cells.markDirtyLocked(sh, c)

@@ -21,6 +21,10 @@ import (
 // could both see 5 open holds under a limit of 6, and both open one. Two nodes can still do that
 // before they have heard of each other's hold. Only a strict limit prevents it, by dividing the 6
 // places among the nodes.
+//
+// A place is the right to have one hold open. A lease is an open hold of a node that has no part in
+// that division. A shadow limit only reports what it would have denied. Sizes and amounts of a
+// limit of concurrency count ratelimit.Token for each hold.
 
 // OpenHolds counts the open holds, to which limits of concurrency apply. The table calls it only
 // while it has a commit.Tx. If group is set, name is the name of a policy whose agents share a
@@ -69,13 +73,16 @@ func (t *Table) Hold(tx commit.Tx, q *ratelimit.Request, admit func() bool, out 
 	if !admit() {
 		return nil
 	}
+	// The return of the hold's unused tokens needs the history of the bucket.
 	c.keepDeficits()
+	// A single policy has one plain bucket, and so no limit of concurrency.
 	if c.policy.Single {
 		return t.decideLocked(sh, hash, c, tx.Now, q, nil, &out.Outcome)
 	}
 	ask := *q
 	ask.Holds = ratelimit.Token
 	err = t.decideLocked(sh, hash, c, tx.Now, &ask, &out.Taken, &out.Outcome)
+	// Pending has the request's transfers from other nodes, which its next attempt needs.
 	q.Pending = ask.Pending
 	return err
 }
@@ -102,6 +109,7 @@ func (t *Table) checkHolds(d *debit, now crdt.Instant, q *ratelimit.Request) {
 		name = d.rule.Group
 	}
 	if d.rule.Shadow {
+		// Only the holds that the limit would have allowed count against it.
 		name, group = ShadowGroup(d.rule, q.Agent), true
 	}
 	d.size = d.rule.Size

@@ -4,9 +4,12 @@ package bucket
 // each a hash tag and the number of a cell. A lookup nearly always reads one cache line of it and one
 // cell, since the tag has 32 bits.
 //
-// All cells of an agent (its inline buckets, older epochs of it) have the same
-// hash and are adjacent in the table, so that they can be listed without a
-// list of their own. The zero value is an empty index.
+// All cells of an agent (its inline buckets, older epochs of it) have the same hash, so one probe
+// finds them all, and they need no list of their own. The zero value is an empty index.
+//
+// The invariant is that no free entry lies between an entry and its home, which is the position
+// that its tag selects. A probe can therefore stop at the first free entry. The length of entries
+// is a power of two, and the table is never full.
 type index struct {
 	entries []uint64 // 0 = free, else tag<<32 | number+1
 	used    int
@@ -91,6 +94,9 @@ func (x *index) remove(tag, number uint32) {
 	}
 	for next := (at + 1) & mask; x.entries[next] != 0; next = (next + 1) & mask {
 		home := uint32(x.entries[next]>>32) & mask
+		// The entry may fill the gap at the position at only if its home is not after that gap.
+		// Both distances wrap around. With a gap at 5, an entry at 7 moves if its home is 4 or 5,
+		// and stays if its home is 6 or 7.
 		if (next-home)&mask >= (next-at)&mask {
 			x.entries[at] = x.entries[next]
 			at = next

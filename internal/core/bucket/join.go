@@ -23,6 +23,11 @@ import (
 //     is the seq up to which it has all those changes.
 //   - A row is the replicated record of what one run has consumed under a key.
 //   - To collect a row is to delete it, and to keep its amount only in the total of its key.
+//   - A generation of a row counts from 0, and its Birth is its first seq. A run begins a new
+//     generation if nodes may have collected the row.
+//   - A cell has all rows of one key, each in a slot, with their total and their bucket.
+//   - An inline limit is one that a caller sends with its request. It has a bucket of its own,
+//     which also counts what the agent consumes under its siblings; see inline.go.
 
 // Source describes the run whose rows a page carries.
 type Source struct {
@@ -38,6 +43,8 @@ type Source struct {
 // Join joins one row of another run, and applies the difference to its bucket. news reports that
 // the row added something.
 func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err error) {
+	// A row is superseded if its agent or counter was deleted, and is then ignored. The owner of a
+	// counter can keep such rows, but a repair never brings them back.
 	if t.Counters.superseded(e.Kind, e.Key) && (from.Repair || !t.Counters.Kept(e.Kind, e.Key)) {
 		return false, nil
 	}
@@ -52,7 +59,10 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 			// those that nodes collect sooner than usual, because their agent keeps no lifetime
 			// total.
 			isResumed = e.Row.Birth <= from.Known && t.Cells.isShortLived(c)
-			if e.Row.Birth <= from.Dropped && !isResumed { // its run would have begun a new generation if the row had been idle
+			// The generation is old enough that this node may have collected it, and then counts it
+			// twice. That should not happen, because a run begins a new generation after its row
+			// was idle. The case is only counted.
+			if e.Row.Birth <= from.Dropped && !isResumed {
 				t.Cells.stats.recounted.Add(1)
 			}
 		}
@@ -72,6 +82,7 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 		if before.Seq == 0 {
 			t.Cells.noteNewRow(c)
 		} else if joined.Birth != before.Birth {
+			// The new generation has replaced the old row, which only the total still contains.
 			t.Cells.noteDropped(c, from.Run, before.Seq)
 		}
 		var taken int64
@@ -84,6 +95,7 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 		}
 		// An annex is a separate record with the rows of ended runs, and must be written again.
 		// Other rows of buckets may wait in memory for a full flush, which also writes the vectors.
+		// For them, the result false keeps the cell out of the next ordinary flush.
 		if have.annex != 0 {
 			c.more.annexesStale = true
 		} else if from.Deferred && c.kind == crdt.KindBucket {
@@ -103,7 +115,9 @@ func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Sourc
 	if c.kind == crdt.KindBucket {
 		t.editor.bindIfDueLocked(sh, c, now)
 		if c.policy.Strict && c.strict() != nil {
-			t.binder.strictOf(c, now) // a new division of a budget begins before this row
+			// A strict budget is divided among the nodes. If a new division is due, strictOf begins
+			// it here, before the total contains this row.
+			t.binder.strictOf(c, now)
 		}
 		t.noteSpendingLocked(c, now)
 	}

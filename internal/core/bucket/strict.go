@@ -23,6 +23,18 @@ import (
 //
 // The node also books each call in its row, as for any other limit, so that all nodes can report
 // what the whole limit has left.
+//
+// The file uses these terms:
+//
+//   - A row is the replicated record of what one process of a node has consumed of a limit.
+//   - A debit is what one request takes from one limit.
+//   - An account has this node's rights to one limit. Its kind is Refilling for a rate, Periodic
+//     for a budget, and Concurrent for a limit on the number of open calls, whose rights are
+//     places.
+//   - A node is frozen while it does not know whether its disk was copied or restored. It then uses
+//     no rights.
+//   - An account is closed if this node has no part of the limit at present. It is unanswered if a
+//     node with a part did not answer the last transfer.
 
 // strictTable is what all strict limits of this node share.
 type strictTable struct {
@@ -58,15 +70,15 @@ func (t *Table) allowStrictLocked(
 	sh *shard, c *cell, now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect, out *Outcome,
 ) bool {
 	rules := c.policy.Plan.Rules
-	// The general path handles a limit of 0, warnings, and a request that is repeated after a
-	// transfer, which may have tokens of its own.
+	// The fast path needs a single rule, which is the capacity of the agent's own bucket. The
+	// general path handles a limit of 0, warnings, and a request that is repeated after a transfer,
+	// which may have tokens of its own.
 	if len(rules) != 1 || !rules[0].Own() || rules[0].Size == 0 || len(rules[0].WarnAt) > 0 || len(q.Pending) > 0 {
 		return false
 	}
 	n := q.Tokens
 	s := t.binder.strictOf(c, now)
 	limit := c.limit()
-	// A frozen node does not know yet whether its disk went back in time, and uses no rights.
 	if s.Shares().Frozen() {
 		return false
 	}
@@ -140,6 +152,8 @@ func (t *Table) checkStrict(d *debit, now crdt.Instant, q *ratelimit.Request) er
 	c, s, err := t.rightsOf(d, now, q)
 	d.size = d.rule.Size
 	switch {
+	// There is no account if the bucket could not be read, or if the policy changes at this very
+	// moment. The client may try again at once.
 	case s == nil:
 		d.verdict, d.wait = denied, time.Millisecond
 	case s.Kind() == escrow.Periodic:
@@ -166,6 +180,8 @@ func (t *Table) checkStrict(d *debit, now crdt.Instant, q *ratelimit.Request) er
 		d.transfer = nil
 	case missing > 0:
 		s.NoteShortage()
+		// Without other nodes, the rights of all nodes are known at once. observeRights checks
+		// whether they still add up to the remainder of a budget.
 		if len(s.Shares().Others()) == 0 {
 			t.observeRights(c, s, now)
 		}
@@ -184,17 +200,22 @@ func (t *Table) checkStrict(d *debit, now crdt.Instant, q *ratelimit.Request) er
 
 // waitForRights is the time after which a request that lacks rights may succeed.
 func (t *Table) waitForRights(d *debit, s *escrow.Account, now crdt.Instant) time.Duration {
+	// Backoff is the rest of the pause after a transfer that has brought too little.
 	wait := s.Backoff(now.Mono)
 	switch {
 	case s.Closed():
 		wait = time.Second
 	case s.Kind() == escrow.Refilling:
+		// The request waits for the refill of what no node had at the last transfer. A node that
+		// did not answer may have that amount, so the refill then counts for at most a second.
 		missing := d.amount - s.Left(now.Mono) - s.LeftElsewhere()
 		refill := d.c.limit().TimeFor(max(missing, 0))
 		if s.Unanswered() {
 			refill = min(refill, time.Second)
 		}
-		if d.c.movesWholeCalls(s, now.Mono, d.amount, d.size) && !s.Unanswered() { // the pause ends when the call fits
+		// A limit that holds only a few calls fetches each call as a whole. Its pause ends as soon
+		// as the rows show room for the call, so only that refill counts.
+		if d.c.movesWholeCalls(s, now.Mono, d.amount, d.size) && !s.Unanswered() {
 			wait = 0
 			refill = d.c.limit().TimeFor(max(d.amount-d.left, 0))
 		}

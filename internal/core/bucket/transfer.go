@@ -19,6 +19,10 @@ import (
 // A transfer starts only if the request lacks nothing but rights. Suppose that a call at A lacks
 // 20 tokens of a strict budget, and also exceeds its rate. It is denied at once, because fetching
 // the 20 from B would only delay that denial.
+//
+// A transfer is one attempt to get rights from the other nodes, and a question is its message to
+// one of them. An account has this node's rights to one limit. The rows are the replicated records
+// of what the nodes have consumed, so they show, with a delay, what the whole limit has left.
 
 // transferOf returns the last transfer of a request for a bucket, or nil.
 func transferOf(q *ratelimit.Request, c *cell) *escrow.Transfer {
@@ -30,12 +34,16 @@ func transferOf(q *ratelimit.Request, c *cell) *escrow.Transfer {
 	return nil
 }
 
-// prepareTransfer returns a question for what a request lacks, or nil if it must be denied.
+// prepareTransfer returns a transfer for what a request lacks, or nil if the request must be
+// denied. A new transfer has no effect until requestRights starts it.
 func (t *Table) prepareTransfer(c *cell, d *debit, now crdt.Instant, q *ratelimit.Request, missing int64) *escrow.Transfer {
 	before := d.transfer
-	if before.InFlight() { // the caller has waited for the transfer of another limit
+	// The request was repeated because the transfer of another limit has ended, while this one
+	// still runs. It waits again, but only a bounded number of times, because a node that stops
+	// sends no transfers.
+	if before.InFlight() {
 		if !before.WaitAgain() {
-			return nil // nobody sends it
+			return nil
 		}
 		return before
 	}
@@ -49,11 +57,15 @@ func (t *Table) prepareTransfer(c *cell, d *debit, now crdt.Instant, q *ratelimi
 	// The request has used all its tries. If the replicated rows still say that the call fits, this
 	// node corrects its estimate of the whole limit by the answers of the peers.
 	if before.GiveUp() {
-		if c.fitsElsewhere(s, now.Mono, call) { // the rows do not show refill that a full part has forfeited
+		// The rows can show too much: a node whose part is full loses its refill, and no row
+		// records that.
+		if c.fitsElsewhere(s, now.Mono, call) {
 			c.setWholeLeft(now.Mono, s.Left(now.Mono)+s.LeftElsewhere())
 		}
 		return nil
 	}
+	// After questions that brought too little, the account pauses. A refund shortens that pause,
+	// and rows that show room for the call end it.
 	s.ReviewBackoff(c.refunded, c.fitsElsewhere(s, now.Mono, call))
 	if !t.mayTransfer(s, now) {
 		return nil
@@ -103,8 +115,8 @@ func (t *Table) transferAll(debits []debit, now crdt.Instant, out *Outcome) bool
 		}
 	}
 	// A bucket with the durability `reserve` needs a mark on the disk before it admits the call.
-	// Asking for it here saves the repeated call a second wait.
-	var marks Outcome // are raised in the meantime
+	// Asking for it during the transfer saves the repeated call a second wait.
+	var marks Outcome
 	for i := range debits {
 		if d := &debits[i]; d.amount > 0 && d.c != nil && d.c.limit().Durability == ratelimit.Reserve {
 			t.coverLocked(d.sh, d.c, d.amount, &marks)
@@ -139,6 +151,8 @@ func (t *Table) noteDenial(debits []debit) {
 			continue
 		}
 		d.left = min(d.left, d.amount-1)
+		// An account is closed if this node has no part of the limit at present. It is unanswered
+		// if a node with a part did not answer the last question.
 		if d.rights.Closed() {
 			t.strict.deniedNoRights.Add(1)
 		} else if d.rights.Unanswered() {
@@ -157,6 +171,7 @@ func (t *Table) EndTransfer(now crdt.Instant, g *escrow.Transfer, results []escr
 		return
 	}
 	t.editor.bindIfDueLocked(sh, c, now)
+	// The policy has changed during the transfer, so nothing needs the rights any more.
 	if !c.policy.Strict {
 		g.Abandon(now.Mono)
 		return
@@ -166,6 +181,8 @@ func (t *Table) EndTransfer(now crdt.Instant, g *escrow.Transfer, results []escr
 		t.Cells.markDirtyLocked(sh, c)
 		t.collectDebt(c, now)
 	}
+	// The answers have just told what the other nodes have left. observeRights checks whether the
+	// rights of all nodes still add up to the remainder of a budget.
 	if s.AnsweredAt(now.Mono) {
 		t.observeRights(c, s, now)
 	}

@@ -23,8 +23,12 @@ import (
 // its call. A also keeps those 10 from other nodes until the call has taken them, for at most a
 // second.
 
-// Serves reports whether this node can answer a question: its account is not closed, and belongs
-// to the same division of a budget, or the same roster of places, as the peer's account.
+// Serves reports whether this node can answer a question: its account is not closed, and belongs to
+// the same division of a budget, or the same roster of places, as the peer's account.
+//
+// An account is closed if this node has no part of the limit at present. A division is one
+// distribution of the budgets among the nodes. A roster is a numbered list of the nodes that share
+// the places of a limit of concurrency, each of which allows one open call.
 func (s *Account) Serves(ask *rights.Ask) bool { return !s.Closed() && s.roster == ask.Roster }
 
 // AcceptRefund answers a peer that forwards a refund.
@@ -36,7 +40,12 @@ func (s *Account) AcceptRefund(mono, n int64) rights.Answer {
 // Give deducts rights for another node, and returns the answer. The caller must store the account
 // before it sends the answer. Of a budget or a limit of concurrency, Give rounds the need up and
 // the wish down to whole units.
+//
+// The need is what the peer's request lacks, and the wish is what would be useful in addition. If
+// this node has 100 to spare, a need of 20 and a wish of 50 get 20 + 40.
 func (s *Account) Give(now crdt.Instant, self, to crdt.NodeID, ask *rights.Ask) rights.Answer {
+	// A pressing peer has collected a part of its call's tokens, and would lose them unless it gets
+	// the remainder. It is served even if this node would go first.
 	if !ask.Pressing && s.collectsBefore(self, to, now.Mono) {
 		return rights.Answer{Strict: true, Left: s.spare(now.Mono), Spent: s.Refundable(now.Mono)}
 	}
@@ -60,6 +69,8 @@ func (s *Account) spare(mono int64) int64 { return max(s.Left(mono)-s.kept.at(mo
 
 // collectsBefore reports whether this node collects the fractions of a call, and goes before
 // another node. Without an order, two nodes would exchange their fractions, and both deny.
+// collecting counts the open transfers that fetch a whole call, and lastCall is the amount of the
+// last one.
 func (s *Account) collectsBefore(self, other crdt.NodeID, mono int64) bool {
 	return s.collecting > 0 && self < other && s.spare(mono) < s.lastCall
 }

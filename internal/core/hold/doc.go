@@ -9,11 +9,16 @@
 //
 // Any node may settle a hold. Each node that does something about a hold writes
 // a [Part] of its own: the usage that was reported to it, whether it ended the
-// hold, and the amount that it booked in its rows. A hold is the join of its
-// parts, and its target charge follows from that join. The node that settles
-// books the difference between the target charge and the booked amounts of all
-// parts. If two nodes settle without knowing of each other, both book it, and
-// one node, the same one for every observer, corrects the sum.
+// hold, and the amount that it booked in its rows, the replicated counters of
+// consumption. A hold is the join of its parts. From that join follows its
+// target charge: the held amount while it is open, and the used amount after
+// its settlement. The node that settles books the difference between the target
+// charge and the booked amounts of all parts.
+//
+// The invariant is that the booked amounts come to equal the target charge.
+// Suppose that A opens a hold of 100, and that B and C each settle it with 60
+// without knowing of each other. Both book -40, so the sum is 20. When the parts
+// have arrived, one node, the same one for every observer, books the missing 40.
 //
 // A part and the rows that it describes enter the same flush, so that no crash
 // separates them. That is the task of the caller, like everything else that has

@@ -7,6 +7,10 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
+// A hold reserves tokens and money for a call whose cost is not known yet. A settlement reports
+// what the call has used, and the final one returns the rest. A hold of 1,000 tokens that is
+// settled with 300 thus returns 700. A µtok is a millionth of a token.
+
 // Request asks to open a hold. It is the same value from the HTTP handler to the replica.
 type Request struct {
 	ratelimit.Request               // Tokens and Money are held; Calls stay consumed
@@ -17,9 +21,11 @@ type Request struct {
 	Model            string
 	Input, MaxOutput int64
 	// Call asks the node to set the amounts from the description of a model call, in place of Model.
-	Call  *ratelimit.ModelCall
+	Call *ratelimit.ModelCall
+	// Marks state how the hold was opened, and become part of its ID.
 	Marks Marks
-	// Lease states that the caller renews the hold if the node shortens it to LeaseTTL.
+	// Lease states that the caller renews the hold if the node shortens it to LeaseTTL. The hold of
+	// a caller that has died then ends soon.
 	Lease bool
 }
 

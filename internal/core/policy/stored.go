@@ -9,16 +9,25 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Stored is the value of a policy's register: the JSON of the policy, and what that JSON omits.
+// Stored is the value of a policy's register: the JSON of the policy, and what that JSON omits. The
+// register is the replicated value that stores the policy under its name. The policy is in one of
+// three members, and the first that is set applies:
+//
+//   - Latest, if a limit was renamed or has changed its window, and continues its earlier sum. The
+//     embedded Policy then has only the name.
+//   - A legacy member, which only earlier releases have written. The embedded Policy is then a
+//     decoy for releases that would have misread the real one; see legacyMembers.
+//   - The embedded Policy.
 type Stored struct {
 	ratelimit.Policy
-	// Latest replaces the policy if that has edited limits. Continued has what these limits keep,
-	// by their names. Release 0.9.0 reads Continued only beside Latest.
+	// Continued has, by the names of the limits, what each edited limit keeps of its earlier form,
+	// so that the edit grants no second budget. Release 0.9.0 reads Continued only beside Latest.
 	Latest    *ratelimit.Policy              `json:"latest,omitempty"`
 	Continued map[string]ratelimit.Continued `json:"continued,omitempty"`
 	// CountsAs is the name under which a renamed policy counts its shared limits.
 	CountsAs string `json:"counts_as,omitempty"`
-	// Lineage belongs to a team or a member.
+	// Lineage has the stamps by which a team, a member or a renamed policy merges field by field.
+	// It is nil for a policy that a later write replaces as a whole.
 	Lineage *Lineage `json:"lineage,omitempty"`
 
 	legacyMembers
@@ -59,6 +68,8 @@ func (s Stored) Validate() error {
 		return fmt.Errorf("%w: it counts under an invalid name", ratelimit.ErrInvalidPolicy)
 	}
 	for name, c := range s.Continued {
+		// Key is the limit's name in the keys of its buckets. End is set if a sum of an earlier
+		// window continues, and Unit is then the calendar unit of that window.
 		if c.Key != "" && crdt.ValidLimitName(c.Key) != nil || c.End != 0 && (ratelimit.Window{Unit: c.Unit}).Validate() != nil {
 			return fmt.Errorf("%w: limit %q continues an invalid sum", ratelimit.ErrInvalidPolicy, name)
 		}

@@ -21,9 +21,15 @@ import (
 // has not seen that, moves it to "sales" at 12:05, both record that "search" has ended. B's Move
 // shows that it does not follow A's, so the timeline puts "ads" into the five minutes between
 // them.
+//
+// A policy applies to the agent of its name, or to those that match its pattern, and its parent is
+// their team. The identity of a policy is its GroupName, which a rename keeps. A deleted policy can
+// be created again with the same identity.
 
 // Place is the part of a policy that decides the team of its agents. The zero value is that of a
-// policy that does not exist.
+// policy that does not exist. Match is its pattern, if it has one. Envoy marks a policy for the
+// descriptors of Envoy, whose wildcards do not match a slash, and Alias is a second pattern of such
+// a policy.
 type Place struct {
 	Exists bool   `json:"exists,omitempty"`
 	Match  string `json:"match,omitempty"`
@@ -166,6 +172,8 @@ func (s *Set) Timeline(tenant string, past []Past) *Timeline {
 		p := &present[i]
 		t.spans[p.Name] = append(t.spans[p.Name], span{PlaceOf(p), math.MaxInt64, idOf(s.of(tenant).byName[p.Parent].policy)})
 	}
+	// Each distinct way in which a policy has matched agents is one candidate. The parent plays no
+	// part in matching, and is read from the span at the time in question.
 	var entries []glob.Entry[candidate]
 	for name, spans := range t.spans {
 		var seen []Place
@@ -258,7 +266,10 @@ func (t *Timeline) Stints(agent string) (stints Stints) {
 	for at := int64(math.MinInt64); at != math.MaxInt64; {
 		view := instant{Timeline: t, at: at, next: math.MaxInt64}
 		teams := view.teams(agent)
-		isOtherTeam := teamID != "" && view.teamID != "" && view.teamID != teamID // it may have the name of a deleted one for a while
+		// A team may have the name of a deleted one for a while. A change of identity therefore
+		// begins a stint even if the names stay the same. An empty identity is unknown, and proves
+		// no change.
+		isOtherTeam := teamID != "" && view.teamID != "" && view.teamID != teamID
 		teamID = view.teamID
 		if len(stints) == 0 || isOtherTeam || !slices.Equal(stints[len(stints)-1].Teams, teams) {
 			stints = append(stints, Stint{at, teams})
@@ -294,7 +305,7 @@ func (v *instant) teams(agent string) (teams []string) {
 	return teams
 }
 
-// parentOf returns the parent of the policy that matches an agent.
+// parentOf returns the parent of the policy that matches an agent. Exact names go before patterns.
 func (v *instant) parentOf(agent string) string {
 	for _, c := range v.exact[glob.Composed(agent)] {
 		if parent, ok := v.matches(c); ok {
@@ -309,6 +320,8 @@ func (v *instant) parentOf(agent string) string {
 	return ""
 }
 
+// matches reports whether the policy of a candidate matched agents in that way at this instant, and
+// returns the parent that it had then.
 func (v *instant) matches(c candidate) (parent string, ok bool) {
 	s := v.span(c.policy)
 	parent, s.Parent = s.Parent, ""

@@ -17,6 +17,15 @@ import (
 // and B a moment later creates the same team with only a list of models. B gives its empty limits
 // the earliest possible stamp, so the merged team has both the budget and the list. With B's own
 // stamp on every field, the team would have no budget.
+//
+// The file uses these terms:
+//
+//   - A stamp is the version and the writer of a change.
+//   - A register is the replicated value that stores a policy under its name, and a tombstone is a
+//     deleted register. A record is the decoded form of either.
+//   - The identity of a policy is its GroupName, which a rename keeps. Records with the same
+//     identity merge. CountsAs has the identity if it differs from the name.
+//   - A trace is the tombstone that a renamed policy leaves under its old name.
 
 // Writer turns one edit of a tenant's policies into registers.
 type Writer struct {
@@ -49,6 +58,9 @@ func (s *Set) NewGroupName(tenant, name string) string {
 	id, suffix := name, crdt.HLC(0)
 	for {
 		holder := records[id]
+		// The identity is free if no policy has had it, or if a deleted policy of the same name
+		// has. Otherwise, the suffix follows from the holder's stamps, which are equal on all nodes
+		// that have received the same changes of it.
 		if holder == nil || !holder.exists() && holder.policy.Name == name {
 			return id
 		}
@@ -88,10 +100,11 @@ func (w *Writer) Put(put Put) (Change, error) {
 		w.create(have, wanted, &put)
 	}
 	wanted.policy.Parent = p.Parent
-	// The record names its parent by identity. If that parent has not arrived, or only as the trace
-	// that a rename leaves under the old name, the record keeps that identity.
+	// The record names its parent by identity. If that parent has not arrived, or only as a trace,
+	// another policy may have its name for the time being. The record then keeps the identity that
+	// it has, so that the edit does not move it to that other policy.
 	named := w.before.records[wanted.parentID]
-	awaitsParent := wanted.parentID != "" && (named == nil || named.isTrace()) // another policy has its name only meanwhile
+	awaitsParent := wanted.parentID != "" && (named == nil || named.isTrace())
 	if put.Parent != nil && !awaitsParent {
 		wanted.parentID = put.Parent.GroupName()
 	}
@@ -121,7 +134,9 @@ func (w *Writer) update(have, wanted *record, put *Put) *record {
 			next.take(field, wanted)
 		}
 	}
-	if put.Whole && is.Parent == "" { // also if the parent was missing
+	// A whole policy without a parent always stamps that field. If the former parent is missing on
+	// this node, the comparison above finds no change, and the record would keep that parent.
+	if put.Whole && is.Parent == "" {
 		next.take(FieldParent, wanted)
 	}
 	return next
@@ -137,9 +152,12 @@ func (w *Writer) create(predecessor, wanted *record, put *Put) {
 		deleted = predecessor.stamps.Deleted
 	} else if put.Replaces.Deleted {
 		switch r, _ := decode(&Change{Key(w.tenant, put.Policy.Name), *put.Replaces}); {
-		case r == nil && put.Policy.CountsAs == "": // the tombstone of a plain policy
+		// The tombstone of a plain policy has no record, and its identity was its name. It concerns
+		// the new policy only if that has the same identity.
+		case r == nil && put.Policy.CountsAs == "":
 			deleted = Stamp{put.Replaces.Version, put.Replaces.Writer}
-		case r != nil && r.id == wanted.id: // memory has it no more
+		// The tombstone has the same identity, but its record is no longer in memory.
+		case r != nil && r.id == wanted.id:
 			deleted = r.stamps.Deleted
 		}
 	}
@@ -163,6 +181,8 @@ func (w *Writer) Delete(name, lastName string, revokesKeys bool) (Change, error)
 	next.stamps.Deleted = w.stamp
 	next.revokesKeys = revokesKeys && have.policy.Parent != ""
 	isOfTeam := isTeamOrRenamed(have.policy) || isTeamOrRenamed(w.before.byName[have.policy.Parent].policy)
+	// The tombstone has stamps unless the policy was plain, belongs to no team, and the edit only
+	// deletes it. A plain tombstone could carry neither the identity nor revokesKeys.
 	next.stamped = have.record.stamped || next.revokesKeys || isOfTeam || name != lastName
 	return w.change(lastName, next)
 }

@@ -2,8 +2,12 @@ package refill
 
 import "sync"
 
-// agentSet holds the recently active agents of one pool, or those without a pool. Only these
-// are planned.
+// agentSet holds the recently active agents of one pool, or those without a pool. A pool is a
+// capacity that several agents share. Only these agents are planned, which means that their refill
+// is computed again.
+//
+// An agent is in the list at most once: Agent.listed is set while it is there, and changes only
+// under mu. An agent that was removed returns with its next request.
 type agentSet struct {
 	mu     sync.Mutex
 	list   []*Agent
@@ -43,7 +47,9 @@ func (s *agentSet) retain(keep func(*Agent) bool) []*Agent {
 	}
 	n := len(kept)
 	s.mu.Lock()
-	kept = append(kept, s.list[len(list):]...) // added meanwhile
+	// add only appends, so the agents beyond len(list) have arrived while keep ran. They stay in
+	// the set, but are not in the result.
+	kept = append(kept, s.list[len(list):]...)
 	clear(s.list)
 	s.buffer, s.list = s.list[:0], kept
 	for _, a := range gone {

@@ -7,6 +7,9 @@ import "slices"
 // one waiting request on those tokens; transfer.go has the rules. The asking node runs Collect, and
 // the other nodes answer with Give. Collect releases the pool's lock while the questions travel, so
 // that other requests can go on.
+//
+// A pool is a capacity that several agents share, and each node has a part of it. A µtok is a
+// millionth of a token.
 
 // EnableTransfers lets pools ask other nodes for tokens, from the next SetMembers on. A pool calls
 // start, with its lock held, for each new transfer. The caller then calls [Pool.Collect] in another
@@ -26,6 +29,8 @@ func (p *Pool) setPeersLocked(m *Members, now int64) {
 	}
 	others := slices.DeleteFunc(slices.Clone(m.Ready), func(id uint64) bool { return id == p.c.opts.Self })
 	p.part.roundTrip = m.RoundTrip
+	// Ready has the reachable members, and serving counts all members that have not stopped
+	// cleanly, this node included. The last argument thus reports that no member is missing.
 	p.part.SetPeers(now, others, len(others) >= m.serving()-1)
 }
 
@@ -71,7 +76,9 @@ func (w *awaited) add(k *Ticket) {
 	w.tokens += k.tokens
 }
 
-// awaitedTokens returns the µtok for which requests of the agent wait.
+// awaitedTokens returns the µtok for which requests of the agent wait. A ticket is decided when it
+// was paid or refused. Tickets leave the list only from its front, so a decided one still counts
+// while an older one waits.
 func (a *Agent) awaitedTokens() int64 {
 	w := a.awaited
 	if w == nil {

@@ -26,6 +26,17 @@ import (
 // Beside its version, a register has a place in the index: the run and the sequence number under
 // which pulls find it. A node can give a register a new place without changing its value or its
 // version, so that the peers receive it again and no newer write is undone; see repeated.
+//
+// The file uses these terms:
+//
+//   - A run is one process of a node, and a pull asks a peer for the changes that a node lacks.
+//   - A flush writes all changes to the disk at once, and flushes are numbered. Until then, a
+//     staged write waits in the buffer. buffer.completed is the number of the last flush that has
+//     reached the disk.
+//   - A head is a register that was read without its large value. Omitted then has the length of
+//     that value.
+//   - To collect a register is to delete it from the disk without a tombstone. A walk is the scan
+//     that finds such registers; see collect.go.
 
 // Space describes the registers whose keys begin with one byte. Its owner adds it before Load. All
 // functions may be nil.
@@ -180,9 +191,12 @@ func (s *Store) Head(key string) (reg crdt.Register, found bool, err error) {
 	return s.get(key, storage.Queries.Head)
 }
 
-// storedForJoin returns the register that this node has under a key, so that next can be joined with it.
-// It usually returns only the head, which omits a large value. It reads the value only if both
-// registers come from the same write and the value may stay.
+// storedForJoin returns the register that this node has under a key, so that next can be joined
+// with it. The head usually suffices, because the version and the writer decide the join.
+//
+// If both registers come from the same write, the join compares their values, and may keep the
+// stored one. storedForJoin then reads the value, unless next is a tombstone that applies by this
+// node's clock, and therefore wins.
 func (s *Store) storedForJoin(tx commit.Tx, key string, next *crdt.Register) (have crdt.Register, found bool, err error) {
 	have, found, err = s.Head(key)
 	isSameWrite := have.Version == next.Version && have.Writer == next.Writer
@@ -208,7 +222,9 @@ func (s *Store) get(key string, read func(storage.Queries, string) (crdt.Registe
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.completed == completed { // else the disk may have a newer one by now
+	// If a flush has ended during the read, the disk may have a newer register by now, and the
+	// cache must not keep this one.
+	if b.completed == completed {
 		b.cache.put(key, &reg, found)
 	}
 	return reg, found, nil
@@ -293,7 +309,9 @@ func (s *Store) stamp(tx commit.Tx, reg crdt.Register, replaces crdt.HLC) crdt.R
 type Seen struct {
 	crdt.Register
 	Found bool
-	flush uint64 // takes what has been staged since
+	// flush is the number of the next flush at the time of the read. Every write since the read is
+	// in that flush or a later one.
+	flush uint64
 }
 
 // See is Get for a caller that may pass the result to Offer.
@@ -324,6 +342,7 @@ func (s *Store) Overtaken(_ commit.Tx, key string, seen *Seen) bool {
 	if have, waiting := s.buffer.get(key); waiting {
 		return have.Version != seen.Version || have.Writer != seen.Writer || have.Deleted != seen.Deleted
 	}
+	// Once that flush has ended, a write since the read may have left the buffer.
 	return s.buffer.completed >= seen.flush
 }
 
@@ -355,6 +374,7 @@ func (s *Store) Offer(tx commit.Tx, key string, reg crdt.Register, seen *Seen) (
 	reg.Seq = 0
 	w := &write{key: key, reg: reg, own: true, changed: true, fresh: !found}
 	if !waiting {
+		// The flush must delete the register's former place in the index, and need not look it up.
 		w.former = placeOf(key, &have)
 	}
 	s.replacing(tx, key, &have, &reg, true)
@@ -402,7 +422,9 @@ func (s *Store) Join(tx commit.Tx, key string, in crdt.Register) error {
 		s.stage(tx, w)
 	}
 	if index && s.PastExpiry(tx.Now.Wall, key, &joined) {
-		s.showToWatchers(w) // a watch may have come from the peer, before the register expired there
+		// A watch may have moved here from the peer before the register expired there, so the
+		// watchers must get the register at its new place.
+		s.showToWatchers(w)
 	}
 	return nil
 }
@@ -471,7 +493,9 @@ func (s *Store) replacing(tx commit.Tx, key string, have, next *crdt.Register, o
 
 // stage makes w the newest state of its register.
 func (s *Store) stage(tx commit.Tx, w *write) {
-	changed := w.changed // the buffer also sets it if a write that w replaces had it
+	// The buffer also sets w.changed if w replaces a waiting write that had it. Only a change by w
+	// itself calls Space.Changed. timed gives the value a timer, if it has an expiry.
+	changed := w.changed
 	w.timed = changed
 	s.buffer.stage(w, s.node.Run)
 	s.written.Add(1)
@@ -485,6 +509,7 @@ func (s *Store) changed(tx commit.Tx, key string, reg crdt.Register) {
 	if err != nil {
 		return
 	}
+	// Each change makes the walk examine more registers, so that collection keeps up with writes.
 	s.walkOf(key).owed++
 	if space := s.spaceOf(key); space.Changed != nil {
 		space.Changed(tx, k, reg)

@@ -12,6 +12,13 @@ import (
 // Each stored value with an expiry has a timer on the disk, so memory does not grow with the keys.
 // A timer enters and leaves the disk in the same flush as the change of its register. A timer only
 // causes a look at the register, so an outdated one does no harm.
+//
+// A register is a replicated value, and a flush writes all changes to the disk at once. A timer
+// fires when the store looks at its register, and stays on the disk until the next flush. A cursor
+// for each queue keeps it from firing again meanwhile. The invariant is that no timer stays behind
+// its cursor without firing. Suppose that the cursor is at 12:00:05, and a flush then stores a
+// peer's value that expired at 12:00:03. include moves the cursor back to that timer, or the value
+// would not be deleted.
 
 // The queues of timers. Each follows its own time; see deadlines. The numbers are a disk format.
 const (
@@ -43,6 +50,8 @@ func (c *cursors) takeDue(disk *storage.Store, queue byte, at int64) (due []stor
 		due = append(due, t)
 		return len(due) < expiryBatch
 	})
+	// After a full batch, more timers may be due, so the cursor continues just after the last key.
+	// Otherwise, it moves past the time at. A clock that went back does not move it.
 	if len(due) == expiryBatch {
 		*next = due[len(due)-1]
 		next.Key += "\x00"
@@ -69,7 +78,8 @@ func (c *cursors) include(timers []storage.Timer) {
 	}
 }
 
-// skip notes a due timer that must fire after the next flush.
+// skip notes a due timer that must fire after the next flush. On a full disk, the store passes over
+// small values, because only the large ones behind them can make room for that flush.
 func (c *cursors) skip(t storage.Timer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -158,6 +168,7 @@ func (s *Store) continueBackfill() error {
 	if err != nil {
 		return err
 	}
+	// The scan has stopped before its bound, so this space is finished.
 	if left > 0 {
 		*scan = backfill{spaces: scan.spaces[1:]}
 	}

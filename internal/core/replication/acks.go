@@ -20,6 +20,9 @@ import (
 // Suppose that B has merged the changes of A's run up to sequence number (seq) 20, and has stored
 // them up to 10. B acknowledges 10. If B acknowledged 20 and then crashed, A would count on a copy
 // of the changes 11 to 20 that no longer exists, and could later delete rows that B still lacks.
+//
+// To collect a run is to delete its rows after its process has ended, once every member has them
+// all; see collect.go.
 
 // Ack returns what this replica acknowledges: the version vector of its last flush.
 func (s *State) Ack(now crdt.Instant) antientropy.Ack {
@@ -33,11 +36,14 @@ func (s *State) NoteAck(now crdt.Instant, a *antientropy.Ack) {
 	s.node.Clock.Observe(a.Clock, now.Wall)
 	defer s.node.Begin(now).End()
 	if p := s.peers[a.From]; p != nil {
+		// skew is the peer's wall clock minus this node's wall clock, and clock is the peer's wall
+		// clock minus this node's monotonic one, both in ms.
 		p.skew = a.Clock.WallMS() - now.Wall
 		p.clock = a.Clock.WallMS() - now.Mono/int64(time.Millisecond)
 	}
+	// The peer acknowledges a seq that this run has never given out, so it has merged forged rows.
 	if a.Durable[s.node.Run] > s.own.seq {
-		s.stats.echoes.Add(1) // the peer has merged forged rows of this run
+		s.stats.echoes.Add(1)
 	}
 	s.acks.Record(a.From, a.Durable, now.Mono)
 	s.contacted = true
@@ -61,7 +67,8 @@ func (s *State) acknowledged(commit.Tx) crdt.VersionVector {
 	return out
 }
 
-// knownUpTo returns the seq up to which this node knows a run; it knows all of a collected run.
+// knownUpTo returns the seq up to which this node knows a run. If any member has collected the run,
+// every member had all of it, and the result is the greatest seq.
 func (s *State) knownUpTo(_ commit.Tx, o crdt.Origin) uint64 {
 	if s.runs.everyMemberHas(o) {
 		return math.MaxUint64

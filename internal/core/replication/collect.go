@@ -32,6 +32,16 @@ import (
 //
 // A sealed run can also have registers, which must outlive its rows. A running process writes them
 // again under its own run before the sealed run is purged; see republish.
+//
+// A run thus passes through these stages, in order:
+//
+//   - Live: its process may write. Its stable time is the time, by its own clock, up to which a
+//     node has all its changes.
+//   - Sealed: its process has ended. The run is due once its rows may be deleted.
+//   - Collected by a peer: another member has found it due, which makes it due here, too. A node
+//     that finds that out itself skips this stage.
+//   - Collected: this node deletes its rows, and refuses late ones.
+//   - Purged: nothing in the store refers to it. Only its description stays for a while.
 
 // sweep is the position of the walk over all cells, which begins again at their end.
 type sweep struct {
@@ -135,6 +145,9 @@ func (s *sweep) advance(last string, due map[crdt.Origin]bool) (ended bool) {
 
 // collect deletes the due rows of one cell. If some are due only by a stable time that is not
 // stored yet, it first has the next flush store that time.
+//
+// Otherwise, the stored stable time could show a deleted row as young after a restart. A
+// consistency check would then take the row for lost, and count it twice.
 func (c *cellPass) collect(kind crdt.Kind, key string, hasStoredRows bool) error {
 	if err := c.s.buckets.Collector.Forget(c.now, kind, key); err != nil {
 		return err
@@ -231,15 +244,23 @@ func (s *State) collectable(now crdt.Instant) collectable {
 //
 // This node's steady clock measures the life of a message. The wall clock only keeps the
 // rows for as long as idle ones, and ends the wait for members after ForgetAfter.
+//
+// A run is overdue ForgetAfter after its end. It is then also due if all members have ever
+// acknowledged exactly what this node has stored, or, after the life of a message, if this node
+// reaches a majority of the voters. Only one side of a partition can have that majority.
 func (s *State) runDue(tx commit.Tx, run *knownRun, members []crdt.NodeID) bool {
 	o := run.Origin
 	if run.sealedSeen == 0 {
 		run.sealedSeen = tx.Now.Mono
 	}
-	// Before a former member ended, it may have sent rows of the run to a member that has not
-	// acknowledged them yet.
+	// From the instant quiet on, no unknown row of the run is on its way. Before a former member
+	// ended, it may have sent rows of the run to a member that has not acknowledged them yet, so
+	// the wait begins again when this node learns of a former member.
 	quiet := max(run.sealedSeen, s.former.changedAt) + s.opts.MessageLife.Nanoseconds()
-	age := max(tx.Now.Proven()-run.SealedAt, time.Duration(tx.Now.Mono-run.sealedSeen).Milliseconds()) // SealedAt may be misdated
+	// age is the time since the run ended, in ms. Proven is the wall time without its recent jumps.
+	// SealedAt may come from a wrong clock, so the age is at least the time for which this process
+	// has known of the end.
+	age := max(tx.Now.Proven()-run.SealedAt, time.Duration(tx.Now.Mono-run.sealedSeen).Milliseconds())
 	overdue := age >= s.opts.ForgetAfter.Milliseconds()
 	switch {
 	// An overdue run needs no quiet time: it is enough that all members have ever acknowledged
@@ -256,6 +277,9 @@ func (s *State) runDue(tx commit.Tx, run *knownRun, members []crdt.NodeID) bool 
 	//
 	// A run of which this node has nothing is not an empty one: a member that has some of it
 	// in memory only acknowledges as much as a member that has nothing.
+	//
+	// All that this node has of the run must also be on its disk (durableVV), and it must have no
+	// rows beyond its vector (incomplete).
 	have := s.recv.Vector(o).Seq
 	return have != 0 && s.durableVV[o] == have && run.incomplete == 0 && s.acks.Agree(o, have, members, quiet)
 }
@@ -345,6 +369,7 @@ func (s *State) takeCollectedRuns(tx commit.Tx, f *Flush) {
 	}
 	for _, o := range f.purged {
 		if run := s.runs.all[o]; run != nil {
+			// The receipt keeps how much of the run this store had, after its vector is gone.
 			s.closeReceipt(tx, run.Run)
 		}
 		f.Batch.DeleteIndexRange(o)

@@ -36,7 +36,13 @@ import (
 //  1. BeginStep reads some keys, and hashes about eight records into each sum.
 //  2. The peer's AnswerStep returns the records of the sums that differ.
 //  3. EndStep compares those records, and merges what this node has lost.
+//
+// A record is a register, which is a value of which the last write wins, or a cell, which has the
+// rows of one key and their total. The total also contains the rows that were collected, which
+// means deleted because no node needs them any more.
 
+// BeginStep reads at most 4,096 keys, or about 512 KiB. The peer may have more keys in the same
+// range, so it reads up to peerFactor times as much, which is the most that a message may carry.
 const (
 	stepKeys   = antientropy.MaxCompared / peerFactor
 	stepBytes  = 512 << 10
@@ -169,6 +175,8 @@ func sumsOf(records []antientropy.Record, count int) []uint64 {
 		// change.
 		var seqs uint64
 		for _, row := range r.Rows {
+			// The factor is odd and depends on the run, so that equal seqs of different runs add
+			// different amounts. The sum does not depend on the order of the rows.
 			seqs += row.Seq * uint64(row.Origin|1)
 		}
 		b = binary.AppendUvarint(b, seqs)
@@ -231,6 +239,7 @@ func (s *State) EndStep(
 		p := pairs[key]
 		here := sharedTotal(&p.ours, &p.theirs, theirs.Have)
 		there := sharedTotal(&p.theirs, &p.ours, st.have)
+		// Registers have no totals. For them, repairRecord decides which one wins.
 		equal := st.Kind != crdt.KindRegister && here == there
 		if equal || !st.Contains(key) {
 			continue
@@ -269,7 +278,8 @@ func rowOf(r *antientropy.Record, o crdt.Origin) crdt.Row {
 	return crdt.Row{}
 }
 
-// sharedTotal returns the total of a record without what the other node has yet to receive.
+// sharedTotal returns the total of a record without what the other node has yet to receive. That is
+// what each row beyond the other node's vector, otherHas, would add to the other node's row.
 func sharedTotal(r, other *antientropy.Record, otherHas crdt.VersionVector) crdt.Total {
 	var ahead crdt.Total
 	for _, row := range r.Rows {

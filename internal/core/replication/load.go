@@ -47,6 +47,7 @@ func (s *State) Load(tx commit.Tx) error {
 	}
 	for o, run := range runs {
 		_, isCollected := collected[o]
+		// A run is collected if it has ended, and this node has begun to delete its rows.
 		s.runs.load(run, isCollected)
 		s.runs.all[o].learned = s.startMono
 		s.node.Clock.Observe(run.Started, tx.Now.Wall)
@@ -92,7 +93,8 @@ func (s *State) beginRun(tx commit.Tx) (crdt.Run, error) {
 	}
 	s.ranUntil = max(s.ranUntil, last.Started.WallMS())
 	floor := last.Started
-	// If the clock went back, this run must still start later than the node has left.
+	// This register records that the node has left the cluster. The run must start later than that,
+	// even if the clock went back.
 	own, _, err := s.node.Store.Register(memberKey(s.self).Encode())
 	if err != nil {
 		return crdt.Run{}, err
@@ -112,7 +114,9 @@ func (s *State) beginRun(tx commit.Tx) (crdt.Run, error) {
 	return run, s.node.Store.Commit(b, true)
 }
 
-// loadIncomplete looks for rows of a run beyond its vector.
+// loadIncomplete sets run.incomplete to the last stored seq beyond the run's vector. Such changes
+// exist if only the first messages of a series have arrived, because only the last one moves the
+// vector. This node does not acknowledge the run until the vector covers them.
 func (s *State) loadIncomplete(_ commit.Tx, run *knownRun) error {
 	return s.node.Store.Index(run.Origin, s.recv.Vector(run.Origin).Seq, func(seq uint64, _ crdt.Kind, _ string) bool {
 		run.incomplete = seq

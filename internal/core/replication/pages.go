@@ -29,7 +29,8 @@ func (s *State) pager(head antientropy.Page, emit func(*antientropy.Page) error)
 	return antientropy.Pager{Head: head, Rows: s.opts.PageRows, Bytes: s.opts.PageBytes, Emit: emit}
 }
 
-// ownPages cuts rows, which are all own changes since the last page, into a session.
+// ownPages cuts rows, which are all own changes since the last complete page, into a session.
+// own.pushed is the seq at which that page ended, so there is no session if upto equals it.
 func (s *State) ownPages(tx commit.Tx, rows []crdt.Entry, upto uint64) []*antientropy.Page {
 	if upto == s.own.pushed {
 		return nil
@@ -57,6 +58,8 @@ func (s *State) IdlePage(now crdt.Instant) *antientropy.Page {
 	defer s.node.Begin(now).End()
 	page := s.pageOf(now, s.runs.of(s.node.Run), s.own.pushed)
 	page.AfterSeq = s.own.pushed
+	// own.seq is the last seq that this run has given out. If it is beyond own.pushed, a complete
+	// page would wrongly tell the peers that they have all consumption.
 	if s.own.seq == s.own.pushed {
 		page.Upto = s.own.pushed
 		page.Stable = s.own.stable

@@ -55,6 +55,10 @@ type Hooks struct {
 
 // State is what this node knows of the members, of their runs, and of who has which changes. It
 // decides which changes to send, and which rows no member needs any more.
+//
+// A run is one process of a node, and numbers its changes. A node's version has for each run the
+// number up to which the node has all changes, and a pull asks a peer for the later ones. A page is
+// one message with changes of one run. A flush writes all changes to the disk at once.
 type State struct {
 	node          *commit.Node
 	regs          *register.Store
@@ -64,8 +68,9 @@ type State struct {
 	stopwatch     func() crdt.Instant // see SetStopwatch
 	startMono     int64
 	receiptsSince int64 // see storage.Batch.PutReceiptsSince
-	// latestFlush is the flush with the latest proven time, which Load estimates for earlier runs;
-	// the state lock guards it.
+	// latestFlush is the flush with the latest proven time, which is the wall time without its
+	// recent jumps. It shows whether the clock went back. Load estimates it for earlier runs. The
+	// state lock guards it.
 	latestFlush crdt.Instant
 	// ranUntil is the latest time on the disk at the start, in unix ms. The previous process ran
 	// at least until then.
@@ -83,8 +88,8 @@ type State struct {
 	doubts    doubts
 	merging   bool // the entries of a page are being merged
 	contacted bool // a peer has sent an acknowledgement
-	// importOpen is set while the data came from a donor and no peer knows of this node. If it
-	// restarts, it begins a new import.
+	// importOpen is set while the data came from a donor, which is the node whose snapshot was
+	// copied, and no peer knows of this node. If this node restarts, it begins a new import.
 	importOpen bool
 
 	sessions     atomic.Uint64 // of pages
@@ -128,8 +133,15 @@ func (s *State) call(tx commit.Tx, hook func(*Hooks) func(commit.Tx)) {
 	}
 }
 
-// Tick does what is due by time alone: it releases the shares of failed peers, advances the stable
-// time, and calls the features.
+// Tick does what is due by time alone, in this order:
+//
+//   - It releases the shares of failed peers, so that the limits keep nothing free for them.
+//   - It advances the stable time, by which all nodes delete idle rows of this run; see ownrun.go.
+//   - It trusts a version again once the registers that a pull left open have arrived or are lost;
+//     see doubt.go.
+//   - It lets this node count in majorities again, if it is new or has returned; see votes.go.
+//   - It applies the timeouts of members that have stopped or returned; see participation.go.
+//   - It calls the features.
 func (s *State) Tick(now crdt.Instant) {
 	tx := s.node.Begin(now)
 	defer tx.End()

@@ -15,8 +15,14 @@ import (
 // whatever the rounding. Of a budget of 10 tokens and with seed 0, position 0 of 3 has 4 tokens.
 // Its pieces are the positions 0 and 3 of 6, with 2 tokens each. The positions 0 and 1 of 6 would
 // not do: of a budget of 2 tokens, they would have both, where the entitlement has one.
+//
+// An entitlement applies to the budgets whose period begins in its interval, from From to Until. So
+// the file compares the two nodes in each interval separately. A declaration is the record in which
+// a node publishes its entitlements, and a roster is a numbered list of the nodes that have equal
+// parts.
 
 const (
+	// rounding is the tolerance for sums of fractions, such as three thirds.
 	rounding = 1e-9
 	// finestEntitlement bounds how far entitlements are split, and with that the size of a
 	// declaration.
@@ -38,7 +44,9 @@ func (s Entitlement) split(n int) (pieces Entitlements) {
 	return pieces
 }
 
-// splitAmong returns pieces from which a number of nodes can get equal parts, or else halves.
+// splitAmong returns the fewest pieces, but at least two, whose Of is a multiple of the number of
+// nodes. For three nodes, a quarter becomes three twelfths. If those pieces would be finer than
+// finestEntitlement, it returns halves, and if those would be too, the entitlement itself.
 func (s Entitlement) splitAmong(nodes int) Entitlements {
 	n := 1
 	for s.Of*n%nodes != 0 {
@@ -52,7 +60,8 @@ func (s Entitlement) splitAmong(nodes int) Entitlements {
 	return Entitlements{s}
 }
 
-// joined returns the same parts, with one entitlement for adjacent intervals.
+// joined returns the same parts, with one entitlement for the same position in adjacent intervals.
+// It does not undo a split.
 func (s Entitlements) joined() (joined Entitlements) {
 	position := func(a, b Entitlement) int {
 		return cmp.Or(cmp.Compare(a.Roster, b.Roster), cmp.Compare(a.Of, b.Of), cmp.Compare(a.At, b.At))
@@ -106,7 +115,7 @@ func (s *spread) divideInterval(entitlements Entitlements) (given, kept Entitlem
 		return given, kept
 	}
 	last := len(entitlements) - 1
-	// Pieces are never joined again, so a small imbalance is not worth them.
+	// A split is never undone, so a small imbalance is not worth one.
 	//
 	// A split needs a giver with more than half of the budgets, or a taker with less than 70 % of
 	// an equal part. The last entitlement is the smallest.
