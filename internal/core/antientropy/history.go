@@ -19,20 +19,30 @@ type History struct {
 	Former   []crdt.NodeID // members that have left or were forgotten
 
 	// WithReceipts selects the second version of the message, which nodes exchange. Only that
-	// version has the fields that follow, here and in RunHistory. The first version remains as the
-	// note of a lost store of which only the node is known.
+	// version has the fields that follow, here and in RunHistory.
+	//
+	// The first version still occurs on disk. A node that sets a corrupt store aside keeps the last
+	// known history of that store in a file. If it has none, it writes a first version with only
+	// From; see rebuild.Directory.noteLoss.
 	WithReceipts bool
-	Since        int64              // see storage.Batch.PutReceiptsSince
-	Ended        crdt.VersionVector // covers the tombstones of keys that the store no longer has
+	// Since is a time in unix ms. A run that has started before it may lack its receipt,
+	// because an earlier release kept none. It is 0 if all receipts are there.
+	Since int64
+	// Ended has, for each run, the seq up to which the store may have dropped the tombstones of
+	// deleted keys. Another store that has less of that run may still have those keys, and would
+	// bring them back if it replaced this store.
+	Ended crdt.VersionVector
 }
 
-// RunHistory is one run of a History.
+// RunHistory is one run of a History. Its Vector says that the store has all changes of the run up
+// to Seq, and up to the time Stable, in unix ms by the run's clock. Collected means that the store
+// has deleted the rows of the run, and keeps their amounts only in its totals.
 type RunHistory struct {
 	crdt.Run
 	Vector
 	Collected bool
 
-	Dropped   uint64 // see storage.Receipt
+	Dropped   uint64 // the greatest seq of a row that only the totals still contain
 	Forgotten bool   // only the receipt is left
 	Estimated bool   // an earlier release has collected the run, and kept no vector
 }

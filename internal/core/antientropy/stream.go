@@ -15,12 +15,16 @@ import (
 // entries follow, and the checksum is that of the whole page.
 const shortPageVersion = 0x13
 
-// headNumbers are the numbers of an encoded page before its entries. The clock lies between the
-// sender and the run. The session follows the run, and has eight bytes like the clock. The others
-// are varints.
+// headNumbers are the seven numbers of an encoded page before its entries. A page is one message
+// with changes of one run, which is one process of a node. Page.Append encodes it like this:
 //
-// Those five are FromSeq, AfterSeq, the flags, Upto and Stable, in the order of Page.Append. The
-// flags are one byte below 0x80, and so read as a varint.
+//	version, cluster, node | clock | run | session | 5 varints | entries | checksum
+//
+// This file calls the first three fields together the sender. The clock and the session have eight
+// bytes each.
+//
+// The varints are FromSeq, AfterSeq, the flags, Upto and Stable. The flags are one byte below 0x80,
+// and so read as a varint.
 type headNumbers [7]uint64
 
 const (
@@ -90,6 +94,8 @@ func (s *Stream) Expand(b, frames []byte, limit int) ([]byte, error) {
 // page has the sender and the run of the last whole one.
 func (s *Stream) split(page []byte) (head headNumbers, rest []byte, ok bool) {
 	rest = page
+	// Each of the two fixed numbers follows bytes that the page must repeat: the clock follows the
+	// sender, and the session follows the run. Both are empty before the first whole page.
 	for i, repeated := range [...][]byte{headClock: s.sender, headSession: s.run} {
 		if rest, ok = bytes.CutPrefix(rest, repeated); !ok || len(repeated) == 0 || len(rest) < fixedBytes {
 			return head, nil, false

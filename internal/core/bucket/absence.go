@@ -15,6 +15,9 @@ import (
 //
 // So each bucket must find the refill of that minute, too. That includes the buckets of agents
 // that A has never seen, and buckets whose rate was raised while A was down.
+//
+// A row is the replicated record of what one process of a node has consumed under a key. The node
+// is catching up from Begin until End, while it fetches the rows that it has missed.
 
 // Absence is the time between the end of the previous process and the start of this one.
 type Absence struct {
@@ -52,7 +55,9 @@ func (a *Absence) newBucket(now crdt.Instant, l *ratelimit.Limit, v *ratelimit.V
 // A bucket on disk gets that refill, too, so the order in which rows and policies arrive does not
 // matter.
 func (a *Absence) missedRefill(old, next *ratelimit.Limit) int64 {
-	if next.Period > 0 || next.Span > 0 { // the present window does not depend on earlier ones
+	// Period is set for a fixed window, and Span for a sliding one. What such a window allows does
+	// not depend on earlier windows, so there is no refill to make up for.
+	if next.Period > 0 || next.Span > 0 {
 		return 0
 	}
 	perSecond := max(next.PerSecond()-old.PerSecond(), 0)
@@ -66,6 +71,7 @@ func (a *Absence) limitOfRows(c *cell, mono int64) *ratelimit.Limit {
 	if !c.policy.Adaptive || !a.IsCatchingUp(mono) {
 		return c.limit()
 	}
+	// Floor is the greatest debt of a bucket. DefaultFloor would let it grow with the cluster.
 	withoutDebt := *c.limit()
 	withoutDebt.Floor = 0
 	withoutDebt.DefaultFloor = false

@@ -19,6 +19,20 @@ import (
 // tokens left of a rate, and 1,000 of 10,000 of a budget, it is the budget. A shadow limit, which
 // only reports what it would deny, and an idle limit, which is for other models, do not compete for
 // that.
+//
+// These fields of a debit say what kind of limit it has:
+//
+//   - rule is nil for an agent's own bucket that limits nothing, and only counts the agent's total.
+//   - c is the cell with the limit's bucket. It is nil for a limit on the number of open holds.
+//   - period is set for a budget, which is an amount for each period. A prepaid budget is a balance
+//     that no new period renews.
+//   - c.policy.CountsOnly means that the bucket has no level. That is so for a budget, whose
+//     remainder follows from its total, and for a strict limit.
+//   - rights is set if this node cannot admit the amount from its rights, which are the tokens of a
+//     strict limit that it may spend without asking another node.
+//
+// The verdict is fits or denied, or one of three that let a request pass beyond the limit: flagged
+// (as debt), throttled (within a slower rate) and shadowed (by a shadow limit).
 
 // answer fills in a decision from checked debits. It shows the limit that denied, else the one with the smallest fraction left.
 func (t *Table) answer(debits []debit, now crdt.Instant, q *ratelimit.Request, denier *debit, out *ratelimit.Decision) {
@@ -69,7 +83,9 @@ func (t *Table) answer(debits []debit, now crdt.Instant, q *ratelimit.Request, d
 	}
 }
 
-// cause returns why a debit is denied.
+// cause returns why a debit is denied. fullPool is a pool, the shared capacity of a downstream
+// service, that denies what the limit itself allows. A closed rule has the size 0, and denies every
+// call. A lack of rights is a cause of its own only under a budget.
 func (d *debit) cause() ratelimit.Cause {
 	switch {
 	case d.fullPool != nil:
@@ -140,6 +156,8 @@ func (t *Table) stateOf(d *debit, now crdt.Instant, tenant string, isDenied bool
 	}
 	s.Held, s.LacksRights = d.held, d.rights != nil
 	if d.rights != nil {
+		// Closed rights mean that this node has no part of the limit at present, whatever is left
+		// of it.
 		if s.NoRights = d.rights.Closed(); !s.NoRights {
 			s.Elsewhere = d.rights.Elsewhere()
 		}

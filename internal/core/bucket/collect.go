@@ -68,6 +68,10 @@ func (cl *Collector) IsResident(kind crdt.Kind, key string) bool {
 // DropRows deletes the rows of one cell for which drop is true. Most cells have nothing to delete,
 // so it loads a cell only if due is true for one of its rows. Rows need no tombstones, because the
 // version vector covers late copies.
+//
+// The row of this run is c.own, and the rows of other runs are in slots. A cell is superseded if
+// its agent or its counter was deleted. It is short-lived if its rows are kept for less than
+// Options.Idle; see RowLife.
 func (cl *Collector) DropRows(now crdt.Instant, kind crdt.Kind, key string, due, drop func(crdt.Origin, *crdt.Row) bool) error {
 	worth := func(rec *storage.Cell) bool {
 		for i := range rec.Slots {
@@ -104,9 +108,9 @@ func (cl *Collector) DropRows(now crdt.Instant, kind crdt.Kind, key string, due,
 }
 
 // Forget deletes a cell without rows that is not needed any more: the bucket of a limit that is
-// full again or whose period ended long ago, or an obsolete counter. An agent's own bucket keeps
-// its lifetime total unless its policy forgets idle names; buckets of periods, sessions and days
-// would accumulate.
+// full again or whose period ended long ago, or a counter that its feature declares obsolete. An
+// agent's own bucket, whose key has ScopeNone, keeps its lifetime total unless its policy forgets
+// idle names; buckets of periods, sessions and days would accumulate.
 func (cl *Collector) Forget(now crdt.Instant, kind crdt.Kind, key string) error {
 	var k crdt.BucketKey
 	if kind == crdt.KindBucket {
@@ -133,7 +137,9 @@ func (cl *Collector) Forget(now crdt.Instant, kind crdt.Kind, key string) error 
 // cellOverhead is about what a cell and its entry in the index take on disk, besides their keys.
 const cellOverhead = 80
 
-// forgetLocked deletes a cell whose total is not needed, unless it has rows or is not full.
+// forgetLocked deletes a cell whose total is not needed, by marking it void for the next flush. The
+// cell stays if it has rows, unflushed changes or a reserve mark, which is a stored amount up to
+// which it may admit calls without waiting for the disk. A bucket must also be forgettable.
 func (cl *Collector) forgetLocked(sh *shard, c *cell, k *crdt.LimitKey, now crdt.Instant) bool {
 	hasRows := c.hasOwn() || slices.ContainsFunc(c.slots(), func(s slot) bool { return !s.collected })
 	if hasRows || c.dirty != clean || c.marks() != (reserveMarks{}) {
@@ -183,6 +189,11 @@ func (cl *Collector) forgettable(c *cell, k *crdt.LimitKey, now crdt.Instant) bo
 
 // Lasts reports whether all nodes keep the total of a key. Each node forgets the other totals at
 // its own time, so they may differ.
+//
+// A total lasts if it belongs to a counter that is not obsolete by tomorrow, to an agent's own
+// bucket that is not forgotten when idle, or to a budget whose period is not closed by tomorrow. It
+// never lasts after its agent or counter was deleted, even if the counter is Kept, which means that
+// it still takes rows.
 func (cl *Collector) Lasts(now crdt.Instant, kind crdt.Kind, key string) bool {
 	tomorrow := crdt.Instant{Wall: now.Wall + (24 * time.Hour).Milliseconds(), Mono: now.Mono} // allows for other clocks
 	if cl.counters.superseded(kind, key) || cl.counters.Kept(kind, key) {

@@ -28,6 +28,16 @@ import (
 //
 // So each side works in two passes. The first loads all budgets and pins them in memory. If it
 // fails, no rights have moved. The second changes the pinned budgets.
+//
+// The file uses these terms:
+//
+//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
+//     c.strict() is the account with a budget's allowance, or nil. A record on disk that has an
+//     escrow.Owner contains such an account.
+//   - The shares say which part of each strict limit this node has.
+//   - A hold is a reservation for a running call. Its rest is what the call does not use.
+//   - A division gives each node a new part of what is left of the running budgets, by the
+//     consumption that the replicated rows show.
 
 // Handover moves all rights of this node when the members of the cluster change.
 type Handover struct {
@@ -105,8 +115,9 @@ func (ho *Handover) pinBudgets(tx commit.Tx, keys []string) error {
 	return nil
 }
 
-// editAllowance changes the rights to a budget. A budget that is not strict on this node keeps them
-// for later.
+// editAllowance changes the rights to a budget. It does nothing if the key belongs to no budget, or
+// to a deleted agent. A budget that is not strict on this node keeps the rights in a paused
+// account, for the time when it is strict.
 func (ho *Handover) editAllowance(now crdt.Instant, key string, change func(*cell, *escrow.Account)) error {
 	_, ok := budgetStart(key)
 	if !ok || ho.epochs.Deleted(key) {
@@ -203,8 +214,9 @@ func (ho *Handover) CountMissing(tx commit.Tx, key string, n int64) error {
 	})
 }
 
-// TakeStarts returns the starts of the long periods whose budgets were used since the last call,
-// in unix ms.
+// TakeStarts returns the starts of the long periods whose budgets were used since the last call, in
+// unix ms. A period is long once it has run for more than longPeriod. The caller publishes the
+// starts, so that the nodes keep their parts of these periods.
 func (ho *Handover) TakeStarts() (starts []int64) {
 	for key := range ho.binder.starts.Range {
 		if start, ok := key.(int64); ok {

@@ -9,7 +9,8 @@ import (
 )
 
 // A row is the replicated record of what one run, which is one process of a node, has consumed
-// under a key.
+// under a key. A row sometimes begins a new generation, which counts from 0 again; see rows.go. The
+// own row belongs to this process. A capture takes the changes of a bucket into a flush.
 //
 // A crash loses the consumption since the last flush, and an fsync for each call would be slow. A
 // bucket with the durability `reserve` instead stores a high-water mark some way ahead of its
@@ -97,6 +98,8 @@ func (k *capture) raiseMark(c *cell, key string) {
 	switch {
 	case have.want <= have.mark && !have.rebirth:
 		return
+	// The row has begun a generation, and nothing is left of the mark. An old mark on disk must go,
+	// or the start after a crash would charge it again.
 	case want == 0:
 		if c.limit().Durability == ratelimit.Reserve {
 			k.batch.DeleteHighWater(key)

@@ -52,7 +52,8 @@ type sessionCount struct {
 }
 
 // admitSession returns an error if an agent has as many sessions as allowed. It runs only before a
-// new bucket is created, with the shard locked.
+// new bucket is created, with the shard locked. A session whose bucket is on disk is not new, and
+// always passes. The counts are kept in the cell of the agent's own bucket.
 func (t *Table) admitSession(sh *shard, key string, now crdt.Instant) error {
 	if found, err := t.node.Store.Cell(crdt.KindBucket, key, &sh.scratch); err != nil || found {
 		return err
@@ -89,8 +90,8 @@ func (t *Table) admitSession(sh *shard, key string, now crdt.Instant) error {
 
 func (n *sessionCount) full() bool { return n.used >= maxSessions || n.rows >= maxSessionRows }
 
-// countSessions scans the sessions of an agent, in memory and on disk. It evicts those whose
-// bucket is full again.
+// countSessions scans the sessions of an agent, in memory and on disk. It evicts those whose bucket
+// is full again. A session that is only on disk counts for maxSessionRows, but not as active.
 func (t *Table) countSessions(sh *shard, hash uint64, own []byte, limit string, now crdt.Instant) (*sessionCount, error) {
 	n := &sessionCount{}
 	soonest := time.Hour
@@ -131,7 +132,9 @@ func (t *Table) countSessions(sh *shard, hash uint64, own []byte, limit string, 
 	return n, err
 }
 
-// sessionWait is the time until the bucket of a session is full.
+// sessionWait is the time until the bucket of a session is full, and 0 if the session is not
+// active. Under a budget, a session that has spent anything in the present period is active until
+// that period ends. Any other bucket that only counts has no level, and is never active.
 func (t *Table) sessionWait(c *cell, k *crdt.LimitKey, view *ratelimit.View, now crdt.Instant) time.Duration {
 	switch rule := c.policy.Rule; {
 	case k.Unit != 0 && rule != nil && rule.Budget != nil:

@@ -15,6 +15,16 @@ import (
 // So under such a limit, a node asks only for a call that waits, takes the whole call from as few
 // nodes as possible, and keeps what arrives for that call. A limit holds few calls if it has at
 // most eight for each node: on three nodes, that applies to calls of 10 under a limit of 240.
+//
+// The file uses these terms:
+//
+//   - Rights are the tokens of a strict limit that a node may spend without asking another node. An
+//     escrow.Account has this node's rights to one limit. Its Capacity is this node's part, while
+//     c.limit().Capacity is the size of the whole limit.
+//   - An eventual limit is one that is not strict. Each node decides it with an ordinary token
+//     bucket of the whole size, c.bucket.
+//   - A cell is the state of one limit's key. It has a row for each process that has consumed under
+//     that key. Rows are replicated, and so arrive with a delay.
 
 // fewCallsPerNode is the size of a node's part, in calls, up to which calls move as a whole.
 const fewCallsPerNode = 8
@@ -23,7 +33,7 @@ const fewCallsPerNode = 8
 const slowRefill = time.Second
 
 // movesWholeCalls reports whether a limit of a size holds only a few calls of an amount, or has
-// only a few left and refills slowly.
+// only a few left and refills slowly. It is false for a limit of concurrency, and on a single node.
 func (c *cell) movesWholeCalls(s *escrow.Account, mono, amount, size int64) bool {
 	nodes := int64(s.Shares().Nodes())
 	if s.Kind() == escrow.Concurrent || nodes < 2 {
@@ -40,11 +50,22 @@ func (c *cell) movesWholeCalls(s *escrow.Account, mono, amount, size int64) bool
 	return amount >= size/(fewCallsPerNode*nodes)
 }
 
-// The rights decide a strict refilling limit, so the ordinary bucket of its cell is free for
-// another purpose. It follows the consumption of all nodes, so that answers can state what the
-// whole limit has left. Its level is minus the used amount, so the zero value is a full limit.
+// The rights decide a strict refilling limit, so c.bucket is free for another purpose. It follows
+// the consumption of all nodes, and so estimates what the whole limit has left. Its level is minus
+// the used amount, so the zero value is a full limit. The estimate appears in answers, and guides
+// the questions to other nodes. It never admits a call.
+//
+// c.present says which purpose the bucket has:
+//
+//   - While the limit is eventual, present is set, and the bucket has the level that decides calls.
+//   - When the limit becomes strict, binder.newStrict opens the account. It clears present, and
+//     turns the level into the first estimate. So present is never set while the limit is strict
+//     and has an account.
+//   - When the limit becomes eventual again, binder.rebindLocked replaces the estimate by an
+//     ordinary bucket, and sets present.
 
-// usedLimit is the limit of such a bucket.
+// usedLimit is the limit under which the bucket keeps the estimate. It refills at the rate of the
+// whole limit, and its level stays between minus the whole capacity and 0.
 func (c *cell) usedLimit() ratelimit.Limit {
 	l := c.limit()
 	return ratelimit.Limit{Floor: l.Capacity, RateNum: l.RateNum, RateDen: l.RateDen}
@@ -52,7 +73,8 @@ func (c *cell) usedLimit() ratelimit.Limit {
 
 // noteStrictUse follows consumption of any node, or a refund if diff is negative.
 //
-// It leaves the bucket alone while that still has the level of an eventual limit (present).
+// It does nothing while present is set, because newStrict still needs the level of the eventual
+// limit.
 func (c *cell) noteStrictUse(mono, diff int64) {
 	if c.strictKind() != escrow.Refilling || c.present {
 		return
@@ -65,14 +87,17 @@ func (c *cell) noteStrictUse(mono, diff int64) {
 	}
 }
 
-// setWholeLeft replaces what is known of the whole limit.
+// setWholeLeft replaces the estimate of what the whole limit has left. The limit must be strict,
+// and present must be clear.
 func (c *cell) setWholeLeft(mono, left int64) {
 	c.bucket = ratelimit.Bucket{}
 	c.noteStrictUse(mono, max(c.limit().Capacity-left, 0))
 }
 
 // wholeLeft returns what all nodes have left of a refilling limit, as far as their rows tell. The
-// rights of this node bound the result, which is therefore exact on a single node.
+// result is at least what this node has left, and at most that plus the parts of all other nodes.
+// It is therefore exact on a single node. If this node has 50 left of its part of 100, under a
+// limit of 300, the result is between 50 and 250.
 func (c *cell) wholeLeft(s *escrow.Account, mono int64) int64 {
 	l := c.usedLimit()
 	size := c.limit().Capacity
@@ -81,8 +106,13 @@ func (c *cell) wholeLeft(s *escrow.Account, mono int64) int64 {
 	return min(max(byRows, here), here+size-s.Capacity())
 }
 
-// fitsElsewhere reports whether the rows say that the other nodes have the rights for a call,
-// although their last answers did not bring them.
+// fitsElsewhere reports whether the rows say that the nodes together have the rights for a call
+// that this node lacks. call is the amount of a call that moves as a whole, and otherwise 0.
+//
+// A node pauses its questions after the others have had too little. If the result is true, the
+// caller ends that pause. If the call has used all its tries, the caller instead corrects the
+// estimate by what the nodes have answered. The result is false if a node has not answered the last
+// question, because the tokens may be on that node.
 func (c *cell) fitsElsewhere(s *escrow.Account, mono, call int64) bool {
 	return call > 0 && s.Kind() == escrow.Refilling && !s.Unanswered() && c.wholeLeft(s, mono) >= call
 }

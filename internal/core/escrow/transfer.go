@@ -169,6 +169,10 @@ func (s *Account) Begin(g *Transfer, mono int64) {
 	// Transfers to far peers overlap. If each reserved room, the bucket would have none left to
 	// refill or to ask ahead, and all later calls would wait, too. So such a transfer reserves
 	// nothing, and brings only credit for its own request.
+	//
+	// Asking is costly if the whole limit refills more than a quarter of this node's part during
+	// one transfer. fruitless counts the questions in a row that have brought too little. A call
+	// that moves as a whole always reserves room.
 	othersHaveIt := s.fruitless == 0 && s.LeftElsewhere() >= g.Need
 	g.onCredit = s.isAskingCostly() && g.call == 0 && othersHaveIt
 	if g.onCredit {
@@ -189,7 +193,7 @@ func (s *Account) Busy() bool { return s.transfer != nil }
 
 // RunsLow reports whether AskAhead is due. That is the case below a quarter of this node's part.
 // With far peers, the threshold rises by what calls can spend during a transfer, up to three
-// quarters.
+// quarters. It is not due while a transfer is open, or within AheadPause of the last AskAhead.
 func (s *Account) RunsLow(mono int64) bool {
 	low := s.Capacity() / 4
 	if s.roundTrip > 0 {
@@ -249,8 +253,10 @@ func (g *Transfer) Abandon(mono int64) {
 	}
 }
 
-// Receive takes the answers to a transfer, and reports whether rights have arrived. Answers about
-// another kind of limit or another division are void.
+// Receive takes the answers to a transfer, and reports whether rights have arrived. The answers are
+// void if the kind of the limit has changed, or if s has replaced the account that reserved their
+// room. They are also void if roster has changed, which happens when the nodes divide a budget or a
+// limit of concurrency anew.
 func (s *Account) Receive(now crdt.Instant, g *Transfer, results []Result) bool {
 	lostItsRoom := g.Room > 0 && s != g.owner
 	if s.kind != g.owner.kind || s.roster != g.roster || lostItsRoom {

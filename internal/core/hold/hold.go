@@ -26,7 +26,10 @@ import (
 // Suppose that A opens a hold of 100 tokens. During a partition, B settles it with 60, and C
 // cancels it. When the parts meet, the hold is settled on every node, and its target charge is 60.
 // If the last write won instead, the cancellation could erase usage that B has confirmed.
-// settle.go brings the rows to the target charge.
+//
+// The rows are the replicated counters of what each node has consumed. A part records what its node
+// has booked, or added to its rows, for the hold. settle.go brings the sum of these amounts to the
+// target charge.
 
 // The times of holds.
 const (

@@ -10,8 +10,16 @@ import (
 //
 // Each node that acts on a hold writes its own part of it, which records what that node has booked
 // in its rows for the hold. The invariant is that these amounts come to add up to the target
-// charge, which is what the hold must count for; see hold.go. A node that changes a hold books the
-// difference between the target charge and the sum of all parts that it knows.
+// charge, which depends on the state of the hold:
+//
+//	open                     the held amount, or the reported usage if that is more
+//	settled or cancelled     the greatest usage that was reported to any node
+//	expired                  as if open, or as if cancelled if Terms.Cancels is set
+//
+// A node that changes a hold books the difference between the target charge and the sum of all
+// parts that it knows. A final settlement ends the hold. An interim one reports the usage so far,
+// and leaves the hold open. An expired hold can still be settled or cancelled for the time
+// Times.Late, and then has the same target charge as one that has ended in time.
 //
 // Suppose that A opens a hold and books 100 tokens. The client's settlement with 60 reaches B,
 // times out, and is repeated at C. Neither knows of the other, so each books −40, and the rows
@@ -20,7 +28,8 @@ import (
 // nodes that have settled. Hold.corrector chooses that node, and Correct books the 40.
 
 // reported returns the totals that the settlement names. For an amount that it does not name, the
-// result has the total that was reported before.
+// result has the total that was reported before. AsHeld means that it names no tokens. If such a
+// settlement is final, at least the held tokens count.
 func (s *Settlement) reported(h *Hold) Amount {
 	used, before := Amount{Tokens: s.Used, Money: s.Money}, h.Used()
 	if s.AsHeld {
@@ -81,15 +90,22 @@ func (t *Table) Settle(now crdt.Instant, rows Rows, h *Hold, s *Settlement, pric
 		p.Used = p.Used.atLeast(used)
 		p.Used.split = classes
 		p.Settled = p.Settled || s.Final
-		// Late records that the hold was ended, or was seen to expire, after its time. A final
+		// Part.Late records that the hold was ended, or was seen to expire, after its time. A final
 		// settlement sets it if the hold has expired. An interim one keeps it, unless it extends
-		// the hold.
+		// the hold by a TTL.
+		//
+		// The flag changes no amount. Callers see it in the View of an ended hold. It also keeps a
+		// restart from giving the hold a new lifetime; see resumePlace.
 		p.Late = (p.Late && s.TTL == 0 || s.Final) && now.Mono >= h.due
 		if s.TTL > 0 {
 			ttl := min(max(s.TTL, MinTTL), MaxTTL)
 			from := now.Wall
+			// The hold occupies a place if this node has opened it under a strict limit of
+			// concurrency. A restart gives such a hold its lifetime again, which it computes as the
+			// expiry minus the time of the opening. That must be at least ttl, even if the wall
+			// clock has stepped back to before the opening.
 			if t.occupiesPlace(h) {
-				from = max(from, h.ID.Opened()) // a start derives the lifetime from both
+				from = max(from, h.ID.Opened())
 			}
 			p.Expires = max(p.Expires, from+ttl.Milliseconds())
 			h.due = max(h.due, now.Mono+ttl.Nanoseconds())
@@ -123,14 +139,19 @@ func (t *Table) Cancel(now crdt.Instant, rows Rows, h *Hold) error {
 func (t *Table) change(now crdt.Instant, rows Rows, h *Hold, change func(p *Part)) error {
 	var backup [4]Part
 	parts, due := append(backup[:0], h.Parts...), h.due
-	// counted is the usage that the metrics have for the hold so far. They follow the rows, so
-	// addUsage below gets the change of the usage minus the change of the rows.
+	// counted is the usage that the metrics have for the hold so far. It is the reported usage plus
+	// the estimate, which is the unreported remainder that the opener counts when a hold expires
+	// and its held amount counts as used.
+	//
+	// The metrics add up the changes of the rows and the amounts passed to addUsage, so addUsage
+	// below gets the change of the usage minus the change of the rows. If a hold of 100 is settled
+	// with 60, the rows change by −40, addUsage gets 100, and the metrics count 60.
 	counted := h.Used().Tokens + t.estimate(h)
 	p := h.needPart(t.Node)
 	change(p)
 	diff := h.targetCharge(now.Mono).minus(h.booked())
-	// While the nodes divide the budgets again, the rows must stand still. Correct books the
-	// difference later.
+	// While the nodes divide the strict budgets again, each computes its part from the rows, so the
+	// rows must stand still. Correct books the difference later.
 	if t.postpones(now.Mono, h) {
 		diff = Amount{}
 	}
@@ -142,9 +163,11 @@ func (t *Table) change(now crdt.Instant, rows Rows, h *Hold, change func(p *Part
 	p.Version++
 	t.markDirty(h)
 	t.update(now, h)
+	// The metrics follow only the rows of the agent's own bucket. A deleted bucket means that the
+	// agent was deleted, so nothing was booked there, even if the bucket of a team has changed.
 	for _, bucket := range h.Buckets {
 		if rows.Deleted(bucket) {
-			diff.Tokens = 0 // nothing was booked
+			diff.Tokens = 0
 		}
 	}
 	t.addUsage(h, h.Used().Tokens+t.estimate(h)-counted-diff.Tokens)
@@ -207,12 +230,17 @@ func (t *Table) Correct(now crdt.Instant, rows Rows, members []crdt.NodeID, pres
 // NeedsCorrection reports whether Correct has anything to look at.
 func (t *Table) NeedsCorrection() bool { return len(t.corrections) > 0 }
 
-// Missing returns what the rows of each bucket lack until a correction, because two nodes have
-// each refunded the unused rest of a hold.
+// Missing returns what the rows of each bucket lack until a correction, because two nodes have each
+// refunded the unused rest of a hold. When the nodes divide a strict budget again, they count that
+// amount as spent. It then does not enter their rights, which are the tokens that a node may spend
+// without asking another node.
 func (t *Table) Missing(mono int64) map[string]int64 {
 	missing := make(map[string]int64)
 	for _, h := range t.corrections {
-		if !h.uncorrected || h.isBookedAsHeld() { // The rights get a postponed change later.
+		// If the rows have exactly the held amount, the booking of the hold's change is still to
+		// come, as after a postponement. The rights pay that change when it is booked, so it must
+		// not count here, too.
+		if !h.uncorrected || h.isBookedAsHeld() {
 			continue
 		}
 		h.eachBucket(h.targetCharge(mono).minus(h.booked()), func(key string, n int64) {

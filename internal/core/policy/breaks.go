@@ -20,6 +20,12 @@ import (
 // an agent from its limits in this way: the agents that a break affects are denied until an
 // administrator repairs it. Each node derives the breaks from the policies and keys that it has,
 // so they need no register of their own.
+//
+// The chain of a policy is the policy itself, followed by its parents. Teams, the policies directly
+// below them and renamed policies are stamped: each field has the stamp of its last change, and
+// simultaneous changes merge field by field. Any other policy is plain, as is all that earlier
+// releases write, and its later write replaces it as a whole; see record.go. The member in the
+// example is stamped.
 
 // Break is a reference that leads nowhere.
 type Break struct {
@@ -82,8 +88,16 @@ func (s *Set) WithBreaks(tenant string, ofKeys []Break) *Set {
 	return &next
 }
 
-// findBreaks finds the policies that lack a part of their chain. A plain policy with limits of its
-// own goes on with those, because its parent may only be on its way.
+// findBreaks finds the policies that lack a part of their chain. A chain ends early if the parent
+// of its last policy is Missing. It is Cut if it is a circle, or longer than ratelimit.MaxChain.
+// Such a chain is a break, with two exceptions:
+//
+//   - The chain is a circle, so that all its limits apply.
+//   - Its last policy is plain, and some policy of the chain has a limit. The agents go on under
+//     these limits, because the parent may only be on its way to this node.
+//
+// If the last policy is stamped, the chain is a break whether the parent was deleted or has not
+// arrived yet, and whatever limits remain. The break ends when the parent arrives.
 func (t *tenant) findBreaks() *breaks {
 	b := &breaks{byPolicy: make(map[string]*Break)}
 	byLast := make(map[string]*Break)
@@ -93,11 +107,8 @@ func (t *tenant) findBreaks() *breaks {
 		if plan.Missing == "" && !plan.Cut {
 			continue
 		}
-		// The chain is the policy and its parents. It ends early at a parent that is Missing, or is
-		// Cut. That is no break if the chain is a circle, or if its last policy is a plain one,
-		// whose record is not stamped, and some limit still applies.
 		last := t.byName[plan.Chain[len(plan.Chain)-1]]
-		isCircle := slices.Contains(plan.Chain, last.policy.Parent) // all its limits apply
+		isCircle := slices.Contains(plan.Chain, last.policy.Parent)
 		if isCircle || !last.record.stamped && len(plan.Rules) > 0 {
 			continue
 		}

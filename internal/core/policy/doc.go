@@ -7,5 +7,6 @@
 // a target. A [Timeline] answers which team an agent had at any time. The package reads registers
 // and knows nothing of how they spread.
 //
-// [Assignments] are the exception: they change in place, and all sets share them.
+// [Assignments], each of which puts one agent under a policy or gives it its own amounts, are the
+// exception to immutability: they change in place, and all sets share them.
 package policy

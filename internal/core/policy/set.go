@@ -12,6 +12,10 @@ import (
 
 // Set is one state of the policies of all tenants. A bucket remembers the generation in which it
 // found its policy, and looks again in another one.
+//
+// A policy is stored in a register, which is a replicated value of which the last write wins. The
+// key of that register has the stored name of the tenant: "" for the tenant "default", and
+// otherwise the tenant's name; see storedTenant.
 type Set struct {
 	Gen         uint32 // differs from that of any earlier set with other policies, and from 0
 	Since       int64  // mono ns when this node learned of it
@@ -20,14 +24,14 @@ type Set struct {
 	AllowLists  bool   // some policy allows only certain models
 	NeedsRepair bool   // Repairs has a result
 
-	tenants  map[string]*tenant // by the tenant of the registers
-	breaks   map[string]*breaks // by tenant; nil if there are none
+	tenants  map[string]*tenant // by the stored name of the tenant
+	breaks   map[string]*breaks // by the name that callers use; nil if there are none
 	def      ratelimit.Policy
 	defaults *ratelimit.Table // of tenants without policies
 	inline   inlineLimits
 	orphan   *ratelimit.Compiled // of buckets whose limit no policy has any more
 
-	assignments *sync.Map // *Assignments by the tenant of the policies' registers
+	assignments *sync.Map // *Assignments by the stored name of the tenant
 	minAssigned int64     // µtok, the smallest amount of tokens that any assignment has had
 }
 
@@ -95,9 +99,13 @@ func (s *Set) WithLoser(since int64, c Change) *Set {
 	return s.next(since, map[string]*tenant{c.Key.Tenant: t})
 }
 
-// Repairs returns the writes that store in the registers whatever they lack of the merged
-// policies; see tenant.go. Each write has the version and the writer of its policy's last change,
-// so nodes with the same policies return the same writes.
+// Repairs returns the writes that store in the registers whatever they lack of the merged policies;
+// see tenant.go. Each write has the version and the writer of its policy's last change, so nodes
+// with the same policies return the same writes.
+//
+// The register may already have that version or a later one. The caller then gives the write the
+// earliest version and writer that replace the register, so that the repair still loses against
+// every later write.
 func (s *Set) Repairs() (changes []Change, err error) {
 	for _, tenant := range slices.Sorted(maps.Keys(s.tenants)) {
 		for _, r := range s.tenants[tenant].repairs {

@@ -27,6 +27,23 @@ import (
 // So a node writes whatever the registers lack of the merged result, as a repair. The invariant is
 // that, once the repairs have spread, the registers alone give the same policies as all records
 // that the nodes have seen.
+//
+// The identity of a policy is the name with which it was created, with a suffix if another policy
+// has that identity already. A rename keeps it, so "discovery" has the identity "search". A
+// register is a replicated value, and a tombstone is a deleted register. A register has one of
+// these:
+//
+//   - A stamped record, in which each field has the stamp of its last change, and merges on its
+//     own. Teams, the policies directly below them, renamed policies and all repairs are stamped. A
+//     policy that has stamps keeps them.
+//   - A plain record, which is stored without stamps. That is any other policy that was written as
+//     a whole, and all that earlier releases write.
+//   - A deleted record, which is the tombstone of a stamped policy. It keeps the identity, the name
+//     and the stamp of the deletion, so that the deletion wins against simultaneous edits.
+//   - A trace, which is the tombstone that a rename leaves under the old name. It only tells the
+//     new name, and deletes nothing.
+//   - A plain tombstone, which the deletion of a plain policy leaves. It has no record, and decode
+//     returns nil for it.
 
 // tenant has the policies of one tenant.
 type tenant struct {
@@ -73,7 +90,7 @@ func (t *tenant) successor() *tenant {
 		return &tenant{registers: make(map[string]contents), records: make(map[string]*record)}
 	}
 	next := &tenant{registers: maps.Clone(t.registers), records: maps.Clone(t.records), newest: t.newest}
-	// Each record and each register belongs to an existing policy, so there is nothing to drop.
+	// If each record and each register belongs to an existing policy, there is nothing to drop.
 	if len(t.records) == len(t.policies) && len(t.registers) == len(t.policies) {
 		return next
 	}
@@ -107,8 +124,9 @@ func (t *tenant) follow(changes []Change) (unreadable int) {
 }
 
 // mergesWith reports whether the record that wins a register is merged with the record that it
-// replaces. Between plain policies, and against a plain tombstone, the later write wins as a
-// whole.
+// replaces. That is so if either is stamped. Otherwise the later write wins as a whole, and the
+// replaced record is discarded. A nil winner, which is a plain tombstone or an unreadable register,
+// discards even a stamped record.
 func mergesWith(winner, loser *record) bool {
 	return winner != nil && (winner.stamped || loser.stamped)
 }
@@ -209,11 +227,14 @@ func withSuffix(name, suffix string) string {
 // its last name takes its place.
 func (t *tenant) parentOf(r *record, owners map[string]*record) string {
 	id := r.parentID
+	// A plain record, such as one of an earlier release, knows its parent only by name.
 	if id == "" {
 		if owner := owners[r.policy.Parent]; owner != nil && owner.exists() {
 			return r.policy.Parent
 		}
-		id = r.policy.Parent // an earlier release has added the child while another node renamed the parent
+		// No policy has that name. Another node may have renamed the parent while the child was
+		// added. An identity is normally the first name of its policy, so try the name as one.
+		id = r.policy.Parent
 	}
 	if name, exists := t.names[id]; exists {
 		return name
@@ -238,6 +259,8 @@ func (t *tenant) findRepairs(owners map[string]*record) {
 			continue
 		}
 		complete := *r
+		// Without stamps, all fields would count as changed at the version of the repair's
+		// register. So a repair is stamped, and its policy merges field by field from then on.
 		complete.stamped = true
 		complete.policy.Parent = parent
 		if v, exists := t.byName[parent]; exists && r.parentID == "" {

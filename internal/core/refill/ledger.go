@@ -23,6 +23,11 @@ import (
 // The share of a removed member would stay unused for ever, so the first reachable member then
 // begins a new ledger. This file decides when to begin one, and keeps the ledgers and statements
 // that arrive before their pool exists on this node.
+//
+// The beginning of a ledger and each statement are registers, which are replicated values of which
+// the last write wins. The version of the beginning orders the ledgers of a pool, and is 0 while
+// there is none. The epoch of a statement orders the statements of one node. A statement can also
+// give tokens. If it is marked as restored, only its shares count, and no tokens are credited.
 
 // poolHistory is what this node has received about the ledgers of a pool that does not exist here
 // yet, or no longer exists.
@@ -156,7 +161,11 @@ func (c *Controller) HearStatement(now int64, tenant, name string, value []byte,
 }
 
 // beginLocked reports whether this node must begin a new ledger: it is the first reachable member,
-// and the pool has no ledger or a former member holds a part of it.
+// and the pool has no ledger or a former member holds a part of it. A node on the minority side of
+// a partition begins none.
+//
+// Ready lists the reachable members. Gone lists the former ones, which have left or were forgotten.
+// Stopped members have shut down cleanly, and may return.
 func (p *Pool) beginLocked() (Beginning, bool) {
 	m := p.c.members.Load()
 	if m.Minority || len(m.Ready) == 0 || m.Ready[0] != p.c.opts.Self {
@@ -178,6 +187,8 @@ func (p *Pool) beginLocked() (Beginning, bool) {
 			founders = append(founders, id)
 		}
 	}
+	// A member is excused if it has stopped, and holds no share that it could use after its return.
+	// The new ledger need not wait for it.
 	founders = slices.DeleteFunc(founders, p.ledger.IsExcused)
 	slices.Sort(founders)
 	return Beginning{Founders: founders, First: unbegun && !p.ledger.HasStatements()}, true

@@ -155,13 +155,19 @@ func (p *Pool) rescaleLocked(part, promised float64) {
 		// short. The scale therefore falls no lower than the estimated capacity of the whole
 		// downstream, as a fraction of its upper limit. Suppose that a pool of 900 has guarantees
 		// of 600, and this node's part is 300. The scale stays 1. If the estimate falls to 450 and
-		// the part to 150, the scale is 450/900.
+		// the part to 150, the scale is 450/900: the downstream has lost half of its capacity, so
+		// each agent keeps half of its guarantee.
+		//
+		// The guarantees in effect, 300, can thus exceed the part. The planner then reduces all
+		// rates in proportion, so the planned rates still add up to at most the part.
 		scale = max(scale, p.capacity.Rate()/p.capacity.Limit())
 	}
 	p.setScale(min(scale, 1))
 }
 
-// agentForecast is the state of an agent that a plan reads.
+// agentForecast is the state of an agent that a plan reads. mean is the forecast of its demand, and
+// bound is the 95th percentile of that demand, both in tokens a second. trust is the weight of the
+// forecast in the plan, and fallback is set if the agent's model is not trusted.
 type agentForecast struct {
 	mean, bound, trust float64
 	fallback           bool

@@ -110,7 +110,9 @@ func (t *tuner) limitGrowth(part, before float64) float64 {
 	return part
 }
 
-// observe passes a request to all shadow buckets.
+// observe passes a request to all shadow buckets. n is what the request takes, in µtok. demand is
+// what it adds to the offered load, in tokens. That is the same amount, or 0 for the retry of a
+// denied request, which has been counted before.
 func (t *tuner) observe(now int64, n int64, demand float64, tier mlrefill.Tier, p *Pool) {
 	if t == nil {
 		return

@@ -15,8 +15,8 @@ import (
 // and B's value wins when it arrives. A tombstone with the version 10:01:00 would delete B's value
 // on every node.
 //
-// The bytes of the value leave the disk. The tombstone gets a new place in the index, like every
-// other change, so that a watch that resumes receives the deletion.
+// The bytes of the value leave the disk. The tombstone gets a new place in the index, which lists
+// the registers in the order of their changes, so that a watch that resumes receives the deletion.
 //
 // A tombstone cannot be undone, so an expired value stays on the disk in two cases; see waitsIn.
 // It lingers if a member may have extended its life without this node knowing yet. And its expiry
@@ -34,7 +34,8 @@ const (
 // the buffer.
 func (s *Store) maxFired() int64 { return int64(max(s.opts.WaitingBytes/1024, expiryBatch)) }
 
-// tombstoneOf returns the tombstone of an expired value, with the same place in the index.
+// tombstoneOf returns the tombstone of an expired value. The result still has the value's place in
+// the index; Store.repeated gives it the new one.
 func tombstoneOf(reg crdt.Register) crdt.Register {
 	reg.Deleted = true
 	reg.Value = nil
@@ -49,6 +50,8 @@ type deadlines [queues]int64
 func (s *Store) deadlines(now crdt.Instant, members Members) deadlines {
 	tx := s.node.Begin(now)
 	defer tx.End()
+	// ExpiryTime is this node's wall time, but no later than the time that more than half of the
+	// members' clocks have reached. A node whose clock is ahead thus expires nothing early.
 	wall := members.ExpiryTime(tx)
 	proven := min(wall, now.Proven())
 	return deadlines{expiring: wall, lingering: s.FinalTime(wall, members.HeardAll(tx)), unproven: proven}
@@ -98,7 +101,9 @@ func (s *Store) fire(now crdt.Instant, t storage.Timer, due deadlines) (handled 
 	if delaysWrites || waiting >= 2*s.maxFired() {
 		return false, nil
 	}
-	if isBacklog { // only the larger values behind these timers can make room for a flush
+	// A backlog gets this far only on a full disk. Small values are skipped, because only the large
+	// values behind their timers can make room for a flush.
+	if isBacklog {
 		if head, _, err := s.Head(t.Key); err != nil || head.Size() < worthSpace {
 			s.cursors.skip(t)
 			return true, err
@@ -158,8 +163,9 @@ func (s *Store) expireValue(tx commit.Tx, t storage.Timer, due deadlines) error 
 // NoteJump takes the wall time at which the last jump of the clock has ended.
 func (s *Store) NoteJump(wall int64) { s.jumped.Store(wall) }
 
-// provenFor returns the time by which a register may be deleted. A register that was written after
-// all jumps ages by the wall clock, so that short-lived ones do not pile up after a downtime.
+// provenFor returns the reading of the clock with which the expiry of a register is compared before
+// the register is deleted. That is normally now.Proven. A register that was written after all jumps
+// ages by the wall clock, so that short-lived ones do not pile up after a downtime.
 //
 // now.Proven is the wall time without its recent jumps. A version beyond that time, by more than
 // clocks may differ, was written by the clock after the jump.

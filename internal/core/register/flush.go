@@ -96,7 +96,7 @@ func (s *Store) Write(c Changes, batch *storage.Batch) {
 	s.flushingTimers = slices.Clip(c.timers.set)
 	for _, w := range c.writes {
 		// fresh means that the disk has nothing under the key. drop deletes the register without a
-		// tombstone.
+		// tombstone. timed means that the value is new, and so gets a timer if it has an expiry.
 		stays := !w.fresh && s.leaveIndex(batch, w)
 		if w.drop {
 			batch.DeleteRegister(w.key)
@@ -120,6 +120,8 @@ func (s *Store) Write(c Changes, batch *storage.Batch) {
 // its timer if the expiry has changed, and its index entry. stays reports that the register keeps
 // its place in the index, so that the entry was not deleted.
 func (s *Store) leaveIndex(batch *storage.Batch, w *write) (stays bool) {
+	// former is the place of the stored state in the index, if memory knows it. The seq 0 means
+	// that it is unknown, and must be read from the disk.
 	old := w.former
 	if old.Seq == 0 {
 		reg, found, err := s.node.Store.Head(w.key)
@@ -145,8 +147,9 @@ func (s *Store) leaveIndex(batch *storage.Batch, w *write) (stays bool) {
 }
 
 // FreeDeleted removes the large values that the tombstones of a flush replace, although the flush
-// does not fit on the full disk. Their heads stay. After a crash, the node fetches such a value
-// again, so isOnPeers must be true for its head.
+// does not fit on the full disk. A large value has a record of its own. Its head, which is the
+// register without that value, stays. After a crash, the node fetches such a value again, so
+// isOnPeers must be true for its head.
 func (s *Store) FreeDeleted(c Changes, isOnPeers func(*crdt.Register) bool) error {
 	for _, w := range c.writes {
 		if !w.reg.Deleted || w.drop || w.isFreed {
@@ -205,7 +208,9 @@ func (s *Store) RevertFlush(c Changes) {
 	b.flushing, b.flushingBytes = nil, 0
 	for _, w := range c.writes {
 		if later := b.pending[w.key]; later != nil {
-			later.former = place{} // It relied on the failed commit.
+			// The later write took its former place from w, which may not be on the disk. Its fresh
+			// needs no reset: a lookup of the key has found w, so it is not set.
+			later.former = place{}
 			later.timed = later.timed || w.timed
 			continue
 		}

@@ -77,6 +77,11 @@ func (m *formerMembers) reason(n crdt.NodeID) string {
 }
 
 // follow applies the register of a member, and reports whether it ends the membership.
+//
+// Leave and Forget are the only writers of this register, and neither deletes it, so no membership
+// resumes. A tombstone or an unknown value ends no membership. Each write replaces an earlier
+// leave, so that a node which has left and is then forgotten counts only as forgotten. A forgetting
+// stays in memory whatever follows it.
 func (m *formerMembers) follow(n crdt.NodeID, reg *crdt.Register, now crdt.Instant) (ended bool) {
 	delete(m.left, n)
 	if reg.Deleted {
@@ -100,6 +105,7 @@ func memberKey(n crdt.NodeID) crdt.RegisterKey {
 }
 
 // IsFormer reports whether, according to a store, a node has left permanently or was forgotten.
+// Both values of the register end the membership, so it only checks that the register exists.
 func IsFormer(s *storage.Store, n crdt.NodeID) (bool, error) {
 	control, found, err := s.Register(memberKey(n).Encode())
 	return found && !control.Deleted, err
@@ -210,7 +216,10 @@ func (s *State) WrittenOnCopy(_ commit.Tx, reg *crdt.Register) bool {
 	return reg.Version > s.runs.of(s.node.Run).Started
 }
 
-// RefillMembers are the members with which the refill controller shares pools.
+// RefillMembers are the members with which the refill controller shares pools. A pool is the
+// capacity of a downstream service, of which each node has a share. Minority is set unless this
+// node and the peers that it has heard lately are a majority. Such a node must not divide a pool
+// anew.
 func (s *State) RefillMembers(now crdt.Instant) refill.Members {
 	census := s.Members(now)
 	m := refill.Members{Minority: !census.mayTakeShares(heardLately)}

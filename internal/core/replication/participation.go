@@ -22,7 +22,23 @@ import (
 //
 // Suppose that D and E of five nodes stop. A majority is then two of A, B and C, so writes go on
 // if C crashes, too. If D and E still counted, a majority would need three nodes, and the writes
-// would fail. When D returns, it withdraws the announcement, and waits for its vote; see votes.go.
+// would fail. When D returns, it withdraws the announcement, and waits for its vote.
+//
+// A vote is the right to count for the majorities that confirm writes. D must first catch up with
+// enough voters, or it could help to form a majority that lacks a confirmed write; see votes.go. A
+// second majority revokes API keys. A member that does not count for that one is said to abstain.
+//
+// A member states all this in three registers, whose names are its ID and a suffix. It passes
+// through these states:
+//
+//   - It serves and votes, and has none of the registers.
+//   - It is Stopped, and counts for no majority of writes. Stop has written ".away". Stop has also
+//     written ".stopped", by which the member abstains, if more than minVoters members count for
+//     revocation and it reaches a majority of them.
+//   - It has returned. Resume has deleted ".away" and written ".new". The member is Serving again,
+//     but still counts for no majority of writes.
+//   - It votes again, after admit has deleted ".new". Independently, endAbstention deletes
+//     ".stopped" when the member reaches a majority for revocation.
 
 // Participation is how a node counts in the cluster:
 //
@@ -30,6 +46,8 @@ import (
 //	Serving  counts                  waits for them                  waits for it
 //	Stopped  does not count          finds them                      waits for it
 //	Former   does not count          finds them, or they are lost    does not wait
+//
+// A serving member counts for majorities only once it has its vote.
 //
 // A serving member keeps its rights to strict limits and its open holds. A member that stops or
 // leaves hands them to another node if it can; see package rights.
@@ -50,7 +68,8 @@ const (
 // String returns the name that operators see.
 func (s Participation) String() string { return [...]string{"serving", "stopped", "removed"}[s] }
 
-// A member writes two registers about its own stop. Each is deleted when the member is back.
+// A member writes up to two registers about its own stop. The third register, for the wait for a
+// vote, has newSuffix.
 const (
 	// awaySuffix follows the node ID in the name of the register that a member writes with its
 	// last flush.
@@ -61,6 +80,10 @@ const (
 )
 
 // stopRecord has the registers that one member writes about itself.
+//
+// While returnedAt is set, the census counts the member as reachable although gossip still lists it
+// as left. overdue makes a member Serving although its registers say that it has stopped; see
+// returnTimeout.
 type stopRecord struct {
 	away, abstains stopFlag
 	waitsAs        string // why the member waits for its vote, or ""; see votes.go
@@ -73,8 +96,9 @@ type stopFlag struct {
 	version crdt.HLC
 }
 
-// last returns the register that describes the last stop or return. An earlier version sets only
-// abstains.
+// last returns the register that describes the last stop or return. That is normally away. A member
+// that has returned may still abstain, but its deletion of away is then the later write. An earlier
+// version of clawd announces a stop with abstains alone, so abstains counts if it is set and later.
 func (r stopRecord) last() stopFlag {
 	if r.abstains.set && r.abstains.version > r.away.version {
 		return r.abstains
@@ -196,8 +220,9 @@ func (s *State) Stop(now crdt.Instant) (stated bool, err error) {
 // ends the catch-up. After a crash, the last time on the disk stands for the end of the previous
 // process.
 //
-// The buckets credit the refill of that time, so that the missed consumption causes no debt.
-// ranUntil is 0 on a node that has never run.
+// A row is the replicated record of what one process has consumed of a token bucket. All rows of
+// the missed time arrive at once, and would put the buckets into debt, so the buckets also credit
+// the refill of that time; see bucket.Absence. ranUntil is 0 on a node that has never run.
 func (s *State) BeginCatchUp(now crdt.Instant) {
 	tx := s.node.Begin(now)
 	defer tx.End()

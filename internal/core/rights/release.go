@@ -8,8 +8,11 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A roster is a numbered list of the nodes that have equal parts of every strict limit. It is
-// agreed once no node uses an earlier one.
+// A roster is a numbered list of the nodes that have equal parts of every strict limit. A node that
+// adopts a roster announces it in its Declaration, which is all that the node publishes about
+// rosters. The roster is agreed once no node uses an earlier one. Each node then concludes its own
+// transition, after which it uses its new part. The method agreed tests the first of these stages,
+// and the field Roster.Agreed records the second.
 //
 // A new roster takes capacity of the refilling limits from some nodes, and gives it to others. If
 // the new capacity came empty, each restart of a node would cost every agent tokens. If it came
@@ -53,14 +56,21 @@ type Shortfall struct {
 }
 
 // fills reports whether a part of a limit is certainly full after nobody has spent from it for the
-// time idle. That takes four times as long as the whole limit needs to fill. Rounding can double
-// the time that a part needs. That time counts twice, because a node whose part is still filling
-// keeps its tokens and releases empty capacity, which the next node has to fill from the start.
+// time idle. That takes four times as long as the whole limit needs to fill:
+//
+//   - Parts are rounded to whole units, so a part can be up to twice as large as its fraction of
+//     the refill. Under a limit of 4 tokens that fills in 60 s, one of three nodes has 2 tokens.
+//     With a third of the refill, it needs 90 s.
+//   - That time counts twice, because a node whose part is still filling keeps its tokens and
+//     releases empty capacity, which the next node has to fill from the start. That can happen
+//     after nearly 90 s in the example, and the next node can need 90 s again.
 func fills(idle int64, whole *ratelimit.Limit) bool {
 	return idle >= forever || idle > 0 && idle/4 >= whole.TimeToFill().Nanoseconds()
 }
 
-// growth returns the capacity that a node gains from one roster to the next.
+// growth returns the capacity that a node gains from one roster to the next. size is the capacity
+// of the whole limit, which is divided into multiples of unit. seed, a hash of the limit's key,
+// selects the nodes that get one unit more.
 func growth(from, to *Roster, node uint64, size, unit int64, seed uint64) int64 {
 	return max(to.part(node, size, unit, seed).amount-from.part(node, size, unit, seed).amount, 0)
 }
@@ -114,14 +124,27 @@ func (h *Transition) Deduction(missing int64, whole *ratelimit.Limit, unit int64
 // releaseTimeout is how long a node waits for releases after the nodes have agreed on a roster.
 const releaseTimeout = int64(10 * time.Second)
 
-// Concludable reports whether the transition to the newest roster may end. h is nil if a larger
-// part must come empty. If the lists of shortfalls that h names have not arrived, the caller tries
-// again later, unless the transition is overdue.
+// Concludable reports whether the transition to the newest roster may end. That requires that the
+// roster is agreed, and that this node has not concluded it yet. A node that is closed, which means
+// that it has lost its rights, concludes nothing. The transition then ends in one of three ways:
+//
+//   - All nodes of the earlier roster have stated a release. h describes these. If the lists of
+//     shortfalls that h names have not arrived, the caller tries again later, unless the transition
+//     is overdue.
+//   - All nodes of the earlier rosters that are still in use have announced the new one, or are
+//     excused because they are gone, but a release is missing. A node states its release together
+//     with its announcement, so waiting would not bring it.
+//   - The transition is overdue, releaseTimeout after this method first found the roster agreed.
+//     Announcements can still be missing then, because this node may have learned of the agreement
+//     from a peer.
+//
+// Without all releases, h is nil, and a larger part must come empty.
 func (r *Rosters) Concludable(now int64) (h *Transition, may, overdue bool) {
 	x := r.newest()
 	if x == nil || x.Agreed || r.closed || !r.agreed(x) {
 		return nil, false, false
 	}
+	// In concludable, Age is no duration. It is the instant at which the wait for releases began.
 	if r.concludable.Roster != x.Version {
 		r.concludable = Uptime{x.Version, now}
 	}
