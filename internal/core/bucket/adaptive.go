@@ -166,6 +166,7 @@ func askPools(debits []debit, now crdt.Instant, view *ratelimit.View) (denier *d
 		}
 		if ok, _, wait := d.c.adaptive().Could(now.Mono, d.amount, view); !ok {
 			d.verdict, d.wait = denied, max(ceilMillis(wait), time.Millisecond)
+			d.fullPool = d.c.adaptive().Pool()
 			return d
 		}
 	}

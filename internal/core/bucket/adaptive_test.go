@@ -1,6 +1,7 @@
 package bucket_test
 
 import (
+	"encoding/json"
 	"errors"
 	"math"
 	"testing"
@@ -297,5 +298,29 @@ func BenchmarkRefillCost(b *testing.B) {
 	for _, l := range lanes[1:] {
 		b.ReportMetric(float64(l.spent)/float64(lanes[0].spent), l.name+"/baseline")
 		b.ReportMetric(float64(l.spent-lanes[0].spent)/float64(rounds*batch), l.name+"-ns-more")
+	}
+}
+
+func TestAnExplanationNamesThePoolThatWouldDenyAnAgentWithSeveralLimits(t *testing.T) {
+	w := planned(t, 1, 100)
+	h := w.Nodes[0]
+	var p ratelimit.Policy
+	err := json.Unmarshal([]byte(`{"name":"bots","match":"bot:*","capacity":1000,"refill_rate":10,"interval_seconds":1,"pool":"gpu",
+		"limits":[{"name":"daily","capacity":100000,"window":{"unit":"day"}}]}`), &p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, _, _, err := h.Config.PutPolicy(w.Now, "default", p, nil); err != nil {
+		t.Fatal(err)
+	}
+	q := ratelimit.Request{Tenant: "default", Agent: "bot:1", Tokens: 10 * ratelimit.Token}
+	for out := (bucket.Outcome{}); out.Decision.Cause != ratelimit.CausePool; {
+		if err := h.Buckets.Consume(w.Now, &q, &out); err != nil || out.Decision.Cause == ratelimit.CauseRate {
+			t.Fatalf("the pool does not run out first: %v", err)
+		}
+	}
+	view, err := h.Buckets.Explain(w.Now, &q)
+	if d := view.Decision; err != nil || d.Cause != ratelimit.CausePool || d.Pool != "gpu" {
+		t.Errorf("the cause is %v, and the pool %q: %v", d.Cause, d.Pool, err)
 	}
 }
