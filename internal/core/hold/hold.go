@@ -142,8 +142,10 @@ func (p *Part) After(o *Part) bool {
 		return p.Used.after(o.Used)
 	case p.Expires != o.Expires:
 		return p.Expires > o.Expires
+	case p.Booked != o.Booked:
+		return p.Booked.after(o.Booked)
 	}
-	return p.Booked.after(o.Booked)
+	return p.Late && !o.Late
 }
 
 // Hold is the join of the parts that this node knows.
