@@ -78,9 +78,10 @@ func (e *GapError) Error() string {
 	return fmt.Sprintf("gap in origin %s: have %d, page starts at %d", e.Origin, e.Have, e.From)
 }
 
-// PrefaceSession is the session of a page that the receiver examines, but need not merge: its
-// entries follow again in the same answer. Earlier releases merge it as the first page of a
-// session that never ends.
+// PrefaceSession is the session of a page that precedes the answer to a pull. The receiver examines
+// its registers for a reason to refuse the answer, such as deletions that it has missed and that
+// the sender has dropped. It need not merge the page, whose entries follow again in the same
+// answer. Earlier releases merge it as the first page of a session that never ends.
 const PrefaceSession = math.MaxUint64
 
 // Page has consecutive changes of one run: all with a seq after AfterSeq, up to the last entry, or
@@ -91,8 +92,9 @@ type Page struct {
 	Clock   crdt.HLC    // the sender's clock when it was built
 	Run     crdt.Run    // the description of the run
 
-	// Session identifies one scan of one view. Its first page has AfterSeq == FromSeq; for each
-	// further one, AfterSeq is the last seq of the page before.
+	// Session identifies a series of pages that the sender has read from one consistent state of
+	// its data. Its first page has AfterSeq == FromSeq; for each further one, AfterSeq is the last
+	// seq of the page before.
 	Session  uint64
 	FromSeq  uint64
 	AfterSeq uint64

@@ -24,15 +24,16 @@ import (
 // limit. A policy is Limited if its bucket belongs to one limit of a plan, and is not the agent's
 // own.
 
-// mode says how a request is evaluated, beside what it asks for.
+// mode says how a request is evaluated, beside what it asks for. A decision uses only admitted. The
+// other flags are for reports that take nothing; see standing.go.
 type mode uint8
 
 const (
 	admitted  mode = 1 << iota // do not ask the tenant's quotas: they allowed the request, or it begins nothing new
-	allLimits                  // include limits of open holds and of other models, and leave out those of sessions if q names none
-	reporting                  // the caller reports the warnings that are due
-	withPools                  // ask pools, too, and draw nothing
-	withLocks                  // show which strict budgets are locked
+	allLimits                  // include limits of concurrency and of other models, and accept a request without a session
+	reporting                  // record the due warnings about a limit's use as given, because the caller reports them
+	withPools                  // also check the capacities that several agents share
+	withLocks                  // show which strict budgets have tokens left that no node may spend
 )
 
 // Outcome is the answer, and what has to happen before it may be given.
@@ -101,6 +102,8 @@ func (t *Table) decideSingleLocked(
 	if limit.Durability == ratelimit.Reserve && c.bucket.Level(now.Mono, limit, view) >= n && !t.coverLocked(sh, c, n, out) {
 		return nil
 	}
+	// An adaptive policy has a planned rate, or draws on a pool that several agents share. Both
+	// branches take n from the bucket only if they allow the call.
 	if c.policy.Adaptive {
 		t.decideAdaptive(c, now, q, out)
 	} else {
@@ -202,6 +205,7 @@ func (t *Table) newBucketLocked(sh *shard, hash uint64, key []byte, now crdt.Ins
 	if c, err := t.editor.loadLocked(sh, hash, key, now, false); c != nil || err != nil {
 		return c, err
 	}
+	// The first byte of a cell's key is its kind, and the bucket's key follows.
 	if err := t.editor.checkInlineLocked(sh, hash, string(key[1:])); err != nil {
 		return nil, err
 	}

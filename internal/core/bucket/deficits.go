@@ -29,7 +29,8 @@ import (
 // that the refund belongs to a hold, of which the refill has replaced 50 tokens. It takes those
 // 50, less the overflow, and also ends at 70.
 //
-// A sliding window needs no such history. Its log says whether the tokens of a hold have returned.
+// A sliding window needs no such history, because its log of calls says whether the tokens of a
+// hold have returned. It uses the type deficits only for the overflow.
 //
 // The file uses these terms:
 //
@@ -57,8 +58,8 @@ type deficit struct{ at, amount int64 }
 const (
 	// maxLows bounds the history. Beyond it, holds of about the same age share an entry.
 	maxLows = 16
-	// overflowLife is the longest time between the rows of a peer and the parts of holds that
-	// explain them.
+	// overflowLife is the longest time between the arrival of a peer's row with a refund, and of
+	// the peer's record of the hold to which that refund belongs.
 	overflowLife = time.Second
 )
 
@@ -77,9 +78,10 @@ func (d *deficits) note(mono, amount int64) {
 	d.lows = append(d.lows, deficit{mono, amount})
 }
 
-// dropClosest drops the entry whose neighbours differ least, so that the error stays below a
-// seventh of the largest deficit. The 16 entries contain 7 such gaps that do not overlap, and these
-// add up to at most the largest deficit.
+// dropClosest drops the entry whose neighbours differ least. A hold that would have seen this entry
+// sees the next, larger one, and may return too much: of 10, 12 and 15, dropping 12 lets it return
+// 15. That error stays below a seventh of the largest deficit, because the 16 entries contain 7
+// such gaps that do not overlap, and these add up to at most the largest deficit.
 func (d *deficits) dropClosest() {
 	gap := func(i int) int64 { return d.lows[i+1].amount - d.lows[i-1].amount }
 	closest := 1
@@ -184,9 +186,11 @@ func (t *Table) SpendHoldRights(now crdt.Instant, key string, diff, since int64)
 	}
 	return t.editor.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
 		t.editor.bindIfDueLocked(sh, c, now)
-		// After the nodes have divided the budgets again, another node may still read the refund of
-		// an older hold in the rows, and count it into its own part. This node withholds such a
-		// rest, so that it does not return twice; see WithholdRests.
+		// An operator can have the budgets divided again. Each node then reads the rows, and takes
+		// its part of what they leave. If A cancels an older hold of 90 before B reads, B's part
+		// already includes some of the 90, so A must not get them all back, too. Until all readings
+		// are final, the rest of a hold that was opened up to the instant t.strict.withheld
+		// therefore does not return; see WithholdRests.
 		isWithheld := t.WithholdsRests() && since <= t.strict.withheld.Load()
 		// A dormant account belongs to a strict budget that was deleted. All its open holds have
 		// spent rights, so their rests return although the cell is no longer strict.
@@ -218,8 +222,9 @@ func (t *Table) ObserveHoldReturn(now crdt.Instant, key string, n int64, opened 
 			return false
 		}
 		if c.slides() {
-			// The row erases the newest entries. This puts them back, and erases the entry of the
-			// hold.
+			// The refund in the peer's row names no instant, so it erases the newest entries of the
+			// window's log. Charge puts that amount back. RefundTakenAt then erases the entry of
+			// the hold, unless it has left the window.
 			c.bucket.Charge(now.Mono, c.limit(), t.View(), c.withoutOverflow(now, n))
 			c.bucket.RefundTakenAt(now.Mono, c.limit(), t.View(), n, opened.takenAt(now))
 			return false

@@ -14,9 +14,9 @@ import (
 // The clock algorithm moves a position, the hand, around the slab, and removes the unused cells
 // that it passes. Each call continues where the last one has stopped.
 
-// evictAge is how long a cell must be unused before it is evicted. If a shard is a quarter above
-// its bound, the cells of that time do not fit into memory, and only those of the present tick
-// stay.
+// evictAge is how long a cell must be unused before it is evicted. A shard that is more than a
+// quarter above its bound is crowded, and cannot wait that long. It evicts a cell unless the cell
+// was used in the present tick; see tickShift.
 const evictAge = time.Second
 
 // tickShift makes the unit in which cells remember when they were used: 2^27 ns,
@@ -50,6 +50,8 @@ func (cl *Collector) evictFrom(sh *shard, now crdt.Instant) {
 	part := cl.opts.ResidentCells / cl.opts.Shards
 	over := sh.slab.inUse() - part
 	crowded := over > part/4
+	// One call examines cells in proportion to the excess, and goes around the slab at most once.
+	// If it finds too few unused cells, the next call continues.
 	most := min(4*over+64, int(sh.slab.next))
 	for looked := 1; looked <= most && sh.slab.inUse() > part; looked++ {
 		sh.hand = (sh.hand + 1) % sh.slab.next

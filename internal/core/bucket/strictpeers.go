@@ -20,6 +20,9 @@ import (
 // and crashes. If the answer had left before the flush, A would have the 50, and B would start
 // again with 200. So GiveRights returns a wait for that flush together with the answer.
 //
+// The file also predicts a decision for an explanation. SurveyRights asks the peers what they have,
+// and foresee counts that in. Neither moves any rights.
+//
 // A strict limit has one of three kinds:
 //
 //   - A Refilling limit is a token bucket. An answer says only what it gives, so this node
@@ -38,9 +41,10 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 	if !t.Policies().Of(key).Strict || t.Epochs.Deleted(key) {
 		return a, wait, nil
 	}
-	// A roster is the numbered list of the nodes that divide the limits, and a question about a
-	// limit of concurrency always names one. Its answer depends on the open holds, which need the
-	// state lock.
+	// An answer about a limit of concurrency depends on the open holds, which need the state lock.
+	// Such a question always has a Roster: the version of the list of nodes that divide the limits.
+	// A question about a budget has one only after the budgets were divided again, and then takes
+	// the lock without need.
 	if ask.Roster != 0 {
 		tx := t.node.Begin(now)
 		defer tx.End()
@@ -67,7 +71,9 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 		// This node may use no rights at present, or the two nodes divide the limit differently.
 		case !s.Serves(ask):
 			return false
-		// The peer forwards a refund, so this node takes back rights that it has spent.
+		// The peer forwards a refund, so this node takes back rights that it has spent. The peer
+		// never repeats a refund, so no answer is remembered. The answer needs no flush either: a
+		// crash can only lose the returned rights.
 		case ask.Refund > 0:
 			a = s.AcceptRefund(now.Mono, ask.Refund)
 			return true
@@ -133,8 +139,15 @@ func (t *Table) foresee(d *debit, now crdt.Instant, q *ratelimit.Request) (holde
 	if s == nil || err != nil { // the check has reported the error
 		return nil
 	}
-	// With fresh answers, the call can get what all nodes have. Without them, assume that the peers
-	// have what the check has found left of the whole limit.
+	// reachable is what a call could collect. It begins as the rights of this node, plus the last
+	// answers of the peers, which may be old. d.left is what the check has found left of the whole
+	// limit, and is the amount that the caller reports.
+	//
+	//   - For a budget or a limit of concurrency, d.left is counted from the consumption or the
+	//     open holds, so the answers do not replace it. A budget can have 100 left while the nodes
+	//     have rights to only 60. With fresh answers, 60 are reachable. Without them, assume 100.
+	//   - For a Refilling limit, d.left is only an estimate of the rights of all nodes. Fresh
+	//     answers replace it. Without them, there are two estimates, and the higher one counts.
 	reachable := s.Left(now.Mono) + s.LeftElsewhere()
 	holders = s.Holders(uint64(t.node.ID), now)
 	switch {

@@ -7,8 +7,8 @@ import (
 
 // A budget is paused while it has been strict in this period, but its policy is now eventual or
 // deleted. Calls then spend no rights. Each node keeps its account, and pays for those calls when
-// the budget becomes strict again. The invariant is that the nodes then have no more rights than
-// is left of the budget.
+// the budget becomes strict again. The invariant is that the rights of all nodes, less their debts,
+// are then no more than is left of the budget.
 //
 // Suppose that A, B and C have rights to 300, 200 and 100 tokens of a budget of 900 when it is
 // paused, and that agents consume another 300 during the pause. Half of the 600 is gone, so each
@@ -25,8 +25,9 @@ import (
 //   - Rights are the tokens of a strict limit that a node may spend without asking another node.
 //   - An eventual limit is one that each node enforces from the consumption that it has heard of.
 //   - The rollover is the unused amount that a budget takes over from earlier periods.
-//   - The allowance is a node's account of a budget: its part, plus what it has received, minus
-//     what it has given and used. Carried is what the rollover has moved into it.
+//   - The allowance is a node's account of a budget: what it has received, minus what it has given
+//     and used, plus Carried, which the rollover has moved into it. The node's rights are its part
+//     of the budget plus the allowance. Negative rights are a debt.
 //   - A hold reserves an amount for a call whose cost is not known yet. Its rest is the amount that
 //     the call has not used.
 
@@ -34,11 +35,18 @@ import (
 const hugeBudget = 1 << 62
 
 // dividePaused removes from the allowance what goes to the recipient of some entitlements, and
-// returns it. split tells how the kept and the given entitlements divide any amount.
+// returns it. split tells how the kept and the given entitlements divide any amount. The part
+// itself moves with the entitlements.
+//
+// A balance changes an allowance by Beyond + Carried, where Beyond is all that is not rollover.
+// This node inherits the negative of the result, so it loses exactly what the recipient gains.
+// Suppose that it has carried 40 over, has used 100, and gives half of its entitlements away. left
+// is −60, given is −30, and carried is 20. The result has Beyond −50 and Carried 20, and this node
+// keeps the same amounts.
 func (s *Account) dividePaused(split func(int64) rights.Split) rights.Balance {
 	left := s.allowance.Left(0)
-	// left is the allowance without the node's part, and may have either sign. givenOf is 0 for a
-	// negative amount, so only one of the two terms counts.
+	// Left takes the node's part as its argument, so left is the allowance alone, and may have
+	// either sign. givenOf is 0 for a negative amount, so only one of the two terms counts.
 	given := s.givenOf(left, split) - s.givenOf(-left, split)
 	carried := s.givenOf(s.allowance.Carried, split)
 	s.allowance.Inherit(rights.Balance{Beyond: carried - given, Carried: -carried})
@@ -84,7 +92,9 @@ func (s *Account) reduction(entitlements rights.Entitlements, amount int64) (lea
 		if amount%round != 0 {
 			most += ratelimit.Token
 		}
-		if amount%ratelimit.Token != 0 { // one entitlement has the fraction of a token
+		// The fraction of a token goes to one position, which can thus gain when the budget
+		// shrinks: 11 tokens are dealt as 4, 4 and 3, but 10.5 tokens as 4.5, 3 and 3.
+		if amount%ratelimit.Token != 0 {
 			least -= ratelimit.Token
 		}
 	}
@@ -99,31 +109,51 @@ func (s *Account) Dormant() bool { return s.dormant }
 // resume takes from the rights what was consumed while the budget was not strict. If holds have
 // returned more than that, each node adds its part of the difference.
 //
-// pausedAt is the consumption when the pause began, and t.Spent is the present one. before is what
-// was consumed before the budget was first strict. If before exceeds the size, nothing was left to
-// divide, so a lower consumption adds no rights. Only an eventual limit keeps the unused rest of
-// holds from returning to the rights at once, so only then is a lower consumption made up for.
-// s.eventual is set if the budget had such a limit at some time in the pause.
+// Three readings of what all nodes have consumed in the period decide that. Each includes the
+// earlier ones, unless tokens have returned in between:
+//
+//   - s.before was read when the budget was first strict, or was last divided again. The nodes'
+//     parts add up to size − s.before, or to 0 if that is negative.
+//   - s.pausedAt was read when the pause began. If the nodes' rights were size − s.pausedAt then,
+//     they must become size − t.Spent.
+//   - t.Spent is the present reading.
+//
+// s.eventual is set if the budget had an eventual limit at some time in the pause. The rest of a
+// hold then lowers t.Spent, but returns to no node's rights. Without such a limit, the budget was
+// dormant, and the rests have returned already.
 func (s *Account) resume(t Terms) {
 	hasShrunk := s.eventual && t.Spent < s.pausedAt
 	s.paused = false
 	s.dormant = false
 	s.eventual = false
-	size, left := t.budgetSize(), s.Left(0)
+	size, left := t.budgetSize(), s.Left(0) // left includes the part; a budget ignores the time 0
 	switch {
 	case hasShrunk && s.before <= size:
+		// If a hold of 90 was cancelled under the eventual limit, each of three nodes adds 30. That
+		// would be wrong with a size of 900 and 1,000 consumed before, because 910 still leave
+		// nothing.
 		s.allowance.Used -= s.shares.Part(s.start, s.pausedAt-t.Spent, s.unit, s.seed)
 	case t.Policy.Rule.Budget.Rolls():
-		// The whole remainder depends on earlier periods, so each node pays for its entitlements.
+		// The nodes also have rights from earlier periods, so size − s.pausedAt is not their sum,
+		// and the fraction below would be wrong. Each node pays its part of the consumption
+		// instead, into debt if necessary. The parts add up to that consumption: of 300, three
+		// nodes pay 100 each.
 		s.allowance.Used += s.shares.Part(s.start, max(t.Spent-s.pausedAt, 0), s.unit, s.seed)
 	case left < 0 && s.pausedAt < t.Spent && t.Spent <= size:
 		// A debt shrinks by the same fraction as the rights below. Otherwise, the nodes together
 		// would have less than is left, and the debt would swallow the rest of this node's holds.
+		// If half of 600 is consumed, 400, 300 and −100 become 200, 150 and −50. The condition
+		// keeps the fraction between 0 and 1, so a debt never turns into rights.
 		s.allowance.Used -= MulDiv(-left, t.Spent-s.pausedAt, size-s.pausedAt)
 	case left <= 0:
 	case t.Spent > s.pausedAt, s.before > size:
 		// All nodes reduce their rights by the same fraction, so that together they have what is
-		// left.
+		// left. MulDiv returns 0 unless its divisor is positive, so a node loses all its rights if
+		// either reading has reached the size.
+		//
+		// That also applies without new consumption if s.before exceeds the size. Suppose that 300
+		// were consumed before, that A has received 50 from B, and that the budget resumes with a
+		// size of 200. A's part is 0, but left is 50, and A must lose these.
 		s.allowance.Used += left - MulDiv(left, max(size-t.Spent, 0), size-s.pausedAt)
 	}
 }

@@ -36,7 +36,8 @@ func (a Amount) atLeast(b Amount) Amount {
 // below reports whether a has fewer tokens or less money than b.
 func (a Amount) below(b Amount) bool { return a.Tokens < b.Tokens || a.Money < b.Money }
 
-// after is a total order.
+// after is a total order. It breaks ties between statements about a hold, so that all nodes choose
+// the same one.
 func (a Amount) after(b Amount) bool {
 	if a.Tokens != b.Tokens {
 		return a.Tokens > b.Tokens

@@ -20,8 +20,10 @@ import (
 //   - A start gives the hold its whole lifetime again, unless the own part says that it has ended
 //     or expired; see resumePlace.
 //   - The opener therefore records in its part that the hold has expired; see vacatePlace.
-//   - A start drops every hold that expires no later than a forgotten one. So the opener keeps the
-//     expiry of an open hold later than that; see keepPlace.
+//   - A node forgets ended holds in the order of their expiry, and stores only the latest such
+//     expiry. A start drops every hold that expires no later, because leftover parts of a forgotten
+//     hold could look like an unsettled one. So the opener keeps the expiry of an open hold later
+//     than that; see keepPlace.
 
 // occupiesPlace reports whether a hold of this node counts for a strict limit of concurrency.
 func (t *Table) occupiesPlace(h *Hold) bool {
@@ -69,8 +71,9 @@ func (t *Table) keepPlace(mono int64, h *Hold) {
 	}
 }
 
-// KeepPlaces must precede the flush that writes the value of UnsavedForgotten, if there are strict
-// limits.
+// KeepPlaces applies keepPlace to all open holds of this node. If there are strict limits, it must
+// precede the flush that writes t.forgotten; see UnsavedForgotten. If that value reached the disk
+// before the new expiries, a start after a crash would drop an open hold, and free its place.
 func (t *Table) KeepPlaces(mono int64) {
 	for h := range t.OpenedHere() {
 		t.keepPlace(mono, h)

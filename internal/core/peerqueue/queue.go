@@ -1,5 +1,5 @@
 // Package peerqueue has the open requests of decisions to other nodes: transfers of rights,
-// transfers of a pool's tokens, and questions about holds. All share one bound and one signal.
+// transfers of a pool's tokens, and questions about holds. All share one count and one signal.
 //
 // A decision adds a request. The node takes the request, sends it, and ends it exactly once, which
 // wakes the caller. All methods are safe for concurrent use, and nothing is durable.
@@ -46,7 +46,8 @@ func (q *Queue) Enable() { q.enabled.Store(true) }
 // Enabled reports whether Enable was called.
 func (q *Queue) Enabled() bool { return q.enabled.Load() }
 
-// Available reports whether a further caller may wait.
+// Available reports whether a further caller may wait. It reserves nothing, so callers that ask at
+// the same time can together exceed maxOpen.
 func (q *Queue) Available() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

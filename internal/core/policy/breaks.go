@@ -140,6 +140,8 @@ func (s *Set) BreakOf(tenant, agent string) *Break {
 	if b == nil {
 		return nil
 	}
+	// byPolicy has the names of stored policies. The default policy is none of these, even if it
+	// has the same name as one.
 	if c, source := s.Table(tenant).Lookup(agent); source != ratelimit.SourceDefault && b.byPolicy[c.Policy.Name] != nil {
 		return b.byPolicy[c.Policy.Name]
 	}

@@ -19,16 +19,18 @@ import (
 //
 // The invariant is that a linked part uses only its share of the whole bucket. If transfers could
 // draw on the deeper buckets, one burst could collect about 150 tokens, and overload the
-// downstream.
+// downstream. Only a node's own requests may go slightly beyond that share; see required.
 //
 // The file uses these terms:
 //
 //   - A pool is the capacity of a downstream, which is a service that several agents call. Each
 //     node has a share of it.
 //   - The queue delay is how long requests may wait at the downstream.
+//   - A guarantee is the rate that a policy promises to an agent.
 //   - The tier of a request is guaranteed, planned or borrowed, and says how far it may drain the
-//     bucket of the pool. The level at which a tier must stop is its floor. The tokens below the
-//     floor of the planned tier are kept for guarantees, and include the reserve.
+//     bucket of the pool. The level at which a tier must stop is its floor.
+//   - The reserve is the tokens that only guaranteed requests may take. They lie below the floor of
+//     the planned tier.
 
 // tiers is the number of values of mlrefill.Tier.
 const tiers = mlrefill.Borrowed + 1
@@ -44,7 +46,8 @@ type Size struct {
 	// Headroom multiplies the reserve for guarantees.
 	Headroom  float64
 	Occupancy mlrefill.Occupancy
-	// Parallel is what quiet agents take of their guarantees at once, in tokens.
+	// Parallel is the tokens that the pool keeps for simultaneous requests of an agent that is
+	// expected to stay within its guarantee.
 	Parallel float64
 }
 
@@ -60,13 +63,13 @@ type Part struct {
 	// room.
 	bucket   ratelimit.Bucket
 	limit    ratelimit.Limit
-	reserved int64
+	reserved int64 // room for a transfer, µtok; unrelated to the reserve
 
 	// These are the floors by tier, in µtok. ownFloor treats this node's bucket as a pool of its
-	// own, and applies while the part is not linked. sharedFloor applies while it is linked, and
-	// leaves a tier this node's share of what the tier could draw from the whole bucket.
+	// own. sharedFloor leaves a tier this node's share of what the tier could draw from the whole
+	// bucket. A part that is not linked admits by ownFloor, and a linked one by both; see required.
 	ownFloor, sharedFloor [tiers]int64
-	poolDepth             int64 // of a single node's bucket, µtok
+	poolDepth             int64 // of the whole pool's bucket, µtok
 
 	transfers
 }
@@ -102,6 +105,12 @@ func (p *Part) build() {
 	// draw. own is the bucket that this node uses alone, and pool is the bucket of one node with
 	// the whole capacity. Above its shared floor, a tier has this node's share of what it would
 	// have there.
+	//
+	// Every bucket has one token beyond rate × delay, whatever its share: that is the argument 1.
+	// So a linked part is deeper than its share of the pool, and the two floors differ. In the
+	// example, with several agents, the pool has a depth of 91 and a planned floor of 9.1. A part
+	// has a depth of 31 and an own planned floor of 3.1. Its shared one is 31 − (91 − 9.1)/3 = 3.7.
+	// The guaranteed floors are 0 and 0.67.
 	own := mlrefill.NewLender(s.Rate, s.Delay*p.queueFactor(), 1, s.Occupancy)
 	pool := mlrefill.NewLender(s.Capacity, s.Delay, 1, s.Occupancy)
 	own.KeepParallel(s.Parallel * p.share)
@@ -147,9 +156,15 @@ func (p *Part) required(n int64, t mlrefill.Tier) int64 {
 	level := p.floor(t) + n
 	if p.linked {
 		// Transfers keep all buckets equally full, so the pool has n if this node has its share of
-		// n. The factor 2 allows for a request that another node has just admitted. With a share of
-		// a third, a request for 9 tokens needs 6 above the shared floor, instead of 9. It must
-		// still leave the own floor untouched.
+		// n. The factor 2 allows for a request that another node has just admitted. But this node
+		// pays all of n, so the own floor must remain, or the request would take the reserve or
+		// leave a debt.
+		//
+		// With a share of a third and the floors 3.1 and 3.7, a request for 1 token needs
+		// 3.7 + 2/3 = 4.37 instead of 4.7. A request for 9 needs 3.1 + 9 = 12.1 instead of 12.7.
+		// The level can thus end below the shared floor, by at most the difference of the floors.
+		// If the other buckets are equally full, their shares of n cover that. Until a transfer or
+		// the refill has raised the level, Give passes nothing to that tier on other nodes.
 		level = min(level, max(p.ownFloor[t]+n, p.sharedFloor[t]+scaled(n, 2*p.share)))
 	}
 	return min(level, p.limit.Capacity)
@@ -188,7 +203,8 @@ func (p *Part) Refund(now, n int64) { p.bucket.Refund(now, &p.limit, nil, n) }
 
 // Divisible returns the tokens that are split when this node gives a piece of its share away: the
 // same fraction of them goes with that piece. A linked part keeps the one token that each bucket
-// has whatever its share, because the lack of that token would count as a queue.
+// has whatever its share (see build), because the lack of that token would count as a queue. If a
+// full part of 31 gives half of its share away, 15 tokens go, and its new bucket of 16 is full.
 func (p *Part) Divisible(now int64) int64 {
 	if p.linked {
 		return p.level(now) - ratelimit.Token
@@ -196,7 +212,8 @@ func (p *Part) Divisible(now int64) int64 {
 	return p.level(now)
 }
 
-// Drain empties the bucket and leaves a debt of n µtok.
+// Drain lowers the level to n µtok below the lowest floor, so that the refill must add n before any
+// tier has room again.
 func (p *Part) Drain(now, n int64) { p.Charge(now, p.level(now)-p.floor(mlrefill.Guaranteed)+n) }
 
 // Delay returns the longest queue delay that the part causes, in seconds.

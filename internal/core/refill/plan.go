@@ -44,8 +44,11 @@ type planner struct {
 	planner mlrefill.Planner
 }
 
-// claimTerms are the terms of a policy for its agents. Most agents of a pool share one policy,
-// so they are computed once for successive agents.
+// claimTerms are the terms of a policy for its agents. Most agents of a pool share one policy, so
+// they are computed once for successive agents.
+//
+// min_rate bounds the planned rate, but promises nothing at the pool. So only the claim includes
+// it, and the statistics about guarantees use keptGuarantee.
 type claimTerms struct {
 	policy                         *ratelimit.Compiled
 	fullGuarantee, weight, maxRate float64
@@ -142,8 +145,9 @@ func (p *Pool) reserveForGuarantees(now int64) {
 	}
 }
 
-// rescaleLocked sets the fraction of the guarantees in effect. It is below 1 only when the
-// downstream takes less than was promised.
+// rescaleLocked sets the fraction of the guarantees in effect. It is below 1 only if this node's
+// part is less than was promised and, in a cluster, the estimated capacity of the downstream is
+// below its upper limit, too.
 func (p *Pool) rescaleLocked(part, promised float64) {
 	if !(promised > 0) {
 		p.setScale(1)

@@ -10,8 +10,11 @@ import (
 
 // This file copies the state of a pool for the API and the metrics. A pool is the capacity of a
 // downstream service that several agents share, and Ĝ is the estimate of that capacity, in tokens a
-// second. A cut lowers Ĝ after congestion. The ledger records the share of each node, and a
-// guarantee is the rate that a policy promises to an agent.
+// second. A cut lowers Ĝ after congestion. A guarantee is the rate that a policy promises to an
+// agent.
+//
+// A ledger records the share of each node. The removal of a member opens a new ledger, and the
+// earlier one stays open until all nodes know the new one.
 
 // PoolView describes a pool on this node.
 type PoolView struct {
@@ -30,7 +33,7 @@ type PoolView struct {
 
 	Forecast    mlrefill.Forecast // of the demand on this node
 	WindowBound float64           // P95 bound of the mean demand in the current window
-	Network     float64           // weight of the configured network, 0 without one
+	Network     float64           // weight in Forecast of an optional model, the network; 0 without one
 	Trust       mlrefill.Trust    // whether past errors allow the use of the forecast
 	Plan        PoolPlan
 
@@ -71,7 +74,8 @@ type TunerView struct {
 	Weights []float64
 }
 
-// View returns the state of the pool.
+// View returns the state of the pool. It first advances the model of the demand to now, so that the
+// forecast is current even if no request has arrived.
 func (p *Pool) View(now int64) PoolView {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -129,7 +133,8 @@ func (c *Controller) Loose() StandaloneTotals {
 	return c.standalone.totals
 }
 
-// Ticks counts irregular ticks.
+// Ticks counts the calls of Tick that came more than lateTick after the previous one, because the
+// process was suspended or its clock jumped.
 func (c *Controller) Ticks() Ticks {
 	c.ticking.Lock()
 	defer c.ticking.Unlock()

@@ -25,16 +25,21 @@ import (
 // would fail. When D returns, it withdraws the announcement, and waits for its vote.
 //
 // A vote is the right to count for the majorities that confirm writes. D must first catch up with
-// enough voters, or it could help to form a majority that lacks a confirmed write; see votes.go. A
-// second majority revokes API keys. A member that does not count for that one is said to abstain.
+// enough voters, or it could help to form a majority that lacks a confirmed write; see votes.go.
+//
+// A second majority concerns revoked API keys: a node that does not reach it may have missed a
+// revocation. It is counted separately because it keeps minVoters members even if they stop, so
+// that it never depends on the return of one particular node. A member that does not count for it
+// is said to abstain.
 //
 // A member states all this in three registers, whose names are its ID and a suffix. It passes
 // through these states:
 //
 //   - It serves and votes, and has none of the registers.
-//   - It is Stopped, and counts for no majority of writes. Stop has written ".away". Stop has also
-//     written ".stopped", by which the member abstains, if more than minVoters members count for
-//     revocation and it reaches a majority of them.
+//   - It is Stopped, and counts for no majority of writes. Stop has written ".away", which
+//     announces that state. Stop has also written ".stopped", which despite its name means that the
+//     member abstains, if more than minVoters members count for revocation and it reaches a
+//     majority of them.
 //   - It has returned. Resume has deleted ".away" and written ".new". The member is Serving again,
 //     but still counts for no majority of writes.
 //   - It votes again, after admit has deleted ".new". Independently, endAbstention deletes
@@ -47,12 +52,16 @@ import (
 //	Stopped  does not count          finds them                      waits for it
 //	Former   does not count          finds them, or they are lost    does not wait
 //
-// A serving member counts for majorities only once it has its vote.
+// The copies are the nodes that must have a write before it is confirmed. Collection deletes the
+// records of ended processes once all members have them. A serving member counts for majorities
+// only once it has its vote.
 //
 // A serving member keeps its rights to strict limits and its open holds. A member that stops or
 // leaves hands them to another node if it can; see package rights.
 //
-// Two floors apply, so that stops cannot shrink a quorum to one node: see minVoters and minCopies.
+// Two floors apply, so that stops cannot shrink a quorum to one node. minVoters members keep
+// counting for revocation, and a majority write needs minCopies copies if there are as many
+// members, stopped ones included.
 type Participation uint8
 
 const (
@@ -81,9 +90,9 @@ const (
 
 // stopRecord has the registers that one member writes about itself.
 //
-// While returnedAt is set, the census counts the member as reachable although gossip still lists it
-// as left. overdue makes a member Serving although its registers say that it has stopped; see
-// returnTimeout.
+// While returnedAt is set, the Census, which lists the members for all majorities, counts the
+// member as reachable although gossip still lists it as left. overdue makes a member Serving
+// although its registers say that it has stopped; see returnTimeout.
 type stopRecord struct {
 	away, abstains stopFlag
 	waitsAs        string // why the member waits for its vote, or ""; see votes.go
@@ -141,8 +150,9 @@ func (s *State) followStop(tx commit.Tx, name string, reg *crdt.Register) bool {
 	return true
 }
 
-// returnTimeout is how long after its start a member counts again although it has not said that
-// it is back. A member that was downgraded never says so.
+// returnTimeout is how long after its start a member counts again although it has not said that it
+// is back. A member that was downgraded never says so. Unless it has written ".new", such a member
+// then counts as a voter, without a check that it has caught up.
 const returnTimeout = time.Minute
 
 // ageStops applies the two timeouts of members that have stopped or returned: gossipDelay and

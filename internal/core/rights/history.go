@@ -22,8 +22,20 @@ import (
 // roster is agreed. Each of the two moments adds an entry to the history. A closed, or suspended,
 // node has lost its rights, because its disk was copied or restored, and has no part.
 //
-// The parameter whole is the undivided limit, unit is the smallest amount that is worth dividing,
-// and seed is a hash of the limit's key.
+// The replay creates tokens in one other step. Capacity that moves between nodes takes its tokens
+// along; see release.go. Suppose that C leaves A and B under a limit of 600, with 140 of its 200
+// tokens:
+//
+//   - C drops the 140 when it adopts the roster. It lists the missing 60, its shortfall, in a
+//     replicated record. That list has every bucket with a shortfall of which C has a record.
+//   - Before A and B mark the roster as agreed, each charges its bucket its share of the shortfall,
+//     30; see Transition.Deduction.
+//   - replay then credits each the 100 of capacity that it gains. Together, they gain the 140 that
+//     C has dropped.
+//
+// Shares is a snapshot of this node's rosters and of the history, taken at the instant counted. The
+// parameter whole is the undivided limit, unit is the smallest amount that is worth dividing, and
+// seed is a hash of the limit's key.
 
 // division is one entry of that history: how the refilling limits were divided from an instant of
 // this process on. It is unrelated to Roster.Division, which concerns budgets.
@@ -55,6 +67,12 @@ func (r *Rosters) noteDivision(now int64) {
 	d := division{number: lastDivision(r.history) + 1, since: now, rosters: slices.Clone(rosters)}
 	// replay credits the growth from before to the first roster. If only the rates have changed,
 	// the two are the same roster, so that no capacity is credited twice.
+	//
+	// Otherwise, before is the roster that precedes those in use. A credit requires that all nodes
+	// of the last agreed roster went directly to the new one, so for these nodes, before is that
+	// agreed roster. A new node had no part. Its before is zero if it has adopted no other roster,
+	// and it then gains its whole part. The entry of a suspended node has no roster, and credits
+	// nothing.
 	if sameParts {
 		d.before = rosters[0]
 	} else if at := len(r.own.Rosters) - len(rosters); at > 0 {
@@ -74,8 +92,8 @@ func lastDivision(history []division) uint64 {
 // change of these shares. If a part of 200 with 170 tokens shrinks to 150, the bucket releases a
 // capacity of 50 but drops only 20 tokens, so the shortfall is 30.
 //
-// A node that loses capacity lists these amounts while the new roster is not agreed yet. The nodes
-// that gain the capacity get it full, minus the listed amounts.
+// A node that loses capacity lists these amounts while the new roster is not agreed yet. If the
+// other nodes get that capacity full, they deduct the listed amounts; see replay.
 func (s *Shares) Shortfall(b *Bucket) int64 {
 	if b.releasedIn != lastDivision(s.history) {
 		return 0
@@ -95,6 +113,8 @@ func (s *Shares) Follow(b *Bucket, earlier *Shares, whole *ratelimit.Limit, unit
 
 // Resume returns a bucket that had a level when this process started, and was not used since.
 func (s *Shares) Resume(start, level int64, whole *ratelimit.Limit, unit int64, seed uint64) Bucket {
+	// This limit is a placeholder without refill, and is large enough not to cut the level. replay
+	// replaces it at once with the part of entry 1, the first one of this process.
 	b := NewBucket(start, level, part{amount: whole.Capacity}.limit(whole))
 	s.replay(&b, start, 1, whole, unit, seed)
 	return b
@@ -119,10 +139,13 @@ func (s *Shares) replay(b *Bucket, since int64, known uint64, whole *ratelimit.L
 			continue
 		}
 		b.release(at, then.Limit(whole, unit, seed), d.number)
-		// With a single roster in use, the transition is over. Idle is set only if the nodes that
-		// lost capacity have listed what it lacked, and says for how long their unlisted buckets
-		// had refilled. If that was long enough to fill this limit, the gained capacity comes full.
-		// The listed amounts are charged separately.
+		// With a single roster in use, the transition is over, and the gained capacity comes full
+		// or empty. Full is right only if the lists name all that was missing. But a bucket of
+		// which the losing node had no record is unlisted, and may still have been filling. Idle is
+		// the time for which such buckets had refilled, and fills tests whether that makes them
+		// full under this limit. Idle is 0, which fills nothing, if a list is missing or another
+		// roster came in between. Transition.Deduction makes the same test, so a node pays for the
+		// shortfalls only if it gets this credit.
 		if len(d.rosters) == 1 && fills(d.rosters[0].Idle, whole) {
 			b.Return(at, growth(&d.before, &d.rosters[0], s.self, whole.Capacity, unit, seed))
 		}

@@ -27,9 +27,16 @@ import (
 //     its From. An entitlement is one of Of such parts, for the periods that begin in an interval.
 //   - A declaration is what one node publishes about its rosters and its entitlements. Its Revision
 //     tells which parts of the protocol the node knows, and its Epoch grows with every change.
+//   - A declaration has entitlements in two places. Its Rosters imply some (rosterEntitlements).
+//     Its field Entitlements lists the others: those that the node has inherited, and those that it
+//     has moved out of its rosters. allEntitlements returns both kinds.
+//   - A handover covers only periods that begin before its Until.
+//   - A division is one distribution of the running budgets among the nodes.
 //   - A node's horizon is a time. The node uses only the periods that begin before it.
 //   - A term is a number that rises when a node hands over its entitlements in order to stop. A
-//     recipient may accept only in the term with which the handover names it.
+//     recipient may accept only in the term with which the handover names it, so a later term
+//     without an acceptance proves that it has declined. If B stops without accepting and C accepts
+//     instead, B cannot return and accept, too.
 
 // rebalancingBit distinguishes the ID of a rebalancing from the ID of a stopping node's handover,
 // which is a term of its node. A rebalancing ends no term, so its node can still accept the
@@ -58,9 +65,10 @@ func (r *Rosters) surplus(giver, taker *Declaration) (given, kept Entitlements) 
 		giver: giver.allEntitlements(), taker: taker.allEntitlements(), movable: giver.Entitlements,
 		nodes: len(r.newest().Nodes), maySplit: func(Entitlement) bool { return false },
 	}
-	// A node of an earlier revision of the protocol gives only whole entitlements that it has
-	// inherited. A later one also gives those of its rosters, and may split them. It keeps the
-	// periods from the newest roster's From on, because that roster divides them equally.
+	// A node of an earlier revision of the protocol gives only from the field Entitlements, and
+	// splits nothing. A later one also gives from its rosters, and may split. It keeps the periods
+	// from the newest roster's From on, because that roster divides them equally. divide puts every
+	// piece of movable into exactly one of its two results.
 	if giver.Revision >= revisionOfSplits && len(giver.Rosters) > 0 {
 		s.movable = slices.Concat(giver.rosterEntitlements().between(math.MinInt64, giver.lastFrom()), giver.Entitlements)
 		s.maySplit = r.isNeeded(giver.Horizon)
@@ -77,7 +85,8 @@ func (r *Rosters) isNeeded(horizon int64) func(Entitlement) bool {
 func (s *Declaration) lastFrom() int64 { return s.Rosters[len(s.Rosters)-1].From }
 
 // keepOnly makes entitlements the node's only parts of the periods that begin before until. Its
-// rosters then apply only from that instant on.
+// rosters then apply only from that instant on, so a piece that the node keeps of them must be in
+// entitlements, and counts once. entitlements replaces the whole field Entitlements.
 //
 // Began keeps the original From of a roster whose From is raised here.
 func (r *Rosters) keepOnly(entitlements Entitlements, until int64) {
@@ -120,14 +129,16 @@ func (r *Rosters) Rebalancing(wall int64, expectsHandover func(node uint64) bool
 			continue
 		}
 		// The recipients may accept in this order, each only if those before it have declined: the
-		// taker, the other nodes, and at last this node, so that the entitlements are not lost.
+		// taker, the other nodes, and then this node in its present term, which takes the
+		// entitlements back while it runs.
 		return r.rebalancingOf(given, termsOf(slices.Concat(recipients[i:], recipients[:i], []*Declaration{&r.own}))), true
 	}
 	return w, false
 }
 
-// rebalancingOf returns the handover of some entitlements. Its last recipient is this node in its
-// next term, which takes them back after a restart if the whole cluster stops meanwhile.
+// rebalancingOf returns the handover of some entitlements. After the given recipients, it names
+// this node in its next term, which takes them back after a restart if the whole cluster stops
+// meanwhile.
 func (r *Rosters) rebalancingOf(entitlements Entitlements, recipients []Recipient) Handover {
 	w := Handover{HandoverID: HandoverID{r.own.Node, rebalancingBit | r.own.Epoch}, Entitlements: entitlements, Division: r.own.Division}
 	for _, entitlement := range entitlements {
@@ -139,6 +150,10 @@ func (r *Rosters) rebalancingOf(entitlements Entitlements, recipients []Recipien
 
 // Give removes the entitlements of a result of Rebalancing from this node. The declaration, the
 // rebalancing and the reduced allowances must reach the disk together.
+//
+// Give repeats the call of surplus for the taker, which is the first recipient. kept is the exact
+// complement of w.Entitlements only if no declaration has changed since Rebalancing, so the caller
+// makes both calls under one lock.
 func (r *Rosters) Give(w *Handover) {
 	_, kept := r.surplus(&r.own, r.declaration(w.Recipients[0].Node))
 	r.keepOnly(kept, r.own.lastFrom())
@@ -148,9 +163,14 @@ func (r *Rosters) Give(w *Handover) {
 // second recipient as a rebalancing. If A stops with 60 tokens left, and B and C have equal parts,
 // each gets 30. The first recipient would otherwise have most of the budgets, and might stop before
 // it has passed any on.
+//
+// The node has not given up w yet. The caller first computes the balances of the rebalancing, as
+// for a running node, and then calls Cede with the reduced w.
 func (r *Rosters) GiveToSecondRecipient(w *Handover) (rebalancing Handover, due bool) {
 	// A node that may return names itself as the last recipient, so two others make three.
 	hasTwoRecipients := len(w.Recipients) == 3 && w.Recipients[2].Node == r.own.Node
+	// PassesHolds is true if all recipients have the revision that passes holds on. The same
+	// revision is the first that knows rebalancings, which is what matters here.
 	if !hasTwoRecipients || !r.PassesHolds(w) {
 		return rebalancing, false
 	}
@@ -164,6 +184,11 @@ func (r *Rosters) GiveToSecondRecipient(w *Handover) (rebalancing Handover, due 
 		return rebalancing, false
 	}
 	rebalancing = r.rebalancingOf(given, []Recipient{second, first})
+	// given and kept together are w.Entitlements, which is all that this node has before w.Until.
+	// The balances of the rebalancing depend on what the node still has, so it now gives up given
+	// alone, and keeps kept and its later entitlements. If A had a third, it has a sixth until
+	// Cede. keepOnly may join or drop entitlements to bound the declaration, so w takes what the
+	// node really has, instead of kept.
 	r.keepOnly(slices.Concat(kept, r.own.Entitlements.between(w.Until, math.MaxInt64)), w.Until)
 	w.Entitlements = r.own.Entitlements.between(math.MinInt64, w.Until)
 	return rebalancing, true

@@ -35,12 +35,14 @@ type Roster struct {
 	// Agreed is set if the node that publishes the roster knows that no node uses an earlier one
 	// any more.
 	Agreed bool `json:"agreed,omitempty"`
-	// Age is the time, in ns, for which that node has had its part since then.
+	// Age is the time, in ns, for which that node has run with its part since it set Agreed. It
+	// stops growing when the node adopts the next roster.
 	Age int64 `json:"age,omitempty"`
 	// Idle says whether the capacity that the publishing node has gained with this roster came with
-	// tokens. A node that loses capacity lists what its buckets lacked, and states for how long, in
-	// ns, its unlisted buckets had refilled. Idle is the least of these times, or 0 if the gained
-	// capacity came empty; see release.go.
+	// tokens. A node that loses capacity sends the others a list of the tokens that its buckets
+	// lacked in that capacity. It cannot list a bucket of which it has no record, so it states for
+	// how long, in ns, such buckets had refilled. Idle is the least of these times, or 0 if the
+	// gained capacity came empty; see release.go.
 	Idle int64 `json:"idle,omitempty"`
 	// Weighted is set if that node refills at most in proportion to its part; see weights.go.
 	Weighted bool `json:"weighted,omitempty"`
@@ -53,7 +55,8 @@ func (r *Roster) lists(node uint64) bool {
 	return found
 }
 
-// forever is the age of a part that no bucket has to wait for.
+// forever is an Age or Idle after which an unused bucket counts as full, however slowly its limit
+// refills. The first roster of a cluster begins with this age.
 const forever = math.MaxInt64 / 4
 
 // part is what a node has of one limit.
@@ -72,6 +75,8 @@ func (r *Roster) part(node uint64, size, unit int64, seed uint64) part {
 		return part{}
 	}
 	p := partAt(at, len(r.Nodes), size, unit, seed)
+	// partAt gives equal rates. refillOf weights them if the parts are unequal, such as 2/5, 2/5
+	// and 1/5 for a limit of 5 tokens. The rates of all nodes never add up to more than 1.
 	p.refill = r.refillOf(p, size, unit)
 	return p
 }
@@ -80,8 +85,9 @@ func (r *Roster) part(node uint64, size, unit int64, seed uint64) part {
 //
 // The seed rotates the positions into ranks. The lowest ranks get the units that do not divide
 // evenly, and rank 0 also gets the fraction of a unit: of 10.5 tokens, the ranks 0, 1 and 2 get
-// 4.5, 3 and 3. The refill goes in equal parts to the nodes that have any capacity. Of a limit of 2
-// tokens, two of three nodes get 1 token and half of the refill each, and the third gets nothing.
+// 4.5, 3 and 3. The refill of the result is equal for all nodes that have any capacity. Of a limit
+// of 2 tokens, two of three nodes get 1 token and half of the refill each, and the third gets
+// nothing.
 func partAt(at, nodes int, size, unit int64, seed uint64) part {
 	if size <= 0 || at < 0 || at >= nodes {
 		return part{}
