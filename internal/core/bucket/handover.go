@@ -26,6 +26,10 @@ import (
 // A's disk. If the handover lacked it, B would gain the entitlement's whole 100, and the 40 would
 // be spent twice.
 //
+// A balance is a correction to the part that the entitlement gives. Here it has Beyond −40, so B
+// gains 100 − 40 = 60, and Used 40, which a later refund may return to B. A budget without a record
+// needs no balance, because A has neither spent nor transferred any of it.
+//
 // So each side works in two passes. The first loads all budgets and pins them in memory. If it
 // fails, no rights have moved. The second changes the pinned budgets.
 //
@@ -64,6 +68,10 @@ func budgetStart(key string) (start int64, ok bool) {
 
 // residentBudgets lists the budgets in memory to which this node has rights, of periods that begin
 // before until.
+//
+// A budget counts if it has an account or is strict. An account remains while its budget is not
+// strict, and still says what the node has spent and given. A strict budget without an account may
+// have consumption from before it became strict, which reduces the part.
 func (ho *Handover) residentBudgets(until int64) map[string]bool {
 	keys := make(map[string]bool)
 	for i := range ho.cells.shards {
@@ -134,6 +142,8 @@ func (ho *Handover) editAllowance(now crdt.Instant, key string, change func(*cel
 		} else if c.strict() == nil {
 			c.needExtra().strict = escrow.OpenPaused(key, c.terms())
 		}
+		// After a new division, FollowDivision voids the allowance of the earlier one. A paused
+		// account needs that, too, or a balance would pass void rights on.
 		c.strict().FollowDivision(c.terms(), ho.binder.shares.Load())
 		change(c, c.strict())
 		return true
@@ -142,9 +152,14 @@ func (ho *Handover) editAllowance(now crdt.Instant, key string, change func(*cel
 }
 
 // CedeBudgets empties the allowances that a handover covers, and returns their balances. The caller
-// has called LoadBudgets under the earlier shares, and has since set shares that close all
-// budgets. withHolds is set if the recipient, and not this node, will regain the unused rest of the
-// open holds.
+// has called LoadBudgets under the earlier shares, and has since set shares that close all budgets.
+// So no decision spends rights that a balance has counted. earlier still gives the part that the
+// node had.
+//
+// withHolds is set if the recipient, and not this node, will regain the unused rest of the open
+// holds. Suppose that 30 of A's 40 spent tokens are in open holds. B gains 60 in either case. With
+// withHolds, the balance has Used 40. Without it, the balance has Used 10, and the 30 stay spent at
+// A. So only one of the two nodes can regain them.
 func (ho *Handover) CedeBudgets(tx commit.Tx, w *rights.Handover, earlier *rights.Shares, withHolds bool) (balances []rights.Balance, err error) {
 	for _, key := range slices.Sorted(maps.Keys(ho.residentBudgets(w.Until))) {
 		err := ho.editAllowance(tx.Now, key, func(c *cell, s *escrow.Account) {
@@ -165,6 +180,10 @@ func (ho *Handover) CedeBudgets(tx commit.Tx, w *rights.Handover, earlier *right
 
 // GiveBudgets is CedeBudgets for a rebalancing. The caller has called LoadBudgets, and has since
 // set shares without the entitlements of the rebalancing.
+//
+// What is left of a budget is split in the same ratio as the part. Suppose that A gives away 300 of
+// a part of 600, and has 400 left. A keeps 200. The balance has Beyond −100, so the recipient gains
+// 300 − 100 = 200.
 func (ho *Handover) GiveBudgets(tx commit.Tx, w *rights.Handover) (balances []rights.Balance, err error) {
 	for _, key := range slices.Sorted(maps.Keys(ho.residentBudgets(w.Until))) {
 		if start, _ := budgetStart(key); !w.Entitlements.Cover(start) {
@@ -183,7 +202,8 @@ func (ho *Handover) GiveBudgets(tx commit.Tx, w *rights.Handover) (balances []ri
 }
 
 // InheritBudgets adds the balances of a handover to the allowances. The caller then sets shares
-// that contain the entitlements.
+// that contain the entitlements. In the other order, a decision in between could spend the whole
+// 100 of the example at the top, before the −40 apply.
 func (ho *Handover) InheritBudgets(tx commit.Tx, entitlements rights.Entitlements, balances []rights.Balance) error {
 	keys := make([]string, len(balances))
 	for i := range balances {
@@ -204,7 +224,8 @@ func (ho *Handover) InheritBudgets(tx commit.Tx, entitlements rights.Entitlement
 }
 
 // CountMissing adds consumption that the rows lack to what a new division has subtracted from a
-// budget.
+// budget. If the rows show 300 of a budget of 900, and n is 60, this node takes its part of 540
+// instead of 600.
 func (ho *Handover) CountMissing(tx commit.Tx, key string, n int64) error {
 	if !ho.binder.policies.Load().Of(key).Strict {
 		return nil

@@ -23,11 +23,16 @@ import (
 // and loads the record 10 s later. The bucket continues at 50. Without the checkpoint, it would
 // begin full.
 //
+// The invariant is that loading a record counts nothing twice. A stored level includes no row of a
+// peer that the record lacks; see writeCheckpoint. Stored rights serve only the node that wrote
+// them, and no time refills them twice; see readStrict.
+//
 // The word mark has two meanings here. In a checkpoint, a mark is a pair of a node ID and a number.
 // Under the ID of a peer, the number is the refill that the full bucket had forfeited when that
-// peer's last page arrived. IDs that no node has serve as the names of further fields. In loadMark,
-// the mark is the amount up to which a bucket with the durability `reserve` may admit calls without
-// waiting for the disk; see reserve.go.
+// peer's last page of changes arrived. What the bucket has forfeited since then can pay for
+// consumption that the peer reports late. IDs that no node has serve as the names of further
+// fields. In loadMark, the mark is the amount up to which a bucket with the durability `reserve`
+// may admit calls without waiting for the disk; see reserve.go.
 //
 // A policy is CountsOnly if its bucket has no level, as for budgets and strict limits. A cell is
 // present if its bucket has been set up, and a checkpoint is Present if it has a level or rights.
@@ -59,6 +64,8 @@ func (bn *binder) readRecord(c *cell, rec *storage.Cell, now crdt.Instant) {
 	if bn.readStrict(c, &rec.Check, now) {
 		return
 	}
+	// Restore adds the refill since the checkpoint. If the limit has become strict meanwhile,
+	// bindRights gives this node at most its part of that level as rights.
 	c.bucket = ratelimit.Restore(now.Mono, now.Wall, c.limit(), bn.view.Load(), checkpointOf(&rec.Check))
 	c.present = true
 	bn.bindRights(c, now)
@@ -125,9 +132,12 @@ func checkpointOf(k *storage.Checkpoint) ratelimit.Checkpoint {
 }
 
 // writeCheckpoint stores the level of an eventual limit in k. It leaves out the effect of the
-// peers' rows that wait for a full flush: the record lacks those rows, so they would lower the
-// level a second time when they arrive again after a crash.
-// Only a full flush writes the rows of peers; see deferred.go.
+// peers' rows that wait for a full flush, which is the kind of flush that writes those rows; see
+// deferred.go.
+//
+// Suppose that such a row has lowered the level from 70 to 40. The record lacks the row, so it gets
+// the level 70. After a crash, the row arrives again, and the level is 40 again. From a stored
+// level of 40, it would fall to 10.
 func (bn *binder) writeCheckpoint(c *cell, now crdt.Instant, k *storage.Checkpoint) {
 	var marks [16]ratelimit.Mark
 	ck := c.bucket.Checkpoint(now.Mono, now.Wall, c.limit(), bn.view.Load(), marks[:0])
@@ -171,6 +181,8 @@ func (bn *binder) writeStrict(c *cell, now crdt.Instant, k *storage.Checkpoint) 
 	k.Present = true
 	k.WallMS = now.Wall
 	k.Reset = c.extra().reset
+	// strictOf applies this node's present part of the limit, because Write stores the level
+	// together with the present instant, from which readStrict counts the refill.
 	if s.Kind() == escrow.Refilling {
 		s = bn.strictOf(c, now)
 	}
@@ -180,10 +192,15 @@ func (bn *binder) writeStrict(c *cell, now crdt.Instant, k *storage.Checkpoint) 
 // readStrict continues from the rights in a record. It returns false if the record is to be read
 // as the level of an eventual limit.
 //
-// The wall clock may have jumped since the record was written, so it does not count for the
-// refill. What counts is the time for which earlier processes have stated that they ran, plus the
-// time since this process started. That time cannot count twice, because a bucket that this
-// process has used leaves the memory only when it is full.
+// The wall clock may have jumped since the record was written, so it does not count for the refill.
+// What counts is the time for which earlier processes have stated that they ran, plus the time
+// since this process started. Suppose that a part refills 1 token a second, and the record has 20.
+// If the last process ran for 60 s more, and this one started 10 s ago, the node has 90, however
+// long it was down.
+//
+// Each load adds the whole time since the start, even to a record that this process has written.
+// That adds no tokens, because a bucket that this process has used leaves the memory only when it
+// is full.
 //
 // A record of a refilling limit that was strict and is eventual at present also gives false. Its
 // level is then the rights that this node had left.
@@ -193,9 +210,11 @@ func (bn *binder) readStrict(c *cell, k *storage.Checkpoint, now crdt.Instant) b
 		return false
 	}
 	// A new member starts with a copy of another node's records, and must not use that node's
-	// rights.
+	// rights. Its account then begins as if there were no record.
 	if owner == bn.node.ID {
 		s := escrow.Read(c.key(), c.policy, k, bn.shares.Load(), bn.startMono)
+		// Estimate what the whole limit has left, as if all nodes had used their parts like this
+		// one. The estimate gives no rights.
 		if s.Kind() == escrow.Refilling && s.Capacity() > 0 {
 			c.setWholeLeft(now.Mono, s.Estimate(s.Left(now.Mono), c.limit().Capacity))
 		}
@@ -215,7 +234,8 @@ const (
 )
 
 // writeAnnexes moves the rows of ended runs out of the record that every change of the cell
-// rewrites.
+// rewrites. The caller then writes the record without the rows that have an annex. Both writes are
+// in the same batch, so no crash loses a row. rec.Slots only serves as a buffer here.
 func (k *capture) writeAnnexes(c *cell, key string, rec *storage.Cell) {
 	slots := c.slots()
 	before := c.extra().annexes
@@ -236,8 +256,8 @@ func (k *capture) writeAnnexes(c *cell, key string, rec *storage.Cell) {
 		return
 	}
 	// Usually, the rows go into one further annex. If the annexes are stale, because one of their
-	// rows was collected or a flush has failed, or if no number is free, all rows go into a new
-	// annex 1.
+	// rows has changed or was collected or a flush has failed, or if no number is free, all rows go
+	// into a new annex 1.
 	number, anew := before+1, stale || before == storage.MaxAnnexes
 	if anew {
 		number = 1

@@ -20,9 +20,15 @@ import (
 // 20 tokens of a strict budget, and also exceeds its rate. It is denied at once, because fetching
 // the 20 from B would only delay that denial.
 //
+// The invariant is that a transfer creates no rights. A peer deducts them, and stores that, before
+// it answers; see GiveRights. This node adds them only in Account.Receive. An answer that is lost
+// or ignored can thus leave the nodes too few rights, but never too many. The estimates and pauses
+// in this file only decide whether asking is worth while.
+//
 // A transfer is one attempt to get rights from the other nodes, and a question is its message to
 // one of them. An account has this node's rights to one limit. The rows are the replicated records
-// of what the nodes have consumed, so they show, with a delay, what the whole limit has left.
+// of what the nodes have consumed, so they show, with a delay, what the whole limit has left. A
+// debit is what a request takes from one of its limits.
 
 // transferOf returns the last transfer of a request for a bucket, or nil.
 func transferOf(q *ratelimit.Request, c *cell) *escrow.Transfer {
@@ -37,6 +43,8 @@ func transferOf(q *ratelimit.Request, c *cell) *escrow.Transfer {
 // prepareTransfer returns a transfer for what a request lacks, or nil if the request must be
 // denied. A new transfer has no effect until requestRights starts it.
 func (t *Table) prepareTransfer(c *cell, d *debit, now crdt.Instant, q *ratelimit.Request, missing int64) *escrow.Transfer {
+	// before is the request's previous transfer for this limit. It is nil in the first attempt,
+	// which InFlight and GiveUp allow.
 	before := d.transfer
 	// The request was repeated because the transfer of another limit has ended, while this one
 	// still runs. It waits again, but only a bounded number of times, because a node that stops
@@ -58,7 +66,9 @@ func (t *Table) prepareTransfer(c *cell, d *debit, now crdt.Instant, q *ratelimi
 	// node corrects its estimate of the whole limit by the answers of the peers.
 	if before.GiveUp() {
 		// The rows can show too much: a node whose part is full loses its refill, and no row
-		// records that.
+		// records that. Suppose that the rows show 12 for a call of 10, while this node has 3 and
+		// the peers have answered 4. The estimate becomes 7. With 12, it would end each pause
+		// below, and every further call would ask in vain.
 		if c.fitsElsewhere(s, now.Mono, call) {
 			c.setWholeLeft(now.Mono, s.Left(now.Mono)+s.LeftElsewhere())
 		}
@@ -80,7 +90,9 @@ func (t *Table) prepareTransfer(c *cell, d *debit, now crdt.Instant, q *ratelimi
 }
 
 // collectDebt asks the other nodes to pay what this node has charged beyond its rights. Otherwise
-// they would admit requests with rights that are spent.
+// they would admit requests with rights that are spent. Suppose that A has 10 and B has 50, and A
+// must charge 30 for a call that has run. The limit has 30 left, but B would admit 50. So A, at
+// −20, fetches 20 from B, which leaves 0 and 30.
 func (t *Table) collectDebt(c *cell, now crdt.Instant) {
 	if s := c.strict(); s != nil && c.policy.Strict && s.Kind() != escrow.Concurrent {
 		if debt := -t.binder.strictOf(c, now).Left(now.Mono); debt > 0 {
@@ -101,7 +113,8 @@ func (t *Table) mayTransfer(s *escrow.Account, now crdt.Instant) bool {
 }
 
 // transferAll starts the questions for all debits that were denied, if all of them lack rights
-// only. The call is then repeated.
+// only. It reports whether the call is to be repeated after out.Wait. With false, the denial
+// stands.
 func (t *Table) transferAll(debits []debit, now crdt.Instant, out *Outcome) bool {
 	for i := range debits {
 		if d := &debits[i]; d.verdict == denied && !d.mayWait() {
@@ -127,6 +140,8 @@ func (t *Table) transferAll(debits []debit, now crdt.Instant, out *Outcome) bool
 }
 
 // mayWait reports whether a denied debit lacks only rights that a transfer or a flush can bring.
+// awaitsFlush means that the rights were just carried over from the previous period, and may be
+// spent only when that is on the disk.
 func (d *debit) mayWait() bool { return d.transfer != nil || d.awaitsFlush }
 
 // requestRights starts the prepared transfer of a debit, and returns what the request waits for.
@@ -142,8 +157,9 @@ func (t *Table) requestRights(d *debit, now crdt.Instant) commit.Wait {
 	return t.Requests.Start(g)
 }
 
-// noteDenial counts the limits that deny for lack of rights. What remains of them for this request
-// is less than it needs.
+// noteDenial counts the limits that deny for lack of rights. Only their debits have d.rights set.
+// d.left is the remainder that the answer reports. It is cut to less than the request needs, so
+// that a denial does not report enough tokens because other nodes have them.
 func (t *Table) noteDenial(debits []debit) {
 	for i := range debits {
 		d := &debits[i]
@@ -171,12 +187,16 @@ func (t *Table) EndTransfer(now crdt.Instant, g *escrow.Transfer, results []escr
 		return
 	}
 	t.editor.bindIfDueLocked(sh, c, now)
-	// The policy has changed during the transfer, so nothing needs the rights any more.
+	// The policy has changed during the transfer, so nothing needs the rights any more. Abandon
+	// frees the room that Begin has reserved for them in this node's bucket, and adds no tokens.
 	if !c.policy.Strict {
 		g.Abandon(now.Mono)
 		return
 	}
 	s := t.binder.strictOf(c, now)
+	// Receive reports whether rights have arrived. It ignores answers that belong to an earlier
+	// division of the limit, or to another kind of limit. The rights pay a debt first, and the node
+	// asks again if some of the debt remains.
 	if s.Receive(now, g, results) {
 		t.Cells.markDirtyLocked(sh, c)
 		t.collectDebt(c, now)

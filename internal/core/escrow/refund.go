@@ -10,8 +10,9 @@ import (
 // that A has spent 10 tokens of a budget and B has spent 40, and that A receives a refund of 30. A
 // takes back 10, and forwards 20 to B.
 //
-// The invariant is that a node never takes back more than it has spent. If each node added a
-// refund to its own rights, two nodes that refund the same 40 tokens would create 40 new ones.
+// The invariant is that a node never takes back more than it has spent, including what it has
+// consumed before a budget became strict; see Refund. If each node added a refund to its own
+// rights, two nodes that refund the same 40 tokens would create 40 new ones.
 //
 // A Refilling limit is a token bucket, and what a node has spent of it is the room in its bucket. A
 // Periodic limit is a budget, and the node's allowance counts what it has used. A limit of
@@ -32,11 +33,16 @@ func (s *Account) Refundable(mono int64) int64 {
 //
 // s.before is what all nodes had consumed of a budget before it became strict. That consumption has
 // spent no rights, but has reduced what the nodes divide, so its refund returns rights, too. ownUse
-// is what this process has consumed of the budget, including that time. With a use of 10 since and
-// 25 before, the node takes back up to 35 instead of 10.
+// is what this process has consumed of the budget and not refunded, including that time.
+//
+// Suppose that A has consumed 20 of a budget of 100 before it became strict, so that A and B each
+// got 40. A then spends 10. A refund of 30 at A returns all 30: Used goes from 10 to −20, A has 60,
+// and both together have 100 again. The bound Used + before stops further refunds there. B has the
+// same s.before, but its ownUse is 0, so it cannot take the 20 back a second time.
 //
 // For a budget, s.roster counts the new divisions, in which all nodes take their parts of what is
-// left. ownUse no longer counts after one, because it has spread that consumption over all nodes.
+// left. ownUse no longer counts after one, because each node's Used then includes its part of the
+// earlier consumption; see FollowDivision.
 func (s *Account) Refund(mono, n, ownUse int64) (rest int64) {
 	here := s.Refundable(mono)
 	if isDividedAgain := s.roster > 0; s.kind == Periodic && !isDividedAgain {
@@ -52,7 +58,8 @@ func (s *Account) ForwardRefund(key string, n int64) *Transfer {
 }
 
 // Refunds are the refunds that have yet to be forwarded. Those of one bucket and one division of
-// its budget add up, so there is at most one for each such pair.
+// its budget add up, so there is at most one for each such pair. Divisions stay apart because a
+// peer accepts only a refund of its present division.
 type Refunds struct {
 	order    []*Transfer
 	byBucket map[refundTarget]*Transfer
@@ -68,6 +75,9 @@ func (w *Refunds) Add(g *Transfer) {
 	target := refundTarget{g.Bucket, g.roster}
 	if earlier := w.byBucket[target]; earlier != nil {
 		earlier.Need += g.Need
+		// After is the flush that stores a refund on this node. The sum waits for both flushes: if
+		// a crash lost a refund here, the client would repeat it, and the peers would regain it
+		// twice.
 		earlier.After = earlier.After.Join(g.After)
 		return
 	}
@@ -92,6 +102,10 @@ func (w *Refunds) Take() *Transfer {
 
 // forwardRefund asks what the nodes have spent, and then divides the refund among them. It never
 // repeats a message, because the receiver would take the amount back a second time.
+//
+// If 50 are to be forwarded, B has spent 40, and C does not answer, B gets 40, and the other 10
+// return to no node. That leaves the nodes too few rights, but never too many. An outdated answer
+// is safe, too, because the receiver again takes at most what it has spent; see AcceptRefund.
 func (g *Transfer) forwardRefund(results []Result, ask func([]Question)) {
 	// A question that asks for nothing only fills in the results: what each node has spent, or that
 	// it is silent, which means that it has not answered.

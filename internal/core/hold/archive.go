@@ -15,11 +15,19 @@ import (
 // process that opened it, and a number. These two select a page, which is an array for 256
 // consecutive numbers, and a place in that page, which has the hold's block and offset. A place
 // here is only such a position, and has nothing to do with the places of a limit of concurrency.
+//
+// The invariant is that a place points to the bytes of its hold until that hold is dropped. So
+// bytes never move within a block, and a block is freed only when all its holds are dropped. If a
+// block has 1,000 holds and 999 are dropped, it keeps all its memory for the last one.
+//
+// A packed hold has, in this order: its ID, its archivedTimes, the time of its arrival unless it is
+// closed, the number of its parts, and each part after the ID of its node. A part is what one node
+// states about the hold. Its encoding includes the hold's terms, such as the agent and the amount.
 
-// archive has the ended holds that need no flush and no correction. They are kept for minutes, so
-// that a repeated call gets the same answer, and there may be a million of them. As objects they
-// would be most of what the garbage collector scans, so they are packed into blocks of bytes. The
-// zero value is empty.
+// archive has the ended holds that need no flush and no correction: the own part does not wait for
+// the disk, and the booked amounts are right. They are kept for minutes, so that a repeated call
+// gets the same answer, and there may be a million of them. As objects they would be most of what
+// the garbage collector scans, so they are packed into blocks of bytes. The zero value is empty.
 type archive struct {
 	pages  map[archivePageKey]*archivePage
 	byAge  list.List // of the pages, for nextClosed
@@ -75,6 +83,8 @@ type archivedTimes struct {
 	closed    bool  // it was settled or cancelled
 }
 
+// times asks for the state at the instant h.due. A hold is Expired then, unless a part has settled
+// or cancelled it.
 func (h *Hold) times() archivedTimes {
 	return archivedTimes{h.at, h.due, h.flushedAt, h.expires(), h.State(h.due) != Expired}
 }
@@ -90,6 +100,8 @@ func (a *archive) place(id ID) (place *archivePlace, packed []byte) {
 		return nil, nil
 	}
 	packed = a.blocks[place.block-1].b[place.at:]
+	// An ID also has the time of the opening, so another hold can have the same run and number. The
+	// conversion reads only the first idBytes of packed.
 	if ID(packed) != id {
 		return nil, nil
 	}
@@ -131,6 +143,9 @@ func (a *archive) all() iter.Seq[ID] {
 
 // nextClosed returns a settled or cancelled hold of the oldest page. If that page has no further
 // one, it becomes the newest page. The archive must not be empty.
+//
+// The caller evicts the hold to save memory. The next call would otherwise return it again. A hold
+// that has only expired is skipped, because a late settlement still needs its parts.
 func (a *archive) nextClosed() (id ID, t archivedTimes, found bool) {
 	page := a.byAge.Front().Value.(*archivePage)
 	for ; page.next < len(page.places); page.next++ {
@@ -189,12 +204,15 @@ func (a *archive) put(h *Hold) {
 	}
 }
 
-// block returns the block that is being filled, or the next one if that is full.
+// block returns the block that is being filled, or the next one if that is full. A hold of more
+// than usualHoldBytes may exceed the block's capacity. append then copies the block, and the
+// offsets stay valid.
 func (a *archive) block() *archiveBlock {
 	if len(a.blocks) > 0 {
 		if b := &a.blocks[a.last]; len(b.b) <= archiveBlockBytes-usualHoldBytes {
 			return b
 		}
+		// drop never frees the block that is being filled, so free it here if it has no hold left.
 		a.release(a.last)
 	}
 	if n := len(a.free); n > 0 {

@@ -21,6 +21,10 @@ import (
 // share one copy of them. The kept credit, which is the starting credit that an agent keeps of
 // earlier policies, differs for each agent, and so is stored apart. An assignment that has ended
 // can remain, to remember the budgets whose periods still run.
+//
+// The invariant is that terms has exactly the terms that some agent has, each with the number of
+// its agents. If 1,000 agents have the same assignment, terms has one entry with 1,000, which goes
+// when the last of them changes. Only Follow changes these counts.
 type Assignments struct {
 	shards atomic.Pointer[[assignmentShards]assignmentShard] // nil until the first assignment
 
@@ -77,6 +81,10 @@ func (s *Set) IsAgentsOwn(tenant string, p *ratelimit.Policy) bool {
 // WithAmountsOf returns the set whose MinCapacity covers an assignment, which may be nil.
 // MinCapacity must not exceed the capacity of any limit of tokens, because a batch skips the check
 // of capacities for requests up to that size. A Set is shared, so a lower value needs a copy.
+//
+// If the smallest policy has 100 tokens, and an assignment gives an agent 10, MinCapacity becomes
+// 10. minAssigned passes the 10 on to all later sets, even after that assignment is gone. A value
+// that is too low only costs checks.
 func (s *Set) WithAmountsOf(a *ratelimit.Assignment) *Set {
 	if a == nil {
 		return s
@@ -136,19 +144,21 @@ func (all *Assignments) CreditOf(agent string) ratelimit.KeptCredit {
 	return sh.credit[agent]
 }
 
-// KeptCredit returns the least starting credit of a bucket with a prepaid rule, or 0.
+// KeptCredit returns the least starting credit of a bucket with a prepaid rule, or 0. The caller
+// uses the greater of this amount and the starting credit of the rule.
 //
-// A prepaid limit is a balance that begins with the policy's starting credit. An agent that changes
-// its policy keeps the part of that credit that it has spent. If it has spent $30 of a trial's
-// $100, its balance under the next policy starts from at least $30, so the $30 do not become a
-// debt.
+// A prepaid limit is a balance: the starting credit plus the top-ups, minus all that the agent has
+// ever spent. An agent that changes its policy keeps the part of the credit that it has spent.
+// Suppose that it spends $30 of a trial's $100, buys $20, and moves to a policy without credit. It
+// keeps $30, and has $30 + $20 − $30 = $20. Otherwise it would have −$10, and repay the trial.
 func (s *Set) KeptCredit(key string, rule *ratelimit.Rule) int64 {
 	k, err := crdt.ParseBucketKey(key)
 	if err != nil || k.Limit.Scope != crdt.ScopeAgent {
 		return 0
 	}
 	kept := s.Assignments(k.Tenant).CreditOf(k.Agent).Of(k.Limit.Name)
-	// A credit is parked if the agent's present policy lacks its limit.
+	// A credit is parked, and does not count, while the agent's present policy lacks its limit. A
+	// credit in another unit, such as tokens for a limit of money, does not count either.
 	if kept.IsParked || kept.Unit != rule.Unit {
 		return 0
 	}
@@ -199,6 +209,7 @@ func (sh *assignmentShard) swap(agent string, next *sharedTerms, credit ratelimi
 }
 
 // decodeLocked returns the shared terms of a stored assignment, or nil, and the agent's own credit.
+// New terms enter all.terms without an agent, so the caller must count them.
 func (all *Assignments) decodeLocked(value []byte) (*sharedTerms, ratelimit.KeptCredit) {
 	// The keys of all.terms are encoded without credit, so a value that equals one has no credit.
 	if terms := all.terms[string(value)]; terms != nil {
@@ -232,6 +243,9 @@ func splitTerms(value []byte) (*sharedTerms, ratelimit.KeptCredit) {
 	return terms, credit
 }
 
+// countLocked adds change to the number of agents that have some terms, which may be nil. An ended
+// assignment counts as an agent in memory, but not for its policy. terms.Policy is the policy's
+// GroupName, which a rename keeps.
 func (all *Assignments) countLocked(terms *sharedTerms, change int) {
 	if terms == nil {
 		return

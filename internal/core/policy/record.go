@@ -120,15 +120,18 @@ type record struct {
 	revokesKeys bool
 }
 
-// exists is false after a deletion, which also wins against the changes that its node had not
-// seen. Only a creation undoes it.
+// exists is false after a deletion, which also wins against the changes that its node had not seen.
+// Only a creation undoes it, because an edit does not move the stamp Created. A policy that was
+// created at 1, deleted at 5 and edited at 7 does not exist. If it is created again at 9, it does.
 func (r *record) exists() bool { return r.stamps.Created.after(r.stamps.Deleted) }
 
 // isTrace reports whether the record is only what a renamed policy has left under its old name: it
-// tells the new name, and nothing else.
+// tells the new name, and nothing else. It has no stamp Deleted, so a merge with the living policy
+// deletes nothing, and only brings the name.
 func (r *record) isTrace() bool { return !r.exists() && r.stamps.Deleted == Stamp{} }
 
-// trace returns what a tombstone keeps of the record.
+// trace returns what a tombstone keeps of the record. That lacks the stamp Created, so the result
+// does not exist by itself.
 func (r *record) trace() *record {
 	return &record{
 		id: r.id, policy: ratelimit.Policy{Name: r.policy.Name}, stamps: Stamps{Name: r.stamps.Name, Deleted: r.stamps.Deleted},
@@ -165,6 +168,13 @@ func (r *record) take(field Fields, from *record) {
 
 // merge returns the later state of each field. If b adds nothing, the result is a itself. Either
 // may be nil.
+//
+// Suppose that a has its name from the stamp 1 and its limits from 4, and b has its name from 5 and
+// its limits from 1. The result has b's name and a's limits, in either order.
+//
+// With three records, the order can matter, because a deletion discards fields and takeLater
+// replaces them. The nodes still end with the same policy: a node whose record has something that
+// the register lacks writes the record again, and the others merge it; see findRepairs.
 func merge(a, b *record) *record {
 	if a == nil || b == nil || a == b {
 		return cmp.Or(a, b)
@@ -185,6 +195,7 @@ func merge(a, b *record) *record {
 	if !out.exists() {
 		out = out.trace()
 	}
+	// Equal stamps mean an equal state, so b has added nothing.
 	if out.stamps == a.stamps {
 		return a
 	}
@@ -209,10 +220,14 @@ func parentUnlike(parent, name string) string {
 	return parent
 }
 
-// takeLater is for two changes that give an invalid policy together. The later one then counts as a
-// change of all fields but the name. A record that is deleted has no fields, so the other one
-// counts as later. The new stamp is just above all stamps of both records, so the result wins
-// against either, and every node that merges these two computes the same stamp.
+// takeLater is for two changes that give an invalid policy together, which is possible where a rule
+// of Validate spans two fields. The later record then counts as a change of all fields but the
+// name. A record that is deleted has no fields, so the other one counts as later.
+//
+// Suppose that a has changed the kind at 4, and b the limits at 5. The result has b's limits and
+// b's older kind, all with the stamp 6. With its old stamp, that kind would lose to a's in the next
+// merge, and the policy would be invalid again. The new stamp is just above all stamps of both
+// records, so every node that merges these two computes the same one.
 func (r *record) takeLater(a, b *record) {
 	later := a
 	if !a.exists() || b.exists() && b.stamps.latest().after(a.stamps.latest()) {

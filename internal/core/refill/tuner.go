@@ -29,9 +29,10 @@ type Arm struct {
 	Headroom, Depth, Slew float64
 }
 
-// arms are the only settings that the tuner chooses from. No arm allows a longer queue than the
-// pool does or a faster growth than without a tuner, so the worst possible effect is more
-// throttling.
+// arms are the only settings that the tuner chooses from. The invariant is that no arm allows a
+// longer queue than the pool does or a faster growth than without a tuner, so the worst possible
+// effect is more throttling. That holds while no Depth exceeds 1. Headroom changes neither the size
+// of the bucket nor its rate, but only how deep the requests beyond a guarantee may draw.
 var arms = [...]Arm{
 	{1, 1, Instant}, // the settings without a tuner
 	{0.5, 1, Instant},
@@ -113,6 +114,9 @@ func (t *tuner) limitGrowth(part, before float64) float64 {
 // observe passes a request to all shadow buckets. n is what the request takes, in µtok. demand is
 // what it adds to the offered load, in tokens. That is the same amount, or 0 for the retry of a
 // denied request, which has been counted before.
+//
+// The tiers are, from first to last: requests within an agent's guarantee, requests within its
+// planned rate, and all others. The first tier has the floor 0.
 func (t *tuner) observe(now int64, n int64, demand float64, tier mlrefill.Tier, p *Pool) {
 	if t == nil {
 		return
@@ -120,6 +124,7 @@ func (t *tuner) observe(now int64, n int64, demand float64, tier mlrefill.Tier, 
 	t.offered += demand
 	for i := range t.shadow {
 		s := &t.shadow[i]
+		// RateDen is 0 until buildLimit has created the bucket.
 		if s.limit.RateDen == 0 {
 			s.buildLimit(now, arms[i], p)
 		}
@@ -147,6 +152,9 @@ func (s *shadow) buildLimit(now int64, a Arm, p *Pool) {
 		next = min(next, s.rate*a.Slew)
 	}
 	s.rate = next
+	// A lender computes the capacity, which it calls Depth, and the floors. The 1 is the size of
+	// the largest request, in tokens. KeepParallel raises the floors of the later tiers, to leave
+	// room for guaranteed requests that arrive together.
 	l := mlrefill.NewLender(s.rate, p.spec.QueueDelay()*p.part.queueFactor()*a.Depth, 1, p.occupancy)
 	l.KeepParallel(p.parallelLocked(a.Depth) * p.part.share)
 	s.limit = ratelimit.Limit{Capacity: int64(l.Depth * ratelimit.Token), Floor: unlimitedDebt, Durability: ratelimit.Async}.WithRate(s.rate)
@@ -160,8 +168,13 @@ func (s *shadow) buildLimit(now int64, a Arm, p *Pool) {
 	}
 }
 
-// tick ends a second. The shadow queues drain at the rate served by the downstream, so an arm
-// that admits more builds up a queue and a loss.
+// tick ends a second. The shadow queues drain at the rate served by the downstream, so an arm that
+// admits more builds up a queue and a loss.
+//
+// Suppose that the downstream serves 100 tokens a second, and that the allowed delay is 0.5 s, or
+// 50 tokens. Of 200 offered tokens, an arm with an empty queue admits 155 and throttles 45. After
+// the second, 55 are queued, which is an excess of 5. The loss is (45 + 4 · 5)/200 = 0.325, and
+// adds 8 · 0.325 = 2.6 to the regret. A queue that stays counts again in the next tick.
 func (t *tuner) tick(now int64, p *Pool, served, seconds float64) {
 	if t == nil || !(seconds > 0) {
 		return
@@ -182,14 +195,18 @@ func (t *tuner) tick(now int64, p *Pool, served, seconds float64) {
 		s.buildLimit(now, arms[i], p)
 	}
 	t.offered = 0
+	// Subtracting the same amount from all regrets changes no weight. It keeps the best arm at 0,
+	// so that the bound applies to the distance from that arm.
 	for i := range t.regret {
 		t.regret[i] = min(t.regret[i]-best, tunerMaxRegret)
 	}
 	t.choose(now)
 }
 
-// choose switches to the arm with the highest weight, if it is clearly better and the last
-// change is long enough ago.
+// choose switches to a clearly better arm, if the last change is long enough ago. An arm replaces
+// the best one so far only if its weight is higher by more than tunerMargin. So the result is
+// within that margin of the highest weight. If the chosen arm has 0.30, it stays against 0.31, and
+// yields to 0.33.
 func (t *tuner) choose(now int64) {
 	if now-t.since < tunerDwell*second {
 		return

@@ -62,11 +62,14 @@ func walkCost(reg *crdt.Register) int { return 1 + len(reg.Value)/4096 }
 
 // Members is what collection and expiry need to know of the cluster.
 type Members interface {
-	// ExpiryTime returns the wall time by which values have expired.
+	// ExpiryTime returns the wall time by which values have expired. That is this node's time, but
+	// no later than the time that more than half of the members' clocks have reached.
 	ExpiryTime(commit.Tx) int64
 	// HeardAll returns a wall time up to which this node has all that the members wrote, or 0.
 	HeardAll(commit.Tx) int64
-	// AllHave reports whether every member has the changes of a run up to a seq.
+	// AllHave reports whether every member has the changes of a run up to a seq, or later writes
+	// that have replaced them. For the Origin and Seq of a tombstone, true means that no member
+	// still has the older value, so none can bring it back.
 	AllHave(tx commit.Tx, run crdt.Origin, seq uint64) bool
 }
 
@@ -163,6 +166,8 @@ func (s *Store) Collect(now crdt.Instant, members Members) (more bool, err error
 		return false, err
 	}
 	w := st.walk
+	// The step pays off one batch, and its deletions add to what is owed. With 1,000 owed and 10
+	// deletions, 1,000 − 250 + 10 × 4 = 790 remain. Less than a batch is left for the next round.
 	w.owed = max(w.owed-walkBatch, 0) + s.walkAfter(s.dropped-droppedBefore)
 	if st.ended {
 		w.owed = 0
@@ -248,6 +253,11 @@ func (s *Store) read(st *step) error {
 	return nil
 }
 
+// examine notes a register as a candidate for deletion if it is old enough. It runs without the
+// state lock, and deletes nothing: finishStep asks the members and the owner first.
+//
+// wall is the time at which the age is measured. It is Members.ExpiryTime, or this node's own time
+// in a ShortLived space.
 func (s *Store) examine(st *step, key string, reg crdt.Register) {
 	space, wall := s.spaceOf(key), st.expiry
 	st.walk.seen.count(key, &reg, 1)
@@ -259,13 +269,16 @@ func (s *Store) examine(st *step, key string, reg crdt.Register) {
 	if space.ShortLived {
 		wall = st.now.Wall
 	}
-	// A deletion cannot be undone, so a recent jump of the clock does not count for the age.
+	// A deletion cannot be undone, so a recent jump of the clock does not count for the age. If the
+	// clock has just jumped from 10:00 to 15:00, provenFor returns 10:00 for a register from before
+	// the jump, and one that expires at 11:00 stays.
 	wall = min(wall, s.provenFor(st.now, &reg))
 	switch {
-	// An expired value stays until its timer has made a tombstone of it.
+	// In a space with Expire, an expired value stays until its timer has made a tombstone of it.
 	case s.isExpiredValue(st.expiry, key, &reg):
-	// The owner of a space with an Ending decides itself when a tombstone is old enough. The
-	// tombstone of an expired value keeps its expiry, and any other has the expiry 0.
+	// The owner of a space with an Ending decides itself when a tombstone is old enough. Only the
+	// tombstone of an expired value must first be past its expiry, which it keeps. Any other
+	// tombstone has the expiry 0, and always passes this test.
 	case space.Ending != nil && reg.Deleted && reg.ExpiresAt < wall:
 		reg.Value = bytes.Clone(reg.Value)
 		st.young = append(st.young, foundRegister{key, reg})
@@ -304,9 +317,13 @@ func (s *Store) awaitsMember(tx commit.Tx, f *foundRegister, members Members) bo
 	switch {
 	case neededUntil == nil:
 		return true
+	// This is the exception to the invariant. After that time, the register is of no use to a
+	// member that lacks it. A claim, for example, serves that member only to reverse a duplicate of
+	// the call, which is possible for one lifetime after the claim's expiry.
 	case neededUntil(f.key, f.reg) < s.provenFor(tx.Now, &f.reg):
 		return false
 	// On a nearly full disk, the register does not wait: a full disk would refuse every new hold.
+	// The price is that the member may never get a register that it could still have used.
 	case s.node.Store.Low():
 		s.abandoned.Add(1)
 		return false
@@ -332,6 +349,8 @@ func (s *Store) deleteWithoutFlush(_ commit.Tx, st *step) error {
 	var batch storage.Batch
 	drops := 0
 	for _, f := range st.outdated {
+		// These are the two checks of Drop: no write waits for the key, and the disk still has the
+		// register that the step has examined.
 		if s.buffer.has(f.key) {
 			continue
 		}
@@ -400,7 +419,11 @@ func (s *Store) mayHaveEnded(key string, reg *crdt.Register) bool {
 }
 
 // Drop makes the next flush delete a register without a tombstone, unless it was written since the
-// caller has seen it.
+// caller has seen it. A walk reads without the state lock, so the key may have got a new value, or
+// a new place that not every member has. Equal compares both.
+//
+// Drop also leaves a key alone while a write or a drop of it waits in the buffer. seen may then not
+// be what the disk has, so the flush could not take the former place in the index from it.
 func (s *Store) Drop(_ commit.Tx, key string, seen crdt.Register) error {
 	have, found, err := s.Get(key)
 	if err != nil || !found || !have.Equal(seen) {

@@ -19,6 +19,18 @@ import (
 // Suppose that k is listed under A's seq 5, and B overwrites it with its seq 8. Without the new
 // entry, this node would not pass the write on. With the old entry left behind, A's run would seem
 // to have a register for ever, and could never be purged.
+//
+// The file uses these terms:
+//
+//   - A register is a replicated value of which the last write wins. A run is one process of a
+//     node, and a pull asks a peer for the changes of runs. A run that has ended is purged, or
+//     forgotten, when nothing refers to it any more.
+//   - A flush writes all waiting changes to the disk in one atomic batch. BeginFlush moves them
+//     from buffer.pending to buffer.flushing, and Write fills the batch. EndFlush follows a
+//     success, and RevertFlush a failure. New writes become pending meanwhile.
+//   - A place is the run and the seq of an entry in the index.
+//   - A timer is a stored reminder to expire a value. The key and the time of the expiry identify
+//     it.
 
 // Changes are the registers of one flush.
 type Changes struct {
@@ -100,6 +112,7 @@ func (s *Store) Write(c Changes, batch *storage.Batch) {
 		stays := !w.fresh && s.leaveIndex(batch, w)
 		if w.drop {
 			batch.DeleteRegister(w.key)
+			// A drop has the place of the stored register, so leaveIndex has kept that entry.
 			batch.DeleteIndex(w.reg.Origin, w.reg.Seq)
 			continue
 		}
@@ -136,6 +149,8 @@ func (s *Store) leaveIndex(batch *storage.Batch, w *write) (stays bool) {
 	if old.IsLarge {
 		batch.DeleteLargeValue(w.key)
 	}
+	// With an unchanged expiry, the stored timer also serves the new state. Only a space with
+	// Expire has timers.
 	if old.ExpiresAt != 0 && old.ExpiresAt != w.reg.ExpiresAt && s.spaceOf(w.key).Expire != nil {
 		batch.DeleteTimer(expiryTimer(w.key, old.ExpiresAt))
 	}
@@ -148,8 +163,11 @@ func (s *Store) leaveIndex(batch *storage.Batch, w *write) (stays bool) {
 
 // FreeDeleted removes the large values that the tombstones of a flush replace, although the flush
 // does not fit on the full disk. A large value has a record of its own. Its head, which is the
-// register without that value, stays. After a crash, the node fetches such a value again, so
-// isOnPeers must be true for its head.
+// register without that value, stays, and so does its entry in the index.
+//
+// A crash before the flush loses the tombstone, and leaves a head without a value. The node then
+// fetches the value again. So a value goes only if isOnPeers reports that a peer has acknowledged
+// the write of its head.
 func (s *Store) FreeDeleted(c Changes, isOnPeers func(*crdt.Register) bool) error {
 	for _, w := range c.writes {
 		if !w.reg.Deleted || w.drop || w.isFreed {
@@ -174,6 +192,8 @@ func (s *Store) FreeDeleted(c Changes, isOnPeers func(*crdt.Register) bool) erro
 
 // EndFlush ends a flush that is durable.
 func (s *Store) EndFlush(generation uint64) {
+	// Expiry scans the stored timers with cursors, which may have passed the times of the new ones.
+	// include moves the cursors back, so that these timers fire.
 	s.cursors.include(s.flushingTimers)
 	s.flushingTimers = nil
 	s.cursors.include(s.cursors.takeSkipped())
@@ -208,12 +228,16 @@ func (s *Store) RevertFlush(c Changes) {
 	b.flushing, b.flushingBytes = nil, 0
 	for _, w := range c.writes {
 		if later := b.pending[w.key]; later != nil {
-			// The later write took its former place from w, which may not be on the disk. Its fresh
-			// needs no reset: a lookup of the key has found w, so it is not set.
+			// Suppose that the disk lists k under seq 5, and that w was to move it to 6. The later
+			// write has taken 6 as its former place, and would leave 5 in the index for ever.
+			// Without a former place, the next flush reads the true one from the disk.
+			//
+			// later.fresh needs no reset: a lookup of the key has found w, so it is not set.
 			later.former = place{}
 			later.timed = later.timed || w.timed
 			continue
 		}
+		// The next BeginFlush numbers an own write again. A peer's write keeps the peer's seq.
 		if w.own {
 			w.reg.Seq = 0
 		}

@@ -195,8 +195,9 @@ func (s *Store) Head(key string) (reg crdt.Register, found bool, err error) {
 // with it. The head usually suffices, because the version and the writer decide the join.
 //
 // If both registers come from the same write, the join compares their values, and may keep the
-// stored one. storedForJoin then reads the value, unless next is a tombstone that applies by this
-// node's clock, and therefore wins.
+// stored one. A head must not be stored, so storedForJoin then reads the value. That is needless if
+// next is a tombstone, which wins against a value of the same write. But Join keeps the value
+// against a tombstone whose expiry this node's clock has not reached, so that case needs it, too.
 func (s *Store) storedForJoin(tx commit.Tx, key string, next *crdt.Register) (have crdt.Register, found bool, err error) {
 	have, found, err = s.Head(key)
 	isSameWrite := have.Version == next.Version && have.Writer == next.Writer
@@ -264,7 +265,9 @@ func (s *Store) Set(now crdt.Instant, key crdt.RegisterKey, reg crdt.Register) (
 type Mode uint8
 
 const (
-	// Fresh states that no register has the key, which saves two lookups.
+	// Fresh states that no register has the key, which saves two lookups. Put does not check that.
+	// If it were false, the write might not get the later version, and the old place would stay in
+	// the index.
 	Fresh Mode = 1 << iota
 	// Quiet skips Changed, because the owner has the content in memory already.
 	Quiet
@@ -340,6 +343,8 @@ func (s *Store) Overtaken(_ commit.Tx, key string, seen *Seen) bool {
 	s.buffer.mu.Lock()
 	defer s.buffer.mu.Unlock()
 	if have, waiting := s.buffer.get(key); waiting {
+		// An expired value becomes a tombstone with the same version and writer, so only Deleted
+		// shows that change.
 		return have.Version != seen.Version || have.Writer != seen.Writer || have.Deleted != seen.Deleted
 	}
 	// Once that flush has ended, a write since the read may have left the buffer.
@@ -352,8 +357,10 @@ func (s *Store) Overtaken(_ commit.Tx, key string, seen *Seen) bool {
 func (s *Store) Offer(tx commit.Tx, key string, reg crdt.Register, seen *Seen) (err error) {
 	s.buffer.mu.Lock()
 	have, waiting := s.buffer.get(key)
-	// A write since the caller's read stays in the buffer until the flush seen.flush completes.
-	// Before that, seen is still right unless the buffer has the key.
+	// A write since the caller's read stays in the buffer until the flush seen.flush completes. If
+	// that is flush 8, and 7 is the last completed one, seen is still right unless the buffer has
+	// the key. Once 8 has completed, the disk may have a write that seen lacks, so the register is
+	// read again. A zero Seen has the flush 0, and is never current.
 	current := s.buffer.completed < seen.flush
 	s.buffer.mu.Unlock()
 	found := true
@@ -366,6 +373,8 @@ func (s *Store) Offer(tx commit.Tx, key string, reg crdt.Register, seen *Seen) (
 			return err
 		}
 	}
+	// later reports that reg wins the join with a different content. A peer that has both registers
+	// makes the same choice, so reg needs no new version.
 	if _, later, _ := have.Join(reg); !later {
 		return nil
 	}
@@ -401,9 +410,13 @@ func (s *Store) Join(tx commit.Tx, key string, in crdt.Register) error {
 	}
 	// value reports that the content changes, and index that the register gets a new place.
 	joined, value, index := have.Join(in)
-	// An expired value becomes a tombstone with the same version, which wins the join. If the value
-	// has not expired by this node's clock, it stays: a clock that is ahead must not delete it
-	// here.
+	// An expired value becomes a tombstone with the same version, which wins the join. But a clock
+	// that is ahead must not delete the value here. expiredTooEarly reports that one register is
+	// such a tombstone of the other, and that the expiry is still to come by this node's clock.
+	//
+	// Suppose that k expires at 12:01:00, and that B's tombstone arrives at 12:00:30 by this clock.
+	// The node keeps the value, at the place that has won the join. At 12:01:00, its own timer
+	// makes the same tombstone, so the nodes differ only until then.
 	if s.expiredTooEarly(tx.Now.Wall, key, &have, &in) {
 		live := &have
 		if have.Deleted {
@@ -412,6 +425,7 @@ func (s *Store) Join(tx commit.Tx, key string, in crdt.Register) error {
 		joined.Deleted = false
 		joined.Value = live.Value
 		joined.Meta = live.Meta
+		// The content changes only if this node had the tombstone, and now gets the value back.
 		value = have.Deleted
 	}
 	if value {
@@ -429,7 +443,8 @@ func (s *Store) Join(tx commit.Tx, key string, in crdt.Register) error {
 	return nil
 }
 
-// RestoreValue completes a head whose large value is missing, if a peer has sent the same write.
+// RestoreValue completes a head whose large value is missing, if a peer has sent the same write. A
+// value can be missing after FreeDeleted and a crash. The register keeps its version and its place.
 func (s *Store) RestoreValue(tx commit.Tx, key string, in *crdt.Register) bool {
 	head, _, err := s.Head(key)
 	isSameWrite := head.Version == in.Version && head.Writer == in.Writer && head.Size() == len(in.Value)
@@ -442,8 +457,9 @@ func (s *Store) RestoreValue(tx commit.Tx, key string, in *crdt.Register) bool {
 	return true
 }
 
-// Republish moves a register of a collected run to the run of this process. The value and the
-// version stay, and the place in the index is new.
+// Republish moves a register from the run of to the run of this process. That run has ended, and
+// the nodes can forget it only when no register has a place in it. The value and the version stay.
+// A register that has left that run meanwhile is not touched.
 func (s *Store) Republish(tx commit.Tx, key string, of crdt.Origin) {
 	reg, found, err := s.Get(key)
 	if err != nil || !found || reg.Origin != of {

@@ -19,10 +19,10 @@ import (
 // to 10. The changes 11 and 12 raised the same row, from 5 to 7 and then to 9. C pulls from B,
 // which sends one entry, the row with 9 tokens, and ends the session at 12.
 //
-// The invariant is that the asking node has everything up to the seq at which a session ends. So
-// the peer reads the entries and the vectors from one view of its store. If B read the row before
-// it had stored change 12, and the vector afterwards, C would move to 12 with a row of 7, and
-// would never ask again.
+// The invariant is that the asking node has everything up to the seq at which a session ends, or
+// later writes that have replaced it. So the peer reads the entries and the vectors from one view,
+// or snapshot, of its store. If B read the row before it had stored change 12, and the vector
+// afterwards, C would move to 12 with a row of 7, and would never ask again.
 //
 // An answer has these parts, in this order:
 //
@@ -106,8 +106,14 @@ func (s *State) AnswerPull(now crdt.Instant, q *antientropy.Pull, emit func(*ant
 		if o.run.Origin == q.Run.Origin || o.stage >= runCollected {
 			continue // its own run, or answered above
 		}
-		// An entry beyond the vector may have replaced one of another run, so it is sent to a
-		// replica with a later vector, too.
+		// There is nothing new if the view has no vector of the run, or the replica's vector is
+		// later. With equal vectors, the run still gets an empty page, which brings the stable
+		// time.
+		//
+		// An incomplete offer is sent even then. Suppose that this node has the vector 10 of A, and
+		// also A's change 14, which has replaced a write of B. The answer moves the replica's
+		// vector of B past that write, which the view no longer has. So a replica with the vector
+		// 12 of A needs change 14.
 		if nothingNew := !listed || q.Have[o.run.Origin] > v.Seq; nothingNew && !o.incomplete {
 			continue
 		}
@@ -206,8 +212,9 @@ func (a *answer) collectedRun(o *offer) error {
 	head := a.s.pageOf(a.now, o.run, have)
 	head.Collected = true
 	g := a.s.pager(head, a.emit)
-	// Send only the registers, because the rows are about to be deleted. Ending the session at have
-	// leaves the replica's vector where it is.
+	// Send only the registers, because the rows are about to be deleted. Ending the session at
+	// have, with the stable time 0, leaves the replica's vector where it is. A replica that has not
+	// named the run hears of it only if there are registers.
 	found, err := a.add(&g, crdt.KindRegister)
 	if err != nil || !found && !asked {
 		return err
@@ -221,12 +228,18 @@ func (a *answer) lacks(o *offer) bool {
 }
 
 // runs sends the changes of several runs. No session with entries ends before the entries of all
-// runs are sent. The view lacks a register that another run has overwritten, so the replica must
-// see the newer write before its vector passes the older one; see doubt.go.
+// runs are sent.
+//
+// Suppose that A has written k=1 with its seq 5, and B has overwritten it. The view has k only
+// among B's changes. If A's session ended at 5, and the connection broke before B's entries, the
+// replica would claim A's change 5 with neither value. So Pause sends A's entries without the last
+// page, which follows after B's entries. doubt.go covers a replica that refuses B's pages.
 func (a *answer) runs(list []*offer) error {
 	var open []*antientropy.Pager
 	for i, o := range list {
-		// The session can end at once if it has no entries, or if no later run has any.
+		// The session can end at once if it has no entries, because it then does not move the
+		// vector. It can also end if no later run has any, because those of the earlier runs are
+		// sent.
 		if !a.lacks(o) || !slices.ContainsFunc(list[i+1:], a.lacks) {
 			if err := a.run(o, a.vectors[o.run.Origin]); err != nil {
 				return err
@@ -234,6 +247,7 @@ func (a *answer) runs(list []*offer) error {
 			continue
 		}
 		g := a.s.pager(a.s.pageOf(a.now, o.run, a.q.Have[o.run.Origin]), a.emit)
+		// The kind 0 selects both rows and registers.
 		if _, err := a.add(&g, 0); err != nil {
 			return err
 		}
@@ -269,7 +283,9 @@ func (a *answer) run(o *offer, v storage.Vector) error {
 }
 
 // close ends a session at this node's vector of the run, or at the asking replica's vector if that
-// is later.
+// is later. The session may have had entries beyond both, but they do not count: this node may lack
+// changes in between. With the vector 10 and a further entry 14, a replica that had 8 ends at 10,
+// and one that had 12 stays at 12.
 func (a *answer) close(g *antientropy.Pager) error {
 	v := a.vectors[g.Head.Run.Origin]
 	return g.Close(max(v.Seq, a.q.Have[g.Head.Run.Origin]), v.Stable)

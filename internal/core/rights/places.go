@@ -107,6 +107,9 @@ func (r *Rosters) StatePlaces(occupied func() []Occupied) {
 	}
 	next := Places{Roster: x.Version}
 	for _, o := range occupied() {
+		// The excess is the open holds minus the part, which is 0 outside the roster. The first
+		// statement under x counts all holds, because x has ended all transfers. Later, a node that
+		// x lists can only lower its excess.
 		amount := o.Open - x.part(r.own.Node, o.Size, ratelimit.Token, o.Seed).amount
 		if have.Roster == x.Version && x.lists(r.own.Node) {
 			amount = min(amount, have.mostExcess(o.Seed))
@@ -137,6 +140,10 @@ func (r *Rosters) StatePlaces(occupied func() []Occupied) {
 // mostExcess returns the greatest excess that the node may state for a limit under its present
 // roster. An excess never grows, because further holds occupy places that the node has received
 // from others.
+//
+// Suppose that A has a part of 2 and 3 open holds, and has stated 1. It receives 2 places from B,
+// which leaves it 1 free place, and opens a fourth hold. A's holds now exceed its part by 2, but it
+// goes on stating 1. B has paid for the new hold, so the others need not subtract it again.
 func (p *Places) mostExcess(seed uint64) int64 {
 	// The node has stated no amount for a closed class, so it may state any.
 	if _, closed := slices.BinarySearch(p.closes(), classOf(seed)); closed {
@@ -183,11 +190,16 @@ func (r *Rosters) places() (p placement) {
 	}
 	for i := range r.peers {
 		s := &r.peers[i]
-		// An excess refers to the part in one roster, so it counts only if that is x. A node without
-		// places has the same part, zero, in x, so what it states holds for x, too.
+		// An excess refers to the part in one roster, so it counts only if that is x.
+		//
+		// A placeless node states no excess, but it closes classes if its leases are too many to
+		// list. These stand for whole holds, so they count under any roster. They stop counting
+		// when the node is gone, because its open holds then count on every node; see HasPlaces.
 		if s.Places.Roster == x.Version || !slices.Contains(r.gone, s.Node) && s.placeless() {
 			p.crowded = append(p.crowded, s.Places.closes()...)
 			for _, e := range s.Places.Excess {
+				// The amount comes from a peer. The bounds keep it from adding places, and keep the
+				// sum from overflowing.
 				p.excess[e.Seed] += min(max(e.Amount, 0), maxDebt/MaxListed)
 			}
 		}
@@ -233,6 +245,8 @@ func (r *Rosters) unplaced(x *Roster) (nodes []uint64) {
 					continue
 				}
 				s := r.declaration(id)
+				// Without a declaration, nothing is known of the node. Otherwise it is unsafe if it
+				// has not moved to x, and either has not passed y, or has places in its own roster.
 				if s == nil || s.Places.Roster != x.Version && (s.Places.Roster <= y.Version || !s.placeless()) {
 					nodes = append(nodes, id)
 				}
@@ -242,8 +256,13 @@ func (r *Rosters) unplaced(x *Roster) (nodes []uint64) {
 	return nodes
 }
 
-// Places returns this node's part of a limit of concurrency, or Closed. Transfers count only
-// within the roster that it returns.
+// Places returns this node's part of a limit of concurrency, or Closed. Transfers count only within
+// the roster that it returns.
+//
+// Each node subtracts the whole excess of all others, so the part can be negative. The node's own
+// excess is not subtracted, because the caller counts the node's open holds, and the leases,
+// against the part. In the example at the top, A gets 2 and has 3 holds, so it opens none. B and C
+// get 2 − 1 each, and the nodes together have at most 5 of the 6 holds.
 func (s *Shares) Places(size int64, seed uint64) (part int64, roster uint64) {
 	if _, crowded := slices.BinarySearch(s.crowded, classOf(seed)); crowded || !s.HasPlaces(s.self) {
 		return Closed, 0

@@ -22,8 +22,10 @@ import (
 //	a node adopts the roster ──► it drops what no longer fits, and lists its shortfalls
 //	all nodes have done so   ──► a larger part comes full, minus its share of the shortfalls
 //
-// A shortfall is what a bucket lacked in the capacity that its node has lost. Most buckets are
-// full, so the list, which is called a release, is short.
+// A shortfall is what a bucket lacked in the capacity that its node has lost. The node keeps its
+// tokens as far as they fit. If its part shrinks from 300 to 200 while it has 270 tokens, it drops
+// 70, and the shortfall is 30. With 150 tokens, it drops none, and the shortfall is 100. Most
+// buckets are full, so the list, which is called a release, is short.
 //
 // Suppose that C leaves A and B under a limit of 600, with 140 of its 200 tokens. C lists a
 // shortfall of 60. A and B each gain a capacity of 100, deduct 30, and so gain 70 tokens.
@@ -35,9 +37,9 @@ import (
 // A node lists only the buckets of which it has a record. The other buckets are unused, but they
 // need not be full, because the node's own part may have come empty a moment ago. So a release also
 // states its idle time, for which such buckets have been refilling. The larger part of a limit comes
-// full only if that time is long enough for the limit; Shares.Fill applies the rule. If C's part
-// came empty 10 minutes before C leaves, A and B get their new capacity full under a limit that
-// refills in a minute, and empty under one that refills in an hour.
+// full only if that time is long enough for the limit; see fills. If C's part came empty 10 minutes
+// before C leaves, A and B get their new capacity full under a limit that refills in a minute, and
+// empty under one that refills in an hour.
 
 // Release states that a node went from an agreed roster directly to the next one, and has listed
 // its shortfalls.
@@ -80,7 +82,8 @@ func growth(from, to *Roster, node uint64, size, unit int64, seed uint64) int64 
 func (r *Rosters) MoveTokens() { r.movesTokens = true }
 
 // Releases reports whether the roster that this node has just adopted directly follows an agreed
-// one in which it had a part.
+// one in which it had a part. Only then does the node state a release. After a roster that was not
+// agreed, it may have dropped tokens for that roster already, which a list would not show.
 func (r *Rosters) Releases() bool {
 	n := len(r.own.Rosters)
 	return n > 1 && !r.own.Rosters[n-1].Agreed && r.own.Rosters[n-2].Agreed && r.own.Rosters[n-2].lists(r.own.Node)
@@ -88,6 +91,10 @@ func (r *Rosters) Releases() bool {
 
 // Released states that the caller stores the shortfalls in a number of pages, together with the
 // adoption.
+//
+// The idle time continues from roster to roster. before.Idle came with the node's part, and is 0 if
+// the part came empty. before.Age is the time for which the node has had that part. If the part
+// came with 10 minutes, and the node has had it for 5, the release states 15.
 func (r *Rosters) Released(pages int) {
 	before := &r.own.Rosters[len(r.own.Rosters)-2]
 	r.own.Release = Release{Roster: r.newest().Version, Pages: pages, Idle: min(before.Idle+before.Age, forever)}
@@ -106,7 +113,14 @@ type Transition struct {
 }
 
 // Deduction returns this node's share of what all nodes together list as missing in a bucket. The
-// shares follow the capacity that each node gains, and are rounded up.
+// shares follow the capacity that each node gains: own × missing / all, computed in 128 bits.
+//
+// The parts of each roster add up to the whole limit, so all is also the capacity that the others
+// have lost. Suppose that they have lost 150 and list 60, so that they have dropped 90 tokens. A
+// node that gains 100 deducts 40, and one that gains 50 deducts 20. Together they gain 60 + 30 =
+// 90. Rounding up keeps that sum from exceeding what was dropped.
+//
+// A shortfall includes a debt, so missing can exceed all. The node then deducts its whole gain.
 func (h *Transition) Deduction(missing int64, whole *ratelimit.Limit, unit int64, seed uint64) int64 {
 	own := growth(&h.from, &h.to, h.self, whole.Capacity, unit, seed)
 	if own == 0 || !fills(h.idle, whole) {
@@ -152,8 +166,12 @@ func (r *Rosters) Concludable(now int64) (h *Transition, may, overdue bool) {
 	return h, h != nil || overdue || r.others(x, func(nodes []uint64) bool { return r.announced(x, nodes) }), overdue
 }
 
-// transitionTo returns the releases for a roster, or nil if one is missing. All nodes of the earlier
-// roster went directly to x, so no roster in between can have been agreed.
+// transitionTo returns the releases for a roster, or nil if one is missing. All nodes of the
+// earlier roster went directly to x, so no roster in between can have been agreed.
+//
+// All releases must start from the same roster, or the lost capacity would not match the gained
+// one. Each node of that roster must have stated one, or its shortfalls would pass for tokens. The
+// idle time is the least of all, because a receiver does not know whose capacity it gets.
 func (r *Rosters) transitionTo(x *Roster) *Transition {
 	released := func(s *Declaration) *Roster {
 		at := slices.IndexFunc(s.Rosters, func(y Roster) bool { return y.Version == x.Version })
@@ -184,8 +202,12 @@ func (r *Rosters) transitionTo(x *Roster) *Transition {
 	return h
 }
 
-// Conclude ends a transition for which Concludable is true. If h is not nil, the caller has
-// charged the deductions, and stores them together with the declaration.
+// Conclude ends a transition for which Concludable is true. If h is not nil, the caller has charged
+// the deductions, and stores them together with the declaration.
+//
+// Setting Idle is what gives the tokens. Each bucket adds its growth at its next use, if fills
+// holds for its limit; see Shares.replay and Shares.Fill. Deduction makes the same test, so a node
+// deducts only where it gains tokens. Without h, Idle stays 0, and nothing is added.
 func (r *Rosters) Conclude(now int64, h *Transition) {
 	if h != nil {
 		r.newest().Idle = h.idle

@@ -67,6 +67,7 @@ func (s *Shares) part(start, size, unit int64, seed uint64) part {
 	if s.closed {
 		return part{}
 	}
+	// Start from the whole limit. within keeps the smaller amount and the smaller refill.
 	p := part{size, fraction{1, 1}}
 	for i := len(s.rosters) - 1; i >= 0; i-- {
 		r := &s.rosters[i]
@@ -163,6 +164,7 @@ func (s *Shares) Fill(now int64, whole *ratelimit.Limit, unit int64, seed uint64
 		r := &s.rosters[i]
 		// The loop replays the refill under each roster in turn. The ages were measured at the
 		// instant counted. Only the age of the newest roster still grows, if that roster is agreed.
+		// A roster that is not agreed has the age 0, so it can only cut the level down to its part.
 		age := r.Age
 		if r.Agreed && i == len(s.rosters)-1 {
 			age += max(now-s.counted, 0)
@@ -173,14 +175,21 @@ func (s *Shares) Fill(now int64, whole *ratelimit.Limit, unit int64, seed uint64
 		level = refill(level, age, r.part(s.self, whole.Capacity, unit, seed).limit(whole))
 	}
 	// r.Idle is the time for which unused buckets had refilled on the nodes from which the part
-	// came. Together with the age, that may be long enough for any part of this limit to be full.
+	// came, or 0 if the part came empty. idle adds the age to it, for the last agreed roster. fills
+	// reports whether that is long enough for any part to be full, which takes four times as long
+	// as the whole limit needs to fill. Under a limit that fills in 60 s, a part that came with 200
+	// s counts as full from the age 40 s on.
+	//
+	// Nothing is to be deducted. If the part had come with tokens missing in this bucket, this node
+	// would have charged them, and would have a record.
 	if fills(idle, whole) {
 		level = whole.Capacity
 	}
 	return min(level, s.Limit(whole, unit, seed).Capacity)
 }
 
-// refill returns the level of a bucket with the limit l after a duration in ns.
+// refill returns the level of a bucket with the limit l after a duration in ns. The result is at
+// most the capacity of l, also for the duration 0.
 func refill(level, duration int64, l ratelimit.Limit) int64 {
 	b := ratelimit.Restore(0, 0, &l, nil, ratelimit.Checkpoint{Level: level})
 	return b.Level(duration, &l, nil)
@@ -213,19 +222,26 @@ func (s *Shares) Uptime(now int64) Uptime {
 // refills 1 token a second, the bucket starts with 60 more tokens.
 func (s *Shares) AtStart(level int64, stored Uptime, whole *ratelimit.Limit, unit int64, seed uint64) int64 {
 	// A declaration is what a node publishes about its rosters, and restored has the rosters of the
-	// last one on disk. A bucket can reach the disk with tokens of a roster that this declaration
-	// does not show as agreed. The node will then get the tokens that came with that roster again,
-	// so the bucket keeps only a debt.
+	// last one on disk. stored.Roster is the last agreed roster when the bucket was written.
+	//
+	// A bucket can reach the disk before the declaration that shows its roster as agreed. Suppose
+	// that its level of 300 includes 100 tokens that came with that roster. After a crash, the node
+	// concludes the roster again, and would get the 100 a second time. So the bucket keeps only a
+	// debt.
 	if !slices.ContainsFunc(s.restored, func(r Roster) bool { return r.Agreed && r.Version >= stored.Roster }) {
 		return min(level, 0)
 	}
 	for i, r := range s.restored {
+		// Of the record's own roster, only the time since the record counts.
 		if r.Version == stored.Roster {
 			r.Age -= stored.Age
 		}
 		// A later roster has brought its added capacity full if that capacity had been idle for
-		// long enough. The roster 0 means that the record's instant is unknown, so nothing is
-		// added.
+		// long enough. If the part grew from 200 to 300, a stored level of 50 becomes 150. Nothing
+		// is to be deducted from the 100: had another node listed this bucket as not full, this
+		// node would have charged and stored it under that later roster.
+		//
+		// The roster 0 means that the record's instant is unknown, so nothing is added.
 		if i > 0 && stored.Roster != 0 && r.Version > stored.Roster && fills(r.Idle, whole) {
 			level += growth(&s.restored[i-1], &r, s.self, whole.Capacity, unit, seed)
 		}
