@@ -68,7 +68,7 @@ func (s *Set) WithBreaks(tenant string, ofKeys []Break) *Set {
 	var entries []glob.Entry[*Break]
 	for i := range ofKeys {
 		key := &ofKeys[i]
-		if c, _ := s.Table(tenant).Lookup(key.Name); b.byPolicy[c.Policy.Name] == nil { // the repair of the policy repairs the key
+		if s.breakOfPolicy(b, tenant, key.Name) == nil { // Otherwise, the repair of the policy repairs the key.
 			b.list = append(b.list, key)
 			entries = append(entries, glob.Entry[*Break]{Pattern: key.Name, Name: key.Key, Value: key})
 		}
@@ -140,13 +140,20 @@ func (s *Set) BreakOf(tenant, agent string) *Break {
 	if b == nil {
 		return nil
 	}
-	// byPolicy has the names of stored policies. The default policy is none of these, even if it
-	// has the same name as one.
-	if c, source := s.Table(tenant).Lookup(agent); source != ratelimit.SourceDefault && b.byPolicy[c.Policy.Name] != nil {
-		return b.byPolicy[c.Policy.Name]
+	if found := s.breakOfPolicy(b, tenant, agent); found != nil {
+		return found
 	}
 	found, _, _ := b.byAgent.Lookup(agent)
 	return found
+}
+
+// breakOfPolicy returns the break of the policy that applies to an agent, or nil. byPolicy has the
+// names of stored policies. The default policy is none of these, even if it has the same name as one.
+func (s *Set) breakOfPolicy(b *breaks, tenant, agent string) *Break {
+	if c, source := s.Table(tenant).Lookup(agent); source != ratelimit.SourceDefault {
+		return b.byPolicy[c.Policy.Name]
+	}
+	return nil
 }
 
 // Breaks returns the breaks of a tenant in the order of their names. The caller must not change

@@ -82,3 +82,12 @@ func TestUnusedInlineLimitsLeaveTheMemory(t *testing.T) {
 	}
 	runtime.KeepAlive(inUse)
 }
+
+func TestABrokenPolicyWithTheNameOfTheDefaultHidesNoBrokenKey(t *testing.T) {
+	orphan := ratelimit.Policy{Name: "default", Match: "other", Parent: "deleted"}
+	set, _ := NewSet(1, perHour("default", 1000)).With(2, change(t, "acme", orphan))
+	set = set.WithBreaks("acme", []Break{KeyBreak("key-1", "bot", "its member")})
+	if set.BreakOf("acme", "other") == nil || set.BreakOf("acme", "bot") == nil {
+		t.Errorf("the breaks are %v, want one of the policy and one of the key", set.Breaks("acme"))
+	}
+}
