@@ -235,6 +235,7 @@ func (s *Store) RevertFlush(c Changes) {
 			// later.fresh needs no reset: a lookup of the key has found w, so it is not set.
 			later.former = place{}
 			later.timed = later.timed || w.timed
+			later.changed = later.changed || w.changed // The later write may only repeat the value of w.
 			continue
 		}
 		// The next BeginFlush numbers an own write again. A peer's write keeps the peer's seq.

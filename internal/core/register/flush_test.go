@@ -2,6 +2,7 @@ package register_test
 
 import (
 	"fmt"
+	"maps"
 	"testing"
 
 	"github.com/openclaw/clawd/crdt"
@@ -37,6 +38,23 @@ func TestAWriteDuringAFlushLeavesOneIndexEntry(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Watchers learn of a new value from the flush that stores it.
+func TestAValueThatIsRepeatedDuringAFailedFlushStillCountsAsChanged(t *testing.T) {
+	w := NewWorld(t, 1, PerHour(1))
+	a := w.Nodes[0]
+	w.Settle()
+	a.Put("k", "new")
+	key := keyvalue.Key("default", "k").Encode()
+	failed := a.Peers.BeginFlush(w.Now)
+	tx := a.Node.Begin(w.Now)
+	a.Registers.Republish(tx, key, a.Node.Run)
+	tx.End()
+	a.Peers.EndFlush(failed, w.Now, storage.ErrFull)
+	if changed := maps.Collect(a.Peers.BeginFlush(w.Now).Registers.Changed()); changed[key] == nil {
+		t.Errorf("the next flush has only the changes %v", changed)
 	}
 }
 
