@@ -122,7 +122,7 @@ func (w *world) writeKV(p *process) error {
 // control resets or deletes one of the agents reserved for that.
 func (w *world) control(p *process) error {
 	agent := []string{"t1", "t2"}[w.rng.IntN(2)]
-	do, space := p.rep.Buckets.Epochs.ResetAgent, crdt.SpaceReset
+	do, space := p.rep.Buckets.Epochs.ResetOwn, crdt.SpaceReset
 	if w.chance(40) {
 		do, space = p.rep.Buckets.Epochs.DeleteAgent, crdt.SpaceAgent
 	}
