@@ -15,6 +15,10 @@ import (
 // bucket, so the batch adds up their debits for each bucket before it checks any. Suppose that two
 // requests of 60 tokens share a team's limit that has 100 left. Each would pass alone, but the
 // batch checks one debit of 120, and is denied.
+//
+// The batch holds the locks of all its buckets from the first check to the last debit, so no other
+// call can take tokens in between. A bucket is kept in a cell, and a shard is a set of cells with
+// one lock.
 
 // BatchOutcome answers several requests at once.
 type BatchOutcome struct {
@@ -49,6 +53,8 @@ func (t *Table) ConsumeBatch(
 			return BatchOutcome{}, &BatchError{i, err}
 		}
 	}
+	// admitBatch checks the quotas of the tenants for the whole batch. The mode admitted below
+	// keeps each request from checking them again.
 	if bad, err := t.admitBatch(now, qs); err != nil {
 		return BatchOutcome{}, &BatchError{bad, err}
 	}
@@ -58,9 +64,12 @@ func (t *Table) ConsumeBatch(
 	b := BatchOutcome{Allowed: true, Binding: -1}
 	least := t.Policies().MinCapacity
 	for i := range qs {
-		// A request that no limit can ever allow must fail the batch before the others take
-		// anything. That check locks the request's buckets, so skip it for a request that only asks
-		// for tokens within the smallest capacity of all policies, and brings no limit of its own.
+		// A request that exceeds the capacity of one of its limits must fail the batch before the
+		// others take anything. That check locks the request's buckets, so skip it for a request
+		// that only asks for tokens within the smallest capacity of all policies, and brings no
+		// limit of its own. least covers only limits of tokens, so a request with money, holds,
+		// token classes or more than one call is always checked. Calls has the unit of tokens:
+		// ratelimit.Token is 1.
 		if q := &qs[i]; q.Inline.Capacity == 0 && q.Tokens <= least && q.Money|q.Holds|q.Classes.Input|q.Classes.Output == 0 &&
 			q.Calls <= ratelimit.Token {
 			continue // fits whichever policy it is
@@ -136,7 +145,7 @@ func (b *batch) sharesOf(i int) []share {
 // add adds a debit of the i-th request.
 func (b *batch) add(i int, d debit) {
 	// A debit under a limit of concurrency has no cell, so it stays separate. A sum that overflows
-	// becomes the greatest amount.
+	// becomes the greatest amount, because a negative one would pass the check.
 	at, seen := b.at[d.c]
 	if !seen || d.c == nil {
 		at = len(b.debits)
@@ -146,8 +155,9 @@ func (b *batch) add(i int, d debit) {
 	} else if b.debits[at].amount += d.amount; b.debits[at].amount < 0 {
 		b.debits[at].amount = math.MaxInt64
 	}
-	// A debit is unclassified if its request has tokens that may be of the class, such as input or
-	// output, that the limit counts.
+	// A debit is unclassified if its request may use some of what the limit counts, such as output
+	// tokens, without stating how much. Even with the amount 0, the limit must then have something
+	// left. That holds for the sum if it holds for any request.
 	b.debits[at].unclassified = b.debits[at].unclassified || d.unclassified
 	b.shares = append(b.shares, share{at, d.amount})
 }
@@ -163,6 +173,8 @@ func (t *Table) consumeAtomic(now crdt.Instant, qs []ratelimit.Request, effects 
 	if i, err := t.lockBatch(b, now); err != nil {
 		return BatchOutcome{}, &BatchError{i, err}
 	}
+	// checkLocked takes nothing. It stores in each debit whether the summed amount fits. It also
+	// needs a request, and gets the first one that has met the bucket.
 	for i := range b.debits {
 		if err := t.checkLocked(&b.debits[i], now, &qs[b.debits[i].first]); err != nil {
 			return BatchOutcome{}, &BatchError{b.debits[i].first, err}
@@ -174,6 +186,8 @@ func (t *Table) consumeAtomic(now crdt.Instant, qs []ratelimit.Request, effects 
 	if len(qs) > 0 {
 		call = &qs[0]
 	}
+	// takeAll takes all debits or none. It takes none if it returns a denier, or if it sets
+	// out.Again because the batch must wait, for example for rights from a peer.
 	denier := t.takeAll(b.debits, now, call, &out)
 	result := BatchOutcome{Allowed: denier == nil, Binding: -1, Wait: out.Wait, Again: out.Again}
 	if out.Again {
@@ -191,8 +205,11 @@ func (t *Table) consumeAtomic(now crdt.Instant, qs []ratelimit.Request, effects 
 	return result, nil
 }
 
-// answerOf fills in the decision about one request. If the batch was denied, no request is
-// allowed, and those that would pass alone have no RetryAfter.
+// answerOf fills in the decision about one request. If the batch was denied, no request is allowed,
+// and those that meet no denying limit have no RetryAfter.
+//
+// Each share keeps the verdict on the summed debit. In the example, both requests thus show their
+// own 60 tokens, and the denial and the wait of the 120.
 func (t *Table) answerOf(b *batch, i int, now crdt.Instant, denier *debit, out *ratelimit.Decision) {
 	var space [usualDebits]debit
 	debits := space[:0]
@@ -208,6 +225,10 @@ func (t *Table) answerOf(b *batch, i int, now crdt.Instant, denier *debit, out *
 // lockBatch locks the shards that a batch needs, first those of agents and then those of groups,
 // both in ascending order, and sums what its requests take. An error is about the request of the
 // returned index.
+//
+// Groups, such as teams, have shards of their own, whose numbers follow those of all agents. So the
+// batch locks no shard twice, and two batches lock in the same order and cannot deadlock. The
+// groups come second because only the policy of an agent's bucket names them.
 func (t *Table) lockBatch(b *batch, now crdt.Instant) (bad int, err error) {
 	keys := make([]string, len(b.qs))
 	hashes := make([]uint64, len(b.qs))

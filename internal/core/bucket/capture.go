@@ -107,6 +107,9 @@ func (ed *editor) captureShard(sh *shard, k *capture) {
 		sh.mu.Lock()
 		prefetchLocked(cells)
 		for _, c := range cells {
+			// k.generation marks the cells that were dirty when this flush began. Any other value
+			// means that a call has captured the cell, and what it has changed since belongs to the
+			// next flush.
 			if c.dirty == k.generation {
 				ed.captureLocked(sh, k, c)
 			}
@@ -128,13 +131,16 @@ func (ed *editor) captureLocked(sh *shard, k *capture, c *cell) {
 		k.erase(ed.node.Run, c, key)
 		return
 	}
-	// resend means that the own row was in pages that were never sent. The row then needs a new seq
-	// even without a change, so that the pages of this flush contain it.
+	// resend means that the own row was in pages, the messages to peers, that were never sent. The
+	// row then needs a new seq even without a change, so that the pages of this flush contain it.
+	// c.order is the cell's position in k.list, so its seq does not depend on who captures it, or
+	// when.
 	if consumed, refunded := c.pending(); consumed|refunded != 0 || c.resend && c.hasOwn() {
 		ed.cells.writeOwnRow(k, c, k.base+uint64(c.order)+1)
 	}
 	c.resend = false
 	k.urgent = k.urgent || c.strict() != nil
+	// A full flush writes the waiting rows like all others, so c.waiting is nil below.
 	if k.full {
 		c.endWaiting()
 	}
@@ -146,7 +152,13 @@ func (ed *editor) captureLocked(sh *shard, k *capture, c *cell) {
 	k.writeAnnexes(c, key, rec)
 	rec.Total, rec.Annexes = c.total(), c.extra().annexes
 	// While rows of peers wait, the record keeps those rows and their share of the total as the
-	// last full flush left them. The cell stays deferred, so that a full flush captures it again.
+	// last full flush left them: w.stored has the former rows, and w.total what the waiting ones
+	// have added. The cell stays deferred, so that a full flush captures it again.
+	//
+	// Suppose that the disk has A's row with 30 tokens, a newer one with 50 waits, and this node
+	// has admitted 5. The total in memory is 55, and the record gets A's 30 and a total of 35.
+	// After a crash, A's row arrives again and adds 20. With a stored total of 55, that would make
+	// 75.
 	if w := c.waiting(); w != nil {
 		rec.Total = crdt.Total{Consumed: rec.Total.Consumed.Sub(w.total.Consumed), Refunded: rec.Total.Refunded.Sub(w.total.Refunded)}
 		rec.Slots = append(rec.Slots, w.stored...)
@@ -155,6 +167,8 @@ func (ed *editor) captureLocked(sh *shard, k *capture, c *cell) {
 	if c.hasOwn() {
 		rec.Slots = append(rec.Slots, storage.Slot{Origin: ed.node.Run, Row: c.own})
 	}
+	// Each row is stored once: a waiting row in its former state above, and a row with an annex in
+	// that annex. moveSlots has removed the collected rows.
 	for i, slots := 0, c.slots(); i < len(slots); i++ {
 		if s := &slots[i]; !s.waiting && s.annex == 0 {
 			rec.Slots = append(rec.Slots, storage.Slot{Origin: s.origin, Row: s.row})
@@ -168,6 +182,8 @@ func (ed *editor) captureLocked(sh *shard, k *capture, c *cell) {
 	if c.present && !c.policy.CountsOnly {
 		ed.binder.writeCheckpoint(c, k.now, &rec.Check)
 	}
+	// The record also has this node's rights to a strict limit, so they are stored as of the same
+	// instant as the rows.
 	ed.binder.writeStrict(c, k.now, &rec.Check)
 	k.batch.PutCell(c.kind, key, rec)
 	if c.kind == crdt.KindCounter {
@@ -176,7 +192,7 @@ func (ed *editor) captureLocked(sh *shard, k *capture, c *cell) {
 }
 
 // moveOwn keeps one entry for the own row in the by-sequence index, under its newest seq. A
-// collected row has none.
+// collected row has none. c.ownDisk is the seq of the present entry, or 0 without one.
 func (k *capture) moveOwn(run crdt.Origin, c *cell, key string) {
 	if c.ownDisk == c.own.Seq {
 		return
@@ -191,7 +207,9 @@ func (k *capture) moveOwn(run crdt.Origin, c *cell, key string) {
 	c.ownDisk = c.own.Seq
 }
 
-// moveSlots is moveOwn for the rows of other runs. It also removes the rows that were collected.
+// moveSlots is moveOwn for the rows of other runs, with s.disk in place of c.ownDisk. A waiting row
+// keeps its entry, because the record keeps its former state. moveSlots also removes the rows that
+// were collected. If such a row is in an annex, writeAnnexes must write the annexes again.
 func (k *capture) moveSlots(c *cell, key string) {
 	slots := c.slots()
 	if len(slots) == 0 {

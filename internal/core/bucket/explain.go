@@ -61,6 +61,8 @@ type RowView struct {
 // now. It consumes nothing.
 func (t *Table) Explain(now crdt.Instant, q *ratelimit.Request) (AgentView, error) {
 	v := AgentView{Tenant: q.Tenant, Agent: q.Agent}
+	// asked is the cell key of the bucket that would decide q. Its first byte is the kind of the
+	// cell, which the listed keys lack. That bucket is shown even if no call has used it yet.
 	asked := string(t.binder.bucketOf(nil, q))
 	keys, err := t.bucketsOf(q.Tenant, q.Agent)
 	if err != nil {
@@ -87,6 +89,8 @@ func (t *Table) Explain(now crdt.Instant, q *ratelimit.Request) (AgentView, erro
 	}
 	b := &v.Buckets[0]
 	v.WouldAllow, v.RetryAfter = b.Decision.Allowed, b.Decision.RetryAfter
+	// For a policy with several limits, one bucket cannot give the answer, and explainLimits
+	// replaces it.
 	if b.Inline || !b.Policy.Several() {
 		return v, nil
 	}
@@ -100,7 +104,8 @@ func (v *AgentView) lead(i int) {
 	v.Buckets[0] = b
 }
 
-// latest returns the bucket of the last call; of several in one tick, an inline one.
+// latest returns the index of the bucket of the last call. On a tie, the later bucket in the list
+// wins. Explain has put the policy's bucket first, so that is an inline one.
 func (v *AgentView) latest() (at int) {
 	for i := range v.Buckets {
 		if v.Buckets[i].used >= v.Buckets[at].used {
@@ -120,7 +125,8 @@ func (v *AgentView) Own() *View {
 	return &v.Buckets[0]
 }
 
-// bucketsOf lists the keys of the buckets of an agent that belong to none of several limits.
+// bucketsOf lists the keys of an agent's own bucket and of the buckets of its inline limits. It
+// leaves out the keys with a scope, which belong to a policy with several limits.
 func (t *Table) bucketsOf(tenant, agent string) ([]string, error) {
 	keys, err := t.Cells.Keys(crdt.KindBucket, string(t.binder.appendBucketCellKey(nil, tenant, agent)[1:]))
 	return slices.DeleteFunc(keys, func(key string) bool {
@@ -138,6 +144,7 @@ func (t *Table) explainBucket(now crdt.Instant, key string, tokens int64) (View,
 	resident := c != nil
 	if !resident {
 		var err error
+		// The cell, which is the state of the bucket, is not in memory, so read it from the disk.
 		if c, err = t.binder.readLocked(sh, key, now); err != nil {
 			return View{}, err
 		}
@@ -175,8 +182,12 @@ func (t *Table) explainBucket(now crdt.Instant, key string, tokens int64) (View,
 	return b, nil
 }
 
-// lastUse returns when a bucket was last used, in unix ms. Only this node's memory knows of
-// denied calls.
+// lastUse returns when a bucket was last used, in unix ms. Only this node's memory knows of denied
+// calls, because they change no row.
+//
+// For a cell in memory (resident), c.used has the last use on this node, in ticks of 2^tickShift
+// ns, about 134 ms. It replaces the time of this run's row. Calls on other nodes, and all calls of
+// a cell from the disk, are known only by the age of their rows.
 func (t *Table) lastUse(c *cell, resident bool, rows []RowView, now crdt.Instant) (at int64) {
 	if resident {
 		at = now.Wall - int64(tickOf(now.Mono)-c.used)<<tickShift/int64(time.Millisecond)
@@ -209,8 +220,9 @@ func (t *Table) Overshoot(now crdt.Instant, tenant, agent string) (unseen, debt 
 	return unseen, debt
 }
 
-// rowViews lists the rows of a cell. It leaves out the collected ones, which the next flush
-// deletes. This run's row includes what is pending, which means not written into the row yet.
+// rowViews lists the rows of a cell. It leaves out the collected ones, which no node needs any more
+// and the next flush deletes. The total keeps their amounts, so it can exceed the sum of the listed
+// rows. This run's row includes what is pending, which means not written into the row yet.
 func (t *Table) rowViews(c *cell, now crdt.Instant) []RowView {
 	var rows []RowView
 	view := func(o crdt.Origin, row *crdt.Row) RowView {

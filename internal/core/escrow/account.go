@@ -24,6 +24,10 @@ import (
 // received 20 from B and has used 50, A has 70 left. A transfer is one attempt to get rights from
 // other nodes. A hold is a reservation for a call that is still running, and occupies one place of
 // a limit of concurrency.
+//
+// The invariant is that the rights of all nodes never add up to more than is left of the limit. An
+// account cannot check that alone. The parts add up to the limit, and the callers of GiveBack and
+// ReturnRest must return each amount on only one node.
 type Account struct {
 	shares *rights.Shares
 	bound  uint32 // generation of the policies
@@ -112,14 +116,16 @@ func Open(key string, t Terms, shares *rights.Shares, mono, wholeLeft int64) *Ac
 	s := empty(key, t.Policy)
 	s.shares = shares
 	if s.kind != Refilling {
-		// What was consumed so far has spent no rights, so the nodes divide only the remainder.
+		// What was consumed so far has spent no rights, so the nodes divide only the remainder. If
+		// 300 of a budget of 900 are consumed, Follow gives each of three nodes 200.
 		s.before = t.Spent
 		return s
 	}
 	whole := &t.Policy.Limit
 	part := shares.Limit(whole, s.unit, s.seed)
 	// Fill is what an unused part has refilled. The node also gets no more than its fraction of
-	// wholeLeft, because the limit may have been used before it became strict.
+	// wholeLeft, because the limit may have been used before it became strict. If 450 of 900 are
+	// left, each of three nodes begins with at most 150. Full parts of 300 would admit 900.
 	level := min(shares.Fill(mono, whole, s.unit, s.seed), MulDiv(max(wholeLeft, 0), part.Capacity, whole.Capacity))
 	s.bucket = rights.NewBucket(mono, level, part)
 	return s
@@ -139,7 +145,10 @@ func (s *Account) Follows(shares *rights.Shares, generation uint32) bool {
 // Invalidate makes Follows false, so that the limit is divided again.
 func (s *Account) Invalidate() { s.bound = 0 }
 
-// Follow applies changed shares, or a changed policy of the same kind.
+// Follow applies changed shares, or a changed policy of the same kind. For a refilling limit,
+// shares.Follow replays the rosters since the earlier shares, so that the bucket refills in each
+// stretch of time only at the rate that this node had then. For the other kinds, Follow sets
+// s.part; see budget.go and places.go.
 func (s *Account) Follow(t Terms, shares *rights.Shares) {
 	earlier := s.shares
 	_, s.unit = kindOf(t.Policy)
@@ -159,7 +168,8 @@ func (s *Account) Follow(t Terms, shares *rights.Shares) {
 // Take spends n of a refilling limit, if the account has as much.
 func (s *Account) Take(mono, n int64) bool { return s.bucket.Take(mono, n) }
 
-// Reset fills a refilling limit.
+// Reset fills this node's part of a refilling limit, when an operator resets the limit. Return
+// drops what does not fit, so the room that an open transfer has reserved stays free.
 func (s *Account) Reset(mono int64) {
 	if s.kind == Refilling {
 		s.bucket.Return(mono, s.bucket.Capacity()-s.bucket.Left(mono))
@@ -198,7 +208,10 @@ func (s *Account) Charge(mono, n int64) {
 func (s *Account) GiveBack(mono, n int64) {
 	if s.kind != Refilling {
 		// s.before is what was consumed before the budget became strict, and a refund may concern
-		// that, too. Used then becomes negative, but not below −before.
+		// that, too. Used then becomes negative, but not below −before. Suppose that A has consumed
+		// 20 of a budget of 100 before, so that A and B have parts of 40, and then spends 10. A
+		// refund of all 30 takes Used from 10 to −20. A has 60 and B has 40, which is the whole
+		// budget again. Refund decides how much a node may take back.
 		s.allowance.Used -= min(n, s.allowance.Used+s.before)
 		return
 	}
@@ -207,12 +220,19 @@ func (s *Account) GiveBack(mono, n int64) {
 
 // ReturnRest returns the unused rest of a hold to a budget. The rest may exceed what this node has
 // spent: all nodes have paid for a hold that was opened while the budget was not strict.
+//
+// Suppose that a hold of 90 is open when a budget of 900 becomes strict, so that three nodes get
+// 270 each. If the hold is cancelled, one node regains all 90. Its Used is −90, and the nodes have
+// 360 + 270 + 270 = 900.
 func (s *Account) ReturnRest(n int64) { s.allowance.Used -= n }
 
 // Full reports whether a bucket without a record would have the same rights.
 //
-// An open transfer has reserved room in the bucket. A bucket that is releasing has lost capacity to
-// a new roster of nodes, and must stay until the node has listed what that capacity lacked.
+// Such a bucket never opens with more than its capacity, so dropping the record of a full one
+// creates no tokens. But the record must stay in two cases. An open transfer has reserved room in
+// the bucket, which a new bucket would refill while the tokens are on their way. And a bucket that
+// is releasing has lost capacity to a new roster. It knows how many tokens that capacity lacked,
+// and must stay until the node has told the nodes that gain the capacity.
 func (s *Account) Full(mono int64) bool {
 	if s.kind != Refilling || s.transfer != nil {
 		return false

@@ -17,12 +17,22 @@ import (
 // So a question has an ID, and B gives at most once for each ID. When A repeats the question, B
 // repeats its answer without a second deduction. A budget needs no such memory, because each of
 // its answers has the total that B has ever given to A.
+//
+// The invariant is that A never gains more than B has deducted. A takes only one answer for each
+// question, and B sends no answer, new or repeated, before its deduction is on the disk. If B has
+// forgotten an answer, for example after a restart, it deducts again. That loses the first 50
+// tokens, but creates none.
 
 // Answers has the recent answers about refilling limits, so that a node can ask again for one that
 // was lost.
 //
 // New answers go into recent. After answerLife, HasRoom turns recent into past, and drops the
-// former past, so that no answer needs a timer.
+// former past, so that no answer needs a timer. An answer that is added just before such a turn
+// stays in past until the next one, which is at least answerLife later.
+//
+// The caller holds the lock of the limit's bucket from Recall through HasRoom to Remember, so two
+// copies of a question cannot both deduct. Questions about other buckets can pass HasRoom at the
+// same time, so recent may exceed MaxAnswers by a few.
 type Answers struct {
 	mu           sync.Mutex
 	recent, past map[questionID]givenAnswer
@@ -74,7 +84,8 @@ func (m *Answers) Remember(node crdt.NodeID, number uint64, a rights.Answer, wai
 	m.recent[questionID{node, number}] = givenAnswer{a, wait}
 }
 
-// Recall returns an answer that was given before.
+// Recall returns an answer that was given before. The caller must wait for its flush again, because
+// the question may be repeated before the deduction is on the disk.
 func (m *Answers) Recall(node crdt.NodeID, number uint64) (a rights.Answer, wait commit.Wait, found bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

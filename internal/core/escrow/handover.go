@@ -25,7 +25,10 @@ import (
 //     Releases up to 0.8.0 send no Basis.
 //   - Beyond is the amount of a balance, −140 in the example. The recipient adds it to the part
 //     that the entitlements give it.
-//   - portion is what some entitlements have of an amount.
+//   - portion is what some entitlements have of an amount. Shares.Part is the same for all
+//     entitlements of a node. Both take s.start, s.unit and s.seed, which name the period and fix
+//     the rounding.
+//   - The allowance has what a node has received, given and spent, beside its part.
 //   - A budget is paused while it has been strict in this period, but is not strict at present.
 //     s.pausedAt is the consumption when the pause began. The size of the budget is then unknown,
 //     so portion cannot be used. reduction gives the least and the most that the entitlements lose
@@ -33,19 +36,24 @@ import (
 //   - The rollover is the unused amount that a budget takes over from earlier periods.
 
 // Cede empties the account of a budget whose entitlements this node hands over, and returns its
-// balance. held is the amount in open holds whose rest will return to this node; those rights stay
-// spent here.
+// balance. earlier are the node's shares before the handover. held is the amount in open holds,
+// which are reservations for running calls, whose unused rest will return to this node. Those
+// rights stay spent here.
+//
+// The allowance supplies a balance that refers to this node's part, −40 in the example. Cede makes
+// it refer to the entitlements' portion of the whole budget.
 func (s *Account) Cede(t Terms, w *rights.Handover, earlier *rights.Shares, held int64) rights.Balance {
 	b := s.allowance.Cede(held)
 	b.Basis = s.basis(t)
 	if !t.Policy.Strict {
 		// The size of the budget is unknown, so assume the most that s.before can take from the
-		// part.
+		// part. A reading of 300 takes 100 from one of three entitlements, which also gives −140.
 		_, most := s.reduction(w.Entitlements, s.before)
 		b.Beyond -= most
 		return b
 	}
-	// What was consumed before the budget became strict reduces the part.
+	// In the example, −40 + 200 − 300 = −140. The portion of 300 plus that balance is the 160 that
+	// A had left.
 	size := t.budgetSize()
 	b.Beyond += earlier.Part(s.start, size-s.before, s.unit, s.seed) - s.portion(w.Entitlements, size)
 	return b
@@ -53,6 +61,12 @@ func (s *Account) Cede(t Terms, w *rights.Handover, earlier *rights.Shares, held
 
 // GiveEntitlements is Cede for a running node that gives only some of its entitlements away. kept
 // are the node's shares without those entitlements.
+//
+// Suppose that A has two of the three entitlements in the example, so that its part is 400. It has
+// 360 left, and gives one entitlement away. Divide takes 180 from A, and returns that whole amount.
+// The balance is 180 − 300 = −120, so the portion of 300 plus the balance is what A has lost.
+// dividePaused splits only the allowance, so its result refers to the part, and is corrected as in
+// Cede.
 func (s *Account) GiveEntitlements(t Terms, kept *rights.Shares, entitlements rights.Entitlements) (b rights.Balance) {
 	split := func(amount int64) rights.Split {
 		return rights.Split{Kept: kept.Part(s.start, amount, s.unit, s.seed), Given: s.portion(entitlements, amount)}
@@ -83,8 +97,14 @@ func (s *Account) basis(t Terms) *rights.Basis {
 // node without the new entitlements.
 //
 // Where the budget is paused, each case takes the bound of reduction that gives this node less.
+// Suppose that the budget of the example is paused on both nodes. A sends −140, and Inherit
+// restores the −40. If B has read 330, the entitlement adds 190 to its part, and the balance
+// becomes −30. If B has read 270, it adds 210, and the balance becomes −50. B gains 160 either way.
+// With 331, the entitlement adds 189 or 190, depending on the size. The balance becomes −30, so B
+// may gain a token too few, but never one too many.
 func (s *Account) Inherit(t Terms, had *rights.Shares, entitlements rights.Entitlements, b rights.Balance) {
-	// A node that has no part even of a huge budget has no entitlements for this period.
+	// A node that has no part even of a huge budget has no entitlements for this period. Its part
+	// is 0 under any reading, so it can adopt the giver's reading without gaining rights.
 	if b.Basis != nil && had.Part(s.start, hugeBudget, 1, s.seed) == 0 {
 		s.adopt(t, b.Basis)
 	}
@@ -120,9 +140,14 @@ func (s *Account) Inherit(t Terms, had *rights.Shares, entitlements rights.Entit
 }
 
 // differsOnlyInReading reports whether two nodes have each divided a paused budget as of their own
-// reading of the rows, and have spent no rights since. A limit that is not strict goes on counting
-// during a new division, so one node may read 149 and another 169. An entitlement then has its
-// portion of what the reading of its present node leaves, because resume starts from that reading.
+// reading of the consumption, and have spent no rights since. That happens when the nodes divide a
+// budget again while it is not strict, because calls go on between their readings.
+//
+// No correction is needed then. When the budget becomes strict again, resume scales each node's
+// rights from what its own reading left to what is left at that time. Suppose that A has read 150
+// and B 180 of a budget of 900, which resumes with 300 consumed. One of three entitlements is worth
+// 250 × 600/750 = 200 at A, and 240 × 600/720 = 200 at B. If B had added the difference of 10, it
+// would get 208.
 func (s *Account) differsOnlyInReading(other *rights.Basis) bool {
 	isOwnReading := s.paused && s.before == s.pausedAt
 	return isOwnReading && other != nil && other.Paused && other.Before == other.PausedAt

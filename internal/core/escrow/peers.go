@@ -14,8 +14,11 @@ import (
 //
 // Suppose that A, B and C have spent a whole budget. A asks, gets nothing, and denies on its own
 // for 1 s. Each further question that brings nothing doubles the pause, up to 32 s. If C has not
-// answered, it may have rights, so the pause stays at 1 s. A pause can only deny calls, and never
-// admits one. It ends early when the shares change, or when the rows show a refund.
+// answered, it may have rights, so the pause stays at 1 s. A pause ends early when the shares
+// change, or when the rows show a refund or room for the call.
+//
+// Nothing in this file moves rights. A pause can only deny calls, and never admits one, so its
+// thresholds and lengths only trade useless questions against needless denials.
 //
 // The file uses these terms:
 //
@@ -108,13 +111,16 @@ func (s *Account) noteLost() (members []uint64) {
 // because they are then busy, too. A budget does not refill, so each of its tokens is worth a
 // question.
 func (s *Account) backOff(now crdt.Instant, g *Transfer, got, others int64) {
-	// got is what the transfer has brought, and others is what the peers still have. No pause is
-	// needed if these together cover the need and a sixteenth of this node's part, or half of that
-	// part if asking is costly.
+	// got is what the transfer has brought, others is what the peers still have, and g.Need is what
+	// this node lacked. No pause is needed if got and others together cover both the need and a
+	// sixteenth of this node's part, or half of that part if asking is costly. With a part of 1,600
+	// and a need of 10, a node that got 10 pauses while the peers have less than 90.
 	enough := others+got >= max(s.Capacity()/16, g.Need)
 	if s.isAskingCostly() {
 		enough = others+got >= max(s.Capacity()/2, g.Need)
 	}
+	// A budget or a limit of concurrency needs no pause while this node or a peer that has answered
+	// has any rights.
 	if s.kind != Refilling {
 		enough = others+max(s.Left(now.Mono), 0) > 0
 	}
@@ -126,10 +132,10 @@ func (s *Account) backOff(now crdt.Instant, g *Transfer, got, others int64) {
 		s.endBackoff()
 		return
 	}
-	// The first pause has the length least, and further ones double up to most. Places become free
-	// whenever a call ends, so their pause is short. For a refilling limit, the pause grows from
-	// 1/64 to 1/8 of the time in which the part fills, within bounds of 10 ms and the values of a
-	// budget.
+	// The first pause has the length least, and further ones double up to most. A budget has 1 s
+	// and 32 s. Places become free whenever a call ends, so their pause is short. For a refilling
+	// limit, the pause grows from 1/64 to 1/8 of the time in which the part fills: from 100 ms to
+	// 800 ms if that takes 6.4 s. It is never below 10 ms, and never above a budget's pause.
 	least, most := time.Second, 32*time.Second
 	switch s.kind {
 	case Concurrent:
@@ -148,7 +154,8 @@ func (s *Account) backOff(now crdt.Instant, g *Transfer, got, others int64) {
 		s.fruitless = 0
 	}
 	pause := min(least<<min(s.fruitless, 10), most)
-	if len(s.elsewhere) > s.lost { // a node that does not answer now may do so soon
+	// Some holder is not lost. It has a few rights left, or it has not answered and may do so soon.
+	if len(s.elsewhere) > s.lost {
 		pause = min(pause, time.Second)
 	}
 	s.fruitless = min(s.fruitless+1, 100)
@@ -169,7 +176,9 @@ func (s *Account) endBackoff() {
 func (s *Account) Backoff(mono int64) time.Duration { return time.Duration(max(s.quiet-mono, 0)) }
 
 // ReviewBackoff shortens the pause if the rows show that some node has rights again. refunded is
-// the total of all refunds, and fits reports that the whole limit has room for the call.
+// the total of all refunds. If it has changed, the pause ends AheadPause after the last question,
+// so that a series of refunds does not cause a question for each. fits reports that a refilling
+// limit as a whole has room for the call, which ends the pause at once.
 func (s *Account) ReviewBackoff(refunded uint64, fits bool) {
 	if s.refunded != refunded {
 		s.refunded = refunded
@@ -197,6 +206,9 @@ func (s *Account) MayAsk(mono int64) bool {
 // First, the list of holders has only lost nodes. Second, the list can be trusted: either the pause
 // after the last question still runs, or there is no other node to ask. An empty list alone proves
 // nothing, because it is also empty before the first question.
+//
+// If a budget without a rollover is exhausted, a denial tells the client to wait until the period
+// ends.
 func (s *Account) Exhausted(mono int64) bool {
 	return len(s.elsewhere) <= s.lost && (mono < s.quiet || len(s.shares.Others()) == 0)
 }

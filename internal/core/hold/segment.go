@@ -27,7 +27,8 @@ import (
 //   - The part is outdated: it expired more than Times.Cut ago, the longest partition after which
 //     nodes still correct a hold.
 //   - The hold is forgotten: it expired no later than t.forgotten. That does not apply while a
-//     start reads the segments from the disk, which lasts until t.loaded is set.
+//     start reads the segments from the disk. FinishLoading then drops the forgotten holds with all
+//     their parts, and sets t.loaded.
 //   - The hold is evicted: it was settled or cancelled, and the table has kept only one bit of it.
 //
 // A run is one process of a node. A Retry has the answer to the request that opened a hold, for a
@@ -178,12 +179,22 @@ func (t *Table) MergeSegment(now crdt.Instant, name string, value []byte) error 
 
 // joinPart merges one part into its hold, and creates the hold if it is unknown and was not dropped
 // here. terms are what the hold was opened with, which every part repeats.
+//
+// A part states what its node has booked, which means added to the replicated counters of
+// consumption. Those counters arrive separately, so joinPart books nothing.
 func (t *Table) joinPart(now crdt.Instant, id ID, terms *Terms, p *Part) {
 	h := t.find(id)
 	if h == nil {
+		// A hold expires with its latest part, and forgetting it raises t.forgotten to that time.
+		// So the test covers every part that this node had. If A's part expires at 12:00 and B's at
+		// 12:10, t.forgotten is at least 12:10, and neither part returns.
 		if t.outdated(now, p) || t.loaded && p.Expires <= t.forgotten || t.Evicted(id) {
 			return
 		}
+		// The hold begins among the open ones, and updateState ends it at once if the part says so.
+		// If the part is not the opener's, no node corrects the hold on the basis of it alone.
+		// resumePlace acts only during a start: it keeps an open hold of this node from expiring
+		// early after a step of the clock.
 		h = &Hold{ID: id, Terms: *terms, Parts: []Part{*p}, due: t.dueOf(now, p.Expires), arrived: now.Mono}
 		t.byID[id] = h
 		t.resumePlace(now, h)
@@ -196,18 +207,25 @@ func (t *Table) joinPart(now crdt.Instant, id ID, terms *Terms, p *Part) {
 	expires := h.expires()
 	estimate := t.estimate(h)
 	booked := h.booked()
+	// join keeps the later state of each node's part. A repeated or older part changes nothing, so
+	// the steps below count each change once, in whatever order the segments arrive.
 	if !h.join(p) {
 		return
 	}
+	// The part extends the hold. h.due is the expiry on this node's monotonic clock.
 	if later := h.expires(); later > expires {
 		h.due = max(h.due, t.dueOf(now, later))
 	}
+	// If B's part settles a hold of 100 with 60, the booked sum falls by 40. trackReturns notes
+	// those 40, so that the bucket can take back what its refill has replaced meanwhile.
 	t.trackReturns(h, booked)
 	t.resumePlace(now, h)
 	if !inConflict && h.inConflict() {
 		t.stats.Conflicts++
 	}
 	t.update(now, h)
+	// This concerns only the metrics of usage, in which the opener counts an estimate for what
+	// nobody has reported. The part may have replaced that estimate.
 	t.addUsage(h, t.estimate(h)-estimate)
 }
 
@@ -236,6 +254,9 @@ func (t *Table) SegmentInUse(now crdt.Instant, name string, value []byte) (inUse
 // SegmentForgotten reports whether all holds of a segment are forgotten here, or expired so long
 // ago that a start does not load them: the segment may have been deleted here while a peer still
 // has it.
+//
+// The three alternatives are the cases in which joinPart ignores a part. They apply only to unknown
+// holds: an old part of a hold that another part has extended is still needed.
 func (t *Table) SegmentForgotten(now crdt.Instant, name string, value []byte) bool {
 	if IsEvictedName(name) {
 		inUse, _ := t.evictedInUse(now, value)

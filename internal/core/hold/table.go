@@ -17,6 +17,11 @@ import (
 // counting the hold as open, and must remember it for a while, so that a repeated settlement does
 // not refund the 40 again.
 //
+// The invariant is that the parts of a hold end up booking its target charge exactly once. If B and
+// C both settle the hold before they hear of each other, the parts have booked 100 − 40 − 40 = 20.
+// updateState finds that this differs from 60, and lists the hold in t.corrections. One node then
+// books the missing 40; see Correct.
+//
 // Open adds a hold, and Get finds one. After a change, updateState moves the hold between the open
 // and the ended ones. archiveEnded packs ended holds into the archive, which needs less memory.
 //
@@ -168,14 +173,20 @@ func (t *Table) Parts(id ID) []Part {
 	return nil
 }
 
-// find returns a hold, or some parts of it, for reading or writing.
+// find returns a hold, or some parts of it, for reading or writing. It moves an archived hold back
+// into t.byID.
 func (t *Table) find(id ID) *Hold {
 	if h := t.byID[id]; h != nil {
 		return h
 	}
 	h := t.archive.take(id)
 	if h != nil {
-		h.charged, h.tracked = h.targetCharge(math.MaxInt64), true // it has ended
+		// h.charged is what this node's rights to strict limits have paid for the hold, and
+		// trackCharges charges or returns each later difference from it. The archive does not keep
+		// it, but has only ended holds that need no correction. So it is the target charge after
+		// the expiry, which the time math.MaxInt64 selects. If a hold of 100 has expired and counts
+		// in full, a late settlement with 60 then returns 40.
+		h.charged, h.tracked = h.targetCharge(math.MaxInt64), true
 		t.byID[id] = h
 		t.noteArchivable(h)
 	}
@@ -203,6 +214,7 @@ func (t *Table) Open(now crdt.Instant, terms Terms, bucket string, ttl time.Dura
 	if t.IsCompact != nil && t.IsCompact() {
 		h.ID[0] |= compactBit
 	}
+	// The marks have moved into the ID.
 	h.Opener, h.Marks = t.Node, 0
 	h.Parts = h.onePart[:]
 	if len(h.Buckets) == 0 {
@@ -304,9 +316,11 @@ func (t *Table) update(now crdt.Instant, h *Hold) {
 
 // updateState moves a hold to the open or to the ended ones, as its state requires, and notes
 // whether it needs a correction. Parts of other nodes may arrive before that of the opener, or
-// after the hold was forgotten; the target charge is unknown without the part of the opener.
+// after the hold was forgotten.
 func (t *Table) updateState(mono int64, h *Hold) {
 	open := h.State(mono) == Open
+	// h.ended says where the table lists the hold, and open says where it belongs. h.at is the time
+	// under which it is listed: its expiry, or the time from which an ended hold may be forgotten.
 	switch {
 	case open && h.ended:
 		t.endedCount--
@@ -319,6 +333,9 @@ func (t *Table) updateState(mono int64, h *Hold) {
 	case !open && t.mayForgetAt(h) > h.at: // an extension that has expired, too
 		t.forgetFrom(h, t.mayForgetAt(h))
 	}
+	// Only the opener's part has booked the held amount. With B's part alone, the hold would seem
+	// to have booked −40 instead of 60, and a correction would charge the 100 a second time.
+	// inCorrection keeps a hold from being listed twice.
 	if h.uncorrected = h.part(h.Opener) != nil && h.targetCharge(mono) != h.booked(); h.uncorrected && !h.inCorrection {
 		h.inCorrection = true
 		t.corrections = append(t.corrections, h)
@@ -326,6 +343,9 @@ func (t *Table) updateState(mono int64, h *Hold) {
 	if h.ended {
 		t.noteArchivable(h)
 	}
+	// A strict limit is paid from the rights of one node, usually the opener. On that node,
+	// trackCharges notes the change for the rights: 40 return in the example, however many nodes
+	// have settled the hold.
 	t.trackCharges(mono, h)
 	t.keepLapsed(mono, h)
 }
@@ -350,8 +370,12 @@ func (t *Table) noteArchivable(h *Hold) {
 }
 
 // archiveEnded archives the ended holds that need no flush and no correction. The others are noted
-// again later. The archive finds a hold by its run and number, so hasPlace is false if it has
-// another hold with the same ones.
+// again later. t.dirty and t.corrections point to the Hold itself, and find would unpack a second
+// copy, so a hold must stay while either lists it.
+//
+// A hold that is no longer in t.byID was dropped after it was noted, and must not come back. The
+// archive finds a hold by its run and number, so hasPlace is false if it has another hold with the
+// same ones.
 func (t *Table) archiveEnded() {
 	for i, h := range t.archivable {
 		h.mayArchive, t.archivable[i] = false, nil

@@ -26,7 +26,8 @@ import (
 //
 // So a node writes whatever the registers lack of the merged result, as a repair. The invariant is
 // that, once the repairs have spread, the registers alone give the same policies as all records
-// that the nodes have seen.
+// that the nodes have seen. Records that a later write has replaced as a whole do not count; see
+// mergesWith.
 //
 // The identity of a policy is the name with which it was created, with a suffix if another policy
 // has that identity already. A rename keeps it, so "discovery" has the identity "search". A
@@ -101,6 +102,11 @@ func (t *tenant) successor() *tenant {
 }
 
 // follow applies the new registers of the tenant, and counts those that it cannot read.
+//
+// t.records only gains: merge keeps the later state of each field, and returns its first argument
+// if the second adds nothing. A record that was replaced as a whole must therefore be removed,
+// which rebuild does. Suppose that a plain tombstone replaces the policy "bot". The tombstone has
+// no record that could win a merge. If the old record stayed, findRepairs would write "bot" again.
 func (t *tenant) follow(changes []Change) (unreadable int) {
 	replaced := make(map[string]bool) // the identities that a register has replaced as a whole
 	for i := range changes {
@@ -131,7 +137,8 @@ func mergesWith(winner, loser *record) bool {
 	return winner != nil && (winner.stamped || loser.stamped)
 }
 
-// rebuild derives some records from the registers alone.
+// rebuild derives the records with the given identities from the registers alone. An identity that
+// no register has any more loses its record.
 func (t *tenant) rebuild(ids map[string]bool) {
 	if len(ids) == 0 {
 		return
@@ -245,8 +252,14 @@ func (t *tenant) parentOf(r *record, owners map[string]*record) string {
 	return r.policy.Parent
 }
 
-// findRepairs lists the registers that differ from the policies. Tombstones come last, so that no
-// peer lacks a policy in between.
+// findRepairs lists the registers that differ from the policies. owners includes deleted policies,
+// whose repair is a deleted record. Tombstones come last, so that no peer lacks a policy in
+// between.
+//
+// Suppose that A's write in the example has won the register "search". Both registers then have the
+// identity "search", and the merged record has the name "discovery" and the budget 200. The first
+// loop finds that the register "discovery" lacks the 200, and writes the merged record there. The
+// second loop replaces "search" with a trace. The registers alone then give "discovery" with 200.
 func (t *tenant) findRepairs(owners map[string]*record) {
 	for name, r := range owners {
 		have, parent := t.registers[name].record, ""
@@ -269,12 +282,14 @@ func (t *tenant) findRepairs(owners map[string]*record) {
 		t.repairs = append(t.repairs, repair{name, &complete})
 	}
 	for name, c := range t.registers {
-		// This register still has a policy that goes by another name. It gets a trace, which is a
-		// tombstone that only tells the new name.
+		// This register still has a policy that goes by another name, so it gets a trace. If some
+		// record owns the name, the first loop has dealt with the register, and a trace would
+		// overwrite that record. A register that is a tombstone already needs no trace.
 		if r := t.records[c.record.id]; owners[name] == nil && c.record.exists() && r != nil {
 			t.repairs = append(t.repairs, repair{name, r.trace()})
 		}
 	}
+	// compareClaims puts a record that exists before one that does not.
 	slices.SortFunc(t.repairs, func(a, b repair) int {
 		if a.record.exists() == b.record.exists() {
 			return strings.Compare(a.name, b.name)

@@ -19,6 +19,11 @@ import (
 // The controller sends nothing itself. Tick and Announce return registers, which are values that
 // the caller stores and replicates. A statement has one node's demand and share of a pool, and a
 // ledger is the account of all shares; see ledger.go.
+//
+// The invariant is that the nodes' shares never add up to more than the pool. A share moves only
+// when its owner gives it away in a statement. Suppose that A has 40 tokens a second, and gives 10
+// to B. If A lost that record, it would use 40 while B uses the 10, too. So a statement must be
+// durable before it leaves the node, and the statements outlive the deletion of their pool.
 
 // Options configures a Controller.
 type Options struct {
@@ -60,7 +65,7 @@ type Controller struct {
 	ticks    Ticks
 }
 
-// Ticks counts irregular ticks.
+// Ticks counts the calls of Tick that came more than lateTick after the one before.
 type Ticks struct {
 	Jumps uint64 // clock jumps and pauses of the process
 }
@@ -116,8 +121,9 @@ func (c *Controller) Pools() []*Pool {
 	return list
 }
 
-// SetPool creates or changes a pool, or deletes it if spec is nil. It reports whether buckets
-// must be bound again because a pool was created or deleted.
+// SetPool creates or changes a pool, or deletes it if spec is nil. It reports whether a pool was
+// created or deleted. The caller must then bind its buckets again, which means that each looks up
+// its pool anew.
 func (c *Controller) SetPool(now int64, tenant, name string, spec *ratelimit.Pool) (rebind bool) {
 	id := poolID(tenant, name)
 	c.mu.Lock()
@@ -133,9 +139,13 @@ func (c *Controller) SetPool(now int64, tenant, name string, spec *ratelimit.Poo
 	next := maps.Clone(*c.pools.Load())
 	if spec == nil {
 		delete(next, id)
+		// A pool with this name may be created again, and must then know what this node has given
+		// away. c.unopened keeps the statements.
 		c.remember(id, have)
 	} else {
 		p := newPool(c, tenant, name, *spec, now)
+		// The pool takes over the ledger and the statements that have arrived before it existed, or
+		// that a deleted pool has left. That happens before any call can find the pool.
 		c.restore(p, now)
 		next[id] = p
 	}
@@ -167,6 +177,8 @@ func (c *Controller) agentSetOf(a *Agent) *agentSet {
 func (c *Controller) addAgent(a *Agent, now int64) {
 	home := c.agentSetOf(a)
 	home.add(a)
+	// A guarantee is a rate that the pool promises to one agent. A single agent needs no reserve
+	// for it, but a second one does, and should not wait for the next Tick.
 	if a.pool != nil && home.size() > 1 {
 		a.pool.reserveForGuarantees(now)
 	}
@@ -230,12 +242,19 @@ func (c *Controller) Tick(now int64) (writes []Write) {
 // News signals that Announce has something to return.
 func (c *Controller) News() <-chan struct{} { return c.announcements }
 
-// Announce returns the registers that should be sent before the next Tick: the other nodes wait
-// to learn which ledgers this node knows.
+// Announce returns the registers that should be sent before the next Tick: the other nodes wait to
+// learn which ledgers this node knows.
+//
+// A new ledger divides a pool anew, for example after a member was removed. Each node uses the
+// smaller of its old and its new share until all others have announced the new ledger. If a share
+// grows from 40 to 60, the node thus stays at 40 while a peer may still use the old ledger. A late
+// announcement leaves capacity unused, but never exceeds the pool.
 func (c *Controller) Announce() (writes []Write) {
 	alone := c.members.Load().count() == 1
 	for _, p := range c.Pools() {
 		p.mu.Lock()
+		// p.exchange.version is the newest ledger that this node's last statement has named. Nobody
+		// waits for a node that is alone.
 		if !alone && p.ledger.Version() != p.exchange.version {
 			writes = p.appendStatementLocked(p.ledger.Announce(), writes)
 		}

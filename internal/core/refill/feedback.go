@@ -20,6 +20,10 @@ import (
 // One agent must not lower the estimate for all. After four errors in a row, its further errors
 // are ignored if another agent has succeeded since the first of them.
 //
+// On each tick, feedbackLocked passes the sum to the estimator. A lower estimate only stops a queue
+// at the downstream from growing. To shorten the queue, drainLocked also puts this node's bucket
+// into debt.
+//
 // The file uses these terms:
 //
 //   - A tick is one periodic update of a pool. p.window counts what happened since the last one,
@@ -58,7 +62,9 @@ func (o *Outcome) valid() bool {
 // callSize converts between outcomes, which count requests, and rates, which count tokens.
 type callSize struct{ tokens, calls float64 }
 
-// observe takes admitted calls, and returns the mean tokens of the recent ones.
+// observe takes admitted calls, and returns the mean tokens of the recent ones, or 1 before the
+// first. Both sums fade by the same factor: a tick with 32 calls halves the weight of all earlier
+// calls.
 func (s *callSize) observe(tokens, calls float64) float64 {
 	const memory = 32 // calls
 	if tokens > 0 && calls > 0 {
@@ -132,7 +138,13 @@ type errorRow struct {
 	since  int64
 }
 
-// reportOf is Report for the requests of one agent.
+// reportOf is Report for the requests of one agent. It replaces an ignored outcome with an empty
+// one.
+//
+// If an agent has failed four times since 10:00:00, and another agent succeeded at 10:00:02, its
+// fifth error is ignored. If nobody has succeeded since 10:00:00, the downstream itself may be
+// failing, and every error counts. A success of the agent deletes its row, so a later succeededAt
+// always belongs to another agent.
 func (p *Pool) reportOf(now int64, agent string, o Outcome) bool {
 	p.mu.Lock()
 	f := &p.feedback
@@ -193,7 +205,8 @@ func (p *Pool) feedbackLocked(now int64, elapsed float64) {
 		p.queueFactor = p.queueFactors.Value()
 	}
 	allowed := p.allowedDelayLocked()
-	// The reported calls may have been admitted under the delay of the previous tick.
+	// The estimator takes a delay above MaxDelay for overload. The reported calls may have been
+	// admitted under the allowed delay of the previous tick, so the longer of the two applies.
 	longest := max(allowed, p.prevAllowed)
 	p.prevAllowed = allowed
 	t := p.trafficLocked(now, elapsed)
@@ -208,11 +221,14 @@ func (p *Pool) feedbackLocked(now int64, elapsed float64) {
 		f.errors = t.Errors / t.Calls
 		p.queueFactors.Report(delay, p.spec.QueueDelay(), seconds)
 		p.queueFactor = p.queueFactors.Value()
+		// t.Each is the mean tokens of a call, so this is the rate of successes in tokens a second.
 		p.drainLocked(now, delay, (t.Calls-t.Errors)*t.Each/seconds)
 		return
 	}
 	if f.lastOutcomes != 0 && now-f.lastOutcomes >= feedbackTimeout && p.spec.CapacityPerSecond != 0 {
-		// Without any reports, the estimate recovers to the stated capacity.
+		// Without any reports, a lowered estimate would stay low for ever. A report without
+		// requests shows no congestion, so it lets the estimate recover to the stated capacity. A
+		// pool without a stated capacity has no such bound, and keeps its estimate.
 		f.delay = 0
 		f.latency = 0
 		f.errors = 0
@@ -247,6 +263,8 @@ func (p *Pool) trafficLocked(now int64, elapsed float64) mlrefill.Traffic {
 	all := f.pending
 	for _, s := range p.freshPeersLocked(now) {
 		if p.hasActivityLocked(now, &s) {
+			// A statement has amounts per second, so a peer's 100 calls count as 200 in a tick of 2
+			// s.
 			all.Add(*s.Activity, elapsed)
 		}
 	}
@@ -268,10 +286,15 @@ func (p *Pool) allowedDelayLocked() float64 {
 }
 
 // drainLocked pauses admissions until the downstream has worked off a queue that is longer than
-// allowed. It empties the bucket, and leaves the excess as a debt. If the delay is 2 s too long and
-// this node's rate is 50 tokens a second, the debt is 100 tokens. completed is what the downstream
-// has served, in tokens a second.
+// allowed. completed is what the downstream has served, in tokens a second.
+//
+// Suppose that the delay is 2 s too long at a capacity of 150 tokens a second, so that the queue
+// has 300 tokens too many. Each of three nodes with a rate of 50 empties its bucket, and takes a
+// debt of 100. All pause for 2 s, in which the downstream serves the 300. Part.Drain sets the debt
+// instead of adding to it, so a second report of the same queue does not double the pause.
 func (p *Pool) drainLocked(now int64, delay, completed float64) {
+	// adoptLocked updates p.agreed and p.rate from the new estimate. ExcessDelay is the delay
+	// beyond the allowed one, in seconds. It allows somewhat less while Ĝ is below its upper bound.
 	p.adoptLocked(now)
 	beyond := p.capacity.ExcessDelay(delay, p.allowedDelayLocked()) * p.rate * ratelimit.Token
 	isOutvoted := p.capacity.Rate() < outvotedBelow*p.agreed

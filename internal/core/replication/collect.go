@@ -149,6 +149,8 @@ func (s *sweep) advance(last string, due map[crdt.Origin]bool) (ended bool) {
 // Otherwise, the stored stable time could show a deleted row as young after a restart. A
 // consistency check would then take the row for lost, and count it twice.
 func (c *cellPass) collect(kind crdt.Kind, key string, hasStoredRows bool) error {
+	// Forget deletes the cell itself if it has no rows and is not needed any more, such as the
+	// bucket of a period that ended long ago.
 	if err := c.s.buckets.Collector.Forget(c.now, kind, key); err != nil {
 		return err
 	}
@@ -169,6 +171,8 @@ func (c *cellPass) collect(kind crdt.Kind, key string, hasStoredRows bool) error
 // stable time, and ahead reports whether there are such rows.
 func (c *cellPass) dropRows(kind crdt.Kind, key string) (ahead bool, err error) {
 	c.idle = bucket.RowLife(kind, key, c.s.opts.Idle)
+	// The first function decides whether the cell is worth loading, and the second whether a row
+	// goes.
 	err = c.s.buckets.Collector.DropRows(c.now, kind, key, c.row, func(o crdt.Origin, row *crdt.Row) bool {
 		if !c.row(o, row) {
 			return false
@@ -178,8 +182,8 @@ func (c *cellPass) dropRows(kind crdt.Kind, key string) (ahead bool, err error) 
 			return false
 		}
 		c.stats.Dropped++
-		// Short-lived rows, which have a shorter idle time, stay out of this record. The merge uses
-		// it to notice a row that continues a collected one.
+		// c.dropped only serves a statistic: the merge counts the rows that may continue a
+		// collected one. Short-lived rows, which have a shorter idle time, stay out of it.
 		if c.idle == c.s.opts.Idle {
 			c.dropped[o] = max(c.dropped[o], row.Seq)
 		}
@@ -195,6 +199,12 @@ type stableTime struct{ now, saved int64 }
 // collectable decides which rows may be deleted. A row of a live run may be deleted when it is
 // idle by the stable time of that run. All rows of a sealed run may be deleted when runDue says
 // so.
+//
+// Idle means that the stable time is at least idle past the row's last change. The writer keeps its
+// stable time below that for every row that some member lacks, so every member has an idle row. The
+// writer also applies the same test before it changes a row, and then begins a new generation,
+// which counts from 0. If a row with 50 tokens is idle and its run admits 5 more, each node adds 5,
+// whether or not it has deleted the 50.
 type collectable struct {
 	idle   time.Duration // of the present key
 	stable map[crdt.Origin]stableTime
@@ -263,8 +273,9 @@ func (s *State) runDue(tx commit.Tx, run *knownRun, members []crdt.NodeID) bool 
 	age := max(tx.Now.Proven()-run.SealedAt, time.Duration(tx.Now.Mono-run.sealedSeen).Milliseconds())
 	overdue := age >= s.opts.ForgetAfter.Milliseconds()
 	switch {
-	// An overdue run needs no quiet time: it is enough that all members have ever acknowledged
-	// exactly what this node has stored. The seq is at least 1, for the reason given below.
+	// Agree reports whether each member's last acknowledgement names exactly the given seq, and is
+	// no older than its last argument. An overdue run needs no quiet time, so that argument is 0.
+	// The seq is what this node has stored, and at least 1, for the reason given below.
 	case run.stage >= runCollectedByPeer, overdue && s.acks.Agree(o, max(s.durableVV[o], 1), members, 0):
 		return true
 	case tx.Now.Mono < quiet, age < s.opts.Idle.Milliseconds():
@@ -278,8 +289,12 @@ func (s *State) runDue(tx commit.Tx, run *knownRun, members []crdt.NodeID) bool 
 	// A run of which this node has nothing is not an empty one: a member that has some of it
 	// in memory only acknowledges as much as a member that has nothing.
 	//
-	// All that this node has of the run must also be on its disk (durableVV), and it must have no
-	// rows beyond its vector (incomplete).
+	// The members must have exactly this node's seq. With a smaller one, a member lacks rows that
+	// this node would delete. With a greater one, it has rows that can still arrive here. An
+	// acknowledgement covers only what is on the disk, and this node applies that test to itself,
+	// too (durableVV). It must also have no rows beyond its vector (incomplete): if a broken
+	// transfer has left a row with seq 12 at a vector of 9, the agreement on 9 says nothing about
+	// that row.
 	have := s.recv.Vector(o).Seq
 	return have != 0 && s.durableVV[o] == have && run.incomplete == 0 && s.acks.Agree(o, have, members, quiet)
 }

@@ -176,8 +176,9 @@ func (t *runTable) learn(description crdt.Run) (changed bool) {
 	return true
 }
 
-// supersede seals the older of any two runs of a node, whichever of them was learnt last.
-// A process that finds a newer run of its own node must end; see Replaced.
+// supersede seals the older of any two runs of a node, whichever of them was learnt last. The start
+// of the newer run counts as the end of the older one. seal skips the run of this process: a
+// process that finds a newer run of its own node must end instead; see Replaced.
 func (t *runTable) supersede(learnt *knownRun) {
 	for _, o := range sortedKeys(t.all) {
 		older, newer := t.all[o], learnt
@@ -202,8 +203,12 @@ func (t *runTable) sealAll(n crdt.NodeID, at int64) {
 	}
 }
 
-// seal records that a run has ended. Final becomes the last seq of the run that this node has.
-// When two descriptions of the run are joined, the greater Final wins.
+// seal records that a run has ended at a time in unix ms. SealedAt is at least 1, because 0 means
+// that the run is live. Final becomes the last seq of the run that this node has. When two
+// descriptions of the run are joined, the greater Final wins.
+//
+// Sealing deletes nothing, and Final is only a lower bound. In the example, A seals its old run
+// with Final 9, and still takes the row with seq 10 from B.
 func (t *runTable) seal(u *knownRun, at int64) {
 	if u.Origin == t.current {
 		return
@@ -222,6 +227,10 @@ func startedAfter(a, b crdt.Run) bool {
 
 // noteIncomplete records that the entries of a run up to the seq last have arrived. If last is
 // beyond the vector, the end of their session is still missing.
+//
+// Suppose that the vector is 9, and a session breaks off after a page with seq 12. All members may
+// acknowledge 9, although only this node has that row. So incomplete stays 12 until the vector
+// reaches 12, and keeps the members' agreement on 9 from making the run due; see runDue.
 func (t *runTable) noteIncomplete(o crdt.Origin, last uint64) {
 	u := t.all[o]
 	if last = max(last, u.incomplete); last > t.vectors.Vector(o).Seq {
@@ -231,14 +240,15 @@ func (t *runTable) noteIncomplete(o crdt.Origin, last uint64) {
 	}
 }
 
-// collect marks a run whose rows may be deleted. That becomes durable before the first row
-// goes: after a restart that forgot what the members had agreed on, a consistency check
-// would bring deleted rows back.
+// collect marks a run whose rows may be deleted, which the caller has checked with runDue. That
+// becomes durable before the first row goes: after a restart that forgot what the members had
+// agreed on, a consistency check would bring deleted rows back.
 func (t *runTable) collect(u *knownRun) {
 	if u.on(runBecomesDue) {
-		// Final must cover all rows that this node deletes. Where a store has no better record, it
-		// stands for the last deleted seq, and a node with a smaller vector is too far behind for a
-		// pull; see receipts.go.
+		// Final must cover all rows that this node deletes. A store without a record of the last
+		// deleted seq uses Final instead, to tell that a peer lacks rows that no pull can bring;
+		// see receipts.go. If the run was sealed with Final 9, and seq 10 has arrived since, a peer
+		// with the vector 9 would otherwise seem to lack nothing.
 		if have := t.vectors.Vector(u.Origin).Seq; have > u.Final {
 			u.Final = have
 			t.dirty[u.Origin] = true
@@ -271,6 +281,10 @@ func (t *runTable) takeDirty(wroteRows bool) []crdt.Run {
 
 // forget removes the descriptions of the purged runs that were sealed before an instant and that no
 // peer needs, and returns those runs.
+//
+// An unknown run counts as live, so a late row of a forgotten run would be added to a total that
+// already contains it. The store prevents that with a small record of the run, its receipt, which
+// outlives the description; see forgotRun.
 func (t *runTable) forget(before int64, needed func(crdt.Origin) bool) (forgotten []crdt.Origin) {
 	for o, u := range t.all {
 		if u.stage == runPurged && u.SealedAt < before && !needed(o) {

@@ -98,13 +98,20 @@ func (s *Allowance) Transferred() bool {
 // handed over and taken over in handovers; see handover.go.
 const handovers = 0
 
-// Cede empties the allowance for a handover, and returns what it had beyond the node's part. held
-// is the amount in open holds whose unused rest will return to this node; it stays used here.
+// Cede returns what the allowance has beside the node's part, and removes that amount, so that
+// Left(0), the rights without any part, becomes 0. held is the amount in open holds whose unused
+// rest will return to this node; it stays used here.
 //
 // In a handover, a node passes its part of a budget to another node, together with a Balance that
-// corrects that part. A hold is a reservation for a running call, and its rest is what the call
-// does not use. If the node has used 40 of a part of 100, the balance has Beyond −40 and Used 40.
-// The recipient gains 100 − 40 tokens, and a refund can return 40 to it.
+// corrects that part. The recipient gains the part plus Carried plus Beyond, where Beyond is what
+// the node has received, minus what it has given and used. The balance's Used only says how much a
+// refund may return. A hold is a reservation for a running call, and its rest is what the call does
+// not use.
+//
+// Suppose that the node has a part of 100, has carried 10 over, and has used 40, so that it has 70
+// left. The balance has Beyond −40, Carried 10 and Used 40, and the recipient gains 100 − 40 + 10 =
+// 70. If 30 of the 40 are held, the recipient still gains 70, but the balance has Used 10. The
+// other 30 stay in s.Used, so only one of the two nodes can regain them.
 func (s *Allowance) Cede(held int64) Balance {
 	b := Balance{Beyond: s.Left(0) - s.Carried, Carried: s.Carried, Used: max(s.Used-held, 0)}
 	s.Inherit(Balance{Beyond: -b.Beyond, Carried: -b.Carried, Used: -b.Used})
@@ -115,7 +122,7 @@ func (s *Allowance) Cede(held int64) Balance {
 // away; see rebalancing.go.
 type Split struct{ Kept, Given int64 }
 
-// of returns the fraction of an amount that corresponds to the given part.
+// of returns amount × Given / (Kept + Given), rounded down. It is 0 for a negative amount.
 func (s Split) of(amount int64) int64 {
 	if s.Kept+s.Given <= 0 {
 		return 0
@@ -135,8 +142,11 @@ func (s Split) of(amount int64) int64 {
 // more than that part.
 //
 // A rebalancing is a handover of only a piece of the node's part, and the entitlements name that
-// piece. Suppose that the node keeps 300 and gives 300 of a part of 600, and has 400 left. It gives
-// 200. Its part shrinks by 300, so its allowance gains 100, and it also has 200 left.
+// piece. Suppose that the node keeps 300 and gives 300 of a part of 600. It has 400 left, and
+// Carried is 40. So given is 200, carried is 20, and the result has Beyond 180 and Carried 20. The
+// node itself inherits Beyond 120 and Carried −20, and its part shrinks by 300. It then has 400 +
+// 100 − 300 = 200 left, and has lost exactly the 200 of the result. A node in debt gives 0, and
+// keeps its whole debt.
 func (s *Allowance) Divide(budget, rollover Split, unit int64) Balance {
 	given := budget.of(s.Left(budget.Kept+budget.Given)) / unit * unit
 	carried := rollover.of(s.Carried)
@@ -147,8 +157,9 @@ func (s *Allowance) Divide(budget, rollover Split, unit int64) Balance {
 // Inherit adds the balance of another node.
 //
 // The rights of this node change by b.Carried + b.Beyond. b.Used must not lower them, because
-// Beyond already lacks that amount. So the pseudo-transfer that records Beyond also gives Used
-// back.
+// Beyond already lacks that amount. So the transfer under the ID handovers records Beyond + Used.
+// With Beyond −40 and Used 10, s.Used grows by 10 and that transfer gives 30 away, which lowers
+// Left by 40.
 func (s *Allowance) Inherit(b Balance) {
 	s.Carried += b.Carried
 	s.Used += b.Used
