@@ -23,6 +23,10 @@ import (
 // 30 tokens, its rate has 100 left, and its budget has 20. The budget denies, and the rate keeps
 // its 100.
 //
+// For that, the caller holds the locks of all buckets from the first check until takeAll returns,
+// and passes one debit for each bucket, so a verdict is still true when its debit is taken. takeAll
+// does everything that can refuse or postpone the request before its last loop, which cannot fail.
+//
 // A limit is a rate, whose bucket refills, a budget, which is an amount for one period, or a limit
 // of concurrency, which counts open holds. A hold is a reservation for a call that still runs. Each
 // of the three can be strict: a node then spends only its rights, which are the tokens that it may
@@ -38,6 +42,8 @@ func (t *Table) checkLimitLocked(d *debit, now crdt.Instant, q *ratelimit.Reques
 		return nil
 	}
 	view := t.View()
+	// most is the greatest amount that the limit can ever allow. For a budget, it includes what the
+	// budget can gain beyond its size.
 	most := rule.Size
 	switch {
 	// A closed limit has the size 0, and denies every call. An idle debit belongs to a limit for
@@ -170,6 +176,8 @@ func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, 
 		return nil
 	}
 	// A pool is a capacity that several agents share. It may deny what their buckets allow.
+	// drawPools is the first step that takes tokens, and the last that can refuse. If a pool denies
+	// or postpones a debit, drawPools returns what it has drawn for the earlier ones.
 	if denier = drawPools(debits, now, q, t.View(), out); denier != nil || out.Again {
 		return denier
 	}
@@ -177,14 +185,16 @@ func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, 
 	wouldDeny := isShadowed(debits)
 	for i := range debits {
 		d := &debits[i]
-		// The one exception to all or none: a simulated rate is a shadow limit, which only reports.
-		// It takes nothing for a call that enforcement would deny, or that debt would make it
-		// report later calls, too.
+		// The one exception to all or none is a simulated rate: a shadow limit that shows what
+		// enforcement would do. It takes nothing for a call that enforcement would deny. If it has
+		// 10 tokens left and took a call of 30 as debt, it would also report the next call of 5,
+		// which enforcement would allow.
 		if wouldDeny && d.rule != nil && d.rule.Simulated {
 			d.spared = true
 			continue
 		}
 		d.left -= d.amount
+		// A limit of concurrency has no bucket. The hold that the call opens is what it counts.
 		if d.amount == 0 || d.c == nil {
 			continue
 		}
@@ -194,13 +204,19 @@ func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, 
 			d.c.keepDeficits()
 		}
 		if d.rule != nil && d.rule.Strict {
+			// takeStrict spends the tokens that peers have sent for this request, and then this
+			// node's rights. For the verdict fits, checkStrict has found that the two cover the
+			// amount.
 			out.Wait = out.Wait.Join(t.takeStrict(d, now))
 		} else {
 			t.debitLocked(d.sh, d.c, now, d.amount, view)
 			if d.rule != nil && d.verdict == fits {
+				// If the limit is nearly used up, the peers learn of this consumption sooner.
 				t.Flusher.noteLeftLocked(d.sh, d.c, d.left)
 			}
 		}
+		// A throttled debit counts in both buckets: above in the limit, beyond what that has left,
+		// and here in the throttle, which checkThrottle has found to cover it.
 		if d.verdict == throttled {
 			t.debitLocked(d.sh, d.excess, now, d.amount, view)
 		}
@@ -219,7 +235,9 @@ func isShadowed(debits []debit) bool {
 	return false
 }
 
-// debitLocked takes n of one bucket, as debt if it has less.
+// debitLocked takes n of one bucket, as debt if it has less. Admit takes all of n or nothing, so
+// the level falls only once. A bucket with CountsOnly has no level. adjustRights does nothing
+// unless the bucket is strict, and bookLocked adds n to the consumption that the peers receive.
 func (t *Table) debitLocked(sh *shard, c *cell, now crdt.Instant, n int64, view *ratelimit.View) {
 	if !c.policy.CountsOnly && !c.bucket.Admit(now.Mono, c.limit(), view, n) {
 		c.bucket.Charge(now.Mono, c.limit(), view, n)
@@ -228,8 +246,8 @@ func (t *Table) debitLocked(sh *shard, c *cell, now crdt.Instant, n int64, view 
 	t.bookLocked(sh, c, now, uint64(n))
 }
 
-// checkZero is checkLocked for a limit of 0, which also denies a call that takes nothing. Only an
-// operator ends the denial, as with a stop.
+// checkZero is checkLimitLocked for a limit of 0, which also denies a call that takes nothing. Only
+// an operator ends the denial, as with a stop.
 func (t *Table) checkZero(d *debit, now crdt.Instant) {
 	d.size = 0
 	d.left = 0
@@ -247,9 +265,10 @@ func (t *Table) checkZero(d *debit, now crdt.Instant) {
 	}
 }
 
-// checkUnclassified is checkLocked for a limit of money or of a token class, and a call that
+// checkUnclassified is checkLimitLocked for a limit of money or of a token class, and a call that
 // states no amount but may use some. The limit must have something left. Otherwise it would never
-// deny callers that learn the amount only from the response.
+// deny callers that learn the amount only from the response. So the check uses one token, or the
+// smallest amount of money, and the debit then takes nothing.
 func (t *Table) checkUnclassified(d *debit, now crdt.Instant, q *ratelimit.Request) error {
 	d.amount = ratelimit.Token
 	if d.rule.Unit == ratelimit.Money {

@@ -33,6 +33,10 @@ import (
 // and B gives 100 tokens to A. Without the reservation, both buckets could refill to 200 while the
 // answer is delayed, and the limit of 400 would admit a burst of 500. With it, the refill of A
 // stops at 100. An allowance does not refill, and so needs no room.
+//
+// Credit needs no room, because no later call can spend it. Its request was already waiting when
+// the peers deducted the tokens, so it is as if the request had spent them there. A debt needs no
+// room either, because those tokens are spent already.
 
 // Transfer collects rights of other nodes for a request that needs more than this node has. The
 // caller of the request waits for it as it waits for the disk, and then repeats the call.
@@ -163,7 +167,9 @@ func (s *Account) Prepare(key string, missing, call int64, before *Transfer) *Tr
 	return g
 }
 
-// Begin reserves room for the rights that a prepared transfer will bring.
+// Begin reserves room for the rights that a prepared transfer will bring. It asks for the whole
+// call if that moves as a whole, and otherwise for the need, but at least half of this node's part.
+// Reserve grants no more than is free: with 150 tokens in a part of 200, the room is 50.
 func (s *Account) Begin(g *Transfer, mono int64) {
 	g.tries++
 	// Transfers to far peers overlap. If each reserved room, the bucket would have none left to
@@ -171,8 +177,10 @@ func (s *Account) Begin(g *Transfer, mono int64) {
 	// nothing, and brings only credit for its own request.
 	//
 	// Asking is costly if the whole limit refills more than a quarter of this node's part during
-	// one transfer. fruitless counts the questions in a row that have brought too little. A call
-	// that moves as a whole always reserves room.
+	// one transfer. A call that moves as a whole always reserves room. So does a transfer that may
+	// bring too little, because tokens without room are lost if the request fails. fruitless counts
+	// the questions in a row that have brought too little, and LeftElsewhere is what the peers are
+	// believed to have.
 	othersHaveIt := s.fruitless == 0 && s.LeftElsewhere() >= g.Need
 	g.onCredit = s.isAskingCostly() && g.call == 0 && othersHaveIt
 	if g.onCredit {
@@ -246,7 +254,7 @@ func (g *Transfer) End() {
 	}
 }
 
-// Abandon frees the reserved room, because the limit is no longer strict.
+// Abandon frees the reserved room, and adds no tokens, because the limit is no longer strict.
 func (g *Transfer) Abandon(mono int64) {
 	if g.Room > 0 {
 		g.owner.bucket.Receive(mono, g.Room, 0, 0)
@@ -257,6 +265,9 @@ func (g *Transfer) Abandon(mono int64) {
 // void if the kind of the limit has changed, or if s has replaced the account that reserved their
 // room. They are also void if roster has changed, which happens when the nodes divide a budget or a
 // limit of concurrency anew.
+//
+// The tokens of void answers are dropped. The peers have deducted them, so that can only lower what
+// the cluster admits.
 func (s *Account) Receive(now crdt.Instant, g *Transfer, results []Result) bool {
 	lostItsRoom := g.Room > 0 && s != g.owner
 	if s.kind != g.owner.kind || s.roster != g.roster || lostItsRoom {
@@ -271,13 +282,21 @@ func (s *Account) Receive(now crdt.Instant, g *Transfer, results []Result) bool 
 
 // receive adds the tokens of the answers to the account. Under a refilling limit, they first pay a
 // debt, then fill the reserved room, and the remainder becomes the credit of the request.
+//
+// Suppose that the bucket is 10 tokens in debt, and the room is 100. Of 130 tokens, 10 pay the
+// debt, 100 fill the room, and 20 become credit. Of 60 tokens, 10 pay the debt, and 50 fill half of
+// the room. The other half is freed, or stays reserved for g.late if answers are outstanding.
 func (s *Account) receive(now crdt.Instant, g *Transfer, results []Result) bool {
+	// The 0 leaves out this node's part, which cancels in the comparison at the end.
 	had := s.allowance.Left(0)
 	var got int64
 	for i := range results {
 		if a := &results[i]; !a.Silent {
 			got += a.Given
 			if s.kind != Refilling {
+				// Total is all that the peer has ever given to this node, and the allowance keeps
+				// the greatest total. A repeated answer thus adds nothing, and the next answer
+				// makes up for a lost one.
 				s.allowance.Receive(uint64(a.Node), a.Total)
 			}
 		}
@@ -290,11 +309,12 @@ func (s *Account) receive(now crdt.Instant, g *Transfer, results []Result) bool 
 		if g.late != nil {
 			g.late.Room, freed = g.Room-filled, filled
 		}
+		// This ends the reservation of freed, adds filled to the level, and spends nothing.
 		s.bucket.Receive(now.Mono, freed, filled, 0)
 	}
 	// If the node now has the whole call, it keeps those tokens from other nodes until the call is
 	// repeated, for at most keepFor. The spare tokens are those that are not yet kept for another
-	// call.
+	// call. Peers cannot get the credit anyway, so a call of 10 with a credit of 4 keeps 6.
 	if g.call > 0 && got > 0 && s.spare(now.Mono)+g.extra >= g.call {
 		s.kept.add(now.Mono, max(g.call-g.extra, 0))
 	}

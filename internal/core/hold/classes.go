@@ -26,6 +26,9 @@ import (
 // opened. The invariant is that every node computes the same amount for a bucket from the same
 // split, even after the policy has changed.
 //
+// The amount for a bucket is the sum of each class times its factor. So the difference of two
+// splits gives the difference of their amounts: 300 fewer output tokens return 1,200.
+//
 // Weigh records a weighted bucket when a hold opens. Settlement.split and classified find the split
 // of a settlement, and of the target charge, which is what the hold must count for at present.
 // appendClasses and readClasses encode the splits in a part, which is what one node states about a
@@ -112,7 +115,12 @@ func (h *Hold) usedClasses() ratelimit.Classes {
 }
 
 // split divides the tokens of a settlement. If it states no classes, the input is what was stated
-// before and the rest is output.
+// before and the rest is output. After an estimate of 1,000 input and 500 output tokens, a bare
+// total of 1,200 becomes 1,000 input and 200 output tokens, and a total of 800 becomes 800 input
+// tokens. If no classes were ever stated, all tokens are unclassified.
+//
+// Classes.Split counts the tokens beyond the input and the output as unclassified. It never lowers
+// a class to fit the total.
 func (s *Settlement) split(h *Hold, tokens int64) split {
 	if len(h.Weighted) == 0 {
 		return split{}
@@ -138,6 +146,10 @@ func (h *Hold) heldClasses() ratelimit.Classes { return h.Held.split.value().Cla
 // classified adds the classes to a target charge. held reports that the held amount still counts,
 // because the hold is open, or has expired without returning it. The input and the output then each
 // count at least as much as in the hold's estimate.
+//
+// Suppose that the estimate has 1,000 input and 500 output tokens, and an interim report has 1,200
+// and 100. The split then has 1,200 and 500: the extra input counts at once, and the output stays
+// reserved. The classes may thus add up to more than charge.Tokens, which is 1,500 here.
 func (h *Hold) classified(charge Amount, held bool) Amount {
 	if len(h.Weighted) == 0 {
 		return charge
@@ -176,10 +188,17 @@ func (t *Table) trackCharges(mono int64, h *Hold) {
 	if len(h.Weighted) == 0 || !t.hasCustody(h) {
 		return
 	}
-	// h.charged is what the rights have paid for the hold. trackCharge has just set its total, and
-	// its classes must return when its tokens do. The earliest time gives the charge before the
-	// expiry. If trackCharge has counted less than that, the held tokens have returned, and the
-	// latest time gives the charge after the expiry.
+	// h.charged is what the rights have paid for the hold. trackCharge has just set its total, but
+	// not its classes, which must return when the tokens do. The clock cannot tell when that is:
+	// the tokens of an expired hold return only after some node has booked the return in the
+	// replicated counters. So the total decides between the charge before the expiry
+	// (math.MinInt64) and the charge after it (math.MaxInt64). The two differ only if the expiry
+	// returns the held amount.
+	//
+	// Suppose that the hold of 1,000 input and 500 output tokens expires unused. Until the return
+	// is booked, the total stays 1,500, the split stays the estimate, and nothing changes. The
+	// total then falls to 0, which is below 1,500. The split becomes empty, and the rights to the
+	// weighted bucket regain 3,000.
 	charge := h.targetCharge(math.MinInt64)
 	if h.charged.below(charge) {
 		charge = h.targetCharge(math.MaxInt64)
@@ -195,6 +214,7 @@ func (t *Table) trackCharges(mono int64, h *Hold) {
 	if !tracked || !t.loaded {
 		return
 	}
+	// A positive difference takes rights, and a negative one returns them.
 	for _, e := range h.weigh(charge.minus(before)) {
 		if e.Tokens != 0 {
 			t.charges = append(t.charges, Charge{Buckets: []string{e.Bucket}, Diff: Amount{Tokens: e.Tokens}, Since: h.since()})

@@ -145,7 +145,10 @@ func (t *Table) ForgetRetries(wall int64) {
 }
 
 // MayCarry reports whether a hold that was just opened can carry its retry key. If not, the key
-// needs a claim. That bounds the index by MaxEnded, because each node counts the keys of all.
+// needs a claim. The hold must be dirty, so that the key gets into the segment with its opening.
+// The answer must not be empty, because that would mean a withdrawal. MaxEnded, the number of ended
+// holds that the table remembers, also bounds the index: a node carries no new key while its index,
+// which has the keys of all nodes, is that large.
 func (t *Table) MayCarry(id ID, r *Retry) bool {
 	h := t.byID[id]
 	isUnwritten := h != nil && h.dirty
@@ -166,6 +169,8 @@ func (t *Table) Withdraw(now crdt.Instant, rows Rows, key RetryKey, id ID) error
 		return nil
 	}
 	isUnused := h.IsUnused(now.Mono)
+	// change makes the hold dirty even if it is in use, so that a segment takes the withdrawal to
+	// the peers.
 	if err := t.change(now, rows, h, func(p *Part) { p.Cancelled = p.Cancelled || isUnused }); err != nil {
 		return err
 	}
@@ -187,6 +192,15 @@ type duplicate struct {
 }
 
 // noteRetry takes the key of a hold into the index, and notes a duplicate that concerns this node.
+//
+// An ID begins with the time of its opening, so all nodes order two holds of a key in the same way,
+// whichever arrives first. Suppose that A opens a hold at 10:00, and B opens one with the same key:
+//
+//   - At 10:03, which is within RetryLife, both holds are for one call. The index keeps A's hold,
+//     and B's hold is the duplicate. B notes that in order to cancel it, and A in case B leaves the
+//     cluster; see CancelDuplicates. Other nodes note nothing.
+//   - At 10:12, the key has been used again for a new call. The index keeps B's hold, and neither
+//     hold is a duplicate.
 func (t *Table) noteRetry(now crdt.Instant, r *Retry, in carrier) {
 	have, found := t.retries.get(r.Key)
 	// An empty answer withdraws the key of its hold. Neither a withdrawal nor a hold that the index
@@ -232,7 +246,8 @@ func (t *Table) noteWritten(key RetryKey, id ID, segment uint64) {
 // HasRetries reports whether any hold carries a key.
 func (t *Table) HasRetries() bool { return t.retries.count > 0 }
 
-// NoteClaim states that another node has opened a hold under a claim of a key.
+// NoteClaim states that another node has opened a hold under a claim of a key. If a hold of this
+// node carries the key, that hold is the duplicate, even if it is the earlier one.
 func (t *Table) NoteClaim(wall int64, key RetryKey) {
 	if c, found := t.retries.get(key); found && c.opener == t.Node && wall < c.retryEnd() {
 		t.duplicates = append(t.duplicates, duplicate{c.id, c.opener})
@@ -242,6 +257,10 @@ func (t *Table) NoteClaim(wall int64, key RetryKey) {
 // CancelDuplicates cancels the unused duplicates that this node has opened, and returns their
 // number. The opener of the original also cancels those of a former member, which cannot do so any
 // more. Call it only after the start, when the table has all parts of its holds.
+//
+// A duplicate with reported usage stays, because a call is using it. The entry for another member's
+// unused duplicate remains in the list until that hold ends or is used, or until its opener is a
+// former member.
 func (t *Table) CancelDuplicates(now crdt.Instant, rows Rows, isFormerMember func(crdt.NodeID) bool) (cancelled int) {
 	t.duplicates = slices.DeleteFunc(t.duplicates, func(d duplicate) bool {
 		h := t.byID[d.id]
@@ -268,6 +287,7 @@ func (t *Table) FindRetry(wall int64, key RetryKey, read func(crdt.RegisterKey) 
 		return nil, nil
 	}
 	if c.segment == 0 {
+		// The hold is an own one that still waits for its segment.
 		return t.byID[c.id].unwrittenRetry, nil
 	}
 	name := segmentKey(c.opener, c.id.Run(), uint64(c.segment))

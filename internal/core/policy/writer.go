@@ -16,7 +16,8 @@ import (
 // That also holds for a new policy. Suppose that A creates the team "search" with a budget of 100,
 // and B a moment later creates the same team with only a list of models. B gives its empty limits
 // the earliest possible stamp, so the merged team has both the budget and the list. With B's own
-// stamp on every field, the team would have no budget.
+// stamp on every field, the team would have no budget. An edit that replaces a whole policy is
+// different: it also states the models and limits that it leaves empty.
 //
 // The file uses these terms:
 //
@@ -26,6 +27,10 @@ import (
 //   - The identity of a policy is its GroupName, which a rename keeps. Records with the same
 //     identity merge. CountsAs has the identity if it differs from the name.
 //   - A trace is the tombstone that a renamed policy leaves under its old name.
+//
+// Beside the stamps of its fields, a record has the stamps Created and Deleted. The policy exists
+// if Created is the later one. An edit of an existing policy moves neither, so it cannot undo a
+// deletion that its node has not seen.
 
 // Writer turns one edit of a tenant's policies into registers.
 type Writer struct {
@@ -84,12 +89,15 @@ type Put struct {
 // Put returns the register of a policy.
 func (w *Writer) Put(put Put) (Change, error) {
 	p := put.Policy
+	// wanted begins with the stamp of this edit on Created and on every field. update copies only
+	// some fields from it, and create lowers the stamps of the fields that the edit does not state.
 	wanted := &record{id: p.GroupName(), policy: *p}
 	wanted.stampWhole(w.stamp)
 	wanted.stamps.Name = w.stamp
 	have := w.before.records[wanted.id]
-	// A plain policy is stored without stamps, and the later write replaces it as a whole. Teams,
-	// their members and renamed policies have stamps, and a policy that has them keeps them.
+	// A plain policy is stored without stamps, and the later write replaces it as a whole. That
+	// suits only an edit that states the whole policy. Teams, their members and renamed policies
+	// have stamps, and a policy that has them keeps them.
 	isPlain := put.Whole && !isTeamOrRenamed(p) && !isTeamOrRenamed(put.Parent) && (have == nil || !have.stamped)
 	switch {
 	case isPlain:
@@ -103,6 +111,9 @@ func (w *Writer) Put(put Put) (Change, error) {
 	// The record names its parent by identity. If that parent has not arrived, or only as a trace,
 	// another policy may have its name for the time being. The record then keeps the identity that
 	// it has, so that the edit does not move it to that other policy.
+	//
+	// If the edit itself sets the parent, parentID is empty here, because wanted began without one.
+	// The record then always gets the identity of put.Parent.
 	named := w.before.records[wanted.parentID]
 	awaitsParent := wanted.parentID != "" && (named == nil || named.isTrace())
 	if put.Parent != nil && !awaitsParent {
@@ -112,7 +123,13 @@ func (w *Writer) Put(put Put) (Change, error) {
 	return w.change(p.Name, wanted)
 }
 
-// update returns a record with the fields that an edit changes.
+// update returns have with the fields that an edit states or changes. take copies the value of a
+// field together with its stamp, so all other fields keep their old stamps. If have is from the
+// stamp 3, and an edit at 8 sets the models, the limits keep the stamp 3. Limits that another node
+// has set at 7 thus win in the merge.
+//
+// The name, the parent and the kind count as changed if they differ from was, the policy in effect
+// on this node. A whole policy thus does not undo a simultaneous rename.
 func (w *Writer) update(have, wanted *record, put *Put) *record {
 	was, is := w.before.byName[w.before.names[have.id]].policy, put.Policy
 	fields := put.Fields
@@ -146,6 +163,13 @@ func (w *Writer) update(have, wanted *record, put *Put) *record {
 // a stamp just after the deletion of an earlier policy with that identity, if there was one. They
 // thus replace the fields of the deleted policy, but lose against the fields with which another
 // node creates the same policy.
+//
+// Suppose that a team got its limits at 3, and was deleted at 5. A creates it again at 9 with a
+// budget, and B at 10 with only a list of models. B's empty limits get the stamp 6, which wins
+// against the limits from 3, and loses against A's budget. Without a deletion, they get the stamp
+// 1.
+//
+// predecessor is the record with the same identity, or nil. It is a tombstone or a trace.
 func (w *Writer) create(predecessor, wanted *record, put *Put) {
 	var deleted Stamp
 	if predecessor != nil {
@@ -177,6 +201,7 @@ func (w *Writer) create(predecessor, wanted *record, put *Put) {
 // for the removal of a member.
 func (w *Writer) Delete(name, lastName string, revokesKeys bool) (Change, error) {
 	have := w.before.byName[name]
+	// trace drops all fields but the name, and the stamp Created.
 	next := have.record.trace()
 	next.stamps.Deleted = w.stamp
 	next.revokesKeys = revokesKeys && have.policy.Parent != ""
@@ -187,7 +212,8 @@ func (w *Writer) Delete(name, lastName string, revokesKeys bool) (Change, error)
 	return w.change(lastName, next)
 }
 
-// Vacate returns the tombstone for the name that a policy gives up.
+// Vacate returns the trace for the name that a policy gives up. It stamps only the new name, and
+// not Deleted, so a merge with the policy renames it and does not delete it.
 func (w *Writer) Vacate(name, newName string) (Change, error) {
 	next := w.before.byName[name].record.trace()
 	next.policy.Name = newName

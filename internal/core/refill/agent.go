@@ -15,9 +15,10 @@ import (
 // has a share of it.
 //
 // An agent of a pool has a guaranteed rate, and may use more while the pool has spare capacity.
-// Busy agents must not take the tokens that a quiet agent's guarantee needs. So each request has a
-// tier, which says how far it may draw down the pool's bucket: a guaranteed request down to empty,
-// a planned one down to the reserve, and a borrowed one down to a margin above that.
+// Busy agents must not take the tokens that a quiet agent's guarantee needs. So the lowest tokens
+// of the pool's bucket are a reserve, and each request has a tier, which says how far it may draw
+// down that bucket: a guaranteed request down to empty, a planned one down to the reserve, and a
+// borrowed one down to a margin above that. This file chooses the tier, and Pool.take enforces it.
 //
 // Suppose that an agent has a guarantee of 10 tokens a second, and a planned rate of 25. A request
 // is guaranteed while a small bucket of the agent, which refills at 10 a second, covers it.
@@ -25,12 +26,15 @@ import (
 // and borrowed beyond that. The guarantee applies to the whole cluster, so what the agent consumes
 // at other nodes also drains that small bucket; see Observe.
 //
+// The invariant is that the small bucket pays for every request that the pool admits as guaranteed.
+// That bounds what one agent can take from the reserve.
+//
 // The file uses these terms:
 //
 //   - The caller's bucket is the agent's ordinary token bucket, which the caller of this package
 //     keeps. A plan sets the agent's planned rate from a forecast of its demand.
-//   - The scale of a pool is the fraction of the guarantees in effect. It is below 1 only when the
-//     downstream takes less than was promised.
+//   - The scale of a pool is the fraction of the guarantees in effect. It falls below 1 when the
+//     pool has too little capacity for them; see rescaleLocked.
 //   - A transfer fetches tokens of the pool from other nodes. A ticket stands for a request that
 //     waits for one.
 
@@ -119,12 +123,15 @@ func (c *Controller) Bind(old *Agent, name string, p *ratelimit.Compiled, now in
 // Policy returns the policy with the limit of the caller's bucket. Only Renew changes it.
 func (a *Agent) Policy() *ratelimit.Compiled { return &a.callerPolicy }
 
-// Renew applies the last plan to the limit of Policy, and to the caller's bucket.
+// Renew applies the last plan to the limit of Policy, and to the caller's bucket. Relimit refills a
+// bucket by the old limit up to the given time, and then cuts its level to the new capacity. It
+// never adds tokens beyond that refill. The given time is when the plan made the change, because
+// Renew may be called much later.
 func (a *Agent) Renew(now int64, b *ratelimit.Bucket, v *ratelimit.View) {
 	limit := &a.callerPolicy.Limit
 	if a.spentAt.Load() != 0 {
-		// The downstream would reject a saved burst. The capacity stays, so the agent can save
-		// again.
+		// The downstream would reject a saved burst, so the capacity 0 empties the bucket. limit
+		// itself keeps its capacity, so the agent can save again.
 		empty := *limit
 		empty.Capacity = 0
 		b.Relimit(min(now, a.spentAt.Swap(0)), limit, &empty, v)
@@ -165,8 +172,9 @@ func (a *Agent) publish(rate float64, now int64) {
 func (a *Agent) plannedRate() float64 { return math.Float64frombits(a.planned.Load()) }
 
 // buildGuaranteeLimit sets the limit of the guarantee's bucket. The bucket is small because all
-// agents can draw their guarantees from the reserve at once, but it must hold the largest
-// request.
+// agents can draw their guarantees from the reserve at once, but it must hold the largest request.
+// GuaranteeDepth is that request plus a margin for uneven arrivals. parallel allows simultaneous
+// requests: up to one second of the guarantee, within half of the pool's queue.
 func (a *Agent) buildGuaranteeLimit() {
 	rate := a.policy.Policy.GuaranteedRate() * a.guaranteeScale
 	cost := max(float64(a.largestRequest)/ratelimit.Token, 1)
@@ -244,7 +252,10 @@ func (a *Agent) Want(now int64, d Draw) (demand, current float64) {
 	return demand, current
 }
 
-// Take counts a request as demand and decides it. Without a pool, only Fits decides.
+// Take counts a request as demand and decides it. Without a pool, only Fits decides. An admitted
+// request is paid from the pool and, if it is guaranteed, from the guarantee's bucket. The caller
+// takes it from its own bucket. A request that gets a ticket is charged to the agent's buckets only
+// when it is repeated and admitted.
 func (a *Agent) Take(now int64, d Draw, v *ratelimit.View) Drawn {
 	demand, current := a.Want(now, d)
 	if a.pool == nil {
@@ -254,6 +265,11 @@ func (a *Agent) Take(now int64, d Draw, v *ratelimit.View) Drawn {
 	// ahead is what earlier requests of this agent wait for from other nodes. The agent's buckets
 	// have not paid that yet, so it counts for the tier, and this request may wait only if the
 	// caller's bucket covers those requests, too. A request with a ticket has waited already.
+	//
+	// Suppose that a request for 8 tokens waits, and one for 5 arrives. If the guarantee's bucket
+	// has 10, the second is not guaranteed, or the two would take 13 as guaranteed. If the caller's
+	// bucket has 12, Spare is 7, so the second is decided at once: that bucket could not pay for
+	// both after the wait.
 	var ahead int64
 	if d.Ticket == nil {
 		ahead = a.awaitedTokens()
@@ -271,6 +287,7 @@ func (a *Agent) Take(now int64, d Draw, v *ratelimit.View) Drawn {
 		}
 		a.awaited.add(r.Ticket)
 	case r.OK && tier == mlrefill.Guaranteed:
+		// This cannot fail, because tier has just found the tokens there.
 		a.guarantee.Admit(now, &a.guaranteeLimit, v, d.Tokens)
 	case !r.OK && d.Fits:
 		r.Wait = a.earliest(now, d.Tokens, tier, r.Wait, v)
@@ -309,8 +326,10 @@ func (a *Agent) tier(now, n int64, current float64, v *ratelimit.View) mlrefill.
 	return mlrefill.Borrowed
 }
 
-// earliest returns the time until n µtok are available, either from the guarantee or, after
-// wait, from the spare capacity of the pool.
+// earliest returns the time until n µtok are available to a refused request. wait is the time until
+// the pool has them for the request's tier. A request of a lower tier may pass sooner as a
+// guaranteed one, which needs both the guarantee's bucket and the pool to have the tokens. If wait
+// is 900 ms, and those two need 200 ms and 300 ms, the result is 300 ms.
 func (a *Agent) earliest(now, n int64, tier mlrefill.Tier, wait time.Duration, v *ratelimit.View) time.Duration {
 	if tier == mlrefill.Guaranteed {
 		return wait

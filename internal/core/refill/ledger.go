@@ -24,13 +24,20 @@ import (
 // begins a new ledger. This file decides when to begin one, and keeps the ledgers and statements
 // that arrive before their pool exists on this node.
 //
+// Nodes adopt a new ledger at different times. So each node keeps its old ledger open, and uses the
+// smaller of its two shares, until every node that may use the old ledger has announced the new one
+// in a statement. Suppose that A has 10, B has 70, and C is removed with 40. The new ledger gives A
+// and B 60 each. B falls to 60 when it adopts the ledger, and A stays at 10 until it has B's
+// announcement. If A used 60 at once, the pool could admit 130. The same rule makes it safe if two
+// nodes each begin a ledger: all end with the later one. Before the first ledger, every share is 0.
+//
 // The beginning of a ledger and each statement are registers, which are replicated values of which
 // the last write wins. The version of the beginning orders the ledgers of a pool, and is 0 while
 // there is none. The epoch of a statement orders the statements of one node. A statement can also
 // give tokens. If it is marked as restored, only its shares count, and no tokens are credited.
 
-// poolHistory is what this node has received about the ledgers of a pool that does not exist here
-// yet, or no longer exists.
+// poolHistory is what this node has received about the ledgers of a pool. It has the latest
+// beginning of any pool, and the statements only while the pool does not exist here.
 type poolHistory struct {
 	version    uint64
 	beginning  Beginning
@@ -46,8 +53,8 @@ type receivedStatement struct {
 // maxUnopened limits the number of such pools.
 const maxUnopened = 4096
 
-// remember keeps the ledger of a deleted pool, because a pool with that name may be created
-// again.
+// remember keeps the ledger of a deleted pool, because a pool with that name may be created again.
+// Without its own statement, this node would then use the shares that it has given away.
 func (c *Controller) remember(id string, p *Pool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -61,7 +68,9 @@ func (c *Controller) remember(id string, p *Pool) {
 	c.unopened[id] = b
 }
 
-// restore passes the statements and the ledger received earlier to a new pool.
+// restore passes the statements and the ledger received earlier to a new pool. All statements count
+// as restored (the argument true): their tokens were either credited before, or arrived while there
+// was no bucket for them.
 func (c *Controller) restore(p *Pool, now int64) {
 	id := poolID(p.tenant, p.name)
 	b := c.unopened[id]
@@ -96,8 +105,9 @@ func (c *Controller) SetLedger(now int64, tenant, name string, version uint64, b
 	}
 }
 
-// adoptLedger opens a ledger and signals that it must be announced, because the other nodes
-// wait for that.
+// adoptLedger opens a ledger and signals that it must be announced, because the other nodes wait
+// for that. adoptLocked lowers this node's rate to its smallest share in the open ledgers. It does
+// so under the same lock, so the announcement cannot leave first.
 func (p *Pool) adoptLedger(now int64, version uint64, begin Beginning) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -176,6 +186,7 @@ func (p *Pool) beginLocked() (Beginning, bool) {
 		return Beginning{}, false // whoever publishes a part has a ledger, which will arrive
 	}
 	// Settled means that only one ledger is open, so that the previous change has ended.
+	// NeedsSuccessor means that a node that is gone still has a share in the newest ledger.
 	if !unbegun && !(p.ledger.Settled() && p.ledger.NeedsSuccessor()) {
 		return Beginning{}, false
 	}
@@ -191,12 +202,16 @@ func (p *Pool) beginLocked() (Beginning, bool) {
 	// The new ledger need not wait for it.
 	founders = slices.DeleteFunc(founders, p.ledger.IsExcused)
 	slices.Sort(founders)
+	// A ledger with First need not wait for unreachable members that have never published a
+	// statement, so that a dead member does not keep a new pool closed. Any statement, even from a
+	// node that is gone, shows that there was an earlier ledger, in which they may have shares.
 	return Beginning{Founders: founders, First: unbegun && !p.ledger.HasStatements()}, true
 }
 
 // Stop returns the statements by which a stopping node gives its part of each pool away. recipients
-// are the nodes that receive it. If there are none, the statements only ask the other nodes to give
-// nothing more to this node.
+// are the nodes that receive it. If there are none, or if more than one ledger is open, the
+// statements only ask the other nodes to give nothing more to this node. This node's rate falls
+// before the caller can send the statements.
 func (c *Controller) Stop(now int64, recipients []uint64) (writes []Write) {
 	if c.members.Load().count() == 1 {
 		return nil

@@ -11,12 +11,22 @@ import (
 	"github.com/openclaw/clawd/mlrefill"
 )
 
-// standaloneAgents manages the agents with an adaptive rate but without a pool. Each agent has
-// one rate in the whole cluster, decided by its owner: the reachable member that rendezvous
-// hashing selects. All nodes send the owner their forecasts for busy agents; the owner adds
-// them up and sends its decision. Each receiver limits it to the policy's bounds, and returns
-// to the policy's static rate when a decision is not renewed. In a partition, two owners can at
-// worst both decide max_rate.
+// standaloneAgents manages the agents with an adaptive rate but without a pool, which is a capacity
+// that several agents share. Each agent has one rate in the whole cluster, decided by its owner:
+// the reachable member that a hash of the agent's name selects. All nodes send the owner their
+// forecasts for busy agents; the owner adds them up and sends its decision. This file exchanges
+// these statements, and planRound.plan in standaloneplan.go uses them.
+//
+// The invariant is that a node's rate stays within the bounds of the policy, whatever it receives,
+// and that a decision ends unless its owner renews it. HearRates therefore checks only that the
+// numbers are valid, and notes when they arrived. A plan ignores statements that are ratesLifetime
+// old, takes a rate only from the node that it regards as the owner, and limits that rate to the
+// bounds.
+//
+// Suppose that an agent has a static rate of 100 and a max_rate of 300, and its owner A decides
+// 200. B uses 200, and A repeats the decision every 2 s. If A's statements stop, B returns to 100
+// at its first plan 5 s after the last one. In a partition, two owners can at worst both decide
+// 300.
 //
 // The mutex of agentSet also guards peers, totals and feedback.
 type standaloneAgents struct {
@@ -92,8 +102,9 @@ func (s *standaloneAgents) init() {
 // RatesName returns the name of the register with a node's rates.
 func RatesName(node uint64) string { return strconv.FormatUint(node, 16) }
 
-// HearRates records a node's statement about agents. It returns false if the register is
-// invalid.
+// HearRates records a node's statement about agents. It returns false if the register is invalid.
+// The statement replaces the node's previous one as a whole, so it withdraws every decision that it
+// omits. Epoch is not compared: the version of the register orders the statements.
 func (c *Controller) HearRates(now int64, name string, value []byte) bool {
 	node, err := strconv.ParseUint(name, 16, 64)
 	if err != nil || node == 0 {
@@ -125,6 +136,7 @@ func (c *Controller) HearRates(now int64, name string, value []byte) bool {
 	s := &c.standalone
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// The statement is valid, but dropped. The agents of that owner get their static rates here.
 	if _, known := s.peers[node]; !known && len(s.peers) >= maxPeers {
 		return true
 	}
@@ -137,7 +149,9 @@ const maxPeers = 1024
 
 func isValid(x float64) bool { return x >= 0 && x <= math.MaxFloat32 }
 
-// tick plans the agents without a pool and appends the register to send.
+// tick plans the agents without a pool and appends the register to send. r.plan puts an agent's
+// rate into effect on this node. It adds a busy agent to r.expect, and to r.decided if this node
+// owns the agent and its rate differs from the static one.
 func (s *standaloneAgents) tick(c *Controller, now int64, writes []Write) []Write {
 	r := s.newRound(c, now)
 	agents := s.retain(func(a *Agent) bool {
@@ -166,7 +180,9 @@ func (s *standaloneAgents) tick(c *Controller, now int64, writes []Write) []Writ
 	return writes
 }
 
-// statement returns the value of the register if it must be written, else nil.
+// statement returns the value of the register if it must be written, else nil. It keeps the
+// maxRates highest forecasts and rates. For an agent whose decision is cut off, the other nodes use
+// the static rate.
 func (s *standaloneAgents) statement(expect []expectation, decided []decision, now int64) []byte {
 	slices.SortFunc(expect, func(a, b expectation) int {
 		return cmp.Or(cmp.Compare(b.Bound, a.Bound), bytes.Compare(a.Agent, b.Agent))
@@ -180,8 +196,9 @@ func (s *standaloneAgents) statement(expect []expectation, decided []decision, n
 		return nil
 	}
 	empty := len(r.Expect) == 0 && len(r.Rates) == 0
-	// An empty statement is sent once, to withdraw the previous one. An unchanged one is sent again
-	// only to renew its decisions. The comparison leaves out the epoch, which always changes.
+	// An empty statement is sent once, to withdraw the previous one: lastStatement is empty when
+	// there is nothing to withdraw. An unchanged one is sent again after ratesRenewal, so that it
+	// does not expire on the peers. same has the epoch 0, so that only the content is compared.
 	if empty && len(s.lastStatement) == 0 || bytes.Equal(same, s.lastStatement) && now-s.sentAt < ratesRenewal {
 		return nil
 	}
@@ -198,8 +215,9 @@ func (s *standaloneAgents) statement(expect []expectation, decided []decision, n
 	return value
 }
 
-// expire removes statements and feedback that are too old. It only frees memory and counts: a
-// statement stays for peerSilence, 30 s, but a plan ignores it after ratesLifetime.
+// expire removes statements and feedback that are too old. It changes no decision's lifetime: a
+// statement stays for peerSilence, 30 s, but a plan ignores it after ratesLifetime. Expired grows
+// by one for each removed statement that had decisions.
 func (s *standaloneAgents) expire(now int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,9 +6,11 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// A register is a replicated value of which the last write wins, and a tombstone is a deleted one.
 // Each node expires values by itself, and an expiry must not undo a later write. So the invariant
-// is that an expired value becomes a tombstone with the same version and writer. All nodes then
-// get the same register without an exchange.
+// is that an expired value becomes a tombstone with the same version and writer. With these equal,
+// a tombstone wins against a value, so it replaces just the value that has expired. All nodes get
+// the same register without an exchange.
 //
 // Suppose that A writes k at 10:00:00 with a life of one minute, and B overwrites k at 10:00:30
 // while it is cut off. At 10:01:00, A turns its value into a tombstone with the version 10:00:00,
@@ -21,6 +23,9 @@ import (
 // A tombstone cannot be undone, so an expired value stays on the disk in two cases; see waitsIn.
 // It lingers if a member may have extended its life without this node knowing yet. And its expiry
 // is unproven if it rests on a jump of the clock, which may be a mistake.
+//
+// A timer is a stored reminder to look at a value. It begins in the queue expiring, and moves to
+// the queue lingering or unproven while the value waits. Each queue has its own deadline.
 
 const (
 	expiryBatch = 256 // timers that are read at a time
@@ -80,6 +85,8 @@ func (s *Store) expireBatch(now crdt.Instant, queue byte, due deadlines) (more b
 	}
 	for i, t := range timers {
 		if handled, err := s.fire(now, t, due); !handled || err != nil {
+			// takeDue has moved the cursor past the whole batch. The timers are in order, so going
+			// back to this one also brings back those after it.
 			s.cursors.include(timers[i : i+1])
 			return false, err
 		}
@@ -114,8 +121,10 @@ func (s *Store) fire(now crdt.Instant, t storage.Timer, due deadlines) (handled 
 	return true, s.expireValue(tx, t, due)
 }
 
-// expireValue stages the tombstone of one value. While the disk is full, the store refuses flushes,
-// so the tombstone is also in a batch that only frees space.
+// expireValue stages the tombstone of one value for the next flush, or lets the value wait. It
+// judges the present register and not the timer, so it leaves a value alone that was replaced or
+// extended since. While the disk is full, the store refuses flushes, so the tombstone is also in a
+// batch that only frees space.
 func (s *Store) expireValue(tx commit.Tx, t storage.Timer, due deadlines) error {
 	key := t.Key
 	reg, found, err := s.Head(key)
@@ -144,6 +153,7 @@ func (s *Store) expireValue(tx commit.Tx, t storage.Timer, due deadlines) error 
 		return err
 	}
 	s.node.Store.NoteFreed(reg.Size())
+	// repeated changes only the place in the index, and keeps the version and the writer.
 	w := s.repeated(key, tombstoneOf(reg))
 	if s.node.Store.Full() && !s.buffer.has(key) { // else a flush may be writing a newer one
 		var smaller storage.Batch
@@ -167,8 +177,12 @@ func (s *Store) NoteJump(wall int64) { s.jumped.Store(wall) }
 // the register is deleted. That is normally now.Proven. A register that was written after all jumps
 // ages by the wall clock, so that short-lived ones do not pile up after a downtime.
 //
-// now.Proven is the wall time without its recent jumps. A version beyond that time, by more than
-// clocks may differ, was written by the clock after the jump.
+// now.Proven is the wall time without its recent jumps. Suppose that the clock jumps from 10:00 to
+// 12:00, so that now.Proven stays two hours behind. A value from 9:59 that expires at 11:00 waits,
+// because the clock may be set back. A value from 12:01 with a life of one minute is deleted at
+// 12:02: its version is beyond now.Proven by more than clocks may differ, so it was written by the
+// clock after the jump. But if the clock first jumps again, to 15:00, that value is older than
+// s.jumped, and waits, too.
 func (s *Store) provenFor(now crdt.Instant, reg *crdt.Register) int64 {
 	written := reg.Version.WallMS()
 	if written >= s.jumped.Load() && written > now.Proven()+crdt.MaxSkew.Milliseconds() {
@@ -196,6 +210,12 @@ func (s *Store) announce(tx commit.Tx, wall int64, key string, reg crdt.Register
 }
 
 // waitsIn returns the queue of an expired value that cannot become a tombstone yet.
+//
+// The value is unproven if it has expired only by a clock that has jumped; see provenFor.
+// Otherwise, it lingers if its space says that members may extend it, and this node has not heard
+// from all of them up to its expiry. Suppose that k expires at 10:01:00, and B extends it at
+// 10:00:50, after it was cut off at 10:00:40. A's due[lingering] stays at or before 10:00:40, so A
+// still has the value when the extension arrives.
 func (s *Store) waitsIn(now crdt.Instant, due deadlines, key string, reg *crdt.Register) (queue byte, waits bool) {
 	if reg.ExpiresAt > max(due[unproven], s.provenFor(now, reg)) {
 		return unproven, true
@@ -207,6 +227,9 @@ func (s *Store) waitsIn(now crdt.Instant, due deadlines, key string, reg *crdt.R
 // FinalTime returns the latest expiry that no member can have extended without this node knowing
 // it. heard is the result of Members.HeardAll. The result is at most half of Options.Tombstones
 // behind wall, so that a silent member does not delay expiries for ever.
+//
+// If tombstones are kept for 24 hours, a member that has been silent for one hour holds the result
+// back by one hour, and a member that has been silent for three days by 12 hours.
 func (s *Store) FinalTime(wall, heard int64) int64 {
 	return max(min(wall, heard), wall-s.opts.Tombstones.Milliseconds()/2)
 }

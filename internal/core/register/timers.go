@@ -19,6 +19,16 @@ import (
 // its cursor without firing. Suppose that the cursor is at 12:00:05, and a flush then stores a
 // peer's value that expired at 12:00:03. include moves the cursor back to that timer, or the value
 // would not be deleted.
+//
+// A cursor can be past a timer that has not fired in three ways, and include follows each of them:
+//
+//   - A flush or the backfill stores the timer. include is called after the commit, so either
+//     takeDue finds the timer on the disk, or include finds the cursor beyond it.
+//   - takeDue has returned the timer, but expiry pauses. expireBatch includes the first timer that
+//     it has not handled.
+//   - The timer was skipped. EndFlush includes the result of takeSkipped.
+//
+// Going back may fire other timers a second time, which only repeats the look at their registers.
 
 // The queues of timers. Each follows its own time; see deadlines. The numbers are a disk format.
 const (
@@ -31,7 +41,8 @@ const (
 // timerChanges wait for a flush. The state lock guards them.
 type timerChanges struct{ fired, set []storage.Timer }
 
-// cursors say where each queue continues. All timers before a cursor have fired, or were skipped.
+// cursors say where each queue continues. A queue is ordered by time, and then by key. next is the
+// first place that takeDue has yet to read.
 type cursors struct {
 	mu    sync.Mutex
 	next  [queues]storage.Timer
@@ -40,7 +51,9 @@ type cursors struct {
 	skipped [queues]int64
 }
 
-// takeDue returns the next timers of a queue that are due at a time.
+// takeDue returns the next timers of a queue that are due at a time, at most expiryBatch of them.
+// It moves the cursor past them before they fire, so the caller must pass the first one that it
+// does not handle to include.
 func (c *cursors) takeDue(disk *storage.Store, queue byte, at int64) (due []storage.Timer, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -50,8 +63,10 @@ func (c *cursors) takeDue(disk *storage.Store, queue byte, at int64) (due []stor
 		due = append(due, t)
 		return len(due) < expiryBatch
 	})
-	// After a full batch, more timers may be due, so the cursor continues just after the last key.
-	// Otherwise, it moves past the time at. A clock that went back does not move it.
+	// After a full batch, more timers may be due, so the cursor continues just after the last key:
+	// with a zero byte appended, the key is the smallest greater one. Otherwise, the scan has seen
+	// all timers up to and including the time at, and the cursor moves to the start of the next
+	// millisecond. A clock that went back does not move it.
 	if len(due) == expiryBatch {
 		*next = due[len(due)-1]
 		next.Key += "\x00"
@@ -86,7 +101,8 @@ func (c *cursors) skip(t storage.Timer) {
 	c.skipped[t.Queue] = min(cmp.Or(c.skipped[t.Queue], t.At), t.At)
 }
 
-// takeSkipped returns the places from which the queues must continue.
+// takeSkipped returns the places from which the queues must continue. Their keys are empty, so each
+// precedes all timers of its millisecond.
 func (c *cursors) takeSkipped() (from []storage.Timer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -99,6 +115,8 @@ func (c *cursors) takeSkipped() (from []storage.Timer) {
 	return from
 }
 
+// takeAdded returns how many timers were included since the last call. Expire may fire that many
+// more, so that it keeps up with the writes.
 func (c *cursors) takeAdded() (added int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -132,12 +150,16 @@ const backfillStep = 20_000
 //
 // A run is one process of this node. Each run marks the store once all values have timers. If the
 // mark does not name the last run, the store is a snapshot, or an earlier release has written it.
+//
+// Values that are written during the backfill get their timers from their flush. The mark is in the
+// batch of the scan's last step, so a crash before that step makes the next run scan again.
 func (s *Store) ResumeTimers(last crdt.Origin, b *storage.Batch) error {
 	complete, err := s.node.Store.IsTimed(last)
 	for _, space := range s.order {
 		if complete || err != nil || space.Expire == nil {
 			continue
 		}
+		// The callback runs once if the space has any register, so empty spaces are left out.
 		err = s.node.Store.Heads(string(space.ID), "", func(string, crdt.Register) bool {
 			s.backfill.spaces = append(s.backfill.spaces, space.ID)
 			return false

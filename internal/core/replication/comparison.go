@@ -209,17 +209,24 @@ type Findings struct {
 
 // EndStep compares the answer of a peer, and repairs the entries that this node has lost. The peer
 // must have reached floor, a version that this node had stored before the comparison began.
-// Otherwise, a peer that was restored from a backup could bring deleted keys back.
+//
+// Otherwise, a peer that was restored from a backup could bring deleted keys back. Suppose that a
+// run wrote k at seq 5 and deleted it at seq 8, and that this node has since dropped the record of
+// the deletion. A peer that is back at seq 6 has k, and this node's vector covers seq 5, so k would
+// look lost here. A floor of 8 refuses that peer.
 func (s *State) EndStep(
 	now crdt.Instant, st *Step, peer crdt.NodeID, theirs *antientropy.Differences, floor crdt.VersionVector,
 ) (f Findings, err error) {
-	// The peer may have reached its bound on keys or bytes before the end of the range.
+	// The peer may have reached its bound on keys or bytes before the end of the range. The step
+	// then ends where the peer has stopped, and the loop below skips this node's later keys, which
+	// the peer has not read.
 	shortened := theirs.Upto > st.After && st.Contains(theirs.Upto)
 	if len(theirs.Sums) != len(st.Sums) || theirs.Upto != st.Upto && !shortened {
 		return f, fmt.Errorf("%w: the answer is about another range", antientropy.ErrMalformed)
 	}
 	for o, seq := range floor {
-		// The greatest seq stands for a run that this node has collected, which no repair touches.
+		// st.have is math.MaxUint64 for a run that this node has collected. No repair touches such
+		// a run, so the peer need not have reached its floor.
 		if theirs.Have[o] < seq && st.have[o] != math.MaxUint64 {
 			return f, ErrBehind
 		}
@@ -244,8 +251,9 @@ func (s *State) EndStep(
 		if equal || !st.Contains(key) {
 			continue
 		}
-		// Only a total that all nodes keep must be equal. Each node deletes the others at its own
-		// time.
+		// Only a total that all nodes keep must be equal, and Lasts reports whether this is one.
+		// Each node deletes the others at its own time. A total has several sums, and covers
+		// another if none of its sums is smaller, so HasMore and HasLess can both be set.
 		if st.Kind != crdt.KindRegister && s.buckets.Collector.Lasts(latest, st.Kind, key) {
 			f.Unequal = append(f.Unequal, key)
 			f.HasMore = f.HasMore || !there.Covers(here)
@@ -280,6 +288,12 @@ func rowOf(r *antientropy.Record, o crdt.Origin) crdt.Row {
 
 // sharedTotal returns the total of a record without what the other node has yet to receive. That is
 // what each row beyond the other node's vector, otherHas, would add to the other node's row.
+//
+// Row.Join returns that amount as news: the difference of the two rows, or the whole row if the
+// other node has none, or if the row has begun again at 0 since. In the example above, A's row has
+// seq 7, beyond B's vector of 6, so A's result is 30 − (20 − 15) = 25. A's vector covers all of B's
+// rows, so B's result is its total, 25. If B had received the row with 20 before its vector moved,
+// news would be 0, and both results would be 30.
 func sharedTotal(r, other *antientropy.Record, otherHas crdt.VersionVector) crdt.Total {
 	var ahead crdt.Total
 	for _, row := range r.Rows {
@@ -293,7 +307,11 @@ func sharedTotal(r, other *antientropy.Record, otherHas crdt.VersionVector) crdt
 
 // repairRecord merges the entries of a peer that this node lacks although its vector covers them,
 // and adds them to f.
+//
+// It never copies a total. An entry is merged like one of a page, so a row adds only what it has
+// beyond this node's row. A total that differs although the rows are equal is thus only reported.
 func (s *State) repairRecord(now crdt.Instant, st *Step, peer crdt.NodeID, ours, theirs *antientropy.Record, f *Findings) error {
+	// This node has the head of the register, and has lost only its large value.
 	if theirs.Register != nil && slices.Contains(st.missing, theirs.Key) {
 		tx := s.node.Begin(now)
 		defer tx.End()
@@ -324,6 +342,9 @@ func (s *State) repairRecord(now crdt.Instant, st *Step, peer crdt.NodeID, ours,
 			continue
 		}
 		page := &antientropy.Page{Cluster: s.opts.Cluster, From: peer, Run: run, Entries: []crdt.Entry{e}}
+		// A row may also be missing because this node has collected it, and would then count twice.
+		// So repair skips the entries that are old enough to be collected, and those of collected
+		// runs.
 		n, err := s.repair(now, page)
 		if err != nil {
 			return err

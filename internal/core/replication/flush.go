@@ -124,6 +124,9 @@ func (s *State) BeginLastFlush(now crdt.Instant) (*Flush, error) {
 
 // takeDeferred adds the deferred cells to the flush if a full one is due. Rows that are merged
 // from then on are not deferred, so that the flush has all rows that its vectors cover.
+//
+// takeChanges turns deferring on again, under the lock under which it takes the vectors. A row that
+// is deferred after that is not covered by those vectors.
 func (s *State) takeDeferred(now crdt.Instant) (full bool) {
 	tx := s.node.Begin(now)
 	full = s.opts.MergeInterval <= 0 || s.node.FullRequested() || now.Mono-s.lastFullFlush >= s.opts.MergeInterval.Nanoseconds()
@@ -155,10 +158,13 @@ func (s *State) takeChanges(tx commit.Tx, f *Flush) {
 
 	// Registers come before the rows: a peer learns a policy before the buckets under it.
 	f.Registers, f.upto = s.regs.BeginFlush(tx, f.base)
+	// A merge that does not defer its row requests a full flush. If that has happened since
+	// takeDeferred, BeginFlush takes the deferred cells itself, and sets f.Full.
 	f.Cells, f.upto, f.Full = s.buckets.Flusher.BeginFlush(tx, stamp, f.upto, f.Full)
 
 	s.own.seq, s.own.flushBegan = f.upto, tx.Now.Mono
 	s.setVector(s.node.Run, antientropy.Vector{Seq: f.upto, Stable: s.own.stable})
+	// This keeps the invariant: the result has the vectors of other runs only if f.Full is set.
 	f.vectors = s.takeVectors(s.node.Run, f.Full)
 	// A vector stays lower on disk while this node may lack a register that it covers; see
 	// doubt.go.
@@ -220,8 +226,8 @@ func (s *State) assemble(f *Flush, now crdt.Instant) {
 		f.Pages = s.ownPages(tx, rows, f.upto)
 	}
 	if len(f.Pages) > 1 {
-		// If a crash undid the flush, receivers of the first pages would keep rows that no vector
-		// covers.
+		// Only the last page moves a receiver's vector. If a crash undid the flush before that page
+		// had left, receivers of the first pages would keep rows that no vector covers.
 		f.PushEarly = false
 	}
 	if f.PushEarly {
@@ -264,6 +270,8 @@ func (s *State) EndFlush(f *Flush, now crdt.Instant, err error) {
 	if reuse {
 		s.spareBatch = f.Batch
 	}
+	// Until all members have acknowledged the rows up to f.upto, written keeps the stable time less
+	// than Idle past f.rowTime, so that no node deletes a row that a member lacks.
 	s.own.written(f.upto, f.rowTime)
 	s.restamp(tx)
 	s.flushing = nil
@@ -310,17 +318,20 @@ func (s *State) revert(f *Flush, uncertain bool) {
 		s.runs.dirty[run.Origin] = true
 	}
 	if !f.PushEarly {
-		// No peer has received these rows, and the peers may have earlier states of them. If the
-		// stable time advanced, the peers could collect those states. The earlier row time holds
-		// the stable time where it is until the members have acknowledged the rows.
+		// No peer has received these rows, and the peers may have earlier states of them. Suppose
+		// that they have a row with 3 tokens, which this flush has raised to 5. If the stable time
+		// advanced, they could delete that row, and would later add all 5 tokens instead of 2.
+		//
+		// written limits the stable time to rowTime + Idle − 1 until the members have acknowledged
+		// the rows. With the row time below, that limit is at most the present stable time.
 		f.rowTime = min(f.rowTime, s.own.stable-s.opts.Idle.Milliseconds()+1)
 	}
 	s.own.written(f.upto, f.rowTime)
 	s.runs.collected = append(s.runs.collected, f.collected...)
 	s.runs.purged = append(s.runs.purged, f.purged...)
 	s.flushing = nil
-	// While uncertain is set, this node publishes no page that claims to be complete without a
-	// flush.
+	// After a crash, the disk could have rows of this flush that no peer has received. So while
+	// s.own.uncertain is set, no page outside a flush claims that the peers have all changes.
 	s.own.uncertain = s.own.uncertain || uncertain && !f.PushEarly
 	if f.PushEarly && len(f.Pages) > 0 {
 		// The rows have left this node, but are not on its disk. A peer that has missed the push

@@ -35,12 +35,15 @@ import (
 //     is the seq up to which it has all those changes.
 //   - A page is one message with changes of one run.
 //   - A pull asks a peer for the changes that a node lacks.
-//   - To collect a row is to delete it, and to keep its amount only in the total of its key.
+//   - To collect a row is to delete it, and to keep its amount only in the total of its key. A node
+//     collects a whole sealed run when all members have its rows, and refuses those rows from then
+//     on.
 //   - A push is a page that a node sends unasked. A session is a series of pages that cover a range
 //     of seqs. Its last page is complete, and only that page moves the vector.
 //   - A run is sealed once it is known to have ended, and live until then.
-//   - A register is a replicated value of which the last write wins. A tombstone records a
-//     deletion, and ends when the node drops that record.
+//   - A register is a replicated value of which the last write wins, so a second copy changes
+//     nothing. A tombstone records a deletion, and ends when the node drops that record. After
+//     that, a second copy of the deleted value would bring it back.
 //   - A GapError says that changes before a page are missing, so that the node must pull. With
 //     Relayed, it only says that this node has skipped the page, and the rest of the answer still
 //     counts.
@@ -85,7 +88,8 @@ func (s *State) MergePulled(now crdt.Instant, p *antientropy.Page) error {
 	return s.reject(err)
 }
 
-// mergePage joins a page, whole or not at all.
+// mergePage joins a page. A page that it refuses adds no entry. If the store fails midway, some
+// entries are joined, but the vector does not move.
 func (s *State) mergePage(now crdt.Instant, p *antientropy.Page, pushed bool) error {
 	if p.Cluster != s.opts.Cluster {
 		return fmt.Errorf("%w %q", antientropy.ErrForeignCluster, p.Cluster)
@@ -126,6 +130,7 @@ func (s *State) mergePage(now crdt.Instant, p *antientropy.Page, pushed bool) er
 	if p.Collected || s.runs.isCollected(p.Run.Origin) {
 		return s.mergeCollected(tx, p)
 	}
+	// Admit refuses a page if changes before it are missing, so that the vector never skips them.
 	if err := s.recv.Admit(p); err != nil {
 		if !pushed {
 			s.noteRefused(tx, p)
@@ -206,9 +211,11 @@ func (m *merger) finish(p *antientropy.Page) {
 	if news {
 		s.noteVector(o, before)
 	}
-	// A bucket gives up refill while a peer is silent, because that peer may be spending it, and
-	// the peer's rows later claim that refill. A page of a sealed run says nothing about what its
-	// node consumes now, so it must not end the silence before the rows of the newer run arrive.
+	// heard ends the silence of a peer. While a peer is silent, a bucket holds back the share of
+	// its refill that the peer may be spending, and the peer's rows are later charged against that
+	// refill. A page of a sealed run says nothing about what its node consumes now, so it must not
+	// end the silence before the rows of the newer run arrive. A page of a live run ends it if it
+	// is complete, and either brings news or comes from the peer itself.
 	direct := p.From == p.Run.Node
 	if !s.runs.of(o).Sealed() && (news || p.Complete && direct) {
 		m.heard(direct)
@@ -230,11 +237,14 @@ func (s *State) mergeCollected(tx commit.Tx, p *antientropy.Page) error {
 	run.on(peerCollectsRun)
 	for i := range p.Entries {
 		e := &p.Entries[i]
-		// If this node had collected the run before this page, the register's feature knew the
-		// register then, and may have dropped it since.
+		// Rows are skipped because they are in the totals already. If this node had collected the
+		// run before this page, the register's feature knew the register then, and may have dropped
+		// it since.
 		if e.Kind != crdt.KindRegister || before && s.regs.Forgets(e.Key) {
 			continue
 		}
+		// This node has had the register if its vector covers it. A purged run is a collected one
+		// to which nothing here refers any more, so all its registers were replaced or dropped.
 		merged := purged || e.Seq() <= s.recv.Vector(run.Origin).Seq
 		if merged && s.regs.EndsEarly(e.Key) {
 			continue // the sender may be a restored node, which has missed its deletion
@@ -274,8 +284,9 @@ func (s *State) mergerOf(tx commit.Tx, p *antientropy.Page) merger {
 }
 
 // heard notes that this node knows all that the peer has consumed up to now, including the agents
-// without a row in the page. A relayed page (direct is false) does not show that the peer can be
-// reached, so its share stays released.
+// without a row in the page. The share of a failed peer is released, which means that the buckets
+// no longer hold refill back for it; see peers.go. Hold undoes that. A relayed page (direct is
+// false) does not show that the peer can be reached, so its share stays released.
 func (m *merger) heard(direct bool) {
 	if m.peer == nil {
 		return
@@ -289,9 +300,10 @@ func (m *merger) heard(direct bool) {
 	m.s.countMembers()
 }
 
+// join merges one entry, so that it counts once however often it arrives.
 func (m *merger) join(e *crdt.Entry) error {
-	// An entry is late if the vector covered it before this page, so that it was merged before. A
-	// repair is the exception: a consistency check has found its rows missing although the vector
+	// Known is the vector before this page. An entry that it covers is late: it was merged before.
+	// A repair is the exception: a consistency check has found its rows missing although the vector
 	// covers them.
 	late := !m.from.Repair && e.Seq() <= m.from.Known
 	if late && e.Kind == crdt.KindCounter {
@@ -302,6 +314,9 @@ func (m *merger) join(e *crdt.Entry) error {
 		}
 	}
 	if e.Kind != crdt.KindRegister {
+		// Join applies the rule of the example above. If this node has a row of the run under the
+		// key, Join adds only what the entry has beyond that row. If it has none, it ignores a late
+		// entry as collected, and adds any other in full.
 		news, err := m.s.buckets.Join(m.tx, &m.from, e)
 		if news {
 			m.news++

@@ -251,6 +251,13 @@ func (r *Rosters) Newer(in *Roster) bool { return !r.Known() || in.Version > r.V
 // Adopt takes a roster that another node or this one has created. It returns false if the roster is
 // not newer, or if this node has used the budget of a period to which it applies. After true, the
 // caller saves and publishes the declaration.
+//
+// Adopting never raises this node's part. The roster joins those in use, of which the node uses its
+// smallest part, until conclude marks the roster as agreed.
+//
+// The horizon protects the budgets. If it is Tuesday 00:10, this node may have spent its old part
+// of Tuesday's daily budget. A roster whose From is Monday 23:00 would divide that budget again, so
+// the node refuses it. The roster then never becomes agreed, and Next replaces it.
 func (r *Rosters) Adopt(now int64, in Roster) bool {
 	if r.closed || !r.Newer(&in) || r.own.Horizon > in.From {
 		return false
@@ -263,13 +270,16 @@ func (r *Rosters) Adopt(now int64, in Roster) bool {
 	in.Idle = 0
 	in.Weighted = true
 	in.allWeighted = false
-	// A new division voids this node's parts of all running periods. conclude gives it new ones.
+	// A new division voids this node's parts of all running periods: cede raises the From of its
+	// earlier rosters to in.From, so that they give nothing before that. conclude gives it new
+	// parts.
 	if in.Division > r.own.Division {
 		r.own.Division = in.Division
 		r.own.cede(in.From)
 		r.own.Entitlements = nil
 	}
 	r.own.Rosters = append(r.own.Rosters, in)
+	// The new roster divides the periods from in.From on, so older entitlements end there.
 	r.own.Entitlements = r.own.Entitlements.endedBy(&in)
 	// The oldest rosters may go only if an agreed one follows them, so that they are not in use.
 	// They still give this node parts of old periods, which it keeps as entitlements.
@@ -367,7 +377,9 @@ func (r *Rosters) conclude(now int64) {
 	if x.First && r.untouched(x.Version) {
 		x.Age = forever
 	}
-	// A roster that begins a new division also divides all periods before its From.
+	// A roster that begins a new division also divides all periods before its From. The second of
+	// three nodes gets position 1 of 3, which is a third of each of those budgets. That replaces
+	// the old parts, which each node has dropped in Adopt.
 	if at, listed := slices.BinarySearch(x.Nodes, r.own.Node); listed && x.Anew && x.Division == r.own.Division {
 		r.own.Entitlements = Entitlements{{Roster: x.Version, Until: x.From, At: at, Of: len(x.Nodes)}}
 	}
@@ -380,6 +392,9 @@ func (r *Rosters) conclude(now int64) {
 //   - x is a first roster, and all members and all nodes of other rosters in use have announced it.
 //   - A peer publishes x as agreed.
 //   - This node knows the earlier rosters, and all nodes of those still in use have announced x.
+//
+// An announcement is final: a node that has adopted x never returns to an earlier roster alone. So
+// what one peer has found stays true, and this node may rely on it.
 func (r *Rosters) agreed(x *Roster) bool {
 	announced := func(nodes []uint64) bool { return r.announced(x, nodes) }
 	if x.First { // each node has to see for itself whether there was an earlier roster
@@ -390,14 +405,23 @@ func (r *Rosters) agreed(x *Roster) bool {
 			return true
 		}
 	}
-	// A new member does not know the earlier rosters, and waits for a node that does.
+	// Without an agreed roster of its own, this node may not know all earlier rosters. The test
+	// with others could then pass although an unknown node still uses its old part. So a new member
+	// waits for a peer to publish x as agreed, unless all peers that could do so are gone.
 	mayDecide := r.own.inUse()[0].Agreed || r.isOrphaned() && announced(r.members)
 	if !mayDecide || !r.others(x, announced) {
 		return false
 	}
 	// Two sides of a partition may each create a successor of the same roster. The nodes of that
-	// roster adopt successors in order, so they let only one of the two become agreed. If one of
-	// these nodes is gone, it cannot do that, and all members must announce the successor instead.
+	// roster keep the sides from agreeing separately, because each successor needs all their
+	// announcements. Suppose that roster 1 lists A and B. A adopts roster 2 on one side, and B
+	// adopts roster 3 on the other. Roster 2 is never agreed, because B adopts no older roster.
+	// Roster 3 must wait until A adopts it, too.
+	//
+	// A node that is gone is excused, and so prevents nothing. If A and B were gone, the members C
+	// and D on the two sides could each agree on a roster of their own, and each use the whole
+	// limit. So if any node of the other rosters is gone, the members must announce x, too.
+	// deciders returns them, without the nodes outside if this node has a part.
 	present := func(nodes []uint64) bool {
 		return !slices.ContainsFunc(nodes, func(id uint64) bool { return slices.Contains(r.gone, id) })
 	}
@@ -504,7 +528,8 @@ func (r *Rosters) Agreed() bool { return len(r.own.Rosters) > 0 && r.own.inUse()
 // stopped one delays the next roster.
 func (r *Rosters) Begun() bool { return r.Agreed() || r.Known() && !r.newest().First }
 
-// untouched reports whether no node has ever had another roster, so that all buckets are full.
+// untouched reports whether no declaration has a roster other than this version. No node has then
+// had a part to spend, so all buckets are full.
 func (r *Rosters) untouched(version uint64) bool {
 	alone := func(s *Declaration) bool {
 		return !slices.ContainsFunc(s.Rosters, func(x Roster) bool { return x.Version != version })
@@ -567,6 +592,8 @@ func (r *Rosters) Next(wall, margin int64) (next Roster, due bool) {
 		next.From = max(next.From, s.Horizon)
 		refused = refused || s.Horizon > x.From && s.find(x.Version) == nil
 	}
+	// A node outside has given up only the periods from the From of the roster that omits it, and
+	// may still have parts of earlier ones. earliest is the latest such From.
 	earliest := r.earliestFrom()
 	next.From = max(next.From+margin, earliest)
 	isStuck := x.From < earliest || r.isDisplaced(x)

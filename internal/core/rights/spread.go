@@ -12,9 +12,14 @@ import (
 // node has half.
 //
 // The invariant is that the pieces of an entitlement have exactly its tokens in every budget,
-// whatever the rounding. Of a budget of 10 tokens and with seed 0, position 0 of 3 has 4 tokens.
-// Its pieces are the positions 0 and 3 of 6, with 2 tokens each. The positions 0 and 1 of 6 would
-// not do: of a budget of 2 tokens, they would have both, where the entitlement has one.
+// whatever the rounding. The tokens of a budget are dealt to the positions in turn, beginning at a
+// position that depends on the budget; see partAt. Suppose that 10 tokens, numbered from 0, are
+// dealt from position 0. Position 0 of 3 gets the tokens 0, 3, 6 and 9. Its pieces are position 0
+// of 6, which gets 0 and 6, and position 3 of 6, which gets 3 and 9. The positions 0 and 1 of 6
+// would not do: of a budget of 2 tokens, they would have both, where the entitlement has one.
+//
+// Each entitlement or piece is either given or kept. The floating-point fractions below only choose
+// which, so their rounding cannot create tokens.
 //
 // An entitlement applies to the budgets whose period begins in its interval, from From to Until. So
 // the file compares the two nodes in each interval separately. A declaration is the record in which
@@ -31,9 +36,9 @@ const (
 
 func (s Entitlement) size() float64 { return 1 / float64(s.Of) }
 
-// split returns equal pieces that together have exactly the units of an entitlement in every
-// budget: partAt deals the units in turn, so a position in a larger circle gets every nth unit of
-// the entitlement.
+// split returns n pieces that together have exactly the tokens of an entitlement in every budget.
+// They are the positions among n·Of that leave the remainder At when divided by Of, so each gets
+// every nth token of the entitlement.
 func (s Entitlement) split(n int) (pieces Entitlements) {
 	for i := range n {
 		piece := s
@@ -108,17 +113,19 @@ func (s *spread) divide() (given, kept Entitlements) {
 func (s *spread) divideInterval(entitlements Entitlements) (given, kept Entitlements) {
 	rich, poor := s.giver.share(entitlements[0].From), s.taker.share(entitlements[0].From)
 	fair := 1 / float64(s.nodes)
-	// Several nodes may give at once, so each first offers only what it has beyond an equal part.
+	// Several nodes may give at once, so each first offers only what it has beyond an equal part,
+	// and no more than the taker lacks of one. Among three nodes, a giver with 2/3 owes 1/3 to a
+	// taker with nothing, and 1/12 to a taker with 1/4. A move within due takes neither node past
+	// an equal part, so their difference shrinks. If due is not positive, pick takes nothing.
 	due := min(rich-fair, fair-poor)
 	slices.SortStableFunc(entitlements, func(a, b Entitlement) int { return cmp.Compare(a.Of, b.Of) })
 	if given, kept = entitlements.pick(due); len(given) > 0 {
 		return given, kept
 	}
 	last := len(entitlements) - 1
-	// A split is never undone, so a small imbalance is not worth one.
-	//
-	// A split needs a giver with more than half of the budgets, or a taker with less than 70 % of
-	// an equal part. The last entitlement is the smallest.
+	// A split is never undone, so a small imbalance is not worth one. It needs a giver with more
+	// than half of the budgets, or a taker with less than 70 % of an equal part. Only the last
+	// entitlement, which is the smallest, is split. If no piece fits either, it stays whole.
 	isLopsided := rich > 0.5+rounding || poor < 0.7*fair
 	if isLopsided && s.maySplit(entitlements[last]) {
 		if given, kept = slices.Concat(entitlements[:last], entitlements[last].splitAmong(s.nodes)).pick(due); len(given) > 0 {
@@ -126,14 +133,17 @@ func (s *spread) divideInterval(entitlements Entitlements) (given, kept Entitlem
 		}
 	}
 	// Nothing fits into what is due. The smallest entitlement still moves if it is smaller than the
-	// difference, because the difference then shrinks.
+	// difference, because only then does the difference shrink. Among three nodes, a giver with
+	// three sixths gives one to a taker with 1/4, and the difference falls from 1/4 to 1/12. A
+	// giver with two quarters keeps them, or the two nodes would pass a quarter back and forth.
 	if rich-poor > entitlements[last].size()+rounding {
 		return entitlements[last:], entitlements[:last]
 	}
 	return nil, entitlements
 }
 
-// pick returns the first entitlements that together do not exceed a part, and the rest.
+// pick takes, in order, each entitlement that fits into what is left of a part, and also returns
+// the rest.
 func (s Entitlements) pick(part float64) (picked, rest Entitlements) {
 	for _, entitlement := range s {
 		if entitlement.size() <= part+rounding {
