@@ -41,13 +41,7 @@ import (
 type poolHistory struct {
 	version    uint64
 	beginning  Beginning
-	statements map[uint64]receivedStatement
-}
-
-type receivedStatement struct {
-	statement mlrefill.Statement
-	at        int64
-	restored  bool
+	statements map[uint64]mlrefill.Statement
 }
 
 // maxUnopened limits the number of such pools.
@@ -60,10 +54,10 @@ func (c *Controller) remember(id string, p *Pool) {
 	defer p.mu.Unlock()
 	b := c.unopened[id]
 	if b.statements == nil {
-		b.statements = make(map[uint64]receivedStatement)
+		b.statements = make(map[uint64]mlrefill.Statement)
 	}
 	for _, s := range append(p.ledger.Peers(), p.ledger.Statement()) {
-		b.statements[s.Node] = receivedStatement{statement: s, restored: true}
+		b.statements[s.Node] = s
 	}
 	c.unopened[id] = b
 }
@@ -78,8 +72,7 @@ func (c *Controller) restore(p *Pool, now int64) {
 	p.setMembersLocked(c.members.Load(), now)
 	p.mu.Unlock()
 	for _, node := range slices.Sorted(maps.Keys(b.statements)) {
-		h := b.statements[node]
-		p.hear(now, h.statement, true)
+		p.hear(now, b.statements[node], true)
 	}
 	if b.version != 0 {
 		p.adoptLedger(now, b.version, b.beginning)
@@ -161,10 +154,10 @@ func (c *Controller) HearStatement(now int64, tenant, name string, value []byte,
 		return true
 	}
 	if b.statements == nil {
-		b.statements = make(map[uint64]receivedStatement)
+		b.statements = make(map[uint64]mlrefill.Statement)
 	}
-	if b.statements[node].statement.Epoch < s.Epoch {
-		b.statements[node] = receivedStatement{statement: s, at: now, restored: true}
+	if b.statements[node].Epoch < s.Epoch {
+		b.statements[node] = s
 	}
 	c.unopened[pool] = b
 	return true
