@@ -3849,7 +3849,7 @@ components:
           type: array
           description: |
             In the order of the checks. When an atomic batch is denied nothing was taken, and every result says so; those
-            that would have passed alone have `retry_after_ms` 0.
+            whose limits all had room for the whole batch have `retry_after_ms` 0.
           items: { $ref: "#/components/schemas/Decision" }
         binding:
           type: integer

@@ -260,7 +260,7 @@ type BatchCheck struct {
 }
 
 // BatchResponse answers a batch. Results are in the order of the checks. A denied atomic batch consumes
-// nothing, and every result has allowed:false; those that would pass alone have retry_after_ms 0.
+// nothing, and every result has allowed:false; those whose limits all had room have retry_after_ms 0.
 type BatchResponse struct {
 	Allowed bool       `json:"allowed"`
 	Results []Decision `json:"results"`

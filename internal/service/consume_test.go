@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"testing"
 
@@ -55,6 +56,31 @@ func TestErrorsNameWhatIsWrong(t *testing.T) {
 	}
 	if a, err := p.Explain(ctx, check("x", 0)); err != nil || a.Consumed != 0 {
 		t.Errorf("refused calls consumed %d, %v", a.Consumed, err)
+	}
+}
+
+func TestABatchThatFailsAfterItsFirstDecisionsTakesNothing(t *testing.T) {
+	p := newRestUser(t).service
+	ctx := t.Context()
+	var perSession ratelimit.Policy
+	text := `{"name":"s","limits":[{"name":"user","scope":"session","capacity":900,"refill_rate":1,"interval_seconds":3600}]}`
+	if err := json.Unmarshal([]byte(text), &perSession); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, _, err := p.replica.Config.PutPolicy(p.Now(), api.DefaultTenant, perSession, nil); err != nil {
+		t.Fatal(err)
+	}
+	// The next batch gets the pooled memory of this one, and must not undo these decisions.
+	if err := batch(ctx, p, check("x", 10), check("y", 10), check("z", 10)); err != nil {
+		t.Fatal(err)
+	}
+	if err := batch(ctx, p, check("x", 500), check("s", 1), check("z", 5)); !errors.Is(err, api.ErrInvalid) {
+		t.Fatalf("a check without its session gets %v", err)
+	}
+	for _, agent := range []string{"x", "z"} {
+		if a, err := p.Explain(ctx, check(agent, 0)); err != nil || a.Consumed-a.Refunded != 10 {
+			t.Errorf("%s has consumed %d and got back %d, want 10 to remain: %v", agent, a.Consumed, a.Refunded, err)
+		}
 	}
 }
 

@@ -132,35 +132,49 @@ var outcomes = sync.Pool{New: func() any { return new([]bucket.Outcome) }}
 // keepOutcomes bounds the memory that a pooled batch retains.
 const keepOutcomes = 4096
 
+// consumeBatch decides a batch. After an error, it has taken nothing, unless the caller has given up.
 func (s *Service) consumeBatch(
 	ctx context.Context, qs []ratelimit.Request, atomic bool, outs []bucket.Outcome, out []ratelimit.Decision,
 ) (binding int, err error) {
+	clear(outs) // They are pooled, and undo must not find the decisions of another batch.
+	undo := func() (err error) {
+		for i := range qs {
+			err = cmp.Or(s.undo(&qs[i], &outs[i]), err)
+		}
+		clear(outs)
+		return err
+	}
 	var b bucket.BatchOutcome
 	now := s.Now()
 	err = s.decideFinally(ctx, &now, func() (_ commit.Wait, _ bool, err error) {
 		b, err = s.replica.Buckets.ConsumeBatch(now, qs, atomic, nil, outs)
+		if atomic && (b.Again || err != nil) {
+			clear(outs) // Nothing was taken.
+		}
 		return b.Wait, b.Again && atomic, err
-	}, func() (err error) {
-		for i := range qs {
-			if atomic && !b.Again || !atomic && !outs[i].Wait.None() {
-				err = cmp.Or(s.undo(&qs[i], &outs[i]), err)
-			}
-		}
-		return err
-	})
-	if err != nil {
-		return -1, err
-	}
-	decisionsOf(outs, out)
-	for i := range qs {
+	}, undo)
+	// The other decisions are final, although these requests of the batch had to wait.
+	for i := 0; i < len(qs) && err == nil; i++ {
 		if !outs[i].Again {
-			continue // the decision is final, although other requests of the batch had to wait
+			continue
 		}
-		if out[i], err = s.consume(ctx, &qs[i]); err != nil {
-			return -1, &bucket.BatchError{Index: i, Err: err}
+		var d ratelimit.Decision
+		if d, err = s.consume(ctx, &qs[i]); err != nil {
+			err = &bucket.BatchError{Index: i, Err: err}
+		} else {
+			outs[i] = bucket.Outcome{Decision: d}
 		}
 	}
-	return b.Binding, nil
+	if err == nil {
+		decisionsOf(outs, out)
+		return b.Binding, nil
+	}
+	if ctx.Err() == nil {
+		if failed := undo(); failed != nil {
+			err = errors.Join(err, failed)
+		}
+	}
+	return -1, err
 }
 
 func decisionsOf(outcomes []bucket.Outcome, out []ratelimit.Decision) {

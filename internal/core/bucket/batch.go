@@ -43,8 +43,11 @@ func (e *BatchError) Error() string { return e.Err.Error() }
 func (e *BatchError) Unwrap() error { return e.Err }
 
 // ConsumeBatch decides several requests. In an atomic batch, all are allowed or nothing is taken;
-// otherwise each has its own decision. Requests are checked before anything is taken, and the
-// error is a *BatchError. It appends to effects, if not nil, what it took of each bucket.
+// otherwise each has its own decision. It appends to effects, if not nil, what it took of each bucket.
+//
+// The error is a *BatchError. Models, quotas and capacities are checked before anything is taken.
+// Other errors, such as a missing session, can follow the decisions about earlier independent
+// requests. The caller must then undo those, by their outcomes or by effects.
 func (t *Table) ConsumeBatch(
 	now crdt.Instant, qs []ratelimit.Request, atomic bool, effects *[]ratelimit.Effect, outs []Outcome,
 ) (BatchOutcome, error) {
