@@ -18,8 +18,8 @@ import (
 //
 //   - A run, or origin, is one process of a node. A row is what one run has consumed and refunded
 //     under the key. The own row belongs to this process, and a slot holds the row of another run.
-//   - The total is the sum of all rows that the cell has ever had. A collected row is deleted, and
-//     remains only in the total.
+//   - The total is the sum of all rows that the cell has ever had, plus the pending amounts. A
+//     collected row is deleted, and remains only in the total.
 //   - Pending amounts are what this process has consumed or refunded since it last updated its row.
 //     A flush does that when it captures the cell, which means that it copies the cell for the
 //     disk.
@@ -32,8 +32,13 @@ import (
 //   - An annex is a further record on disk for the rows of ended runs, so that a change of the cell
 //     does not rewrite them.
 //
+// The invariant is that the total counts each amount once. This process adds an amount to the total
+// when it becomes pending, and not again when it enters the own row.
+//
 // Suppose that A's own row has 30 tokens, B's row has 20, and A has admitted 5 since its last
-// flush. A's cell then has one slot, 5 pending tokens, and a total of 55.
+// flush. A's cell then has one slot, 5 pending tokens, and a total of 55. The next flush raises the
+// own row to 35, and leaves nothing pending. If B's row is collected later, the slot goes. The
+// total stays 55 in both steps.
 
 // cell is the resident state of one key: its record in the store, the bucket computed from it, and changes that were not flushed yet.
 //
@@ -234,7 +239,8 @@ func (c *cell) listedSlot(o crdt.Origin) *slot {
 	return nil
 }
 
-// needSlot finds the row of another origin or begins it.
+// needSlot finds the row of another origin or begins it. It does not reuse a collected slot, so an
+// origin can have two slots until a flush deletes the collected one.
 func (c *cell) needSlot(o crdt.Origin) *slot {
 	if s := c.slotOf(o); s != nil {
 		return s
@@ -264,6 +270,8 @@ func (c *cell) total() crdt.Total {
 	}
 }
 
+// setTotal stores a total. Its high halves are in extra, and count as 0 in a cell without one. So
+// setTotal allocates extra only for a high half above 0, but always overwrites existing halves.
 func (c *cell) setTotal(t crdt.Total) {
 	c.consumed, c.refunded = t.Consumed.Lo, t.Refunded.Lo
 	if t.Consumed.Hi|t.Refunded.Hi != 0 || c.more != nil && c.more.extra != nil {
@@ -272,10 +280,13 @@ func (c *cell) setTotal(t crdt.Total) {
 	}
 }
 
-// consume books n as consumed by this node.
+// consume books n as consumed by this node, in the pending amount and in the total. It checks no
+// limit, and leaves the level of the bucket to the caller.
 func (c *cell) consume(n uint64) {
 	c.pendingConsumed += n
 	sum, carry := bits.Add64(c.consumed, n, 0)
+	// If the low half overflows, the addition needs all 128 bits. c.consumed does not include n
+	// yet, so both paths add n once.
 	if carry != 0 {
 		c.setTotal(c.total().Add(crdt.Delta{Consumed: n}))
 		return
@@ -283,7 +294,8 @@ func (c *cell) consume(n uint64) {
 	c.consumed = sum
 }
 
-// giveBack books n as refunded by this node.
+// giveBack books n as refunded by this node. Refunds have their own counter, so a refund lowers no
+// count: 35 consumed and 10 refunded are 25 spent.
 func (c *cell) giveBack(n uint64) {
 	c.needExtra().pendingRefunded += n
 	c.setTotal(c.total().Add(crdt.Delta{Refunded: n}))
@@ -294,7 +306,8 @@ func (c *cell) pending() (consumed, refunded uint64) {
 	return c.pendingConsumed, c.extra().pendingRefunded
 }
 
-// spent is what was consumed and not refunded.
+// spent is what all nodes have consumed and not refunded. It is never negative, although a refund
+// may arrive before the row with its consumption.
 func (c *cell) spent() int64 {
 	m := c.extra()
 	return ratelimit.Spent(m.consumedHi, c.consumed, m.refundedHi, c.refunded)
@@ -336,7 +349,8 @@ func (c *cell) active() bool {
 // ownConsumed is what this run has consumed since the birth of its row, pending amounts included.
 func (c *cell) ownConsumed() uint64 { return c.pendingConsumed + c.own.Consumed }
 
-// ownNet is what this run has consumed and not given back.
+// ownNet is what this run has consumed and not given back since the birth of its row, or 0 if it
+// has given back more. The two zeros are the high halves, which a row does not have.
 func (c *cell) ownNet() int64 {
 	_, refunded := c.pending()
 	return ratelimit.Spent(0, c.ownConsumed(), 0, c.own.Refunded+refunded)

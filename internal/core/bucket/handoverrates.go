@@ -18,7 +18,8 @@ import (
 //
 // When a new roster moves capacity of the refilling limits between nodes, the tokens move with it;
 // rights/release.go has the protocol. The node that loses capacity lists the buckets that were not
-// full, with their shortfalls, and the others take every unlisted bucket for full.
+// full, with their shortfalls, and the others take every unlisted bucket for full. They do so only
+// if the node also states that its unlisted buckets have had the time to refill.
 //
 // The invariant is therefore that a list is complete, or is not made at all. Suppose that C leaves
 // A and B with 140 of its 200 tokens, in a bucket that is only on its disk. If C's list lacked the
@@ -40,9 +41,12 @@ func refillsStrictly(c *cell) bool {
 	return c.policy.Strict && c.strictKind() == escrow.Refilling
 }
 
-// LoadPartlyFilled prepares Shortfalls: it loads the strict buckets that are not full, which then
-// stay in memory. It reads the store once for each state of the policies. Calls must not be
-// concurrent.
+// LoadPartlyFilled prepares Shortfalls, which looks only at memory: it loads the strict buckets
+// that are not full. Calls must not be concurrent.
+//
+// It reads the store only once for each state of the policies. That is enough because a node spends
+// rights only in memory, and binder.evictable keeps a cell there while its rights are not full. A
+// change of the policies can make further stored buckets strict, and so needs a new scan.
 //
 // It fails if more than maxBalances buckets are not full, because the list must fit into memory.
 func (ho *Handover) LoadPartlyFilled(now crdt.Instant) error {
@@ -68,9 +72,12 @@ func (ho *Handover) LoadPartlyFilled(now crdt.Instant) error {
 		err = errTooManyBuckets
 	}
 	for i := 0; i < len(keys) && err == nil; i++ {
+		// This only loads the cell. false means that no flush has to write it.
 		err = ho.editor.edit(now, crdt.KindBucket, keys[i], lookup{}, func(*shard, *cell) bool { return false })
 	}
 	if err == nil {
+		// The visit gives each loaded cell its account under the present shares. Eviction spares
+		// only a cell that has an account.
 		ho.eachRefilling(now, func(*cell, *escrow.Account) {})
 		ho.loadedFor = set.Gen
 	}
@@ -79,8 +86,7 @@ func (ho *Handover) LoadPartlyFilled(now crdt.Instant) error {
 
 var errTooManyBuckets = fmt.Errorf("more than %d strict buckets are not full", maxBalances)
 
-// storedFull reports whether a stored record gives this node as many rights as it would have
-// without a record.
+// storedFull reports whether a stored record lacks nothing, so that the list can omit its bucket.
 //
 // A record of rights names their owner. A new member starts with a copy of another node's records,
 // and ignores that node's rights, so such a record is the same as none.
@@ -138,8 +144,13 @@ func (ho *Handover) Shortfalls(tx commit.Tx) (list []rights.Shortfall, err error
 // here, or has changed since.
 var ErrUnknownLimit = errors.New("the bucket has no strict refilling limit on this node")
 
-// DeductShortfalls charges this node's part of what other nodes list as missing. The caller then
-// sets shares in which the larger parts come full. After an error, it must not.
+// DeductShortfalls charges this node's part of what other nodes list as missing. h is the change
+// from the earlier roster to the new one. The caller then sets shares in which the larger parts
+// come full. After an error, it must not.
+//
+// Account.Deduct charges each node in proportion to the capacity that it gains, rounded up. In the
+// example above, A gains 100 of the 200 that C has released, so it pays 30 of the 60 here, and the
+// caller's shares add 100. A and B together gain 140, which is what C had.
 func (ho *Handover) DeductShortfalls(tx commit.Tx, h *rights.Transition, list []rights.Shortfall) error {
 	missing := make(map[string]int64)
 	for _, s := range list {
@@ -147,8 +158,9 @@ func (ho *Handover) DeductShortfalls(tx commit.Tx, h *rights.Transition, list []
 		missing[string(s.Bucket)] += min(max(s.Missing, 0), crdt.MaxCounter/1024)
 	}
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(missing)), ho.epochs.Deleted)
-	// The first pass loads and checks all buckets, and keeps them in memory. Only the second pass
-	// charges them, so an error leaves all buckets uncharged.
+	// The first pass loads and checks all buckets. It marks each cell as changed, by returning
+	// true, so that eviction spares the cell. Only the second pass charges them, so an error in the
+	// first leaves all buckets uncharged.
 	for _, charges := range []bool{false, true} {
 		for _, key := range keys {
 			if _, err := crdt.ParseBucketKey(key); err != nil {

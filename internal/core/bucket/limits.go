@@ -104,28 +104,42 @@ const (
 	shadowed          // denied by a limit that only records
 )
 
-// decidePlanLocked is decideLocked for any plan.
+// decidePlanLocked decides a request under all limits of its agent's plan, and writes the result to
+// out. c is the agent's own bucket, and the caller has locked its shard, sh. If the request is
+// admitted and effects is not nil, decidePlanLocked appends what the request has taken.
 func (t *Table) decidePlanLocked(
 	sh *shard, hash uint64, c *cell, now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect, out *Outcome,
 ) error {
 	var space [usualDebits]debit
 	groups := t.lockGroups(q.Tenant, c.policy.Plan)
 	defer groups.unlock()
+	// The mode 0 lists only the limits that apply to the request.
 	debits, err := t.appendDebits(space[:0], sh, hash, c, now, q, 0)
 	if err != nil {
 		return err
 	}
+	// checkLocked sets the verdict of a debit, and takes nothing. So an error at a later debit
+	// leaves nothing to undo.
 	for i := range debits {
 		if err := t.checkLocked(&debits[i], now, q); err != nil {
 			return err
 		}
 	}
+	// The shards are still locked, so the verdicts still hold. takeAll has three results:
+	//
+	//   - It sets out.Again, and takes nothing. The request needs rights from other nodes, for
+	//     example, so the caller waits and then repeats it.
+	//   - It returns the debit that denies the request, and takes nothing.
+	//   - It returns nil without out.Again, and takes every debit, including those beyond a limit
+	//     that does not deny. The one exception is a simulated limit, which only shows what
+	//     enforcement would do. It is spared a call that enforcement would deny.
 	denier := t.takeAll(debits, now, q, out)
-	// Again means that nothing was decided yet. The caller waits, and then repeats the request.
 	if out.Again {
 		return nil
 	}
 	if q.Holds > 0 {
+		// The answer tells how much of a limit is in open holds, with the new one if it is
+		// admitted.
 		t.noteHeld(debits, denier == nil)
 	}
 	t.answer(debits, now, q, denier, &out.Decision)
@@ -145,6 +159,8 @@ func appendTaken(effects []ratelimit.Effect, debits []debit, q *ratelimit.Reques
 		if counts && (d.amount > 0 || d.factors() != nil || q.Holds > 0 && d.unit() == ratelimit.Money) {
 			effects = append(effects, ratelimit.Effect{Bucket: d.c.key(), Tokens: d.amount, Unit: d.unit(), Factors: d.factors()})
 		}
+		// A throttled debit was taken twice: from the exhausted limit, and from the bucket of its
+		// throttle. A correction must reach both.
 		if d.verdict == throttled {
 			effects = append(effects, ratelimit.Effect{Bucket: d.excess.key(), Tokens: d.amount, Unit: d.unit(), Factors: d.factors()})
 		}
@@ -268,6 +284,8 @@ func (t *Table) appendDebits(
 			return nil, err
 		}
 	}
+	// No rule has made a debit for the own bucket. This debit has no rule, and only counts the
+	// tokens.
 	if !counted {
 		debits = append(debits, debit{sh: sh, c: own, amount: q.Tokens})
 	}
@@ -307,8 +325,9 @@ func (t *Table) findBucket(d *debit, hash uint64, owner []byte, now crdt.Instant
 	if d.c, err = t.cellOf(d, hash, key.Append(owner), now); err != nil || rule.Budget == nil {
 		return err
 	}
-	// A budget with rollover also needs what the earlier periods have spent, unless a reset has
-	// forgiven them.
+	// A budget with rollover gets what the earlier periods have left, so it needs what they have
+	// spent. d.before[0] is for the latest of them. A period that ended before the last reset is
+	// forgiven: its entry stays 0, so it counts as unused.
 	for i := range d.period.Carry {
 		if key.Start = sums.before(d.period, i); key.Start == forgiven {
 			continue
@@ -320,7 +339,8 @@ func (t *Table) findBucket(d *debit, hash uint64, owner []byte, now crdt.Instant
 		d.before[i] = c.spent()
 	}
 	// If a change of the agent's policy has ended periods early, their unspent top-ups pass to this
-	// one, as the outlasting amount.
+	// one, as the outlasting amount. A cell that has such an amount needs the call even without
+	// ended periods, so that the amount returns to 0.
 	wasShortened := len(d.period.Ended) > 0 || d.c.extra().outlasting != 0
 	if !wasShortened || rule.Scope != ratelimit.ScopeAgent {
 		return nil
@@ -328,7 +348,8 @@ func (t *Table) findBucket(d *debit, hash uint64, owner []byte, now crdt.Instant
 	return t.editor.followEndedPeriods(d.sh, d.c, rule, d.period, now, d.peeks)
 }
 
-// cellOf returns a bucket of the limit of a debit.
+// cellOf returns a bucket of the limit of a debit. The first byte of key is the kind of the cell,
+// which the functions that take a string do not expect.
 func (t *Table) cellOf(d *debit, hash uint64, key []byte, now crdt.Instant) (*cell, error) {
 	if !d.peeks {
 		return t.limitCell(d.sh, hash, key, now, d.rule)

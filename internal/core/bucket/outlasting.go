@@ -34,6 +34,8 @@ func (e *editor) followEndedPeriods(sh *shard, c *cell, rule *ratelimit.Rule, p 
 			return sums.err
 		}
 	}
+	// The amount replaces the earlier result, so a repeated call grants nothing twice. It belongs
+	// to the size of the budget, so a strict budget must compute this node's part again.
 	if rest != c.extra().outlasting {
 		c.needExtra().outlasting = rest
 		if s := c.strict(); s != nil {
@@ -65,20 +67,32 @@ type endedSums struct {
 	err    error // the first one of spent
 }
 
-// unspentTopUps returns what some consecutive periods leave of their top-ups. In each period, the
-// allowance is spent first, and then the top-ups that end with the period.
+// unspentTopUps returns what some consecutive periods, the oldest first, leave of their top-ups. In
+// each period, the allowance is spent first, then the top-ups that end with the period, and last
+// those that outlast it.
+//
+// Suppose that the 30 of the example above enter a period with an allowance of 10, and a top-up of
+// 20 that ends with that period. If the agent spends 35, that is 25 beyond the allowance. They use
+// up the 20, and 5 of the 30, so min(30, 20 + 30 − 25) = 25 pass on.
 func (s *endedSums) unspentTopUps(rule *ratelimit.Rule, periods []ratelimit.EndedPeriod) (rest int64) {
 	// rest is what the earlier periods pass on, and restEnd is the latest end of their top-ups.
+	// Amounts that pass on together are not told apart, so all of rest lasts until restEnd.
 	var restEnd int64
 	for i := range periods {
 		p := &periods[i]
-		if s.names.reset.WallMS() >= p.End { // A reset ends all top-ups.
+		// A reset ends all top-ups. It is then also later than the earlier periods, so rest is
+		// still 0.
+		if s.names.reset.WallMS() >= p.End {
 			continue
 		}
+		// A sum is named by the start of its period in seconds, or by the second after a reset
+		// within the period. A reset in the last second gives forgiven, which is −1. The period has
+		// then gone on counting under its start, which max selects.
 		name := s.name(p.Unit[0], max(s.names.between(p.Start, p.End), p.Start/1000))
 		own := s.editor.binder.topUps.Of(string(name[1:]))
 		// lasting is the amount of the top-ups that end after this period. Only they can pass on,
-		// and only as far as the spending has left them. In the example, that is min(50, 50 - 20).
+		// and only as far as the spending has left them. own.Plus(rest) is the sum of all top-ups
+		// that the period had, its own and the inherited ones.
 		var lasting int64
 		if restEnd > p.End {
 			lasting += rest

@@ -19,6 +19,11 @@ import (
 // moved token leaves the earlier period: a clock may go back, and the token would then be spent in
 // both.
 //
+// Suppose that the budget of 300 is daily, and that the rows show 240 for Monday. Tuesday then gets
+// 60, of which A's part is 20. A has 15 left of Monday. It books them as used on Monday, and adds
+// them to Tuesday, so its rights in both days together stay the same. The peers have the other 45,
+// so A asks them for 5 of Monday's rights, and moves those at a later call.
+//
 // The file uses these terms:
 //
 //   - Rights are the tokens of a strict limit that a node may spend without asking another node.
@@ -43,6 +48,9 @@ func (t *Table) WithholdsRests() bool { return t.strict.withheld.Load() != 0 }
 // d is what the call takes from the budget. An amount that no period can ever allow is an error. An
 // amount beyond d.left, the remainder according to the rows, is denied until the period ends. If
 // the rows allow the amount and only this node's rights do not, the rollover may supply rights.
+//
+// checkBudget admits nothing. Unless it denies, the caller goes on to compare the amount with the
+// rights, which then include what has rolled over.
 func (t *Table) checkBudget(d *debit, s *escrow.Account, now crdt.Instant) error {
 	switch most := d.measureBudget(); {
 	case d.amount == 0:
@@ -67,9 +75,13 @@ func (t *Table) rollOver(sh *shard, c *cell, now crdt.Instant) error {
 	}
 	period := rule.Budget.Period(now.Wall)
 	cells, err := t.periodCells(sh, c, period, now)
-	// Begin with the oldest period, so that rights can pass through several. receiving describes
-	// cells[i] with the periods before it. What it has left after spending exactly its own size is
-	// its rollover.
+	// cells[0] is the present period, and cells[i+1] precedes cells[i]. The loop begins with the
+	// oldest pair, so that rights can pass through several periods.
+	//
+	// receiving describes cells[i] with the periods before it, and before has what those have
+	// spent. Budget.Left returns size + rollover − spent. With the size in the place of spent, that
+	// is the rollover alone: 300 + 60 − 300 in the example above. The budget's bound on the
+	// rollover is already applied.
 	for i := len(cells) - 2; i >= 0; i-- {
 		var before [ratelimit.MaxCarry]int64
 		for j, earlier := range cells[i+1:] {
@@ -116,8 +128,16 @@ func (t *Table) periodCells(sh *shard, c *cell, period *ratelimit.Period, now cr
 	return cells, nil
 }
 
-// carry moves this node's part of what one period leaves to the next. If other nodes have these
-// rights, it asks them.
+// carry moves this node's part of what one period leaves to the next. whole is what the period
+// leaves to all nodes, according to the rows. If other nodes have these rights, carry asks them.
+//
+// RollOver adds the same amount to what the earlier account has used and to the rights of the later
+// one. It remembers what it has moved, so a further call moves only what the part still lacks. Late
+// rows can make whole too large, but that creates no tokens, because RollOver moves no more than
+// this node has left in the earlier period.
+//
+// The moved rights cannot be spent until the next flush has stored both cells. Otherwise, a crash
+// would return spent rights to the earlier period.
 func (t *Table) carry(sh *shard, earlier, later *cell, whole int64, now crdt.Instant) {
 	from, to := t.binder.strictOf(earlier, now), t.binder.strictOf(later, now)
 	moved, missing := to.RollOver(from, later.terms(), whole, t.node.NextFlush())

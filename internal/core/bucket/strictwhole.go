@@ -29,21 +29,27 @@ import (
 // fewCallsPerNode is the size of a node's part, in calls, up to which calls move as a whole.
 const fewCallsPerNode = 8
 
-// slowRefill is the time for the refill of one call from which the last calls of a limit matter.
+// slowRefill marks a limit as slow: it takes longer than this to refill one call.
 const slowRefill = time.Second
 
 // movesWholeCalls reports whether a limit of a size holds only a few calls of an amount, or has
 // only a few left and refills slowly. It is false for a limit of concurrency, and on a single node.
+//
+// The result chooses how this node asks for rights. A call needs the rights in either case, so a
+// wrong result cannot exceed the limit.
 func (c *cell) movesWholeCalls(s *escrow.Account, mono, amount, size int64) bool {
 	nodes := int64(s.Shares().Nodes())
 	if s.Kind() == escrow.Concurrent || nodes < 2 {
 		return false
 	}
-	// The limit refills a call sooner than a far peer can send it, and this node's part holds two
-	// calls.
+	// If the peers are far away, and the whole limit refills more than a call in two round trips,
+	// waiting for a transfer takes longer than the refill. The exception needs a part that holds at
+	// least two calls.
 	if s.OutrunsTransfers(amount) && 2*amount <= s.Capacity() {
 		return false // each call would wait for another region, so the node asks ahead instead
 	}
+	// A slow limit is judged by what it has left. On three nodes, calls of 10 are small for a limit
+	// of 1,000, because 1,000 / 24 is 41. They move as a whole once only 240 are left.
 	if s.Kind() == escrow.Refilling && c.limit().TimeFor(amount) > slowRefill {
 		size = c.wholeLeft(s, mono)
 	}
@@ -65,7 +71,8 @@ func (c *cell) movesWholeCalls(s *escrow.Account, mono, amount, size int64) bool
 //     ordinary bucket, and sets present.
 
 // usedLimit is the limit under which the bucket keeps the estimate. It refills at the rate of the
-// whole limit, and its level stays between minus the whole capacity and 0.
+// whole limit. Its Capacity is 0, and Floor is the greatest debt, so its level stays between minus
+// the whole capacity and 0. Under a limit of 300, the level −120 means that 180 are left.
 func (c *cell) usedLimit() ratelimit.Limit {
 	l := c.limit()
 	return ratelimit.Limit{Floor: l.Capacity, RateNum: l.RateNum, RateDen: l.RateDen}
@@ -87,8 +94,8 @@ func (c *cell) noteStrictUse(mono, diff int64) {
 	}
 }
 
-// setWholeLeft replaces the estimate of what the whole limit has left. The limit must be strict,
-// and present must be clear.
+// setWholeLeft replaces the estimate of what the whole limit has left: it begins with a full limit,
+// and charges the difference. The limit must be strict, and present must be clear.
 func (c *cell) setWholeLeft(mono, left int64) {
 	c.bucket = ratelimit.Bucket{}
 	c.noteStrictUse(mono, max(c.limit().Capacity-left, 0))

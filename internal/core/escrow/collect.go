@@ -20,6 +20,10 @@ import (
 // Suppose that A is 30 tokens in debt under a budget, B has 100, and C has 5. A asks each for 15,
 // and gets 15 and 5. It then asks B for the missing 10.
 //
+// The invariant is that asking creates no rights. A peer deducts and stores what it gives before it
+// answers, and this file only adds up the answers, which Account.Receive then books. So a wrong
+// amount in a question can waste a round or tokens, but cannot exceed the limit.
+//
 // A node should not take tokens that it cannot use. If a request needs more than fits into the
 // node's bucket, and the peers have too little, the tokens that do not fit would be lost. In that
 // case, the node first asks what the peers have, and takes nothing unless that is enough. It does
@@ -51,6 +55,9 @@ type Result struct {
 
 // Collect asks other nodes until they have given enough, or have nothing left. ask sends a
 // question to each node in the list, at the same time, and stores the answers in it.
+//
+// The result has an entry for each node, in which Given is the sum of all rounds. It is nil for a
+// refund.
 func (g *Transfer) Collect(nodes []crdt.NodeID, ask func([]Question)) []Result {
 	results := make([]Result, len(nodes))
 	for i, node := range nodes {
@@ -77,7 +84,10 @@ func (g *Transfer) Collect(nodes []crdt.NodeID, ask func([]Question)) []Result {
 			break
 		}
 		missing -= g.round(results, ask, func(a *Result) (need, wish int64) {
-			// Both divisions round up, so that the amounts add up to at least what is missing.
+			// Each division takes its fraction of missing − 1, rounds down, and adds 1. The amounts
+			// thus add up to more than missing − 1, and so to at least what is missing. If 10 are
+			// missing, and two peers have 60 and 20, they are asked for 9 × 60 / 80 + 1 = 7 and 9 ×
+			// 20 / 80 + 1 = 3. Three peers that have not answered yet are asked for 4 each.
 			if a.Left != unknownLeft {
 				return min(a.Left, MulDiv(missing-1, a.Left, others)+1), 0
 			}
@@ -93,7 +103,12 @@ func (g *Transfer) survey(results []Result, ask func([]Question)) {
 }
 
 // collectCall takes one call from the nodes that have the most. If another call gets their rights
-// first, it continues with the next nodes.
+// first, it continues with the next nodes. It stops as soon as the need is met, or the peers have
+// too little to meet it. The number of rounds is bounded, because a peer may report tokens and
+// still give none.
+//
+// Suppose that this node has 4 tokens of a call of 10, so that Need is 6. B has 7, and C has 5. B
+// alone covers the need, so only B is asked, and gives its 7.
 func (g *Transfer) collectCall(results []Result, ask func([]Question)) {
 	g.survey(results, ask)
 	var got int64
@@ -107,6 +122,8 @@ func (g *Transfer) collectCall(results []Result, ask func([]Question)) {
 		slices.SortStableFunc(results, func(a, b Result) int {
 			return cmp.Or(cmp.Compare(b.Left/step, a.Left/step), cmp.Compare(min(b.Left, 1), min(a.Left, 1)), cmp.Compare(a.Node, b.Node))
 		})
+		// givers is the number of nodes, from the front, that cover the need. The test above has
+		// shown that all nodes together do, so the index stays in range.
 		givers := 0
 		for covered := got; covered < g.Need; givers++ {
 			covered += results[givers].Left
@@ -169,7 +186,9 @@ type Question struct {
 	Answered bool
 }
 
-// round asks the nodes once, and returns what they gave.
+// round asks the nodes once, and returns what they gave in this round. It omits the nodes that have
+// nothing left, or have failed to answer before. amount returns the question for a node. Each
+// answer replaces that node's entry in results, except that Given accumulates.
 func (g *Transfer) round(
 	results []Result, ask func([]Question), amount func(*Result) (need, wish int64),
 ) (given int64) {

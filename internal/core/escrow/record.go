@@ -17,8 +17,9 @@ const usedMark = ^crdt.NodeID(0)
 // serve as the names of fields.
 //
 // The first mark names the node that owns the rights. A new member starts with a copy of another
-// node's records, and must not take that node's rights for its own. Each transfer has two marks
-// under the ID of the other node: what was given, and what was received.
+// node's records, and must not take that node's rights for its own. Each node with which the owner
+// has exchanged rights has two marks under its ID: all that the owner has given to it, and all that
+// the owner has received from it.
 //
 // Rights are the tokens of a strict limit that a node may spend without asking another node. The
 // other fields depend on the kind of the limit:
@@ -34,6 +35,12 @@ const usedMark = ^crdt.NodeID(0)
 //   - A budget that is not strict at present has strictPaused, the consumption when that pause
 //     began. strictDormant is set if its limit has been deleted for the whole pause, and
 //     strictEventual if a limit that is not strict has counted in it; see paused.go.
+//
+// The invariant is that a record gives a node no rights that it has spent or given away. A budget's
+// record does not contain the node's part, which follows from the list of nodes, but only what has
+// changed since. Suppose that A has a part of 300, has spent 120, has given 50 to B, and has
+// received 10 from B. Its marks are (strictMark, A), (strictUsed, 120), (B, 50) and (B, 10). After
+// a restart, A has 300 − 120 − 50 + 10 = 140 again.
 const (
 	strictMark     = usedMark - 3
 	strictUsed     = usedMark - 4 // of every budget
@@ -110,6 +117,11 @@ func Read(key string, p *ratelimit.Compiled, k *storage.Checkpoint, shares *righ
 	stored := s.readAllowance(k.Marks[slices.IndexFunc(k.Marks, isStrictMark)+1:])
 	if s.kind == Refilling {
 		s.shares = shares
+		// AtStart adds only the refill of the time for which earlier processes have provably run
+		// since the record, and what later lists of nodes have brought. A level of 50 that was
+		// stored 60 s before a crash becomes at most 110 under an unchanged part that refills 1
+		// token a second, however long the node was down. Resume lets the bucket refill from the
+		// start of this process.
 		level := shares.AtStart(k.Level, stored, &p.Limit, s.unit, s.seed)
 		s.bucket = shares.Resume(startMono, level, &p.Limit, s.unit, s.seed)
 	}
@@ -120,6 +132,8 @@ func Read(key string, p *ratelimit.Compiled, k *storage.Checkpoint, shares *righ
 // present policy, decide the kind, because the policy may have changed. The result is the instant
 // of a refilling limit's level, on a clock that runs only while the node has its part.
 func (s *Account) readAllowance(marks []storage.Mark) (stored rights.Uptime) {
+	// Every budget has strictUsed, and every limit of concurrency has strictRoster. A record with
+	// neither belongs to a refilling limit.
 	s.kind = Refilling
 	for ; len(marks) > 0; marks = marks[1:] {
 		switch number, value := marks[0].Node, int64(marks[0].Mark); {
@@ -145,6 +159,7 @@ func (s *Account) readAllowance(marks []storage.Mark) (stored rights.Uptime) {
 			stored.Roster = uint64(value)
 		case number == strictUpAge:
 			stored.Age = value
+		// Any other ID is a node if it occurs twice in a row. An unknown single mark is skipped.
 		case len(marks) > 1 && marks[1].Node == number:
 			marks = marks[1:]
 			s.allowance.Transfers = append(s.allowance.Transfers, rights.Transfer{Node: uint64(number), Given: value, Received: int64(marks[0].Mark)})
@@ -159,6 +174,15 @@ func (s *Account) readAllowance(marks []storage.Mark) (stored rights.Uptime) {
 // A node needs that for a period that began while it was away. Without a record, it would assume
 // that its peers had spent their tokens before the budget became strict, and would take its part
 // only of the remainder.
+//
+// Suppose that A and B have spent 300 of their rights to a budget of 900 while C was away. Without
+// a record, C would take a third of 600. With these marks, it has its whole part of 300, which no
+// peer can have spent.
+//
+// The marks keep the division, the unit, strictBefore and strictPaused, so that this node divides
+// the same amount as its peers, and pays for the same pause. They omit what the other node has
+// spent, carried over, given and received, which would otherwise count on both nodes. They also
+// omit strictDormant and strictEventual.
 func Unused(k *storage.Checkpoint, self crdt.NodeID) []storage.Mark {
 	at := slices.IndexFunc(k.Marks, isStrictMark)
 	if at < 0 || !slices.ContainsFunc(k.Marks, func(m storage.Mark) bool { return m.Node == strictUsed }) {

@@ -23,6 +23,10 @@ import (
 // The invariant is that nodes with the same parts derive the same target charge, in whichever
 // order the parts have arrived, as long as they agree on whether the hold has expired.
 //
+// That holds because join keeps the latest state of each node's part, by the total order After, and
+// because State and Used do not depend on the order of the parts: any settlement outranks any
+// cancellation, and the usage is a maximum.
+//
 // Suppose that A opens a hold of 100 tokens. During a partition, B settles it with 60, and C
 // cancels it. When the parts meet, the hold is settled on every node, and its target charge is 60.
 // If the last write won instead, the cancellation could erase usage that B has confirmed.
@@ -175,7 +179,7 @@ type Hold struct {
 
 	unwrittenRetry *Retry // for the next segment
 
-	charged Amount // what the rights of this node contain for the hold, if it has the custody
+	charged Amount // what this node's rights to strict limits have paid for the hold; see custody.go
 	tracked bool   // charged is set
 }
 
@@ -207,7 +211,10 @@ func (h *Hold) expires() (latest int64) {
 }
 
 // since returns the instant at which the hold took its amount from the buckets of this node, in
-// mono ns.
+// mono ns. A bucket lowers a refund by the tokens that its refill has replaced since then.
+//
+// A closed hold from the archive has no such instant. It gets the latest possible one, after which
+// nothing has been refilled, so its refund is not lowered.
 func (h *Hold) since() int64 {
 	if h.arrived == 0 {
 		return math.MaxInt64 // Only a correction changes a closed hold, and it returns all that was booked twice.
@@ -233,7 +240,13 @@ func (h *Hold) State(mono int64) State {
 	return s
 }
 
-// targetCharge is the amount that the hold must contribute to consumption.
+// targetCharge is the amount that the hold must contribute to consumption; see the table above. A
+// hold of 100 with a reported usage of 60 counts 100 while it is open, and 60 once it is settled.
+// With a usage of 130, it counts 130 in both states.
+//
+// classified keeps these totals. It only adds their split into classes of tokens, such as input and
+// output, for limits that weigh them. Its second argument says whether the held amount still
+// counts.
 func (h *Hold) targetCharge(mono int64) Amount {
 	used := h.Used()
 	switch s := h.State(mono); {
@@ -261,7 +274,8 @@ func (h *Hold) part(n crdt.NodeID) *Part {
 	return nil
 }
 
-// needPart returns the part of a node, which it adds if there is none.
+// needPart returns the part of a node, which it adds if there is none. A new part has used and
+// booked nothing, and repeats the latest expiry, so it changes nothing about the hold.
 func (h *Hold) needPart(n crdt.NodeID) *Part {
 	if p := h.part(n); p != nil {
 		return p
@@ -335,9 +349,17 @@ func (h *Hold) tooLate(mono int64, late time.Duration) bool { return mono >= h.d
 // corrector returns the node that corrects the booked amounts. That is the present node with the
 // smallest ID among those that have acted on the hold after it was opened. Without one, it is the
 // opener, and then the first present member. Nodes with the same view choose the same corrector.
+//
+// Only one node may correct, because each would book the whole difference. Suppose that A opens a
+// hold of 100, and that B and C each settle it with 60 and book −40. The rows then show 20, and B
+// books the missing 40. If C did so, too, they would show 100.
+//
+// members are in ascending order. The result is 0 if no node is present.
 func (h *Hold) corrector(members []crdt.NodeID, present func(crdt.NodeID) bool) crdt.NodeID {
 	var acted []crdt.NodeID
 	for i := range h.Parts {
+		// Another node has a part only if it has acted. The opener has one from the beginning, so
+		// it counts only if it has ended the hold or reported usage.
 		if p := &h.Parts[i]; p.Node != h.Opener || p.Settled || p.Cancelled || p.Used != (Amount{}) {
 			acted = append(acted, p.Node)
 		}

@@ -19,6 +19,10 @@ import (
 // capacity, written Ĝ, is the median, 1,000. The ledger, which records the share of each node,
 // gives A 30 %. The bucket of A then refills at 300 tokens a second; see adoptLocked.
 //
+// The ledger guarantees that the shares in use never add up to more than 100 %, because a node
+// gives a share up before another node can use it. So the rates add up to at most Ĝ. While the
+// nodes disagree on Ĝ, the bound is the greatest of their values.
+//
 // take decides a request against that bucket. tick runs about once a second: it updates the
 // estimate from the reports about the downstream, plans the rates of the agents, and publishes this
 // node's statement, which tells the other nodes its demand and its share.
@@ -37,8 +41,8 @@ import (
 //   - A ticket is the claim of a waiting request on tokens that this node fetches from other nodes.
 //   - A quiet agent is one that is expected to stay within its guarantee.
 //   - The tuner adjusts the queue delay, the reserve and the growth of the rate; see tuner.go.
-//   - A node is in a minority if it reaches less than half of the members. Its part is then at most
-//     an equal one.
+//   - A node is in a minority if it reaches less than half of the members, or the half without the
+//     smallest node ID. Its part is then at most an equal one.
 
 // Pool is this node's part of the capacity of a downstream.
 type Pool struct {
@@ -207,10 +211,12 @@ func (p *Pool) adoptLocked(now int64) {
 		// pool stays exact, or its bucket would lack a millionth of the last token of a burst.
 		part *= 1 - 1e-9
 	}
+	// limitGrowth may slow the rise from the present rate, and never returns more than part.
 	p.resizeLocked(now, p.tuner.limitGrowth(part, p.rate), p.occupancy)
 }
 
-// take decides a request that adds demand tokens to the demand.
+// take decides a request for d.Tokens µtok. demand is what the request adds to the demand, in whole
+// tokens. A retry may add less than it asks for.
 //
 // d.Fits means that the agent's own bucket has the tokens. A request that does not fit is denied,
 // and is no demand on the pool. d.Counted means that the request is repeated after a wait for other
@@ -227,6 +233,8 @@ func (p *Pool) take(now int64, d *Draw, demand float64, tier mlrefill.Tier) Draw
 		p.tuner.observe(now, d.Tokens, demand, tier, p)
 	}
 	switch {
+	// Spend and Take each take all the tokens or none, so exactly one source pays. A transfer has
+	// already paid for the tokens of a ticket. Take refuses if the level is too low for the tier.
 	case d.Fits && (d.Ticket.Spend(now, d.Tokens) || p.part.Take(now, d.Tokens, tier)):
 	case d.Fits && p.mayOverdrawLocked(now, d.Tokens, tier):
 		p.part.Charge(now, d.Tokens)
@@ -249,6 +257,13 @@ func (p *Pool) take(now int64, d *Draw, demand float64, tier mlrefill.Tier) Draw
 // A guessed limit is a lower rate that mlrefill.Downstream has inferred from a backlog, from errors
 // or from a spent quota. The bucket shrinks with the rate. A guaranteed request may take it into
 // debt by as much as it has shrunk.
+//
+// Suppose that a guess lowers Ĝ from 1,000 to 600 tokens a second, that this node has 30 % of it,
+// and that the queue delay is 0.5 s. The bucket shrinks from about 150 tokens to 90, so depth is
+// 400 × 180 / 600 × 0.5 = 60. At a level of 10, a request for 70 passes, and leaves −60.
+//
+// The refill must repay that debt, so the overdraft allows a burst, but no higher rate. The burst
+// is about what the bucket would have allowed without the guess.
 func (p *Pool) mayOverdrawLocked(now, n int64, tier mlrefill.Tier) bool {
 	withheld := p.withheldLocked()
 	if tier != mlrefill.Guaranteed || withheld == 0 || p.agreed == 0 {
@@ -322,7 +337,9 @@ func (p *Pool) waitFor(now int64, n int64) time.Duration {
 func (p *Pool) giveBack(now int64, n int64, isGuaranteed bool, k *Ticket) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !k.giveBack(n) { // the bucket has kept no room for the tokens of a ticket
+	// The tokens of a ticket return to the ticket. The bucket has kept no room for them, and would
+	// lose what does not fit.
+	if !k.giveBack(n) {
 		p.part.Refund(now, n)
 	}
 	tokens := float64(n) / ratelimit.Token
@@ -366,6 +383,9 @@ func (p *Pool) tick(pl *planner, now int64, seconds float64, writes []Write) []W
 	return writes
 }
 
+// setMembersLocked applies a new list of members. A new pool opens without waiting for a member
+// that is away and has never published a statement. A node in a minority takes no member for away,
+// or both sides of a partition could open the pool, each with the whole capacity.
 func (p *Pool) setMembersLocked(m *Members, now int64) {
 	var away []uint64
 	if !m.Minority { // in a minority, this node is the unreachable one

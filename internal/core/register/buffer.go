@@ -15,6 +15,10 @@ import (
 // invariant is that a register leaves the buffer only when the disk has it, so that a read never
 // finds an older state than an earlier read did.
 //
+// The steps of a flush are in flush.go. EndFlush empties flushing and sets completed in one step,
+// under the buffer's lock. If the flush fails, RevertFlush returns its writes to pending, except
+// where a later write of the key waits there.
+//
 // A caller can read the disk before it takes the state lock, and confirm the result under the lock
 // from memory alone. Suppose that it finds no key k while the next flush is number 8. Any later
 // write of k enters flush 8 or a later one, and stays in the buffer until that flush completes. So
@@ -53,7 +57,7 @@ type write struct {
 	// fresh reports that the disk has nothing under the key, so a flush need not look for its
 	// former place in the index.
 	fresh bool
-	// former is that place, if it is known.
+	// former is that place. If it is zero and fresh is not set, the flush reads it from the disk.
 	former place
 	// isFreed reports that FreeDeleted has nothing left to do for this tombstone.
 	isFreed bool
@@ -74,6 +78,8 @@ func placeOf(key string, reg *crdt.Register) place {
 // bytes is about what the write takes in memory.
 func (w *write) bytes() int { return 256 + len(w.key) + len(w.reg.Value) }
 
+// get returns the newest state of a register in the buffer. A register that waits to be dropped is
+// still found, until its flush has ended. The caller holds b.mu.
 func (b *buffer) get(key string) (crdt.Register, bool) {
 	if w := b.pending[key]; w != nil {
 		return w.reg, true
@@ -114,8 +120,13 @@ func (b *buffer) put(w *write) {
 // stage puts a write in the place of an earlier one that no flush has taken yet.
 //
 // The disk will never see the earlier write, so next takes over what that write owed: the report of
-// a change, the timer, and the removal of the former place. next becomes own only if it still
-// belongs to this run, and not if a peer's register has replaced the own write.
+// a change, the timer, and the removal of the former place. It also takes over own, unless a peer's
+// register has replaced the own write: the flush must not give that register a seq of this run. run
+// is the run of this process.
+//
+// Suppose that the disk lists k under a peer's seq 5, a write with seq 6 waits, and next has seq 7.
+// The flush must remove the entry 5, because 6 has never reached the index. So fresh and former
+// come from the waiting write, even if next has its own values.
 func (b *buffer) stage(next *write, run crdt.Origin) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -131,7 +142,8 @@ func (b *buffer) stage(next *write, run crdt.Origin) {
 }
 
 // storedPlace returns the place that a register has on disk after the flush in progress, if memory
-// knows it.
+// knows it, and otherwise the zero place. It assumes that this flush succeeds. If the flush fails,
+// RevertFlush clears the former place of the later write.
 func (b *buffer) storedPlace(key string) place {
 	if w := b.flushing[key]; w != nil {
 		if w.drop {
@@ -236,6 +248,8 @@ func (a Absence) Proven() bool { return a.keys != nil }
 // Absent looks for keys that probably do not exist. It reads memory first: a register that leaves
 // memory before the disk is read is on the disk by then.
 func (s *Store) Absent(keys []string) Absence {
+	// The number is read before the keys. A write that the loop misses is then staged after this
+	// line, and so enters this flush or a later one.
 	flush := s.node.NextFlush()
 	for _, key := range keys {
 		if s.buffer.has(key) {
@@ -248,8 +262,12 @@ func (s *Store) Absent(keys []string) Absence {
 	return Absence{keys, flush}
 }
 
-// StillAbsent reports whether the keys still do not exist: whatever was staged since the lookup is
-// still in memory, and does not include them.
+// StillAbsent reports whether the keys are proven to be still absent. false means that the caller
+// must look again, and not that a key exists.
+//
+// With a.flush 8 and completed 7, whatever was staged since the lookup is still in the buffer, so
+// the buffer decides. With completed 8, a write may have left it for the disk. The zero Absence has
+// the flush 0, and so always gives false.
 func (s *Store) StillAbsent(_ commit.Tx, a Absence) bool {
 	s.buffer.mu.Lock()
 	defer s.buffer.mu.Unlock()

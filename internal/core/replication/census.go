@@ -124,7 +124,12 @@ func (s *State) peerInfo(tx commit.Tx, p *peer) MemberInfo {
 	return m
 }
 
-// poll counts the members that take part, and how many of them are reached.
+// poll counts the members that take part, and how many of them are reached. Former members never
+// take part.
+//
+// The result has two tests. most needs more than half of the members. Majority also accepts exactly
+// half, if that half has the smallest node ID. If A and B are cut off from C and D, neither side
+// has most, and only A and B have the Majority.
 func (c Census) poll(takesPart, isReached func(*MemberInfo) bool) (q Quorum) {
 	for i := range c {
 		if m := &c[i]; m.Participation != Former && takesPart(m) {
@@ -156,7 +161,9 @@ func (c Census) Voters() (all, alive int) {
 // minCopies makes a confirmed write survive the loss of any one disk, however many members have stopped.
 const minCopies = 2
 
-// Majority returns the number of copies that replicas=majority needs.
+// Majority returns the number of copies that replicas=majority needs. With five voters, that is 3,
+// all on voters. If four of them stop, it is 2: one on the remaining voter, and one on any other
+// member, such as one that has returned and waits for its vote.
 func (c Census) Majority() int { return max(c.Votes(), min(c.Members(), minCopies)) }
 
 // Votes returns how many of those copies must be on voters.
@@ -182,7 +189,12 @@ func (c Census) Tolerated() int {
 }
 
 // admits reports whether this node may vote. It must know every confirmed write, and it must not
-// give a second group of nodes a majority. Having caught up with most voters ensures both.
+// give a second group of nodes a majority. Having caught up with most voters ensures both, because
+// a confirmed write is on most voters, too, and the two sets have a voter in common.
+//
+// This node, c[0], is not a voter yet. isCaughtUp is true for this node, and for a member that has
+// lately named its changes, all of which this node has. mayBeAhead is true for a member that is in
+// contact, and may have changes that this node lacks.
 //
 // A node that returns with its data needs less in two cases:
 //
@@ -207,6 +219,8 @@ func (c Census) admits(isCaughtUp, mayBeAhead func(*MemberInfo) bool) bool {
 	if voters.reached == 0 && c.count(hasUnseenData) > 0 {
 		return false
 	}
+	// A cluster has no voters at its first start, and after all members have stopped. Only the test
+	// above then delays the vote.
 	if voters.members == 0 || voters.most() {
 		return true
 	}
@@ -214,6 +228,13 @@ func (c Census) admits(isCaughtUp, mayBeAhead func(*MemberInfo) bool) bool {
 	if !hadData(&c[0]) {
 		return false // A blank node cannot have the second copy of a write.
 	}
+	// serving has the voters and the members that have returned with their data, this node among
+	// them.
+	//
+	// It is not enough to lack only one voter. Suppose that A is the only voter, and confirms a
+	// write with a second copy on C, while B and C wait for their votes. B is then cut off from
+	// both. It lacks only one voter, but also lacks the write. B is one of three serving members,
+	// so it waits.
 	serving := c.poll(hadData, isCaughtUp)
 	lacksOneVoter := voters.reached == voters.members-1
 	hasHalfOfVoters := 2*voters.reached >= voters.members
@@ -233,6 +254,7 @@ func (c Census) mayStopWaiting() bool {
 // members is enough, too.
 const minVoters = 3
 
+// guardsKeys reports whether a member counts for the majority of revocation.
 func guardsKeys(m *MemberInfo) bool { return !m.Newcomer && !m.Abstains }
 
 func heardWithin(maxSilence time.Duration) func(*MemberInfo) bool {
@@ -248,7 +270,8 @@ func (c Census) ReachesMajority(maxSilence time.Duration) bool {
 	return voters.Majority() || voters.members < minVoters && all.Majority()
 }
 
-// mayAbstain reports whether revocation can do without this node.
+// mayAbstain reports whether revocation can do without this node: at least minVoters other members
+// go on counting, and this node reaches a majority at present.
 func (c Census) mayAbstain() bool {
 	voters := c.poll(guardsKeys, heardWithin(voteSilence))
 	return voters.members > minVoters && voters.Majority()
@@ -261,12 +284,17 @@ const quorumMemory = 24 * time.Hour
 // failed some time ago. Only a peer that was heard since then counts as reached: when a partition
 // begins, the peers of the other side are found to have failed one after the other, and each would
 // vouch for the failure of those before it.
+//
+// Suppose that C is cut off from A and B, and that gossip has reported A as failed, but not B yet.
+// If B counted, C would take itself and B for two of three, and release A's share. But C has not
+// heard B since A's failure, so C is one of three.
 func (c Census) mayTakeShares(sinceFailure time.Duration) bool {
 	// A member counts if it was alive within quorumMemory, has not left, and has had a vote. A peer
 	// that abstains since a clean stop does not count, but this node always counts itself.
 	takesPart := func(m *MemberInfo) bool {
 		return m.wasAlive && m.State != PeerLeft && !m.Newcomer && (m.Self || !m.Abstains)
 	}
+	// One nanosecond less excludes a peer that was last heard at the very instant of the failure.
 	q := c.poll(takesPart, heardWithin(sinceFailure-time.Nanosecond))
 	return q.Majority()
 }

@@ -60,6 +60,10 @@ func (m *formerMembers) since(n crdt.NodeID) int64 { return max(m.left[n], m.for
 // refuses reports whether a run belongs to a node that may not come back: one that was
 // forgotten, or that was started again on its data after it had left. No member has waited
 // for its acknowledgements since, so it may lack what was collected.
+//
+// Suppose that a process of C starts at 9:00, and leaves at 10:00. That run began before the leave,
+// so it may still deliver its last rows. A process that starts on the same disk at 11:00 is
+// refused. If C was forgotten, both are refused.
 func (m *formerMembers) refuses(run crdt.Run) bool {
 	left := m.left[run.Node]
 	return m.forgotten[run.Node] != 0 || left != 0 && run.Started > left
@@ -78,10 +82,13 @@ func (m *formerMembers) reason(n crdt.NodeID) string {
 
 // follow applies the register of a member, and reports whether it ends the membership.
 //
-// Leave and Forget are the only writers of this register, and neither deletes it, so no membership
-// resumes. A tombstone or an unknown value ends no membership. Each write replaces an earlier
-// leave, so that a node which has left and is then forgotten counts only as forgotten. A forgetting
-// stays in memory whatever follows it.
+// The invariant rests on the writers: only Leave and Forget write this register, and neither
+// deletes it. So the two returns of false, for a tombstone and for an unknown value, do not occur
+// for a node that has left, and the deletion from m.left resumes no membership.
+//
+// That deletion matters if a node leaves and is then forgotten: it moves from m.left to
+// m.forgotten. In the opposite order, it stays in m.forgotten, so this process goes on refusing all
+// its runs.
 func (m *formerMembers) follow(n crdt.NodeID, reg *crdt.Register, now crdt.Instant) (ended bool) {
 	delete(m.left, n)
 	if reg.Deleted {
@@ -154,7 +161,8 @@ func (s *State) Leave(now crdt.Instant) (wait commit.Wait, err error) {
 	return s.regs.Set(now, memberKey(s.self), crdt.Register{Value: []byte(memberLeft)})
 }
 
-// memberChanged follows a member's control register.
+// memberChanged follows a register of a member. followStop handles the registers about stops and
+// votes, and the remainder of the function handles the end of a membership.
 func (s *State) memberChanged(tx commit.Tx, key crdt.RegisterKey, reg crdt.Register) {
 	if s.followStop(tx, key.Name, &reg) {
 		return
@@ -166,6 +174,9 @@ func (s *State) memberChanged(tx commit.Tx, key crdt.RegisterKey, reg crdt.Regis
 	if n == s.self {
 		s.call(tx, func(h *Hooks) func(commit.Tx) { return h.Left })
 	}
+	// From here on, Others omits n, so collection does not wait for its acknowledgements. All its
+	// runs count as ended, and learnRun seals any that become known later. PeerLeft releases the
+	// share of each limit that the buckets have held back for n.
 	s.acks.Forget(n)
 	s.runs.sealAll(n, tx.Now.Wall)
 	if p := s.peers[n]; p != nil && n != s.self {
@@ -195,6 +206,8 @@ func (s *State) learnRun(tx commit.Tx, run crdt.Run) {
 	}
 	known := s.runs.all[run.Origin]
 	known.learned = cmp.Or(known.learned, tx.Now.Mono)
+	// startedAfter is a total order, so of two processes under one identity, exactly one is
+	// replaced.
 	if run.Node == s.self && startedAfter(s.runs.of(run.Origin), s.runs.of(s.node.Run)) {
 		s.replaced.Store(true)
 	}
@@ -208,7 +221,8 @@ func (s *State) learnRun(tx commit.Tx, run crdt.Run) {
 func (s *State) Replaced() bool { return s.replaced.Load() }
 
 // WrittenOnCopy reports whether another process of this node has written a register after this
-// process had started.
+// process had started. An ordinary predecessor had ended by then, so the writer has run beside this
+// process, on a copy of the data.
 func (s *State) WrittenOnCopy(_ commit.Tx, reg *crdt.Register) bool {
 	if reg.Origin == s.node.Run || s.runs.of(reg.Origin).Node != s.self {
 		return false

@@ -22,6 +22,13 @@ import (
 // release C's share. C reaches only itself, and goes on holding back the shares of A and B. If C
 // released them, too, each side would admit the whole limit.
 //
+// Of two equal sides, the one with the smallest node ID has the majority. The rule has two
+// exceptions. A peer that has stopped cleanly consumes nothing, so every node releases its share as
+// soon as gossip reports that. And a peer that has not been alive for a day does not count for the
+// majority, so after a day of partition, C releases the shares, too.
+//
+// A share is held back again when gossip reports the peer as alive.
+//
 // This does not concern strict limits, whose parts never move because of silence; see package
 // rights.
 
@@ -45,6 +52,7 @@ func (s *State) ExpiryTime(tx commit.Tx) int64 {
 		}
 	}
 	slices.Sort(clocks)
+	// This is the lower median. Of four clocks, it is the second, which three of them have reached.
 	return min(tx.Now.Wall, clocks[(len(clocks)-1)/2])
 }
 
@@ -59,7 +67,7 @@ const (
 	PeerUnknown PeerState = iota // known from the store only, not seen since the start
 	PeerAlive
 	PeerFailed // unreachable; its share of every bucket is held for a while
-	PeerLeft   // left permanently; its share is released at once
+	PeerLeft   // stopped cleanly, or is a former member; its share is released at once
 )
 
 func (s PeerState) String() string {
@@ -146,7 +154,8 @@ func (t *memberTable) setPeerState(p *peer, s PeerState, now crdt.Instant) {
 	p.setState(s, now)
 }
 
-// countMembers publishes how many nodes share the buckets.
+// countMembers publishes how many nodes share the buckets: this node, and each peer whose share is
+// held.
 func (t *memberTable) countMembers() {
 	members := 1
 	for _, p := range t.peers {
@@ -172,18 +181,24 @@ func (t *memberTable) otherMembers() []crdt.NodeID {
 	return nodes
 }
 
-// releaseShares releases the shares of peers that failed some time ago, on the side that
-// has the majority, and returns how many.
+// releaseShares releases the shares of the peers whose failure is at least as old as after, if this
+// node has the majority. It returns how many it has released.
 func (s *State) releaseShares(tx commit.Tx, after time.Duration) (released uint64) {
 	now := tx.Now
+	// A peer counts for the majority for a day after lastAlive, so that time must be current.
 	for _, p := range s.peers {
 		if p.state == PeerAlive {
 			p.lastAlive = now.Wall
 		}
 	}
 	for _, p := range s.peers {
+		// A peer that is known only from the disk counts as failed since this process loaded it.
+		// Otherwise, a peer that was already down at that time would keep its share.
 		failed := p.state == PeerFailed || p.state == PeerUnknown
 		due := failed && p.facts.Released.Load() == held && now.Mono-p.failedAt >= after.Nanoseconds()
+		// mayTakeShares counts this node and the peers that it has heard since p failed. It is not
+		// enough that gossip lists a peer as alive, because gossip reports the peers beyond a
+		// partition one after the other.
 		if due && s.Census(tx).mayTakeShares(time.Duration(now.Mono-p.failedAt)) {
 			p.facts.Release(now.Mono)
 			released++

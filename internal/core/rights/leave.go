@@ -31,6 +31,8 @@ import (
 //   - A declaration is what one node publishes about its rosters. To announce a roster is to list
 //     it there. r.own is the declaration of this node.
 //   - The rosters in use of a node are the last one that it knows as agreed, and all later ones.
+//   - A budget is a limit for each period, such as a day. A roster divides the budgets of the
+//     periods that begin at or after its From.
 //   - A node is stopped if its process has shut down cleanly, and gone if it has left the cluster
 //     for good.
 //   - A closed node has lost its rights, because its disk was copied or restored. A frozen node
@@ -173,10 +175,14 @@ func (s *Declaration) outside() *Roster {
 // hasLeft reports whether a node has given up its part in the roster of a version, for all periods
 // to which x applies.
 //
-// z is the agreed roster without the node. It must lie between the two versions: it has then ended
-// the node's part in the earlier roster, and x does not precede it. A roster applies to the budgets
-// of the periods that begin at or after its From. If x began before z, the node might still have
-// its old part of the periods in between.
+// If so, x can be agreed without the node's announcement. z is the agreed roster without the node.
+// Suppose that C has stated roster 5 as z, with the From Tuesday 00:00, and that x is roster 7:
+//
+//   - version must precede z. C has given up its part in roster 4. But if C has returned and roster
+//     6 lists it, C may use that part, while this node still has its old declaration.
+//   - z must precede x. C's statement serves only the rosters that replace z.
+//   - z must not begin after x. If x applied from Monday 00:00, it would divide Monday's budget
+//     again, of which C may have spent its old part.
 func (r *Rosters) hasLeft(node, version uint64, x *Roster) bool {
 	s := r.declaration(node)
 	if s == nil {
@@ -186,7 +192,8 @@ func (r *Rosters) hasLeft(node, version uint64, x *Roster) bool {
 	return z != nil && version < z.Version && z.Version < x.Version && z.From <= x.From
 }
 
-// staying returns the nodes that have not left the roster of a version.
+// staying returns the nodes that have not left the roster of a version. The version 0 precedes all
+// rosters, and serves for a list of nodes that is not a roster.
 func (r *Rosters) staying(nodes []uint64, version uint64, x *Roster) []uint64 {
 	left := func(id uint64) bool { return r.hasLeft(id, version, x) }
 	if !slices.ContainsFunc(nodes, left) {
@@ -195,9 +202,14 @@ func (r *Rosters) staying(nodes []uint64, version uint64, x *Roster) []uint64 {
 	return slices.DeleteFunc(slices.Clone(nodes), left)
 }
 
-// deciders returns the members that must announce a roster which replaces one with a gone node.
-// Nodes outside are not needed if this node has a part, because a competing roster then needs the
-// announcement of this node.
+// deciders returns the members that must announce x if it replaces a roster with a gone node. A
+// gone node announces nothing, so it cannot keep two sides of a partition from each agreeing on a
+// successor, and using the whole limit. The members must do that instead.
+//
+// Suppose that the last roster lists A and B, that B is gone, and that C and D are outside. A needs
+// neither of them: A has a part, so any competing roster needs A's announcement, too. C has no
+// part, and so has no such veto. It needs the announcements of all members. Otherwise, if A were
+// gone as well, C and D could each agree on a roster alone.
 func (r *Rosters) deciders(x *Roster) []uint64 {
 	if !r.Agreed() || r.own.outside() != nil {
 		return r.members
@@ -263,7 +275,8 @@ func (r *Rosters) settled(x *Roster) bool {
 }
 
 // earliestFrom returns the earliest From of a roster that needs no announcement of the nodes
-// outside.
+// outside. hasLeft must hold for each of them, so that is the latest From of their rosters: if C is
+// outside from Monday on and D from Tuesday on, it is Tuesday.
 //
 // It ignores a From of math.MaxInt64, which no roster can reach. A node publishes that value after
 // it has handed over the budgets of all future periods, in order to leave for good.
