@@ -94,6 +94,9 @@ func (bn *binder) beginBucket(c *cell, now crdt.Instant) {
 }
 
 // rebindLocked does the work of bindLocked. since is when the policy arrived, in mono ns.
+//
+// A cell without a level gets the bucket of an unknown agent, from which leaveStrict deducts what
+// was used while the limit was strict. A cell with a level keeps its bucket, which is resized.
 func (bn *binder) rebindLocked(c *cell, now crdt.Instant, since int64) {
 	old := c.policy
 	bn.bindPolicy(c, now)
@@ -111,10 +114,13 @@ func (bn *binder) rebindLocked(c *cell, now crdt.Instant, since int64) {
 		// is used.
 		c.bucket.Resize(min(now.Mono, since), &old.Limit, c.limit(), bn.view.Load())
 		// The policy may have changed while this node was down. The peers have then admitted calls
-		// at the higher rate, so the bucket gets the refill that it has missed.
+		// at the higher rate, and their rows are about to be charged here. So the bucket gets the
+		// refill that it has missed: 540 tokens if the node was down for 60 s, and the rate rose
+		// from 1 to 10. The time of the change is unknown, so the whole absence counts.
 		if bn.absence.IsCatchingUp(since) {
 			c.bucket.Refund(min(now.Mono, since), c.limit(), bn.view.Load(), bn.absence.missedRefill(&old.Limit, c.limit()))
 		}
+		// Period is the length of a fixed window. Align puts its boundaries on the wall clock.
 		if old.Limit.Period != c.limit().Period {
 			c.bucket.Align(now.Mono, now.Wall, c.limit())
 		}
@@ -154,12 +160,16 @@ func (bn *binder) bindAdaptive(c *cell, now crdt.Instant) {
 
 // bindRights follows a change of a bucket's policy. It comes before any consumption under the new
 // one, so that a budget knows what was consumed without rights.
+//
+// If 300 of a budget of 900 are consumed when it becomes strict, strictOf opens the account with
+// that reading, and three nodes get 200 each. When a budget stops being strict, Pause notes the
+// reading, so that the account can pay for the consumption in between if it becomes strict again.
+// Pause does nothing for other kinds.
 func (bn *binder) bindRights(c *cell, now crdt.Instant) {
 	switch s := c.strict(); {
 	case c.policy.Strict:
-		// The rights are the tokens of a strict limit that this node may spend. They cannot wait
-		// for the first call if they depend on the present state: the consumption of a budget, the
-		// level of a limit that was eventual, or existing rights.
+		// The account cannot wait for the first call if it depends on the present state: the
+		// consumption of a budget, the level of a limit that was eventual, or existing rights.
 		if c.strictKind() == escrow.Periodic || c.present || s != nil {
 			bn.strictOf(c, now)
 		}
@@ -189,6 +199,9 @@ func (c *cell) bindKeptCredit(set *policy.Set) {
 
 // strictOf returns the rights to the strict limit that a bucket belongs to, by the present shares
 // and policies. Called with the shard locked and the policy bound.
+//
+// An existing account keeps what it has spent, given and received, and Follow only gives it this
+// node's present part. A limit that has changed its kind needs a new account.
 func (bn *binder) strictOf(c *cell, now crdt.Instant) *escrow.Account {
 	shares, s := bn.shares.Load(), c.strict()
 	if s != nil && s.Follows(shares, c.bound) {
@@ -207,8 +220,10 @@ func (bn *binder) strictOf(c *cell, now crdt.Instant) *escrow.Account {
 
 // newStrict begins the state of a bucket without a record of its rights.
 //
-// A rate limit that was eventual until now keeps its level: if 40 of 100 tokens are left, the node
-// starts with its part of the 40, and not of the 100.
+// A rate limit that was eventual until now keeps its level: if 40 of 100 tokens are left, each of
+// two nodes starts with at most 20, and not with 50. From then on, c.bucket decides nothing, and
+// setWholeLeft makes it an estimate of what all nodes have left. Open ignores left for a limit that
+// does not refill.
 func (bn *binder) newStrict(c *cell, shares *rights.Shares, now crdt.Instant) *escrow.Account {
 	left := c.limit().Capacity
 	wasEventual := c.present && c.strictKind() == escrow.Refilling
@@ -220,10 +235,12 @@ func (bn *binder) newStrict(c *cell, shares *rights.Shares, now crdt.Instant) *e
 	return escrow.Open(c.key(), c.terms(), shares, now.Mono, left)
 }
 
-// leaveStrict sets the level of a new bucket whose limit was strict until now.
+// leaveStrict sets the level of a new bucket whose limit was strict until now, and drops the
+// account. A budget never gets here, because it has no level, so its account survives.
 //
 // The node knows only its own rights, and assumes that the others have used the same fraction of
-// theirs. If it has 10 left of its part of 50, a bucket of 100 begins with 20.
+// theirs. If it has 10 left of its part of 50, the new bucket of 100 is charged 80, and begins with
+// 20. A debt counts as no tokens left.
 func (bn *binder) leaveStrict(c *cell, now crdt.Instant) {
 	s := c.strict()
 	if s == nil {
@@ -255,6 +272,8 @@ func (bn *binder) lastReset(rule *ratelimit.Rule, owner []byte) crdt.HLC {
 	if !bn.epochs.Any() || rule.Prepaid() {
 		return 0
 	}
+	// A key begins with one byte that is not part of the name. The tenant, a zero byte and the
+	// agent or group follow.
 	name := placement(owner)[1:]
 	if rule.Scope == ratelimit.ScopeGroup {
 		var space [2*keySpace + crdt.MaxNameBytes]byte
@@ -293,9 +312,10 @@ func (bn *binder) evictable(c *cell, now crdt.Instant, crowded bool) bool {
 	if c.kind != crdt.KindBucket || c.policy.CountsOnly || c.bucket.Level(now.Mono, c.limit(), bn.view.Load()) >= 0 {
 		return true
 	}
-	// The bucket is in debt. Its level may include predictions, which are tokens that peers are
-	// expected to have consumed, but have not reported yet. The record on disk keeps the debt but
-	// omits the predictions, and a debtor must not gain by that.
+	// The bucket is in debt, and stays unless the shard is crowded. Even then it stays if its level
+	// includes predictions, which are tokens that peers are expected to have consumed, but have not
+	// reported yet. The record on disk omits those: a level of −30 with 20 predicted would come
+	// back as −10, and a debtor must not gain by that.
 	return crowded && !c.bucket.HasPredictions()
 }
 

@@ -20,8 +20,12 @@ import (
 // that cell. The call first captures the cell itself. Flush 8 thus has the 10, and flush 9 has the
 // 5.
 //
-// If the commit fails, RevertFlush makes the cells dirty again. Publish sends changed rows to the
-// peers without a flush, while the disk accepts nothing.
+// If the commit fails, RevertFlush makes the cells dirty again. The own row in memory keeps what
+// was captured. A row is a total, so flush 9 then writes 15, and a peer that has already received
+// the 10 adds only 5.
+//
+// Publish sends changed rows to the peers without a flush, while the disk accepts nothing. Their
+// cells stay dirty, so a later flush stores them.
 //
 // The file uses these terms:
 //
@@ -97,6 +101,9 @@ func (fl *Flusher) BeginFlush(tx commit.Tx, stamp Stamp, seq uint64, full bool) 
 			fl.cells.takeDeferredLocked(&fl.cells.shards[i])
 		}
 	}
+	// The dirty cells carry this generation of the flush, which is unrelated to the generation of a
+	// row. After Advance, a cell that becomes dirty gets another one. So captureIfDueLocked, which
+	// precedes each change, can tell whether a cell still has to be captured into sh.capturing.
 	generation := generationOf(fl.node.NextFlush())
 	fl.node.Advance(tx, 1)
 	for i := range fl.cells.shards {
@@ -115,6 +122,9 @@ func (fl *Flusher) BeginFlush(tx commit.Tx, stamp Stamp, seq uint64, full bool) 
 		k.list, sh.dirty = sh.dirty, k.list
 		sh.urgent = sh.urgent[:0]
 		sh.counted = false
+		// Each cell gets the seq of its position in the list, whoever captures it. With the base
+		// 10, three cells get 11, 12 and 13. A cell whose own row has not changed leaves its seq
+		// unused.
 		seq += uint64(len(k.list))
 		sh.capturing, sh.flushing = k, k
 		c.captures = append(c.captures, k)
@@ -288,9 +298,12 @@ func (fl *Flusher) Publish(now crdt.Instant, seq uint64, p *Publishing) (rows []
 
 // waitsForDisk reports whether the own row must not be published without a flush. The rows of
 // counters and of usage always wait, because they belong to registers in the same flush, such as
-// the claim of an event or the expiry of a counter. The row of a bucket waits only if it may not
-// leave before its fsync, for example under a reserve mark. Even that row leaves if last is set,
-// which means that the process ends.
+// the claim of an event or the expiry of a counter.
+//
+// The row of a bucket waits only if it may not leave before its fsync, for example under a reserve
+// mark. If the peers had an unstored row with 10 tokens, and the start after a crash charged the
+// mark of 15, those 10 would count twice. Even that row leaves if last is set, which means that the
+// process ends: the node may never start again, and the 10 would then be lost.
 func (c *cell) waitsForDisk(last bool) bool {
 	return c.kind != crdt.KindBucket || !last && c.leavesAfterSync()
 }
@@ -348,8 +361,11 @@ func (fl *Flusher) UnstoredRows(from, upto, pushed uint64, last bool) (rows []cr
 		sh.mu.Lock()
 		for _, list := range sh.unsaved() {
 			for _, c := range list {
-				// Complete pages have covered the seqs up to pushed, but not a row that still needs
-				// to be sent again. A later row has left only if it need not wait for the disk.
+				// Only a row that has left already, or may leave now, belongs in the result.
+				// Suppose that pushed is 20. A row with the seq 18 was in a complete page, unless
+				// it has the flag resend: the complete pages have then omitted it, because it waits
+				// for the disk, and a flush will give it a new seq. A row with the seq 22 was in no
+				// complete page, and is included unless it waits for the disk.
 				sent := !c.resend
 				if c.own.Seq > pushed {
 					sent = !c.waitsForDisk(last)
@@ -362,6 +378,7 @@ func (fl *Flusher) UnstoredRows(from, upto, pushed uint64, last bool) (rows []cr
 		sh.mu.Unlock()
 	}
 	slices.SortFunc(rows, func(a, b crdt.Entry) int { return cmp.Compare(a.Seq(), b.Seq()) })
+	// A cell can be both in the running flush and dirty again, so its row may be listed twice.
 	return slices.CompactFunc(rows, func(a, b crdt.Entry) bool { return a.Seq() == b.Seq() })
 }
 
@@ -411,8 +428,9 @@ func (fl *Flusher) revertShard(sh *shard, k *capture, pushed bool) {
 		c.more.annexesStale = true
 	}
 	for _, m := range k.marks {
-		// The next flush asks for the mark again, unless the mark belongs to an earlier generation
-		// of the row.
+		// The mark has not been raised, so no call has relied on it. The next flush asks for it
+		// again, unless it belongs to an earlier generation of the row. A call that needs a higher
+		// mark then asks for one itself.
 		if m.cell.own.Birth == m.birth {
 			marks := &m.cell.needExtra().marks
 			marks.want = max(marks.want, m.mark)
@@ -434,6 +452,11 @@ func (fl *Flusher) revertShard(sh *shard, k *capture, pushed bool) {
 }
 
 // DeleteMarks makes the batch of a flush delete all reserve marks. After an error, some may stay.
+//
+// The rows in that batch must have everything that the marks stand for, or a crash would forget
+// admitted calls. That holds for the last flush of a clean stop, and for the flush in which a start
+// charges the marks. The store does not list the marks that this batch raises, so the loop deletes
+// those.
 func (fl *Flusher) DeleteMarks(c Changes, batch *storage.Batch) error {
 	for i := range c.captures {
 		for _, raised := range c.captures[i].marks {

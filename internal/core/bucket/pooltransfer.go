@@ -27,6 +27,11 @@ import (
 //  4. The repeated call presents its ticket through drawOf, and the pool admits or denies it without
 //     a second wait. dropTickets then removes the ticket from the request.
 //
+// The invariant is that the pool pays for an admitted call once. In step 3, the 40 tokens leave the
+// buckets of the pool, for example A's 30 and 10 from B. The repeated call spends them from the
+// ticket, and not from the bucket. The call's own limits are charged only then. If one of those
+// denies it, the tokens in the ticket expire, so the pool admits less, and never more.
+//
 // Demand is the number of tokens that calls ask for, from which the pool forecasts its load. A
 // repeated call must not count as demand again, or the pool would see 80 tokens in the example.
 
@@ -51,9 +56,18 @@ type ticket struct {
 }
 
 // drawOf describes the i-th debit of a call to its pool. tokens is the amount of the debit, and
-// level is what the debit's own bucket holds. In the result, Await is the amount for which the call
-// may wait, and stays 0 if the request forbids waiting. Counted is set if an earlier attempt of the
-// call has already counted this debit as demand.
+// level is what the debit's own bucket holds. In the result:
+//
+//   - Tokens is what the pool pays. That is less than the debit if the caller has bounded it by
+//     PoolTokens.
+//   - Fits and Spare compare the whole debit with its own bucket. The pool denies a debit that does
+//     not fit. It lets one wait only if Spare covers the agent's calls that wait already.
+//   - Await is the amount for which the call may wait, and stays 0 if the request forbids waiting.
+//     The pool ignores it if the debit has a ticket.
+//   - Ticket is the call's ticket of this pool. It has the payment for all the call's debits of
+//     that pool, and each spends its own amount.
+//   - Counted is set if an earlier attempt of the call has already counted this debit as demand.
+//     Retry means that the client has sent the request before, and was denied.
 func drawOf(q *ratelimit.Request, p *refill.Pool, i int, tokens, level int64) refill.Draw {
 	d := refill.Draw{Tokens: tokens, Fits: level >= tokens, Spare: level - tokens, Retry: q.Retry}
 	if q.PoolTokens != 0 {
@@ -73,15 +87,19 @@ func drawOf(q *ratelimit.Request, p *refill.Pool, i int, tokens, level int64) re
 	return d
 }
 
-// repeatAfter makes the caller repeat a call after the transfer that its i-th debit waits for.
+// repeatAfter makes the caller repeat a call after the transfer that its i-th debit waits for. The
+// caller has returned what the earlier debits have drawn, so the repetition draws them again. Their
+// demand stays counted: if the debit 1 waits, counted is 2, and only the debits from 2 on add
+// demand.
 func repeatAfter(q *ratelimit.Request, p *refill.Pool, i int, k *refill.Ticket, out *Outcome) {
 	q.Pending = append(q.Pending, &ticket{Ticket: k, pool: p, counted: i + 1})
 	out.Again, out.Wait = true, out.Wait.Join(commit.Wait{Peers: k.Ended()})
 }
 
-// repeatedTooEarly reports whether a ticket of a call is still undecided, and then makes the
-// caller wait again. That happens in a batch, which waits for only one of its transfers. A node
-// that stops runs no transfers, so the number of waits is limited.
+// repeatedTooEarly reports whether a ticket of a call is still undecided, and then makes the caller
+// wait again. That happens in a batch, which waits for only one of its transfers. A node that stops
+// runs no transfers, so the number of waits is limited. After the last one, the undecided ticket
+// pays nothing, and the pool decides by this node's bucket.
 func repeatedTooEarly(q *ratelimit.Request, out *Outcome) bool {
 	for _, pending := range q.Pending {
 		if k, ok := pending.(*ticket); ok && !k.Decided() && k.waits < escrow.MaxTries {

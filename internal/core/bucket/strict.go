@@ -21,6 +21,10 @@ import (
 // waits for the transfer and repeats the call, which takeStrict then pays. If A is cut off, the
 // call stays denied, although the rows show 300 tokens left: B and C may be spending theirs.
 //
+// The caller holds the bucket's lock from checkStrict until takeStrict, so no other call or peer
+// can take the rights in between. A charge that cannot be refused may still make the rights
+// negative, which is a debt; see adjustRights.
+//
 // The node also books each call in its row, as for any other limit, so that all nodes can report
 // what the whole limit has left.
 //
@@ -35,6 +39,10 @@ import (
 //     no rights.
 //   - An account is closed if this node has no part of the limit at present. It is unanswered if a
 //     node with a part did not answer the last transfer.
+//   - The credit of a request is what its transfers have brought beyond the room in this node's
+//     bucket. The givers have deducted it, but it is not in the account, so only that request can
+//     spend it.
+//   - A hold reserves an amount for a call that still runs, and returns the unused rest later.
 
 // strictTable is what all strict limits of this node share.
 type strictTable struct {
@@ -63,9 +71,9 @@ func (c *cell) terms() escrow.Terms {
 	return escrow.Terms{Policy: c.policy, Generation: c.bound, ToppedUp: c.addedTo(c.policy.Rule), Spent: c.spent()}
 }
 
-// allowStrictLocked is the fast path for an agent whose only limit is strict. It allows the
-// request if this node has the rights. It returns false if the request needs a look at the whole
-// plan.
+// allowStrictLocked is the fast path for an agent whose only limit is a strict rate. It returns
+// true if it has allowed the request from this node's rights, or has told the caller to repeat it.
+// After false, it has taken nothing, and the general path decides.
 func (t *Table) allowStrictLocked(
 	sh *shard, c *cell, now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect, out *Outcome,
 ) bool {
@@ -82,14 +90,18 @@ func (t *Table) allowStrictLocked(
 	if s.Shares().Frozen() {
 		return false
 	}
-	// The call would pass the mark on the disk up to which this node may admit calls. If it has the
-	// rights, coverLocked asks for a higher mark, and the caller repeats the call after that flush.
+	// With the durability `reserve`, this node admits calls only up to a mark on the disk, and this
+	// call would pass that mark. If it has the rights, coverLocked asks for a higher mark and
+	// returns false, and the caller repeats the call after that flush. Nothing is taken until then.
 	if limit.Durability == ratelimit.Reserve && c.ownConsumed()+uint64(n) > c.more.marks.mark {
 		return s.Left(now.Mono) >= n && !t.coverLocked(sh, c, n, out)
 	}
 	if !s.Take(now.Mono, n) {
 		return false
 	}
+	// Take has paid for the call, and the following steps take no further rights. noteRightsDeficit
+	// records what the bucket lacked before the call, for the return of holds. bookLocked adds n to
+	// the row. SpendKept lowers the amount that the account withholds from peers for waiting calls.
 	c.noteRightsDeficit(s, now, n)
 	t.strict.noteUse()
 	t.bookLocked(sh, c, now, uint64(n))
@@ -140,6 +152,8 @@ func (t *Table) rightsOf(d *debit, now crdt.Instant, q *ratelimit.Request) (c *c
 	if !c.policy.Strict || (c.strictKind() == escrow.Concurrent) != (d.c == nil) {
 		return c, nil, nil // the policy changes this very moment
 	}
+	// A limit of concurrency is never charged. Instead, each check counts the occupied places anew:
+	// the places of this node's open holds, and of its leases; see escrow/places.go.
 	if s = t.binder.strictOf(c, now); s.Kind() == escrow.Concurrent {
 		s.Occupy(t.openPlaces(c, s), t.opts.Holds.Leased(now, s.Leases()))
 	}
@@ -161,6 +175,8 @@ func (t *Table) checkStrict(d *debit, now crdt.Instant, q *ratelimit.Request) er
 	case s.Kind() == escrow.Concurrent:
 		t.checkHolds(d, now, q)
 	default:
+		// d.left estimates what all nodes have left of a rate. It serves the answer and the waiting
+		// time, and admits nothing.
 		d.left = max(c.wholeLeft(s, now.Mono), s.Left(now.Mono)+transferOf(q, c).Credit())
 		if d.amount > d.size {
 			err = &LimitError{Rule: d.rule}
@@ -170,7 +186,8 @@ func (t *Table) checkStrict(d *debit, now crdt.Instant, q *ratelimit.Request) er
 		return err
 	}
 	d.transfer = transferOf(q, c)
-	// The credit is what earlier transfers have brought for this request alone.
+	// This test of the node's own rights keeps the invariant. A call of 120 with rights of 100
+	// lacks 20, and passes when a transfer has brought a credit of 20.
 	missing := d.amount - s.Left(now.Mono) - d.transfer.Credit()
 	switch {
 	case s.Shares().Frozen():
@@ -187,8 +204,8 @@ func (t *Table) checkStrict(d *debit, now crdt.Instant, q *ratelimit.Request) er
 		}
 		d.verdict, d.wait, d.rights = denied, t.waitForRights(d, s, now), s
 		d.transfer = t.prepareTransfer(c, d, now, q, missing)
-	// The rights were just carried over from the previous period, and a crash would return them
-	// there.
+	// The rights were just carried over from the previous period, and that move is not on the disk
+	// yet. A crash would return them there, where they could be spent again.
 	case s.AwaitsFlush(t.node.Durable()):
 		d.verdict = denied
 		d.wait = time.Millisecond
@@ -229,7 +246,8 @@ func (t *Table) waitForRights(d *debit, s *escrow.Account, now crdt.Instant) tim
 	return max(ceilMillis(wait), time.Millisecond)
 }
 
-// takeStrict takes a debit that was checked. Tokens that arrived for this request come first.
+// takeStrict takes a debit that was checked. It spends the request's credit first. Of a call of 120
+// with a credit of 20, the account pays 100, and the row records all 120.
 func (t *Table) takeStrict(d *debit, now crdt.Instant) commit.Wait {
 	n := d.amount - d.transfer.Spend(d.amount)
 	t.adjustRights(now, d.c, n)
@@ -253,6 +271,12 @@ func (t *Table) prepareNextCall(c *cell, s *escrow.Account, now crdt.Instant, am
 }
 
 // adjustRights changes what this node has spent of a bucket, if its limit is strict.
+//
+// A positive diff is charged even if the rights do not cover it, as for a call that has used more
+// than its hold. If A has 10 and is charged 30, collectDebt asks the other nodes for the 20, so
+// that they do not spend those, too. A negative diff adds rights, so the caller must make sure that
+// only one node returns that amount. A refund that any node may receive goes through refundRights
+// instead.
 func (t *Table) adjustRights(now crdt.Instant, c *cell, diff int64) {
 	if c.policy == nil || !c.policy.Strict {
 		return

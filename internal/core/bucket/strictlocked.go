@@ -22,6 +22,9 @@ import (
 // A budget therefore counts as locked only if the nodes have lacked the rights in all their
 // answers for a minute, while its rows and its size stayed the same. Until then, it is a suspect.
 //
+// This file moves no rights, and decides no call. Its result only tells the operator, who can ask
+// for the division.
+//
 // The file uses these terms:
 //
 //   - Rights are the tokens of a strict limit that a node may spend without asking another node.
@@ -75,6 +78,10 @@ func (t *Table) observeRights(c *cell, s *escrow.Account, now crdt.Instant) {
 	}
 	state, l := c.budgetState(s), &t.strict.suspects
 	isKnown := !s.Closed() && !s.Unanswered()
+	// LeftElsewhere adds up the last answers of the other nodes. With 800 of 900 spent, rights of
+	// 30 here and 70 elsewhere are enough, and 30 and 60 are not. A debt counts as 0, here and in
+	// each answer, so only rights that no node has raise a suspicion: with −20 here and 100
+	// elsewhere, the 100 can still be spent.
 	lacksRights := max(s.Left(now.Mono), 0)+s.LeftElsewhere() < state.size-state.spent
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -106,7 +113,12 @@ func (t *Table) suspicionOf(c *cell) (seems, is bool) {
 	return seems, seems && have.isLocked()
 }
 
-// ReviewLocks asks the other nodes again about the budgets that seem locked. Call it once a second.
+// ReviewLocks asks the other nodes again about the budgets that seem locked, so that the minute can
+// pass without further calls. Call it once a second.
+//
+// Survey only asks what the nodes have left, and its answers reach observeRights. A node without
+// others knows all rights itself. A suspect is dropped if its state has changed or its period has
+// ended.
 func (t *Table) ReviewLocks(now crdt.Instant) {
 	for _, key := range t.strict.suspects.takeDue(now.Mono) {
 		var isSuspected bool
@@ -125,6 +137,7 @@ func (t *Table) ReviewLocks(now crdt.Instant) {
 			case t.Requests.Available():
 				t.Requests.Start(s.Survey(key))
 			}
+			// false tells edit that the cell needs no flush.
 			return false
 		})
 		if !isSuspected {

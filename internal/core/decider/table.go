@@ -9,17 +9,18 @@ import (
 // that, it derives the order of the deciding nodes. A member that gossip lists as alive, but that
 // does not answer, is passed over: the next member in the order gets its names.
 //
-// The invariant is that every such change ends this node's lease, by raising view. Suppose that
-// the order for a name is A, B, C, and that B passes over A. B is now first, but may lack A's last
-// decisions. So B needs a new lease, for which it fetches the decisions of the members that it
-// reaches; see lease.go.
+// The invariant is that every such change ends this node's lease, by raising view: a lease is valid
+// only in the view in which its round of greetings began. Suppose that the order for a name is A,
+// B, C, and that B passes over A. B is now first, but may lack A's last decisions. So B needs a new
+// lease, for which it fetches the decisions of the members that it reaches. B and C refuse that
+// lease while their promises to A run, so A's lease has ended by then; see lease.go.
 //
 // The file uses these terms:
 //
 //   - A name is what one node at a time decides about, such as a key or a pool. A hash of the name
 //     gives the order of the members.
-//   - A lease is this node's right to decide for a short time. The members grant it by promising
-//     not to go on without this node until some time after its end.
+//   - A lease is this node's right to decide for 1 s. It greets the members, and each grants the
+//     lease by promising not to go on without this node for 2 s.
 //   - An epoch is a number that this node keeps for each peer, and sends with each write to it. It
 //     rises when this node goes on without the peer. The peer learns the new epoch with its next
 //     lease, and then refuses the earlier writes.
@@ -91,6 +92,8 @@ func (t *Table) peer(m Member) *peer {
 	return p
 }
 
+// beginEpoch gives a peer an epoch that this node has never issued, so even a peer that was dropped
+// from the table and returns cannot get an earlier one. A running promise stays in promisedUntil.
 func (t *Table) beginEpoch(p *peer) {
 	t.epochs++
 	p.epoch = t.epochs
@@ -131,20 +134,29 @@ func (t *Table) NoteCandidacy(m Member, s Candidacy) {
 	if s.Stamp > next.Stamp {
 		next = s
 	}
+	// The phase counts even without a newer stamp. A process that has taken over the member's
+	// address reports the member as Stopped, and does not know its stamp.
 	next.Phase = max(p.candidacy.Phase, s.Phase)
 	if next != p.candidacy {
 		p.candidacy = next
 		t.view++
 	}
-	// A member that does not want to decide releases this node from its promise.
+	// A member that does not want to decide releases this node from its promise: SetCandidacy has
+	// ended its lease before it said so. A late message cannot release a newer promise. If the
+	// member rested with stamp 3, and has greeted with stamp 4 since, next stays the candidacy with
+	// stamp 4.
 	if !next.Claims() {
 		p.promisedUntil = 0
 	}
 }
 
-// PassOver notes that a member has not answered. From the returned time on, the member executes no
-// write that this node has sent so far: its lease ends before this node's promise does, and its
-// next lease has the new epoch.
+// PassOver notes that a member has not answered. From the returned time on, which may be in the
+// past, the member executes no write that this node has sent so far.
+//
+// Suppose that A has a lease until 1.0 s, for which this node has promised until 2.0 s, and that a
+// write with epoch 4 is on its way to A. PassOver begins epoch 5, and returns 2.0 s. A executes a
+// write only under a lease that has the write's epoch. Each lease with epoch 4 has ended by then,
+// and each later reply of this node has epoch 5 or more.
 func (t *Table) PassOver(now int64, m Member) (fenced int64) {
 	p := t.peer(m)
 	t.beginEpoch(p)
@@ -180,7 +192,8 @@ func (t *Table) LongestSilence(now int64) (longest time.Duration) {
 // Epoch returns the epoch that a write to a member has to name.
 func (t *Table) Epoch(m Member) uint64 { return t.peer(m).epoch }
 
-// Candidates returns the members to ask about a name, in their order. They include this node.
+// Candidates returns the members to ask about a name, in their order. They include this node, and
+// members that start or rest. Such a member declines, and the caller asks the next one.
 func (t *Table) Candidates(name string) []Member {
 	members := make([]Member, 0, len(t.peers)+1)
 	for _, p := range t.peers {
@@ -193,7 +206,8 @@ func (t *Table) Candidates(name string) []Member {
 	return members
 }
 
-// IsFirst reports whether no member before this node claims a name.
+// IsFirst reports whether no reachable member before this node claims a name. That can be true on
+// two nodes at once, so a node decides only if it also has a lease.
 func (t *Table) IsFirst(name string) bool {
 	return !slices.ContainsFunc(t.peers, func(p *peer) bool {
 		return p.reachable() && p.candidacy.Claims() && compare(p.Node, t.self.Node, name) < 0
@@ -201,6 +215,11 @@ func (t *Table) IsFirst(name string) bool {
 }
 
 // HasMajority reports whether this node reaches most of the live members that have not stopped.
+// lead is those that it reaches, itself included, minus the silent ones, so two of four are not
+// enough.
+//
+// A member that gossip lists as dead counts for neither side. Once the sides of a partition list
+// each other as dead, each side therefore has a majority of its own.
 func (t *Table) HasMajority() bool {
 	lead := 1
 	for _, p := range t.peers {

@@ -21,6 +21,11 @@ import (
 // that it has forgotten. The invariant is that it ignores each part of an unknown hold up to that
 // expiry, and that the number is on the disk before any such part is deleted.
 //
+// If that number is 12:00 in the example, and the hold expired then, A ignores its own part when it
+// arrives again. The number may also pass a hold that is still in memory, because that hold waits
+// for a correction, or because the clocks differ. Such a hold goes on receiving parts. A restart
+// drops it as a whole, so the node never acts on a remnant.
+//
 // With the default Times, a hold that expires at 12:00 can be settled until 12:05, and is kept
 // until 12:06, because clocks may differ by a minute. It then stays until this node has what all
 // members did up to that time, they have its own part, and the hold needs no correction. That wait
@@ -39,7 +44,8 @@ import (
 //     see eviction.go.
 //   - It is forgotten when t.forgotten covers its expiry.
 
-// Expire ends the open holds that have expired.
+// Expire ends the open holds that have expired. It refunds nothing: for a hold that cancels on
+// expiry, updateState finds that too much is booked, and one node books the refund as a correction.
 func (t *Table) Expire(mono int64) {
 	for len(t.open) > 0 && t.open[0].at <= mono {
 		h := t.open[0]
@@ -73,7 +79,8 @@ func (t *Table) forgetFrom(h *Hold, at int64) {
 	heap.Push(&t.ended, endedHold{at, h.ID})
 }
 
-// forgetExcess keeps the ended holds within MaxEnded.
+// forgetExcess keeps the ended holds within MaxEnded. It does not know what the members have, so it
+// passes 0 for heard and acked, as if it had heard nothing.
 func (t *Table) forgetExcess(mono int64) {
 	if t.endedCount > t.MaxEnded {
 		t.forgetEnded(mono, 0, 0)
@@ -104,8 +111,14 @@ func (t *Table) forgetEnded(mono, heard, acked int64) {
 			continue
 		}
 		// agreed means that this node has all that the members did until the hold could be
-		// forgotten, and that they have stored this node's part. Without that, the hold waits for
-		// Times.Cut, or until the table is crowded.
+		// forgotten, and that they have stored this node's part. Without the first, a settlement
+		// that is still on its way would be ignored here. Without the second, a member could lack
+		// this node's part when it is deleted. A hold that is not agreed waits for Times.Cut, or
+		// until the table is crowded.
+		//
+		// Forgetting without agreement keeps the invariant, because drop raises t.forgotten in any
+		// case. It can cost a correction, so that a double refund stays. Even a crowded table
+		// forgets no hold before e.at, so no hold goes while it can be settled.
 		agreed := heard >= e.at && acked >= times.flushedAt && (h == nil || !h.dirty)
 		due := e.at <= mono && (agreed || mono-e.at >= t.Times.Cut.Nanoseconds())
 		crowded := t.endedCount > t.MaxEnded
@@ -114,7 +127,8 @@ func (t *Table) forgetEnded(mono, heard, acked int64) {
 			return
 		}
 		heap.Pop(&t.ended)
-		// Nobody corrects a forgotten hold, so look at this one again later.
+		// Nobody corrects a forgotten hold, so look at this one again later. That wait, too, ends
+		// after Times.Cut, or when the table is crowded.
 		if h != nil && h.uncorrected && !crowded && mono-h.due < t.Times.Cut.Nanoseconds() {
 			t.forgetFrom(h, mono+t.Times.Skew.Nanoseconds())
 			continue
@@ -123,7 +137,8 @@ func (t *Table) forgetEnded(mono, heard, acked int64) {
 	}
 }
 
-// drop forgets an ended hold.
+// drop forgets an ended hold. expires is the latest expiry in its parts, so t.forgotten covers all
+// of them.
 func (t *Table) drop(id ID, expires int64) {
 	t.remove(id)
 	t.forgotten = max(t.forgotten, expires)
@@ -145,6 +160,7 @@ func (t *Table) remove(id ID) {
 // set if it is this node's own value. FinishLoading drops all forgotten and evicted holds, because
 // the disk may have only some of their parts.
 func (t *Table) FinishLoading(forgotten int64, saved bool) {
+	// −1 is below every expiry, so a value that is not this node's own counts as unsaved.
 	t.forgotten, t.savedForgotten = forgotten, -1
 	if saved {
 		t.savedForgotten = forgotten
@@ -156,6 +172,9 @@ func (t *Table) FinishLoading(forgotten int64, saved bool) {
 func (t *Table) dropForgotten() {
 	for id, h := range t.byID {
 		if h.expires() <= t.forgotten || t.Evicted(id) {
+			// A settled hold can look open if the disk has only its opener's part. remove takes
+			// only ended holds, so end it first, which books nothing. The time 0 does not matter,
+			// because the hold goes at once.
 			if !h.ended {
 				t.end(h, 0)
 			}

@@ -79,7 +79,7 @@ func (t *Table) CheckSettle(now crdt.Instant, h *Hold, s *Settlement) (repeated 
 }
 
 // Settle applies a settlement that passed CheckSettle. If priced is set, price is the price of its
-// usage. After an error nothing has changed.
+// usage. After an error nothing has changed, or the store has stopped; see book.
 func (t *Table) Settle(now crdt.Instant, rows Rows, h *Hold, s *Settlement, price rating.Nano, priced bool) error {
 	used := s.reported(h)
 	if !s.MoneyGiven {
@@ -87,6 +87,8 @@ func (t *Table) Settle(now crdt.Instant, rows Rows, h *Hold, s *Settlement, pric
 	}
 	classes := s.split(h, used.Tokens)
 	err := t.change(now, rows, h, func(p *Part) {
+		// A settlement names totals, so a repeated or late one never lowers the usage. classes
+		// divides the tokens into input and output, for the buckets that weigh those differently.
 		p.Used = p.Used.atLeast(used)
 		p.Used.split = classes
 		p.Settled = p.Settled || s.Final
@@ -134,8 +136,10 @@ func (t *Table) Cancel(now crdt.Instant, rows Rows, h *Hold) error {
 	return err
 }
 
-// change changes this node's part of a hold, and books the difference between the new target
-// charge and what all nodes have booked. After an error nothing has changed.
+// change changes this node's part of a hold, and books the difference between the new target charge
+// and what all nodes have booked. In the example at the top, B knows A's 100, so it books 60 − 100
+// = −40. If the settlement is repeated at a node that has both parts, the difference is 0. After an
+// error, the part is as before.
 func (t *Table) change(now crdt.Instant, rows Rows, h *Hold, change func(p *Part)) error {
 	var backup [4]Part
 	parts, due := append(backup[:0], h.Parts...), h.due
@@ -150,8 +154,10 @@ func (t *Table) change(now crdt.Instant, rows Rows, h *Hold, change func(p *Part
 	p := h.needPart(t.Node)
 	change(p)
 	diff := h.targetCharge(now.Mono).minus(h.booked())
-	// While the nodes divide the strict budgets again, each computes its part from the rows, so the
-	// rows must stand still. Correct books the difference later.
+	// An operator can have the budgets of strict limits divided among the nodes again. Each node
+	// then computes its share from the rows, so the rows must stand still. The part still records
+	// the change, but with the same Booked, so the hold counts as uncorrected, and Correct books
+	// the difference later.
 	if t.postpones(now.Mono, h) {
 		diff = Amount{}
 	}
@@ -162,9 +168,12 @@ func (t *Table) change(now crdt.Instant, rows Rows, h *Hold, change func(p *Part
 	p.Booked = p.Booked.plus(diff)
 	p.Version++
 	t.markDirty(h)
+	// update sets h.uncorrected if the booked sum differs from the target charge, and lists the
+	// hold for Correct. It does the same when a part of another node arrives.
 	t.update(now, h)
 	// The metrics follow only the rows of the agent's own bucket. A deleted bucket means that the
-	// agent was deleted, so nothing was booked there, even if the bucket of a team has changed.
+	// agent was deleted. Book has then skipped the agent's rows, so the metrics have seen no change
+	// to subtract, even if the bucket of a team has changed.
 	for _, bucket := range h.Buckets {
 		if rows.Deleted(bucket) {
 			diff.Tokens = 0
@@ -174,7 +183,9 @@ func (t *Table) change(now crdt.Instant, rows Rows, h *Hold, change func(p *Part
 	return nil
 }
 
-// book adds diff to what the rows of this node contain for the hold.
+// book adds diff to what the rows of this node contain for the hold. A part has one booked amount
+// for all buckets, so it cannot describe an error after the first of them. Such an error stops the
+// store.
 func (h *Hold) book(now crdt.Instant, rows Rows, diff Amount) error {
 	var err error
 	booked := false
@@ -207,6 +218,11 @@ func (h *Hold) eachBucket(diff Amount, add func(key string, n int64)) {
 // Correct books what is missing for the holds whose booked amounts differ from their target
 // charge, if this node is the one that corrects them. members are all members in ascending order,
 // this node included.
+//
+// A correction is a change that alters nothing in the part but its booked amount. In the example at
+// the top, B books 60 − 20 = 40, so that its part has 0, and the parts have 100 + 0 − 40 = 60. Two
+// nodes that disagree about who is present may both correct. The parts then show 100 when they
+// meet, and the hold is corrected again.
 func (t *Table) Correct(now crdt.Instant, rows Rows, members []crdt.NodeID, present func(crdt.NodeID) bool) {
 	waiting := t.corrections
 	t.corrections = nil
@@ -231,9 +247,12 @@ func (t *Table) Correct(now crdt.Instant, rows Rows, members []crdt.NodeID, pres
 func (t *Table) NeedsCorrection() bool { return len(t.corrections) > 0 }
 
 // Missing returns what the rows of each bucket lack until a correction, because two nodes have each
-// refunded the unused rest of a hold. When the nodes divide a strict budget again, they count that
-// amount as spent. It then does not enter their rights, which are the tokens that a node may spend
-// without asking another node.
+// refunded the unused rest of a hold. In the example at the top, that is 60 − 20 = 40.
+//
+// When the nodes divide a strict budget again, they count that amount as spent. It would otherwise
+// enter their rights, which are the tokens that a node may spend without asking another node, and
+// stay there: a correction changes only the rows. Rows that are too high are left out, because they
+// only make the rights smaller.
 func (t *Table) Missing(mono int64) map[string]int64 {
 	missing := make(map[string]int64)
 	for _, h := range t.corrections {

@@ -17,6 +17,10 @@ import (
 // ended, as a Past, and a Timeline derives the agent's stints from these records: the periods in
 // which its teams stayed the same.
 //
+// The invariant is that an agent has exactly one stint at each instant, so that its usage counts
+// for one team. Timeline turns the records of each policy into spans, which are its successive
+// places, and Stints finds for each instant the policy that matched the agent then.
+//
 // Two nodes can move a member at once. If A moves it from "search" to "ads" at 12:00, and B, which
 // has not seen that, moves it to "sales" at 12:05, both record that "search" has ended. B's Move
 // shows that it does not follow A's, so the timeline puts "ads" into the five minutes between
@@ -150,13 +154,18 @@ type candidate struct {
 	match  Place // without the parent
 }
 
-// Timeline returns the timeline of a tenant from its present policies, and its past in the order
-// in which it was recorded.
+// Timeline returns the timeline of a tenant from its present policies and its past, which must be
+// in the order of Until. Each record becomes a span from the end of the policy's previous one, and
+// the present place lasts until math.MaxInt64, which is forever.
 func (s *Set) Timeline(tenant string, past []Past) *Timeline {
 	present := s.Policies(tenant)
 	t := &Timeline{spans: make(map[string][]span, len(present)), exact: make(map[string][]candidate, len(present))}
 	last := make(map[string]*Move) // by policy
 	for _, p := range s.of(tenant).underPresentNames(past) {
+		// A record says where the policy was, as its own node saw that. In the example at the top,
+		// A's move has the version 5, and B's follows the version 3, so B had not seen it. B's
+		// record then gets the place that A's move has begun. The spans are "search" until 12:00,
+		// "ads" until 12:05, and then the present place.
 		if before := last[p.Policy]; before != nil && p.Move != nil && p.Move.Follows < before.Version {
 			p.Place = before.Next // the node of this move had not seen the one before
 			p.Move.ParentID = before.NextParentID
@@ -196,9 +205,14 @@ func (s *Set) Timeline(tenant string, past []Past) *Timeline {
 // have now.
 func (t *tenant) underPresentNames(past []Past) (places []Past) {
 	later := make(map[string]string)
-	// The identity gives the present name, unless the policy was deleted after until and then
-	// created again. Otherwise, the recorded renames give it: the loop goes backwards, so later has
-	// the renames that came after each record.
+	// present returns today's name of a policy that a record, made at until, calls name. Normally,
+	// the identity gives it: "search" becomes "discovery" after a rename. A policy that is deleted
+	// now keeps its last name.
+	//
+	// The identity is of no use if the record has none, or if the policy was deleted at until or
+	// later and then created again, because the identity then belongs to the new policy. The
+	// recorded renames give the name instead. The loop goes backwards, so later has the renames
+	// that came after each record.
 	present := func(name, id string, until int64) string {
 		if r := t.records[id]; r != nil && (!r.exists() || r.stamps.Deleted.Version.WallMS() < until) {
 			return cmp.Or(t.names[id], r.policy.Name)
@@ -207,6 +221,8 @@ func (t *tenant) underPresentNames(past []Past) (places []Past) {
 	}
 	for _, p := range slices.Backward(past) {
 		if p.RenamedTo != "" {
+			// A rename records no identity, so only the later renames apply. After "a" to "b" and
+			// "b" to "c", later maps both "a" and "b" to "c".
 			later[p.Policy] = present(p.RenamedTo, "", 0)
 			continue
 		}
@@ -261,6 +277,10 @@ func (t *Timeline) MayHaveMembers(prefix string) bool {
 }
 
 // Stints returns the teams that an agent has had.
+//
+// Each round reads the teams at one instant, and goes on to the earliest end of the spans that it
+// has read, including those of policies that did not match. No other span can change the result
+// before then. In the example at the top, the rounds are at the beginning of time, 12:00 and 12:05.
 func (t *Timeline) Stints(agent string) (stints Stints) {
 	teamID := ""
 	for at := int64(math.MinInt64); at != math.MaxInt64; {
@@ -286,6 +306,8 @@ type instant struct {
 	teamID   string // of the last policy that has matched
 }
 
+// span returns the place of a policy at this instant, and lowers next to its end. After the last
+// span of a deleted policy, the result is the zero span, which matches no agent.
 func (v *instant) span(policy string) span {
 	for _, s := range v.spans[policy] {
 		if v.at < s.until {
@@ -296,6 +318,8 @@ func (v *instant) span(policy string) span {
 	return span{}
 }
 
+// teams returns the agent's team and the teams above it. The bounds on the loop end a chain of
+// parents that is too long or has a cycle.
 func (v *instant) teams(agent string) (teams []string) {
 	team := v.parentOf(agent)
 	for team != "" && len(teams) < ratelimit.MaxChain && !slices.Contains(teams, team) {

@@ -19,7 +19,12 @@ import (
 // Suppose that A and B each have half of a pool of 100 tokens a second, and A gives a tenth of the
 // pool to B. A goes down to 40 when publishLocked makes the statement, and B goes up to 60 when
 // hear merges it. The invariant is that the giver lowers its rate before the receiver raises its
-// own. The tokens that belong to the share move from bucket to bucket in the same way.
+// own. The caller stores a statement before it sends it, so A stays at 40 after a crash, too.
+//
+// The tokens that belong to the share move in the same order. A has given a fifth of its share, so
+// it takes 2 of its 10 tokens from its bucket, and B adds them. A statement has the totals of the
+// shares and tokens that its node has ever given in a ledger, and the receiver adds only their
+// growth. So a repeated statement adds nothing, and the next one makes up for a lost one.
 //
 // A tick is one periodic update of a pool, and p.window counts the tokens that callers have asked
 // for (offered) and got (admitted) since the last one. Reports are the outcomes of calls, from
@@ -92,9 +97,10 @@ func (p *Pool) publishLocked(now int64, seconds float64) (mlrefill.Statement, bo
 	hasReports := p.feedback.lastOutcomes != 0 && now-p.feedback.lastOutcomes < feedbackTimeout
 	hasDemand := p.window.offered > 0 || p.lastWindow.offered > 0 || p.peersExpectDemandLocked()
 	idle := !hasDemand && !hasReports && p.ledger.Settled()
-	// The first statement is always due, and so is each one while the nodes change to a new ledger,
-	// which means that it is not settled. Otherwise, a node without peers sends none, and an idle
-	// node one in each quietStatement.
+	// The first statement is always due. So is each one while the ledger is not settled, which
+	// means that the nodes change to a new ledger: they can close the old one only when all have
+	// announced the new one. Otherwise, a node without peers sends none, and an idle node one in
+	// each quietStatement.
 	if m.count() == 1 && p.ledger.Settled() && p.exchange.sent != 0 || idle && p.exchange.sent != 0 && now-p.exchange.sent < quietStatement {
 		return mlrefill.Statement{}, false
 	}
@@ -115,6 +121,9 @@ func (p *Pool) publishLocked(now int64, seconds float64) (mlrefill.Statement, bo
 	if hasReports {
 		own = p.capacity.Rate()
 	}
+	// Publish gives away the share that this node does not need, and returns the µtok of level that
+	// go with it. Charge removes those, and adoptLocked lowers the rate. Both happen under the
+	// pool's lock, before the statement can leave.
 	level := p.part.Divisible(now)
 	s, tokens := p.ledger.Publish(d, p.agreedCapacityLocked(now), own, p.feedback.completed, level)
 	s.Activity = new(p.feedback.lastTick)
@@ -136,11 +145,14 @@ func (p *Pool) peersExpectDemandLocked() bool {
 }
 
 // agreedCapacityLocked returns the capacity from which all nodes compute their parts. Nodes that
-// exchange their activity judge the same calls, and their estimates differ only by chance. So
-// their median counts: of 90, 100 and 105, that is 100. The lowest estimate would add up the
-// mistakes of all nodes. The estimate of a node without recent activity is an upper bound instead.
-// That includes the statements of releases up to 0.7.0, which have no activity. A Capacity of 0
-// means that the node has no estimate.
+// exchange their activity judge the same calls, and their estimates differ only by chance. So their
+// median counts: of 90, 100 and 105, that is 100, and of two estimates the lower one. The lowest of
+// many would add up the mistakes of all nodes.
+//
+// The estimate of a node without recent activity is an upper bound instead, as is the pool's own
+// limit. If a fourth such node states 80, the result is 80. That includes the statements of
+// releases up to 0.7.0, which have no activity. A Capacity of 0 means that the node has no
+// estimate.
 func (p *Pool) agreedCapacityLocked(now int64) float64 {
 	estimates := []float64{p.capacity.Rate()}
 	most := p.capacity.Limit()
@@ -181,6 +193,8 @@ func (p *Pool) hear(now int64, s mlrefill.Statement, restored bool) {
 		p.adoptLocked(now)
 		return
 	}
+	// tokens is what the sender's total for this node has grown by since its last merged statement.
+	// It is 0 for a statement that is not newer.
 	tokens := p.ledger.Merge(s)
 	if restored {
 		p.adoptLocked(now)
@@ -190,6 +204,8 @@ func (p *Pool) hear(now int64, s mlrefill.Statement, restored bool) {
 		p.exchange.received = make(map[uint64]int64)
 	}
 	p.exchange.received[s.Node] = now
+	// The bucket grows to the new share first, because Refund drops what does not fit. The bound
+	// only keeps the conversion from overflowing.
 	p.adoptLocked(now)
 	p.part.Refund(now, int64(min(tokens, uint64(unlimitedDebt))))
 }

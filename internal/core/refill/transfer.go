@@ -252,10 +252,13 @@ func (p *Part) Step(now int64, t *Transfer) []Question {
 }
 
 // reserve reserves room for up to n µtok and returns its size. It leaves room for the own refill of
-// two rounds, which would be lost otherwise.
+// two rounds, which would be lost otherwise. With a queue of 40 and a refill of 3 in a round, it
+// reserves at most 34.
 //
-// It fills the room with placeholder tokens, so that the refill cannot use it. level leaves them
-// out, and receive charges back those that no real token has replaced.
+// It fills the room with placeholder tokens, so that the refill cannot use it. p.level leaves them
+// out, so no request can take them, and p.queue counts them as present, so no room is reserved
+// twice. receive charges back those that no real token has replaced. Refund adds tokens to the
+// bucket, and Charge takes them.
 func (p *Part) reserve(now, n int64) int64 {
 	n = max(min(n, p.queue(now)-micro(2*p.size.Rate*p.roundTime.Seconds())), 0)
 	p.Refund(now, n)
@@ -270,7 +273,8 @@ func (p *Part) askToLevel(now int64, t *Transfer) (list []Question) {
 	}
 	// Each node gives at most its share of Queue, so all that they give fits into the reserved
 	// room. With a share of 1/4 and a queue of 40, this node reserves up to 30 for the other 3/4.
-	// If it can reserve only 15, it states a queue of 20.
+	// If it can reserve only 15, it states a queue of 20. What the tickets want counts as queue,
+	// too, but only as far as there is room for it.
 	if others := 1 - p.share; others > 0 {
 		ask.Queue = min(scaled(p.reserve(now, scaled(p.queue(now)+t.wanted, others)), 1/others), unlimitedDebt)
 	}
@@ -284,6 +288,11 @@ func (p *Part) askToLevel(now int64, t *Transfer) (list []Question) {
 
 // askForTickets asks only for the tickets that the nodes can pay in full, because a part of a
 // payment may find no room.
+//
+// Suppose that a ticket needs 16, and that this node has a level of 10 and a floor of 4. It can pay
+// 6, so missing is 10. If B and C have 30 and 20 left, it asks them for 6 and 4, each rounded up by
+// a µtok. It withholds its own 6, and the level falls to 4. If both answer, receive pays the ticket
+// with 10 + 6. If neither does, the 6 return to the bucket.
 func (p *Part) askForTickets(now int64, t *Transfer) (list []Question) {
 	level := p.level(now)
 	var sum, missing int64
@@ -317,7 +326,8 @@ func (p *Part) askForTickets(now int64, t *Transfer) (list []Question) {
 	}
 	if len(list) > 0 {
 		// Set this node's own part of the payment aside, so that no other request takes it during
-		// the round.
+		// the round. The room is for the case that the tickets stay unpaid. It may be smaller than
+		// the amount, which the invariant allows because the tickets are waiting already.
 		t.withheld = max(sum-missing, 0)
 		p.Charge(now, t.withheld)
 		p.reserve(now, t.withheld+missing)
@@ -325,7 +335,9 @@ func (p *Part) askForTickets(now int64, t *Transfer) (list []Question) {
 	return list
 }
 
-// receive takes the answers of a round and frees the reserved room. It returns what has no room.
+// receive takes the answers of a round and frees the reserved room. It returns the tokens that
+// neither a ticket nor that room has taken. They never enter the bucket, even if it has room by
+// now. moveOn advances them to waiting tickets, and otherwise they are lost.
 func (p *Part) receive(now int64, t *Transfer) (spare int64) {
 	var got int64
 	for i := range t.questions {
@@ -343,16 +355,24 @@ func (p *Part) receive(now int64, t *Transfer) (spare int64) {
 	t.received += got
 	rest := p.pay(now, t, got+t.withheld)
 	// The tokens that no ticket has taken replace the placeholders in the reserved room. Remove the
-	// other placeholders.
+	// other placeholders. Suppose that the level is 2, with 20 placeholders on top, that 15 tokens
+	// arrive, and that a ticket takes 10. rest is 5, so 15 placeholders go, and the level is 2 + 5.
 	p.Charge(now, p.reserved-min(rest, p.reserved))
 	spare = max(rest-p.reserved, 0)
 	p.reserved = 0
+	// The size is the same, but the depth of the bucket also depends on whether all peers have
+	// answered.
 	p.Resize(now, p.size)
 	return spare
 }
 
 // pay pays for the tickets that the received tokens, got, and the bucket together can cover. It
 // returns what is left of got.
+//
+// A ticket takes from got first. With a level of 7 and a floor of 4, a ticket for 10 needs a got of
+// at least 7, and the bucket then pays 3. Its credit is its whole amount, because an advance was
+// paid by earlier transfers. A credit that expires is lost, so a late request cannot add to a later
+// burst.
 func (p *Part) pay(now int64, t *Transfer, got int64) int64 {
 	t.tickets = slices.DeleteFunc(t.tickets, func(k *Ticket) bool {
 		if p.level(now)+got-k.lacks() < p.floor(k.tier) {
@@ -411,6 +431,8 @@ func (p *Part) Give(now int64, ask Ask) (a Answer) {
 	// Queues are level if they are in the proportion of the shares. With shares of 1/2 each, an
 	// asking queue of 40 and an own queue of 10, this node gives 20 − 5, and both queues become 25.
 	levelling := scaled(ask.Queue, p.share) - scaled(p.limit.Capacity-level, float64(ask.Share)/mlrefill.Whole)
+	// Need replaces the levelling amount if it is greater. Either way, this node keeps the floor of
+	// the tier, and deducts the tokens before the answer leaves.
 	a.Given = max(min(max(ask.Need, levelling), level-p.sharedFloor[ask.Tier]), 0)
 	p.Charge(now, a.Given)
 	for t := range tiers {

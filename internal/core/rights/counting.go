@@ -16,12 +16,21 @@ import "slices"
 // steps:
 //
 //  1. Each node reads the spending of all budgets, and states that in Counted.
-//  2. Each node learns that all nodes have read it, and states so in HeardCounts. This declaration
-//     follows every settlement of that node which another node may have read.
-//  3. A node that has all those declarations lets such rests return, and states so in FinalCounts.
+//  2. Each node learns that all nodes have read it, and states so in HeardCounts.
+//  3. A node that has HeardCounts from all nodes lets such rests return, and states so in
+//     FinalCounts.
 //
-// So that the 40 tokens are not lost either, the caller keeps the rows still during these steps.
-// It closes the budgets with AwaitCounts, and postpones the booking of holds that end.
+// A node drops the rest of such a hold if it learns of the settlement before its third step. In the
+// example, A and B thus have 300 + 320 = 620, which is 20 too few.
+//
+// Counted alone would not be enough. Suppose that a third node C states Counted, and then settles
+// A's hold, and that B reads this settlement. A could have Counted from all nodes before the
+// settlement arrives, and would regain the 40. But C states HeardCounts only after B has read, and
+// a node's changes arrive in their order. So A has the settlement before it has C's HeardCounts.
+//
+// So that no tokens are lost either, the caller keeps the rows still during these steps. It closes
+// the budgets with AwaitCounts, and postpones the booking of holds that end. Those measures end
+// after a timeout, and the invariant does not depend on them.
 //
 // The file uses these terms:
 //
@@ -39,8 +48,9 @@ import "slices"
 // it. count returns the last division for which a declaration has reached that step.
 func (r *Rosters) countsOf(count func(*Declaration) uint64) bool {
 	at := slices.IndexFunc(r.own.Rosters, func(x Roster) bool { return x.Anew && x.Division == r.own.Division })
-	// The roster that began the division (Anew) names the nodes that take part in it. If this
-	// node's declaration lacks that roster, only its own step counts.
+	// The roster that began the division (Anew) names the nodes that take part in it. This node
+	// lacks that roster if it has begun with a later one, or has dropped it as one of its oldest.
+	// Only its own step counts then.
 	if at < 0 {
 		return count(&r.own) >= r.own.Division
 	}
@@ -58,15 +68,17 @@ func (r *Rosters) countsOf(count func(*Declaration) uint64) bool {
 // HasCounted reports whether this node has read the spending for the last division.
 func (r *Rosters) HasCounted() bool { return r.own.Counted >= r.own.Division }
 
-// Count states that this node has read the spending of all budgets. The declaration and the
-// allowances must reach the disk together.
+// Count states that this node has read the spending of all budgets. The declaration and this node's
+// records of the budgets must reach the disk together. Otherwise, the node could read the rows
+// again after a crash, when the others already let rests return.
 func (r *Rosters) Count() {
 	r.own.Counted = r.own.Division
 	r.changed()
 }
 
 // HearCounts takes the second and the third step, as far as the declarations of the other nodes
-// allow.
+// allow. The second needs Counted from all nodes, and the third needs HeardCounts from all nodes.
+// Each is stated once for a division.
 //
 // A closed node, whose disk was copied or restored, states nothing.
 func (r *Rosters) HearCounts() {
@@ -87,7 +99,10 @@ func (r *Rosters) CountsAreFinal() bool {
 
 // AwaitCounts closes the budgets of a division, and of all later ones, until all nodes have
 // counted. A node that counts later would otherwise subtract calls that have already spent new
-// rights. The caller ends a wait that takes too long by passing the next division.
+// rights, so that those calls would be paid twice.
+//
+// The caller passes 1 at its start, which covers every division. If the wait for division 3 takes
+// too long, it passes 4, which opens the budgets. That may lose tokens, but creates none.
 func (r *Rosters) AwaitCounts(division uint64) {
 	if r.awaitedFrom != division {
 		r.awaitedFrom = division
@@ -102,7 +117,9 @@ func (r *Rosters) awaitsCounts() bool {
 // AwaitsCounts reports whether the budgets are closed because of [Rosters.AwaitCounts].
 func (s *Shares) AwaitsCounts() bool { return s.counting }
 
-// RestsReturnEverywhere reports whether all nodes have stated that their counts are final.
+// RestsReturnEverywhere reports whether all nodes have stated that their counts are final. From
+// then on, the caller books the holds that it has postponed. Any node may settle a hold, so before
+// then its rest could reach a node that still drops it.
 func (r *Rosters) RestsReturnEverywhere() bool {
 	return r.own.Division == 0 || r.HasCounted() && r.countsOf(func(s *Declaration) uint64 { return s.FinalCounts })
 }

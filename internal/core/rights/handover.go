@@ -33,6 +33,9 @@ import (
 // term, and no acceptance of this handover. Unless A leaves for good, its last recipient is A
 // itself in its next term, for a cluster that stops as a whole.
 //
+// A later roster may divide future periods that a handover also covers. The recipient therefore
+// takes only the periods before that roster's From; see Inheritance.
+//
 // The file uses these terms:
 //
 //   - A roster is a numbered list of the nodes that have equal parts of every strict limit. It is
@@ -88,7 +91,9 @@ func (s Entitlements) between(from, until int64) (cut Entitlements) {
 	return cut
 }
 
-// endedBy returns the entitlements without the periods that a later roster divides.
+// endedBy returns the entitlements without the periods that a later roster divides. An entitlement
+// of roster 1 from Monday on ends on Wednesday if roster 2 has that From. Otherwise, the periods
+// from Wednesday on would be divided twice.
 func (s Entitlements) endedBy(r *Roster) Entitlements {
 	if !slices.ContainsFunc(s, func(entitlement Entitlement) bool {
 		return entitlement.Roster < r.Version && entitlement.Until > r.From
@@ -110,6 +115,10 @@ const maxEntitlements = 256
 // bounded returns at most maxEntitlements entitlements. If there are more, it joins adjacent ones,
 // such as 10:00 to 10:15 and 10:15 to 10:30. If that is not enough, it drops those in which a
 // period is least likely to begin: first by their need, and then the shortest.
+//
+// Neither step adds rights. Joined entitlements have the same position among the same number of
+// nodes, so each period keeps its amount, and a dropped one is lost to all nodes. A joined
+// entitlement gets the later version, or endedBy would cut its second half off.
 func (r *Rosters) bounded(s Entitlements) Entitlements {
 	if len(s) <= maxEntitlements {
 		return s
@@ -181,7 +190,9 @@ func (r *Rosters) NoteStart(start int64) {
 	r.changed()
 }
 
-// rosterEntitlements returns the entitlements that the agreed rosters give to the node.
+// rosterEntitlements returns the entitlements that the agreed rosters give to the node. Each lasts
+// until the From of any later roster, even of one that is not agreed or does not list the node.
+// With roster 1 from Monday and roster 2 from Wednesday, the first covers Monday and Tuesday.
 func (s *Declaration) rosterEntitlements() (entitlements Entitlements) {
 	until := int64(math.MaxInt64)
 	for _, r := range slices.Backward(s.Rosters) {
@@ -238,6 +249,10 @@ func (r *Rosters) holders() (list []holder) {
 
 // Holders returns the other nodes that may have rights to the budgets of a period: members, and
 // nodes that are gone without a handover.
+//
+// It begins with the nodes of the newest roster. It removes those that are gone, and those that
+// have stopped and have no entitlement for the period. It adds the members that have an entitlement
+// although that roster does not list them.
 func (s *Shares) Holders(start int64) (members, lost []uint64) {
 	members = s.Others()
 	for _, h := range s.holders {
@@ -368,7 +383,12 @@ func (w *Handover) Valid() bool {
 	return !slices.ContainsFunc(w.Entitlements, func(s Entitlement) bool { return s.At < 0 || s.At >= s.Of || s.From < 0 })
 }
 
-// Balance is the state of one budget in a handover.
+// Balance is the state of one budget in a handover. The recipient gains the part that the
+// entitlements give, plus Carried, plus Beyond. Carried is what the node has moved over from
+// earlier periods.
+//
+// Suppose that A has a part of 100, has carried 10 over, and has spent 40, so that 70 are left. The
+// balance has Carried 10, Beyond −40 and Used 40, and the recipient gains 100 + 10 − 40 = 70.
 type Balance struct {
 	Bucket  []byte `json:"bucket"`
 	Beyond  int64  `json:"beyond,omitempty"`  // what the node had left, minus Carried and the part of its entitlements
@@ -486,7 +506,10 @@ func (r *Rosters) mayMakeHandover() bool {
 		return false
 	}
 	// Until the newest roster is agreed, the node uses the smaller of its old and its new part for
-	// the periods from the roster's From on. An entitlement cannot describe such a part.
+	// the periods from the roster's From on. An entitlement cannot describe such a part. That is no
+	// obstacle if the horizon has not passed From, because the node has used none of those periods.
+	// A roster that begins a division prevents a handover in any case: the node has dropped its old
+	// parts, and gets the new ones only with the agreement.
 	x := r.newest()
 	usesTwoRosters := r.Agreed() && x.From < r.own.Horizon
 	return x.Agreed || !x.Anew && !usesTwoRosters
@@ -513,6 +536,10 @@ func (r *Rosters) eligibleRecipients(wall int64, reachable []uint64) (recipients
 // also hands over the later periods, which the next roster may divide again. Only nodes of the
 // agreed roster can inherit those: no roster is agreed without them, so they learn where the
 // entitlements end.
+//
+// A node outside has no part from the From of the roster that omits it, so its handover need not go
+// further. A node that leaves for good while it is still listed has a part of all future periods,
+// so until is math.MaxInt64.
 func (r *Rosters) extentOfHandover(eligible []*Declaration, permanent bool) (recipients []*Declaration, until int64) {
 	inRoster := slices.DeleteFunc(slices.Clone(eligible), func(s *Declaration) bool { return !r.Agreed() || !r.own.inUse()[0].lists(s.Node) })
 	rosterWithout := r.own.outside()
@@ -543,13 +570,18 @@ func (r *Rosters) PassesHolds(w *Handover) bool {
 // Cede gives up what a handover covers. The declaration, the handover and the emptied allowances
 // must reach the disk together. The rosters themselves lose the periods, so that earlier versions
 // of clawd are bound, too.
+//
+// The new term declines every handover that names this node in the old term, and that it has not
+// accepted.
 func (r *Rosters) Cede(w *Handover) {
 	r.own.cede(w.Until)
 	r.own.Term++
 	r.changed()
 }
 
-// cede gives up the budgets of all periods that begin before until.
+// cede gives up the budgets of all periods that begin before until. A roster gives no part of a
+// period that begins before its From, so raising From from Monday to Wednesday gives up Monday and
+// Tuesday.
 func (s *Declaration) cede(until int64) {
 	for i := range s.Rosters {
 		s.Rosters[i].From = max(s.Rosters[i].From, until)
@@ -561,7 +593,8 @@ func (s *Declaration) cede(until int64) {
 // execute it.
 func (r *Rosters) IsRecipient(w *Handover) bool {
 	// The handover must wait if it belongs to a division that this node has not adopted yet, or
-	// while the nodes change to a new division.
+	// while the nodes change to a new division. Adopting a division and agreeing on it each replace
+	// the node's entitlements, so an inheritance before then would be lost.
 	if x := r.newest(); w.Division > r.own.Division || x != nil && x.Anew && !x.Agreed {
 		return false
 	}
@@ -569,7 +602,10 @@ func (r *Rosters) IsRecipient(w *Handover) bool {
 		return !r.closed && !a.Executed
 	}
 	// This node's turn comes only if it is still in the term that the handover names, and every
-	// recipient before it has declined.
+	// recipient before it has declined. Suppose that the recipients are B in term 4 and C in term
+	// 7. C waits while it knows B in term 4, even if B is down, because B may have accepted. It
+	// goes ahead once B declares term 5 without the acceptance. Terms only rise, so B can never
+	// accept afterwards.
 	for _, h := range w.Recipients {
 		if h == (Recipient{r.own.Node, r.own.Term}) {
 			return !r.declining
@@ -618,7 +654,10 @@ func (r *Rosters) Accept(w *Handover) (saved bool) {
 // Void reports whether the budgets of a handover were divided again since.
 func (r *Rosters) Void(w *Handover) bool { return w.Division < r.own.Division }
 
-// Inheritance returns the entitlements of a handover that no later roster has ended.
+// Inheritance returns the entitlements of a handover that no later roster has ended. Suppose that A
+// hands over its third of roster 1 for all future periods, and that roster 2 divides the periods
+// from Wednesday on between B and C. B inherits the third only until Wednesday, or the parts would
+// add up to 4/3 from then on. Adopt applies the same cut for rosters that arrive later.
 func (r *Rosters) Inheritance(w *Handover) Entitlements {
 	entitlements := w.Entitlements
 	for _, x := range r.own.Rosters {
@@ -632,6 +671,9 @@ func (r *Rosters) Inheritance(w *Handover) Entitlements {
 
 // Execute takes the entitlements of an accepted handover. The caller has added the balances to its
 // allowances, and stores them together with the declaration and the deletion of the handover.
+//
+// A void handover gives nothing, because the new division has distributed its budgets again. It
+// still counts as executed.
 func (r *Rosters) Execute(w *Handover) {
 	if !r.Void(w) {
 		r.own.Entitlements = r.bounded(slices.Concat(r.own.Entitlements, r.Inheritance(w)))
