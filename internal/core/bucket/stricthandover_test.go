@@ -121,27 +121,41 @@ func TestDenialNamesTheForgottenNodeThatHadTheRest(t *testing.T) {
 	}
 }
 
-func TestLateAnswersLoseNoTokens(t *testing.T) {
-	w := newStrictWorld(t, 2, strictPerMinute(60))
-	h, far := w.Nodes[0], w.Nodes[1]
-	w.tokens(h, "a", 29) // only a small call asks ahead
-	for again := true; again; h.Flush() {
-		var out bucket.Outcome
-		if err := h.Buckets.Consume(w.Now, &ratelimit.Request{Tenant: "default", Agent: "a", Tokens: Token}, &out); err != nil {
-			t.Fatal(err)
-		}
-		again = out.Again
+func TestAnswersOfASlowPeerLoseNoTokens(t *testing.T) {
+	endings := map[string]func(*strictWorld, *escrow.Transfer, rights.Answer){
+		"the answer comes late": func(w *strictWorld, g *escrow.Transfer, answer rights.Answer) {
+			h, far := w.Nodes[0], w.Nodes[1]
+			late := g.ExpectLate()
+			h.Buckets.EndTransfer(w.Now, g, []escrow.Result{{Node: far.ID, Silent: true}})
+			h.Buckets.EndTransfer(w.Now, late, []escrow.Result{{Node: far.ID, Answer: answer}})
+		},
+		"the peer answers the first round, and misses the second": func(w *strictWorld, g *escrow.Transfer, answer rights.Answer) {
+			answer.Left = 0 // as Collect notes for a silent peer
+			w.Nodes[0].Buckets.EndTransfer(w.Now, g, []escrow.Result{{Node: w.Nodes[1].ID, Silent: true, Answer: answer}})
+		},
 	}
-	g := h.Buckets.Requests.Transfers()[0]
-	answer, _, err := far.Buckets.GiveRights(w.Now, h.ID, &rights.Ask{Bucket: []byte(g.Bucket), Need: g.Room})
-	if err != nil || answer.Given == 0 {
-		t.Fatalf("the other node answers %+v, %v", answer, err)
-	}
-	late := g.ExpectLate()
-	h.Buckets.EndTransfer(w.Now, g, []escrow.Result{{Node: far.ID, Silent: true}})
-	h.Buckets.EndTransfer(w.Now, late, []escrow.Result{{Node: far.ID, Answer: answer}})
-	w.cut[h.ID] = true
-	if got := w.admitAll(h, "a") + w.admitAll(far, "a"); got != 30 {
-		t.Errorf("the nodes admit %d further tokens, expected 30", got)
+	for name, end := range endings {
+		t.Run(name, func(t *testing.T) {
+			w := newStrictWorld(t, 2, strictPerMinute(60))
+			h, far := w.Nodes[0], w.Nodes[1]
+			w.tokens(h, "a", 29) // only a small call asks ahead
+			for again := true; again; h.Flush() {
+				var out bucket.Outcome
+				if err := h.Buckets.Consume(w.Now, &ratelimit.Request{Tenant: "default", Agent: "a", Tokens: Token}, &out); err != nil {
+					t.Fatal(err)
+				}
+				again = out.Again
+			}
+			g := h.Buckets.Requests.Transfers()[0]
+			answer, _, err := far.Buckets.GiveRights(w.Now, h.ID, &rights.Ask{Bucket: []byte(g.Bucket), Need: g.Room})
+			if err != nil || answer.Given == 0 {
+				t.Fatalf("the other node answers %+v, %v", answer, err)
+			}
+			end(w, g, answer)
+			w.cut[h.ID] = true
+			if got := w.admitAll(h, "a") + w.admitAll(far, "a"); got != 30 {
+				t.Errorf("the nodes admit %d further tokens, expected 30", got)
+			}
+		})
 	}
 }

@@ -291,7 +291,8 @@ func (s *Account) receive(now crdt.Instant, g *Transfer, results []Result) bool 
 	had := s.allowance.Left(0)
 	var got int64
 	for i := range results {
-		if a := &results[i]; !a.Silent {
+		// A peer that gave in one round may be silent in the next. Its first answer still counts.
+		if a := &results[i]; !a.Silent || a.Given > 0 {
 			got += a.Given
 			if s.kind != Refilling {
 				// Total is all that the peer has ever given to this node, and the allowance keeps
