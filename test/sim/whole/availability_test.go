@@ -2,6 +2,7 @@ package whole
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,6 +20,9 @@ const (
 type features struct {
 	hasBudget, hasPool, hasTeam, hasSlots bool
 
+	// wasMissed says that members were stopped when a strict limit was created.
+	wasMissed bool
+
 	probes  int          // numbers the keys and agents that test them
 	lasting atomic.Int64 // the open holds of worker-0
 }
@@ -32,7 +36,30 @@ func (h *history) beginStrict(s *site, has *bool, request, body string) {
 	h.t.Log(request, "at", s.Name)
 	s.must(request, body)
 	*has = true
+	h.wasMissed = h.wasMissed || len(h.stopped) > 0
 	pass(5 * time.Second)
+}
+
+// informed returns the nodes that have received a policy. The guarantee of a strict limit covers
+// only those.
+//
+// A node may lack the policy for one reason: it was stopped when the policy was created, and a fault
+// has since kept it from every node that has the policy. Its status must then report that it cannot
+// reach the others. In all other cases, a missing policy fails the test.
+func (h *history) informed(policy string) []*site {
+	if !h.wasMissed || h.isConnected() {
+		return h.sites
+	}
+	return slices.DeleteFunc(slices.Clone(h.sites), func(s *site) bool {
+		if status, _ := s.call("GET /v1/policies/"+policy, ""); status != http.StatusNotFound {
+			return false
+		}
+		h.t.Log(s.Name, "lacks the policy", policy)
+		if s != h.full {
+			s.awaitProblem("members", "no answer from")
+		}
+		return true
+	})
 }
 
 func (h *history) beginBudget(s *site) {
@@ -116,7 +143,7 @@ func (h *history) exhaustSlots() {
 	h.probes++
 	var granted atomic.Int64
 	var clients sync.WaitGroup
-	for _, s := range h.sites {
+	for _, s := range h.informed("workers") {
 		clients.Go(func() {
 			for granted.Load() <= slots && s.succeeds(fmt.Sprintf(reserve, h.probes), reservation) {
 				granted.Add(1)

@@ -173,6 +173,10 @@ func (h *history) serve() (winners []string, spent int) {
 	h.rounds++
 	agent, lock := fmt.Sprint("bot-", h.rounds), fmt.Sprint("lock-", h.rounds)
 	lastLock := h.lastLock
+	var withBudget []*site
+	if h.hasBudget {
+		withBudget = h.informed("bots")
+	}
 	var clients sync.WaitGroup
 	for _, s := range h.sites {
 		clients.Go(func() {
@@ -182,7 +186,7 @@ func (h *history) serve() (winners []string, spent int) {
 				h.locks.take(s, lastLock)
 			}
 			admitted := 0
-			for h.hasBudget && admitted <= strictBudget && s.consume(agent, 20) {
+			for slices.Contains(withBudget, s) && admitted <= strictBudget && s.consume(agent, 20) {
 				admitted += 20
 			}
 			key := fmt.Sprint(s.Name, "-", h.rounds)

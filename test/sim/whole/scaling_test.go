@@ -277,6 +277,23 @@ func TestReturningMembersFormNoSecondMajority(t *testing.T) {
 	})
 }
 
+func TestMembersThatHaveMissedAPolicyReportTheirIsolation(t *testing.T) {
+	scene(t, func(h *history) {
+		h.grow(h.sites[0])
+		returning := slices.Clone(h.sites[1:3])
+		h.stopAll(returning)
+		h.stopped = slices.Clone(returning)
+		h.beginBudget(h.sites[0])
+		h.beginSlots(h.sites[0])
+		h.cut(h.sites[0])
+		h.resume(returning...)
+		if informed := h.informed("bots"); len(informed) != 3 {
+			h.t.Errorf("%d nodes have the policy, but only three were running", len(informed))
+		}
+		h.serve()
+	})
+}
+
 func TestThreeOfFiveNodesKeepTheirMajorityWhenOneRestarts(t *testing.T) {
 	scene(t, func(h *history) {
 		h.add(h.sites[1])
