@@ -49,17 +49,24 @@ func (s *State) NoteAck(now crdt.Instant, a *antientropy.Ack) {
 	s.contacted = true
 }
 
-// acknowledged returns the version vector on disk, without the runs that the members must not
-// collect yet. These are the runs of which this node has rows beyond its vector, and the sealed
-// runs of which it has rows in memory only. The result also leaves out the runs that this node has
-// collected.
+// acknowledged returns the version vector on disk, without some runs. A missing run counts as seq
+// 0, which never makes an agreement to collect it.
+//
+// The members collect a sealed run, whose process has ended, once they all acknowledge the same
+// seq. So that seq must be all that this node has of the run. Suppose that all members have stored
+// seq 10, and that only B also has a row with seq 12. If B acknowledged 10, the others would
+// collect the run and refuse that row, and their totals would stay below B's.
+//
+// The result therefore leaves a run out in these cases:
+//
+//   - This node has rows beyond its vector, from a transfer that broke off (incomplete).
+//   - The run is sealed, and the vector in memory (s.recv) is ahead of the disk. For a live run,
+//     that is the normal state, and harmless, because nobody collects the run yet.
+//   - This node has collected the run, and needs nothing more of it.
 func (s *State) acknowledged(commit.Tx) crdt.VersionVector {
 	out := make(crdt.VersionVector, len(s.runs.all))
 	for o, seq := range s.durableVV {
 		run := s.runs.all[o]
-		// A run is sealed when its process has ended. The members delete its rows once they all
-		// acknowledge the same seq, so the seq must be all that this node has of it. incomplete is
-		// set while this node has rows beyond its vector, and s.recv has the vector in memory.
 		if run == nil || run.incomplete == 0 && run.stage < runCollected && (s.recv.Vector(o).Seq <= seq || !run.Sealed()) {
 			out[o] = seq
 		}
@@ -68,7 +75,7 @@ func (s *State) acknowledged(commit.Tx) crdt.VersionVector {
 }
 
 // knownUpTo returns the seq up to which this node knows a run. If any member has collected the run,
-// every member had all of it, and the result is the greatest seq.
+// every member had all of it, and the result is math.MaxUint64.
 func (s *State) knownUpTo(_ commit.Tx, o crdt.Origin) uint64 {
 	if s.runs.everyMemberHas(o) {
 		return math.MaxUint64
@@ -100,11 +107,14 @@ func (s *State) CaughtUp(tx commit.Tx, members ...crdt.NodeID) (mono int64, ok b
 // everything that this node wrote before it. The result is math.MinInt64 while a member lacks
 // changes of an earlier run of this node.
 func (s *State) AcknowledgedSince(_ commit.Tx, members []crdt.NodeID) (mono int64) {
+	// everyMemberHas says that some member has collected the run, after which it is no longer
+	// acknowledged. Min returns the least seq that the members have acknowledged.
 	for o, run := range s.runs.all {
 		earlier := run.Node == s.self && o != s.node.Run && !s.runs.everyMemberHas(o)
 		if earlier && s.acks.Min(o, members) < s.durableVV[o] {
 			return math.MinInt64
 		}
 	}
+	// followAcks turns the seq into the start of a flush that ends at or before that seq.
 	return s.own.followAcks(s.acks.Min(s.node.Run, members))
 }

@@ -176,7 +176,7 @@ func (c Census) All() int { return max(c.Serving(), c.Majority()) }
 // have something.
 //
 // A stranger counts among the voters, but its copy does not: the register in which it waits for its
-// vote may not have arrived yet.
+// vote may not have arrived yet. Both choices can only make a write wait for more copies.
 func (c Census) MissingVotes(has func(crdt.NodeID) bool) int {
 	return c.Votes() - c.count(func(m *MemberInfo) bool { return m.Votes() && !m.isStranger && (m.Self || has(m.Node)) })
 }
@@ -198,8 +198,9 @@ func (c Census) Tolerated() int {
 //
 // A node that returns with its data needs less in two cases:
 //
-//   - Only one voter is missing. No voter has confirmed a write alone, so any two of three nodes can
-//     start after a full stop.
+//   - Only one voter is missing, and it has caught up with most of the members that serve and have
+//     data. A confirmed write has at least two copies, so any two of three nodes can start after a
+//     full stop.
 //   - It has caught up with half of the voters, which have every confirmed write between them, and its
 //     group has most of all members. Suppose that two of five nodes are down, and a third restarts.
 //     The remaining two are half of the four voters, and the three together are most of five.
@@ -231,10 +232,14 @@ func (c Census) admits(isCaughtUp, mayBeAhead func(*MemberInfo) bool) bool {
 	// serving has the voters and the members that have returned with their data, this node among
 	// them.
 	//
-	// It is not enough to lack only one voter. Suppose that A is the only voter, and confirms a
-	// write with a second copy on C, while B and C wait for their votes. B is then cut off from
-	// both. It lacks only one voter, but also lacks the write. B is one of three serving members,
-	// so it waits.
+	// With two or more voters, a confirmed write is on two of them, so one may be missing. With a
+	// single voter, the second copy is on a member without a vote. Suppose that A confirms a write
+	// with a copy on C, while B and C wait for their votes. B is then cut off from both. It lacks
+	// only one voter, but also lacks the write. B is one of three serving members, so it waits.
+	//
+	// That test does not prove that the group has the copy: if D and E wait beside B, they are
+	// three of five. The manual therefore asks for full contact between the nodes that return to a
+	// cluster with only one or two voters; see "Votes" in docs/reference/clusters.md.
 	serving := c.poll(hadData, isCaughtUp)
 	lacksOneVoter := voters.reached == voters.members-1
 	hasHalfOfVoters := 2*voters.reached >= voters.members
@@ -250,8 +255,8 @@ func (c Census) mayStopWaiting() bool {
 }
 
 // minVoters members keep counting for revocation when they stop, so that no majority depends on the
-// return of one particular node. If several stop at once and fewer remain, a majority of all
-// members is enough, too.
+// return of one particular node. Each member decides that alone (mayAbstain), so fewer can remain
+// if several stop at once.
 const minVoters = 3
 
 // guardsKeys reports whether a member counts for the majority of revocation.
@@ -262,8 +267,13 @@ func heardWithin(maxSilence time.Duration) func(*MemberInfo) bool {
 }
 
 // ReachesMajority reports whether this node and the members that it heard from recently are a
-// majority for revocation. The node that revokes a key also reaches one. So both have a member in
-// common, or are on the same side of a partition, where a push delivers the revocation.
+// majority for revocation. The node that revokes a key also reaches one. Two majorities of the same
+// members have a member in common, or are on the same side of a partition, where a push delivers
+// the revocation.
+//
+// If fewer than minVoters members count, a majority of all members that have had a vote is enough,
+// too. Otherwise, a cluster whose members all abstain after a simultaneous stop would never have a
+// majority again. The argument above does not hold between the two kinds of majority.
 func (c Census) ReachesMajority(maxSilence time.Duration) bool {
 	voters := c.poll(guardsKeys, heardWithin(maxSilence))
 	all := c.poll(func(m *MemberInfo) bool { return !m.Newcomer }, heardWithin(maxSilence))

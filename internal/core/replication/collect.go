@@ -26,9 +26,10 @@ import (
 // row and stay at 30, or add it and count 80. So B waits until it has seq 9 itself, and A and C
 // have acknowledged exactly 9.
 //
-// There is one exception, because a member may never return. After Options.ForgetAfter, 30 days by
-// default, a majority of the voters stops waiting. A member that then lacks rows is too old to
-// catch up by pulling; see receipts.go.
+// The rule is relaxed for a run that ended more than Options.ForgetAfter ago, 30 days by default. A
+// member may never return, so a majority of the voters, which are the members that confirm writes,
+// then stops waiting. A member that lacks rows is then too old to catch up by pulling; see
+// receipts.go.
 //
 // A sealed run can also have registers, which must outlive its rows. A running process writes them
 // again under its own run before the sealed run is purged; see republish.
@@ -252,12 +253,17 @@ func (s *State) collectable(now crdt.Instant) collectable {
 //   - the run has been known to be sealed for the life of a message, and every member has
 //     acknowledged since then exactly as much of it as this node has.
 //
-// This node's steady clock measures the life of a message. The wall clock only keeps the
-// rows for as long as idle ones, and ends the wait for members after ForgetAfter.
+// The second case also waits until Options.Idle after the run's end, so that the rows stay for as
+// long as idle ones. The life of a message is measured by the monotonic clock, so a wrong wall
+// clock cannot shorten it.
 //
-// A run is overdue ForgetAfter after its end. It is then also due if all members have ever
-// acknowledged exactly what this node has stored, or, after the life of a message, if this node
-// reaches a majority of the voters. Only one side of a partition can have that majority.
+// A run is overdue ForgetAfter after its end. It is then also due in two cases that give up this
+// certainty:
+//   - The last acknowledgement of each member names exactly what this node has stored. This does
+//     not wait for the life of a message, or processes that live for less than that would never
+//     collect the run.
+//   - The life of a message has passed, and this node reaches a majority of the voters. Only one
+//     side of a partition can have that majority.
 func (s *State) runDue(tx commit.Tx, run *knownRun, members []crdt.NodeID) bool {
 	o := run.Origin
 	if run.sealedSeen == 0 {
@@ -273,9 +279,9 @@ func (s *State) runDue(tx commit.Tx, run *knownRun, members []crdt.NodeID) bool 
 	age := max(tx.Now.Proven()-run.SealedAt, time.Duration(tx.Now.Mono-run.sealedSeen).Milliseconds())
 	overdue := age >= s.opts.ForgetAfter.Milliseconds()
 	switch {
-	// Agree reports whether each member's last acknowledgement names exactly the given seq, and is
-	// no older than its last argument. An overdue run needs no quiet time, so that argument is 0.
-	// The seq is what this node has stored, and at least 1, for the reason given below.
+	// Agree reports whether each member's last acknowledgement names exactly the given seq, and
+	// arrived no earlier than its last argument, so 0 accepts any age. The seq is at least 1, so
+	// that members do not agree on having nothing; see below.
 	case run.stage >= runCollectedByPeer, overdue && s.acks.Agree(o, max(s.durableVV[o], 1), members, 0):
 		return true
 	case tx.Now.Mono < quiet, age < s.opts.Idle.Milliseconds():
@@ -283,11 +289,11 @@ func (s *State) runDue(tx commit.Tx, run *knownRun, members []crdt.NodeID) bool 
 	case overdue && s.Census(tx).mayStopWaiting():
 		return true
 	}
-	// The members need not have Final, which is what the node that sealed the run had: that
-	// may have been in memory only, or on a disk that was lost.
+	// The members need not have run.Final, the seq that the node which sealed the run had. That may
+	// have been in memory only, or on a disk that was lost.
 	//
-	// A run of which this node has nothing is not an empty one: a member that has some of it
-	// in memory only acknowledges as much as a member that has nothing.
+	// An agreement on 0 proves nothing: a member that has rows of the run only in memory
+	// acknowledges 0, like a member that has none.
 	//
 	// The members must have exactly this node's seq. With a smaller one, a member lacks rows that
 	// this node would delete. With a greater one, it has rows that can still arrive here. An
@@ -374,6 +380,8 @@ func (s *State) republish(now crdt.Instant, o crdt.Origin, keys []string) {
 
 // takeCollectedRuns adds to a flush what has happened to collected runs since the last one.
 func (s *State) takeCollectedRuns(tx commit.Tx, f *Flush) {
+	// latestFlush keeps the time by which this node may have deleted data, also after its clock has
+	// gone back. A consistency check would otherwise take that data for lost; see repair.go.
 	if !s.clockWentBack(tx) {
 		s.latestFlush = tx.Now
 	}
@@ -392,6 +400,8 @@ func (s *State) takeCollectedRuns(tx commit.Tx, f *Flush) {
 		s.forgetVector(o)
 		delete(f.vectors, o)
 	}
+	// Delete the descriptions of purged runs that ended twice ForgetAfter ago, unless a live member
+	// has yet to collect them. From then on, the receipt refuses late rows; see forgotRun.
 	needed := func(o crdt.Origin) bool { return s.peerMayHave(tx, o) }
 	for _, o := range s.runs.forget(s.forgetBefore(tx.Now), needed) {
 		f.Batch.DeleteRun(o)

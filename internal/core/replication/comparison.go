@@ -37,6 +37,9 @@ import (
 //  2. The peer's AnswerStep returns the records of the sums that differ.
 //  3. EndStep compares those records, and merges what this node has lost.
 //
+// The sums hash the totals before any reduction, so they also differ for keys whose changes are on
+// their way. They only select the records that EndStep examines.
+//
 // A record is a register, which is a value of which the last write wins, or a cell, which has the
 // rows of one key and their total. The total also contains the rows that were collected, which
 // means deleted because no node needs them any more.
@@ -171,8 +174,9 @@ func sumsOf(records []antientropy.Record, count int) []uint64 {
 	for i := range records {
 		r := &records[i]
 		b = crdt.AppendTotal(crdt.AppendString(b[:0], r.Key), r.Total)
-		// Without the seqs, a total that is too high would equal a right total with a further
-		// change.
+		// The seqs keep two errors from cancelling out. Suppose that a fault has raised A's total
+		// from 5 to 6, and that B has 6 because of a further call that A has yet to receive. The
+		// totals are equal, but the seqs differ, so EndStep examines the key.
 		var seqs uint64
 		for _, row := range r.Rows {
 			// The factor is odd and depends on the run, so that equal seqs of different runs add

@@ -30,6 +30,10 @@ func (s *State) Digest(now crdt.Instant) (*antientropy.Digest, error) {
 		return nil, err
 	}
 	collected := s.collectable(now)
+	// The filter leaves out what two nodes with equal vectors need not both have: entries beyond
+	// the vector, rows that are due for collection, which each node deletes at its own time, the
+	// rows that a node keeps of a deleted counter (Kept), and registers that are short-lived or may
+	// have ended (Comparable).
 	sums, err := view.Digest(storage.DigestFilter{
 		Row: func(kind crdt.Kind, key string, o crdt.Origin, row crdt.Row) bool {
 			return row.Seq <= vectors[o].Seq && !collected.row(o, &row) && !s.buckets.Counters.Kept(kind, key)

@@ -25,10 +25,11 @@ import (
 // flushes its own changes, and crashes. It starts again with 10 for A, and pulls 11 to 20 once
 // more. If that flush had written the vector 20, B would never ask for these rows.
 //
-// In the other direction, this node may push its rows before its own fsync, so that the peers
-// learn of consumption sooner. That is safe because a restarted node begins a new run, and pulls
-// the rows of its earlier run like those of any other. A flush with an own register is pushed only
-// after the fsync: features rely on a node never forgetting a register that its peers have seen.
+// In the other direction, this node may push its rows before its own fsync, so that the peers learn
+// of consumption sooner. Suppose that A pushes its seq 21, and crashes with 20 on its disk. A's
+// next process begins a new run, so it never gives seq 21 to another change, and it pulls change 21
+// from a peer. A flush with an own register is pushed only after the fsync: features rely on a node
+// never forgetting a register that its peers have seen. assemble has the other exceptions.
 //
 // The file uses these terms:
 //
@@ -42,6 +43,8 @@ import (
 //   - A reserve mark is the stored amount up to which a bucket may admit calls without waiting for
 //     the disk. After a crash, the next start charges the part of it that no row accounts for.
 //   - A receipt records up to which seq this node has deleted rows of a run.
+//   - To publish rows is to send them outside a flush, for example while its fsync stalls; see
+//     publish.go. The seqs of this run then go beyond those of the flush.
 
 // Flush is everything that changed up to one instant: a batch for the store and pages for the
 // peers. The caller commits the batch with sync and then calls EndFlush. It may send the pages
@@ -159,7 +162,9 @@ func (s *State) takeChanges(tx commit.Tx, f *Flush) {
 	// Registers come before the rows: a peer learns a policy before the buckets under it.
 	f.Registers, f.upto = s.regs.BeginFlush(tx, f.base)
 	// A merge that does not defer its row requests a full flush. If that has happened since
-	// takeDeferred, BeginFlush takes the deferred cells itself, and sets f.Full.
+	// takeDeferred, Flusher.BeginFlush takes the deferred cells itself, and reports the flush as
+	// full. It numbers the rows after the registers: if base is 10, two own registers get 11 and
+	// 12, and the rows begin at 13.
 	f.Cells, f.upto, f.Full = s.buckets.Flusher.BeginFlush(tx, stamp, f.upto, f.Full)
 
 	s.own.seq, s.own.flushBegan = f.upto, tx.Now.Mono
@@ -170,10 +175,11 @@ func (s *State) takeChanges(tx commit.Tx, f *Flush) {
 	// doubt.go.
 	s.limitVectors(tx, f.vectors)
 	s.takeCollectedRuns(tx, f) // first, so that the flush does not describe a run that it forgets
+	// These are the changed descriptions of runs. This run is described only once it has a seq.
 	f.runs = s.runs.takeDirty(f.upto > 0)
-	// A node that has copied a donor's snapshot begins that import again if it restarts. That must
-	// end as soon as a peer knows of the node, or the node writes something that a new copy would
-	// lose.
+	// An import copies the snapshot of a peer, the donor, into an empty node. While the import is
+	// open, a restart discards the store and copies again. FinishImport ends that as soon as a peer
+	// knows of this node (contacted), or the flush has something that a new copy could lose.
 	if s.importOpen && (s.contacted || f.upto > f.base || f.Registers.Len() > 0) {
 		f.Batch.FinishImport()
 		f.finishesImport = true
@@ -202,6 +208,9 @@ func (s *State) assemble(f *Flush, now crdt.Instant) {
 		}
 		afterSync = true // a register leaves the node only after its fsync
 	}
+	// Some rows must not leave before their fsync either. For example, a row under a reserve mark
+	// would count twice after a crash: once on the peers, and once when the next start charges the
+	// mark.
 	rows, rowsAfterSync := f.Cells.Write(f.Batch, rows)
 	afterSync = afterSync || rowsAfterSync
 	s.writeReceipts(f)
@@ -235,8 +244,12 @@ func (s *State) assemble(f *Flush, now crdt.Instant) {
 	}
 }
 
-// FreeDeleted frees the disk space of the values that a flush deletes. Call it before EndFlush, if
-// the changes of peers have made the flush too large for a full disk.
+// FreeDeleted frees the disk space of the large values that a flush deletes, ahead of that flush.
+// Call it before EndFlush, if the changes of peers have made the flush too large for a full disk.
+//
+// A crash before the flush would undo the deletion, and leave the register without its value
+// (head). So a value goes only if a running or crashed member has acknowledged its write, and this
+// node can fetch it again.
 func (s *State) FreeDeleted(f *Flush) error {
 	return s.regs.FreeDeleted(f.Registers, func(head *crdt.Register) bool {
 		tx := s.node.Read()
@@ -251,17 +264,20 @@ func (s *State) FreeDeleted(f *Flush) error {
 func (s *State) EndFlush(f *Flush, now crdt.Instant, err error) {
 	s.synced.Thaw(f.Gen)
 	if err != nil {
+		// A full disk has certainly stored nothing. After any other error, the outcome is
+		// uncertain.
 		s.revert(f, !errors.Is(err, storage.ErrFull))
 		return
 	}
 	reuse := max(int(f.upto-f.base)*spareRowBytes, f.Batch.Bytes()) <= s.opts.SpareBytes
-	s.noteStored(f, now) // before the cells leave their lists; see unstoredPages
+	s.noteStored(f, now) // first, so that a pull finds each published row in memory or as stored
 	s.buckets.Flusher.EndFlush(f.Cells, reuse)
 	clear(s.receipts)
 	s.regs.EndFlush(f.Gen)
 
 	tx := s.node.Begin(now)
 	s.importOpen = s.importOpen && !f.finishesImport
+	// No later row carries an earlier time, so the stable time may advance up to flushStart.
 	s.own.flushStart = f.rowTime
 	s.own.pushed = max(s.own.pushed, f.upto)
 	// unstored says that peers may have rows that this disk lacks. It stays set if rows were
@@ -323,7 +339,8 @@ func (s *State) revert(f *Flush, uncertain bool) {
 		// advanced, they could delete that row, and would later add all 5 tokens instead of 2.
 		//
 		// written limits the stable time to rowTime + Idle − 1 until the members have acknowledged
-		// the rows. With the row time below, that limit is at most the present stable time.
+		// f.upto. The row time below makes that limit at most (stable − Idle + 1) + Idle − 1, which
+		// is the present stable time.
 		f.rowTime = min(f.rowTime, s.own.stable-s.opts.Idle.Milliseconds()+1)
 	}
 	s.own.written(f.upto, f.rowTime)
@@ -340,5 +357,7 @@ func (s *State) revert(f *Flush, uncertain bool) {
 	}
 	tx.End()
 
+	// The next flush takes the cells again. Unless their rows were pushed, it also sends them
+	// again, under new seqs.
 	s.buckets.Flusher.RevertFlush(f.Cells, f.PushEarly)
 }

@@ -62,8 +62,9 @@ func (s *State) Load(tx commit.Tx) error {
 		if run.Node != s.self {
 			s.peerFromDisk(tx, run.Run)
 		} else if stable := vectors[o].Stable; stable > s.latestFlush.Wall {
-			// The clock may have gone back since that run. The stable time is shortly before the
-			// run's latest flush.
+			// The stable time is shortly before that earlier run's last flush, so the node may have
+			// deleted data by that time. If the clock has gone back since, latestFlush shows it,
+			// and a consistency check does not take that data for lost; see clockWentBack.
 			s.latestFlush = crdt.Instant{Wall: stable, Mono: tx.Now.Mono}
 		}
 		if err := s.loadIncomplete(tx, run); err != nil {
@@ -93,8 +94,8 @@ func (s *State) beginRun(tx commit.Tx) (crdt.Run, error) {
 	}
 	s.ranUntil = max(s.ranUntil, last.Started.WallMS())
 	floor := last.Started
-	// This register records that the node has left the cluster. The run must start later than that,
-	// even if the clock went back.
+	// This register exists if the node has left the cluster. The members refuse only the runs that
+	// started after it was written, so this run must start later, even if the clock went back.
 	own, _, err := s.node.Store.Register(memberKey(s.self).Encode())
 	if err != nil {
 		return crdt.Run{}, err
@@ -126,7 +127,11 @@ func (s *State) loadIncomplete(_ commit.Tx, run *knownRun) error {
 
 // Recover charges what the last run may have admitted without storing it. Under a limit with
 // reserve durability, a run stores a mark ahead of its consumption, and admits only up to that
-// mark. The charges and the deletion of the marks are one flush, which Recover commits.
+// mark. If the mark is 15 and the stored row has 10 tokens, up to 5 more were admitted, and Recover
+// charges these 5 to the new run.
+//
+// The charges and the deletion of the marks are one flush, which Recover commits, so a further
+// crash neither loses nor repeats a charge.
 func (s *State) Recover(now crdt.Instant) error {
 	tx := s.node.Begin(now)
 	last := s.lastRun(tx)

@@ -112,6 +112,9 @@ func (s *State) mergePage(now crdt.Instant, p *antientropy.Page, pushed bool) er
 		return err
 	}
 	if err := s.admitPage(tx, p, pushed, wasForgotten); err != nil {
+		// The answer may have left out writes that the registers of this page replace. noteRefused
+		// keeps this node from relying on the vectors that the answer moves, until it has these
+		// registers.
 		if !pushed && p.Run.Origin != s.node.Run {
 			s.noteRefused(tx, p)
 		}
@@ -123,7 +126,9 @@ func (s *State) mergePage(now crdt.Instant, p *antientropy.Page, pushed bool) er
 	s.merging = true
 	defer s.endPage(tx)
 	s.learnRun(tx, p.Run)
-	// learnRun has just recorded the run again, and it must not count as uncollected.
+	// p.Collected says that the sender has collected the run. admitPage lets a forgotten run pass
+	// only with that flag. learnRun has just recorded the run as a new one, whose rows a later page
+	// could add again, so mark it as collected.
 	if p.Collected && wasForgotten {
 		s.runs.collect(s.runs.all[p.Run.Origin])
 	}
@@ -135,9 +140,10 @@ func (s *State) mergePage(now crdt.Instant, p *antientropy.Page, pushed bool) er
 		if !pushed {
 			s.noteRefused(tx, p)
 		}
-		// An empty page that is not the first of its session only ends that session. This node has
-		// refused the earlier pages as relayed, and has learnt only since then that the run is
-		// sealed. So the gap is no fault of the sender.
+		// An empty page that is not the first of its session (AfterSeq > FromSeq) only ends that
+		// session. This node has refused the earlier pages as relayed, and has learnt only since
+		// then that the run is sealed. The page is refused either way. Relayed only lets the rest
+		// of the answer count.
 		if gap, ok := errors.AsType[*antientropy.GapError](err); ok && !pushed && len(p.Entries) == 0 && p.AfterSeq > p.FromSeq {
 			gap.Relayed = true
 		}
@@ -158,8 +164,10 @@ func (s *State) mergePage(now crdt.Instant, p *antientropy.Page, pushed bool) er
 		}
 	}
 	if !pushed {
-		// join may have ignored registers that the vector already covered. This node doubts its
-		// vectors if it may lack them; see doubt.go.
+		// m.from.Known is the vector before this page, and join may have skipped registers that it
+		// covers. If that part of the vector is in doubt, this node may lack them, and noteUnmerged
+		// puts this answer in doubt, too. noteMove then keeps Known as the value on which this node
+		// may rely; see doubt.go.
 		s.noteUnmerged(tx, p, m.from.Known)
 		s.doubts.noteMove(p, m.from.Known)
 	}
@@ -223,9 +231,12 @@ func (m *merger) finish(p *antientropy.Page) {
 	s.stats.pages.Add(1)
 }
 
-// mergeCollected merges a page of a run that this node or the sender has collected. All members
-// had the rows of that run, so mergeCollected joins only the registers, which refer to the run
-// until a running process republishes them.
+// mergeCollected merges a page of a run that this node or the sender has collected. It joins only
+// the registers, which refer to the run until a running process writes them again under its own.
+//
+// It adds no row, and does not move the vector. A run is collected when all members have its rows,
+// so they are in this node's totals. A node that has missed them nevertheless, such as one that
+// starts from an old backup, keeps a vector that shows the gap; see receipts.go.
 //
 // It skips two kinds of registers that may have been deleted here without a trace: those of a
 // feature that drops old ones (Forgets), and those whose tombstones are kept only briefly
@@ -234,12 +245,12 @@ func (s *State) mergeCollected(tx commit.Tx, p *antientropy.Page) error {
 	run := s.runs.all[p.Run.Origin]
 	before := run.stage >= runCollected
 	purged := run.stage == runPurged
+	// A sealed run becomes due for collection here, too. A later stage stays as it is.
 	run.on(peerCollectsRun)
 	for i := range p.Entries {
 		e := &p.Entries[i]
-		// Rows are skipped because they are in the totals already. If this node had collected the
-		// run before this page, the register's feature knew the register then, and may have dropped
-		// it since.
+		// If this node had collected the run before this page, the register's feature knew the
+		// register then, and may have dropped it since.
 		if e.Kind != crdt.KindRegister || before && s.regs.Forgets(e.Key) {
 			continue
 		}
@@ -254,6 +265,7 @@ func (s *State) mergeCollected(tx commit.Tx, p *antientropy.Page) error {
 		if err := s.regs.Join(tx, e.Key, reg); err != nil {
 			return err
 		}
+		// A register refers to the run again, so a purged run goes back to being collected.
 		run.on(registerComesBack)
 	}
 	return nil
@@ -307,8 +319,9 @@ func (m *merger) join(e *crdt.Entry) error {
 	// covers them.
 	late := !m.from.Repair && e.Seq() <= m.from.Known
 	if late && e.Kind == crdt.KindCounter {
-		// If the counter was deleted and its tombstone has ended, the row would begin it again at
-		// 0.
+		// Join would add no tokens, but it creates the key. If the counter was deleted and its
+		// tombstone has ended, it would exist again, with the value 0. live says that the key
+		// exists.
 		if _, live, err := m.s.buckets.Cells.Total(e.Kind, e.Key); err != nil || !live {
 			return err
 		}

@@ -68,7 +68,8 @@ type stableCandidate struct {
 const maxUnacked = 1024
 
 // written notes that members have to acknowledge the rows up to the seq upto, which carry the time
-// ts. It adds nothing if the run has no rows, or no new ones.
+// ts. Every flush and every complete publication calls it, so unacked lists all such rows. It adds
+// nothing if the run has no rows, or no new ones.
 func (o *ownRun) written(upto uint64, ts int64) {
 	n := len(o.unacked)
 	if n > 0 && o.unacked[n-1].upto == upto || upto == 0 {
@@ -85,7 +86,8 @@ func (o *ownRun) written(upto uint64, ts int64) {
 	}
 }
 
-// mergeUnacked joins pairs of entries, which only makes the stable time earlier.
+// mergeUnacked joins pairs of entries. A pair keeps the later seq and the earlier time, so it holds
+// the stable time back at least as far, and for at least as long, as its two entries.
 func (o *ownRun) mergeUnacked() {
 	kept := o.unacked[:0]
 	for i := 0; i < len(o.unacked); i += 2 {
@@ -99,9 +101,13 @@ func (o *ownRun) mergeUnacked() {
 	o.unacked = kept
 }
 
-// advance moves the stable time as far as possible: to the start of the last completed flush, but
-// not so far that a row could be collected which some member has not acknowledged. acked is the
-// last seq that all members have acknowledged.
+// advance moves the stable time as far as the invariant allows. acked is the last seq that all
+// members have acknowledged. There are two bounds:
+//
+//   - An entry of unacked beyond acked allows at most ts + idle − 1 ms, the last time at which its
+//     rows are not idle. In the example, that is one millisecond before Tuesday 10:00.
+//   - The start of the last completed flush covers the rows that are not in unacked yet, because
+//     they carry that time or a later one.
 //
 // A new stable time takes effect only after it has been a candidate for the lifetime of a message.
 // When a partition heals, the known members may acknowledge everything before this node learns of
@@ -126,6 +132,10 @@ func (o *ownRun) advance(now crdt.Instant, acked uint64, idle, messageLife time.
 	if first.at > now.Mono-life {
 		return
 	}
+	// The acknowledgements must allow a value both a message's lifetime ago (first) and at present.
+	// Suppose that all members had seq 20 then, and that a member with seq 15 has appeared since.
+	// ackedByAll is 15, so the entries for 16 to 20 stay in unacked and bound the stable time. The
+	// stable time never goes back, because peers may have deleted rows by it.
 	o.ackedByAll = min(first.acked, acked)
 	o.stable = max(o.stable, min(first.stable, stable))
 	for len(o.unacked) > 0 && o.unacked[0].upto <= o.ackedByAll {
@@ -133,9 +143,9 @@ func (o *ownRun) advance(now crdt.Instant, acked uint64, idle, messageLife time.
 	}
 }
 
-// followAcks returns the start of a flush that all members have acknowledged. acked is the last
-// seq that they all have. The result may be older than necessary, because followAcks remembers
-// only one unacknowledged flush at a time.
+// followAcks returns the start of a flush that all members have acknowledged, or 0 before the first
+// one. acked is the last seq that they all have. followAcks follows one flush until they have its
+// seq, and then turns to the latest flush, so the result may be older than necessary.
 func (o *ownRun) followAcks(acked uint64) (mono int64) {
 	if acked >= o.followed.upto {
 		o.acknowledged, o.followed = o.followed.began, flushTime{o.seq, o.flushBegan}

@@ -164,6 +164,8 @@ func (s *State) ageStops(tx commit.Tx) {
 		}
 		if p := s.peers[n]; p != nil && p.state == PeerAlive {
 			started := s.runs.of(p.run).Started
+			// The member is overdue if its running process began after the announcement, and so is
+			// not the one that stopped, and has had returnTimeout to withdraw the announcement.
 			record.overdue = started > record.last().version && tx.Now.Wall-started.WallMS() >= returnTimeout.Milliseconds()
 		}
 		s.stops[n] = record
@@ -217,6 +219,7 @@ func (s *State) Stop(now crdt.Instant) (stated bool, err error) {
 	tx := s.node.Begin(now)
 	defer tx.End()
 	s.stopping = true
+	// Reachable includes this node.
 	if s.former.has(s.self) || s.Census(tx).Reachable() == 1 {
 		return false, nil
 	}

@@ -9,15 +9,19 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// The methods of this file tell a feature how far changes have spread. They name a change by its
-// run and its sequence number (seq), and a set of changes by a version, which has one seq for each
-// run. A vector that is in doubt counts only up to its certain part; see doubt.go.
+// The methods of this file tell a feature how far changes have spread.
+//
+// A run is one process of a node, and numbers its changes with seqs. A node's vector of a run is
+// the seq up to which it has all those changes, and a version has one such seq for each run. A
+// member acknowledges the version on its disk. To collect a run is to delete its rows, which a node
+// does once all members have them.
+//
+// A part of a vector is in doubt if a peer has left out a replaced write, and the write that
+// replaced it has not arrived yet. If the vector is 5, but certain only up to 4, doubts.limit
+// returns 4; see doubt.go.
 
 // Reached reports whether this node has the changes of a run up to a seq, or what has replaced
 // them.
-//
-// A vector is in doubt if a peer has left out a replaced register, and the register that replaced
-// it has not arrived yet.
 func (s *State) Reached(tx commit.Tx, run crdt.Origin, seq uint64) bool {
 	return s.doubts.limit(run, s.knownUpTo(tx, run)) >= seq
 }
@@ -31,9 +35,9 @@ func (s *State) Running(_ commit.Tx, run crdt.Origin) bool {
 // Visible returns a version that covers all that a reader can see on this node, except the own
 // changes that no flush has taken yet.
 //
-// A run is one process of a node, and its vector is the seq up to which this node has all its
-// changes. A reader also sees the changes beyond the vector, from a series of pages whose end is
-// missing. incomplete is the last seq of those.
+// A reader also sees changes beyond the vector, from a transfer whose end is missing. incomplete is
+// the last seq of those. The result is thus an upper bound, and may cover changes that this node
+// lacks.
 func (s *State) Visible(commit.Tx) crdt.VersionVector {
 	version := s.recv.Version()
 	for o, run := range s.runs.all {
@@ -58,8 +62,7 @@ func (s *State) Written(commit.Tx) uint64 { return s.durableVV[s.node.Run] }
 func (s *State) Settled(commit.Tx) crdt.VersionVector {
 	version, others := make(crdt.VersionVector, len(s.runs.all)), s.otherMembers()
 	for o := range s.runs.all {
-		// If some member has collected a run, which means deleted its rows, all members had all of
-		// it.
+		// If some member has collected the run, all members had all of it.
 		version[o] = math.MaxUint64
 		if !s.runs.everyMemberHas(o) {
 			version[o] = min(s.durableVV[o], s.acks.Min(o, others))
@@ -81,6 +84,10 @@ const flushAllowance = time.Second
 // HeardAll returns a wall time such that this node has everything that the members wrote before
 // it. It returns 0 if it knows no such time.
 func (s *State) HeardAll(tx commit.Tx) int64 {
+	// ok says that this node has all that the members named in their last acknowledgements, and
+	// mono is when the oldest of these arrived. If that was 2 s ago and it is 12:00:10, the result
+	// is 12:00:07, after 1 s of flushAllowance. Without other members, mono is math.MaxInt64, and
+	// the result is the present time.
 	mono, ok := s.CaughtUp(tx, s.otherMembers()...)
 	if !ok {
 		return 0

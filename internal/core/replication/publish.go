@@ -16,38 +16,50 @@ import (
 //
 // So A publishes the rows of its buckets without a flush, and the next flush that the disk accepts
 // writes them. The invariant is that a page moves the receiver's vector only if the receiver then
-// has all changes up to that seq. Suppose that a stalled flush has a register with seq 11, and a
-// row then gets seq 12. A sends the row in a partial page: B counts its tokens, but B's vector
-// stays at 10. Once a complete page is possible again, A sends that row once more, under a new seq.
+// has all changes up to that seq. The state of the last flush decides which pages A may send:
 //
-// Some changes are never published in this way:
+//   - The flush is stalled, and keeps its pages until its fsync. Suppose that it has a register
+//     with seq 11, and that a row then gets seq 12. A sends the row in a partial page: B counts its
+//     tokens, but B's vector stays at 10. Once a complete page is possible again, A sends that row
+//     once more, under a new seq. A row is a total, so B adds nothing twice.
+//   - The flush is stalled, but has sent its pages already (PushEarly). B lacks no earlier seq, so
+//     the pages are complete.
+//   - The full disk has refused the flush. Its unsent changes get new seqs when they leave, so no
+//     change has seq 11 any more. The pages are complete, and move B's vector to 12.
+//   - The flush has failed in another way without sending its pages, and may be on the disk
+//     (own.uncertain). After a restart, the register could exist under seq 11, and B would never
+//     ask for it if its vector were 12. All further publications are partial.
+//
+// Some changes are never published. They get their seqs from a flush:
 //
 //   - A register leaves the node only after its fsync.
-//   - Usage rows and counters must stay together with their claims and expiries, which are
-//     registers.
-//   - A row under a reserve mark would count twice, because the next start charges the mark.
-//     PublishAll makes an exception.
-//
-// Rows that were published before their agent was deleted are published again. The deletion is not
-// on the disk either, and would be lost with this process.
+//   - The rows of counters and of billed usage belong to registers of the same flush, such as the
+//     expiry of a counter.
+//   - Some buckets must store a row before it leaves, above all those with a reserve mark. A mark
+//     is a stored amount up to which the bucket may admit calls. After a crash, the node charges
+//     the part of the mark that its stored row lacks. With a mark of 15 and a stored row of 5, it
+//     charges 10. If the peers had the row with 12, they would count 22. PublishAll makes an
+//     exception.
 //
 // The file uses these terms:
 //
 //   - A run is one process of a node, and numbers its changes with seqs. A node's vector of a run
 //     is the seq up to which it has all those changes.
 //   - A row is the replicated record of what one run has consumed under a key.
-//   - A page is one message with changes of one run. A session is a series of pages that cover a
-//     range of seqs. The receiver moves its vector only at the complete page that ends a session.
-//   - own.seq is the last seq that this run has assigned. own.pushed is the seq up to which it has
-//     sent complete pages, and own.partial is the last seq in a partial page.
 //   - A register is a replicated value of which the last write wins.
-//   - A reserve mark is the stored amount up to which a bucket may admit calls without waiting for
-//     the disk.
+//   - A page is one message with changes of one run. A session is a series of pages that cover a
+//     range of seqs. The receiver moves its vector only at the complete page that ends a session. A
+//     partial page carries rows, but its session has no such end.
+//   - own.seq is the last seq that this run has assigned. own.pushed is the seq up to which it has
+//     sent complete pages, and own.partial is the last seq in a partial page. own.unstored says
+//     that peers may have rows that this disk lacks.
+//   - The stable time (own.stable) accompanies the vector in a complete page. All nodes delete the
+//     rows of this run that were idle by that time; see ownrun.go. Publishing does not move it.
 
 // Publication is what the peers have to learn while the disk accepts nothing.
 type Publication struct {
-	// Gen is the generation of the next flush. What waits for it, or for an earlier one, is
-	// not on the disk.
+	// Gen is the number, or generation, of the next flush. The caller may return an error to the
+	// calls that wait for that flush or an earlier one, because their changes are not on the disk.
 	Gen   uint64
 	Pages []*antientropy.Page
 
@@ -67,39 +79,47 @@ func (s *State) NoteLostPush() { s.pushLost.Store(true) }
 // repeatPause is the minimum time between two such repetitions.
 const repeatPause = int64(time.Second)
 
-// publish is Publish. It leaves out the rows that have to wait for the disk. last is set if the
-// process is about to end.
+// publish is Publish. last is set if the process is about to end; see PublishAll.
 func (s *State) publish(now crdt.Instant, last bool) *Publication {
 	tx := s.node.Begin(now)
 	what := bucket.Publishing{Stamp: s.stamp(tx), Last: last}
+	// f is the stalled flush, or nil if no flush is under way.
 	f, seq, silent := s.flushing, s.own.seq, what.Stamp.NoPeers || s.node.Store.Tainted()
-	// A complete page says that the peers have everything up to its seq. That is untrue while a
-	// flush waits for its fsync with unsent pages. It is also untrue if a failed flush may have
-	// reached the disk, because no peer has received that flush. PushEarly is set if the waiting flush
-	// has sent its pages before its fsync.
+	// These are the cases at the top of the file: pages are complete unless some seq belongs to an
+	// unsent change that is on the disk, or may get there.
 	what.Complete = (f == nil || f.PushEarly) && !s.own.uncertain
 	repeat := now.Mono-s.repeated >= repeatPause && s.pushLost.Swap(false)
 	if repeat {
 		s.repeated = now.Mono
 	}
-	// Rows that went only into partial pages are sent again if these pages can cover them at last, if no
-	// flush is under way that will send them, or if a push was lost.
+	// Again adds the rows that no complete page has had: those of partial pages, and the unsent
+	// ones of a failed flush. They get new seqs. Complete pages need them for the invariant.
+	// Partial pages take them only to inform the peers: if no flush is under way that could send
+	// them, or if a push was lost.
 	what.Again = what.Complete || f == nil || repeat
 	p := &Publication{Gen: s.node.NextFlush()}
 	if f == nil {
-		// The caller answers what waits for generation p.Gen, so later changes need a later generation.
-		// A dirty cell notes only whether its generation is odd or even. A step of 2 keeps that note
-		// true, so the next flush still takes the cell.
+		// The caller is about to fail generation p.Gen. No flush has begun that would raise the
+		// generation, so later calls would get that error without a new attempt to write. The step
+		// is 2 because a changed bucket notes only whether its generation is odd or even. That note
+		// stays true, so the next flush still takes the bucket.
 		s.node.Advance(tx, 2)
 	}
 	tx.End()
+	// Without peers, nobody needs pages: a node that joins later pulls the rows. A tainted store
+	// means that an update of the rows in memory has broken off, so they may be wrong.
 	if silent {
-		return p // a node that joins receives the rows later; after an incomplete change they may be wrong
+		return p
 	}
 
+	// The stalled flush holds back rows of calls that this node has admitted already. Unsent adds
+	// these rows under the seqs that the flush has given them, once, and again after a lost push.
+	// Complete is false in this case, so they move no vector.
 	if f != nil && !f.PushEarly && (!f.published || repeat) {
 		f.published, what.Unsent = true, &f.Cells
 	}
+	// Flusher.Publish takes the changed rows, and those of Again and Unsent, except the rows that
+	// must wait for the disk. New seqs begin at seq + 1, and the last result is the last of them.
 	var rows []crdt.Entry
 	rows, p.Spent, seq = s.buckets.Flusher.Publish(now, seq, &what)
 
@@ -115,8 +135,8 @@ func (s *State) publish(now crdt.Instant, last bool) *Publication {
 	return p
 }
 
-// completePages returns pages that move the peers' vectors to the last seq that this run has
-// assigned.
+// completePages returns pages that move the peers' vectors from own.pushed to own.seq. rows must
+// have every change that has a seq in that range. rowTime is the time that the rows carry.
 func (s *State) completePages(tx commit.Tx, rows []crdt.Entry, rowTime int64) []*antientropy.Page {
 	upto := s.own.seq
 	if upto == s.own.pushed {
@@ -125,10 +145,13 @@ func (s *State) completePages(tx commit.Tx, rows []crdt.Entry, rowTime int64) []
 	s.setVector(s.node.Run, antientropy.Vector{Seq: upto, Stable: s.own.stable})
 	pages, renumbered := s.ownPages(tx, rows, upto), s.own.partial > s.own.pushed
 	s.own.pushed = upto
+	// Published rows count like those of a flush: written holds the stable time back until all
+	// members have acknowledged them, so that no node deletes a row that a member lacks.
 	s.own.written(upto, rowTime)
 	if renumbered {
-		// Some rows had a lower seq in a partial page, which a peer may have missed. If the first page
-		// were complete by itself, it would cover that seq, although the row is only in a later page.
+		// The pages stay one session. Suppose that B has missed the partial page in which a row had
+		// seq 12, and that the row is in the second of these pages, with seq 20. If the first page
+		// were complete up to seq 15, B's vector would cover change 12 without that row.
 		return pages
 	}
 	// Each page becomes a session of its own. Otherwise, if a later page were lost and this
@@ -147,6 +170,8 @@ func (s *State) completePages(tx commit.Tx, rows []crdt.Entry, rowTime int64) []
 // partialPages returns pages that carry rows without claiming that these are all. They move no
 // vector, and the peers go on counting this node as silent.
 func (s *State) partialPages(tx commit.Tx, from uint64, rows []crdt.Entry) []*antientropy.Page {
+	// sessionOf ends with a complete page. Remove that end, with the seq and the stable time that
+	// it would give the receiver's vector.
 	pages := s.sessionOf(tx, from, rows, 0)
 	last := pages[len(pages)-1]
 	last.Complete = false
@@ -155,10 +180,10 @@ func (s *State) partialPages(tx commit.Tx, from uint64, rows []crdt.Entry) []*an
 	return pages
 }
 
-// PublishAll is Publish for a process that ends. The pages have all published rows that are
-// not on the disk, also those of earlier pages, which a peer may have missed. They include
-// rows under a reserve mark, which would be lost if the process never starts again. If it does,
-// it may charge them a second time, up to one step of the mark.
+// PublishAll is Publish for a process that ends. The pages have all published rows that are not on
+// the disk, also those of earlier pages, which a peer may have missed. They include rows under a
+// reserve mark, which would be lost if the node never started again. If it does start, it charges
+// the mark, and the unstored part of such a row counts twice: 7 tokens in the example above.
 func (s *State) PublishAll(now crdt.Instant) []*antientropy.Page {
 	s.publish(now, true)
 	return s.unstoredPages(now, 0, true)
@@ -178,8 +203,13 @@ func (s *State) sendUnstored(now crdt.Instant, q *antientropy.Pull, emit func(*a
 	return nil
 }
 
-// unstoredPages returns the own rows that were published and are not on the disk. The receiver
-// must have everything that is on this disk, and all own rows up to the seq have.
+// unstoredPages returns the own rows that were published and are not on the disk, as far as their
+// seqs are beyond have. The session begins after have, or after the last stored seq if that is
+// later. A receiver whose vector ends before that point refuses the session. last is as in publish.
+//
+// The pages include the rows of an agent that was deleted since. Suppose that B has missed the page
+// with such a row, and that this process ends before it has stored the deletion. If the pages left
+// the row out, B's vector would cover it, and B would have neither the row nor the deletion.
 func (s *State) unstoredPages(now crdt.Instant, have uint64, last bool) []*antientropy.Page {
 	tx := s.node.Begin(now)
 	from := max(s.durableVV[s.node.Run], have)
@@ -194,8 +224,10 @@ func (s *State) unstoredPages(now crdt.Instant, have uint64, last bool) []*antie
 	tx = s.node.Begin(now)
 	defer tx.End()
 	hasAllRows := s.durableVV[s.node.Run] <= from // else a flush has ended meanwhile, and only the store has its rows
+	// The session is complete only if complete pages have covered all its seqs before (pushed ==
+	// upto), and rows has all changes of that range. Otherwise, the rows only inform the receiver.
 	switch {
-	case s.node.Store.Tainted(): // a flush may have captured wrong rows
+	case s.node.Store.Tainted(): // the rows may be wrong, so send none
 	case pushed == upto && hasAllRows:
 		return s.sessionOf(tx, from, rows, upto)
 	case len(rows) > 0:

@@ -46,9 +46,9 @@ import (
 //   - The stages of a run are, in this order: live, sealed, collected by a peer, collected, and
 //     purged. A node collects a sealed run when all members have its rows, and then deletes those.
 //     The run is purged when no row or register of it is left.
-//   - An offer is incomplete if this node has entries of the run beyond its vector, as after a
-//     session that broke off, or if the vector is in doubt, because a write that it covers may be
-//     missing; see doubt.go.
+//   - An offer is a run that an answer may include. It is incomplete if this node has entries of
+//     the run beyond its vector, as after a session that broke off, or if the vector is in doubt,
+//     because a write that it covers may be missing; see doubt.go.
 
 // PullRequest asks for everything that this replica lacks. It names collected runs as long as
 // their vectors are kept, since registers may refer to them, but does not acknowledge them.
@@ -308,6 +308,8 @@ func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
 func (s *State) CanInherit(member crdt.NodeID, version crdt.VersionVector) bool {
 	tx := s.node.Read()
 	defer tx.End()
+	// acknowledged lists the runs on this node's disk, except the collected ones, and those that it
+	// has only in part. writer is nil for the runs of this node.
 	for run := range s.acknowledged(tx) {
 		writer := s.peers[s.runs.of(run).Node]
 		isWithItsWriter := writer != nil && writer.state == PeerAlive
@@ -340,8 +342,10 @@ func (s *State) owes(_ commit.Tx, to crdt.NodeID, o *offer) bool {
 	return s.acks.Of(to, run) < wrote
 }
 
-// HandOver emits the changes of this node's runs that a member has not acknowledged. emit
-// must not keep a page's entries.
+// HandOver emits the changes of this node's runs that a member has not acknowledged, as if the
+// member had pulled from its last acknowledgement. Unlike an answer, it has no changes of other
+// nodes, not even those that have replaced a write of this node. emit must not keep a page's
+// entries.
 func (s *State) HandOver(now crdt.Instant, to crdt.NodeID, emit func(*antientropy.Page) error) error {
 	q := antientropy.Pull{Have: make(crdt.VersionVector)}
 	tx := s.node.Begin(now)

@@ -14,9 +14,13 @@ import (
 // A page is one message with changes of one run. A pull asks a peer for the changes that a node
 // lacks.
 //
-// Pages are in the order of seqs, and the disk is in the order of keys. In a long pull, each lookup
-// would read and decompress a block of its own. So both sides read many entries ahead, in the order
-// of their keys.
+// Pages are in the order of seqs, which number the changes of a run, and the disk is in the order
+// of keys. In a long pull, each lookup would read and decompress a block of its own. So both sides
+// read many entries ahead, in the order of their keys.
+//
+// Reading ahead never changes an answer. Suppose that the index, which lists a run's changes by
+// seq, has the keys c, a and b. The sender reads a, b and c, and sends c, a and b. If its memory or
+// its time runs out after a, it reads c and b when it sends them.
 
 // aheadEntryBytes is about what an entry that was read ahead takes beside its key and its value.
 const aheadEntryBytes = 200

@@ -34,7 +34,8 @@ type Options struct {
 type Hooks struct {
 	// BeforeFlush is the last chance to change something that enters a flush.
 	BeforeFlush func(commit.Tx)
-	// Pending reports whether BeforeFlush has something to write to which rows of buckets belong.
+	// Pending reports whether BeforeFlush has something to write, such as a changed hold. The rows
+	// that belong to it must then not reach the peers ahead of the flush; see urgent.go.
 	Pending func(commit.Tx) bool
 	// Durable is called when a flush is on disk, without the state lock.
 	Durable func(*Flush)

@@ -23,7 +23,7 @@ type vectorState struct {
 	recv         *antientropy.Receiver
 	acks         antientropy.Acks
 	dirtyVectors map[crdt.Origin]bool
-	savedStable  map[crdt.Origin]int64 // as of the last write
+	savedStable  map[crdt.Origin]int64 // the stable times that are stored, or marked for a flush
 	durableVV    crdt.VersionVector    // as of the last completed flush
 }
 
@@ -48,7 +48,7 @@ func (s *vectorState) noteVector(o crdt.Origin, before antientropy.Vector) {
 	}
 }
 
-// setVector moves the vector of the own run.
+// setVector moves the vector of the own run. A run without changes stores no vector.
 func (s *vectorState) setVector(own crdt.Origin, v antientropy.Vector) {
 	before := s.recv.Vector(own)
 	s.recv.Set(own, v)
@@ -57,8 +57,8 @@ func (s *vectorState) setVector(own crdt.Origin, v antientropy.Vector) {
 	}
 }
 
-// takeVectors returns the vectors to be written: the own one, and in a full flush, which has
-// the rows that they cover, also those of other runs.
+// takeVectors returns the vectors to be written. Every flush has all own rows, so it takes the own
+// vector. Only a full flush takes the vectors of other runs, and they stay marked until then.
 func (s *vectorState) takeVectors(own crdt.Origin, full bool) map[crdt.Origin]antientropy.Vector {
 	taken := make(map[crdt.Origin]antientropy.Vector, len(s.dirtyVectors))
 	for o := range s.dirtyVectors {
@@ -70,9 +70,13 @@ func (s *vectorState) takeVectors(own crdt.Origin, full bool) map[crdt.Origin]an
 	return taken
 }
 
-// saveStable makes the next flush write the stable times by which rows are collected. Suppose that
-// a row were deleted on the disk while the stored stable time still showed it as young. After a
-// restart, a consistency check would take the row for lost, merge it again, and count it twice.
+// saveStable marks the vectors whose stable times are ahead of the saved ones, and updates stable
+// accordingly. The caller then deletes rows by these times, which requests a full flush, so the
+// times reach the disk with the deletions.
+//
+// Suppose that a row were deleted on the disk while the stored stable time still showed it as
+// young. After a restart, a consistency check would take the row for lost, merge it again, and
+// count it twice.
 func (s *vectorState) saveStable(stable map[crdt.Origin]stableTime) {
 	for o, st := range stable {
 		if st.now > st.saved {
@@ -89,7 +93,8 @@ func (s *vectorState) forgetVector(o crdt.Origin) {
 	delete(s.dirtyVectors, o)
 }
 
-// Received returns the version vector in memory, including what is in doubt.
+// Received returns the version vector in memory. It may cover a replaced write whose replacement
+// has not arrived yet; see doubt.go.
 func (s *State) Received() crdt.VersionVector {
 	defer s.node.Read().End()
 	return s.recv.Version()

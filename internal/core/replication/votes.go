@@ -19,7 +19,8 @@ import (
 // majority. It gets its vote only when it has caught up with enough voters; Census.admits has the
 // rule. The invariant is that a new voter has every confirmed write, and gives no second group a
 // majority. In the example, D and E reach only one of the three voters, so they wait until the
-// partition ends.
+// partition ends. Census.admits also names the limit of the rule, in a cluster in which nearly all
+// voters have stopped.
 //
 // A member says in a register that it waits, and deletes that register to take its vote. A member
 // without the register is a voter.
