@@ -49,8 +49,8 @@ type Account struct {
 	transfer   *Transfer // the last one
 	quiet      int64     // mono ns: until then, the other nodes have too little
 	ahead      int64     // mono ns: until then, no question in the background
-	refunded   uint64    // of the rows, when the pause began
-	fruitless  uint8     // questions in a row that brought nothing
+	refunded   uint64    // total refunds in the rows; a change shortens quiet
+	fruitless  uint8     // times that quiet was set since a question last brought rights
 	elsewhere  []ratelimit.Holder
 	lost       int           // of the nodes in elsewhere, which are gone and never answer
 	asked      int64         // mono ns when the last question ended; 0 = never

@@ -127,10 +127,10 @@ func (s *Account) AwaitsFlush(durable uint64) bool { return s.carryFlush > durab
 // divide the budget minus the recorded consumption.
 //
 // Each node counts as having spent what that consumption takes from its part, so that a refund can
-// still return it. Suppose that three nodes divide 900 tokens, of which 300 are consumed. Each then
-// has 200 left and counts 100 as spent, and a later refund of the 300 returns 100 to each. A second
-// refund of the same tokens returns nothing, because a node takes back at most what it counts as
-// spent.
+// still return it. A node takes back at most what it counts as spent. Suppose that three nodes
+// divide 900 tokens, of which 300 are consumed. Each then has 200 left and counts 100 as spent. A
+// refund of the 300 returns 100 to each, so that they have 900 again, and no refund can give them
+// more.
 func (s *Account) FollowDivision(t Terms, shares *rights.Shares) {
 	// ok is false while the nodes still change to the division. The budget is closed until then.
 	if number, ok := shares.Division(); ok && number > s.roster {

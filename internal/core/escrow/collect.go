@@ -84,10 +84,11 @@ func (g *Transfer) Collect(nodes []crdt.NodeID, ask func([]Question)) []Result {
 			break
 		}
 		missing -= g.round(results, ask, func(a *Result) (need, wish int64) {
-			// Each division takes its fraction of missing − 1, rounds down, and adds 1. The amounts
+			// A peer is asked for its fraction of missing − 1, rounded down, plus 1. The amounts
 			// thus add up to more than missing − 1, and so to at least what is missing. If 10 are
 			// missing, and two peers have 60 and 20, they are asked for 9 × 60 / 80 + 1 = 7 and 9 ×
-			// 20 / 80 + 1 = 3. Three peers that have not answered yet are asked for 4 each.
+			// 20 / 80 + 1 = 3. In the first round without a survey, the fractions are equal, so
+			// three peers are asked for 4 each.
 			if a.Left != unknownLeft {
 				return min(a.Left, MulDiv(missing-1, a.Left, others)+1), 0
 			}

@@ -53,9 +53,15 @@ func (s *Account) dividePaused(split func(int64) rights.Split) rights.Balance {
 	return rights.Balance{Beyond: given - carried, Carried: carried}
 }
 
-// givenOf returns the piece of an amount that goes with the given entitlements. It splits the
-// amount as the entitlements would split the smallest budget that covers it. No part shrinks when a
-// budget grows, so the real budget covers the piece of each node, too.
+// givenOf returns the piece of an amount that goes with the given entitlements. Any piece keeps the
+// sum of the rights, but a wrong ratio could leave one node with more spending than its part, and
+// so in debt.
+//
+// So givenOf searches for the smallest budget of which the kept and the given entitlements together
+// have the amount, and splits the amount like that budget. If a node has used 100, and gives one of
+// its two thirds away, that budget is about 150, and the piece is 50. No part shrinks when a budget
+// grows by whole units. So if the real budget has covered the amount, it covers the piece of each
+// node, too.
 func (s *Account) givenOf(amount int64, split func(int64) rights.Split) int64 {
 	if amount <= 0 {
 		return 0
@@ -120,7 +126,7 @@ func (s *Account) Dormant() bool { return s.dormant }
 //
 // s.eventual is set if the budget had an eventual limit at some time in the pause. The rest of a
 // hold then lowers t.Spent, but returns to no node's rights. Without such a limit, the budget was
-// dormant, and the rests have returned already.
+// dormant, and the rests have returned already. A lower t.Spent then adds nothing.
 func (s *Account) resume(t Terms) {
 	hasShrunk := s.eventual && t.Spent < s.pausedAt
 	s.paused = false
@@ -146,6 +152,7 @@ func (s *Account) resume(t Terms) {
 		// keeps the fraction between 0 and 1, so a debt never turns into rights.
 		s.allowance.Used -= MulDiv(-left, t.Spent-s.pausedAt, size-s.pausedAt)
 	case left <= 0:
+		// The node has no rights to reduce. A debt stays whole here, which can only admit less.
 	case t.Spent > s.pausedAt, s.before > size:
 		// All nodes reduce their rights by the same fraction, so that together they have what is
 		// left. MulDiv returns 0 unless its divisor is positive, so a node loses all its rights if

@@ -171,9 +171,9 @@ func (s *Account) readAllowance(marks []storage.Mark) (stored rights.Uptime) {
 // Unused turns another node's record of a budget into the marks of a node that has spent nothing
 // in the same division. It returns nil for any other record.
 //
-// A node needs that for a period that began while it was away. Without a record, it would assume
-// that its peers had spent their tokens before the budget became strict, and would take its part
-// only of the remainder.
+// A node needs that for a period that began while it was away, and the caller uses it only if the
+// node has no record of its own. Without any record, the node would assume that its peers had spent
+// their tokens before the budget became strict, and would take its part only of the remainder.
 //
 // Suppose that A and B have spent 300 of their rights to a budget of 900 while C was away. Without
 // a record, C would take a third of 600. With these marks, it has its whole part of 300, which no
@@ -182,7 +182,8 @@ func (s *Account) readAllowance(marks []storage.Mark) (stored rights.Uptime) {
 // The marks keep the division, the unit, strictBefore and strictPaused, so that this node divides
 // the same amount as its peers, and pays for the same pause. They omit what the other node has
 // spent, carried over, given and received, which would otherwise count on both nodes. They also
-// omit strictDormant and strictEventual.
+// omit strictDormant and strictEventual. These only let the unused rest of a reservation return to
+// the rights, so the node can have fewer rights without them, but never more.
 func Unused(k *storage.Checkpoint, self crdt.NodeID) []storage.Mark {
 	at := slices.IndexFunc(k.Marks, isStrictMark)
 	if at < 0 || !slices.ContainsFunc(k.Marks, func(m storage.Mark) bool { return m.Node == strictUsed }) {

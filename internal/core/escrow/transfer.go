@@ -178,9 +178,9 @@ func (s *Account) Begin(g *Transfer, mono int64) {
 	//
 	// Asking is costly if the whole limit refills more than a quarter of this node's part during
 	// one transfer. A call that moves as a whole always reserves room. So does a transfer that may
-	// bring too little, because tokens without room are lost if the request fails. fruitless counts
-	// the questions in a row that have brought too little, and LeftElsewhere is what the peers are
-	// believed to have.
+	// bring too little, because tokens without room are lost if the request fails. fruitless is
+	// positive if the peers were short at the last question, and LeftElsewhere is what they had
+	// left then.
 	othersHaveIt := s.fruitless == 0 && s.LeftElsewhere() >= g.Need
 	g.onCredit = s.isAskingCostly() && g.call == 0 && othersHaveIt
 	if g.onCredit {
@@ -267,7 +267,8 @@ func (g *Transfer) Abandon(mono int64) {
 // limit of concurrency anew.
 //
 // The tokens of void answers are dropped. The peers have deducted them, so that can only lower what
-// the cluster admits.
+// the cluster admits. No room stays reserved: only a refilling limit has room, and its answers are
+// void only if the account with that room was replaced.
 func (s *Account) Receive(now crdt.Instant, g *Transfer, results []Result) bool {
 	lostItsRoom := g.Room > 0 && s != g.owner
 	if s.kind != g.owner.kind || s.roster != g.roster || lostItsRoom {

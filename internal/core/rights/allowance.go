@@ -6,9 +6,9 @@ import (
 )
 
 // An allowance is what one node may spend of an amount that does not refill, such as the budget of
-// one period. It is the node's part, plus what the node has received, minus what it has given and
-// used. The invariant is that the allowances of all nodes never add up to more than is left of the
-// budget.
+// one period. It is the node's part, plus what the node has received or carried over from the
+// period before, minus what it has given and used. The invariant is that the allowances of all
+// nodes never add up to more than is left of the budget.
 //
 // A budget does not refill, so tokens in a lost answer would be missing for the whole period, and
 // tokens in a repeated answer would exceed it. An answer therefore has the total that its node has
@@ -132,21 +132,20 @@ func (s Split) of(amount int64) int64 {
 	return int64(result)
 }
 
-// Divide removes from the allowance what goes to the recipient of a rebalancing, and returns it.
-// What is left of the budget is split in the same ratio as the node's part, in multiples of unit.
-// Unlike in the result of Cede, Beyond still includes the part that the recipient gets with the
-// entitlements.
+// Divide removes from the allowance what goes to the recipient of a rebalancing, and returns it. In
+// a rebalancing, a node gives away the piece budget.Given of its part, and the same fraction of
+// what it has left, in multiples of unit. Carried plus Beyond of the result is that whole amount.
+// Unlike the result of Cede, it is not a correction to the piece.
 //
-// Carried is split in the ratio of the node's part of the greatest rollover, which is rounded
-// differently. Each node may carry rights over until it has its own part, so neither must count
-// more than that part.
+// Suppose that the node keeps 300 and gives 300 of a part of 600. It has 400 left, and Carried is
+// 40. So given is 200, carried is 20, and the result has Beyond 180 and Carried 20. The node itself
+// inherits Beyond 120 and Carried −20, and its part shrinks by 300. It then has 400 + 100 − 300 =
+// 200 left, and has lost exactly the 200 of the result. A node in debt gives 0, and keeps its whole
+// debt.
 //
-// A rebalancing is a handover of only a piece of the node's part, and the entitlements name that
-// piece. Suppose that the node keeps 300 and gives 300 of a part of 600. It has 400 left, and
-// Carried is 40. So given is 200, carried is 20, and the result has Beyond 180 and Carried 20. The
-// node itself inherits Beyond 120 and Carried −20, and its part shrinks by 300. It then has 400 +
-// 100 − 300 = 200 left, and has lost exactly the 200 of the result. A node in debt gives 0, and
-// keeps its whole debt.
+// carried cancels out of both sums. It only tells Carry how much of each node's part of the
+// rollover has moved already. So it follows the ratio in which the two nodes split the greatest
+// possible rollover, which is rounded differently from the budget.
 func (s *Allowance) Divide(budget, rollover Split, unit int64) Balance {
 	given := budget.of(s.Left(budget.Kept+budget.Given)) / unit * unit
 	carried := rollover.of(s.Carried)
@@ -158,8 +157,8 @@ func (s *Allowance) Divide(budget, rollover Split, unit int64) Balance {
 //
 // The rights of this node change by b.Carried + b.Beyond. b.Used must not lower them, because
 // Beyond already lacks that amount. So the transfer under the ID handovers records Beyond + Used.
-// With Beyond −40 and Used 10, s.Used grows by 10 and that transfer gives 30 away, which lowers
-// Left by 40.
+// With Beyond −40 and Used 10, Left falls by 40: s.Used grows by 10, and the transfer gives 30
+// away.
 func (s *Allowance) Inherit(b Balance) {
 	s.Carried += b.Carried
 	s.Used += b.Used

@@ -45,8 +45,10 @@ func (b *Bucket) SetLimit(now int64, l ratelimit.Limit) {
 // its shortfall: the tokens that were missing in the lost capacity, plus any debt.
 //
 // The roster lists the nodes that share the limit, and division numbers its change. The nodes that
-// gain the capacity start it full, minus the shortfall. If a part of 200 with 170 tokens shrinks to
-// 150, the bucket loses a capacity of 50 but drops only 20 tokens, so the shortfall is 30.
+// gain the capacity start it full, minus the shortfall, so they gain no more than this bucket
+// drops. If a part of 200 with 170 tokens shrinks to 150, the bucket loses a capacity of 50 but
+// drops only 20 tokens, so the shortfall is 30. With a debt of 10, it drops nothing and keeps the
+// debt, and the shortfall is 60.
 func (b *Bucket) release(now int64, l ratelimit.Limit, division uint64) {
 	lost, before := b.capacity-l.Capacity, max(b.Left(now), 0)
 	b.SetLimit(now, l)

@@ -23,14 +23,15 @@ import "slices"
 // A node drops the rest of such a hold if it learns of the settlement before its third step. In the
 // example, A and B thus have 300 + 320 = 620, which is 20 too few.
 //
-// Counted alone would not be enough. Suppose that a third node C states Counted, and then settles
-// A's hold, and that B reads this settlement. A could have Counted from all nodes before the
-// settlement arrives, and would regain the 40. But C states HeardCounts only after B has read, and
-// a node's changes arrive in their order. So A has the settlement before it has C's HeardCounts.
+// Counted alone would not be enough. Suppose that a third node C states Counted, then settles A's
+// hold, and that B reads the rows with this settlement. A could have Counted from all nodes before
+// the settlement arrives, and would regain the 40. HeardCounts prevents that. C has settled before
+// B states Counted, and C states HeardCounts only after that. C's changes arrive in their order, so
+// A has the settlement before it has C's HeardCounts.
 //
 // So that no tokens are lost either, the caller keeps the rows still during these steps. It closes
-// the budgets with AwaitCounts, and postpones the booking of holds that end. Those measures end
-// after a timeout, and the invariant does not depend on them.
+// the budgets with AwaitCounts, so that they admit no calls, and postpones the booking of holds
+// that end. Those measures end after a timeout, and the invariant does not depend on them.
 //
 // The file uses these terms:
 //
@@ -50,7 +51,10 @@ func (r *Rosters) countsOf(count func(*Declaration) uint64) bool {
 	at := slices.IndexFunc(r.own.Rosters, func(x Roster) bool { return x.Anew && x.Division == r.own.Division })
 	// The roster that began the division (Anew) names the nodes that take part in it. This node
 	// lacks that roster if it has begun with a later one, or has dropped it as one of its oldest.
-	// Only its own step counts then.
+	// Either way, a later roster of the same division exists, and Next creates one only after all
+	// those nodes have published the first as agreed. The caller reads the spending before it
+	// publishes that. So the others have read, unless a reading has failed, and this node waits
+	// only for its own step.
 	if at < 0 {
 		return count(&r.own) >= r.own.Division
 	}
@@ -80,7 +84,8 @@ func (r *Rosters) Count() {
 // allow. The second needs Counted from all nodes, and the third needs HeardCounts from all nodes.
 // Each is stated once for a division.
 //
-// A closed node, whose disk was copied or restored, states nothing.
+// r.closed means that this node has lost its rights, because its disk was copied or restored. It
+// then states nothing.
 func (r *Rosters) HearCounts() {
 	if !r.closed && r.own.HeardCounts < r.own.Division && r.HasCounted() && r.countsOf(func(s *Declaration) uint64 { return s.Counted }) {
 		r.own.HeardCounts = r.own.Division

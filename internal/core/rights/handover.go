@@ -505,11 +505,14 @@ func (r *Rosters) mayMakeHandover() bool {
 	if r.closed || r.own.Term == 0 || inheriting {
 		return false
 	}
-	// Until the newest roster is agreed, the node uses the smaller of its old and its new part for
-	// the periods from the roster's From on. An entitlement cannot describe such a part. That is no
-	// obstacle if the horizon has not passed From, because the node has used none of those periods.
-	// A roster that begins a division prevents a handover in any case: the node has dropped its old
-	// parts, and gets the new ones only with the agreement.
+	// A handover is possible if the newest roster x is agreed, and otherwise unless one of these
+	// holds:
+	//
+	//   - x begins a division. The node has dropped its old parts, and gets the new ones only with
+	//     the agreement.
+	//   - The node knows an earlier roster as agreed (r.Agreed), and its horizon has passed x.From.
+	//     It may then have used periods in which it has the smaller of its old and its new part,
+	//     and an entitlement cannot describe such a part.
 	x := r.newest()
 	usesTwoRosters := r.Agreed() && x.From < r.own.Horizon
 	return x.Agreed || !x.Anew && !usesTwoRosters
@@ -661,8 +664,13 @@ func (r *Rosters) Void(w *Handover) bool { return w.Division < r.own.Division }
 func (r *Rosters) Inheritance(w *Handover) Entitlements {
 	entitlements := w.Entitlements
 	for _, x := range r.own.Rosters {
-		// This node raises From when it gives its own part of earlier periods away. For the
+		// A rebalancing raises From, to give this node's own part of earlier periods away. For the
 		// entitlements of another node, the original From counts, which Began keeps.
+		//
+		// Cede raises From, too, and keeps no original. But it also ends the term, so this node
+		// then accepts only its own handovers, and those whose writer has heard of the new term.
+		// Such a writer has already ended its entitlements at each roster that was agreed before
+		// Cede.
 		x.From = cmp.Or(x.Began, x.From)
 		entitlements = entitlements.endedBy(&x)
 	}

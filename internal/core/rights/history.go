@@ -6,44 +6,50 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A roster is a numbered list of the nodes that have equal parts of every strict limit. It is
-// agreed once no node uses an earlier one.
+// This file brings a node's bucket of a refilling strict limit up to date after the node's part of
+// that limit has changed. The invariant is that the bucket gains no refill that belonged to another
+// node at the time, and no tokens that another node still has.
 //
-// A bucket learns of a new roster only when it is next used. It must then refill, for each stretch
-// of time, at the rate that this node had during that stretch, because the other nodes have
-// refilled the remainder. So the node keeps a history of its parts, and replays it.
+// A roster is a numbered list of the nodes that share every strict limit. A node first adopts a new
+// roster, and later marks it as Agreed, once it knows that no node uses an earlier one. Its rosters
+// in use are the last one that it has marked and all later ones, and it has the smallest of its
+// parts in them. So a part shrinks at the adoption, and grows only with the mark. Each of the two
+// moments adds an entry to a history, which a bucket replays when it is next used.
 //
-// Suppose that A, B and C share a refill of 6 tokens a second. A's bucket is empty at second 0, C
-// leaves at second 10, and the next call comes at second 20. A's refill is 10 × 2 + 10 × 3 = 50
-// tokens. At its present rate, A would count 60, of which 10 were C's.
+// The replay adds tokens in two ways. The first is the refill, at the rate that the node had in
+// each stretch of time. Suppose that A, B and C share a refill of 6 tokens a second. A's bucket is
+// empty at second 0, C leaves at second 10, and the next call comes at second 20. A has refilled 20
+// tokens at a rate of 2, and 30 at a rate of 3. At its present rate, A would count 60 instead of
+// these 50, and 10 of them were C's.
 //
-// While a new roster is not agreed, the earlier ones are in use, too, and the node has the smallest
-// of its parts in them. So a part shrinks when the node adopts a roster, and grows only when the
-// roster is agreed. Each of the two moments adds an entry to the history. A closed, or suspended,
-// node has lost its rights, because its disk was copied or restored, and has no part.
+// The second is the credit: capacity that the node gains from other nodes comes full. Suppose that
+// C leaves A and B under a limit of 600, with 140 of its 200 tokens:
 //
-// The replay creates tokens in one other step. Capacity that moves between nodes takes its tokens
-// along; see release.go. Suppose that C leaves A and B under a limit of 600, with 140 of its 200
-// tokens:
+//   - C drops the 140 when it adopts the roster, and publishes the missing 60, its shortfall.
+//   - A and B each charge their bucket half of the shortfall, 30, and then mark the roster.
+//   - replay credits each the 100 of capacity that it gains. Each has thus gained 70, and both
+//     together the 140 that C has dropped.
 //
-//   - C drops the 140 when it adopts the roster. It lists the missing 60, its shortfall, in a
-//     replicated record. That list has every bucket with a shortfall of which C has a record.
-//   - Before A and B mark the roster as agreed, each charges its bucket its share of the shortfall,
-//     30; see Transition.Deduction.
-//   - replay then credits each the 100 of capacity that it gains. Together, they gain the 140 that
-//     C has dropped.
+// The credit is right only if the published lists name all that was missing. Roster.Idle, which the
+// node sets together with the mark, tells whether they do; release.go has the protocol:
 //
-// Shares is a snapshot of this node's rosters and of the history, taken at the instant counted. The
-// parameter whole is the undivided limit, unit is the smallest amount that is worth dividing, and
-// seed is a hash of the limit's key.
+//   - Idle is 0 if a list is missing, or if a node of the old agreed roster has adopted another
+//     roster in between. There is no credit then, and the capacity comes empty.
+//   - Otherwise, Idle is the time for which the unlisted buckets have been refilling. C cannot list
+//     a bucket that it has never used, but that bucket is not full if C's own part came empty a
+//     moment ago. So a limit gets the credit only if that time is enough to fill it; see fills.
+//     With 10 minutes, a limit that refills in a minute gets it, and an hourly one does not.
+//
+// The parameter whole is the undivided limit, unit is the smallest amount that is worth dividing,
+// and seed is a hash of the limit's key.
 
 // division is one entry of that history: how the refilling limits were divided from an instant of
 // this process on. It is unrelated to Roster.Division, which concerns budgets.
 type division struct {
 	number  uint64 // from 1
 	since   int64
-	rosters []Roster // none on a suspended node
-	before  Roster   // the roster that the node had adopted before those
+	rosters []Roster // in use; none if the node has lost its rights (Rosters.closed)
+	before  Roster   // the credit is the growth of the part from this roster to rosters[0]
 }
 
 // maxDivisions bounds the history. A bucket that is older begins empty.
@@ -56,8 +62,9 @@ func (r *Rosters) noteDivision(now int64) {
 		rosters = nil
 	}
 	same := func(a, b Roster) bool { return a.Version == b.Version && a.Agreed == b.Agreed }
-	// The parts can stay while the rates change: once all nodes of a roster have announced it
-	// (allWeighted), each refills in proportion to its part instead of at an equal rate.
+	// The rates can change under the same roster. Rounding makes parts unequal, such as 2, 2 and 1
+	// of 5 tokens. The larger ones refill 2/5 instead of 1/3 of the rate once all nodes have stated
+	// that they refill in proportion to their parts (allWeighted); see weights.go.
 	sameRates := func(a, b Roster) bool { return a.allWeighted == b.allWeighted }
 	n := len(r.history)
 	sameParts := n > 0 && slices.EqualFunc(r.history[n-1].rosters, rosters, same)
@@ -65,14 +72,17 @@ func (r *Rosters) noteDivision(now int64) {
 		return
 	}
 	d := division{number: lastDivision(r.history) + 1, since: now, rosters: slices.Clone(rosters)}
-	// replay credits the growth from before to the first roster. If only the rates have changed,
-	// the two are the same roster, so that no capacity is credited twice.
+	// If only the rates have changed, an earlier entry has had the credit. before is then the same
+	// roster, so that the growth is 0.
 	//
-	// Otherwise, before is the roster that precedes those in use. A credit requires that all nodes
-	// of the last agreed roster went directly to the new one, so for these nodes, before is that
-	// agreed roster. A new node had no part. Its before is zero if it has adopted no other roster,
-	// and it then gains its whole part. The entry of a suspended node has no roster, and credits
-	// nothing.
+	// Otherwise, before is the roster that this node has adopted just before those in use.
+	// r.own.Rosters has the adopted rosters in order, and ends with those in use. Where Idle allows
+	// a credit, the growth from before is never more than the node has really gained:
+	//
+	//   - A node of the old agreed roster has adopted none in between, so before is that roster.
+	//   - Any other node had no part, and gains its whole new one. If it has no earlier roster,
+	//     before stays empty, and the credit is that whole part. If it has adopted a roster that
+	//     listed it and was never agreed, the credit is smaller, which only loses tokens.
 	if sameParts {
 		d.before = rosters[0]
 	} else if at := len(r.own.Rosters) - len(rosters); at > 0 {
@@ -106,7 +116,8 @@ func (s *Shares) Releasing(b *Bucket) bool {
 	return s.Shortfall(b) > 0 && len(s.rosters) > 0 && !s.rosters[len(s.rosters)-1].Agreed
 }
 
-// Follow brings a bucket from earlier shares to these, and to the present limit.
+// Follow brings a bucket from earlier shares to these, and to the present limit. Shares are a
+// snapshot of the rosters and the history, and earlier.counted is the instant of that snapshot.
 func (s *Shares) Follow(b *Bucket, earlier *Shares, whole *ratelimit.Limit, unit int64, seed uint64) {
 	s.replay(b, earlier.counted, lastDivision(earlier.history), whole, unit, seed)
 }
@@ -134,18 +145,18 @@ func (s *Shares) replay(b *Bucket, since int64, known uint64, whole *ratelimit.L
 			continue
 		}
 		at, then := max(d.since, since), Shares{self: s.self, rosters: d.rosters}
+		// The bucket has already had the credit of its own entry, so it takes only that entry's
+		// part, of a limit that may have changed. SetLimit and release both add the refill until
+		// the instant at, with the rate so far, and drop what exceeds the new part. release also
+		// notes the shortfall.
 		if d.number == known {
 			b.SetLimit(at, then.Limit(whole, unit, seed))
 			continue
 		}
 		b.release(at, then.Limit(whole, unit, seed), d.number)
-		// With a single roster in use, the transition is over, and the gained capacity comes full
-		// or empty. Full is right only if the lists name all that was missing. But a bucket of
-		// which the losing node had no record is unlisted, and may still have been filling. Idle is
-		// the time for which such buckets had refilled, and fills tests whether that makes them
-		// full under this limit. Idle is 0, which fills nothing, if a list is missing or another
-		// roster came in between. Transition.Deduction makes the same test, so a node pays for the
-		// shortfalls only if it gets this credit.
+		// This is the credit. With several rosters in use, the part has not grown yet, and
+		// rosters[0] is the old roster, whose credit lies in an earlier entry. The node has charged
+		// its share of the shortfalls under the same test of Idle; see Transition.Deduction.
 		if len(d.rosters) == 1 && fills(d.rosters[0].Idle, whole) {
 			b.Return(at, growth(&d.before, &d.rosters[0], s.self, whole.Capacity, unit, seed))
 		}

@@ -143,12 +143,13 @@ func (r *Rosters) Leaving() bool {
 		return false
 	}
 	x := r.newest()
-	// If such a roster is agreed, the node only has yet to move its limits of concurrency to it,
-	// and to list its open holds for the others. Until then, waiting is useful while the others can
-	// agree on a roster, or while one without this node is on its way.
+	// Such a roster is agreed, and omits this node. The node only has yet to move its limits of
+	// concurrency to that roster, and in doing so to list its open holds for the others.
 	if r.own.outside() == x && x.Version > r.own.Leaving {
 		return r.own.Places.Roster != x.Version
 	}
+	// Waiting is useful while the others can agree on a roster, or while one without this node is
+	// on its way.
 	return r.mayLeave() || !x.Agreed && !x.lists(r.own.Node)
 }
 
@@ -211,6 +212,7 @@ func (r *Rosters) staying(nodes []uint64, version uint64, x *Roster) []uint64 {
 // part, and so has no such veto. It needs the announcements of all members. Otherwise, if A were
 // gone as well, C and D could each agree on a roster alone.
 func (r *Rosters) deciders(x *Roster) []uint64 {
+	// This node has no part, like C in the example, if it knows no agreed roster or is outside.
 	if !r.Agreed() || r.own.outside() != nil {
 		return r.members
 	}

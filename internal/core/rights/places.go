@@ -223,8 +223,9 @@ func (s *Declaration) placeless() bool {
 }
 
 // unplaced returns the other nodes that may open holds by another roster than x. It examines each
-// node of each roster y up to x, because such a node may still use its places of y. Three kinds of
-// nodes are safe:
+// node of each roster y up to x, because such a node may still use its places of y. A roster after
+// x needs no test, because its nodes apply the same rule, and so wait for the nodes of x. Three
+// kinds of nodes are safe:
 //
 //   - A node that has moved to x has stated its excess.
 //   - A node that has moved past y, to a roster without it, has given up its places of y, and has

@@ -174,6 +174,9 @@ func (r *Rosters) GiveToSecondRecipient(w *Handover) (rebalancing Handover, due 
 	if !hasTwoRecipients || !r.PassesHolds(w) {
 		return rebalancing, false
 	}
+	// Compute the rebalancing that the first recipient would make if it had inherited all of w: it
+	// counts as the giver, but only the entitlements of w can move. divide puts each piece of them
+	// into exactly one of given and kept.
 	first, second := w.Recipients[0], w.Recipients[1]
 	s := spread{
 		giver: slices.Concat(r.declaration(first.Node).allEntitlements(), w.Entitlements), taker: r.declaration(second.Node).allEntitlements(),

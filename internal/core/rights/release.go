@@ -11,8 +11,7 @@ import (
 // A roster is a numbered list of the nodes that have equal parts of every strict limit. A node that
 // adopts a roster announces it in its Declaration, which is all that the node publishes about
 // rosters. The roster is agreed once no node uses an earlier one. Each node then concludes its own
-// transition, after which it uses its new part. The method agreed tests the first of these stages,
-// and the field Roster.Agreed records the second.
+// transition: it sets the field Agreed in its copy of the roster, and uses its new part.
 //
 // A new roster takes capacity of the refilling limits from some nodes, and gives it to others. If
 // the new capacity came empty, each restart of a node would cost every agent tokens. If it came
@@ -57,8 +56,8 @@ type Shortfall struct {
 	Missing int64  `json:"missing"`
 }
 
-// fills reports whether a part of a limit is certainly full after nobody has spent from it for the
-// time idle. That takes four times as long as the whole limit needs to fill:
+// fills reports whether a part of a limit counts as full after nobody has spent from it for the
+// time idle. It requires four times as long as the whole limit needs to fill:
 //
 //   - Parts are rounded to whole units, so a part can be up to twice as large as its fraction of
 //     the refill. Under a limit of 4 tokens that fills in 60 s, one of three nodes has 2 tokens.
@@ -66,6 +65,9 @@ type Shortfall struct {
 //   - That time counts twice, because a node whose part is still filling keeps its tokens and
 //     releases empty capacity, which the next node has to fill from the start. That can happen
 //     after nearly 90 s in the example, and the next node can need 90 s again.
+//
+// The second factor thus allows for one such move. For several in quick succession, it is a margin,
+// and not a derived bound.
 func fills(idle int64, whole *ratelimit.Limit) bool {
 	return idle >= forever || idle > 0 && idle/4 >= whole.TimeToFill().Nanoseconds()
 }
@@ -155,14 +157,19 @@ const releaseTimeout = int64(10 * time.Second)
 // Without all releases, h is nil, and a larger part must come empty.
 func (r *Rosters) Concludable(now int64) (h *Transition, may, overdue bool) {
 	x := r.newest()
+	// x.Agreed means that this node has concluded x already. r.agreed(x) means that no node uses an
+	// earlier roster any more.
 	if x == nil || x.Agreed || r.closed || !r.agreed(x) {
 		return nil, false, false
 	}
-	// In concludable, Age is no duration. It is the instant at which the wait for releases began.
+	// concludable has the roster whose releases this node awaits, and the instant at which that
+	// wait began, in the field Age.
 	if r.concludable.Roster != x.Version {
 		r.concludable = Uptime{x.Version, now}
 	}
 	h, overdue = r.transitionTo(x), now-r.concludable.Age >= releaseTimeout
+	// others passes the nodes of each earlier roster that is still in use, so its result is the
+	// second way to end.
 	return h, h != nil || overdue || r.others(x, func(nodes []uint64) bool { return r.announced(x, nodes) }), overdue
 }
 

@@ -264,7 +264,8 @@ func (r *Rosters) Adopt(now int64, in Roster) bool {
 	}
 	r.count(now)
 	// These fields describe the node that publishes the roster, so the sender's values do not
-	// apply.
+	// apply. Weighted states that this node refills at most in proportion to its part, as this
+	// version of clawd always does; see weights.go.
 	in.Agreed = false
 	in.Age = 0
 	in.Idle = 0
@@ -446,8 +447,12 @@ func (r *Rosters) isOrphaned() bool {
 }
 
 // others calls fn with the nodes of each roster, except x, that any node may still use, and with
-// the members that any node awaits for a first roster. It omits the nodes that have gone outside
-// since. It reports whether fn returned true for all of them.
+// the members that any node awaits for a first roster. It reports whether fn returned true for all
+// of them.
+//
+// staying omits each node that has since published an agreed roster without itself, for all periods
+// to which x applies, because that node has given up its part. The version 0 tells staying that
+// Awaits is not a roster, so that any such roster before x counts.
 func (r *Rosters) others(x *Roster, fn func(nodes []uint64) bool) bool {
 	each := func(s *Declaration) bool {
 		for _, y := range s.inUse() {
@@ -632,9 +637,12 @@ func (r *Rosters) Redivide() (division uint64) {
 	return division
 }
 
-// nextDivision returns the division of the roster after x. A node drops its entitlements when it
-// adopts a new division, so the next roster divides again if the last attempt may not have ended on
-// all nodes.
+// nextDivision returns the division of the roster after x, and whether that roster begins it. It
+// does so in two cases:
+//
+//   - x has begun a division, but not all its nodes use x yet. A node drops its entitlements in
+//     Adopt, and gets new ones only when it concludes x, so a node that skipped x would have none.
+//   - Some node has, or asks for, a later division than x.
 func (r *Rosters) nextDivision(x *Roster) (division uint64, anew bool) {
 	division, anew = x.Division, x.Anew && !r.settled(x)
 	for s := range r.declarations {

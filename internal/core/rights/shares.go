@@ -136,11 +136,12 @@ func (s *Shares) FractionOf(node uint64) float64 {
 const Closed = -maxDebt
 
 // Budget returns this node's part of the budget of a period that begins at start, in unix ms. It is
-// Closed on a suspended, frozen or stopping node and beyond the horizon; see [Rosters.Extend].
+// Closed on a closed, frozen or stopping node, during a new division, and from the horizon on; see
+// [Rosters.Extend].
 func (s *Shares) Budget(start, size, unit int64, seed uint64) int64 {
-	// Besides, the budgets are closed while the nodes change to a new division (dividing), until
-	// all have read the spending for it (counting), and while the parts of two merged clusters
-	// exceed the whole (withheld).
+	// dividing lasts while the nodes change to a new division, and counting until all have read the
+	// spending for it. withheld means that a division is due, because the parts of two merged
+	// clusters exceed the whole.
 	isUnable := s.closed || s.frozen || s.stopping
 	awaitsDivision := s.dividing || s.counting || s.withheld
 	if isUnable || awaitsDivision || start >= s.horizon {
@@ -174,14 +175,14 @@ func (s *Shares) Fill(now int64, whole *ratelimit.Limit, unit int64, seed uint64
 		}
 		level = refill(level, age, r.part(s.self, whole.Capacity, unit, seed).limit(whole))
 	}
-	// r.Idle is the time for which unused buckets had refilled on the nodes from which the part
-	// came, or 0 if the part came empty. idle adds the age to it, for the last agreed roster. fills
-	// reports whether that is long enough for any part to be full, which takes four times as long
-	// as the whole limit needs to fill. Under a limit that fills in 60 s, a part that came with 200
-	// s counts as full from the age 40 s on.
+	// The loop has treated all gained capacity as empty. But the capacity may have refilled on the
+	// nodes from which it came, for the time r.Idle, which is 0 if that is unknown. idle adds this
+	// node's own time, for the last agreed roster. fills requires four times as long as the whole
+	// limit needs to fill. Under a limit that fills in 60 s, a part that came with an Idle of 200 s
+	// counts as full from the age 40 s on.
 	//
-	// Nothing is to be deducted. If the part had come with tokens missing in this bucket, this node
-	// would have charged them, and would have a record.
+	// Nothing is to be deducted. Idle is set only after this node has made a record of each bucket
+	// that those nodes have listed as not full, and Fill is for the other buckets.
 	if fills(idle, whole) {
 		level = whole.Capacity
 	}
