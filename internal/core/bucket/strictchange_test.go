@@ -94,6 +94,15 @@ func (w *strictWorld) openHold(h *Host, q hold.Request) (id hold.ID, allowed boo
 	return id, false
 }
 
+// settleUnused ends a hold whose call has used nothing.
+func (w *strictWorld) settleUnused(h *Host, id hold.ID) {
+	w.T.Helper()
+	if _, _, err := h.Holds.Settle(w.Now, &hold.Settlement{Tenant: "default", ID: id, Final: true}); err != nil {
+		w.T.Fatal(err)
+	}
+	w.Settle()
+}
+
 func TestStrictBudgetsKeepConsumptionOverChangesOfPolicies(t *testing.T) {
 	strict := daily(90)
 	strict.Durability = ratelimit.Sync
@@ -129,6 +138,45 @@ func TestStrictBudgetsKeepConsumptionOverChangesOfPolicies(t *testing.T) {
 		w.Nodes[2].Crash()
 		w.put(strict)
 		w.wantRights(23, 25) // each node rounds down
+	})
+	t.Run("a refund at a node that has regained more than it spent", func(t *testing.T) {
+		w := newStrictWorld(t, 3, strict)
+		id, _ := w.openHold(w.Nodes[0], hold.Request{Request: ratelimit.Request{Agent: "a", Tokens: 30 * Token}})
+		w.Settle()
+		w.put(eventual)
+		w.settleUnused(w.Nodes[0], id)
+		w.put(strict)
+		w.spend(w.Nodes[0], 6)
+		w.Settle()
+		refunder := w.Nodes[1]
+		if _, _, err := refunder.Buckets.Refund(w.Now, &ratelimit.Request{Tenant: "default", Agent: "a", Tokens: 6 * Token}, nil); err != nil {
+			t.Fatal(err)
+		}
+		refunder.Flush()
+		w.dispatch(refunder)
+		w.Settle()
+		w.wantRights(90, 90)
+	})
+	t.Run("strict again, and smaller than what was consumed at first", func(t *testing.T) {
+		w := newStrictWorld(t, 3, eventual)
+		var ids [2]hold.ID
+		for i := range ids {
+			ids[i], _ = w.openHold(w.Nodes[i], hold.Request{Request: ratelimit.Request{Agent: "a", Tokens: 15 * Token}})
+		}
+		w.spend(w.Nodes[2], 30)
+		w.Settle()
+		w.put(strict)
+		for i, id := range ids {
+			w.settleUnused(w.Nodes[i], id)
+		}
+		w.put(eventual)
+		w.spend(w.Nodes[0], 1)
+		w.spend(w.Nodes[1], 1)
+		w.Settle()
+		smaller := strict
+		smaller.Capacity = 40
+		w.put(smaller)
+		w.wantRights(7, 8) // each node rounds down
 	})
 	t.Run("lowered", func(t *testing.T) {
 		w := newStrictWorld(t, 3, strict)

@@ -212,7 +212,9 @@ func (s *Account) GiveBack(mono, n int64) {
 		// 20 of a budget of 100 before, so that A and B have parts of 40, and then spends 10. A
 		// refund of all 30 takes Used from 10 to −20. A has 60 and B has 40, which is the whole
 		// budget again. Refund decides how much a node may take back.
-		s.allowance.Used -= min(n, s.allowance.Used+s.before)
+		//
+		// The rest of a hold can have taken Used below −before already, and it then stays there.
+		s.allowance.Used -= min(n, max(s.allowance.Used+s.before, 0))
 		return
 	}
 	s.bucket.Return(mono, n)

@@ -155,12 +155,14 @@ func (s *Account) resume(t Terms) {
 		// The node has no rights to reduce. A debt stays whole here, which can only admit less.
 	case t.Spent > s.pausedAt, s.before > size:
 		// All nodes reduce their rights by the same fraction, so that together they have what is
-		// left. MulDiv returns 0 unless its divisor is positive, so a node loses all its rights if
-		// either reading has reached the size.
+		// left. had is the sum of their rights. MulDiv returns 0 unless its divisor is positive, so
+		// a node loses all its rights if the nodes had none together.
 		//
-		// That also applies without new consumption if s.before exceeds the size. Suppose that 300
-		// were consumed before, that A has received 50 from B, and that the budget resumes with a
-		// size of 200. A's part is 0, but left is 50, and A must lose these.
-		s.allowance.Used += left - MulDiv(left, max(size-t.Spent, 0), size-s.pausedAt)
+		// That also applies without new consumption if s.before exceeds the size. The parts are 0
+		// then, and the nodes have only what has returned since s.before was read. Suppose that 300
+		// were consumed before, and that A and B have since cancelled a hold of 75 each. If the
+		// budget resumes with a size of 200, only 50 are left, so each keeps 25 of its 75.
+		had := max(size, s.before) - s.pausedAt
+		s.allowance.Used += left - min(left, MulDiv(left, max(size-t.Spent, 0), had))
 	}
 }
