@@ -17,9 +17,25 @@ import (
 // bucket has 100 tokens, and the pool has 20 for the agent. A call for 30 is denied with the pool
 // as its cause, unless other nodes can give the missing tokens; see pooltransfer.go.
 //
+// The invariant is that an admitted call is paid once from its bucket and once from its pool. So
+// the pool pays only if the bucket has the tokens, and the bucket pays after the pool has. The
+// caller holds the lock of the bucket throughout.
+//
 // decideAdaptive decides for an agent with a single limit. With several limits, a call has a debit
 // for each, which is the amount that it takes from that limit. drawPools then draws for all debits
 // or for none, and askPools only checks them.
+//
+// The file relies on these functions:
+//
+//   - drawOf describes a debit to its pool. Its last three arguments are the index of the debit in
+//     the call, its amount, and the level of its bucket.
+//   - Agent.Take counts the draw as demand, for the forecast, and has one of three results. With
+//     OK, the pool has paid. With a Ticket, the draw has taken nothing, and must wait while this
+//     node asks the others for tokens. With neither, the draw is denied. Take never returns OK or a
+//     Ticket if the level is below the amount.
+//   - repeatAfter keeps the ticket in the request, and sets out.Again, so that the caller repeats
+//     the call. repeatedTooEarly sets out.Again once more if a ticket is still undecided.
+//     dropTickets removes the tickets of a call that is decided.
 
 // decideAdaptive decides about a bucket with an adaptive rate or a pool. The bucket bounds what
 // one agent can take of the pool.
@@ -31,7 +47,9 @@ func (t *Table) decideAdaptive(c *cell, now crdt.Instant, q *ratelimit.Request, 
 		*d = c.bucket.Decide(now.Mono, c.policy, view, q.Tokens)
 		return
 	}
+	// Renew gives the bucket the rate that was planned last.
 	a.Renew(now.Mono, &c.bucket, t.View())
+	// Without a pool, the bucket decides alone, and Want only counts the demand.
 	if a.Pool() == nil {
 		*d = c.bucket.Decide(now.Mono, c.policy, view, q.Tokens)
 		a.Want(now.Mono, refill.Draw{Tokens: q.Tokens, Retry: q.Retry, Fits: d.Allowed})
@@ -46,6 +64,8 @@ func (t *Table) decideAdaptive(c *cell, now crdt.Instant, q *ratelimit.Request, 
 		return
 	}
 	dropTickets(q)
+	// OK implies that the bucket has the tokens, so Decide allows the call and takes them. Describe
+	// takes nothing, and false makes its result a denial.
 	if r.OK {
 		*d = c.bucket.Decide(now.Mono, c.policy, view, q.Tokens)
 	} else {
@@ -58,7 +78,8 @@ func (t *Table) decideAdaptive(c *cell, now crdt.Instant, q *ratelimit.Request, 
 	narrow(d, r.Room, r.Wait)
 }
 
-// narrow limits the decision of a bucket to what its pool allows.
+// narrow limits the decision of a bucket to what its pool allows. room is what the agent could get
+// of the pool, and wait is the time until a pool that denies has the tokens.
 func narrow(d *ratelimit.Decision, room int64, wait time.Duration) {
 	d.Remaining = min(d.Remaining, room)
 	if !d.Allowed {
@@ -99,7 +120,11 @@ func drawerAt(debits []debit, i int) *refill.Agent {
 }
 
 // drawPools draws what debits need of pools, all or nothing. It returns the debit that a pool
-// denied, or nil. If the call has to wait for a transfer, it draws nothing and sets out.Again.
+// denied, or nil. If the call has to wait for a transfer, it draws nothing and sets out.Again. The
+// limits of the debits have let the call pass, and the caller charges their buckets afterwards.
+//
+// Suppose that a call has two debits of 30, for the pools P and Q. P pays, and Q denies or returns
+// a ticket. returnToPools then gives P its 30 back. A repeated call draws them again.
 func drawPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view *ratelimit.View, out *Outcome) (denier *debit) {
 	if len(debits) == 0 || repeatedTooEarly(q, out) {
 		return nil
@@ -114,8 +139,12 @@ func drawPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view *rat
 		if a.Pool() != pool {
 			pool, total = a.Pool(), poolTotal(debits, a.Pool())
 		}
+		// A limit may have let the debit pass although it has too little left, for example as debt.
+		// max keeps Take from denying the debit for that reason.
 		draw := drawOf(q, pool, i, d.amount, max(d.left, d.amount))
-		// If the call has to wait for other nodes, it asks for all its debits of this pool at once.
+		// Await is the amount for which the call may wait. One ticket must pay for all its debits
+		// of a pool, so the call asks for their total. If the caller has bounded the draw by
+		// PoolTokens, drawOf has set the bounded amount, and that stays.
 		if draw.Await > 0 && q.PoolTokens == 0 {
 			draw.Await = total
 		}
@@ -147,7 +176,10 @@ func poolTotal(debits []debit, p *refill.Pool) (sum int64) {
 	return sum
 }
 
-// returnToPools undoes the draws of debits.
+// returnToPools undoes the draws of debits, all of which a pool has paid. drawOf finds the amount
+// and the ticket of each draw again. Neither depends on the level, so that argument is 0.
+// isGuaranteed means that the draw has also used up some of the share that the pool guarantees the
+// agent, which GiveBack then restores.
 func returnToPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view *ratelimit.View) {
 	for i := range debits {
 		if a := drawerAt(debits, i); a != nil {
@@ -157,7 +189,8 @@ func returnToPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view 
 	}
 }
 
-// askPools finds the debit that a pool would deny, and draws nothing.
+// askPools finds the debit that a pool would deny, and draws nothing. It checks each debit alone,
+// and does not add up the debits of one pool.
 func askPools(debits []debit, now crdt.Instant, view *ratelimit.View) (denier *debit) {
 	for i := range debits {
 		d := &debits[i]

@@ -187,7 +187,9 @@ func (t *Table) resetOf(d *debit, now crdt.Instant) time.Duration {
 	return d.c.bucket.TimeToReset(now.Mono, d.c.limit(), t.View())
 }
 
-// windowOf is the time in which a whole limit refills.
+// windowOf is the time in which a whole limit refills. Two kinds of limit have no such time, and
+// show a fixed one: a prepaid balance shows the pause of a stopped agent, and a limit on the number
+// of open holds shows a second.
 func windowOf(d *debit) time.Duration {
 	switch {
 	case d.rule.Prepaid():

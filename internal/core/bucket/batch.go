@@ -83,8 +83,9 @@ func (t *Table) ConsumeBatch(
 	}
 	for i := range qs {
 		// A pool is the capacity of a downstream service, and may let a request wait for tokens of
-		// other nodes. A caller that collects effects would then undo the other requests, and a
-		// pool takes nothing back. So the pool must decide at once.
+		// other nodes. A caller that collects effects would then undo the other requests, and
+		// repeat the whole batch. That undo restores only their buckets, so their pools would pay
+		// twice. The pool must therefore decide at once.
 		if effects != nil && len(qs) > 1 {
 			qs[i].NoPoolWaits = true
 		}
@@ -184,7 +185,8 @@ func (t *Table) consumeAtomic(now crdt.Instant, qs []ratelimit.Request, effects 
 		}
 	}
 	var out Outcome
-	// The first request keeps what the batch waits for, until the caller repeats the batch.
+	// takeAll stores in a request the transfers of pools for which it waits, and finds them there
+	// when the caller repeats the batch. The first request serves for all.
 	var call *ratelimit.Request
 	if len(qs) > 0 {
 		call = &qs[0]

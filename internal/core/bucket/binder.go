@@ -83,7 +83,9 @@ func (c *cell) unbind() {
 	}
 }
 
-// beginBucket gives a cell the bucket of an unknown agent.
+// beginBucket gives a cell the bucket of an unknown agent, which is full. While the node is
+// catching up, the bucket counts as full since the node went down. What the peers have admitted in
+// that time then meets the refill of that time; see absence.go.
 func (bn *binder) beginBucket(c *cell, now crdt.Instant) {
 	if bn.absence.IsCatchingUp(now.Mono) {
 		c.bucket = bn.absence.newBucket(now, c.limit(), bn.view.Load())
@@ -253,7 +255,9 @@ func (bn *binder) leaveStrict(c *cell, now crdt.Instant) {
 	c.more.strict = nil
 }
 
-// applyReset applies the newest known reset of its agent to a bucket.
+// applyReset applies the newest known reset of its agent to a bucket. followReset fills the bucket
+// once for each reset, so a repeated call adds nothing. A budget begins a new sum instead; see
+// lastReset.
 func (bn *binder) applyReset(c *cell, now crdt.Instant) {
 	if !bn.epochs.Any() {
 		return

@@ -118,6 +118,8 @@ func (cs *Cells) markDirtyLocked(sh *shard, c *cell) {
 	switch c.dirty {
 	case clean:
 	case deferred:
+		// The cell's waiting rows of peers stay behind, unless mixLocked finds that the cell cannot
+		// be written without them, and requests a full flush.
 		cs.mixLocked(c)
 	default:
 		return

@@ -31,14 +31,22 @@ func (t *Table) trackCharge(mono int64, h *Hold) {
 		return
 	}
 	charge := h.storedCharge()
-	// While the parts have booked exactly the held amount, the rights stay as they are. Otherwise,
-	// the rights pay the greater of the two charges: usage counts at once, and a rest returns only
-	// when storedCharge allows it.
+	// The amount of an expired hold returns only when a part has booked that return, and the hold
+	// has also expired by this node's clock. So the rights pay the greater of the two charges.
+	// Suppose that B's clock is ahead, and B has booked the return of all 100 tokens while the hold
+	// is still open here. storedCharge is 0, but the target charge is 100, and nothing returns yet.
+	//
+	// The clock does not count while the table is loaded from the disk. Nor does it count while the
+	// parts have booked exactly the held amount, because the rights then pay just that amount.
 	if t.loaded && !h.isBookedAsHeld() {
 		charge = charge.atLeast(h.targetCharge(mono))
 	}
+	// The rights pay only the change: 60 − 100 = −40 in the example at the top, and 0 when the
+	// second settlement arrives.
+	//
 	// The first charge of a hold, and all charges while the table is loaded from the disk, only set
-	// the starting point: the stored rights already contain them.
+	// the starting point. The rights have paid those amounts when the hold opened, or before the
+	// restart: each flush applies TakeCharges to the rights, and stores them with the parts.
 	if diff := charge.minus(h.charged); h.tracked && t.loaded && diff != (Amount{}) {
 		t.charges = append(t.charges, Charge{h.Buckets, h.MoneyBuckets, diff, h.since()})
 	}
@@ -59,8 +67,9 @@ func (h *Hold) storedCharge() Amount {
 	// At the earliest possible time, no hold has expired.
 	unexpired := h.targetCharge(math.MinInt64)
 	// Cancels means that an expiry returns the held amount. A lower booked sum shows that some node
-	// has booked that return. It never counts as less than the reported usage, because two nodes
-	// may have booked the same return.
+	// has booked that return. If a hold of 100 expires with a reported usage of 30, that node books
+	// −70, and the charge is 30. If two nodes have each booked −70, the sum is −40, and atLeast
+	// keeps the charge at 30. below is true if the tokens or the money are lower.
 	if booked := h.booked().atLeast(h.Used()); h.Cancels && booked.below(unexpired) {
 		return booked
 	}
@@ -80,7 +89,9 @@ func (t *Table) TakeCharges(strict bool) []Charge {
 
 // Return is an amount that a peer has returned to a bucket for a hold. It concerns the limits that
 // are not strict. The peer's row adds the whole amount to the level of the bucket, although the
-// refill may have replaced some of it since the hold was opened. The caller corrects that.
+// refill may have replaced some of it since the hold was opened. If 60 return and the refill has
+// replaced 50 of them, the caller corrects the level so that it gains only 10; see
+// bucket/deficits.go.
 type Return struct {
 	Bucket   string
 	Amount   int64

@@ -31,8 +31,16 @@ import (
 //
 // Weigh records a weighted bucket when a hold opens. Settlement.split and classified find the split
 // of a settlement, and of the target charge, which is what the hold must count for at present.
-// appendClasses and readClasses encode the splits in a part, which is what one node states about a
-// hold.
+// trackCharges applies a change of that split to strict limits. appendClasses and readClasses
+// encode the splits in a part, which is what one node states about a hold.
+//
+// These amounts carry a split:
+//
+//   - Held is the estimate.
+//   - A part's Used is the usage that was reported to its node.
+//   - A part's Booked is what its node has added to the replicated counters of consumption. It is
+//     negative after a return: B has booked −300 output tokens in the example.
+//   - h.charged is what this node has paid for the hold under strict limits; see trackCharges.
 
 // Weighted is the bucket of a limit that distinguishes token classes. A hold keeps the factors
 // with which it was opened, so that it returns exactly what it took after the policy has changed.
@@ -41,8 +49,8 @@ type Weighted struct {
 	Factors ratelimit.Factors
 }
 
-// split is a ratelimit.Split in one comparable word. A hold has four amounts, and most holds have
-// no classes.
+// split is a ratelimit.Split in one comparable word. That saves memory, because most holds have no
+// classes.
 type split struct {
 	h unique.Handle[ratelimit.Split]
 }
@@ -102,8 +110,9 @@ func (t *Terms) Weigh(e ratelimit.Effect, q *Request) {
 	t.Held.split = splitOf(q.Classes.Split(q.Tokens))
 }
 
-// usedClasses returns the classes of one report: a final one, else the greatest. Unlike totals,
-// classes can decrease, since an interim report may only estimate them.
+// usedClasses returns the classes of one report: a final one before an interim one, and among those
+// the one with the greatest total. It takes no maximum for each class, because an interim report
+// may only estimate the classes, and the final one must be able to lower them.
 func (h *Hold) usedClasses() ratelimit.Classes {
 	best := &h.Parts[0]
 	for i := range h.Parts {
@@ -128,8 +137,10 @@ func (s *Settlement) split(h *Hold, tokens int64) split {
 	var none ratelimit.Classes
 	c := s.Classes
 	if c == none {
-		// Use the classes of the hold's estimate if no report has classes, or if the report has no
-		// output and less input than the estimate.
+		// Take the input from the earlier reports, or else from the estimate. A report with no
+		// output and less input than the estimate does not count, because a bare total leaves such
+		// a split. In the example, an interim total of 800 leaves 800 input tokens. A later total
+		// of 1,200 must still become 1,000 and 200, and not 800 and 400.
 		if c = h.usedClasses(); c == none || c.Output == 0 && c.Input < h.heldClasses().Input {
 			c = h.heldClasses()
 		}
@@ -178,39 +189,51 @@ func (h *Hold) weigh(a Amount) (effects []ratelimit.Effect) {
 	return effects
 }
 
-// trackCharges is trackCharge for all buckets of a hold, including the weighted ones. It notes how
-// the hold changes this node's rights, which are the tokens of a strict limit that it may spend
-// without asking another node. Only the node with the custody of the hold, usually its opener, does
-// that; see charge.go.
+// trackCharges notes how a change of a hold changes this node's rights, which are the tokens of a
+// strict limit that it may spend without asking another node. Only the node with the custody of the
+// hold, usually its opener, does that; see charge.go.
+//
+// h.charged is what the rights have paid for the hold. trackCharge updates its totals of tokens and
+// money, for the buckets without factors. The rest of this function chooses the split that belongs
+// to those totals, so that a weighted bucket regains its rights at the same moment as the others.
+// trackCharge chooses the totals by the first of these rules that applies:
+//
+//   - While the parts have booked exactly the held amount, the rights pay that amount.
+//   - If the expiry returns the held amount, the hold has expired, and a part has booked that
+//     return, the rights pay the booked sum, but at least the reported usage.
+//   - Otherwise, the rights pay the target charge as if the hold had not expired.
 func (t *Table) trackCharges(mono int64, h *Hold) {
 	before, tracked := h.charged, h.tracked
 	t.trackCharge(mono, h)
 	if len(h.Weighted) == 0 || !t.hasCustody(h) {
 		return
 	}
-	// h.charged is what the rights have paid for the hold. trackCharge has just set its total, but
-	// not its classes, which must return when the tokens do. The clock cannot tell when that is:
-	// the tokens of an expired hold return only after some node has booked the return in the
-	// replicated counters. So the total decides between the charge before the expiry
-	// (math.MinInt64) and the charge after it (math.MaxInt64). The two differ only if the expiry
-	// returns the held amount.
+	// Follow the last two rules. At the time math.MinInt64 no hold has expired, and at
+	// math.MaxInt64 every hold has. below reports fewer tokens or less money, and ignores the
+	// splits. It is true here under the second rule, and false under the third, which gives exactly
+	// the totals of charge.
 	//
-	// Suppose that the hold of 1,000 input and 500 output tokens expires unused. Until the return
-	// is booked, the total stays 1,500, the split stays the estimate, and nothing changes. The
-	// total then falls to 0, which is below 1,500. The split becomes empty, and the rights to the
-	// weighted bucket regain 3,000.
+	// Suppose that the hold of 1,000 input and 500 output tokens has an interim report of 1,200 and
+	// 100, and then expires. Until a part books the return, the total stays 1,500, and the split
+	// stays 1,200 and 500. The total then falls to 1,300, so the split becomes 1,200 and 100. The
+	// rights to the weighted bucket regain 400 × 4 = 1,600.
+	//
+	// If the reported totals have reached the held ones, the expiry does not lower them, and the
+	// split stays. The rights then keep paying for the unused output, so they admit less.
 	charge := h.targetCharge(math.MinInt64)
 	if h.charged.below(charge) {
 		charge = h.targetCharge(math.MaxInt64)
 	}
-	// While the replicated counters contain exactly the held amount, the rights pay that amount,
-	// too, whatever the state of the hold.
+	// The first rule overrides that choice. It matters while Postpone delays the booking of a
+	// settlement. After B's settlement with 1,000 and 200, charge already has that split. But the
+	// replicated counters still contain all 3,000, so the 1,200 must not return to the rights yet.
 	if h.isBookedAsHeld() {
 		charge = h.Held
 	}
 	h.charged.split = charge.split
 	// The first charge of a hold, and all charges while the table is loaded from the disk, only set
-	// the starting point: the stored rights already contain them.
+	// the starting point. The rights have paid those amounts when the hold opened, or before the
+	// restart.
 	if !tracked || !t.loaded {
 		return
 	}

@@ -19,8 +19,11 @@ import (
 // Suppose that A reserves 100 tokens, and stops with B as the recipient. After a settlement with
 // 60, B gains 40. A gains nothing, even if it has returned by then.
 //
-// The invariant is that at most one node has the custody, also after a crash. So each of the two
-// nodes stores its Moved list in the same flush as its rights.
+// The invariant is that at most one node has the custody, also after a crash. Each node stores a
+// list of the holds whose custody has moved; see Moved. A writes its list in the same flush as the
+// handover, and the handover leaves A only after that flush is on the disk. So A cannot come back
+// with the custody once B may have it. B writes its list in the same flush as the rights that it
+// takes over, so a crash keeps both or neither.
 //
 // The file uses these terms:
 //
@@ -77,7 +80,8 @@ func (t *Table) Inherit(mono int64, ids []ID) {
 			continue
 		}
 		// Begin with the charge of a hold that is open and has no reported usage, which is the held
-		// amount. trackCharges then notes the difference to the real state.
+		// amount. trackCharges then notes the difference to the real state. If the hold of 100 was
+		// settled with 60 while the handover was on its way, that is −40.
 		untouched := Hold{Terms: h.Terms, due: math.MaxInt64}
 		h.charged, h.tracked = untouched.targetCharge(mono), true
 		t.setCustody(h, true)
@@ -102,7 +106,9 @@ func (t *Table) Moved(now crdt.Instant) (ids []ID) {
 	return ids
 }
 
-// LoadMoved takes a result of Moved from the disk, before FinishLoading.
+// LoadMoved takes a result of Moved from the disk, before FinishLoading. For an inherited hold that
+// is loaded already, trackCharges sets h.charged and changes no rights. It ignores the time until
+// the loading has finished.
 func (t *Table) LoadMoved(ids []ID) {
 	for _, id := range ids {
 		t.moved[id] = true

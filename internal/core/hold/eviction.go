@@ -95,12 +95,21 @@ func (t *Table) evict(id ID, times archivedTimes) {
 }
 
 // forgetEvicted drops the pages whose holds Forget would have dropped by now.
+//
+// t.forgotten is the expiry up to which the table ignores the parts of all unknown holds. A page
+// goes only when that number covers the latest expiry of its holds, so the number takes over from
+// the bits, and no hold opens again. If the holds of a page have expired at 12:00 and 12:02, the
+// page stays until t.forgotten is 12:02 or later.
 func (t *Table) forgetEvicted(mono, heard int64) {
 	for key, page := range t.evicted {
-		// heard is the instant up to which this node has all that the members did, and Times.Cut
-		// ends the wait for that. t.forgotten is the expiry up to which the table ignores all
-		// unknown holds, so a page below it needs no bits. Holds are forgotten in the order of
-		// their expiry, so a page raises that number only if no remembered hold comes before it.
+		// The page itself raises t.forgotten under two conditions:
+		//
+		//   - due: its holds may be forgotten, and this node has all that the members did up to
+		//     that time, which heard states. Otherwise, the table could ignore a hold that is still
+		//     on its way. That wait ends after Times.Cut, the longest partition after which nodes
+		//     still correct a hold.
+		//   - first: no remembered hold comes before the page. Otherwise, t.forgotten would pass a
+		//     hold that still waits, and a restart would drop that hold too early.
 		due := page.at <= mono && (heard >= page.at || mono-page.at >= t.Times.Cut.Nanoseconds())
 		first := len(t.ended) == 0 || t.ended[0].at > page.at
 		if due && first {

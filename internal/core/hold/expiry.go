@@ -40,9 +40,17 @@ import (
 //     after two settlements. If it has only expired, a late part can open it again.
 //   - Once it is neither dirty nor uncorrected, it may move from t.byID to the archive, a packed
 //     form.
-//   - Beyond MaxEnded, a settled or cancelled hold may be evicted, which keeps only one bit of it;
-//     see eviction.go.
+//   - Beyond MaxEnded, a settled or cancelled hold may be evicted. The table then keeps only a bit
+//     that says that the hold is closed; see eviction.go.
 //   - It is forgotten when t.forgotten covers its expiry.
+//
+// The file uses two clocks. The parts and t.forgotten state an expiry by the wall clock, in unix
+// ms, because it must survive a restart. All waiting is by this node's monotonic clock, in ns:
+//
+//   - h.due is the expiry on that clock.
+//   - h.at is the time by which a heap sorts the hold: h.due while the hold is open, and afterwards
+//     the time from which it may be forgotten.
+//   - flushedAt is when a flush last took this node's part.
 
 // Expire ends the open holds that have expired. It refunds nothing: for a hold that cancels on
 // expiry, updateState finds that too much is booked, and one node books the refund as a correction.
@@ -117,8 +125,10 @@ func (t *Table) forgetEnded(mono, heard, acked int64) {
 		// until the table is crowded.
 		//
 		// Forgetting without agreement keeps the invariant, because drop raises t.forgotten in any
-		// case. It can cost a correction, so that a double refund stays. Even a crowded table
-		// forgets no hold before e.at, so no hold goes while it can be settled.
+		// case. But if two nodes have each settled the hold and refunded its 40 unused tokens, this
+		// node may never see both parts, and then cannot correct the second refund. Even a crowded
+		// table forgets no hold before e.at, so a hold that has only expired can still be settled
+		// for all of Times.Late.
 		agreed := heard >= e.at && acked >= times.flushedAt && (h == nil || !h.dirty)
 		due := e.at <= mono && (agreed || mono-e.at >= t.Times.Cut.Nanoseconds())
 		crowded := t.endedCount > t.MaxEnded

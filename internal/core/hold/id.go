@@ -65,19 +65,27 @@ func (id ID) text() (text [idText]byte) {
 	return text
 }
 
-// A node that writes the compact formats marks the IDs of its holds. The mark selects the key under
-// which all nodes bill the usage of the hold, also those that know nothing else of it.
+// The compact formats store a billed call in fewer records, and a cluster begins them when its
+// operator finishes the upgrade; see docs/internals/billing.md. A node that writes them marks the
+// IDs of its holds.
+//
+// The usage of a hold is billed as an event that is named after the hold, and the key of the
+// event's record follows from that name. All nodes must derive the same key, or two of them could
+// bill the event twice. So the ID itself says which form of key applies, also to a node that knows
+// nothing else of the hold.
 //
 // The mark is the highest bit of the time. In the text, it replaces the leading 0 by a letter that
-// no other ID has. An earlier ID, or the ID of a caller's event that only resembles one, thus keeps
-// its key. The text still has 29 lower-case letters and digits, which programs rely on.
+// the encoding does not use. An unmarked ID, or the name of a caller's event that only resembles
+// one, thus keeps its key. The text still has 29 lower-case letters and digits, which programs rely
+// on.
 const (
 	compactBit    = 0x80
 	compactDigit  = 'g' // the first five bits of a marked ID
 	compactLetter = 'u'
 )
 
-// IsCompact reports whether the ID has the mark of the compact formats.
+// IsCompact reports whether the ID has the mark of the compact formats. It compares the five bits
+// of the first character, because only compactDigit stands for the mark.
 func (id ID) IsCompact() bool { return id[0]>>3 == compactBit>>3 }
 
 // CutCompactID returns the time in the marked ID with which a text begins. Such times sort like

@@ -220,6 +220,8 @@ func (t *Table) noteRetry(now crdt.Instant, r *Retry, in carrier) {
 		if isOneCall && (earlier.opener == t.Node || later.opener == t.Node) {
 			t.duplicates = append(t.duplicates, duplicate{later.id, later.opener})
 		}
+		// The hold that answers for the key is the earlier one of a single call, and the later one
+		// of two calls.
 		if isOneCall && have == earlier || !isOneCall && have == later {
 			return // The index has the hold that answers for the key.
 		}

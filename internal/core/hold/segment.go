@@ -121,6 +121,8 @@ func (t *Table) WriteSegments(now crdt.Instant, write func(key crdt.RegisterKey,
 	if slices.ContainsFunc(t.dirty, func(h *Hold) bool { return len(h.MoneyBuckets) > 0 }) {
 		format = segmentMoneyFormat
 	}
+	// Each dirty hold belongs to exactly one of these two calls: the second has the holds with
+	// weighted buckets.
 	t.writeFormat(now, format, write)
 	t.writeFormat(now, segmentClassFormat, write)
 	clear(t.dirty)
@@ -192,7 +194,9 @@ func (t *Table) joinPart(now crdt.Instant, id ID, terms *Terms, p *Part) {
 			return
 		}
 		// The hold begins among the open ones, and updateState ends it at once if the part says so.
-		// If the part is not the opener's, no node corrects the hold on the basis of it alone.
+		// If the part is not the opener's, the held amount is missing from the booked sum, so
+		// updateState lists the hold for no correction until the opener's part arrives.
+		//
 		// resumePlace acts only during a start: it keeps an open hold of this node from expiring
 		// early after a step of the clock.
 		h = &Hold{ID: id, Terms: *terms, Parts: []Part{*p}, due: t.dueOf(now, p.Expires), arrived: now.Mono}

@@ -87,8 +87,9 @@ func (t *Table) Settle(now crdt.Instant, rows Rows, h *Hold, s *Settlement, pric
 	}
 	classes := s.split(h, used.Tokens)
 	err := t.change(now, rows, h, func(p *Part) {
-		// A settlement names totals, so a repeated or late one never lowers the usage. classes
-		// divides the tokens into input and output, for the buckets that weigh those differently.
+		// A settlement names totals, so a repeated or late one never lowers the usage. atLeast
+		// keeps only the totals, and the next line adds their classes: the division into input and
+		// output, for the buckets that weigh those differently.
 		p.Used = p.Used.atLeast(used)
 		p.Used.split = classes
 		p.Settled = p.Settled || s.Final
@@ -143,13 +144,14 @@ func (t *Table) Cancel(now crdt.Instant, rows Rows, h *Hold) error {
 func (t *Table) change(now crdt.Instant, rows Rows, h *Hold, change func(p *Part)) error {
 	var backup [4]Part
 	parts, due := append(backup[:0], h.Parts...), h.due
-	// counted is the usage that the metrics have for the hold so far. It is the reported usage plus
-	// the estimate, which is the unreported remainder that the opener counts when a hold expires
-	// and its held amount counts as used.
+	// counted serves only the metrics of usage, and changes no limit. It is what they have for the
+	// hold so far: the reported usage, plus the unreported remainder that the opener counts when a
+	// hold expires and its held amount counts as used.
 	//
 	// The metrics add up the changes of the rows and the amounts passed to addUsage, so addUsage
 	// below gets the change of the usage minus the change of the rows. If a hold of 100 is settled
-	// with 60, the rows change by −40, addUsage gets 100, and the metrics count 60.
+	// with 60, the rows change by −40, and addUsage gets 60 − (−40) = 100. The metrics then count
+	// −40 + 100 = 60.
 	counted := h.Used().Tokens + t.estimate(h)
 	p := h.needPart(t.Node)
 	change(p)
