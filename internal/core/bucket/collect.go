@@ -70,8 +70,7 @@ func (cl *Collector) IsResident(kind crdt.Kind, key string) bool {
 // version vector covers late copies.
 //
 // The row of this run is c.own, and the rows of other runs are in slots. A cell is superseded if
-// its agent or its counter was deleted. It is short-lived if its rows are kept for less than
-// Options.Idle; see RowLife.
+// its agent or its counter was deleted.
 func (cl *Collector) DropRows(now crdt.Instant, kind crdt.Kind, key string, due, drop func(crdt.Origin, *crdt.Row) bool) error {
 	worth := func(rec *storage.Cell) bool {
 		for i := range rec.Slots {
@@ -100,6 +99,9 @@ func (cl *Collector) DropRows(now crdt.Instant, kind crdt.Kind, key string, due,
 			cl.node.RequestFull() // it writes the stable times by which the rows were due
 			cl.cells.stats.collected.Add(dropped)
 		}
+		// A short-lived cell belongs to a limit that callers send with their requests, of an agent
+		// that keeps no lifetime total; see RowLife. Such a limit is never a budget, so the empty
+		// key, which has no period, describes it.
 		if dropped > 0 && cl.cells.isShortLived(c) {
 			cl.forgetLocked(sh, c, &crdt.LimitKey{}, now) // without waiting for the next walk
 		}
@@ -168,9 +170,11 @@ func (cl *Collector) forgetsIdle(k *crdt.BucketKey) bool {
 //     which leaves out recent jumps of the clock, because a deletion cannot be undone.
 //   - A strict limit of concurrency stays if this node has given or received rights, because only
 //     the cell records those transfers.
-//   - Another strict limit may go when this node's rights to it are full.
-//   - A bucket that only counts has no level to lose.
-//   - Any other bucket may go when it is full.
+//   - Another strict limit refills. It may go if this node has no account of rights to it, or a
+//     full one, because a new account never opens with more than that. Rights are the tokens that a
+//     node may spend without asking another node.
+//   - Any other bucket with CountsOnly limits nothing, so its deletion gives no tokens back.
+//   - A bucket with a level may go when it is full.
 func (cl *Collector) forgettable(c *cell, k *crdt.LimitKey, now crdt.Instant) bool {
 	switch rule, s := c.policy.Rule, c.strict(); {
 	case k.Unit != 0 && rule != nil && rule.Budget != nil:

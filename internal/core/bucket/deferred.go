@@ -14,11 +14,14 @@ import (
 // brings the rows again. Acknowledgements cover only what is on disk, so no peer relies on waiting
 // rows.
 //
-// The invariant is that a waiting row does not reach the disk before its vector. If it did, and
-// its run were lost, no node would know that the row is complete, and none could collect it.
-// Suppose that B has stored A's row with 30 tokens, has merged a newer one with 50, and then
-// admits 5 itself. In memory, the total is 55. B's next ordinary flush writes the bucket with A's
-// old row and a total of 35, which waitingRows lets it compute.
+// The invariant is that a waiting row does not reach the disk before its vector. Otherwise, a crash
+// could leave a row that the stored vector does not cover. If the row's run were lost, too, no pull
+// would bring that vector, and no node could collect the row.
+//
+// Suppose that B has stored A's row with 30 tokens, has merged a newer one with 50, and then admits
+// 5 itself. In memory, the total is 55. B's next ordinary flush must store the 5, but not A's
+// further 20. waitingRows has A's old row and those 20, so the flush writes that row and a total of
+// 35.
 //
 // Everything else makes the next flush a full one: registers, counters, usage, sealed runs,
 // repairs, and collection, which depends on the stable times on disk.
@@ -37,9 +40,9 @@ import (
 
 // waitingRows is what the rows of peers have changed in a bucket since the last full flush.
 type waitingRows struct {
-	stored []storage.Slot // the rows that they have replaced
-	total  crdt.Total
-	taken  int64           // from the level
+	stored []storage.Slot  // the rows that they have replaced
+	total  crdt.Total      // what they have added to the total
+	taken  int64           // what they have taken from the level
 	space  [2]storage.Slot // of stored, so that a cluster of three needs no second allocation
 }
 
@@ -83,7 +86,8 @@ func (c *cell) endWaiting() {
 	}
 }
 
-// deferLocked has the next full flush write c.
+// deferLocked has the next full flush write c, and returns the record to which the caller adds the
+// row. A dirty cell stays dirty, so an ordinary flush may write it first.
 func (cs *Cells) deferLocked(sh *shard, c *cell) *waitingRows {
 	if c.dirty == clean {
 		c.dirty = deferred

@@ -24,10 +24,14 @@ import (
 // level is 90, a call takes 30, and the hold is cancelled. Without the hold, the level would now
 // be 70. The smallest deficit was 10, so 10 tokens return, and not 60.
 //
-// If A cancels the hold, A's row still has a refund of 60, because the rows count what was used. B
-// adds that row to its own level of 60, which stops at 100 with an overflow of 20. B then learns
-// that the refund belongs to a hold, of which the refill has replaced 50 tokens. It takes those
-// 50, less the overflow, and also ends at 70.
+// Suppose that the hold is A's, and that B has admitted the call of 30. A's row has a refund of 60,
+// because the rows count what was used. B adds that row to its own level of 60, which stops at 100
+// with an overflow of 20. B then learns that the refund belongs to a hold, of which the refill has
+// replaced 50 tokens. It takes those 50, less the overflow, and ends at 70.
+//
+// A node keeps the invariant only as far as its history reaches. The history begins with the first
+// hold that the node opens or sees returning, and has only the node's own calls. Without the entry
+// for the smallest deficit, too much returns, but never more than fills the bucket.
 //
 // A sliding window needs no such history, because its log of calls says whether the tokens of a
 // hold have returned. It uses the type deficits only for the overflow.
@@ -94,8 +98,12 @@ func (d *deficits) dropClosest() {
 }
 
 // admit returns how much of n a hold may return that was opened at the instant since. That is the
-// smallest deficit after that instant, but no less than least and no more than n. admit then
-// changes the history as if the hold had never taken that much.
+// smallest deficit after that instant, but no less than least and no more than n. The entries
+// ascend, so the first later one is the smallest. Without a later one, admit allows all of n, and
+// only the capacity bounds the return.
+//
+// admit then changes the history as if the hold had never taken that much. If the later deficits
+// were 10 and 25, and 10 return, they become 0 and 15, so a second hold cannot return the same 10.
 func (d *deficits) admit(since, n, least int64) int64 {
 	first := slices.IndexFunc(d.lows, func(low deficit) bool { return low.at > since })
 	if first < 0 {
@@ -126,8 +134,8 @@ func (c *cell) keepDeficits() {
 	}
 }
 
-// noteDeficitLocked notes the deficit that a bucket with a level of its own had before it gave the
-// last n.
+// noteDeficitLocked notes the deficit that a bucket with a level of its own had before a call. The
+// call has already taken its n: a level of 60 of 100 after a call of 30 gives the deficit 10.
 func (t *Table) noteDeficitLocked(c *cell, now crdt.Instant, n int64) {
 	if d := c.extra().deficits; d != nil && !c.policy.CountsOnly {
 		d.note(now.Mono, c.limit().Capacity-c.bucket.Level(now.Mono, c.limit(), t.View())-n)
@@ -148,8 +156,9 @@ func (c *cell) returnable(now crdt.Instant, since, n int64) int64 {
 		return n
 	}
 	c.keepDeficits()
-	// The history is not exact around the start of a hold. But the refill cannot have replaced
-	// more than it has added.
+	// The history is not exact around the start of a hold, and may show too small a deficit. But
+	// the refill cannot have replaced more than it has added. At 1 token a second, a hold of 60
+	// that is cancelled after 10 s returns at least 50.
 	refilled := escrow.MulDiv(c.limit().PerSecond(), max(now.Mono-since, 0), int64(time.Second))
 	return c.more.deficits.admit(since, n, n-refilled)
 }

@@ -108,8 +108,9 @@ func (t *Table) Refund(now crdt.Instant, q *ratelimit.Request, effects *[]rateli
 		return 0, out, err
 	}
 	defer l.unlock()
-	// A bucket that agents share has what all of them took, but gets back no more than this agent
-	// took.
+	// A bucket that agents share has what all of them took, so its total does not bound this
+	// agent's refund. If the agent has taken 10 tokens of its team's 500, a refund of 100 gives the
+	// team 10. The agent's own bucket counts only tokens, so that number also bounds the calls.
 	own := *q
 	own.Tokens = int64(min(uint64(q.Tokens), l.own.refundable()))
 	own.Calls = int64(min(uint64(q.Calls), l.own.refundable()))
@@ -141,7 +142,9 @@ func (t *Table) Refund(now crdt.Instant, q *ratelimit.Request, effects *[]rateli
 	return given, out, nil
 }
 
-// giveBackLocked books up to n µtok as given back by this node: at most what was consumed.
+// giveBackLocked books up to n µtok as given back by this node: at most what was consumed. Under a
+// strict limit, refundRights returns the rights only to nodes that have spent them, so two nodes
+// that book the same refund create none.
 func (t *Table) giveBackLocked(sh *shard, c *cell, now crdt.Instant, n int64) (given int64) {
 	given = int64(min(uint64(n), c.refundable()))
 	if given > 0 {
@@ -197,6 +200,9 @@ func (t *Table) apply(now crdt.Instant, effects []ratelimit.Effect, sign int64) 
 		if err := t.Book(now, e.Bucket, sign*e.Tokens); err != nil {
 			return err
 		}
+		// Book has changed the row and the level, but no rights. Another node may have admitted the
+		// call, so correctRights treats a negative amount as a refund, which only the nodes that
+		// have spent rights regain. This node pays a positive one itself.
 		if err := t.correctRights(now, e.Bucket, sign*e.Tokens); err != nil {
 			return err
 		}
@@ -232,6 +238,7 @@ func (t *Table) book(now crdt.Instant, key string, diff, takenAt int64, gain fun
 }
 
 // SpendRights adds diff to the rights that this node has spent of a bucket, if its limit is strict.
+// A negative diff adds rights, so the caller must make sure that only one node returns that amount.
 func (t *Table) SpendRights(now crdt.Instant, key string, diff int64) error {
 	if !t.Policies().Strict || diff == 0 {
 		return nil

@@ -273,13 +273,14 @@ func (fl *Flusher) RevertFlush(c Changes, pushed bool) {
 
 // Publishing says which rows Publish takes.
 //
-// Only a complete page moves the receiver's version vector, so a row that has left in an incomplete
-// page, or not at all, keeps the flag resend until a complete one has it.
+// Only a complete page moves the receiver's version vector, which is the seq up to which it has all
+// changes. It must not pass a row that the receiver may lack. So a row that has left in an
+// incomplete page, or not at all, keeps the flag resend until a complete page has it.
 type Publishing struct {
 	Stamp    Stamp
-	Unsent   *Changes // of a flush whose pages wait for its fsync; nil = none
+	Unsent   *Changes // also send the rows of this flush, whose pages wait for its fsync; nil = none
 	Complete bool     // the pages will state that peers have everything
-	Again    bool     // include the rows of pages that were never sent
+	Again    bool     // also send the unchanged rows that have the flag resend, under new seqs
 	Last     bool     // the process ends, so rows under a reserve mark leave, too
 }
 
@@ -335,8 +336,9 @@ func (fl *Flusher) publishShard(sh *shard, k *capture, seq uint64, p *Publishing
 	}
 }
 
-// takeUnsent adds the rows of a flush whose pages wait for its fsync. Rows that changed again
-// since then get a later seq anyway.
+// takeUnsent adds the rows of a flush whose pages wait for its fsync, under the seqs that they have
+// already. If a row has changed again, publishShard adds that version under a later seq. A row is a
+// total, so a peer that receives both versions counts nothing twice.
 func (fl *Flusher) takeUnsent(unsent *Changes, k *capture, last bool) {
 	for _, taken := range unsent.captures {
 		sh := taken.shard
@@ -388,9 +390,10 @@ func (fl *Flusher) completeShard(sh *shard, k *capture) {
 	defer sh.mu.Unlock()
 	sh.flushing = nil
 	for _, m := range k.marks {
-		// The mark is on the disk, so it applies from now on, unless the row has begun a new
-		// generation since the capture. A mark from before the first row, with the birth 0, applies
-		// to that row.
+		// The mark is on the disk, so calls may rely on it from now on. But it counts from the
+		// start of its generation. If that generation has ended since the capture, the mark would
+		// cover its tokens a second time. A mark with the birth 0 was written while there was no
+		// row, so it has covered nothing yet, and applies to the first generation.
 		if m.cell.own.Birth == m.birth || m.birth == 0 {
 			marks := &m.cell.needExtra().marks
 			marks.mark = max(marks.mark, m.mark)

@@ -125,7 +125,9 @@ func (gs *Gauges) Follow(now crdt.Instant, g *Gauge, wallMS, ageMS, unseen int64
 // bucket has admitted since TakeAdmitted. most must not call the table.
 //
 // An edge node calls it after it has loaded all gauges anew, because an earlier gauge may have
-// shown a use that was refunded since.
+// shown a use that was refunded since. A bucket that has got no new gauge has used at most a tenth
+// of its limit. If most is therefore 10, and the bucket shows 50, of which 3 are not reported yet,
+// it shows 13 afterwards.
 func (gs *Gauges) Relieve(now crdt.Instant, most func(*Reading) int64) {
 	for i := range gs.cells.shards {
 		gs.eachResident(i, now, func(_ *shard, c *cell, r *Reading) {
@@ -159,7 +161,9 @@ func (gs *Gauges) DropIdle(now crdt.Instant, round int) {
 		case c.dirty != clean || idle <= tickOf(fullIdle.Nanoseconds()):
 		// A bucket may go if no limit depends on it, or if it is full. A budget, which has no
 		// Limit, may also go with less than 1 % used, if it has long been idle and has no rollover.
-		// Most exceeds Size if unused amounts roll over from earlier periods.
+		// Most exceeds Size if unused amounts roll over from earlier periods. The cell is clean, so
+		// its use has been reported. This table then counts less than 1 % too little, within the
+		// tenth by which the full node lets it err before it sends a gauge.
 		case r == nil, r.Used <= 0, r.Limit == nil && r.Most == r.Size && r.Used < r.Size/100 && idle > tickOf(budgetIdle.Nanoseconds()):
 			gs.cells.removeLocked(sh, c)
 		}

@@ -18,6 +18,10 @@ import (
 // A full node has all rows. An edge node has none: it reports what it admits to a full node, and
 // gets gauges back. If A has consumed 30 tokens of a budget and B 10, the gauge says that 40 are
 // used.
+//
+// The invariant is that a bucket has a gauge only if that one number is enough to decide a call;
+// see eventual. The gauge of a budget also needs a period that still affects the budget's present
+// size.
 
 // Gauges exchanges the use of limits between full nodes and edge nodes.
 type Gauges struct {
@@ -38,8 +42,8 @@ type Gauge struct {
 // Reading is a gauge with its limit.
 type Reading struct {
 	Gauge
-	Size  int64            // the capacity, or the size of a budget without what other periods carry over
-	Most  int64            // the largest size with that
+	Size  int64            // the capacity, or the size of a budget without its rollover from earlier periods
+	Most  int64            // Size plus the largest possible rollover
 	Limit *ratelimit.Limit // nil for a budget
 }
 
@@ -186,10 +190,13 @@ func (gs *Gauges) read(c *cell, now crdt.Instant, r *Reading) bool {
 	size := max(c.budgetSize(), 0)
 	*r = Reading{Gauge: Gauge{Key: c.borrowKey(), Used: c.spent()}, Size: size, Most: size}
 	// A budget has one cell for each period, and the key has its start in seconds. The cell matters
-	// if its period is no older than the oldest one on which the present size depends. Those are
-	// the Carry earlier periods whose unused amounts roll over, which Before lists latest first,
-	// and the Ended periods, whose top-ups may outlast them. With a daily budget and a Carry of 2,
-	// the cells of today and of the two days before matter.
+	// if its period is no older than the oldest one on which the present size depends. Two kinds of
+	// earlier periods affect that size:
+	//
+	//   - The Carry periods whose unused amounts roll over. Before lists them latest first. With a
+	//     daily budget and a Carry of 2, the cells of today and of the two days before matter.
+	//   - The Ended periods, oldest first. If a change of the agent's policy ends a period early,
+	//     its unspent top-ups last until its original end, and so pass to the following periods.
 	p := rule.Budget.Period(now.Wall)
 	oldest := p.Start
 	if p.Carry > 0 {

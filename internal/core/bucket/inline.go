@@ -98,7 +98,9 @@ func (ed *editor) catchUpLocked(sh *shard, c *cell, now crdt.Instant) error {
 // consumed.
 //
 // The change adds no debt beyond the new limit's Floor, which is its largest debt, and keeps a debt
-// that is deeper already.
+// that is deeper already. Suppose that the old capacity is 100, and the new limit has a capacity
+// and a Floor of 30. The level 80 becomes 10. The level 20 becomes −30, and not −50. The level −60
+// stays.
 func relimited(level int64, old, next *ratelimit.Limit) int64 {
 	return max(next.Capacity-(old.Capacity-level), min(level, -next.Floor))
 }

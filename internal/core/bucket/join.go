@@ -13,9 +13,19 @@ import (
 // with 30 tokens, and receives it with 50. B adds 20 to the total, and takes 20 from its level. A
 // second copy of the row changes nothing.
 //
-// The invariant is that each token of a row enters the total once. After B has collected the row,
-// a late copy would look new, and add 50 again. So B ignores an unknown row whose sequence number
-// its vector of that run already covers, unless a consistency check has found the row missing.
+// The invariant is that each token of a row enters the total once. After B has collected the row, a
+// late copy would look new, and add 50 again. So B ignores an unknown row whose sequence number its
+// vector of that run already covers, unless a consistency check has found the row missing.
+//
+// If A consumes again, it begins a new generation, which has only the new tokens. The invariant
+// depends on that: if A continued the collected row and sent 55, B could not tell the 5 new tokens
+// from the 50 old ones. That happens in two cases:
+//
+//   - The row is short-lived, and A runs an older version of clawd, which keeps every row going for
+//     a day. B adds none of the 55, and so misses 5. It keeps the row, so later increases count.
+//     Adding 55 would deny calls for tokens that have long refilled.
+//   - The row is an ordinary one, and B has collected it too early, because B has missed one of its
+//     changes. That is a fault. B adds all 55, and reports that a total may be too high.
 //
 // The file uses these terms:
 //
@@ -23,8 +33,9 @@ import (
 //     is the seq up to which it has all those changes.
 //   - A row is the replicated record of what one run has consumed under a key.
 //   - To collect a row is to delete it, and to keep its amount only in the total of its key.
-//   - A generation of a row counts from 0, and its Birth is its first seq. A run begins a new
-//     generation if nodes may have collected the row.
+//   - A generation of a row counts from 0, and its Birth is its first seq.
+//   - A row is short-lived if nodes collect it soon after its bucket has refilled, instead of after
+//     a day. Its agent keeps no lifetime total, so only the level matters; see rowlife.go.
 //   - A cell has all rows of one key, each in a slot, with their total and their bucket.
 //   - An inline limit is one that a caller sends with its request. It has a bucket of its own,
 //     which also counts what the agent consumes under its siblings; see inline.go.
@@ -34,7 +45,7 @@ type Source struct {
 	Run      crdt.Origin
 	Started  int64  // unix ms
 	Known    uint64 // the seq up to which this node knew the run before the page
-	Dropped  uint64 // the greatest seq of a row of the run that this process has collected
+	Dropped  uint64 // the greatest seq of the run's rows that this process has collected, without short-lived ones
 	Peer     int    // the index of the run's node in the view; -1 for an earlier run of this node
 	Repair   bool   // a consistency check has found the rows missing, although Known covers them
 	Deferred bool   // rows of buckets may wait for a full flush
@@ -48,20 +59,21 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 	if t.Counters.superseded(e.Kind, e.Key) && (from.Repair || !t.Counters.Kept(e.Kind, e.Key)) {
 		return false, nil
 	}
+	// The callback returns whether the next flush must write the cell.
 	err = t.editor.edit(tx.Now, e.Kind, e.Key, lookup{create: true}, func(sh *shard, c *cell) bool {
 		isResumed := false
 		if !from.Repair && c.slotOf(from.Run) == nil {
 			if e.Row.Seq <= from.Known {
 				return false // merged before, and collected since
 			}
-			// The row is new here, but its generation began at a seq (Birth) that this node has
-			// covered. So this node has had the row, and has collected it. Short-lived rows are
-			// those that nodes collect sooner than usual, because their agent keeps no lifetime
-			// total.
+			// This version of the row is new. It continues a collected row if this node has had its
+			// generation before. For a short-lived row, the vector shows that: it covers the
+			// generation's first seq. Dropped cannot, because it omits such rows.
 			isResumed = e.Row.Birth <= from.Known && t.Cells.isShortLived(c)
-			// The generation is old enough that this node may have collected it, and then counts it
-			// twice. That should not happen, because a run begins a new generation after its row
-			// was idle. The case is only counted.
+			// An ordinary row is added in full in any case, and this test only reports a possible
+			// double count. If this process has collected the generation, Dropped is at least its
+			// Birth. Dropped is not stored, so the test misses what an earlier process has
+			// collected.
 			if e.Row.Birth <= from.Dropped && !isResumed {
 				t.Cells.stats.recounted.Add(1)
 			}
@@ -72,8 +84,7 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 		joined, delta := have.row.Join(e.Row)
 		have.row = joined
 		if isResumed {
-			// An earlier release continues a row that this node has collected. Most of its sum has
-			// long refilled, so charging that sum would deny calls wrongly.
+			// The slot has the whole sum, but neither the total nor the level gets any of it.
 			delta = crdt.Delta{Changed: true}
 		}
 		if joined == before {
@@ -94,8 +105,9 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 			t.Cells.stats.merged.Add(1)
 		}
 		// An annex is a separate record with the rows of ended runs, and must be written again.
-		// Other rows of buckets may wait in memory for a full flush, which also writes the vectors.
-		// For them, the result false keeps the cell out of the next ordinary flush.
+		// Other rows of buckets may wait in memory for a later full flush, which is one that also
+		// writes the vectors. Any remaining row makes the next flush a full one, so that no row
+		// reaches the disk before its vector; see deferred.go.
 		if have.annex != 0 {
 			c.more.annexesStale = true
 		} else if from.Deferred && c.kind == crdt.KindBucket {

@@ -61,6 +61,8 @@ func (t *Table) noteChangeLocked(sh *shard, c *cell, now crdt.Instant, here bool
 	if c.active() || bounded.Quota().Agents == 0 || isGroup(key, len(owner)) {
 		return
 	}
+	// The bucket is about to become active. If it is the agent's first such bucket, the agent's
+	// share of the tenant's count changes from 0 to 1.
 	if _, hash := t.Cells.locate(key); !t.Cells.hasActive(sh, hash, owner) {
 		bounded.Agents.Change(string(owner[1:]), 0, 1)
 	}

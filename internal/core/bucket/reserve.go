@@ -21,17 +21,23 @@ import (
 // until the mark 15 is on disk. A flush then stores the row with 5. A second call for 5 passes
 // without waiting, and the node crashes. The next start charges 15 − 5 = 10. That is 5 too many,
 // but the second call is not forgotten.
+//
+// A mark counts from the start of the row's generation, and is stored with the Birth that names
+// that generation, or with 0 while there is no row. A flush that begins a generation or deletes the
+// row also rewrites the mark, so the stored mark and the stored row always belong together. In the
+// example, the first flush stores 15 with the birth 0. The second stores the row with 5, and 15
+// again, with the birth of that row.
 
 // reserveMarks are the high-water marks of a bucket whose policy is `reserve`.
 type reserveMarks struct {
 	mark    uint64 // durable, on the own row; 0 = none
 	want    uint64 // asked for in the next flush
-	rebirth bool   // the own row began a generation since the last capture
+	rebirth bool   // the next capture must rewrite the mark, because the row's generation has changed
 }
 
 // rebase moves the marks to the next generation of the row, which counts from 0 again. written is
 // what the last generation has consumed. Both marks must shrink by that amount, or a crash would
-// charge it again.
+// charge it again: after a row of 5, the mark 15 becomes 10, and covers the same 10 further tokens.
 func (m *reserveMarks) rebase(written uint64) {
 	m.mark -= min(m.mark, written)
 	m.want -= min(m.want, written)
@@ -52,6 +58,7 @@ func (t *Table) coverLocked(sh *shard, c *cell, n int64, out *Outcome) bool {
 		return true
 	}
 	m := &c.needExtra().marks
+	// Only want rises here. It becomes the mark when its flush is durable; see completeShard.
 	m.want = max(m.want, need+reserveStep(c.policy)+c.toppedUpStep())
 	t.Cells.markDirtyLocked(sh, c)
 	out.Wait, out.Again = t.node.RequestFlush(), true
@@ -112,8 +119,10 @@ func (k *capture) raiseMark(c *cell, key string) {
 	m.want, m.rebirth = 0, false
 }
 
-// CoverAgain raises the reserve marks by what a call took and gave back. The call will take the
-// same again, and the consumption of a row never decreases.
+// CoverAgain asks for higher marks for a batch that was undone and will be repeated. effects is
+// what the batch took. Undoing adds a refund, and does not lower the consumption that the mark
+// bounds. If a batch took 10 under a mark of 15, its repetition brings the consumption to 20, and
+// would have to wait again. So CoverAgain asks for 25.
 func (t *Table) CoverAgain(now crdt.Instant, effects []ratelimit.Effect) error {
 	for _, e := range effects {
 		if e.Tokens <= 0 {
@@ -135,8 +144,9 @@ func (t *Table) CoverAgain(now crdt.Instant, effects []ratelimit.Effect) error {
 }
 
 // ChargeMarks charges what the last run may have admitted under reserve marks beyond its flushed
-// rows. That is at most one reserve step too much, and never too little. If it has found marks,
-// the next flush must delete them, so that a crash cannot charge an agent twice.
+// rows. That is never too little. The excess is what no call has used of a mark, usually at most
+// one reserve step. If it has found marks, the next flush must delete them, so that a crash cannot
+// charge an agent twice.
 func (t *Table) ChargeMarks(now crdt.Instant, last crdt.Origin) (found bool, err error) {
 	type mark struct {
 		key string
@@ -156,8 +166,9 @@ func (t *Table) ChargeMarks(now crdt.Instant, last crdt.Origin) (found bool, err
 			return false, err
 		}
 		var flushed uint64
-		// Birth names the generation of the row to which the mark applies. A mark with the birth 0
-		// was written while the run had no row, so no stored consumption counts against it.
+		// A mark with the birth 0 was written while the run had no row, so it is charged in full.
+		// Any other mark belongs to the stored row, as the top of the file explains, so the births
+		// need no comparison.
 		if row := rec.Slot(last); row != nil && hw.Birth != 0 {
 			flushed = row.Consumed
 		}
@@ -170,6 +181,9 @@ func (t *Table) ChargeMarks(now crdt.Instant, last crdt.Origin) (found bool, err
 	return len(marks) > 0, nil
 }
 
+// chargeLost books an amount as consumption of this run. It clears the mark that the cell has
+// loaded, which belongs to the last run and must cover no call of this one. A bucket with
+// CountsOnly has no level, and adjustRights charges only a strict limit.
 func (t *Table) chargeLost(now crdt.Instant, key string, amount uint64) error {
 	return t.editor.edit(now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {
 		if c.marks().mark != 0 {

@@ -16,14 +16,23 @@ import (
 // begins a new generation of the row, with a higher birth and only the 5. Both B and C add a new
 // generation in full, and count 55.
 //
-// The invariant is that a run never continues a row that a peer may have deleted. The writer and
-// the collectors therefore use the same test, Outdated.
+// The invariant is that a run never continues a row that a peer may have deleted. A run, which is
+// one process of a node, announces a stable time that only grows. A row is Outdated once that time
+// is a whole row life, usually a day, past the row's last change. A peer deletes a row of a live
+// run only if it is outdated by a stable time that the peer has received. The writer tests the same
+// with the largest one that it has sent, so it finds the row outdated no later than any peer.
+//
+// A new generation replaces the old row, so a peer that had only 30 of the 50 would never count the
+// other 20. The run therefore holds its stable time back, so that no row of the usual life becomes
+// outdated while a member lacks it. A row with a shorter life may: its agent keeps no lifetime
+// total, and its bucket has refilled by then; see rowlife.go.
 
 // writeOwnRow adds the pending increments to the own row. It begins a new generation of the
 // row if peers may have collected the present one.
 //
 // It also begins one if a count would pass crdt.MaxCounter. That must wait until all members have
-// the row, because the new generation replaces it.
+// acknowledged the row's seq, because the new generation replaces the row. seq is the sequence
+// number of this change, and becomes the birth of a new generation.
 //
 // A reserve mark is the stored amount up to which the row may grow without waiting for the disk. It
 // counts from the start of the generation, so it moves with each new one.
@@ -67,8 +76,8 @@ func (cs *Cells) writeOwnRow(k *capture, c *cell, seq uint64) {
 	}
 }
 
-// beginOwnRow begins a generation of the own row. A reserve mark on disk applies to the last
-// one.
+// beginOwnRow begins a generation of the own row. A reserve mark on disk names the previous
+// generation, so rebirth makes the flush write the mark again, together with the row.
 func (cs *Cells) beginOwnRow(c *cell, seq uint64) {
 	c.own = crdt.Row{Birth: seq}
 	cs.noteNewRow(c)
@@ -96,7 +105,10 @@ func (c *cell) leavesAfterSync() bool {
 	if c.kind == crdt.KindUsage || c.policy == nil {
 		return c.kind == crdt.KindUsage
 	}
-	// Peers would count the row of a call that a crash has left without an answer.
+	// A credit is a strict prepaid balance of which a crash must take nothing. Peers would count
+	// the row of a call that the crash has left without an answer. Under a reserve mark, the start
+	// after a crash charges all that the stored row lacks, so tokens that the peers already had
+	// would count twice.
 	isCredit := c.policy.Rule != nil && c.policy.Rule.SyncsCredit()
 	return isCredit || c.limit().Durability == ratelimit.Reserve
 }

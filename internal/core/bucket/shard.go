@@ -51,10 +51,9 @@ func (sh *shard) find(hash uint64, key []byte) *cell {
 	}
 }
 
-// revive restores the cell of a limit that was about to be deleted because it was empty.
-//
-// It leaves the cell of a deleted agent void. Limited marks the bucket of a further limit, beside
-// the agent's own bucket.
+// revive returns the void cell of a bucket to use, if the key has one, and otherwise returns nil.
+// The own bucket of a deleted agent stays void. The bucket of a further limit, whose policy is
+// Limited, returns in any case.
 func (sh *shard) revive(hash uint64, key []byte, deleted func(key string) bool) *cell {
 	p := sh.index.probe(tagOf(hash))
 	for number, ok := p.next(); ok; number, ok = p.next() {
