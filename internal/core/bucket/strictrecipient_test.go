@@ -210,3 +210,46 @@ func TestANewDivisionWithASlowNodeReturnsNoRestTwice(t *testing.T) {
 		}
 	}
 }
+
+func TestTheRestOfAWeightedHoldReturnsOnceAfterItsNodeHasStopped(t *testing.T) {
+	l := budgetOf("weighted", 90, &ratelimit.Window{Unit: ratelimit.Daily})
+	l.Mode = ratelimit.ModeStrict
+	l.Weights = ratelimit.Weights{Cached: new(ratelimit.Whole(0)), Output: new(ratelimit.Whole(2))}
+	p := policyOf("", l)
+	p.Durability = ratelimit.Sync
+	usage := func(input, cached, output int64) ratelimit.Request {
+		q := classed(input, cached, output)
+		q.Agent = "a"
+		return q
+	}
+	// The hold takes 10 + 2 × 5 = 20 of the 90 tokens. The call uses 2 + 2 × 1 = 4.
+	for name, c := range map[string]struct {
+		hasReport bool
+		usable    int64
+	}{
+		"without a report": {false, 86},
+		// The opener has regained the 8 cached tokens. It keeps the hold, so nobody regains them again.
+		"after a report of cached input": {true, 78},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newStrictWorld(t, 3, p)
+			w.tickRights()
+			opener := w.Nodes[0]
+			id, _ := w.openHold(opener, hold.Request{Request: usage(10, 0, 5)})
+			used := usage(10, 8, 1)
+			if c.hasReport {
+				report := hold.Settlement{Tenant: "default", ID: id, Used: used.Tokens, Classes: used.Classes}
+				if _, _, err := opener.Holds.Settle(w.Now, &report); err != nil {
+					t.Fatal(err)
+				}
+				w.Settle()
+			}
+			w.stopInOrder(opener)
+			settleClasses(w.Nodes[2], id, used)
+			w.tickRights()
+			if got := w.usableRights(); got != c.usable {
+				t.Errorf("%d tokens are usable, expected %d", got, c.usable)
+			}
+		})
+	}
+}

@@ -114,6 +114,9 @@ func (t *Terms) Weigh(e ratelimit.Effect, q *Request) {
 // the one with the greatest total. It takes no maximum for each class, because an interim report
 // may only estimate the classes, and the final one must be able to lower them.
 func (h *Hold) usedClasses() ratelimit.Classes {
+	if len(h.Parts) == 0 { // Inherit asks for the charge of a hold before any report.
+		return ratelimit.Classes{}
+	}
 	best := &h.Parts[0]
 	for i := range h.Parts {
 		if p := &h.Parts[i]; p.Settled && !best.Settled || p.Settled == best.Settled && p.Used.after(best.Used) {

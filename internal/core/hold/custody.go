@@ -51,11 +51,12 @@ func (t *Table) setCustody(h *Hold, has bool) {
 // and returns their IDs. The caller has applied the result of TakeCharges to the rights.
 //
 // It cedes only holds whose charge is exactly the held amount, because Inherit assumes that charge.
-// A hold that has already used more has no rest to return.
+// A hold that has already used more has no rest to return. The classes of tokens must be the held
+// ones, too: if a report of cached input has lowered a weighted charge, this node has regained the
+// difference, and the recipient would regain it again.
 func (t *Table) CedeCustody(isStrict func(bucket string) bool) (ids []ID) {
 	for _, h := range t.open {
-		hasRest := h.charged.Tokens == h.Held.Tokens && h.charged.Money == h.Held.Money
-		if t.hasCustody(h) && hasRest && h.meets(isStrict) {
+		if t.hasCustody(h) && h.charged == h.Held && h.meets(isStrict) {
 			t.setCustody(h, false)
 			ids = append(ids, h.ID)
 		}
