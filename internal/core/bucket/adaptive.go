@@ -102,13 +102,26 @@ func (d *debit) adaptive() *refill.Agent {
 	return d.c.adaptive()
 }
 
+// toDraw is what a debit draws from its pool, if drawerAt lets it draw.
+func (d *debit) toDraw() int64 { return d.amount - d.drawnByMembers }
+
 // drawerAt returns the adaptive state through which the i-th debit draws from a pool, or nil. If a
 // member and its parent have the same pool, only the member draws, so that the call counts once.
+//
+// A batch sums the debits of several requests, so it has applied that rule to each request before.
+// Suppose that a member with the parent's pool takes 3 tokens, and a member without a pool takes 4.
+// The parent's debit has 7 tokens, of which 3 are drawnByMembers, and it draws the other 4.
 func drawerAt(debits []debit, i int) *refill.Agent {
 	a := debits[i].adaptive()
 	// Limited marks the bucket of a further limit, such as a parent's. The agent's own bucket
 	// always draws.
 	if a == nil || !debits[i].c.policy.Limited {
+		return a
+	}
+	if d := &debits[i]; d.inBatch {
+		if d.toDraw() == 0 {
+			return nil
+		}
 		return a
 	}
 	for j := range i {
@@ -141,7 +154,7 @@ func drawPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view *rat
 		}
 		// A limit may have let the debit pass although it has too little left, for example as debt.
 		// max keeps Take from denying the debit for that reason.
-		draw := drawOf(q, pool, i, d.amount, max(d.left, d.amount))
+		draw := drawOf(q, pool, i, d.toDraw(), max(d.left, d.amount))
 		// Await is the amount for which the call may wait. One ticket must pay for all its debits
 		// of a pool, so the call asks for their total. If the caller has bounded the draw by
 		// PoolTokens, drawOf has set the bounded amount, and that stays.
@@ -170,7 +183,7 @@ func drawPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view *rat
 func poolTotal(debits []debit, p *refill.Pool) (sum int64) {
 	for i := range debits {
 		if a := drawerAt(debits, i); a != nil && a.Pool() == p {
-			sum += min(debits[i].amount, math.MaxInt64-sum)
+			sum += min(debits[i].toDraw(), math.MaxInt64-sum)
 		}
 	}
 	return sum
@@ -183,7 +196,7 @@ func poolTotal(debits []debit, p *refill.Pool) (sum int64) {
 func returnToPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view *ratelimit.View) {
 	for i := range debits {
 		if a := drawerAt(debits, i); a != nil {
-			drawn := drawOf(q, a.Pool(), i, debits[i].amount, 0)
+			drawn := drawOf(q, a.Pool(), i, debits[i].toDraw(), 0)
 			a.GiveBack(now.Mono, drawn.Tokens, debits[i].isGuaranteed, drawn.Ticket, view)
 		}
 	}

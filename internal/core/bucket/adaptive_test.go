@@ -324,3 +324,43 @@ func TestAnExplanationNamesThePoolThatWouldDenyAnAgentWithSeveralLimits(t *testi
 		t.Errorf("the cause is %v, and the pool %q: %v", d.Cause, d.Pool, err)
 	}
 }
+
+func TestABatchDrawsEachRequestFromItsPoolOnce(t *testing.T) {
+	const limit = `"capacity":1000,"refill_rate":10,"interval_seconds":1`
+	for name, agents := range map[string][]string{
+		"two members of one parent": {"own", "member"},
+		"the other order":           {"member", "own"},
+		"an unrelated agent":        {"single", "member"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := planned(t, 1, 100)
+			h := w.Nodes[0]
+			for _, text := range []string{
+				`{"name":"team","pool":"gpu",` + limit + `}`,
+				`{"name":"own","pool":"gpu","parent":"team",` + limit + `}`,
+				`{"name":"member","parent":"team",` + limit + `}`,
+				`{"name":"single","pool":"gpu",` + limit + `}`,
+			} {
+				var p ratelimit.Policy
+				if err := json.Unmarshal([]byte(text), &p); err != nil {
+					t.Fatal(err)
+				}
+				if _, _, _, err := h.Config.PutPolicy(w.Now, "default", p, nil); err != nil {
+					t.Fatal(err)
+				}
+			}
+			w.Pass(time.Second) // A new pool starts empty.
+			batch := []ratelimit.Request{
+				{Tenant: "default", Agent: agents[0], Tokens: 3 * ratelimit.Token},
+				{Tenant: "default", Agent: agents[1], Tokens: 4 * ratelimit.Token},
+			}
+			outs := make([]bucket.Outcome, 2)
+			if out, err := h.Buckets.ConsumeBatch(w.Now, batch, true, nil, outs); err != nil || !out.Allowed {
+				t.Fatalf("the batch is not allowed: %v, %+v", err, outs)
+			}
+			if got := h.Plan.Pool("default", "gpu").View(w.Now.Mono).Totals.Admitted; got != 7 {
+				t.Errorf("the pool has paid %v tokens for a batch of 7", got)
+			}
+		})
+	}
+}

@@ -154,10 +154,12 @@ func (b *batch) add(i int, d debit) {
 	if !seen || d.c == nil {
 		at = len(b.debits)
 		b.at[d.c] = at
-		d.first = i
+		d.first, d.inBatch = i, true
 		b.debits = append(b.debits, d)
-	} else if b.debits[at].amount += d.amount; b.debits[at].amount < 0 {
-		b.debits[at].amount = math.MaxInt64
+	} else {
+		sum := &b.debits[at]
+		sum.amount += min(d.amount, math.MaxInt64-sum.amount)
+		sum.drawnByMembers += min(d.drawnByMembers, math.MaxInt64-sum.drawnByMembers)
 	}
 	// A debit is unclassified if its request may use some of what the limit counts, such as output
 	// tokens, without stating how much. Even with the amount 0, the limit must then have something
@@ -261,7 +263,10 @@ func (t *Table) lockBatch(b *batch, now crdt.Instant) (bad int, err error) {
 		if err != nil {
 			return i, err
 		}
-		for _, d := range debits {
+		for j, d := range debits {
+			if d.adaptive() != nil && drawerAt(debits, j) == nil {
+				d.drawnByMembers = d.amount
+			}
 			b.add(i, d)
 		}
 	}

@@ -69,6 +69,9 @@ type debit struct {
 	amount int64
 	first  int // index of the first request that takes of the bucket, in a batch
 
+	inBatch        bool  // the amount is the sum of the requests of an atomic batch
+	drawnByMembers int64 // of that sum, what the members' own debits draw from this bucket's pool
+
 	period       *ratelimit.Period         // the current one, of a budget
 	began        int64                     // unix ms, of its sum
 	before       [ratelimit.MaxCarry]int64 // consumed in the periods before it
