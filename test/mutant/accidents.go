@@ -55,7 +55,7 @@ var accidents = []Mutant{
 	{
 		Name:   "repairback",
 		Why:    "a consistency check repairs by a clock that has gone back",
-		Edits:  []Edit{{"internal/core/replication.(*State).Repair", "s.clockWentBack(tx)", "false"}},
+		Edits:  []Edit{{"internal/core/replication.(*State).repair", "s.clockWentBack(tx)", "false"}},
 		Breaks: []string{Failed},
 		Test:   "internal/core/replication.TestAClockThatGoesBackMakesNothingLookLost", Seeds: 1,
 	},
