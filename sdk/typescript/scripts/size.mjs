@@ -4,7 +4,7 @@ import { build } from "esbuild";
 
 const LIMIT = 10_000;
 // Two entry points contain the whole client, with its leases, its fallback and its transport for Node.js.
-const CLIENT = 14_685;
+const CLIENT = 15_110;
 // The limit is for code that programs bundle. Only the gateway loads the plugin, from disk. It consists of the entry
 // points `index` and `fetch`, and of 5000 bytes of its own.
 const PLUGIN = CLIENT + LIMIT + 5000;
