@@ -264,6 +264,8 @@ func (t *Table) lockBatch(b *batch, now crdt.Instant) (bad int, err error) {
 			return i, err
 		}
 		for j, d := range debits {
+			// If an agent and its parent have the same pool, only the agent's own debit draws from
+			// it. The sum of the parent's debits must remember that; see drawerAt.
 			if d.adaptive() != nil && drawerAt(debits, j) == nil {
 				d.drawnByMembers = d.amount
 			}

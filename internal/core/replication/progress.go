@@ -9,16 +9,27 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// The methods of this file tell a feature how far changes have spread.
+// The methods of this file tell a feature how far changes have spread. For example, the store lets
+// a read wait until this node has Reached the write that the reader has seen elsewhere.
+//
+// The invariant is that no answer claims a change that is missing, or that read would return an
+// older value. Visible is the one exception: it names what a reader may have seen, so it must
+// never be too low.
 //
 // A run is one process of a node, and numbers its changes with seqs. A node's vector of a run is
 // the seq up to which it has all those changes, and a version has one such seq for each run. A
 // member acknowledges the version on its disk. To collect a run is to delete its rows, which a node
 // does once all members have them.
 //
-// A part of a vector is in doubt if a peer has left out a replaced write, and the write that
-// replaced it has not arrived yet. If the vector is 5, but certain only up to 4, doubts.limit
-// returns 4; see doubt.go.
+// A peer that sends a run leaves out each write that a later one has replaced. Suppose that A's
+// write with seq 5 was replaced by one of B, which has not arrived here. This node's vector of A is
+// then 5, although it has neither value. That part of the vector is in doubt, and doubts.limit
+// returns 4; see doubt.go. Doubts limit each claim about what this node has. The acknowledgements
+// of members need no limit, because a node never stores a vector that is in doubt.
+//
+// For the run of another node, these measures ascend: the vector on the disk (durableVV), the
+// vector in memory without its doubts (certainVersion), the whole vector in memory (recv), and
+// Visible.
 
 // Reached reports whether this node has the changes of a run up to a seq, or what has replaced
 // them.
@@ -48,7 +59,8 @@ func (s *State) Visible(commit.Tx) crdt.VersionVector {
 	return version
 }
 
-// Complete returns a version that covers all that this node has stored or acknowledged.
+// Complete returns a version of which this node has every change, so that a peer can reach it by a
+// pull from this node. It is at least what this node has acknowledged.
 func (s *State) Complete(tx commit.Tx) crdt.VersionVector {
 	version := s.certainVersion(tx)
 	version[s.node.Run] = s.Written(tx)
