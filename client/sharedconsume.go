@@ -22,7 +22,8 @@ type (
 // consumeShared decides a call together with others. If decided is false, the call had no effect,
 // and must be sent alone.
 func (t *transport) consumeShared(ctx context.Context, agent string, in *ConsumeRequest) (d timedDecision, decided bool, err error) {
-	if in.Amounts != nil || ctx.Value(idempotencyKey{}) != nil || !utf8.ValidString(agent) || !t.mayShare(ctx, agent) {
+	fitsInBatch := in.Amounts == nil && ctx.Value(idempotencyKey{}) == nil && utf8.ValidString(agent)
+	if !fitsInBatch || !t.mayShare(ctx, agent) {
 		return d, false, nil
 	}
 	check := wire.BatchCheck{Agent: agent, Session: in.Session, Model: in.Model, Tokens: clone(in.Tokens), Policy: clone(in.Policy)}
