@@ -50,10 +50,16 @@ func TestASuspendedKeyChangesNothingButItsEarlierCalls(t *testing.T) {
 				status, text := g.call(method, names.Replace(a.path), names.Replace(a.body), key.Key)
 				isDenial := strings.Contains(text, `"allowed":false`)
 				isForeignHold := status == http.StatusNotFound && strings.Contains(a.path, "SHAREDHOLD")
-				if status != http.StatusForbidden && !isDenial && !isForeignHold {
+				// A shared request defers each call that it refuses. The call then gets its error alone.
+				isDeferred := route == "POST /v1/hold-batch" && strings.Contains(text, `{"results":[{"deferred":true}]}`)
+				if status != http.StatusForbidden && !isDenial && !isForeignHold && !isDeferred {
 					t.Errorf("%s with role %s: %d\n%s", route, key.Role, status, text)
 				}
 			}
+		}
+		g.expect(http.StatusOK, "GET", "/v1/reservations/"+foreignHold.ID, "", admin, &foreignHold)
+		if foreignHold.State != "open" {
+			t.Errorf("the hold of another agent is %s", foreignHold.State)
 		}
 		event := func(at time.Time) string {
 			return fmt.Sprintf(`{"event_id":"late","agent":"shared","model":"m","occurred_at":%q}`, at.Format(time.RFC3339Nano))

@@ -34,6 +34,7 @@ func TestNoRouteTakesALeadBeyondTheTeam(t *testing.T) {
 			method, _, _ := strings.Cut(route, " ")
 			status, text := g.call(method, names.Replace(a.path), names.Replace(a.body), lead.Key)
 			asMember := has(a.may, access.Agent) && (a.scope == filtered || a.scope == nameless) && route != "GET /v1/kv"
+			asMember = asMember && route != "POST /v1/hold-batch" // It spends, and a lead must not.
 			refused := status == http.StatusForbidden || status == http.StatusNotFound
 			asLead := slices.Contains([]string{"GET /v1/teams", "GET /v1/usage", "GET /v1/usage/summary"}, route)
 			if want := !asMember && !asLead; refused != want || status >= 500 {
