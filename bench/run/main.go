@@ -176,7 +176,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	flags.IntVar(&o.many, "many", million, "agents of -only agents; its goals are those of a million")
 	flags.StringVar(&o.serve, "serve", "", "further `flags` of clawd serve")
 	flags.StringVar(&o.clawd, "clawd", "bin/clawd", "the clawd `binary`")
-	flags.StringVar(&o.before, "before", "", "the `binary` that the parts versions, metered and usage compare with")
+	flags.StringVar(&o.before, "before", "", "the `binary` that the parts versions, clusters, metered, store and usage compare with")
 	flags.DurationVar(&o.soak, "soak", 30*time.Minute, "length of -only soak")
 	flags.BoolVar(&o.goals, "goals", false, "print the project's bounds and aims, and fail if a bound is broken")
 	flags.BoolVar(&o.write, "write", false, "update the page, its plots and the results file")

@@ -17,16 +17,23 @@ const keysPerAgent, valueBytes = 10, 256
 
 const keyPrefix = "key:"
 
-var storedValue = strings.Repeat("v", valueBytes)
+var (
+	storedValue = strings.Repeat("v", valueBytes)
+	setCommand  = []string{"SET", keyPrefix + randomAgent, storedValue}
+)
 
-// keyValueStore compares the key-value store with Redis, and with a consume call.
+// keyValueStore compares the key-value store with Redis, and with a consume call. With -before, it compares with that binary instead.
 func keyValueStore(ctx context.Context, b *bench) (section, error) {
 	s := section{Setup: fmt.Sprintf(
 		"%d keys with values of %d bytes, and %d connections from the same machine. Servers reply to a write when it is on disk, "+
 			"except with `everysec` and `async`. "+
 			"%d rounds, in which the servers take turns; medians.", keysPerAgent*b.agents, valueBytes, redisConnections, b.options.rounds)}
 	s.head("operation", "server", "operations/s", "CPU µs/operation")
-	for _, compare := range []func(context.Context, *section) error{b.storeBesideRedis, b.getBesideConsume} {
+	comparisons := []func(context.Context, *section) error{b.storeBesideRedis, b.getBesideConsume}
+	if b.before != "" {
+		comparisons = []func(context.Context, *section) error{b.durableSetBesideBefore}
+	}
+	for _, compare := range comparisons {
 		if err := compare(ctx, &s); err != nil {
 			return section{}, err
 		}
@@ -46,15 +53,11 @@ func (b *bench) storeBesideRedis(ctx context.Context, s *section) error {
 	if err != nil {
 		return err
 	}
-	agents := b.agents // which redis-benchmark takes as the number of keys
-	defer func() { b.agents = agents }()
-	b.agents *= keysPerAgent
-	for _, server := range d.all() {
-		if err := fill(ctx, server.addr, b.agents); err != nil {
-			return err
-		}
+	defer b.loadAllKeys()()
+	if err := fillEach(ctx, d.all(), b.agents); err != nil {
+		return err
 	}
-	set, synchronous := []string{"SET", keyPrefix + randomAgent, storedValue}, []*redisServer{d.always, d.sync}
+	synchronous := []*redisServer{d.always, d.sync}
 	many, one := redisLoad{pipeline: 1}, redisLoad{pipeline: 1, alone: true}
 	rate := func(load redisLoad) float64 { return median(ratios(d.sync.perSecond[load], d.always.perSecond[load])) }
 	for _, c := range []struct {
@@ -64,8 +67,8 @@ func (b *bench) storeBesideRedis(ctx context.Context, s *section) error {
 		load    redisLoad
 		goal    func() goal.Goal
 	}{
-		{"redis-benchmark", set, d.all(), many, func() goal.Goal { return d.asyncGoal("SET", many).AsAim() }},
-		{"one client", set, synchronous, one, func() goal.Goal {
+		{"redis-benchmark", setCommand, d.all(), many, func() goal.Goal { return d.asyncGoal("SET", many).AsAim() }},
+		{"one client", setCommand, synchronous, one, func() goal.Goal {
 			return goal.AtLeast("SET/s of one client ÷ Redis with always", rate(one), 0.6, "%.2f")
 		}},
 		{"redis-benchmark", []string{"INCR", "counter:" + randomAgent}, d.all(), many, func() goal.Goal { return d.asyncGoal("INCR", many) }},
@@ -87,9 +90,58 @@ func (b *bench) storeBesideRedis(ctx context.Context, s *section) error {
 	return nil
 }
 
+// durableSetBesideBefore compares a SET that waits for the disk with the same in the binary of -before.
+func (b *bench) durableSetBesideBefore(ctx context.Context, s *section) error {
+	now, err := b.startForRedisClients(ctx)
+	if err != nil {
+		return err
+	}
+	restore := b.useBinary(b.before)
+	before, err := b.startForRedisClients(ctx)
+	restore()
+	if err != nil {
+		return err
+	}
+	now.label, now.command = "clawd", setCommand
+	before.label, before.command = "clawd before", setCommand
+	servers := []*redisServer{now, before}
+	defer b.loadAllKeys()()
+	if err := fillEach(ctx, servers, b.agents); err != nil {
+		return err
+	}
+	many, one := redisLoad{pipeline: 1}, redisLoad{pipeline: 1, alone: true}
+	if err := b.loadInTurns(ctx, servers, []redisLoad{many, one}); err != nil {
+		return err
+	}
+	for _, load := range []redisLoad{many, one} {
+		operation := fmt.Sprintf("`SET`, %d at once", load.connections())
+		for _, t := range servers {
+			s.storeRow(operation, t.label, median(t.perSecond[load]), median(t.cpu[load]))
+		}
+		s.note("%s: CPU time ÷ before is %s.", operation, spread(ratios(now.cpu[load], before.cpu[load])))
+	}
+	return nil
+}
+
+// loadAllKeys makes redis-benchmark draw from all keys of the store, until the returned function is called.
+func (b *bench) loadAllKeys() (restore func()) {
+	agents := b.agents // which redis-benchmark takes as the number of keys
+	b.agents *= keysPerAgent
+	return func() { b.agents = agents }
+}
+
+func fillEach(ctx context.Context, servers []*redisServer, keys int) error {
+	for _, server := range servers {
+		if err := fill(ctx, server.addr, keys); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // fill stores each key once, so that no read misses.
 func fill(ctx context.Context, addr string, keys int) error {
-	return forEachKey(ctx, addr, keys, "SET", keyPrefix+randomAgent, storedValue)
+	return forEachKey(ctx, addr, keys, setCommand...)
 }
 
 // forEachKey sends a command for each number below keys.
