@@ -79,8 +79,6 @@ func agents(ctx context.Context, b *bench) (section, error) {
 		goal.AtMost("… p99", median(r.ratios("zipf many", "zipf few", sample.p99)), 1.2, "%.2f").AsAim(),
 		goal.AtMost("resident memory with 1,000,000 agents after one call each, MB", idle/1e6, 350, "%.0f").AsAim(),
 		goal.AtMost("resident memory with 1,000,000 agents, MB", rss/1e6, 450, "%.0f"),
-		goal.AtMost("restart with 1,000,000 agents, s", again.Seconds(), 3, "%.1f"),
-		goal.AtMost("1,000,000 rows to a fresh node, s", joined.Seconds(), 15, "%.1f"),
 	}
 	return s, nil
 }

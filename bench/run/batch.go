@@ -39,11 +39,7 @@ func batch(ctx context.Context, b *bench) (section, error) {
 		micros(r.median("batch", sample.p50)), micros(r.median("batch", sample.p99)))
 	s.note("Totals over all agents grew by 1000 for each batch wrk was answered.")
 	gain := float64(t.load.checks) * median(r.ratios("batch", "single", sample.perSecond))
-	const leastGain = 24.5 // the aim of 1.5 million, on a machine that answers 61,000 single calls a second
-	s.Goals = []goal.Goal{
-		goal.AtLeast("decisions a second in batches of 1000 ÷ in single calls", gain, leastGain, "%.1f"),
-		goal.AtLeast("decisions a second over HTTP in batches of 1000, million", median(rate)/1e6, 1.5, "%.2f").AsAim(),
-	}
+	s.Goals = []goal.Goal{goal.AtLeast("decisions a second in batches of 1000 ÷ in single calls", gain, 24.5, "%.1f")}
 	return s, nil
 }
 

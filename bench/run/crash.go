@@ -62,10 +62,8 @@ func crash(ctx context.Context, b *bench) (section, error) {
 	}
 	s.note("One flush gathers for 100 ms while the one before is written, so that a kill forgets what was granted since the last completed one began.")
 	s.Goals = []goal.Goal{
-		goal.Bound(
-			"kill -9 under load forgets at most one flush", fmt.Sprintf("≤ %s and what a commit takes", latency(interval)),
-			"the last "+latency(worst), worst <= 2*interval,
-		),
+		// One interval is being written, while the next one gathers.
+		goal.AtMost("flush intervals that a kill -9 under load forgets", worst.Seconds()/interval.Seconds(), 2, "%.1f"),
 		goal.Bound("nothing is counted that nobody asked for", "nothing", map[bool]string{false: "nothing", true: "something"}[invented], !invented),
 	}
 	return s, nil

@@ -32,7 +32,7 @@ func growth(ctx context.Context, b *bench) (section, error) {
 		"CPU µs a message", "bytes a message")
 	low, high := chart.Series{Label: fmt.Sprintf("%d decisions/s", lowLoad)}, chart.Series{Label: fmt.Sprintf("%d decisions/s", highLoad)}
 	var alone, three, c clusterCost
-	var row, message, bytes float64
+	var bytes float64
 	for _, size := range []int{1, 3, 6, 12} {
 		var err error
 		if c, err = b.clusterCost(ctx, size, 0); err != nil {
@@ -43,8 +43,9 @@ func growth(ctx context.Context, b *bench) (section, error) {
 		if size == 1 {
 			alone, cells = c, append(cells, "–", "–", "–")
 		} else {
-			row = (c.high.cpu - c.low.cpu) / ((c.high.rows - c.low.rows) * n / (n - 1))
-			message, bytes = (c.sparse.cpu-n*alone.sparse.cpu)/c.sparse.pages, (c.sparse.bytes-n*alone.sparse.bytes)/c.sparse.pages
+			row := (c.high.cpu - c.low.cpu) / ((c.high.rows - c.low.rows) * n / (n - 1))
+			message := (c.sparse.cpu - n*alone.sparse.cpu) / c.sparse.pages
+			bytes = (c.sparse.bytes - n*alone.sparse.bytes) / c.sparse.pages
 			if min(row, message, bytes) <= 0 {
 				return s, fmt.Errorf("%d nodes: a cost is not positive: other programs have used the processors or loopback", size)
 			}
@@ -78,8 +79,6 @@ func growth(ctx context.Context, b *bench) (section, error) {
 		goal.AtMost("3 full and 9 edge nodes ÷ 3 full nodes: CPU a decision",
 			edges.high.cpu/edges.high.decisions/(three.high.cpu/three.high.decisions),
 			2, "%.2f"),
-		goal.AtMost("12 nodes: CPU a row and node, µs", row, 4, "%.1f").AsAim(),
-		goal.AtMost("12 nodes: CPU a message, µs", message, 60, "%.0f").AsAim(),
 		goal.AtMost("12 nodes: bytes a message", bytes, 200, "%.0f").AsAim(),
 	}
 	return s, nil

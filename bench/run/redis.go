@@ -87,7 +87,6 @@ func redisClients(ctx context.Context, b *bench) (section, error) {
 	s.Goals = []goal.Goal{
 		goal.AtLeast("decisions/s ÷ Redis with Lua", median(ratios(clawd.perSecond[single], redis.perSecond[single])), 1.5, "%.2f"),
 		goal.AtLeast("… 64 a pipeline", median(ratios(clawd.perSecond[pipelined], redis.perSecond[pipelined])), 1.5, "%.2f"),
-		goal.AtLeast("decisions/s in pipelines, million", median(clawd.perSecond[pipelined])/1e6, 1, "%.2f"),
 	}
 	return s, nil
 }

@@ -71,7 +71,8 @@ func sidecarCost(ctx context.Context, b *bench) (section, error) {
 		s.row(t.label, fmt.Sprintf("%.0f", r.median(t.name, sample.perSecond)), fmt.Sprintf("%.0f", r.median(t.name, sample.cpuPerRequest)),
 			spread(cpu), micros(p50), fmt.Sprintf("%.0f", memory[t.name]/1024))
 		if kind, _ := kindOfProxy(t.name); kind == "in-node" || kind == "standalone" {
-			s.Goals = append(s.Goals, goal.AtMost(t.label+": p50 above a plain proxy, µs", p50-r.median("proxy"+alone, sample.p50), 150, "%.0f").AimIf(t.label != "`clawd serve --sidecar-addr`"))
+			slower := median(r.ratios(t.name+alone, "proxy"+alone, sample.p50))
+			s.Goals = append(s.Goals, goal.AtMost(t.label+": p50 ÷ a plain proxy", slower, 1.66, "%.2f").AimIf(t.label != "`clawd serve --sidecar-addr`"))
 		}
 	}
 	s.note("The CPU time of a sidecar includes its node, which prices, holds, settles and stores each call. " +

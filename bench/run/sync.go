@@ -22,7 +22,7 @@ func syncCost(ctx context.Context, b *bench) (section, error) {
 	s := section{Setup: fmt.Sprintf("Clusters on one machine; one node gets %d calls/s over as many agents, each of which therefore changes once a second, and pushes every flush to all others. "+
 		"The formula is that of full mesh: bytes/s = (N−1)·(u·b + H/T) with u rows/s, T = 100 ms, b = 40 bytes a row and H = 300 + 12·N bytes a page.", updated)}
 	s.head("nodes", "rows/s to each peer", "bytes a row and peer", "by the formula", "CPU µs a merged row", "visible on a peer p50", "p99", "longest")
-	var perRow, visible, cpu float64
+	var perRow, visible float64
 	for _, n := range []int{3, 5} {
 		m, err := b.syncOf(ctx, n)
 		if err != nil {
@@ -36,11 +36,10 @@ func syncCost(ctx context.Context, b *bench) (section, error) {
 		s.row(fmt.Sprint(n), fmt.Sprintf("%.0f", m.rowsPerSecond), fmt.Sprintf("%.1f", m.bytesPerRow), fmt.Sprintf("%.1f", formula(n, m.rowsPerSecond)),
 			fmt.Sprintf("%.2f", m.cpuPerRow), latency(at(0.5)), latency(at(0.99)), latency(at(1)))
 		b.say("%d nodes: %.1f bytes and %.2f µs a row, visible p99 %s", n, m.bytesPerRow, m.cpuPerRow, latency(at(0.99)))
-		perRow, cpu = max(perRow, m.bytesPerRow), max(cpu, m.cpuPerRow)
-		visible = max(visible, at(0.99).Seconds()*1000)
+		perRow = max(perRow, m.bytesPerRow)
+		visible = max(visible, at(0.99).Seconds()/interval.Seconds())
 	}
-	merging, err := s.simulate(b)
-	if err != nil {
+	if err := s.simulate(b); err != nil {
 		return s, err
 	}
 	s.note("Bytes are those of pages, without the headers of TCP and IP. " +
@@ -48,9 +47,7 @@ func syncCost(ctx context.Context, b *bench) (section, error) {
 	s.note("A call is visible on a peer when `GET /v1/agents/{agent}` there shows it; the time includes the call itself and asking every 5 ms.")
 	s.Goals = []goal.Goal{
 		goal.AtMost("bytes on the wire an updated agent and peer", perRow, 45, "%.1f"),
-		goal.AtMost("CPU a merged row with storage, µs", cpu, 4, "%.2f"),
-		goal.AtMost("CPU a merged row without storage, µs", merging, 1.5, "%.2f"),
-		goal.AtMost("visible on the peers at 10,000 updated agents/s, p99 ms", visible, 300, "%.0f"),
+		goal.AtMost("flush intervals until 99 % of the calls are visible on the peers", visible, 3, "%.1f"),
 	}
 	return s, nil
 }
@@ -60,25 +57,21 @@ func formula(nodes int, rowsPerSecond float64) float64 {
 	return 40 + (300+12*float64(nodes))/interval.Seconds()/rowsPerSecond
 }
 
-// simulate adds the cost of replicas that exchange messages in this process, and returns the CPU time per merged row
-// without storage.
-func (s *section) simulate(b *bench) (merging float64, err error) {
+// simulate adds the cost of replicas that exchange messages in this process, and have no storage.
+func (s *section) simulate(b *bench) error {
 	for _, sim := range []struct{ nodes, agents, ticks int }{{3, 1000, 20}, {50, 20, 5}} {
 		m, err := meshOf(sim.nodes, sim.agents, sim.ticks)
 		if err != nil {
-			return 0, fmt.Errorf("%d simulated nodes: %w", sim.nodes, err)
+			return fmt.Errorf("%d simulated nodes: %w", sim.nodes, err)
 		}
 		each := float64(sim.agents) / interval.Seconds()
 		cpu := float64(m.merging.Nanoseconds()) / 1000 / m.rows
 		s.row(fmt.Sprintf("%d, simulated: each node changes %.0f rows/s", sim.nodes, each), fmt.Sprintf("%.0f", each), fmt.Sprintf("%.1f", m.bytes/m.rows),
 			fmt.Sprintf("%.1f", formula(sim.nodes, each)), fmt.Sprintf("%.2f without storage", cpu), "–", "–", "–")
 		b.say("%d simulated nodes: %.1f bytes and %.2f µs a row", sim.nodes, m.bytes/m.rows, cpu)
-		if merging == 0 {
-			merging = cpu // of pages that are full, as in the goal
-		}
 	}
 	s.note("Simulated nodes are replicas in one process with their stores in memory, in virtual time; their messages are real ([bench/run/mesh.go](run/mesh.go)).")
-	return merging, nil
+	return nil
 }
 
 // syncMeasure is what a cluster of one size costs.

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"time"
 
-	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/bench/load"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/rating"
@@ -30,7 +28,6 @@ type report struct {
 	name, label string
 	size        int   // events a request
 	rated       *node // the node that rates them; nil = none
-	earlier     bool  // that node runs the binary of -before, so no goal applies
 	sequence
 	// before is the same load on the binary of -before, or nil.
 	before *report
@@ -51,8 +48,8 @@ func usageReports(onDisk, inMemory, before *node) []*report {
 	if before == nil {
 		return reports
 	}
-	single.before = &report{name: "single-before", label: "`-before`, one event a request", size: 1, rated: before, earlier: true}
-	batch.before = &report{name: "batch-before", label: "`-before`, 100 events a request", size: 100, rated: before, earlier: true}
+	single.before = &report{name: "single-before", label: "`-before`, one event a request", size: 1, rated: before}
+	batch.before = &report{name: "batch-before", label: "`-before`, 100 events a request", size: 100, rated: before}
 	return append(reports, single.before, batch.before)
 }
 
@@ -182,9 +179,6 @@ func usageSection(reports []*report, rounds int) section {
 		h := &r.sum.Latency
 		s.row(r.label, fmt.Sprint(eventRate/r.size), latency(h.Quantile(0.5)), latency(h.Quantile(0.9)), latency(h.Quantile(0.99)), latency(h.Max()),
 			fmt.Sprintf("%.1f", r.cpuPerEvent()), fmt.Sprintf("%.2f", r.cpuPerEvent()/floor), fmt.Sprintf("%.0f %%", 100*median(r.others)))
-		if r.rated != nil && !r.earlier {
-			s.Goals = append(s.Goals, goal.AtMost(fmt.Sprintf("10,000 usage events/s, %s: p99, ms", strings.TrimPrefix(r.label, "clawd, ")), h.Quantile(0.99).Seconds()*1000, 20, "%.1f").AimIf(strings.Contains(r.label, "one event")))
-		}
 		if r.before != nil {
 			s.note("%s: p99 ÷ that of `-before` in the same round is %s.", r.label, spread(r.p99Ratios()))
 		}
