@@ -102,9 +102,11 @@ func TestPlanGoesOnAfterAnEarlyResetAndAnInterruption(t *testing.T) {
 // installAgent installs a program with the name claude, which makes a call for a dollar and prints
 // its status.
 func (u *runUser) installAgent() {
+	post, err := exec.LookPath("post-json") // Some tests start the agent with another PATH.
+	must(err)
 	filetree.Write(u.T, u.home, map[string]string{"call.json": dollarCall, "agent": `#!/bin/sh
 		[ "$1" != --version ] || exec echo 1.0
-		curl -s -o /dev/null -w '%{http_code}\n' "$OPENAI_BASE_URL/chat/completions" -H 'Content-Type: application/json' -d @call.json`})
+		'` + post + `' "$OPENAI_BASE_URL/chat/completions" <call.json`})
 	u.shell("mkdir 'my bin'; cp agent 'my bin/claude'; chmod +x 'my bin/claude'")
 	u.env = append(u.env, "PATH="+u.home+"/my bin:"+os.Getenv("PATH"), "SHELL=/bin/bash")
 }

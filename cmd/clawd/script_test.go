@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -25,7 +26,22 @@ var update = flag.Bool("update", false, "rewrite what scripts compare with; read
 
 // When a script runs the test binary as "clawd", it behaves like clawd.
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"clawd": main})
+	testscript.Main(m, map[string]func(){"clawd": main, "post-json": postJSON})
+}
+
+// postJSON is the program post-json URL. It sends its input to the URL, and prints the status of the answer.
+// Scripts use it instead of curl, which a machine may lack.
+func postJSON() {
+	body, err := io.ReadAll(os.Stdin)
+	must(err)
+	request, err := http.NewRequestWithContext(context.Background(), http.MethodPost, os.Args[1], bytes.NewReader(body))
+	must(err)
+	request.Header.Set("Content-Type", "application/json")
+	response, err := http.DefaultClient.Do(request)
+	must(err)
+	_, err = io.Copy(io.Discard, response.Body)
+	must(errors.Join(err, response.Body.Close()))
+	fmt.Println(response.StatusCode)
 }
 
 // TestScript runs testdata/script. Besides testscript's own commands there are

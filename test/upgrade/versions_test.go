@@ -1,3 +1,5 @@
+//go:build system || upgrade
+
 package upgrade
 
 import (
