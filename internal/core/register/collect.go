@@ -3,6 +3,7 @@ package register
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
@@ -41,7 +42,8 @@ import (
 // Walks over the keys find the registers that can be deleted. A round of collection consists of
 // steps, and each step examines one batch of one walk. Claims and holds end as fast as clients
 // create them. A walk therefore keeps pace in two ways: it examines at least as many registers as
-// were written, and further ones for each that it deletes.
+// were written, and further ones for each that it deletes. That suffices if the garbage is spread
+// evenly over the keys. For keys that sort by time, see oldest.go.
 const (
 	walkBatch    = 250  // registers per step; the state lock is held while its garbage is deleted
 	walkPerRound = 1000 // registers that each walk examines in a round, beyond those that were written
@@ -85,6 +87,11 @@ type walk struct {
 	// previous pass has left.
 	seen, last census
 	hasEnded   bool // at least once
+
+	// oldestOnly marks a second walk of its space, which oldest.go describes. Its next pass begins
+	// at restsUntil, in mono ns.
+	oldestOnly bool
+	restsUntil int64
 }
 
 // census counts the tombstones that a walk leaves on the disk.
@@ -125,7 +132,8 @@ func (s *Store) endCensus(_ commit.Tx, w *walk) {
 	w.last, w.seen = w.seen, census{}
 }
 
-// walkOf returns the walk that examines a register.
+// walkOf returns the walk that examines a register. A walk with oldestOnly comes after it in the
+// list.
 func (s *Store) walkOf(key string) *walk {
 	for _, w := range s.walks {
 		if w.space == key[0] {
@@ -155,7 +163,11 @@ func (s *Store) Collect(now crdt.Instant, members Members) (more bool, err error
 	}
 	st := step{walk: s.nextWalk(tx), now: now, expiry: members.ExpiryTime(tx)}
 	tx.End()
-	if err := s.read(&st); err != nil {
+	read := s.read
+	if st.walk.oldestOnly {
+		read = s.readOldest
+	}
+	if err := read(&st); err != nil {
 		return false, err
 	}
 
@@ -166,12 +178,10 @@ func (s *Store) Collect(now crdt.Instant, members Members) (more bool, err error
 		return false, err
 	}
 	w := st.walk
-	// The step pays off one batch, and its deletions add to what is owed. With 1,000 owed and 10
-	// deletions, 1,000 − 250 + 10 × 4 = 790 remain. Less than a batch is left for the next round.
-	w.owed = max(w.owed-walkBatch, 0) + s.walkAfter(s.dropped-droppedBefore)
-	if st.ended {
-		w.owed = 0
-		s.endCensus(tx, w)
+	if w.oldestOnly {
+		w.endOldestStep(&st, s.dropped-droppedBefore)
+	} else {
+		s.endStep(tx, &st, s.dropped-droppedBefore)
 	}
 	// Deletions wait in memory for a flush. They must leave room for writes, also if the disk is
 	// full.
@@ -181,6 +191,18 @@ func (s *Store) Collect(now crdt.Instant, members Members) (more bool, err error
 		w.steps = 0
 	}
 	return s.nextWalk(tx) != nil, nil
+}
+
+// endStep calculates how far a walk has to go on, after a step that has deleted some registers.
+func (s *Store) endStep(tx commit.Tx, st *step, drops int) {
+	w := st.walk
+	// The step pays off one batch, and its deletions add to what is owed. With 1,000 owed and 10
+	// deletions, 1,000 − 250 + 10 × 4 = 790 remain. Less than a batch is left for the next round.
+	w.owed = max(w.owed-walkBatch, 0) + s.walkAfter(drops)
+	if st.ended {
+		w.owed = 0
+		s.endCensus(tx, w)
+	}
 }
 
 // walkAfter returns the number of registers that some deletions add to their walk.
@@ -194,6 +216,10 @@ func (s *Store) walkAfter(drops int) int {
 // beginRound starts all walks.
 func (s *Store) beginRound(tx commit.Tx) {
 	for _, w := range s.walks {
+		// On a nearly full disk, no walk rests.
+		if tx.Now.Mono < w.restsUntil && !s.node.Store.Low() {
+			continue
+		}
 		w.steps = maxWalkSteps
 		w.owed += walkPerRound
 	}
@@ -209,7 +235,8 @@ type step struct {
 	walk     *walk
 	now      crdt.Instant
 	expiry   int64
-	ended    bool // the walk begins again
+	ended    bool   // the walk begins again
+	rangeEnd string // of the range that readOldest has read, or "" if it has read none
 	outdated []foundRegister
 	young    []foundRegister         // tombstones that Space.Ending may end
 	actions  []func(commit.Tx) error // the results of Space.Examine
@@ -238,7 +265,6 @@ func (s *Store) read(st *step) error {
 				w.from = string(key[0] + 1)
 				return false
 			}
-			w.from = key + "\x00"
 			s.examine(st, key, reg)
 			left -= walkCost(&reg)
 			return left > 0
@@ -253,16 +279,19 @@ func (s *Store) read(st *step) error {
 	return nil
 }
 
-// examine notes a register as a candidate for deletion if it is old enough. It runs without the
-// state lock, and deletes nothing: finishStep asks the members and the owner first.
+// examine moves a walk past a register, and notes that register as a candidate for deletion if it
+// is old enough. It runs without the state lock, and deletes nothing: finishStep asks the members
+// and the owner first.
 //
 // wall is the time at which the age is measured. It is Members.ExpiryTime, or this node's own time
 // in a ShortLived space.
 func (s *Store) examine(st *step, key string, reg crdt.Register) {
 	space, wall := s.spaceOf(key), st.expiry
+	previous := strings.TrimSuffix(st.walk.from, "\x00")
+	st.walk.from = key + "\x00"
 	st.walk.seen.count(key, &reg, 1)
 	if space.Examine != nil {
-		if action := space.Examine(key, reg); action != nil {
+		if action := space.Examine(previous, key, reg); action != nil {
 			st.actions = append(st.actions, action)
 		}
 	}

@@ -79,8 +79,13 @@ type Space struct {
 	// Round is called when a round of collection begins.
 	Round func(tx commit.Tx)
 	// Examine sees each register that a collection walk meets. The value is valid only during the
-	// call. The walk calls the result, unless it is nil, at the end of its step.
-	Examine func(key string, reg crdt.Register) func(commit.Tx) error
+	// call. previous is the key that the walk has met before, or the position to which it has
+	// skipped. The walk calls the result, unless it is nil, at the end of its step.
+	Examine func(previous, key string, reg crdt.Register) func(commit.Tx) error
+	// SortedByTime is for a ShortLived space in which some ranges of keys sort by the time of their
+	// creation; see oldest.go. It returns the range that contains a key, or a later place where
+	// such a range may be. end is greater than key, and does not belong to the range.
+	SortedByTime func(key string) (begin, end string)
 	// Forgotten is for an owner that removes registers with Drop, which leaves no tombstone. It
 	// reports whether the owner may have removed a register, which a repair must not bring back.
 	Forgotten func(tx commit.Tx, key crdt.RegisterKey, reg crdt.Register) bool
@@ -152,6 +157,9 @@ func (s *Store) Add(spaces ...Space) {
 		s.spaces[space.ID], s.order = &space, append(s.order, &space)
 		if space.ShortLived {
 			s.walks = append(s.walks, &walk{space: space.ID})
+		}
+		if space.SortedByTime != nil {
+			s.walks = append(s.walks, &walk{space: space.ID, oldestOnly: true})
 		}
 	}
 }
@@ -526,8 +534,9 @@ func (s *Store) changed(tx commit.Tx, key string, reg crdt.Register) {
 		return
 	}
 	// Each change makes the walk examine more registers, so that collection keeps up with writes.
-	s.walkOf(key).owed++
-	if space := s.spaceOf(key); space.Changed != nil {
+	space := s.spaceOf(key)
+	s.walkOf(key).owed += space.walkPerWrite()
+	if space.Changed != nil {
 		space.Changed(tx, k, reg)
 	}
 }

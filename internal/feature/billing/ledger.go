@@ -41,6 +41,7 @@ func New(node *commit.Node, regs *register.Store, buckets *bucket.Table, peers *
 	b.closing.Store(&map[string]closingRecord{})
 
 	events := claims.Space(crdt.SpaceClaim, b.longestLife, b.resolveEvent)
+	events.SortedByTime = claim.SortedByTime
 	resolveClaim := events.Changed
 	events.Changed = func(tx commit.Tx, key crdt.RegisterKey, reg crdt.Register) {
 		resolveClaim(tx, key, reg)

@@ -100,8 +100,6 @@ func (b *Book) resolvePostponed(tx commit.Tx) {
 func (b *Book) Space(id byte, life func() time.Duration, resolve func(commit.Tx, ID) error) register.Space {
 	b.lives = append(b.lives, life)
 	resolve = b.afterCatchingUp(b.ifClaimed(resolve))
-	var last ID // the last ID that the collection has met; the claims of an ID are adjacent
-	var lastNode crdt.NodeID
 	return register.Space{
 		ID: id, ShortLived: true,
 		Changed: func(tx commit.Tx, key crdt.RegisterKey, reg crdt.Register) {
@@ -116,14 +114,12 @@ func (b *Book) Space(id byte, life func() time.Duration, resolve func(commit.Tx,
 			}
 		},
 		// The end of a membership decides claims, too, and may have been learned after them.
-		Examine: func(key string, _ crdt.Register) func(commit.Tx) error {
-			id, node, ok := Parse(key)
-			if !ok {
+		Examine: func(previous, key string, _ crdt.Register) func(commit.Tx) error {
+			if !differInNodeOnly(previous, key) { // the claims of an ID are adjacent
 				return nil
 			}
-			contested := id == last && node != lastNode
-			last, lastNode = id, node
-			if !contested {
+			id, _, ok := Parse(key)
+			if !ok {
 				return nil
 			}
 			return func(tx commit.Tx) error { return errors.Join(b.spreadOrphans(tx, id), resolve(tx, id)) }

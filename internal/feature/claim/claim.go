@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"slices"
+	"strings"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/hold"
@@ -36,7 +37,21 @@ func ForEvent(tenant, eventID string) ID {
 const (
 	afterAllHashes = "~"
 	hashText       = 22 // characters
+	nodeText       = 16 // characters
 )
+
+// SortedByTime returns the range of the encoded keys that ForEvent sorts by time, for the tenant of
+// an encoded key. That range is the last part of the tenant's claims.
+func SortedByTime(key string) (begin, end string) {
+	spaceAndTenant, _, _ := strings.Cut(key, "\x00")
+	return spaceAndTenant + "\x00" + afterAllHashes, spaceAndTenant + "\x01"
+}
+
+// differInNodeOnly reports whether two different encoded keys of claims have the same ID.
+func differInNodeOnly(a, b string) bool {
+	idText := len(a) - nodeText
+	return len(a) == len(b) && idText > 0 && a[:idText] == b[:idText]
+}
 
 // PlainHash returns ID.Hash without the time that may precede it.
 func PlainHash(hash string) string { return hash[max(0, len(hash)-hashText):] }
@@ -53,7 +68,7 @@ func (id ID) Key(node crdt.NodeID) crdt.RegisterKey {
 
 // ParseKey is the reverse of Key.
 func ParseKey(key crdt.RegisterKey) (id ID, node crdt.NodeID, ok bool) {
-	i := len(key.Name) - 17
+	i := len(key.Name) - nodeText - 1
 	if i < 1 || key.Name[i] != '/' || !IsSpace(key.Space) {
 		return ID{}, 0, false
 	}

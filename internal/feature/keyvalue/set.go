@@ -309,7 +309,7 @@ func (t *Txn) emptied(it *item) (removals []memberWrite, err error) {
 }
 
 // examineMember returns the removal of a member whose set has ended, for the collection walk.
-func (s *Store) examineMember(name string, reg crdt.Register) func(commit.Tx) error {
+func (s *Store) examineMember(_, name string, reg crdt.Register) func(commit.Tx) error {
 	k, err := crdt.ParseRegisterKey(name)
 	if err != nil || reg.Deleted {
 		return nil

@@ -114,7 +114,7 @@ func (b *Holds) forget(tx commit.Tx) {
 	b.table.Forget(tx.Now.Mono, min(heard, tx.Now.Mono), b.peers.AcknowledgedSince(tx, members))
 }
 
-func (b *Holds) examineSegment(key string, reg crdt.Register) func(commit.Tx) error {
+func (b *Holds) examineSegment(_, key string, reg crdt.Register) func(commit.Tx) error {
 	var first hold.ID
 	if !hold.IsEvictedName(key) { // The first bytes of such a page could look like a recent ID.
 		first = hold.FirstID(reg.Value)
