@@ -35,3 +35,28 @@ func TestReclaimCompressesTheFirstTableOfClaims(t *testing.T) {
 		t.Errorf("%d of %d claims are left: %v", left, claims, err)
 	}
 }
+
+// Pebble moves tables of ascending keys to the last level without rewriting them.
+func TestCompressClaimsRewritesMovedTables(t *testing.T) {
+	const claims, valueBytes = 1000, 200
+	s := mustOpen(t, Options{FS: vfs.NewMem()})
+	defer mustClose(t, s)
+	commit(t, s, true, func(b *Batch) {
+		for i := range claims {
+			key := crdt.RegisterKey{Space: crdt.SpaceClaim, Tenant: "default", Name: fmt.Sprint(i)}
+			b.PutRegister(key.Encode(), crdt.Register{Value: make([]byte, valueBytes), Version: 1})
+		}
+	})
+	engine := s.engine.(*bufferedEngine).engine.(*pebbleEngine)
+	lower, upper := []byte(registerSpace), prefixEnd([]byte(registerSpace))
+	if err := engine.db.Compact(t.Context(), lower, upper, false); err != nil {
+		t.Fatal(err)
+	}
+	moved := engine.diskBytes(lower, upper)
+	if err := s.CompressClaims(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if size := engine.diskBytes(lower, upper); size == 0 || size > moved/2 {
+		t.Errorf("the claims take %d bytes, want less than half of the %d of the moved table", size, moved)
+	}
+}

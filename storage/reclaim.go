@@ -44,11 +44,33 @@ func (e *pebbleEngine) reclaim(ctx context.Context, lower, upper []byte) error {
 	return nil
 }
 
-// compressMovedClaims rewrites the uncompressed tables of claims in a compacted range. Pebble moves a
-// table that overlaps no other to the last level as it is, where it takes three times the space.
+// CompressClaims rewrites the tables of claims that have reached the last level without its compression.
+// Call it regularly, because that is the usual fate of claims whose keys sort by time.
+func (s *Store) CompressClaims(ctx context.Context) error {
+	r, ok := s.engine.(reclaimer)
+	if !ok {
+		return nil
+	}
+	claims := registerSpace + string(crdt.SpaceClaim)
+	return r.compressMovedClaims(ctx, []byte(claims), prefixEnd([]byte(claims)))
+}
+
+func (e *bufferedEngine) compressMovedClaims(ctx context.Context, lower, upper []byte) error {
+	if r, ok := e.engine.(reclaimer); ok {
+		return r.compressMovedClaims(ctx, lower, upper)
+	}
+	return nil
+}
+
+// compressMovedClaims is CompressClaims for a range. Pebble moves a table that overlaps no other to
+// the last level as it is. With Snappy, it takes half as much space again as with Zstandard, and
+// without compression three times as much.
 func (e *pebbleEngine) compressMovedClaims(ctx context.Context, lower, upper []byte) error {
 	if !bytes.HasPrefix(lower, []byte(registerSpace)) {
 		return nil
+	}
+	if err := e.usable(); err != nil {
+		return err
 	}
 	levels, err := e.db.SSTables(pebble.WithKeyRangeFilter(lower, upper), pebble.WithProperties())
 	if err != nil {
@@ -57,15 +79,20 @@ func (e *pebbleEngine) compressMovedClaims(ctx context.Context, lower, upper []b
 	last := levels[len(levels)-1]
 	for i := range last {
 		first := last[i].Smallest.UserKey
-		if !hasSpace(first, registerSpace+string(crdt.SpaceClaim)) || last[i].Properties.CompressionName != sstable.NoCompression.Name {
+		if !hasSpace(first, registerSpace+string(crdt.SpaceClaim)) || last[i].Properties.CompressionName == sstable.ZstdCompression.Name {
 			continue
+		}
+		if err := cmp.Or(e.usable(), ctx.Err()); err != nil {
+			return err
 		}
 		// The deletion makes a new table overlap this one. No name has the byte 0xff, so it deletes nothing.
 		unused := append(bytes.Clone(first), 0xff)
 		if err := e.db.Delete(unused, pebble.NoSync); err != nil {
 			return err
 		}
-		if err := e.db.Compact(ctx, first, after(unused), false); err != nil {
+		err := e.db.Compact(ctx, first, after(unused), false)
+		e.closeIterators() // idle iterators keep the old table until the next commit
+		if err != nil {
 			return err
 		}
 	}

@@ -170,6 +170,7 @@ func (s *Store) Reclaim(ctx context.Context) error {
 type reclaimer interface {
 	reclaim(ctx context.Context, lower, upper []byte) error
 	compactSlowRange(ctx context.Context) error
+	compressMovedClaims(ctx context.Context, lower, upper []byte) error
 	// diskBytes estimates what the tables of a range take. It is 0 if that is unknown.
 	diskBytes(lower, upper []byte) uint64
 }

@@ -62,11 +62,15 @@ func (d *Disk) Run(ctx context.Context, store *storage.Store) error {
 	d.check(store)
 	var next int64      // when to reclaim again, mono ns
 	var nextRange int64 // when to compact a slow range again, mono ns
+	nextClaims := d.Now().Mono + compressPause.Nanoseconds()
 	var attempted, reclaimed, deletions int64
 	return task.Every(ctx, d.Interval, func() {
 		d.check(store)
 		if d.Now().Mono >= nextRange && !store.Low() {
 			nextRange = d.compactSlowRange(ctx, store)
+		}
+		if d.Now().Mono >= nextClaims && !store.Full() {
+			nextClaims = d.compressClaims(ctx, store)
 		}
 		flushed := d.flushed.Load()
 		isDue := (store.Full() || worthReclaiming(flushed-reclaimed, store)) && d.Now().Mono >= next
@@ -139,4 +143,15 @@ func (d *Disk) compactSlowRange(ctx context.Context, store *storage.Store) (next
 		d.Log.Warn("the store could not compact deleted keys", "error", err)
 	}
 	return began + 20*(d.Now().Mono-began)
+}
+
+// compressPause is the time between two searches for tables of claims that lack their compression.
+const compressPause = 10 * time.Minute
+
+// compressClaims returns when to call it again.
+func (d *Disk) compressClaims(ctx context.Context, store *storage.Store) (next int64) {
+	if err := store.CompressClaims(ctx); err != nil && ctx.Err() == nil {
+		d.Log.Warn("the store could not compress the records of calls", "error", err)
+	}
+	return d.Now().Mono + compressPause.Nanoseconds()
 }
