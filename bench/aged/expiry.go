@@ -12,8 +12,8 @@ import (
 )
 
 // expiryCost returns the CPU time that finding, deleting and compacting an expired call takes. One walk
-// over all calls takes a node twelve hours, so a replica makes it without pauses. Four hours after the
-// last call, a fifth of them has expired, which is what the walk finds under steady traffic.
+// over all calls takes a node a day, so a replica makes it without pauses. Four hours after the last
+// call, a twelfth of them has expired.
 func expiryCost(ctx context.Context, from store, cacheBytes int64) (each time.Duration, err error) {
 	dir, err := os.MkdirTemp("", "clawd-aged-")
 	if err != nil {
@@ -43,8 +43,7 @@ func expiryCost(ctx context.Context, from store, cacheBytes int64) (each time.Du
 		return 0, errors.New("no call has expired")
 	}
 	used, err := cpuDuring(os.Getpid(), func() error { return w.collectUpTo(ctx, last) })
-	const recordsPerCall = 2 // the event and its charge
-	return used * recordsPerCall / time.Duration(records), err
+	return used / time.Duration(records), err
 }
 
 // collectUpTo collects registers until one is gone, and compacts the store.

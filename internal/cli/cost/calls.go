@@ -11,12 +11,17 @@ import (
 const (
 	// callMicros is the CPU time of a hold and its settlement on each of three busy nodes. Up to
 	// sharingRate calls a second, few calls share a flush and a push, so each adds loneCallMicros.
-	// The figures follow the part metered of bench/run.
-	callMicros, loneCallMicros, sharingRate = 390, 350, 500
+	//
+	// The figures are for a 2 GHz Xeon, because a t3 is much slower than the EPYC of the published
+	// benchmarks. On that Xeon, the part metered of bench/run gave 1,175 µs for three busy nodes of
+	// release 0.9.0, and 2,224 µs at 500 calls a second. Beside that release in one run, this version
+	// takes 0.74 and 0.84 times as long, which makes 290 and 620 µs for each node.
+	callMicros, loneCallMicros, sharingRate = 290, 330, 500
 	// callBytes are a reservation, its settlement and both responses on the network.
 	callBytes = 2900
 	// replicatedBytes are what a node sends to each peer for a call, and ownKeyReplicatedBytes what Load.OwnKeys adds.
-	replicatedBytes, ownKeyReplicatedBytes = 840, 260
+	// The first is half of what the part metered counts for two peers at 500 calls a second, plus 30 bytes of headers.
+	replicatedBytes, ownKeyReplicatedBytes = 500, 260
 
 	// holdBytes are the memory of an ended hold, until a node has maxHolds of them.
 	holdBytes, maxHolds            = 340, 1_000_000

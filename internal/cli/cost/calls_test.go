@@ -21,9 +21,13 @@ func TestModelCallsNeedDiskMemoryAndProcessors(t *testing.T) {
 	if none.Calls != nil || few.Lines[disks] != none.Lines[disks] || few.Utilisation <= none.Utilisation {
 		t.Errorf("100 calls per second: %+v", few)
 	}
-	// 2,000 calls per second leave 2,000 × (155 B × 48 h + 730 B × 10 min) × 1.125 × 1.11 = 63.3 GiB beside their bills.
-	if math.Abs(many.Calls.DiskGB-many.Calls.BillsGB-fixedGiB-63.3) > 0.1 || many.Calls.MemoryMB != 340 || many.Lines[disks].PerDay < 3.6*none.Lines[disks].PerDay {
+	// 2,000 calls per second leave 2,000 × (115 B × 48 h + 730 B × 10 min × 1.125) × 1.11 = 42.1 GiB beside their bills.
+	if math.Abs(many.Calls.DiskGB-many.Calls.BillsGB-fixedGiB-42.1) > 0.1 || many.Calls.MemoryMB != 340 {
 		t.Errorf("2,000 calls per second: %+v, %+v", many.Calls, many.Lines[disks])
+	}
+	// With the bills, they fill 43.7 GiB. That is nine tenths of 49 GiB, where the default disk has 20.
+	if growth := many.Lines[disks].PerDay / none.Lines[disks].PerDay; math.Abs(growth-49.0/20) > 0.01 {
+		t.Errorf("the disks for 2,000 calls per second cost %.2f times the default ones", growth)
 	}
 	if _, err := Estimate(Load{RPS: 100, ModelCalls: 10_000}, ListPrices()); err == nil {
 		t.Error("a cluster carries more calls than one node can store")
@@ -40,7 +44,8 @@ func TestMeteredCallsNeedBillsKeysAndTraffic(t *testing.T) {
 		return b
 	}
 	usual := estimate(Load{MeteredCalls: 50, Agents: 20_000})
-	if wide := estimate(Load{MeteredCalls: 50, Agents: 200_000}); usual.Calls.NeededGB > 10 || wide.Calls.NeededGB <= 20 {
+	// The stores of bench/aged take 10.6 GiB for 200,000 customers, nearly all of it for bills.
+	if wide := estimate(Load{MeteredCalls: 50, Agents: 200_000}); usual.Calls.NeededGB > 5 || wide.Calls.DiskGB < 10.6 {
 		t.Errorf("20,000 customers need %+v, and 200,000 need %+v", usual.Calls, wide.Calls)
 	}
 	const requests, replication = 4, 5
@@ -69,7 +74,7 @@ func TestABusyAgentHas37DetailsADay(t *testing.T) {
 }
 
 func TestCallsTakeTheMeasuredProcessorTime(t *testing.T) {
-	const measured = 500 * 2209e-6 // the processors of three nodes at 500 calls a second
+	const measured = 500 * 0.84 * 2224e-6 // the processors of three nodes at 500 calls a second
 	if got := (Load{MeteredCalls: 500, Zones: 3}).processors(3, 0); math.Abs(got-measured) > 0.01 {
 		t.Errorf("the estimate is %.2f processors, and the benchmark took %.2f", got, measured)
 	}

@@ -5,23 +5,24 @@ import (
 	"time"
 )
 
-// What calls leave on each full node. The sizes are those of compacted records with short names;
-// bench/aged compares their sum with real stores.
+// What calls leave on each full node. The sizes are those of compacted records with short names, in
+// the formats of a new cluster. bench/aged compares their sum with real stores.
 const (
 	// eventBytes are the usage event of a call and its effects on budgets.
-	eventBytes, eventLife = 155, 48 * time.Hour
+	eventBytes, eventLife = 115, 48 * time.Hour
 	// shortBytes are its ended hold, and the idempotency key that a client or a sidecar makes up.
 	shortBytes, shortLife = 730, 10 * time.Minute
 	// ownKeyBytes are an idempotency key that the program states, with its response.
 	ownKeyBytes, ownKeyLife = 210, 24 * time.Hour
-	// uncollected includes the records that have expired, and that the node has not found yet.
+	// uncollected includes the keys that have expired, and that the node has not found yet. It finds
+	// expired events within minutes, because they sort by time.
 	uncollected = 1.125
 
 	// A bill has a sum for each day on which an agent calls a model, and a detail for each part of that day.
-	sumBytes, sumDays       = 65, 400
-	detailBytes, detailDays = 50, 100
+	sumBytes, sumDays       = 33, 400
+	detailBytes, detailDays = 27, 100
 	// A new sum or detail also has rows of each node that has counted in it.
-	rowBytes, rowDays = 130, 1.25
+	rowBytes, rowDays = 65, 1.25
 	// agentBytes are the assignment and the buckets of an agent.
 	agentBytes = 300
 
@@ -43,11 +44,12 @@ var dayParts = []struct {
 
 // recordsGiB returns the disk that the records of single calls take.
 func (l Load) recordsGiB() float64 {
-	bytes := l.allCalls() * (eventBytes*eventLife.Seconds() + shortBytes*shortLife.Seconds())
+	events := l.allCalls() * eventBytes * eventLife.Seconds()
+	keys := l.allCalls() * shortBytes * shortLife.Seconds()
 	if l.OwnKeys {
-		bytes += l.MeteredCalls * ownKeyBytes * ownKeyLife.Seconds()
+		keys += l.MeteredCalls * ownKeyBytes * ownKeyLife.Seconds()
 	}
-	return bytes * uncollected * uncompacted / bytesGiB
+	return (events + keys*uncollected) * uncompacted / bytesGiB
 }
 
 // billsGiB returns the disk that the bills take after 400 days.
