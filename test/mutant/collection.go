@@ -93,4 +93,11 @@ var collection = []Mutant{
 		Breaks: []string{Failed},
 		Test:   "internal/core/register.TestExpiredClaimsLeaveAsFastAsEventsArrive", Seeds: 1,
 	},
+	{
+		Name:   "walkfollowsnew",
+		Why:    "only the usual walk examines claims that sort by time, so it follows the new ones and leaves the expired ones",
+		Edits:  []Edit{{"internal/core/register.(*Store).Add", "space.SortedByTime != nil", "false"}},
+		Breaks: []string{Failed},
+		Test:   "internal/core/register.TestClaimsThatSortByTimeLeaveSoonAfterTheirExpiry", Seeds: 1,
+	},
 }
