@@ -37,7 +37,7 @@ func ratioOf(measured string) func(section) string {
 	return func(s section) string {
 		for _, r := range s.Ratios {
 			if r.Measured == measured {
-				return r.String()
+				return s.formatRatio(r)
 			}
 		}
 		return ""

@@ -15,6 +15,7 @@ func metered(ctx context.Context, b *bench) (section, error) {
 	s := section{Setup: fmt.Sprintf("%d customers with an assigned plan of three limits; TLS and an API key. "+
 		"The servers take turns in %d rounds. CPU time is the mean over all rounds and the pauses between them, and the sum of all nodes. "+
 		"The other figures are medians.", b.agents, b.options.rounds)}
+	s.Means = true // A median would leave out the rounds that have the compactions.
 	s.head("server", "load", "CPU µs/call", "clawd ÷ this", "p99", "replicated bytes/call", "stored bytes/call")
 	for _, nodes := range []int{1, 3} {
 		if err := errors.Join(b.compareSellers(ctx, &s, nodes), b.stopAll()); err != nil {

@@ -183,8 +183,15 @@ func TestAHeadlineAgreesWithTheMediansOfItsTable(t *testing.T) {
 		"4.00 (1.50–6.00)":        {Ours: []float64{6, 8, 9}, Theirs: []float64{1, 2, 6}},
 		"about equal (0.50–2.00)": {Ours: []float64{2, 3, 4}, Theirs: []float64{1, 2, 8}},
 	} {
-		if r.String() != want {
-			t.Errorf("got %s, want %s", r, want)
+		if got := (section{}).formatRatio(r); got != want {
+			t.Errorf("got %s, want %s", got, want)
 		}
+	}
+}
+
+func TestAHeadlineOfMeansCountsAnExpensiveRound(t *testing.T) {
+	r := headlineRatio{Ours: []float64{2, 2, 5}, Theirs: []float64{1, 1, 1}}
+	if got, want := (section{Means: true}).formatRatio(r), "3.00 (2.00–5.00)"; got != want {
+		t.Errorf("the ratio is %s, want %s", got, want)
 	}
 }

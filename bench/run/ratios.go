@@ -19,11 +19,15 @@ type headlineRatio struct {
 	Theirs []float64 `json:"theirs"`
 }
 
-// String divides the medians, which the table of the section shows, and adds the range of the rounds.
-func (r headlineRatio) String() string {
+// formatRatio divides the figures that the table of the section shows, and adds the range of the rounds.
+func (s section) formatRatio(r headlineRatio) string {
+	typical := median
+	if s.Means {
+		typical = average
+	}
 	each := ratios(r.Ours, r.Theirs)
 	least, greatest := slices.Min(each), slices.Max(each)
-	text := fmt.Sprintf("%.2f", median(r.Ours)/median(r.Theirs))
+	text := fmt.Sprintf("%.2f", typical(r.Ours)/typical(r.Theirs))
 	if least <= 1 && greatest >= 1 {
 		text = "about equal"
 	}
@@ -37,7 +41,7 @@ func ratiosOf(known map[string]section) string {
 	for _, p := range parts {
 		for _, r := range known[p.name].Ratios {
 			if len(r.Ours) >= headlineRounds {
-				fmt.Fprintf(&b, "| [%s](../../bench/README.md#%s) | %s | %s |\n", r.Measured, r.Anchor, r.Baseline, r)
+				fmt.Fprintf(&b, "| [%s](../../bench/README.md#%s) | %s | %s |\n", r.Measured, r.Anchor, r.Baseline, known[p.name].formatRatio(r))
 			}
 		}
 	}

@@ -19,7 +19,8 @@ type section struct {
 	Table   []string          `json:"table"`           // lines of markdown
 	Notes   []string          `json:"notes,omitempty"`
 	Goals   []goal.Goal       `json:"goals,omitempty"`
-	Plots   map[string]string `json:"-"` // file name → SVG
+	Plots   map[string]string `json:"-"`               // file name → SVG
+	Means   bool              `json:"means,omitempty"` // its CPU times are means of the rounds, not medians
 	Ratios  []headlineRatio   `json:"ratios,omitempty"`
 	Drawn   []plot            `json:"plots,omitempty"`
 }
