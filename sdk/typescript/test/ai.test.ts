@@ -5,7 +5,7 @@ import { generateText, streamText, wrapLanguageModel } from "ai";
 import { rateLimitMiddleware } from "../src/ai.js";
 import { OpenClawClient, RateLimitError, TokenBucket } from "../src/index.js";
 import { MockModel, USAGE } from "./model.js";
-import { ClawdNode, eventually } from "./support.js";
+import { ClawdNode, eventually, settled } from "./support.js";
 
 let node: ClawdNode;
 let mock: MockModel;
@@ -30,6 +30,7 @@ const limited = (agent: string) =>
   });
 
 async function charged(agent: string, tokens: number): Promise<void> {
+  await settled(client, agent);
   await eventually(() => bucket.consume(agent, 10_000 - tokens), `a charge of ${tokens} tokens`);
   assert.equal(await bucket.consume(agent), false);
 }

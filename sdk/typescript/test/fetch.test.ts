@@ -5,7 +5,7 @@ import OpenAI from "openai";
 import { meteredFetch } from "../src/fetch.js";
 import { OpenClawClient, TokenBucket } from "../src/index.js";
 import { MockModel, USAGE } from "./model.js";
-import { ClawdNode, eventually } from "./support.js";
+import { ClawdNode, eventually, settled } from "./support.js";
 
 const CAPACITY = 10_000;
 const messages = [{ role: "user" as const, content: "Hello" }];
@@ -38,6 +38,7 @@ beforeEach(() => {
 
 /** Wait until exactly `tokens` were charged: one more than is left must be denied, and what is left be granted. */
 async function charged(tokens: number): Promise<void> {
+  await settled(client, agent);
   await eventually(() => bucket.consume(agent, CAPACITY - tokens), `a charge of at most ${tokens} tokens`);
   assert.equal(await bucket.consume(agent, 1), false, `less than ${tokens} tokens were charged`);
 }

@@ -6,7 +6,7 @@ import Anthropic from "@anthropic-ai/sdk";
 import OpenAI from "openai";
 import { OpenClawClient, TokenBucket } from "../src/index.js";
 import { MockModel, USAGE } from "./model.js";
-import { binary, ClawdNode, eventually, freePort, serve } from "./support.js";
+import { binary, ClawdNode, eventually, freePort, serve, settled } from "./support.js";
 
 const messages = [{ role: "user" as const, content: "Hello" }];
 const CAPACITY = 10_000;
@@ -43,6 +43,7 @@ after(async () => {
 });
 
 async function charged(agent: string, tokens: number): Promise<void> {
+  await settled(client, agent);
   await eventually(() => bucket.consume(agent, CAPACITY - tokens), `a charge of ${tokens} tokens`);
   assert.equal(await bucket.consume(agent), false);
 }
@@ -71,8 +72,7 @@ test("a stream that the client leaves is settled", async () => {
   model.chunks = 1000;
   const openai = new OpenAI({ apiKey: "k", baseURL: `${url}/agent/b/openai/v1` });
   for await (const _ of await openai.chat.completions.create({ model: "gpt-4o", messages, stream: true })) break;
-  const holds = (): Promise<{ holds: unknown[] }> => client.request("GET", "/v1/agents/b/reservations");
-  await eventually(async () => (await holds()).holds.length === 0, "the settlement");
+  await settled(client, "b");
   assert.ok((await bucket.tryConsume("b")).remaining > CAPACITY - 500);
   model.chunks = 4;
 });

@@ -7,6 +7,7 @@ import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import type { OpenClawClient } from "../src/index.js";
 
 export const binary = process.env.OPENCLAW_CLAWD_BIN ?? "../../bin/clawd";
 
@@ -40,6 +41,15 @@ export async function eventually(holds: () => boolean | Promise<boolean>, what =
     if (Date.now() > deadline) throw new Error(`${what} did not hold within 20 s`);
     await delay(10);
   }
+}
+
+/**
+ * Wait until an agent has no open reservation. A stream is settled after its last event has reached the caller. Until
+ * then, the agent has paid only the reserved tokens, which can be fewer than the model has used.
+ */
+export async function settled(client: OpenClawClient, agent: string): Promise<void> {
+  const open = (): Promise<{ holds: unknown[] }> => client.request("GET", `/v1/agents/${agent}/reservations`);
+  await eventually(async () => (await open()).holds.length === 0, "the settlement");
 }
 
 /** A real node. It can be stopped and started again with its data. */
