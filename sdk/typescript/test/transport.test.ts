@@ -120,7 +120,13 @@ for (const fate of fates) {
     for (const [i, tokens] of sizes.entries()) alone.push(await meter(bucket, `alone ${fate} ${i}`, tokens));
     const shared = await Promise.all(sizes.map((tokens, i) => meter(proxied, `é/"${fate}" ${i}`, tokens)));
     assert.deepEqual(shared, alone);
-    assert.ok(fate === "unknown to an older node" ? batches === 1 : batches > 1, `${batches} shared requests`);
+    assert.ok(batches > 0, "no calls have shared a request");
+
+    // Calls that were repeated alone may never meet again in one turn. These begin together.
+    const earlier = batches;
+    await Promise.all(sizes.map((_, i) => meter(proxied, `later ${fate} ${i}`, 2)));
+    const isPaused = fate === "unknown to an older node";
+    assert.ok(isPaused ? batches === 1 : batches > earlier, `${batches} shared requests, after ${earlier}`);
     await client.close();
   });
 }
