@@ -3706,7 +3706,7 @@ components:
             bytes in a short form, which ends with a hash.
     Algorithm:
       type: string
-      enum: ["", token-bucket, fixed-window, sliding-window]
+      enum: [token-bucket, fixed-window, sliding-window]
       description: |
         How a limit returns its tokens. A `token-bucket`, the default, refills continuously. A `fixed-window` allows `capacity` in
         each interval, and intervals count from 1970. A `sliding-window` allows `capacity` in any span of `interval_seconds`.
