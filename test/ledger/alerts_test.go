@@ -4,6 +4,7 @@ package ledger
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -20,7 +21,10 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/cluster/telemetry"
+	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/storage"
 	"github.com/openclaw/clawd/test/cluster"
 	"github.com/openclaw/clawd/test/netns"
@@ -52,6 +56,8 @@ var drills = []struct {
 	{"clients", (*drill).misuse, "MostlyDenied UsageConflicts RedisClientRefused StrangeMessages ModelNotTrusted FewDescriptors"},
 	{"settings", (*drill).misconfigure, "ClockSkew VersionsMixed ClusterSplit NotCompared"},
 	{"cut off", (*drill).cutOff, "EdgeCutOff CertificateExpiresSoon CertificateExpiring"},
+	{"wrong limit", (*drill).lowerLimit, "AgentsLockedOut EnforcementOff"},
+	{"revoked key", (*drill).revokeKey, "EndedKeyInUse EndedKeyStopsAllCalls"},
 }
 
 // The rules are those that we ship, without their waiting times.
@@ -331,4 +337,49 @@ func (d *drill) cutOff() {
 	command(d.t, nil, "ca", "issue", "d", "--dir", pki+"/ca", "--out", pki, "--valid", "1m")
 	must(d.t, spare.Launch("--start-alone", "--peer-ca-file", pki+"/ca/ca.crt", "--peer-cert-file", pki+"/d.crt", "--peer-key-file", pki+"/d.key"))
 	d.expect("CertificateExpiresSoon CertificateExpiring", nil)
+}
+
+// lowerLimit serves some customers until they count as regular callers, and then gives them a limit that is far too low.
+func (d *drill) lowerLimit() {
+	const customers = 8
+	a := d.Nodes()[0]
+	callAll := func(ctx context.Context) {
+		for i := range customers {
+			consuming(a, fmt.Sprint("regular:", i), 1)(ctx)
+		}
+	}
+	command(d.t, nil, "policy", "set", "regulars", "--match", "regular:*", "--refill", "1000/1s", "--addr", a.HTTP)
+	served, cancel := context.WithTimeout(d.t.Context(), 4*telemetry.LockoutRound)
+	defer cancel()
+	_ = task.Every(served, time.Second, func() { callAll(served) })
+	must(d.t, d.holds(d.t.Context(), "absent("+firing("AgentsLockedOut")+")"))
+
+	command(d.t, nil, "policy", "set", "regulars", "--match", "regular:*", "--refill", "1/1h", "--capacity", "1", "--addr", a.HTTP)
+	d.expect("AgentsLockedOut", callAll)
+
+	command(d.t, nil, "enforcement", "off", "--for", "10m", "--reason", "a drill", "--addr", a.HTTP)
+	d.expect("EnforcementOff", callAll)
+	command(d.t, nil, "enforcement", "on", "--addr", a.HTTP)
+	d.expectEnd("EnforcementOff")
+}
+
+// revokeKey revokes the key of the only program that calls the spare node.
+func (d *drill) revokeKey() {
+	spare := d.Nodes()[3]
+	for _, n := range d.Nodes()[:3] {
+		d.route(n, false) // The steady traffic has no key.
+	}
+	d.restart(spare, "--open-metrics")
+	create := func(environment []string, role string) (key client.APIKey) {
+		must(d.t, json.Unmarshal(command(d.t, environment, "key", "create", "--role", role, "-o", "json", "--addr", spare.HTTP), &key))
+		return key
+	}
+	// The first key needs the secret that the node has left in the state directory of its user.
+	asOwner := []string{"HOME=" + os.Getenv("HOME"), "XDG_STATE_HOME=" + os.Getenv("XDG_STATE_HOME")}
+	asAdmin := []string{"OPENCLAW_API_KEY=" + create(asOwner, "admin").Key}
+	key := create(asAdmin, "consumer")
+	program, err := client.New("http://"+spare.HTTP, client.Options{APIKey: key.Key})
+	must(d.t, err)
+	command(d.t, asAdmin, "key", "revoke", key.ID, "--addr", spare.HTTP)
+	d.expect("EndedKeyInUse EndedKeyStopsAllCalls", func(ctx context.Context) { _, _ = program.Agents.Consume(ctx, "shop", 1) })
 }
