@@ -23,7 +23,7 @@ linters:
       - path: ^(api/|internal/protocol/resp/throttle\.go$)
         text: G103
       # A name that is stored inside its cell, and the buffers of system calls.
-      - path: ^internal/(core/bucket/cell|readloop/\w+_linux)\.go$
+      - path: ^internal/(core/bucket/cell|net/readloop/\w+_linux)\.go$
         text: G103
       # clawd run takes commands, paths and its own address from the user who calls it, and has only that user's rights.
       - path: ^internal/cli/launch/
