@@ -118,6 +118,7 @@ var lists = map[string]string{
 	"POST /v1/consume": "checks", "POST /v1/usage": "events", "POST /v1/feedback": "reports", "POST /v1/changes": "put",
 	"POST /v1/effects": "put", "POST /v1/kv": "operations", "POST /v1/kv/{key}/add": "members", "POST /v1/kv/{key}/remove": "members",
 	"PUT /v1/kv/{key}": "anything", "POST /v1/lineup": "members", "POST /v1/assignments": "assignments",
+	"POST /v1/hold-batch": "calls",
 }
 
 var (
