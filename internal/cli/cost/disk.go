@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// What calls leave on each full node. The sizes are those of compacted records with short names, in
-// the formats of a new cluster. bench/aged compares their sum with real stores.
+// These constants say how many bytes a full node stores for calls, and for how long. They assume
+// compacted tables, short names, and the formats of a new cluster. bench/aged compares their sum
+// with real stores.
 const (
 	// eventBytes are the usage event of a call and its effects on budgets.
 	eventBytes, eventLife = 115, 48 * time.Hour

@@ -132,8 +132,8 @@ func (s *Store) endCensus(_ commit.Tx, w *walk) {
 	w.last, w.seen = w.seen, census{}
 }
 
-// walkOf returns the walk that examines a register. A walk with oldestOnly comes after it in the
-// list.
+// walkOf returns the usual walk that examines a register. It never returns a walk with oldestOnly,
+// because Add puts such a walk after the usual one of its space.
 func (s *Store) walkOf(key string) *walk {
 	for _, w := range s.walks {
 		if w.space == key[0] {

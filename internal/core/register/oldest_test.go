@@ -66,7 +66,8 @@ func TestOneRoundFindsTheExpiredClaimsOfEachTenant(t *testing.T) {
 	}
 }
 
-// A claim whose life is longer than that of its neighbours must not stop the deletion of those behind it.
+// The oldest hold is settled a day late, so its claim sorts first but expires last. The walk must
+// pass that claim, and delete the expired ones after it.
 func TestALongLivedClaimDoesNotKeepYoungerOnes(t *testing.T) {
 	const each = 4 * register.WalkPerRound
 	w := NewWorld(t, 1, PerHour(100))
