@@ -254,7 +254,7 @@ func (a *Assignment) AfterEdit(was, is *Policy, now time.Time) *Assignment {
 			sum.Since = sumOf(&had[j]).Since
 		}
 		s.Continued = sum.Continued
-		s.continueTopUps(&had[j], false, now)
+		s.continueTopUpsAfterEdit(&had[j], now)
 		sum.Shortened = s.Shortened
 		next.Sums[usual.key()] = sum
 		if sum.equals(sumOf(&usual)) {

@@ -50,3 +50,21 @@ func TestOnlyANewBillingDayBeginsANewSum(t *testing.T) {
 		}
 	})
 }
+
+// An edit from weeks back to months ends the running period three days earlier. An agent without an
+// assignment then loses its top-up with the period, so an agent with its own billing day must, too.
+func TestAnEditCarriesNoTopUpIntoTheNextPeriod(t *testing.T) {
+	plan := func(unit CalendarUnit) *Policy {
+		return &Policy{Name: "pro", Limits: []LimitSpec{{Name: "b", Capacity: WholeQuantity(40), Terms: Terms{Window: &Window{Unit: unit}}}}}
+	}
+	now := time.Date(2023, 11, 14, 22, 0, 0, 0, time.UTC)
+	a, was := &Assignment{Policy: "pro", MonthStart: 17}, plan(Monthly)
+	for _, is := range []*Policy{plan(Weekly), plan(Monthly)} {
+		is.Continue(was, now)
+		a, was = a.AfterEdit(was, is, now), is
+	}
+	next := newBudget(&a.Apply(was).Limits[0]).Period(time.Date(2023, 11, 18, 0, 0, 0, 0, time.UTC).UnixMilli())
+	if start := time.UnixMilli(next.Start).UTC(); start.Day() != 17 || len(next.Ended) != 0 {
+		t.Errorf("the period from %v gets the top-ups of %v; want a period from the 17th that gets none", start, next.Ended)
+	}
+}

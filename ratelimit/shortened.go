@@ -146,3 +146,17 @@ func (s *LimitSpec) continueTopUps(earlier *LimitSpec, resumes bool, now time.Ti
 		s.Shortened = &next
 	}
 }
+
+// continueTopUpsAfterEdit is continueTopUps for an edit of the policy. Top-ups that an assignment has
+// carried over still count. The edit itself carries none over: as for the agents without an
+// assignment, a top-up ends with its period, wherever the edit has moved that end.
+func (s *LimitSpec) continueTopUpsAfterEdit(earlier *LimitSpec, now time.Time) {
+	s.Shortened = nil
+	if earlier.Shortened == nil {
+		return
+	}
+	s.continueTopUps(earlier, false, now)
+	if s.Shortened != nil {
+		s.Shortened.Until = min(s.Shortened.Until, earlier.Shortened.Until)
+	}
+}
