@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -44,12 +45,14 @@ type twins struct {
 	isDrawn           map[string]bool
 
 	pro      ratelimit.Policy
-	ownLimit string // has ownAmount
+	stored   ratelimit.Policy // pro, with the first names of its limits in Continued.Key
+	ownLimit string           // the first name of the limit that has ownAmount
 	ownDay   int
 }
 
 func (w *twins) run() {
 	w.pro = w.plan(maybe(w.dice, "company"), []ratelimit.LimitSpec{w.limit("a"), w.limit("b")})
+	w.stored = w.pro
 	if w.pro.Limits[0].Scope != ratelimit.ScopeGroup {
 		w.ownLimit = anyOf(w.dice, "", "a")
 	}
@@ -93,7 +96,7 @@ func (w *twins) planOf(s *shop) ratelimit.Policy {
 		}
 	}
 	moveDay(&p.Terms)
-	if w.ownLimit == ratelimit.CapacityName && p.Capacity > 0 {
+	if w.ownLimit == cmp.Or(w.stored.Continued.Key, ratelimit.CapacityName) && p.Capacity > 0 {
 		p.RefillRate *= ratelimit.Decimal(ownAmount / p.Capacity)
 		p.MaxRate *= ratelimit.Decimal(ownAmount / p.Capacity)
 		p.Capacity = ownAmount
@@ -103,7 +106,7 @@ func (w *twins) planOf(s *shop) ratelimit.Policy {
 		if l.Scope != ratelimit.ScopeGroup {
 			moveDay(&l.Terms)
 		}
-		if l.Name == w.ownLimit {
+		if w.ownLimit == cmp.Or(w.stored.Limits[i].Continued.Key, l.Name) && l.Scope != ratelimit.ScopeGroup {
 			l.RefillRate *= ratelimit.WholeQuantity(ownAmount) / l.Capacity
 			l.Capacity = ratelimit.WholeQuantity(ownAmount)
 		}
@@ -187,6 +190,7 @@ func (w *twins) edit() {
 	if w.pro.Validate() != nil || w.OneIn(4) {
 		w.pro = w.plan(w.pro.Parent, limits)
 	}
+	w.followRenames()
 	counts, recounts := w.OneIn(2), w.OneIn(4)
 	w.compare("effects", func(s *shop, at int) string {
 		effects := s.edit(at, wire.Change{Put: []wire.Policy{w.planOf(s)}, CountUsage: counts})
@@ -202,6 +206,14 @@ func (w *twins) edit() {
 		}
 		return text(texts)
 	})
+}
+
+// followRenames updates stored after an edit. An edit that replaces a limit with one that counts the
+// same has renamed it, and a customer keeps its own amount under the new name.
+func (w *twins) followRenames() {
+	before := w.stored
+	w.stored = w.pro
+	w.stored.Continue(&before, w.assigned.now())
 }
 
 func (w *twins) compareViews() {
