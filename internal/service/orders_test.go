@@ -180,6 +180,16 @@ func TestABanOfNoKnownModelSaysSo(t *testing.T) {
 		"no_effect: The pattern !claude-opus of lab matches no known model. Did you mean !claude-opus*?")
 }
 
+func TestAPatternInThePlaceOfANameSaysSo(t *testing.T) {
+	c := newCompany(t, 1)
+	p := ratelimit.DefaultPolicy()
+	p.Name = "bot:*"
+	c.expectEffects(wire.Change{Put: []ratelimit.Policy{p}},
+		"no_effect: The name bot:* is not a pattern, so the policy matches only an agent with exactly that name. To match several agents, set match.")
+	p.Name, p.Match = "web:*", "web:*"
+	c.expectEffects(wire.Change{Put: []ratelimit.Policy{p}})
+}
+
 func TestABanOfNoKnownModelParsesNoPrice(t *testing.T) {
 	c := newCompany(t, 1)
 	pattern := "!unknown"

@@ -66,6 +66,7 @@ func (s *Admin) compare(ctx context.Context, d *replica.Draft, readsBills bool) 
 		}
 		c.findIdlePatterns(was, is)
 		c.findNetworkPattern(was, is)
+		c.findPatternInName(was, is)
 		c.findHiddenRaise(was, is)
 	}
 	c.findWithoutBudget()

@@ -115,6 +115,15 @@ func (c *comparison) findNetworkPattern(was, is *ratelimit.Policy) {
 	}
 }
 
+// findPatternInName warns of a new policy such as bot:* without a pattern. Its name is plain text, so
+// it applies to no agent such as bot:7.
+func (c *comparison) findPatternInName(was, is *ratelimit.Policy) {
+	if was == nil && is.Match == "" && !is.Team && glob.IsPattern(is.Name) {
+		c.add(wire.Effect{Kind: wire.EffectNone, Owner: is.Name},
+			"The name %s is not a pattern, so the policy matches only an agent with exactly that name. To match several agents, set match.", is.Name)
+	}
+}
+
 // networkAdvice returns "" unless a pattern ends in a network of more than one address. A network of
 // IPv6 with 56 bits or more is no mistake, because programs name a caller by such a network.
 func networkAdvice(pattern string) string {
