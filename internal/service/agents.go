@@ -195,7 +195,7 @@ func (s *Service) ranked(r telemetry.RankedAgent) (wire.AgentSummary, error) {
 		return wire.AgentSummary{}, translate.Error(err)
 	}
 	level, size := v.Standing()
-	d, _ := s.Telemetry.Denials.Last(r.Agent)
+	d := s.rememberedDenial(r.Agent)
 	return wire.AgentSummary{
 		Agent: r.Name, Tenant: r.Tenant, Policy: v.Buckets[0].Policy.Name, Pool: v.Buckets[0].Policy.Pool,
 		Level: wholeDown(level), Limit: size / ratelimit.Token, LevelUnit: levelUnit(v.Level()),

@@ -39,14 +39,15 @@ func (s *Service) recordDenial(now crdt.Instant, q *ratelimit.Request, d *rateli
 	if inlineApplied(q, d) {
 		inline = q.Inline
 	}
+	deleted := s.lastDeletion(q.Tenant, q.Agent)
 	s.Telemetry.Denials.Add(telemetry.Denial{
-		Agent: telemetry.Agent{Tenant: q.Tenant, Name: q.Agent}, Wall: now.Wall, Mono: now.Mono,
+		Agent: telemetry.Agent{Tenant: q.Tenant, Name: q.Agent}, Wall: now.Wall, Mono: now.Mono, Deleted: deleted,
 		Tokens: q.Tokens, Calls: q.Calls, ModelCalls: q.ModelCalls, Money: q.Money, Classes: q.Classes,
 		Model: q.ModelName, Provider: q.Provider, Session: q.Session,
 		Cause: d.Cause, Detail: cmp.Or(detail, d.Reason), Unit: d.Unit, Remaining: d.Remaining,
 		RetryAfter: d.RetryAfter, Policy: d.Policy, Pool: d.Pool, Inline: inline,
 	})
-	s.recordEpisode(now, q, d)
+	s.recordEpisode(now, q, d, deleted)
 	s.Telemetry.Lockout.Count(q.Tenant, q.Agent, false)
 	if counter := s.Telemetry.DeniedByCause[d.Cause]; counter != nil {
 		counter.Inc()

@@ -25,3 +25,21 @@ func TestDeletingAnAgentNamesItsCreditAlsoDuringAPause(t *testing.T) {
 		u.refuses(400, "POST changes", deletion, "only for dry runs")
 	})
 }
+
+func TestADeletedAgentHasNoLastDenial(t *testing.T) {
+	sell(t, tokenBudget("quota", 100, "month"), tokenBudget("quota", 1000, "month"), func(u seller) {
+		for range 2 {
+			u.use(100)
+			if u.consume("c:1", 1) {
+				t.Fatal("a spent budget allows a call")
+			}
+			if d := u.explanation("c:1", "").LastDenial; d == nil || d.Count != 1 {
+				t.Errorf("after one denial, the last denial is %+v", d)
+			}
+			u.send(204, "DELETE agents/c:1", "")
+			if d := u.explanation("c:1", "").LastDenial; d != nil {
+				t.Errorf("after the deletion, the last denial is %+v", d)
+			}
+		}
+	})
+}

@@ -37,11 +37,12 @@ var inlineParts = func() (parts [16]string) {
 // expiredPart is the part of the table of episodes for expired reservations.
 const expiredPart = "/expired"
 
-// recordEpisode adds a denial to the episodes of its agent, and to the access log.
-func (s *Service) recordEpisode(now crdt.Instant, q *ratelimit.Request, d *ratelimit.Decision) {
+// recordEpisode adds a denial to the episodes of its agent, and to the access log. deleted is the
+// last deletion of the agent, or 0.
+func (s *Service) recordEpisode(now crdt.Instant, q *ratelimit.Request, d *ratelimit.Decision, deleted crdt.HLC) {
 	key := episode.Key{
 		Tenant: q.Tenant, Agent: q.Agent, Policy: d.Policy, Limit: d.Policy, Cause: denial.Rows[d.Cause].Name,
-		Deleted: s.lastDeletion(q.Tenant, q.Agent),
+		Deleted: deleted,
 	}
 	switch {
 	case d.Cause == ratelimit.CauseStopped:

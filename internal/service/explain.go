@@ -30,7 +30,7 @@ func (s *Service) ExplainAgent(ctx context.Context, q *ratelimit.Request) (wire.
 		Node: s.Name(), At: translate.Time(s.Now().Wall), State: state,
 		Policies: s.matches(q.Tenant, q.Agent, &state), Degraded: s.Degraded(),
 	}
-	seen, _ := s.Telemetry.Denials.Last(telemetry.Agent{Tenant: q.Tenant, Name: q.Agent})
+	seen := s.rememberedDenial(telemetry.Agent{Tenant: q.Tenant, Name: q.Agent})
 	if x.LastDenial, err = s.lastDenial(q.Tenant, q.Agent, &seen); err != nil {
 		return wire.Explanation{}, err
 	}
@@ -102,6 +102,16 @@ func (s *Service) matches(tenant, agent string, state *wire.Agent) []wire.Policy
 		})
 	}
 	return out
+}
+
+// rememberedDenial returns the last denial of an agent on this node. Its Count is 0 if there was none
+// since the agent's deletion.
+func (s *Service) rememberedDenial(a telemetry.Agent) telemetry.Denial {
+	d, _ := s.Telemetry.Denials.Last(a)
+	if s.lastDeletion(a.Tenant, a.Name) > d.Deleted {
+		return telemetry.Denial{IgnoredLimits: d.IgnoredLimits, IgnoredLimit: d.IgnoredLimit}
+	}
+	return d
 }
 
 // lastDenial is what this node remembers, and whether the same request would

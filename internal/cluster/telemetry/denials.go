@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -38,8 +39,10 @@ type denialShard struct {
 // Money are in the units of package ratelimit.
 type Denial struct {
 	Agent      Agent
-	Count      uint64 // denials since the agent entered the table
+	Count      uint64 // denials since the agent entered the table, or was deleted
 	Wall, Mono int64  // as in replica.Instant
+	// Deleted is the last deletion of the agent before the denial, or 0.
+	Deleted crdt.HLC
 
 	Tokens, Calls, Money     int64 // requested
 	ModelCalls               int64
@@ -76,6 +79,9 @@ func (d *Denials) Add(x Denial) {
 	x.Session = keep(old.Session, x.Session)
 	x.Inline.Name = keep(old.Inline.Name, x.Inline.Name)
 	x.Count = old.Count + 1
+	if x.Deleted != old.Deleted {
+		x.Count = 1
+	}
 	x.IgnoredLimits = old.IgnoredLimits
 	x.IgnoredLimit = old.IgnoredLimit
 	*old = x
