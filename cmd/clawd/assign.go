@@ -5,10 +5,12 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/cli/importers"
 	"github.com/openclaw/clawd/internal/cli/tabular"
@@ -45,7 +47,11 @@ month began earlier, it ends on that date, and the agent begins a full month.`,
 				return err
 			}
 			to.Agent, to.Policy, to.Limits = args[0], args[1], amounts
-			return c.showAssigned(cl.Agents.Assign(ctx, to))
+			done, err := cl.Agents.Assign(ctx, to)
+			if err == nil && changesOwnAmounts(&done) {
+				c.warnOfDebt(ctx, cl, done.Agent)
+			}
+			return c.showAssigned(done, err)
 		}),
 	})
 	cmd.Flags().StringArrayVar(&limits, "limit", nil, "the agent's own amount of a limit, as `NAME=AMOUNT`; can be repeated")
@@ -53,6 +59,30 @@ month began earlier, it ends on that date, and the agent begins a full month.`,
 	cmd.Flags().StringVar(&to.PeriodStart, "period-start", "", "`date` on which the paid period began, as YYYY-MM-DD; its day is the default of --month-start")
 	cmd.Flags().BoolVar(&to.KeepLimits, "keep-limits", false, "keep the agent's other own amounts if it has this policy already")
 	return cmd
+}
+
+func changesOwnAmounts(done *client.Assigned) bool {
+	var before map[string]ratelimit.Quantity
+	if done.Previous != nil {
+		before = done.Previous.Limits
+	}
+	return !maps.Equal(before, done.Limits)
+}
+
+// warnOfDebt names the prepaid balances of an agent that are below zero. An own amount replaces all
+// earlier starting credit, so a small one puts a customer into debt for what its trial has covered.
+func (c *cli) warnOfDebt(ctx context.Context, cl *client.Client, agent string) {
+	list, err := cl.Budgets.List(ctx, client.BudgetOptions{Agent: agent})
+	if err != nil {
+		fmt.Fprintf(c.stderr, "warning: the assignment is stored, but the balances of %s could not be checked: %v\n", printable(agent), err)
+		return
+	}
+	for _, b := range list.Budgets {
+		if debt, isNegative := strings.CutPrefix(b.Left, "-"); isNegative && b.Owner == agent && b.Period == wire.PeriodNone {
+			fmt.Fprintf(c.stderr, "warning: %s now owes %s in the limit %q. An own amount replaces all starting credit, also the part "+
+				"that is spent; to give credit, use clawd budget top-up\n", printable(agent), b.Text(debt), b.Name)
+		}
+	}
 }
 
 func parseOwnAmounts(flags []string) (map[string]ratelimit.Quantity, error) {
