@@ -34,6 +34,28 @@ func (n *Node) admits(key string) bool {
 	return verdict == access.Admitted
 }
 
+// The fast path must read Options.Now, as the general path does.
+func TestAKeyExpiresByTheClockOfTheNode(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		o := peered(t, "a")
+		o.Now = func() time.Time { return time.Now().Add(time.Hour) }
+		n := open(t, o)
+		waitReady(t, n)
+		by, _ := n.guard.Identify([]byte(firstKey(t, n).Key), true, o.Now().UnixMilli())
+		key, err := n.service.Admin.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: "consumer", ExpiresInSeconds: 5})
+		if err != nil {
+			t.Fatal(err)
+		}
+		request := []byte("POST /v1/agents/bot/consume HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + key.Key + "\r\nContent-Length: 0\r\n\r\n")
+		for _, want := range []string{"200", "401"} {
+			if status := string(dialHot(t, n.HTTPAddr()).ask(request)); status != want {
+				t.Errorf("the status is %s, want %s", status, want)
+			}
+			<-time.After(6 * time.Second)
+		}
+	})
+}
+
 // A key becomes valid, and later invalid, on every node within a second. Both changes survive a restart.
 func TestKeysAndRevocationsReachEveryNode(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {

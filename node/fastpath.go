@@ -15,7 +15,7 @@ func (n *Node) serveBothPaths(l net.Listener, o fastpath.Options, h http.Handler
 	p := n.options.Patience
 	o.HeadTimeout, o.BodyTimeout = p.Header, p.Body
 	o.IdleTimeout, o.WriteTimeout = p.Idle, p.Answer
-	o.Logger = n.log
+	o.Logger, o.Now = n.log, n.options.Now
 	listener.PreferHTTP1(l)
 	fast := fastpath.Listen(l, o)
 	general := listener.Serve(fast, h, listener.Options{

@@ -17,7 +17,7 @@ type conn struct {
 	b         *buffer
 	req       Request
 	idle      atomic.Bool       // waiting for a request: may be closed at any time
-	now       time.Time         // the last look at the clock
+	now       time.Time         // the last look at Options.Now
 	readBy    readloop.Deadline // of an idle connection
 	writeBy   readloop.Deadline // of the responses
 	local     bool              // the client is on this machine
@@ -235,7 +235,7 @@ func (c *conn) handle() bool {
 // send writes the responses, within WriteTimeout.
 func (c *conn) send() bool {
 	if wait, due := c.writeBy.Renew(c.now, c.server.opts.WriteTimeout); due {
-		_ = c.SetWriteDeadline(c.now.Add(wait))
+		_ = c.SetWriteDeadline(time.Now().Add(wait))
 	}
 	err := c.loop.Send(c.b.out)
 	c.b.out = c.b.out[:0]
@@ -254,7 +254,7 @@ func (c *conn) arm() {
 			c.readBy = readloop.Deadline{}
 		}
 		if wait, due := c.readBy.Renew(c.now, o.IdleTimeout); due {
-			_ = c.SetReadDeadline(c.now.Add(wait))
+			_ = c.SetReadDeadline(time.Now().Add(wait))
 		}
 		return
 	case c.body:
@@ -262,7 +262,7 @@ func (c *conn) arm() {
 	}
 	if c.stage != stage {
 		c.stage = stage
-		_ = c.SetReadDeadline(o.Now().Add(timeout)) // sending may have taken a while
+		_ = c.SetReadDeadline(time.Now().Add(timeout))
 	}
 }
 

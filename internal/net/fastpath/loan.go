@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"sync/atomic"
+	"time"
 )
 
 // loan is a connection while net/http has it. net/http gets the bytes of one request at a time, so that its buffer is empty after
@@ -114,7 +115,7 @@ func (l *loan) serveFast() error {
 	}
 	l.begin(framing{})
 	// The deadline that net/http has set for this wait is gone, and the client may stall after one byte.
-	return l.SetReadDeadline(l.server.opts.Now().Add(l.server.opts.HeadTimeout))
+	return l.SetReadDeadline(time.Now().Add(l.server.opts.HeadTimeout))
 }
 
 // fill reads until unread has n bytes, with space as a buffer.

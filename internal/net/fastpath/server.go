@@ -41,7 +41,9 @@ type Options struct {
 	// go to net/http. Default 64 MiB.
 	LargeBuffers int64
 	Logger       *slog.Logger
-	Now          func() time.Time
+	// Now is the clock of Request.Began and Request.Done, so it must be the Handler's clock. It may differ from the system's time,
+	// which the deadlines of sockets need. Default time.Now.
+	Now func() time.Time
 }
 
 // Server accepts connections, answers what its Handler takes, and hands the rest on: it is a net.Listener whose Accept returns

@@ -306,6 +306,16 @@ func TestAConnectionThatNeverAsksTimesOutAsAHeadDoes(t *testing.T) {
 	})
 }
 
+func TestDeadlinesFollowTheSystemWhenTheHandlersClockIsBehind(t *testing.T) {
+	eachWay(t, Options{Now: func() time.Time { return time.Now().Add(-time.Hour) }}, func(_ *testing.T, s *site) {
+		c := s.dial()
+		for _, path := range []string{"fast", "general", "fast", "general"} {
+			c.send(post("/"+path, "1"))
+			c.expect(path, "1")
+		}
+	})
+}
+
 // Requests that would exceed the limit on large buffers go to net/http.
 func TestLargeBuffersAreBounded(t *testing.T) {
 	eachWay(t, Options{LargeBuffers: 100 << 10}, func(t *testing.T, s *site) {

@@ -12,10 +12,11 @@ type Deadline struct {
 	renewed time.Time
 }
 
-// Renew reports whether less than timeout is left. The caller must then set the deadline to now plus the returned duration.
+// Renew reports whether less than timeout is left, or the clock has gone back. The caller must then set the deadline to the system's
+// time plus the returned duration.
 func (d *Deadline) Renew(now time.Time, timeout time.Duration) (time.Duration, bool) {
 	slack := timeout / slackDivisor
-	if now.Sub(d.renewed) <= slack {
+	if age := now.Sub(d.renewed); age >= 0 && age <= slack {
 		return 0, false
 	}
 	d.renewed = now

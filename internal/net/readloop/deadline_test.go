@@ -32,3 +32,12 @@ func TestTheLongestTimeoutDoesNotOverflow(t *testing.T) {
 		t.Errorf("the deadline is in %s", wait)
 	}
 }
+
+func TestADeadlineIsRenewedAfterTheClockHasGoneBack(t *testing.T) {
+	var deadline Deadline
+	now := time.Now()
+	deadline.Renew(now, time.Minute)
+	if _, due := deadline.Renew(now.Add(-time.Hour), time.Minute); !due {
+		t.Error("the deadline would expire an hour before its renewal")
+	}
+}
