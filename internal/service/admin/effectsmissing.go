@@ -118,7 +118,8 @@ func (c *comparison) findNetworkPattern(was, is *ratelimit.Policy) {
 // findPatternInName warns of a new policy such as bot:* without a pattern. Its name is plain text, so
 // it applies to no agent such as bot:7.
 func (c *comparison) findPatternInName(was, is *ratelimit.Policy) {
-	if was == nil && is.Match == "" && !is.Team && glob.IsPattern(is.Name) {
+	matchesByName := is.Match == "" && !is.Team
+	if was == nil && matchesByName && glob.IsPattern(is.Name) {
 		c.add(wire.Effect{Kind: wire.EffectNone, Owner: is.Name},
 			"The name %s is not a pattern, so the policy matches only an agent with exactly that name. To match several agents, set match.", is.Name)
 	}
