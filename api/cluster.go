@@ -27,7 +27,7 @@ type Cluster interface {
 	// passed its rights to a member that this node does not know).
 	Forget(ctx context.Context, r wire.ForgetRequest) (wire.ForgetResponse, error)
 	// FinishUpgrade makes the cluster write the formats of this release, which ends the possibility of a rollback. Errors:
-	// ErrConflict (a member runs the previous release, or may do so), ErrUnavailable.
+	// ErrConflict (a member runs an outdated release), ErrUnavailable.
 	FinishUpgrade(ctx context.Context) error
 	// GossipKeys returns which members have which keys. Errors: ErrConflict (gossip is not encrypted), ErrUnavailable.
 	GossipKeys(ctx context.Context) (wire.GossipKeys, error)

@@ -144,7 +144,7 @@ func (n *Node) loadAndBegin(ctx context.Context) (err error) {
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
-	if founds && !loaded && !n.restore.IsRestored() && n.mayFoundCompactly() {
+	if founds && !loaded && !n.restore.IsRestored() {
 		n.membership.SetCompact()
 	}
 	n.time.Learn(ctx)

@@ -12,23 +12,17 @@ import (
 )
 
 // This file decides when a node begins to write the compact formats of bills and reservations.
-// internal/cluster/membership/formats.go explains how they spread, and whom they exclude.
+// internal/cluster/membership/formats.go explains how they spread.
 
 // beginFormatsOfFounder gives the compact formats to a new store that knows of no cluster. A node
-// with addresses to join waits, because its peers may run the previous release.
+// with addresses to join waits, because its cluster may not have finished its upgrade.
 func (n *Node) beginFormatsOfFounder(ctx context.Context) error {
 	o := &n.options
 	hasSource := len(o.Join) > 0 || o.Backups.RestoreFrom != "" || n.restore.IsRestored()
-	if !n.id.fresh || hasSource || o.tuning.revision < membership.RevisionCompact || len(n.knownAddresses(ctx)) > 0 {
+	if !n.id.fresh || hasSource || len(n.knownAddresses(ctx)) > 0 {
 		return nil
 	}
 	return n.store.BeginCompactFormats()
-}
-
-// mayFoundCompactly reports whether all nodes of a cluster that begins now can read the compact formats.
-func (n *Node) mayFoundCompactly() bool {
-	isEarlier := func(m membership.Member) bool { return m.Revision < membership.RevisionCompact }
-	return n.options.tuning.revision >= membership.RevisionCompact && !slices.ContainsFunc(n.membership.Others(), isEarlier)
 }
 
 // keepFormats brings the store and gossip in line before the replica opens. Gossip remembers the
@@ -72,10 +66,10 @@ func (p *public) FinishUpgrade(ctx context.Context) error {
 	if err := n.started(); err != nil {
 		return err
 	}
-	if !n.membership.IsCompact() {
-		if err := n.service.CheckAllUpgraded(); err != nil {
-			return err
-		}
+	// This node ignores an outdated process, but a member of 0.10.0 may still exchange data with
+	// it. That member would keep the old formats, and would ignore every node that has switched.
+	if cause := membership.DescribeOutdated(n.membership.Outdated()); cause != nil && !n.membership.IsCompact() {
+		return fmt.Errorf("%w: %w: upgrade or stop those nodes first", api.ErrConflict, cause)
 	}
 	if err := n.beginCompactFormats(); err != nil {
 		return fmt.Errorf("%w: %w", api.ErrUnavailable, err)

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/test/virtual"
 )
 
@@ -54,64 +53,74 @@ func TestNewNodesThatOnlyFindEachOtherHaveTheCompactFormats(t *testing.T) {
 	})
 }
 
+// unfinished returns the options of a node that begins a cluster with the old formats.
+func unfinished(t *testing.T, name string) Options {
+	o := peered(t, name)
+	o.Join = []string{reserved(t, o.GossipAddr)}
+	o.StartAlone = true
+	o.SyncWait = patience / 100
+	return o
+}
+
 func TestANodeThatStartsWithoutItsPeersKeepsTheOldFormats(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		o := peered(t, "a")
-		o.Join, o.StartAlone, o.SyncWait = []string{reserved(t, o.GossipAddr)}, true, patience/100
-		expectFormats(t, false, openReady(t, o))
+		expectFormats(t, false, openReady(t, unfinished(t, "a")))
 	})
 }
 
-func TestAnUpgradedClusterSwitchesOnlyByTheCommandAndWithAllMembers(t *testing.T) {
+func TestAnUpgradedClusterSwitchesOnlyByTheCommand(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		ofA := peered(t, "a")
-		a := openReady(t, releasesAgo(1, ofA))
+		ofA := releasesAgo(1, unfinished(t, "a"))
+		a := openReady(t, ofA)
 		b := openReady(t, peered(t, "b", a))
-		meet(t, a, b)
+		ofAbsent := peered(t, "absent", b)
+		absent := openReady(t, ofAbsent)
+		meet(t, a, b, absent)
 		consume(t, a, "x", 3)
-		agree(t, a, b)
-		expectFormats(t, false, a, b)
-		if detail := finishUpgrade(t, b); !strings.Contains(detail, "the member a runs") {
-			t.Errorf("beside the last release: %q", detail)
-		}
-		closeNode(t, a)
-		if detail := finishUpgrade(t, b); !strings.Contains(detail, "the member a ") {
-			t.Errorf("while it is stopped: %q", detail)
-		}
-		expectFormats(t, false, b)
+		agree(t, a, b, absent)
+		expectFormats(t, false, a, b, absent)
+		closeNode(t, absent)
 
-		ofA.Join = []string{b.GossipAddr()}
-		a = openReady(t, ofA)
-		meet(t, a, b)
-		expectFormats(t, false, a, b)
 		for range 2 {
 			if detail := finishUpgrade(t, b); detail != "" {
 				t.Fatal(detail)
 			}
 			expectFormats(t, true, a, b)
 		}
+		absent = openReady(t, ofAbsent)
+		eventually(t, "the member that was absent follows", absent.membership.IsCompact)
+		expectFormats(t, true, absent)
 		closeNode(t, a)
 		expectFormats(t, true, openReady(t, ofA))
 	})
 }
 
-func TestAFounderThatMeetsAClusterInItsUpgradeDoesNotSplitIt(t *testing.T) {
+func TestTheUpgradeIsNotFinishedBesideAnOutdatedMember(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		old := openReady(t, releasesAgo(1, peered(t, "old")))
-		upgraded := openReady(t, peered(t, "upgraded", old))
-		meet(t, old, upgraded)
-		founder := openReady(t, peered(t, "founder"))
-		if _, err := founder.membership.Join([]string{upgraded.GossipAddr()}); err != nil {
-			t.Fatal(err)
+		a := openReady(t, unfinished(t, "a"))
+		old := open(t, releasesAgo(2, peered(t, "old", a)))
+		eventually(t, "gossip lists the member", func() bool { return len(a.membership.Outdated()) == 1 })
+		if detail := finishUpgrade(t, a); !strings.Contains(detail, "an older release runs on old") {
+			t.Errorf("beside an outdated member: %q", detail)
 		}
-		eventually(t, "the founder names the old member", func() bool {
-			return founder.health.IsDegraded(health.ReasonMembers) && strings.Contains(strings.Join(founder.health.Details(), " "), "runs on old (")
-		})
-		consume(t, old, "x", 3)
-		agree(t, old, upgraded)
-		expectFormats(t, false, old, upgraded)
-		if got := consumed(t, upgraded, "x"); got != 3 {
-			t.Errorf("the upgraded node has %d tokens of the old one, want 3", got)
+		expectFormats(t, false, a)
+
+		closeNode(t, old)
+		eventually(t, "the command succeeds", func() bool { return finishUpgrade(t, a) == "" })
+		expectFormats(t, true, a)
+	})
+}
+
+func TestANewClusterAcceptsAMemberOfTheLastRelease(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		a := openReady(t, peered(t, "a"))
+		b := openReady(t, releasesAgo(1, peered(t, "b", a)))
+		meet(t, a, b)
+		consume(t, b, "x", 3)
+		agree(t, a, b)
+		expectFormats(t, true, a, b)
+		if got := consumed(t, a, "x"); got != 3 {
+			t.Errorf("a has %d tokens of the last release, want 3", got)
 		}
 	})
 }

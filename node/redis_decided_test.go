@@ -292,22 +292,6 @@ func TestAClusterRefusesUpdatesThatItCannotOrder(t *testing.T) {
 	})
 }
 
-func TestScriptsStayLocalBesideTheLastRelease(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		old := openReady(t, releasesAgo(1, peered(t, "b")))
-		a := openReady(t, withRedis(t, "a", old))
-		meet(t, a, old)
-		c := dialRedis(t, a)
-		const bucket = `return redis.call('SET', KEYS[1], (redis.call('GET', KEYS[1]) or 100) - 1)`
-		c.eval("upgrade that member", bucket, "k")
-		if decidesElsewhere(t, a, func(key string) { c.expect("GETSET " + key + " x -> nil") }) {
-			t.Error("a node of the last release has received a program")
-		}
-		closeNode(t, old)
-		eventually(t, "the script runs", func() bool { return c.send("EVAL", bucket, "1", "k") == "OK" })
-	})
-}
-
 // Scripts gather while the disk works. On a real disk, their number would depend on the speed of the machine, so the
 // test gives each write a fixed duration of virtual time.
 func TestPipelinedScriptsKeepTheirOrderAndShareFlushes(t *testing.T) {

@@ -163,18 +163,6 @@ func TestACancelledReservationDoesNotEraseALaterCall(t *testing.T) {
 	})
 }
 
-func TestNoWindowIsStoredBesideTheLastRelease(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		old := openReady(t, releasesAgo(1, peered(t, "old")))
-		a := openReady(t, peered(t, "a", old))
-		meet(t, a, old)
-		status, p := call[wire.Problem](t, http.MethodPut, a.HTTPAddr(), "/v1/policies/p", json.RawMessage(hundredInTwoSeconds))
-		if status != http.StatusConflict || !strings.Contains(p.Detail, "old") || !strings.Contains(p.Detail, "upgrade") {
-			t.Errorf("the node answers %d: %s", status, p.Detail)
-		}
-	})
-}
-
 func namedLimit(name string, capacity int) string {
 	return fmt.Sprintf(`{"tokens":1,"policy":{"name":%q,"capacity":%d,"refill_rate":1,"interval_seconds":3600}}`, name, capacity)
 }

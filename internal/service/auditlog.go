@@ -94,7 +94,7 @@ func (p *Process) clusterAudit(
 	answers := make([]*auditlog.Part, len(others))
 	var asking sync.WaitGroup
 	for i, m := range others {
-		asking.Go(func() { answers[i] = p.searchPeer(ctx, m, auditQueryOf(by, f, cursor[m.Name], limit)) })
+		asking.Go(func() { answers[i] = p.askAudit(ctx, m, auditQueryOf(by, f, cursor[m.Name], limit)) })
 	}
 	asking.Wait()
 	parts := map[string]*auditlog.Part{p.Name(): &own}
@@ -131,24 +131,6 @@ func (p *Process) recordedMembers() []replication.MemberInfo {
 		return s.replica.Peers.Members(p.Now())
 	}
 	return nil
-}
-
-// searchPeer is askAudit for a query with a filter. A peer of release 0.9.0 ignores the filter, so this
-// node applies it, and reads on until it has found an entry.
-func (p *Process) searchPeer(ctx context.Context, m membership.Member, q auditQuery) *auditlog.Part {
-	isUnwanted := func(e wire.AuditEntry) bool { return !auditlog.Matches(q.AuditFilter, &e) }
-	for {
-		part := p.askAudit(ctx, m, q)
-		if part == nil || len(part.Entries) == 0 {
-			return part
-		}
-		q.Before = part.Entries[len(part.Entries)-1].Seq
-		q.Limit = maxAuditEntries
-		part.Entries = slices.DeleteFunc(part.Entries, isUnwanted)
-		if len(part.Entries) > 0 || !part.More {
-			return part
-		}
-	}
 }
 
 // askAudit returns nil if a peer gives no answer.

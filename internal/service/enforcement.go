@@ -8,7 +8,6 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
@@ -36,9 +35,6 @@ func (s *Service) TurnEnforcementOff(ctx context.Context, tenant, by string, in 
 		}
 	}
 	if err := s.checkPolicyNames(tenant, in.Policies); err != nil {
-		return wire.Enforcement{}, err
-	}
-	if err := s.needRevision(membership.RevisionWaivers, "would go on denying calls"); err != nil {
 		return wire.Enforcement{}, err
 	}
 	policies := in.Policies

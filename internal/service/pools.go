@@ -9,7 +9,6 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/poolqueue"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/internal/feature/replica"
@@ -46,11 +45,6 @@ func (s *Service) ListPools(_ context.Context, page api.Page) ([]wire.Pool, bool
 
 // PutPool implements api.Pools.
 func (s *Service) PutPool(ctx context.Context, tenant string, pool wire.Pool, cond api.Condition) (api.Written, error) {
-	if pool.LearnSlots {
-		if err := s.needRevision(membership.RevisionLearnedSlots, "cannot learn the slots of a pool"); err != nil {
-			return api.Written{}, err
-		}
-	}
 	now := s.Now()
 	s.refill.SetMembers(now.Mono, s.replica.Peers.RefillMembers(now))
 	change := api.ObjectChange{Kind: wire.ObjectPool, Name: pool.Name, After: pool}

@@ -142,15 +142,13 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 		Now: p.Now, Wait: p.Wait, Logger: p.Logger, Go: p.Go, BecameReady: p.BecameReady,
 		FlushFails: p.FlushFails, WritesAreSlow: p.WritesAreSlow,
 		HasPeers: p.HasPeers, Pull: p.Pull, WantConfirmations: p.WantConfirmations, Deciders: p.Deciders,
-		AllRunPrograms: p.allRunPrograms,
 	}, r)
 	s.Statements = statements.New(statements.Node{Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger}, r)
 	s.Admin = admin.New(admin.Node{
 		ID: node, Name: p.Name, Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger, Random: p.Random,
 		Audit:      func(e wire.AuditEntry) { p.Audit(e) },
 		StrictAuth: p.StrictAuth, BecameReady: p.BecameReady, PollInterval: p.pollInterval,
-		NeedRevision: p.needRevision,
-		FindChange:   p.findChange, Pools: s, PutPrice: s.PutPrice,
+		FindChange: p.findChange, Pools: s, PutPrice: s.PutPrice,
 		Lines: &p.lines, PrepareStrict: s.prepareStrict, Spelling: s.Spelling, ListAgents: s.ListAgents,
 	}, r, s.Statements)
 	s.Queues = s.newQueues()

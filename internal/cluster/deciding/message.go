@@ -41,7 +41,7 @@ type Answer struct {
 const (
 	// OpSetNew is SET with NX, which accepts a key of any type.
 	OpSetNew = "set_new"
-	// OpProgram runs the value as the program of an api.DecidedWrite. Release 0.9.0 refuses it.
+	// OpProgram runs the value as the program of an api.DecidedWrite.
 	OpProgram = "program"
 )
 

@@ -237,17 +237,14 @@ func (m *Membership) Stopped() <-chan struct{} { return m.Serf.ShutdownCh() }
 // without any. Serf lists a node twice after it was renamed; then the live entry counts. Two
 // live processes with one node id run on copies of a data directory; each has rows that the
 // other lacks. The list omits the processes with which this node must exchange no data; see
-// Outdated and formats.go.
+// Outdated.
 func (m *Membership) Others() []Member {
 	var list []Member
 	silent := make(map[crdt.NodeID]Member)
 	self := m.current()
 	for _, s := range m.Serf.Members() {
 		o, err := m.describe(s)
-		if err != nil || o.Run == self.Run || self.outdates(o.Revision) {
-			continue
-		}
-		if o.Compact != self.Compact && m.listsServingEarlierRelease() {
+		if err != nil || o.Run == self.Run || o.IsOutdated() {
 			continue
 		}
 		if o.Node == self.Node {

@@ -28,19 +28,10 @@ import (
 // absent member: Others omits it, and package peering refuses its requests.
 const (
 	// Revision is the revision of this release. Raise it, and oldestRevision, after each release.
-	Revision = 6
+	Revision = 7
 
 	oldestRevision = Revision - 1
-	oldestRelease  = "0.9.0"
-)
-
-// The first revisions that know a feature.
-const (
-	RevisionWindows  = 6 // the algorithm of a limit
-	RevisionWaivers  = 6 // times without enforcement
-	RevisionPrograms = 6 // scripts of Redis clients on deciding nodes
-
-	RevisionLearnedSlots = 6 // pools that learn the slots for middlewares
+	oldestRelease  = "0.10.0"
 )
 
 // ErrOutdated reports a running node of a release that this one cannot work beside.
@@ -69,17 +60,11 @@ func DescribeOutdated(list []Member) error {
 		names[i] = fmt.Sprintf("%s (build %s)", m.Name, m.Version)
 	}
 	slices.Sort(names)
-	if !slices.ContainsFunc(list, Member.IsOutdated) {
-		return describeTooEarlyForFormats(names)
-	}
 	return fmt.Errorf("an older release runs on %s, and %w", strings.Join(names, ", "), ErrOutdated)
 }
 
 // RefuseToJoin returns the error of a starting node that has met outdated members, or nil.
 func RefuseToJoin(outdated []Member) error {
-	if len(outdated) > 0 && !slices.ContainsFunc(outdated, Member.IsOutdated) {
-		return fmt.Errorf("%w: upgrade those nodes, or start this one with an empty data directory", DescribeOutdated(outdated))
-	}
 	if err := DescribeOutdated(outdated); err != nil {
 		return fmt.Errorf("%w: either stop all nodes and start them with this version, "+
 			"or upgrade the running cluster one release at a time, up to %s", err, oldestRelease)
@@ -88,11 +73,11 @@ func RefuseToJoin(outdated []Member) error {
 }
 
 // Outdated lists the processes that gossip takes for alive, and whose release is too old for this
-// version or for the formats of this node.
+// version.
 func (m *Membership) Outdated() (list []Member) {
 	self := m.current()
 	for _, s := range m.Serf.Members() {
-		if s.Status != serf.StatusAlive || !self.outdates(revisionOf(s.Tags)) {
+		if s.Status != serf.StatusAlive || !IsOutdatedRevision(revisionOf(s.Tags)) {
 			continue
 		}
 		if o, err := m.describe(s); err == nil && o.Run != self.Run {

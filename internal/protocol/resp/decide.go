@@ -21,8 +21,6 @@ import (
 type Decider interface {
 	// Decide executes writes of different keys, and returns when the results are on disk.
 	Decide(ctx context.Context, tenant string, writes []api.DecidedWrite) []api.DecidedOutcome
-	// AllRunPrograms reports false while a live member runs a release that knows no programs.
-	AllRunPrograms() bool
 }
 
 // hasDeciders reports false on a node without peers, which decides everything itself.

@@ -21,8 +21,6 @@ var (
 	}
 	errOverwrite = &refusalError{&abortError{codedError{"ERR", "the script overwrites a value that it has read, which on a cluster would erase what other " +
 		"nodes have counted: either change the key only with increments, or write it only with scripts that have no increment"}}, overwriteRefusal, ""}
-	errOverwriteInUpgrade = &refusalError{&abortError{codedError{"ERR", "the script overwrites a value that it has read, which needs a deciding " +
-		"node, and a member still runs clawd 0.9.0: upgrade that member"}}, overwriteRefusal, "beside 0.9.0"}
 )
 
 // maxScriptsTime, from the start of an EXEC, is the deadline of all its scripts, including the time to compile them.
@@ -216,12 +214,3 @@ func (e *evaluation) noteRead(key string, found bool) {
 
 // overwrites reports whether a script runs that has read a key. Of two nodes that write back what they have read, one loses its write.
 func (e *evaluation) overwrites(key string) bool { return e != nil && slices.Contains(e.read, key) }
-
-// overwriteError returns the refusal of such a write, with the remedy that applies.
-func (e *evaluation) overwriteError() error {
-	decider, ok := e.c.server.Store.(Decider)
-	if ok && e.program.effects.needDecider() && !decider.AllRunPrograms() {
-		return errOverwriteInUpgrade
-	}
-	return errOverwrite
-}

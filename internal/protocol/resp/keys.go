@@ -250,7 +250,7 @@ func (c *conn) set(key string, value []byte, s *setting) (done bool, err error) 
 		return false, nil
 	}
 	if c.running.overwrites(key) && c.server.Store.Clustered() {
-		return false, c.running.overwriteError()
+		return false, errOverwrite
 	}
 	if s.expiry == "KEEPTTL" && found {
 		s.expiresAt = old.ExpiresAt

@@ -90,7 +90,7 @@ func effectsOfScript(s *script.Script) (all effects) {
 // that cannot write needs none.
 func (c *conn) mayUseDecider() bool {
 	mayWrite := c.mayStore() && c.caller.SuspendedAt() == 0
-	return mayWrite && c.server.hasDeciders() && c.server.Store.(Decider).AllRunPrograms()
+	return mayWrite && c.server.hasDeciders()
 }
 
 // placeCommand returns the request for the deciding node if a single command that reads and writes

@@ -39,9 +39,6 @@ type Node struct {
 	BecameReady  <-chan struct{}
 	PollInterval func(usual time.Duration) time.Duration
 
-	// NeedRevision returns an error if another node runs a release that would misread a change.
-	NeedRevision func(needed int, what string) error
-
 	// Undo reads the audit log, and writes pools and prices, through these.
 	FindChange func(ctx context.Context, by *access.Caller, request string) (LoggedChange, error)
 	Pools      api.Pools

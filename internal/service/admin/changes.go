@@ -209,9 +209,6 @@ func (s *Admin) checkDraft(d *replica.Draft, keys keysByPolicy) error {
 			return fmt.Errorf("%w: the team %q is stopped, and a new name would end that: resume it first", api.ErrConflict, name)
 		}
 	}
-	if err := s.checkReleases(d); err != nil {
-		return err
-	}
 	if err := s.checkNewKeyLimits(d, keys); err != nil {
 		return err
 	}

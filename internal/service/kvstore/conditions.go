@@ -174,9 +174,6 @@ func (s *Store) Decide(ctx context.Context, tenant string, list []api.DecidedWri
 	return out
 }
 
-// AllRunPrograms reports whether all live members can run the program of an api.DecidedWrite.
-func (s *Store) AllRunPrograms() bool { return s.node.AllRunPrograms == nil || s.node.AllRunPrograms() }
-
 // sharedPosition covers what other nodes have written for the clients of this node that have no
 // session. WAIT of Redis includes these writes.
 type sharedPosition struct {
