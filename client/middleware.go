@@ -87,15 +87,11 @@ func Middleware(c *Client, o MiddlewareOptions) func(http.Handler) http.Handler 
 		o.OnError = answerUndecided
 	}
 	o.Timeout = cmp.Or(o.Timeout, 2*time.Second)
-	m := newMiddleware(c, withDefaultKey(o))
-	if o.Limit != nil {
-		m.legacy = newMiddleware(c, legacyOptions(o))
-	}
+	o = withDefaultKey(o)
+	m := &middleware{MiddlewareOptions: o, client: c, outage: newOutage(c, &o)}
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if m.hasOldNodes.Load() || !m.serve(w, r, next) {
-				m.legacy.serve(w, r, next)
-			}
+			m.serve(w, r, next)
 		})
 	}
 }
@@ -153,23 +149,15 @@ type middleware struct {
 	client *Client
 	outage *outage
 
-	legacy      *middleware // serves instead once hasOldNodes is set
-	hasOldNodes atomic.Bool
-
 	room     waitingRoom
 	warnedAt atomic.Pointer[time.Time]
 }
 
-func newMiddleware(c *Client, o MiddlewareOptions) *middleware {
-	return &middleware{MiddlewareOptions: o, client: c, outage: newOutage(c, &o)}
-}
-
-// serve returns false if it has left the request to m.legacy.
-func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
+func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
 	key, tokens := m.Key(r), m.Tokens(r)
 	if key == "" || tokens <= 0 {
 		next.ServeHTTP(w, r)
-		return true
+		return
 	}
 	if m.ForgetIdle {
 		key = ratelimit.ForgetIdlePrefix + key
@@ -184,7 +172,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		defer end()
 		if answer.State == wire.TurnBusy {
 			m.writeDenial(w, &Decision{Decision: wire.Decision{RetryAfterMS: answer.RetryAfterMS}}, "")
-			return true
+			return
 		}
 	}
 	need := fallback.Amounts{Tokens: tokens, Requests: 1}
@@ -192,19 +180,16 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		need.Slots = 1
 	}
 	d, err := m.decide(r.Context(), agent, need)
-	if m.noteOldNode(r.Context(), err) {
-		return false
-	}
 	if err != nil {
 		m.OnError(w, r, err)
-		return true
+		return
 	}
 	if m.Headers {
 		setRateHeaders(w.Header(), &d, m.Limit)
 	}
 	if !d.Allowed {
 		m.writeDenial(w, &d.Decision, d.Cause)
-		return true
+		return
 	}
 	turn.warnIfSkipped(r.Context())
 	if m.Reserve {
@@ -213,7 +198,6 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		r = r.WithContext(context.WithValue(r.Context(), slotOf(agent), slot))
 	}
 	next.ServeHTTP(w, r)
-	return true
 }
 
 func (m *middleware) withSession(r *http.Request) *http.Request {

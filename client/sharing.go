@@ -15,7 +15,7 @@ import (
 const (
 	// maxDeferred bounds the agents whose calls are known to travel alone.
 	maxDeferred = 10_000
-	// refusalPause is how long calls travel alone after a proxy, a quota or an older node has refused a batch.
+	// refusalPause is how long calls travel alone after a proxy or a quota has refused a batch.
 	refusalPause = time.Minute
 )
 

@@ -92,14 +92,6 @@ func (c *cli) findEffects(ctx context.Context, cl *client.Client, change client.
 // answer, ends the command here.
 func (c *cli) announce(ctx context.Context, cl *client.Client, change client.Change, flags changeFlags, remedy remedyFunc) ([]client.Effect, error) {
 	found, err := c.findEffects(ctx, cl, change)
-	if errors.Is(err, client.ErrInvalid) && change.Reset != nil && change.Reset.Deletes {
-		// A node of release 0.9.0 knows only the effects of a reset.
-		change.Reset = &client.Reset{Owner: change.Reset.Owner, Scope: change.Reset.Scope}
-		found, err = c.findEffects(ctx, cl, change)
-		found.Effects = append(found.Effects, client.Effect{
-			Kind: wire.EffectNotShown, Owner: change.Reset.Owner, Text: "This node cannot tell whether the agent loses prepaid credit: see clawd budget list.",
-		})
-	}
 	switch {
 	case err == nil:
 		return found.Effects, c.confirmEffects(found.Effects, flags, remedy)

@@ -92,7 +92,7 @@ func (c *cli) writeStatus(w io.Writer, s status) error {
 			c.coloured("note", yellow), n)
 	}
 	if s.Cluster.UpgradeUnfinished {
-		fmt.Fprintf(w, "%s  this node still writes the formats of 0.9.0; once you need no rollback, run clawd members finish-upgrade\n",
+		fmt.Fprintf(w, "%s  this node still writes the formats of 0.9.0; once you need no rollback to it, run clawd members finish-upgrade\n",
 			c.coloured("note", yellow))
 	}
 	fmt.Fprintln(w)
@@ -103,13 +103,13 @@ func (c *cli) writeStatus(w io.Writer, s status) error {
 	return c.showTable(edgeTable(s.Cluster))
 }
 
-// recentRefusals returns nil for a caller that may not read them, and for a node of an earlier release.
+// recentRefusals returns nil for a caller that may not read them.
 func (c *cli) recentRefusals(ctx context.Context, cl *client.Client) *client.Refusals {
 	refusals, err := cl.Enforcement.Refusals(ctx)
 	if err == nil {
 		return &refusals
 	}
-	if !errors.Is(err, client.ErrForbidden) && !errors.Is(err, client.ErrNotFound) {
+	if !errors.Is(err, client.ErrForbidden) {
 		fmt.Fprintf(c.stderr, "note: the refused calls are unknown: %v\n", err)
 	}
 	return nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"errors"
 
 	"github.com/spf13/cobra"
 
@@ -40,9 +39,6 @@ cannot reverse, with the remedy.`,
 func (c *cli) undo(ctx context.Context, cl *client.Client, request string, flags changeFlags) error {
 	asks := c.asks(flags)
 	done, err := cl.Audit.Undo(ctx, request, asks || flags.dryRun)
-	if errors.Is(err, client.ErrNotFound) && lacksAuditFilters(ctx, cl, request) {
-		return errors.New("this node runs an earlier release, which cannot undo a change: call an upgraded node with --addr")
-	}
 	if err != nil {
 		return err
 	}
@@ -71,13 +67,6 @@ func withOneRequestID(ctx context.Context) context.Context {
 	var id [6]byte
 	_, _ = rand.Read(id[:]) // never fails
 	return client.WithRequestID(ctx, hex.EncodeToString(id[:]))
-}
-
-// lacksAuditFilters tells a node of release 0.9.0, which has no route to undo, from a node that does
-// not know the request.
-func lacksAuditFilters(ctx context.Context, cl *client.Client, request string) bool {
-	_, err := cl.Audit.Search(ctx, client.AuditFilter{Request: request}, "", 1)
-	return errors.Is(err, client.ErrInvalid)
 }
 
 // printObjects prints objects of the audit log as clawd apply prints its changes.

@@ -1,12 +1,10 @@
-"""The cases that the adapters of all languages share, and the storage for `limits` beside a node of release 0.9.0."""
+"""The cases that the adapters of all languages share, and the storage for `limits`."""
 
 from __future__ import annotations
 
 import inspect
 import json
-import subprocess
 import time
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +16,6 @@ from openclaw_rating.integrations._http import rate_limit_headers
 from openclaw_rating.integrations.limits import limit_name
 from openclaw_rating.testing import ClawdProcess
 from script import World, lost
-from waiting import PATIENT
 
 ROOT = Path(__file__).parents[3]
 
@@ -132,27 +129,3 @@ def test_a_stored_window_needs_no_refill_rate(client: OpenClawClient, key: str) 
 def test_an_invalid_limit_names_its_remedy(client: OpenClawClient, options: dict[str, Any], remedy: str) -> None:
     with pytest.raises(ValueError, match=remedy):
         TokenBucket(client, **options)
-
-
-@pytest.fixture(scope="module")
-def old_node() -> Iterator[ClawdProcess]:
-    binary = subprocess.check_output([ROOT / "tools/previous.sh", "0.9.0"], text=True).strip()
-    with ClawdProcess(binary) as node:
-        yield node
-
-
-@pytest.mark.parametrize("scheme", ["", "async+"])
-async def test_beside_release_0_9_0_the_storage_has_a_bucket_and_warns_once(
-    old_node: ClawdProcess, key: str, scheme: str, caplog: pytest.LogCaptureFixture
-) -> None:
-    first, second = (MovingWindow(old_node, scheme, "5/day", key) for _ in range(2))
-    assert await first.passes_of_ten() == 5
-    assert caplog.text.count("release 0.9.0") == 1
-    assert (await second.call("get_window_stats")).remaining == 0
-    await second.call("clear")
-    assert await second.passes_of_ten() == 5
-    assert caplog.text.count("release 0.9.0") == 2
-    with OpenClawClient(base_url=old_node.url, timeout=PATIENT) as client:
-        assert client.agents.get(first.agent).consumed == 10
-    await first.call("close")
-    await second.call("close")

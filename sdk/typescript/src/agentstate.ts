@@ -18,7 +18,6 @@ export interface AgentState extends Level {
   readonly policySource: string;
   readonly policy: { readonly allowInline?: boolean };
   readonly resetMs: number;
-  readonly stopped?: unknown;
   readonly buckets: readonly BucketState[];
 }
 

@@ -18,7 +18,7 @@ const pathOf = (name: string): string => `/v1/kv/${segment(`hits/blocked/${name}
 export class Blocks {
   constructor(
     readonly client: OpenClawClient,
-    readonly limiter: Pick<LegacyNames, "identity" | "isFirst">,
+    readonly limiter: LegacyNames,
   ) {}
 
   async get(agent: string): Promise<Block | undefined> {

@@ -73,7 +73,7 @@ export function fastifyStore(
 
     constructor(options: Options = {}) {
       this.#options = options;
-      this.#legacyNames = new LegacyNames(client, prefix, identityOf(options));
+      this.#legacyNames = new LegacyNames(prefix, identityOf(options));
       if (options.continueExceeding || options.exponentialBackoff) this.#blocks = new Blocks(client, this.#legacyNames);
     }
 
@@ -121,7 +121,7 @@ export function fastifyStore(
     #newHits(timeWindow: number, max: number): Hits {
       if (!max) return new WindowHits(client, timeWindow, `#${this.#legacyNames.identity}`);
       const limit = { capacity: max, intervalSeconds: timeWindow / 1000, algorithm };
-      const quota = new Quota(client, limit, termsOf(this.#options, prefix), this.#legacyNames);
+      const quota = new Quota(client, limit, termsOf(this.#options, prefix));
       return new BucketHits(quota, max, timeWindow);
     }
 

@@ -32,13 +32,9 @@ export function flexibleLimiter<T extends abstract new (...args: any[]) => objec
     isFirstInDuration: decision.remaining + decision.tokens === decision.limit,
   });
   const { client, limit } = bucket;
-  const legacyNames = new LegacyNames(
-    client,
-    prefix,
-    limit ? `${limit.capacity}/${limit.intervalSeconds * 1000}` : "stored",
-  );
-  const quota = new Quota(client, limit, { prefix }, legacyNames);
-  const blocks = new Blocks(client, legacyNames);
+  const identity = limit ? `${limit.capacity}/${limit.intervalSeconds * 1000}` : "stored";
+  const quota = new Quota(client, limit, { prefix });
+  const blocks = new Blocks(client, new LegacyNames(prefix, identity));
   const blocked = ({ hits, ms }: Block): LimiterResult => ({
     remainingPoints: 0,
     msBeforeNext: ms,

@@ -2,7 +2,6 @@
 import { hasStoredLimit, stateOf } from "./agentstate.js";
 import { TokenBucket } from "./bucket.js";
 import type { OpenClawClient } from "./client.js";
-import { hasOldNodes, isOldBucket, type LegacyNames, lacksField, noteOldNode } from "./legacy.js";
 import { type LimitOptions, limitOf } from "./limit.js";
 import { type LimiterTerms, limitName } from "./names.js";
 import type { Algorithm, Decision, Limit } from "./types.js";
@@ -26,7 +25,6 @@ export interface Use {
 export class Quota {
   readonly #limit: Limit | undefined;
   readonly #terms: Partial<LimiterTerms> & { readonly prefix: string };
-  readonly #legacyNames: LegacyNames;
   #named: TokenBucket | undefined;
 
   /** Without a limit, the stored policies decide. The `terms` replace or add to the limit's numbers in its name. */
@@ -34,22 +32,20 @@ export class Quota {
     readonly client: OpenClawClient,
     limit: LimitOptions | undefined,
     terms: Partial<LimiterTerms> & { readonly prefix: string },
-    legacyNames: LegacyNames,
   ) {
     this.#limit = limit && limitOf(limit);
     this.#terms = terms;
-    this.#legacyNames = legacyNames;
   }
 
-  take(agent: string, tokens = 1): Promise<Decision> {
-    return this.#withBucket(agent, (bucket, name) => bucket.tryConsume(name, tokens));
+  async take(agent: string, tokens = 1): Promise<Decision> {
+    const bucket = await this.#bucket();
+    return bucket.tryConsume(agent, tokens);
   }
 
   /** Undo calls. They also return to a stored limit of requests. */
   async refund(agent: string, tokens: number, calls = 1): Promise<void> {
-    await this.#withBucket(agent, (bucket, name, isOld) =>
-      bucket.refund(name, tokens, { requests: isOld ? 0 : Math.min(calls, MAX_REQUESTS) }),
-    );
+    const bucket = await this.#bucket();
+    await bucket.refund(agent, tokens, { requests: Math.min(calls, MAX_REQUESTS) });
   }
 
   /** Fill the bucket by a refund, because only an administrator may reset it. False if it was full. */
@@ -59,46 +55,28 @@ export class Quota {
     return used > 0;
   }
 
-  peek(agent: string): Promise<Use> {
-    return this.#withBucket(agent, async ({ limit }, name, isOld) => {
-      const state = await stateOf(this.client, name);
-      if (!limit || hasStoredLimit(state)) {
-        return { used: Math.max(0, state.limit - state.level), limit: state.limit, resetMs: state.resetMs };
-      }
-      if (!isOld && state.buckets.some(isOldBucket)) {
-        noteOldNode(this.client);
-        return this.peek(agent);
-      }
-      const { capacity, refillRate, intervalSeconds } = limit;
-      const own = state.buckets.find(
-        (one) => one.source === "inline" && one.limit === capacity && isShownName(one.name, limit.name),
-      );
-      const used = Math.max(0, capacity - (own?.level ?? capacity));
-      return {
-        used,
-        limit: capacity,
-        resetMs: own?.resetMs ?? Math.ceil((used * intervalSeconds * 1000) / refillRate),
-      };
-    });
+  async peek(agent: string): Promise<Use> {
+    const { limit } = await this.#bucket();
+    const state = await stateOf(this.client, agent);
+    if (!limit || hasStoredLimit(state)) {
+      return { used: Math.max(0, state.limit - state.level), limit: state.limit, resetMs: state.resetMs };
+    }
+    const { capacity, refillRate, intervalSeconds } = limit;
+    const own = state.buckets.find(
+      (one) => one.source === "inline" && one.limit === capacity && isShownName(one.name, limit.name),
+    );
+    const used = Math.max(0, capacity - (own?.level ?? capacity));
+    return {
+      used,
+      limit: capacity,
+      resetMs: own?.resetMs ?? Math.ceil((used * intervalSeconds * 1000) / refillRate),
+    };
   }
 
-  async #withBucket<T>(
-    agent: string,
-    work: (bucket: TokenBucket, name: string, isOld: boolean) => Promise<T>,
-  ): Promise<T> {
-    const { client } = this;
+  async #bucket(): Promise<TokenBucket> {
     const limit = this.#limit;
-    if (!hasOldNodes(client)) {
-      this.#named ??= new TokenBucket(client, limit && { ...limit, name: await this.#nameOf(limit) });
-      try {
-        return await work(this.#named, agent, false);
-      } catch (error) {
-        if (!lacksField(error)) throw error;
-        noteOldNode(client);
-      }
-    }
-    const unnamed = new TokenBucket(client, limit && { ...limit, name: undefined, algorithm: undefined });
-    return work(unnamed, await this.#legacyNames.of(agent), true);
+    this.#named ??= new TokenBucket(this.client, limit && { ...limit, name: await this.#nameOf(limit) });
+    return this.#named;
   }
 
   async #nameOf(limit: Limit): Promise<string> {

@@ -9,7 +9,7 @@ const MAX_CALLS = 64;
 /** Keeps a full batch below the node's 256 KiB, even if each character takes three bytes. */
 const MAX_CHARACTERS = 1200;
 const MAX_DEFERRED = 10_000;
-/** How long calls travel alone after a proxy, a quota or an older node has refused a batch. */
+/** How long calls travel alone after a proxy or a quota has refused a batch. */
 export const REFUSAL_PAUSE = 60_000;
 
 /** Fake timers of a test replace the global function, and must not stop the calls. */

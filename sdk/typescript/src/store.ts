@@ -2,7 +2,7 @@ import { BucketHits } from "./buckethits.js";
 import type { OpenClawClient } from "./client.js";
 import { ConfigurationError } from "./errors.js";
 import { type Hits, WindowHits } from "./hits.js";
-import { LegacyNames } from "./legacy.js";
+import { noteLimiter } from "./legacy.js";
 import { fitName } from "./names.js";
 import { Quota, type StoreOptions } from "./quota.js";
 import { segment } from "./wire.js";
@@ -37,7 +37,8 @@ export class ClawdStore {
     const { algorithm } = this.storeOptions;
     if (typeof limit === "number" && limit !== 0) {
       const own = { capacity: limit, intervalSeconds: windowMs / 1000, algorithm };
-      const quota = new Quota(client, own, { prefix }, new LegacyNames(client, prefix, `${limit}/${windowMs}`));
+      noteLimiter(prefix, `${limit}/${windowMs}`);
+      const quota = new Quota(client, own, { prefix });
       this.#hits = new BucketHits(quota, limit, windowMs, options.skipFailedRequests);
       return;
     }

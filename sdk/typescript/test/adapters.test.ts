@@ -1,6 +1,5 @@
-// The cases that the adapters of all languages share, and the adapters beside a node of release 0.9.0.
+// The cases that the adapters of all languages share.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import rateLimitPlugin from "@fastify/rate-limit";
@@ -174,22 +173,4 @@ test("a block that an earlier release has stored still denies", async () => {
 test("a sliding window refuses a function as its limit", () => {
   const store = new ClawdStore(client, "http:", { algorithm: "sliding-window" });
   assert.throws(() => store.init({ windowMs: 1000, limit: () => 3 }), /needs a number as limit/);
-});
-
-test("beside a node of release 0.9.0, the adapters count apart by agents, and warn once", async (t) => {
-  const program = execFileSync("../../tools/previous.sh", ["0.9.0"], { encoding: "utf8" }).trim();
-  const old = await ClawdNode.startProgram(program);
-  t.after(() => old.remove());
-  for (const [library, make] of Object.entries(adapters)) {
-    const warn = t.mock.method(console, "warn", () => {});
-    await using own = new OpenClawClient({ baseUrl: old.url, timeoutMs: 60_000, onUnavailable: "raise" });
-    const prefix = `old-${library}:`;
-    const [first, second] = [make(own, prefix, 8), make(own, prefix, 3, { algorithm: "sliding-window" })];
-    assert.deepEqual(await Promise.all([second.passes(), second.passes()]), [true, true]);
-    await second.takeBack();
-    assert.deepEqual([await passesOfTen(first), await passesOfTen(second)], [8, 2]);
-    assert.equal((await own.agents.get(`${prefix}ada`)).consumed, 8);
-    assert.equal(warn.mock.callCount(), 1);
-    warn.mock.restore();
-  }
 });

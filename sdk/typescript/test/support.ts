@@ -60,15 +60,10 @@ export class ClawdNode {
   private constructor(
     readonly port: number,
     readonly flags: readonly string[],
-    readonly program: string,
   ) {}
 
-  static start(...flags: string[]): Promise<ClawdNode> {
-    return ClawdNode.startProgram(binary, flags);
-  }
-
-  static async startProgram(program: string, flags: string[] = []): Promise<ClawdNode> {
-    const node = new ClawdNode(await freePort(), flags, program);
+  static async start(...flags: string[]): Promise<ClawdNode> {
+    const node = new ClawdNode(await freePort(), flags);
     await node.start();
     return node;
   }
@@ -79,7 +74,7 @@ export class ClawdNode {
 
   async start(): Promise<void> {
     const ports = [`--http-addr=127.0.0.1:${this.port}`, "--peer-addr=127.0.0.1:0", "--gossip-addr=127.0.0.1:0"];
-    const child = spawn(this.program, ["serve", ...ports, `--data-dir=${this.#data}`, ...this.flags], {
+    const child = spawn(binary, ["serve", ...ports, `--data-dir=${this.#data}`, ...this.flags], {
       stdio: ["ignore", "ignore", "pipe"],
     });
     let log = "";

@@ -26,7 +26,6 @@ from .._errors import NotFoundError, OpenClawError, PermissionDeniedError
 from .._models import Agent, Entry, InlinePolicy, decimal
 from .._sync.bucket import TokenBucket
 from .._sync.client import OpenClawClient
-from ._legacy import Release
 from ._names import fit_name
 
 __all__ = ["AsyncClawdStorage", "ClawdStorage"]
@@ -84,8 +83,6 @@ def _window(agent: Agent, limit: int, expiry: int) -> tuple[float, int]:
             continue
         if bucket.get("name") == limit_name(limit, expiry):
             return now - expiry + bucket.get("next_token_ms", 0) / 1000, used
-        if "reset_ms" not in bucket:  # Release 0.9.0 has a token bucket, which is full when the used tokens are back.
-            return now - expiry + used * expiry / limit, used
     return now, 0
 
 
@@ -99,7 +96,6 @@ class ClawdStorage(Storage, MovingWindowSupport):
     ) -> None:
         super().__init__(uri, wrap_exceptions)
         self._forget_idle = forget_idle
-        self._release = Release()
         self._client = OpenClawClient(base_url=_address(uri), **options)
 
     @property
@@ -109,12 +105,9 @@ class ClawdStorage(Storage, MovingWindowSupport):
     def acquire_entry(self, key: str, limit: int, expiry: int, amount: int = 1) -> bool:
         if amount > limit:
             return False
-        if not self._release.is_old:
-            name = limit_name(limit, expiry)
-            window = TokenBucket(self._client, limit, limit, expiry, algorithm="sliding-window", name=name)
-            with self._release.noticing():
-                return window.consume(self._name(key), amount)
-        return TokenBucket(self._client, limit, limit, expiry).consume(self._name(key), amount)
+        name = limit_name(limit, expiry)
+        window = TokenBucket(self._client, limit, limit, expiry, algorithm="sliding-window", name=name)
+        return window.consume(self._name(key), amount)
 
     def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
         return _window(self._client.agents.get(self._name(key)), limit, expiry)
@@ -149,11 +142,7 @@ class ClawdStorage(Storage, MovingWindowSupport):
         return fit_name(key, self._forget_idle)
 
     def _refund(self, agent: str, tokens: int, policy: InlinePolicy | None) -> None:
-        if not self._release.is_old:
-            with self._release.noticing():
-                self._client.agents.refund(agent, tokens, policy=policy, requests=min(tokens, _MAX_REQUESTS))
-                return
-        self._client.agents.refund(agent, tokens, policy=policy)
+        self._client.agents.refund(agent, tokens, policy=policy, requests=min(tokens, _MAX_REQUESTS))
 
     def _read(self, key: str) -> Entry | None:
         with suppress(NotFoundError):
@@ -171,7 +160,6 @@ class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
     ) -> None:
         super().__init__(uri, wrap_exceptions)
         self._forget_idle = forget_idle
-        self._release = Release()
         self._client = AsyncOpenClawClient(base_url=_address(uri), **options)
 
     @property
@@ -181,12 +169,9 @@ class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
     async def acquire_entry(self, key: str, limit: int, expiry: int, amount: int = 1) -> bool:
         if amount > limit:
             return False
-        if not self._release.is_old:
-            name = limit_name(limit, expiry)
-            window = AsyncTokenBucket(self._client, limit, limit, expiry, algorithm="sliding-window", name=name)
-            with self._release.noticing():
-                return await window.consume(self._name(key), amount)
-        return await AsyncTokenBucket(self._client, limit, limit, expiry).consume(self._name(key), amount)
+        name = limit_name(limit, expiry)
+        window = AsyncTokenBucket(self._client, limit, limit, expiry, algorithm="sliding-window", name=name)
+        return await window.consume(self._name(key), amount)
 
     async def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
         return _window(await self._client.agents.get(self._name(key)), limit, expiry)
@@ -221,11 +206,7 @@ class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
         return fit_name(key, self._forget_idle)
 
     async def _refund(self, agent: str, tokens: int, policy: InlinePolicy | None) -> None:
-        if not self._release.is_old:
-            with self._release.noticing():
-                await self._client.agents.refund(agent, tokens, policy=policy, requests=min(tokens, _MAX_REQUESTS))
-                return
-        await self._client.agents.refund(agent, tokens, policy=policy)
+        await self._client.agents.refund(agent, tokens, policy=policy, requests=min(tokens, _MAX_REQUESTS))
 
     async def _read(self, key: str) -> Entry | None:
         with suppress(NotFoundError):
