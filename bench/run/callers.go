@@ -110,14 +110,6 @@ func callerCosts(ctx context.Context, b *bench) (s section, err error) {
 			s.row(label, wholeMedian(ours.cpu), wholeMedian(theirs.cpu), spread(ratio),
 				wholeMedian(ours.server), wholeMedian(theirs.server), wholeMedian(ours.latency), wholeMedian(theirs.latency), spread(growth))
 			growths = append(growths, growth...)
-			if language.name == "Go" && scene.load.Call == "reserve" {
-				s.boundAndAim(label+": CPU of the caller ÷ 0.9.0", median(growth), 0.75, 0.5)
-			}
-			// The client of 0.9.0 sends each reservation and each settlement alone, to the same node.
-			if language.name != "Python" && scene.load.Call == "reserve" && scene.load.AtOnce > 1 {
-				saving := median(ratios(ours.server, released.server))
-				s.Goals = append(s.Goals, goal.AtMost(label+": CPU of the node ÷ with the client of 0.9.0", saving, 0.8, "%.2f"))
-			}
 			if most, has := scene.goals[language.name]; has {
 				s.Goals = append(s.Goals, goal.AtMost(label+": CPU of the caller ÷ baseline", median(ratio), most, "%.2f"))
 			}

@@ -106,7 +106,7 @@ func (f *Cluster) StartAll(ctx context.Context) error {
 	return f.Assembled(ctx, f.nodes...)
 }
 
-// StartAllBeforeTheUpgrade is StartAll for a cluster that writes the formats of the last release,
+// StartAllBeforeTheUpgrade is StartAll for a cluster that writes the formats of release 0.9.0,
 // until Cluster.FinishUpgrade is called. Its first node expects a peer, but starts without one.
 func (f *Cluster) StartAllBeforeTheUpgrade(ctx context.Context) error {
 	first, last := f.nodes[0], f.nodes[len(f.nodes)-1]
@@ -124,7 +124,7 @@ func (f *Cluster) StartAllBeforeTheUpgrade(ctx context.Context) error {
 	return f.Assembled(ctx, f.nodes...)
 }
 
-// FinishUpgrade switches a cluster to the formats of this release. It fails if the cluster has them already.
+// FinishUpgrade switches a cluster to the compact formats. It fails if the cluster has them already.
 func (f *Cluster) FinishUpgrade(ctx context.Context) error {
 	c := f.nodes[0].Client.Cluster
 	view, err := c.Get(ctx)

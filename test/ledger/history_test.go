@@ -80,16 +80,11 @@ func newHistory(t *testing.T, binary string, count int) *history {
 	return h
 }
 
-// tryToFinishUpgrade changes the formats as soon as the cluster agrees to that.
+// tryToFinishUpgrade changes the formats at the first node that serves.
 func (h *history) tryToFinishUpgrade() {
 	for _, m := range h.machines {
-		if m.earlier {
-			return // The others may not have met it yet.
-		}
-	}
-	for _, m := range h.machines {
 		if m.serves(h.t.Context()) {
-			_ = m.Client.Cluster.FinishUpgrade(h.t.Context()) // It refuses while a member is absent.
+			_ = m.Client.Cluster.FinishUpgrade(h.t.Context()) // A node that fails meanwhile leaves it to the next step.
 			return
 		}
 	}
@@ -137,7 +132,7 @@ func (h *history) happen(s operation.Step, m *machine) {
 	}
 }
 
-// kill also upgrades a node, because the last release must not start again.
+// kill also upgrades a node.
 func (h *history) kill(m *machine) {
 	if m.on {
 		_ = m.Kill() // it may have ended

@@ -17,7 +17,7 @@ func TestTheLastReleaseRestoresABackupWithTheAuditLog(t *testing.T) {
 	t.Cleanup(func() { end(t, f) })
 	n, err := f.Add("a")
 	must(t, err)
-	must(t, f.StartAllBeforeTheUpgrade(ctx))
+	must(t, f.StartAll(ctx))
 	must(t, failure(n.Client.KV.Increment(ctx, "count", 1)))
 	body, err := n.Client.BackupArchive(ctx)
 	must(t, err)

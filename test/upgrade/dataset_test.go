@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/node"
@@ -25,6 +26,7 @@ import (
 )
 
 // A data set is what one release has written, in testdata/VERSION.tar.gz. record_test.go makes it.
+// Release 0.10.0 has a second set; see allDataSets.
 //
 //	a, b, c        the data directories of a cluster: a and b were stopped, and c was killed
 //	backup         a backup of a, as a directory or an archive
@@ -39,6 +41,8 @@ type recording struct {
 	Answers map[string]string `json:"answers"`
 	// Hold is the ID of the open reservation under the strict budget, from 0.2.0 on.
 	Hold string `json:"hold,omitempty"`
+	// Episodes are the denials of the agent "denied" at node a, from 0.10.0 on.
+	Episodes []wire.Episode `json:"episodes,omitempty"`
 }
 
 // The agent "strict" has a strict budget. Each node has allowed a call under it, and a reservation
@@ -47,18 +51,47 @@ const strictBudget, strictCall, strictHold = 1000, 50, 300
 
 var members = []string{"a", "b", "c"}
 
+// origin says how a data set came about.
+type origin struct {
+	release
+	name string
+	// founder is the release that began the cluster. A rolling upgrade has led from it to the
+	// release of the set, and nobody has finished that upgrade.
+	founder release
+}
+
+// compactRelease is the number of the first release whose new clusters have the compact formats,
+// and so schema 6.
+const compactRelease = 10
+
+func (o origin) isCompact() bool { return o.founder.number >= compactRelease }
+
+func (o origin) archive() string { return filepath.Join("testdata", o.name+".tar.gz") }
+
+// allDataSets lists a set for each release, and one of a 0.10.0 that was upgraded from 0.9.0.
+func allDataSets(t *testing.T) (list []origin) {
+	releases := allReleases(t)
+	for i, r := range releases {
+		list = append(list, origin{release: r, name: r.version, founder: r})
+		if r.number == compactRelease {
+			list = append(list, origin{release: r, name: r.version + "-schema5", founder: releases[i-1]})
+		}
+	}
+	return list
+}
+
 // dataSet is an unpacked copy, which a test may change.
 type dataSet struct {
 	recording
-	release
+	origin
 	dir string
 	now func() time.Time
 }
 
-func unpack(t *testing.T, r release) *dataSet {
+func unpack(t *testing.T, o origin) *dataSet {
 	t.Helper()
-	d := &dataSet{release: r, dir: t.TempDir()}
-	runIn(t, d.dir, nil, "tar", "-xzf", filepath.Join("testdata", r.version+".tar.gz"), "-C", d.dir)
+	d := &dataSet{origin: o, dir: t.TempDir()}
+	runIn(t, d.dir, nil, "tar", "-xzf", o.archive(), "-C", d.dir)
 	text, err := os.ReadFile(filepath.Join(d.dir, "recorded.json"))
 	must(t, err)
 	must(t, json.Unmarshal(text, &d.recording))
@@ -69,8 +102,8 @@ func unpack(t *testing.T, r release) *dataSet {
 
 // The subtests of one release run in turn: the copies of a node know each other's former addresses.
 func TestTheDataOfEachReleaseOpenCompletely(t *testing.T) {
-	for _, r := range allReleases(t) {
-		t.Run(r.version, func(t *testing.T) {
+	for _, r := range allDataSets(t) {
+		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
 			for _, name := range members {
 				t.Run("node "+name+" alone", func(t *testing.T) {
@@ -103,6 +136,12 @@ func clusterContinues(t *testing.T, d *dataSet) {
 	for _, c := range clients {
 		d.compareAnswers(t, c)
 	}
+	if d.number >= compactRelease {
+		if got := episodesOf(t, clients[0]); len(got) == 0 || !slices.Equal(got, d.Episodes) {
+			t.Errorf("the episodes are %+v, but were %+v", got, d.Episodes)
+		}
+	}
+	d.finishUpgrade(t, clients)
 	for _, c := range clients {
 		must(t, cluster.Until(within(t), func(ctx context.Context) error {
 			return failure(c.KV.WithReplicas("all").Put(ctx, "new", []byte("1"), client.PutOptions{}))
@@ -126,6 +165,46 @@ func clusterContinues(t *testing.T, d *dataSet) {
 			t.Errorf("node %s exceeds the strict budget: %+v, %v", members[i], decision, err)
 		}
 	}
+}
+
+// finishUpgrade checks that the start has kept the formats of the set. It then switches to the
+// compact formats, which must change no answer.
+func (d *dataSet) finishUpgrade(t *testing.T, clients []*client.Client) {
+	t.Helper()
+	for i, c := range clients {
+		if isCompact(t, c) != d.isCompact() {
+			t.Errorf("node %s has other formats than its data set", members[i])
+		}
+	}
+	must(t, clients[0].Cluster.FinishUpgrade(t.Context()))
+	for _, c := range clients {
+		awaitCompact(t, c)
+		d.compareAnswers(t, c)
+	}
+}
+
+func isCompact(t *testing.T, c *client.Client) bool {
+	t.Helper()
+	view, err := c.Cluster.Get(t.Context())
+	must(t, err)
+	return !view.UpgradeUnfinished
+}
+
+func awaitCompact(t *testing.T, c *client.Client) {
+	t.Helper()
+	must(t, cluster.Until(within(t), func(context.Context) error {
+		if !isCompact(t, c) {
+			return fmt.Errorf("%s still writes the old formats", c.BaseURL())
+		}
+		return nil
+	}))
+}
+
+func episodesOf(t *testing.T, c *client.Client) []wire.Episode {
+	t.Helper()
+	explanation, err := c.Agents.Explain(t.Context(), "denied", 1)
+	must(t, err)
+	return explanation.Episodes
 }
 
 // runContinues uses the real clock, so it checks the agent's lifetime total and not its budget.
@@ -233,7 +312,8 @@ func decode(text string) (v any) {
 
 // transient are the members of answers that depend on the time, or on the node that answers.
 var transient = []string{
-	"node", "origins", "staleness_ms", "reset_ms", "forecast", "exhausted_at",
+	"node", "origins", "staleness_ms", "reset_ms", "next_token_ms", "forecast", "exhausted_at",
+	"overshoot_bound",               // an estimate from the recent rates of peers, which falls and rises with the time
 	"would_allow", "retry_after_ms", // a node without its peers has no rights to a strict limit
 }
 

@@ -4,10 +4,7 @@ package upgrade
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
-	"strings"
 	"testing"
 
 	"github.com/openclaw/clawd/client"
@@ -53,6 +50,13 @@ func (m *meter) expectBill(nodes ...*cluster.Node) {
 	}
 }
 
+// putPrice gives the calls of a meter their price.
+func putPrice(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	must(t, failure(n.Client.Prices.Put(t.Context(), fromJSON[client.Price](t,
+		`{"model":"m","currency":"USD","effective_from":"2020-01-01T00:00:00Z","input_per_million":"1","output_per_million":"1"}`))))
+}
+
 func TestBillsLastThroughTheChangeOfTheFormats(t *testing.T) {
 	t.Parallel()
 	before, now := binaries(t, lastRelease(t))
@@ -62,9 +66,8 @@ func TestBillsLastThroughTheChangeOfTheFormats(t *testing.T) {
 	must(t, err)
 	b, err := f.Add("b")
 	must(t, err)
-	must(t, f.StartAll(within(t)))
-	must(t, failure(a.Client.Prices.Put(t.Context(), fromJSON[client.Price](t,
-		`{"model":"m","currency":"USD","effective_from":"2020-01-01T00:00:00Z","input_per_million":"1","output_per_million":"1"}`))))
+	must(t, f.StartAllBeforeTheUpgrade(within(t)))
+	putPrice(t, a)
 	restart := func(n *cluster.Node, binary string) {
 		must(t, failure(cluster.Converged(within(t), a, b)))
 		must(t, n.Kill())
@@ -76,15 +79,13 @@ func TestBillsLastThroughTheChangeOfTheFormats(t *testing.T) {
 	m.settle(a, m.reserve(a, "1"))
 
 	restart(a, now)
-	if err := a.Client.Cluster.FinishUpgrade(t.Context()); !errors.Is(err, client.ErrConflict) || !strings.Contains(err.Error(), "member b") {
-		t.Fatalf("beside the last release, the upgrade is finished: %v", err)
-	}
 	m.settle(a, m.reserve(a, "2"))
 	m.expectBill(a, b)
 
-	restart(b, now)
-	ofOldFormats := m.reserve(b, "old")
+	// The member of the last release follows the change.
+	ofOldFormats := m.reserve(a, "old")
 	must(t, f.FinishUpgrade(t.Context()))
+	awaitCompact(t, b.Client)
 	compact := m.reserve(a, "compact")
 	if compact[0] != 'u' || ofOldFormats[0] == 'u' {
 		t.Fatalf("the reservations are %s before the change and %s after it", ofOldFormats, compact)
@@ -107,41 +108,54 @@ func TestBillsLastThroughTheChangeOfTheFormats(t *testing.T) {
 	}
 	m.expectBill(a, b)
 
-	// The last release refuses the store instead of showing too small a bill, and leaves it whole.
-	must(t, b.Stop())
-	b.SetBinary(before)
-	must(t, b.Launch())
-	if code, err := b.Ended(within(t)); err != nil || code == 0 || !strings.Contains(b.Log(), "schema 6 is not supported") {
-		t.Fatalf("the rollback ends with %d, %v", code, err)
+	restart(b, now)
+	m.settle(b, m.reserve(b, "4"))
+	for _, n := range f.Nodes() {
+		restart(n, before)
+		m.settle(n, m.reserve(n, "after the rollback of "+n.Name))
+		m.expectBill(a, b)
 	}
-	b.SetBinary(now)
-	must(t, b.Start(within(t)))
-	m.expectBill(b)
 }
 
-func TestANewClusterRefusesAMemberOfTheLastRelease(t *testing.T) {
+func TestANewClusterAcceptsAMemberOfTheLastRelease(t *testing.T) {
 	t.Parallel()
 	before, now := binaries(t, lastRelease(t))
-	f := cluster.New(now, t.TempDir())
+	f, m := cluster.New(now, t.TempDir()), meter{t: t}
 	t.Cleanup(func() { end(t, f) })
 	a, err := f.Add("a")
 	must(t, err)
-	must(t, f.StartAll(within(t)))
 	b, err := f.Add("b")
 	must(t, err)
 	b.SetBinary(before)
-	must(t, b.Launch())
-	const cause = "cannot read the formats"
-	must(t, cluster.Until(within(t), func(context.Context) error {
-		if status := get(t, a.Client, "/readyz?verbose"); !strings.Contains(status, cause) || !strings.Contains(b.Log(), cause) {
-			return fmt.Errorf("the status is %s", status)
+	must(t, f.StartAll(within(t)))
+	putPrice(t, a)
+	must(t, failure(cluster.Converged(within(t), a, b)))
+	for _, n := range f.Nodes() {
+		if !isCompact(t, n.Client) {
+			t.Errorf("%s writes the old formats", n.Name)
 		}
-		return nil
-	}))
-	answer, err := http.Get("http://" + b.HTTP + "/readyz")
-	must(t, err)
-	must(t, answer.Body.Close())
-	if answer.StatusCode == http.StatusOK {
-		t.Error("the refused member is ready")
+		m.settle(n, m.reserve(n, n.Name))
 	}
+	m.expectBill(a, b)
+}
+
+// The old formats exist for release 0.9.0, which only the long form builds.
+func TestReleasesReadTheBillsOfAnUnfinishedUpgrade(t *testing.T) {
+	forReleasesSince(t, compactRelease-1, func(t *testing.T, r release) {
+		before, now := binaries(t, r)
+		f, m := cluster.New(now, t.TempDir()), meter{t: t}
+		t.Cleanup(func() { end(t, f) })
+		n, err := f.Add("a")
+		must(t, err)
+		must(t, f.StartAllBeforeTheUpgrade(within(t)))
+		putPrice(t, n)
+		m.settle(n, m.reserve(n, "settled"))
+		open := m.reserve(n, "open")
+
+		must(t, n.Stop())
+		n.SetBinary(before)
+		must(t, n.Start(within(t)))
+		m.settle(n, open)
+		m.expectBill(n)
+	})
 }

@@ -34,20 +34,21 @@ type recorder struct {
 
 // steps has a function for each release that added a format. It writes data in that format.
 var steps = map[int]func(*recorder){
-	1: (*recorder).writeBillsAndValues,
-	2: (*recorder).writeStrictLimits,
-	3: (*recorder).writeCreditAndSets,
-	4: (*recorder).writeTeams,
-	5: (*recorder).writeHistories,
-	6: (*recorder).writeSuspensions,
-	8: (*recorder).writeAssignments,
-	9: (*recorder).writePastPlans,
+	1:  (*recorder).writeBillsAndValues,
+	2:  (*recorder).writeStrictLimits,
+	3:  (*recorder).writeCreditAndSets,
+	4:  (*recorder).writeTeams,
+	5:  (*recorder).writeHistories,
+	6:  (*recorder).writeSuspensions,
+	8:  (*recorder).writeAssignments,
+	9:  (*recorder).writePastPlans,
+	10: (*recorder).writeWindowsAndWaivers,
 }
 
-// Each release has a data set. With -record, the test writes the set of that release first.
+// Each release has a data set. With -record, the test writes the sets of that release first.
 func TestRecord(t *testing.T) {
-	for _, r := range allReleases(t) {
-		archive := filepath.Join("testdata", r.version+".tar.gz")
+	for _, r := range allDataSets(t) {
+		archive := r.archive()
 		if r.version == *record {
 			dir := t.TempDir()
 			recordDataSet(t, r, dir)
@@ -60,9 +61,9 @@ func TestRecord(t *testing.T) {
 	}
 }
 
-func recordDataSet(t *testing.T, r release, dir string) {
-	rec := &recorder{T: t, release: r, binary: binaryOf(t, r)}
-	f := cluster.New(rec.binary, t.TempDir(), "--cluster", clusterName(r), "--admin-key-file", writeAdminKey(t))
+func recordDataSet(t *testing.T, r origin, dir string) {
+	rec := &recorder{T: t, release: r.founder, binary: binaryOf(t, r.founder)}
+	f := cluster.New(rec.binary, t.TempDir(), "--cluster", clusterName(r.release), "--admin-key-file", writeAdminKey(t))
 	t.Cleanup(func() { end(t, f) })
 	for _, name := range members {
 		n, err := f.Add(name)
@@ -75,6 +76,9 @@ func recordDataSet(t *testing.T, r release, dir string) {
 	rec.cluster = f
 	rec.client = nodes[0].Client
 	for number := 1; number <= r.number; number++ {
+		if number > rec.number {
+			rec.upgradeTo(r.release)
+		}
 		if step := steps[number]; step != nil {
 			step(rec)
 		}
@@ -86,6 +90,9 @@ func recordDataSet(t *testing.T, r release, dir string) {
 	recorded := recording{Answers: make(map[string]string), Hold: rec.hold}
 	for _, path := range rec.paths {
 		recorded.Answers[path] = get(t, rec.client, path)
+	}
+	if r.number >= compactRelease {
+		recorded.Episodes = episodesOf(t, rec.client)
 	}
 	rec.backUp(filepath.Join(dir, "backup"))
 	must(t, nodes[2].Kill())
@@ -156,6 +163,16 @@ func (r *recorder) restart(n *cluster.Node) {
 	must(r.T, n.Stop())
 	must(r.T, n.Start(within(r.T)))
 	must(r.T, r.cluster.Assembled(within(r.T), r.cluster.Nodes()...))
+}
+
+// upgradeTo makes a rolling upgrade, and does not finish it.
+func (r *recorder) upgradeTo(next release) {
+	r.release = next
+	r.binary = binaryOf(r.T, next)
+	for _, n := range r.cluster.Nodes() {
+		n.SetBinary(r.binary)
+		r.restart(n)
+	}
 }
 
 func (r *recorder) backUp(path string) {
@@ -295,4 +312,43 @@ func (r *recorder) writePastPlans() {
 	r.forget("/v1/agents/paused") // its default bucket refills
 	r.assign(client.Assignment{Agent: "returned", Policy: "trial"})
 	r.reserve(client.WithIdempotencyKey(r.Context(), "clawd-retry:packed"), "customer", 10)
+}
+
+// writeWindowsAndWaivers also leaves named limits, an episode of denials, a pool that learns, and a
+// metered call in the formats of the cluster's schema.
+func (r *recorder) writeWindowsAndWaivers() {
+	t, ctx, c := r.T, r.Context(), r.client
+	for _, algorithm := range []string{"sliding-window", "fixed-window"} {
+		r.putPolicy(fmt.Sprintf(`"name":%q,"capacity":100,"interval_seconds":86400,"algorithm":%[1]q`, algorithm))
+		r.consume(algorithm, 7)
+	}
+	for _, limit := range []string{
+		`{"name":"export","capacity":5,"interval_seconds":86400,"algorithm":"sliding-window"}`,
+		`{"name":"search","capacity":50,"refill_rate":1,"interval_seconds":86400}`,
+	} {
+		decision, err := c.Agents.ConsumeInline(ctx, "named", 4, fromJSON[client.InlinePolicy](t, limit))
+		must(t, err)
+		must(t, decision.Err())
+	}
+
+	r.putPolicy(`"name":"waived","capacity":10,` + monthly)
+	must(t, failure(c.Enforcement.TurnOff(ctx, client.EnforcementOffRequest{
+		ForSeconds: 3600, Policies: []string{"waived"}, Reason: "a wrong limit",
+	})))
+	r.consume("waived", 8) // the three calls exceed the limit
+
+	r.putPolicy(`"name":"denied","capacity":10,` + monthly)
+	r.consume("denied", 3)
+	must(t, failure(cluster.Converged(within(t), r.cluster.Nodes()...)))
+	for range 2 {
+		if decision, err := c.Agents.Consume(ctx, "denied", 3); err != nil || decision.Allowed {
+			t.Fatalf("a call above the limit gets %+v, %v", decision, err)
+		}
+	}
+
+	must(t, failure(c.Pools.Put(ctx, client.Pool{Name: "api", Upstream: "api", LearnSlots: true})))
+	id := r.reserve(client.WithIdempotencyKey(ctx, "clawd-retry:metered"), "bot-0", 20)
+	usage := client.HoldUsage{Model: "flat", Usage: meteredUsage}
+	must(t, failure(c.Holds.SettleWith(ctx, id, client.Settlement{Usage: &usage})))
+	r.ask("/v1/agents/named", "/v1/enforcement", "/v1/pools")
 }

@@ -4,7 +4,6 @@ package upgrade
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -31,7 +30,7 @@ func callRedis(ctx context.Context, addr string, args ...string) string {
 	return strings.ReplaceAll(strings.TrimSuffix(string(replies), "\r\n+OK\r\n"), "\r\n", " ")
 }
 
-func TestRedisScriptsGoToDecidingNodesAfterTheLastUpgrade(t *testing.T) {
+func TestRedisScriptsGoToDecidingNodesOfBothReleases(t *testing.T) {
 	t.Parallel()
 	before, now := binaries(t, lastRelease(t))
 	f, ctx := cluster.New(now, t.TempDir()), within(t)
@@ -43,9 +42,8 @@ func TestRedisScriptsGoToDecidingNodesAfterTheLastUpgrade(t *testing.T) {
 		must(t, failure(f.Add(name, "--redis-addr", addr)))
 		addrs = append(addrs, addr)
 	}
-	old := f.Nodes()[1]
-	old.SetBinary(before)
-	must(t, f.StartAllBeforeTheUpgrade(ctx))
+	f.Nodes()[1].SetBinary(before)
+	must(t, f.StartAll(ctx))
 	expect := func(want, addr string, args ...string) {
 		t.Helper()
 		if got := callRedis(ctx, addr, args...); !strings.Contains(got, want) {
@@ -59,21 +57,7 @@ func TestRedisScriptsGoToDecidingNodesAfterTheLastUpgrade(t *testing.T) {
 			key := fmt.Sprint(addr, "/", i)
 			expect("+OK", addr, "SET", key, "mine", "NX")
 			expect("$4 mine", addr, "GETDEL", key)
-			expect("overwrites a value that it has read", addr, "EVAL", bucket, "1", key)
 		}
-	}
-
-	must(t, old.Stop())
-	old.SetBinary(now)
-	must(t, old.Start(ctx))
-	must(t, f.Assembled(ctx, f.Nodes()...))
-	must(t, cluster.Until(ctx, func(ctx context.Context) error {
-		if reply := callRedis(ctx, addrs[0], "EVAL", bucket, "1", "probe"); reply[0] != ':' {
-			return errors.New(reply)
-		}
-		return nil
-	}))
-	for i := range keys {
 		key := fmt.Sprint("bucket", i)
 		expect(":9", addrs[0], "EVAL", bucket, "1", key)
 		expect(":8", addrs[1], "EVAL", bucket, "1", key)

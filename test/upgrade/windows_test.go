@@ -3,7 +3,6 @@
 package upgrade
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/openclaw/clawd/client"
@@ -11,8 +10,7 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// After a rollback, the last release applies a window as a token bucket of the same rate.
-func TestAWindowWaitsForTheUpgradeAndStillLimitsAfterARollback(t *testing.T) {
+func TestWindowsLimitBesideTheLastReleaseAndAfterARollback(t *testing.T) {
 	before, now := binaries(t, lastRelease(t))
 	f, ctx := cluster.New(before, t.TempDir()), within(t)
 	t.Cleanup(func() { end(t, f) })
@@ -36,15 +34,13 @@ func TestAWindowWaitsForTheUpgradeAndStillLimitsAfterARollback(t *testing.T) {
 	named := client.InlinePolicy{Capacity: 5, IntervalSeconds: ratelimit.Whole(86400), Algorithm: ratelimit.SlidingWindow, Name: "export"}
 
 	restart(a, now)
-	if _, err := a.Client.Policies.Put(ctx, window); err == nil || !strings.Contains(err.Error(), "would apply a window as a token bucket") {
-		t.Fatalf("a window beside the last release: %v", err)
-	}
-	must(t, failure(a.Client.Agents.ConsumeInline(ctx, "user", 4, named))) // the old member must accept its row
-
-	restart(b, now)
+	must(t, failure(a.Client.Agents.ConsumeInline(ctx, "user", 4, named)))
 	must(t, failure(a.Client.Policies.Put(ctx, window)))
 	must(t, failure(a.Client.Agents.Consume(ctx, "bot", 8)))
 	must(t, failure(cluster.Converged(ctx, a, b)))
+	checkUsage(b)
+
+	restart(b, now)
 	for _, binary := range []string{before, now} {
 		for _, n := range f.Nodes() {
 			restart(n, binary)
