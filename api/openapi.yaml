@@ -505,7 +505,7 @@ paths:
       description: |
         Calls pass although they exceed a limit, and are still counted and billed. Stops, limits of 0, allowed models and pools stay
         in force. So do strict limits, limits of money and prepaid credit, unless `also` names them. When the time is over, each rate
-        limit that was off starts full. A repeated call replaces the time. The answer is 409 while a node runs release 0.9.0.
+        limit that was off starts full. A repeated call replaces the time.
       requestBody:
         required: true
         content:
@@ -2637,9 +2637,9 @@ paths:
     post:
       operationId: finishUpgrade
       tags: [cluster]
-      summary: Make the cluster write the formats of this release, which ends the possibility of a rollback.
+      summary: Make the cluster write the compact formats, which ends the possibility of a rollback to 0.9.0.
       description: |
-        The node answers 409 while a member runs release 0.9.0, or is absent and may do so. A repetition changes nothing.
+        The node answers 409 while a member runs release 0.9.0 or an older one. A repetition changes nothing.
       responses:
         "204":
           description: This node writes the new formats, and the other members follow it.
@@ -4547,8 +4547,7 @@ components:
           description: |
             The pool learns how many requests of middlewares may be open at once, as with `--capacity auto`. Without
             `max_queue_delay_ms`, those requests wait for 500 ms. The field needs `upstream`, and you cannot combine it with
-            `max_calls` or `models`. While any node of the cluster runs release 0.9.0, storing such a pool fails with status
-            409.
+            `max_calls` or `models`.
         lend_all: { type: boolean, description: "By default, the queue keeps some capacity free for agents that call rarely, such as chats. With this field, any call can use that capacity." }
     Turn:
       type: object
@@ -6271,7 +6270,7 @@ components:
         name: { type: string }
         self: { type: string, description: "Name of this node. An edge node returns the view of its home, which is the first member." }
         unpriced_usage: { type: integer, format: int64, description: "Usage events that this node has recorded without a price since its start." }
-        upgrade_unfinished: { type: boolean, description: "This node still writes the formats of release 0.9.0, so that a rollback is possible. See `finishUpgrade`." }
+        upgrade_unfinished: { type: boolean, description: "This node still writes the formats of release 0.9.0, so that a rollback to it is possible. See `finishUpgrade`." }
         members:
           type: array
           items: { $ref: "#/components/schemas/Member" }

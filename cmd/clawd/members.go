@@ -120,13 +120,13 @@ func (c *cli) membersLeaveCommand() *cobra.Command {
 func (c *cli) membersFinishUpgradeCommand() *cobra.Command {
 	return c.nodeCommand(&cobra.Command{
 		Use:   "finish-upgrade",
-		Short: "Switch an upgraded cluster to the formats of this release",
-		Long: `Switch an upgraded cluster to the formats of this release, in which a metered
-call costs less. Release 0.9.0 cannot read them, so you cannot roll back
-afterwards. Run the command once, against any node.
+		Short: "Switch a cluster from the formats of 0.9.0 to the compact ones",
+		Long: `Switch a cluster from the formats of 0.9.0 to the compact ones, in which a
+metered call costs less. Afterwards, you can still roll back to 0.10.0, but not
+to 0.9.0. Run the command once, against any node.
 
-It refuses while a member runs 0.9.0, or is absent and may do so. A cluster that
-this release has founded uses the new formats already.`,
+It refuses while a member runs 0.9.0 or an older release. A cluster that 0.10.0
+or a later release has founded uses the compact formats already.`,
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, _ []string) error {
 			if err := cl.Cluster.FinishUpgrade(ctx); err != nil {
 				return err
