@@ -169,6 +169,11 @@ func AppendGroupResetName(b []byte, policy string) []byte {
 
 var groupReset = strings.Repeat("/", MaxNameBytes+1)
 
+// ObjectsTenant is the tenant in whose store the nodes record the objects at providers, such as files
+// and message batches. Its name has a control character, so that no caller can have or create this
+// tenant. It is the only such name that the key of a register may contain.
+const ObjectsTenant = "\tobjects"
+
 // RegisterKey identifies a register: space tenant 0x00 name. Registers of the whole cluster have no
 // tenant. With an empty Name, Encode returns the prefix of all registers of the tenant.
 type RegisterKey struct {
@@ -207,7 +212,7 @@ func ParseRegisterKey(s string) (RegisterKey, error) {
 	if !found {
 		return RegisterKey{}, fmt.Errorf("%w: no tenant", ErrBadKey)
 	}
-	if tenant != "" {
+	if tenant != "" && tenant != ObjectsTenant {
 		if err := ValidName(tenant); err != nil {
 			return RegisterKey{}, fmt.Errorf("%w: tenant: %w", ErrBadKey, err)
 		}

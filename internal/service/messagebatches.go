@@ -8,6 +8,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/feature/billing"
 	"github.com/openclaw/clawd/internal/service/translate"
@@ -22,7 +23,7 @@ func batchKey(tenant, id string) string { return "batch/" + objectKey(tenant+"\n
 
 // MessageBatch implements api.MessageBatches.
 func (s *Service) MessageBatch(ctx context.Context, tenant, id string) (b wire.MessageBatch, err error) {
-	record, err := s.Store.GetKey(ctx, objectsTenant, batchKey(tenant, id))
+	record, err := s.Store.GetKey(ctx, crdt.ObjectsTenant, batchKey(tenant, id))
 	if errors.Is(err, api.ErrNotFound) {
 		return b, fmt.Errorf("%w: no record of the batch %q", api.ErrNotFound, id)
 	}
@@ -55,7 +56,7 @@ func (s *Service) PutMessageBatch(ctx context.Context, tenant, id string, b *wir
 	}
 	// The bill is complete. Without the mark, the next reader only repeats it, which changes nothing.
 	value, _ := json.Marshal(stored) // It has only texts and numbers.
-	_, _ = s.Store.PutKey(ctx, api.Put{Tenant: objectsTenant, Key: batchKey(tenant, id), Value: value, TTL: billing.BatchLife})
+	_, _ = s.Store.PutKey(ctx, api.Put{Tenant: crdt.ObjectsTenant, Key: batchKey(tenant, id), Value: value, TTL: billing.BatchLife})
 	return stored, nil
 }
 
@@ -73,7 +74,7 @@ func (s *Service) recordBatch(ctx context.Context, tenant, id string, b wire.Mes
 	if err := s.recordFirst(ctx, ofHold, []byte(id), billing.BatchLife); err != nil {
 		return b, err
 	}
-	first, err := s.Store.GetKey(ctx, objectsTenant, ofHold)
+	first, err := s.Store.GetKey(ctx, crdt.ObjectsTenant, ofHold)
 	if err != nil {
 		return b, err
 	}

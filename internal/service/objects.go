@@ -8,11 +8,8 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/crdt"
 )
-
-// objectsTenant has the records of the objects at providers in its store. No key can belong to it, because the API refuses names with control
-// characters.
-const objectsTenant = "\tobjects"
 
 // objectTimeout is how long the creation of an object waits for other nodes to learn its owner.
 const objectTimeout = time.Second
@@ -25,7 +22,7 @@ func objectKey(id string) string {
 
 // ObjectOwner implements sidecar.Objects.
 func (s *Service) ObjectOwner(ctx context.Context, id string) (string, error) {
-	record, err := s.Store.GetKey(ctx, objectsTenant, objectKey(id))
+	record, err := s.Store.GetKey(ctx, crdt.ObjectsTenant, objectKey(id))
 	if errors.Is(err, api.ErrNotFound) {
 		return api.DefaultTenant, nil
 	}
@@ -37,22 +34,29 @@ func (s *Service) RecordObject(ctx context.Context, id, tenant string, lifetime 
 	return s.recordFirst(ctx, objectKey(id), []byte(tenant), lifetime)
 }
 
-// recordFirst stores a record unless its key has one.
+// recordFirst stores a record unless its key has one. Another node may decide that, and this node
+// then waits until it can read the key's record itself.
 func (s *Service) recordFirst(ctx context.Context, key string, value []byte, lifetime time.Duration) error {
-	_, err := s.Store.PutKey(ctx, api.Put{Tenant: objectsTenant, Key: key, Value: value, TTL: lifetime, Cond: api.Condition{NoneMatch: []string{"*"}}})
-	if errors.Is(err, api.ErrPrecondition) {
-		return nil
+	session, err := s.Store.BeginSession(ctx, "")
+	if err != nil {
+		return err
+	}
+	ifNew := api.Condition{NoneMatch: []string{"*"}}
+	_, err = s.Store.PutKey(session, api.Put{Tenant: crdt.ObjectsTenant, Key: key, Value: value, TTL: lifetime, Cond: ifNew})
+	if err != nil && !errors.Is(err, api.ErrPrecondition) {
+		return err
 	}
 	if err == nil && s.Store.Clustered() && s.Store.CheckReplicas(api.ReplicasAll) == nil {
 		// The next call of the program may reach another node. A node that is late gets the record with the next push.
-		_, _ = s.Store.AwaitReplicas(ctx, api.ReplicasAll, s.Store.FarTimeout(objectTimeout))
+		_, _ = s.Store.AwaitReplicas(session, api.ReplicasAll, s.Store.FarTimeout(objectTimeout))
 	}
+	_, err = s.Store.BeginSession(ctx, session.Position())
 	return err
 }
 
 // ForgetObject implements sidecar.Objects.
 func (s *Service) ForgetObject(ctx context.Context, id string) error {
-	err := s.Store.DeleteKey(ctx, objectsTenant, objectKey(id), api.Condition{})
+	err := s.Store.DeleteKey(ctx, crdt.ObjectsTenant, objectKey(id), api.Condition{})
 	if errors.Is(err, api.ErrNotFound) {
 		return nil
 	}
