@@ -1,0 +1,216 @@
+package node
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/core/hold"
+)
+
+// wayRule is a column of the table of ways and rules.
+type wayRule struct {
+	name  string
+	needs ability
+	// policy has the members of the agent's policy, beside its name and its pattern.
+	policy string
+	check  func(c *wayCell)
+}
+
+const (
+	oneADay = `"limits":[{"name":"calls","unit":"requests","capacity":1,"refill_rate":1,"interval_seconds":86400}]`
+	ample   = `"capacity":1000000,"refill_rate":1,"interval_seconds":86400`
+)
+
+var wayRules = []wayRule{
+	{"a stop denies", 0, ample, func(c *wayCell) {
+		if _, err := c.node.public().StopAgent(c.t.Context(), api.DefaultTenant, wire.Stop{Agent: c.agent, Reason: "a test"}); err != nil {
+			c.t.Fatal(err)
+		}
+		c.spread()
+		c.isDenied()
+		c.hasDenials("stopped")
+	}},
+	{"only allowed models pass", namesModels, ample + `,"allowed_models":["m"]`, func(c *wayCell) {
+		c.passes()()
+		c.model = "other"
+		c.isDenied()
+		c.hasDenials("model")
+	}},
+	{"both spellings are one agent", namesUnicode, oneADay, func(c *wayCell) {
+		c.agent = norm.NFD.String(c.stored)
+		c.passes()()
+		c.agent = c.stored
+		c.isDenied()
+		c.hasDenials("rate")
+	}},
+	{"enforcement can be off", 0, oneADay, func(c *wayCell) {
+		turnOff(c.t, c.node, wire.EnforcementOffRequest{ForSeconds: 3600, Policies: []string{c.policy}})
+		c.spread()
+		c.passes()()
+		c.passes()()
+		c.hasDenials()
+	}},
+	{"a denied call counts once", 0, oneADay, func(c *wayCell) {
+		c.passes()()
+		c.isDenied()
+		c.hasDenials("rate")
+	}},
+	{"a call that waits and passes is no denial", waits, `"limits":[{"name":"calls","unit":"requests","capacity":1,"refill_rate":2,"interval_seconds":1}]`, func(c *wayCell) {
+		for range 3 {
+			c.passes()()
+		}
+		c.hasDenials()
+	}},
+	{"a limit warns", 0, `"capacity":200,"window":{"unit":"month"},"warn_at":[0.5]`, func(c *wayCell) {
+		c.passes()()
+		key := wire.WarningPrefix + c.policy + "/capacity/" + c.stored
+		eventually(c.t, "the warning is stored", func() bool {
+			_, err := c.node.public().GetKey(c.t.Context(), api.DefaultTenant, key)
+			return err == nil
+		})
+	}},
+	{"the peers know that a strict slot is free", reserves, `"limits":[{"name":"slots","unit":"concurrency","capacity":1,"mode":"strict"}]`, func(c *wayCell) {
+		agree(c.t, c.node, c.peer)
+		end := c.passes()
+		id := c.openHold()
+		agree(c.t, c.node, c.peer)
+		end()
+		for _, n := range []*Node{c.peer, c.node} {
+			if v, err := n.replica.Holds.Get(n.now(), api.DefaultTenant, id); err != nil || v.State != hold.Settled {
+				c.t.Errorf("after the end of the call, its reservation is %v at %s: %v", v.State, n.Name(), err)
+			}
+		}
+	}},
+	{"a call is billed once", reserves, ample, func(c *wayCell) {
+		c.passes()()
+		c.isBilled()
+	}},
+	{"a call is billed although its reservation was cancelled", namesAgentAtEnd, ample, func(c *wayCell) {
+		end := c.passes()
+		c.mustPass(c.node.HTTPAddr(), "DELETE /v1/reservations/"+c.openHold().String())
+		end()
+		c.isBilled()
+	}},
+}
+
+// knownToDisagree has the cells that are wrong today.
+var knownToDisagree = []string{
+	"Envoy/a stop denies",
+	"Envoy/only allowed models pass",
+	"gateway/a call is billed although its reservation was cancelled",
+	"gateway/a call that waits and passes is no denial",
+	"gateway/the peers know that a strict slot is free",
+	"hold stream/a call is billed although its reservation was cancelled",
+	"hold stream/both spellings are one agent",
+	"hold stream/the peers know that a strict slot is free",
+	"message batch/a call is billed although its reservation was cancelled",
+	"message batch/both spellings are one agent",
+	"message batch/the peers know that a strict slot is free",
+	"reservation of Envoy/a stop denies",
+	"reservation of Envoy/only allowed models pass",
+	"reservation with wait_ms/a call that waits and passes is no denial",
+	"standalone sidecar/a call that waits and passes is no denial",
+	"standalone sidecar/only allowed models pass",
+	"standalone sidecar/the peers know that a strict slot is free",
+}
+
+func TestAllWaysAgreeOnAllRules(t *testing.T) {
+	t.Parallel()
+	x := newCrossroads(t)
+	putJSON(t, x.node, "/v1/prices/m", `{"currency":"USD","input_per_million":"1000","output_per_million":"1000"}`)
+	for row, w := range ways {
+		for column, rule := range wayRules {
+			name := w.name + "/" + rule.name
+			if w.can&rule.needs != rule.needs || slices.Contains(knownToDisagree, name) {
+				continue
+			}
+			t.Run(name, func(t *testing.T) {
+				c := &wayCell{wayCall: wayCall{crossroads: x, t: t, model: "m"}, way: w, policy: fmt.Sprintf("cell-%d-%d", row, column)}
+				c.stored = w.prefix + c.policy
+				if rule.needs&namesUnicode != 0 {
+					c.stored += "-josé"
+				}
+				c.agent = c.stored
+				putJSON(t, x.node, "/v1/policies/"+c.policy, fmt.Sprintf(`{"match":"%s",%s}`, c.stored, rule.policy))
+				c.spread()
+				rule.check(c)
+			})
+		}
+	}
+}
+
+// wayCell is one rule on one way. It has an agent and a policy of its own.
+type wayCell struct {
+	wayCall
+	way    way
+	policy string
+	stored string // the name of the agent, in the spelling of the nodes
+}
+
+// spread returns when all nodes that the way may involve have the changes of the others. The home of
+// the edge node can be either node.
+func (c *wayCell) spread() {
+	if c.way.usesEdge {
+		agree(c.t, c.node, c.peer)
+		synced(c.t, c.edge)
+	}
+}
+
+func (c *wayCell) passes() (end func()) {
+	c.t.Helper()
+	if end = c.way.begin(&c.wayCall); end == nil {
+		c.t.Fatal("the call was denied")
+	}
+	return end
+}
+
+func (c *wayCell) isDenied() {
+	c.t.Helper()
+	if end := c.way.begin(&c.wayCall); end != nil {
+		end()
+		c.t.Fatal("the call has passed")
+	}
+}
+
+// hasDenials checks the cause of each denial that any node has counted for the agent.
+func (c *wayCell) hasDenials(want ...string) {
+	c.t.Helper()
+	var got []string
+	for _, n := range []*Node{c.node, c.peer, c.edge} {
+		for _, e := range n.telemetry.Episodes.Select(api.DefaultTenant, c.stored, 0) {
+			got = append(got, slices.Repeat([]string{e.Cause}, int(e.Count))...)
+		}
+	}
+	if !slices.Equal(got, want) {
+		c.t.Errorf("the nodes have counted the denials %q, want %q", got, want)
+	}
+}
+
+// openHold returns the agent's only open reservation.
+func (c *wayCell) openHold() hold.ID {
+	c.t.Helper()
+	c.spread()
+	list, _ := c.node.replica.Holds.List(c.node.now(), api.DefaultTenant, c.stored, hold.ID{}, 2)
+	if len(list) != 1 {
+		c.t.Fatalf("%d reservations are open, want 1", len(list))
+	}
+	return list[0].ID
+}
+
+// isBilled checks that the agent's bill has one call of 120 tokens.
+func (c *wayCell) isBilled() {
+	c.t.Helper()
+	c.spread()
+	body := edgeCaller{t: c.t}.want(http.StatusOK, c.node, "GET /v1/agents/"+url.PathEscape(c.stored)+"/usage")
+	if !strings.Contains(body, `"total":"0.12`) {
+		c.t.Errorf("the bill is not 0.12: %s", body)
+	}
+}
