@@ -16,7 +16,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/net/fastpath"
-	"github.com/openclaw/clawd/internal/service"
+	"github.com/openclaw/clawd/internal/service/decide"
 	"github.com/openclaw/clawd/internal/service/edgenode"
 	"github.com/openclaw/clawd/storage"
 )
@@ -71,7 +71,7 @@ func (n *Node) openEdge(ctx context.Context) (err error) {
 	}
 	n.makeGroup(ctx)
 	n.makeProcess()
-	limiter := service.Edge{Local: &n.served.Public}
+	limiter := decide.Edge{Local: func() *decide.Decider { return n.service.Decider }}
 	limiter.Node = edge.NewNode(edge.Options{
 		Session: uint64(n.id.run), Self: edge.Self{Name: n.id.name, HTTP: n.advertise.http, Version: o.Version},
 		Grace: o.Edge.Grace, MaxBuckets: o.HotAgents, Defaults: peering.DefaultsHash(o.DefaultPolicy),
@@ -137,10 +137,10 @@ func (n *Node) fastHandler(o api.Options) (fastpath.Handler, error) {
 	return api.NewFastPath(o)
 }
 
-// edgePublic is the backend of an edge node. The methods of service.Edge take the place of those of a full node.
+// edgePublic is the backend of an edge node. The methods of decide.Edge take the place of those of a full node.
 type edgePublic struct {
 	*public
-	service.Edge
+	decide.Edge
 	role *edgenode.Role
 }
 

@@ -32,7 +32,7 @@ func (s *Service) Explain(_ context.Context, q *ratelimit.Request) (wire.Agent, 
 	if err != nil {
 		return wire.Agent{}, translate.Error(err)
 	}
-	s.warn(q, &v.Decision, false)
+	s.Warn(q, &v.Decision, false)
 	for i := range v.Decision.Limits {
 		s.Statements.CorrectForecast(q, &v.Decision.Limits[i])
 	}
@@ -275,22 +275,4 @@ func millisUp(d time.Duration) int64 {
 		return int64(ratelimit.Never / time.Millisecond)
 	}
 	return int64((d + time.Millisecond - 1) / time.Millisecond)
-}
-
-// Peek returns what a call would get now. It takes nothing and leaves no trace of the agent.
-func (s *Service) Peek(_ context.Context, q *ratelimit.Request) (ratelimit.Decision, error) {
-	v, err := s.replica.Explain(s.Now(), q)
-	if err != nil {
-		return ratelimit.Decision{}, translate.Error(err)
-	}
-	if v.Plan != nil {
-		return v.Decision, nil
-	}
-	return v.Buckets[0].Decision, nil
-}
-
-// Peek is Service.Peek for any spelling of the agent's name.
-func (p Public) Peek(ctx context.Context, q *ratelimit.Request) (ratelimit.Decision, error) {
-	q.Agent = p.Spelling(q.Tenant, q.Agent)
-	return p.Service.Peek(ctx, q)
 }

@@ -8,15 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zeebo/xxh3"
-
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/cluster/denial"
 	"github.com/openclaw/clawd/internal/cluster/episode"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/format/shell"
+	"github.com/openclaw/clawd/internal/service/decide"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
@@ -25,69 +21,13 @@ import (
 // maxEpisodes bounds the episodes of one agent in an explanation. One limit can cause 672 in seven days.
 const maxEpisodes = 1000
 
-// inlineParts are the parts of the table of episodes for limits that callers send. Callers can name
-// any number of limits, so a hash of the name selects the part.
-var inlineParts = func() (parts [16]string) {
-	for i := range parts {
-		parts[i] = fmt.Sprint(ratelimit.SourceInline, "/", i)
-	}
-	return parts
-}()
-
-// expiredPart is the part of the table of episodes for expired reservations.
-const expiredPart = "/expired"
-
-// recordEpisode adds a denial to the episodes of its agent, and to the access log. deleted is the
-// last deletion of the agent, or 0.
-func (s *Service) recordEpisode(now crdt.Instant, q *ratelimit.Request, d *ratelimit.Decision, deleted crdt.HLC) {
-	key := episode.Key{
-		Tenant: q.Tenant, Agent: q.Agent, Policy: d.Policy, Limit: d.Policy, Cause: denial.Rows[d.Cause].Name,
-		Deleted: deleted,
-	}
-	switch {
-	case d.Cause == ratelimit.CauseStopped:
-		key.Limit = ""
-	case d.Pool != "":
-		key.Limit = d.Pool
-	case d.Binding != nil:
-		key.Policy = d.Binding.Policy
-	case inlineApplied(q, d) && q.Inline.Name != "":
-		key.Policy, key.Limit = inlineParts[xxh3.HashString(q.Inline.Name)%uint64(len(inlineParts))], q.Inline.Name
-	}
-	s.Telemetry.Episodes.Add(&episode.Episode{Key: key, First: now.Wall, Last: now.Wall, Count: 1})
-	if s.LogsDenials {
-		s.Logger.Info("denied", "tenant", q.Tenant, "agent", access.Mask(q.Agent), "limit", key.Limit, "cause", key.Cause)
-	}
-}
-
-// recordExpiry counts a reservation of this node that nobody has settled. It runs under the state lock.
-func (s *Service) recordExpiry(tenant string, v *hold.View) {
-	s.Telemetry.ExpiredHolds.Inc()
-	if v.Cancels {
-		return
-	}
-	s.Telemetry.Episodes.Add(&episode.Episode{
-		Key: episode.Key{
-			Tenant: tenant, Agent: v.Agent, Policy: expiredPart, Cause: episode.CauseExpired, Deleted: s.lastDeletion(tenant, v.Agent),
-		},
-		First: v.Expires, Last: v.Expires, Count: 1, Tokens: v.Charged, Money: int64(v.Money.Charged),
-	})
-}
-
-func (s *Service) lastDeletion(tenant, agent string) crdt.HLC {
-	if epochs := s.replica.Buckets.Epochs; epochs.Any() {
-		return epochs.Of(tenant, agent).Deleted
-	}
-	return 0
-}
-
 // PruneEpisodes deletes old episodes, and those of deleted agents.
-func (s *Service) PruneEpisodes() { s.Telemetry.Episodes.Prune(s.Now().Proven(), s.lastDeletion) }
+func (s *Service) PruneEpisodes() { s.Telemetry.Episodes.Prune(s.Now().Proven(), s.LastDeletion) }
 
 // keptEpisodes selects episodes of this node, without those of deleted agents that wait for PruneEpisodes.
 func (s *Service) keptEpisodes(tenant, agent string, since int64) []episode.Episode {
 	return slices.DeleteFunc(s.Telemetry.Episodes.Select(tenant, agent, since), func(e episode.Episode) bool {
-		return s.lastDeletion(tenant, e.Agent) > e.Deleted
+		return s.LastDeletion(tenant, e.Agent) > e.Deleted
 	})
 }
 
@@ -140,7 +80,7 @@ func (s *Service) addEpisodes(ctx context.Context, x *wire.Explanation) (texts [
 	a := &x.State
 	query := refusalsQuery{Tenant: a.Tenant, Agent: []byte(a.Agent), Policies: append([]string{a.Policy.Name}, a.Chain...)}
 	if a.PolicySource == ratelimit.SourceInline {
-		query.Policies = append(query.Policies, inlineParts[:]...)
+		query.Policies = append(query.Policies, decide.InlineParts[:]...)
 	}
 	answers, unanswered := s.askAllNodes(ctx, &query)
 	var all []agentEpisode

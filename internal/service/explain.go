@@ -108,7 +108,7 @@ func (s *Service) matches(tenant, agent string, state *wire.Agent) []wire.Policy
 // since the agent's deletion.
 func (s *Service) rememberedDenial(a telemetry.Agent) telemetry.Denial {
 	d, _ := s.Telemetry.Denials.Last(a)
-	if s.lastDeletion(a.Tenant, a.Name) > d.Deleted {
+	if s.LastDeletion(a.Tenant, a.Name) > d.Deleted {
 		return telemetry.Denial{IgnoredLimits: d.IgnoredLimits, IgnoredLimit: d.IgnoredLimit}
 	}
 	return d
@@ -190,7 +190,7 @@ func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, seen *telemetry
 	if adaptsWithoutPool && a.Refill.Source != "owner" && !isLowered {
 		out = append(out, adaptationText(a.Refill.Forecast)...)
 	}
-	lacksPool := a.Refill.Pool == "" && s.ratePool(q.Tenant, q.Agent) == nil // an unused agent has no refill yet
+	lacksPool := a.Refill.Pool == "" && s.RatePool(q.Tenant, q.Agent) == nil // an unused agent has no refill yet
 	if name := a.Policy.Pool; name != "" && lacksPool && a.PolicySource != ratelimit.SourceInline {
 		out = append(out, fmt.Sprintf("The policy names the pool %q, which does not exist as a rate. Until it does, the agent only has its own rate.",
 			name))

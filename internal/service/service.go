@@ -25,6 +25,7 @@ import (
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/service/admin"
 	"github.com/openclaw/clawd/internal/service/auditlog"
+	"github.com/openclaw/clawd/internal/service/decide"
 	"github.com/openclaw/clawd/internal/service/kvstore"
 	"github.com/openclaw/clawd/internal/service/shadow"
 	"github.com/openclaw/clawd/internal/service/statements"
@@ -96,8 +97,8 @@ type Options struct {
 // audit log. Load builds the Service for all others.
 type Process struct {
 	Options
-	rotating sync.Mutex    // held while the gossip key is replaced
-	lines    waiting.Lines // of the calls that wait for tokens
+	rotating sync.Mutex     // held while the gossip key is replaced
+	lines    *waiting.Lines // of the calls that wait for tokens
 
 	service atomic.Pointer[Service] // nil until Load
 	loaded  chan struct{}           // closed by Load
@@ -107,13 +108,20 @@ type Process struct {
 func NewProcess(o Options) *Process {
 	o.Random = cmp.Or(o.Random, rand.Reader)
 	o.Shadows = cmp.Or(o.Shadows, shadow.NewDenials(0))
-	return &Process{Options: o, lines: waiting.Lines{PerLine: maxAgentWaiting, PerTenant: maxWaiting}, loaded: make(chan struct{})}
+	return &Process{Options: o, lines: decide.NewLines(), loaded: make(chan struct{})}
 }
 
-// Service implements the interfaces of api for decisions: limits, reservations, pools and usage. It builds the other parts that need
+// EndWaiting makes all waiting calls ask for their decision now, because the node stops.
+func (p *Process) EndWaiting() { p.lines.End() }
+
+// WaitingCalls returns how many calls wait for tokens, and how many did not because too many others did.
+func (p *Process) WaitingCalls() (now int, refused uint64) { return p.lines.Count() }
+
+// Service implements the interfaces of api for agents, pools and usage. It builds the other parts that need
 // the replica, and [Public] has the methods of all.
 type Service struct {
 	*Process
+	*decide.Decider
 	node    crdt.NodeID
 	replica *replica.Replica
 	refill  *refill.Controller
@@ -124,37 +132,31 @@ type Service struct {
 
 	// Queues has the part of this node in the pools with an upstream.
 	Queues *poolqueue.Node
-	orders sync.Map // a *waiting.Order for each other poolqueue.Pool
-
-	once         underWay
-	sizes        *holdSizes
-	holdsAwaited *access.Shares // bounds the calls about holds that this node does not know yet
 }
 
 // Load returns the service of a loaded replica. Call it once.
 func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controller) *Service {
-	s := &Service{
-		Process: p, node: node, replica: r, refill: f,
-		sizes:        newHoldSizes(),
-		holdsAwaited: access.NewShares(maxHoldsAwaited),
-	}
+	s := &Service{Process: p, node: node, replica: r, refill: f}
 	s.Store = kvstore.New(kvstore.Node{
 		Now: p.Now, Wait: p.Wait, Logger: p.Logger, Go: p.Go, BecameReady: p.BecameReady,
 		FlushFails: p.FlushFails, WritesAreSlow: p.WritesAreSlow,
 		HasPeers: p.HasPeers, Pull: p.Pull, WantConfirmations: p.WantConfirmations, Deciders: p.Deciders,
 	}, r)
+	s.Decider = decide.New(decide.Node{
+		Now: p.Now, Wait: p.Wait, FlushFails: p.FlushFails, Guard: p.Guard, Telemetry: p.Telemetry, Shadows: p.Shadows,
+		Logger: p.Logger, LogsDenials: p.LogsDenials, Lines: p.lines, Report: s.report, CoverReplay: s.Store.CoverReplay,
+	}, r, f)
 	s.Statements = statements.New(statements.Node{Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger}, r)
 	s.Admin = admin.New(admin.Node{
 		ID: node, Name: p.Name, Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger, Random: p.Random,
 		Audit:      func(e wire.AuditEntry) { p.Audit(e) },
 		StrictAuth: p.StrictAuth, BecameReady: p.BecameReady, PollInterval: p.pollInterval,
 		FindChange: p.findChange, Pools: s, PutPrice: s.PutPrice,
-		Lines: &p.lines, PrepareStrict: s.prepareStrict, Spelling: s.Spelling, ListAgents: s.ListAgents,
+		Lines: p.lines, PrepareStrict: s.prepareStrict, Spelling: s.Spelling, ListAgents: s.ListAgents,
 	}, r, s.Statements)
 	s.Queues = s.newQueues()
 	tx := r.Node.Begin(p.Now())
 	r.Billing.WatchCharges(tx, p.Telemetry.Charges.Add)
-	r.Holds.WatchExpiries(tx, s.recordExpiry)
 	tx.End()
 	p.service.Store(s)
 	close(p.loaded)

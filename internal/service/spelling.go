@@ -2,14 +2,13 @@ package service
 
 import (
 	"context"
-	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/service/admin"
+	"github.com/openclaw/clawd/internal/service/decide"
 	"github.com/openclaw/clawd/internal/service/kvstore"
 	"github.com/openclaw/clawd/internal/service/statements"
 	"github.com/openclaw/clawd/ratelimit"
@@ -41,69 +40,9 @@ type Public struct {
 // Public returns the service as the listeners call it.
 func (s *Service) Public() Public { return Public{s, s.Store, s.Statements, s.Admin} }
 
-// Spelling returns the name under which an agent is stored, or will be.
-func (s *Service) Spelling(tenant, agent string) string {
-	for i := range len(agent) {
-		if agent[i] >= utf8.RuneSelf {
-			return s.storedSpelling(tenant, agent)
-		}
-	}
-	return agent
-}
-
-func (s *Service) storedSpelling(tenant, agent string) string {
-	composed, decomposed := norm.NFC.String(agent), norm.NFD.String(agent)
-	if composed == agent && decomposed == agent || len(composed) > api.MaxNameBytes {
-		return agent
-	}
-	for _, name := range [...]string{agent, composed, decomposed} {
-		// A store that fails reports it to the call itself.
-		if found, err := s.replica.HasAgent(tenant, name); found || err != nil {
-			return name
-		}
-	}
-	return composed
-}
-
-// Consume implements api.Limiter.
-func (p Public) Consume(ctx context.Context, q *ratelimit.Request, once *api.Once) (ratelimit.Decision, error) {
-	q.Agent = p.Spelling(q.Tenant, q.Agent)
-	return p.Service.Consume(ctx, q, once)
-}
-
-// ConsumeBatch implements api.Limiter.
-func (p Public) ConsumeBatch(
-	ctx context.Context, qs []ratelimit.Request, atomic bool, once *api.Once, out []ratelimit.Decision,
-) (int, error) {
-	for i := range qs {
-		qs[i].Agent = p.Spelling(qs[i].Tenant, qs[i].Agent)
-	}
-	return p.Service.ConsumeBatch(ctx, qs, atomic, once, out)
-}
-
-// OpenHold implements api.Holds.
-func (p Public) OpenHold(ctx context.Context, q *hold.Request, once *api.Once) (api.HoldDecision, error) {
-	q.Agent = p.Spelling(q.Tenant, q.Agent)
-	return p.Service.OpenHold(ctx, q, once)
-}
-
-// SettleHold implements api.Holds.
-func (p Public) SettleHold(ctx context.Context, id string, s *hold.Settlement, prompt bool) (wire.SettleResponse, error) {
-	s.Agent = p.Spelling(s.Tenant, s.Agent)
-	return p.Service.SettleHold(ctx, id, s, prompt)
-}
-
-// SettleWithoutWaiting implements api.SharedHolds.
-func (p Public) SettleWithoutWaiting(id string, s *hold.Settlement) (wire.SettleResponse, uint64, error) {
-	s.Agent = p.Spelling(s.Tenant, s.Agent)
-	return p.Service.SettleWithoutWaiting(id, s)
-}
-
-var _ api.SharedHolds = Public{}
-
-// ListHolds implements api.Holds.
-func (p Public) ListHolds(ctx context.Context, page api.Page, agent string) ([]wire.Hold, bool, error) {
-	return p.Service.ListHolds(ctx, page, p.Spelling(page.Tenant, agent))
+// NewPipeline returns a pipeline for one connection. The connection may begin before p has its service.
+func (p *Public) NewPipeline() api.Pipeline {
+	return decide.NewPipeline(func() *decide.Decider { return p.Decider })
 }
 
 // RecordUsage implements api.Billing.
@@ -112,12 +51,6 @@ func (p Public) RecordUsage(ctx context.Context, tenant string, events []rating.
 		events[i].Agent = p.Spelling(tenant, events[i].Agent)
 	}
 	return p.Service.RecordUsage(ctx, tenant, events, out)
-}
-
-// Standing implements api.Billing.
-func (p Public) Standing(ctx context.Context, q *ratelimit.Request) (api.Decision, error) {
-	q.Agent = p.Spelling(q.Tenant, q.Agent)
-	return p.Service.Standing(ctx, q)
 }
 
 // Statement implements api.Billing.

@@ -3,7 +3,6 @@ package service
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
@@ -48,31 +47,6 @@ func stopOf(s *control.Stop) wire.Stop {
 	return wire.Stop{Agent: s.Agent, Reason: s.Reason, StoppedAt: wire.Time(s.At), StoppedBy: s.By, Team: s.Team, RemovalAt: admin.RemovalAfter(s.SuspendedAt)}
 }
 
-// stoppedError is the answer to an interim report of a hold whose agent is stopped. What the report says was used counts.
-type stoppedError struct {
-	stop *control.Stop
-}
-
-func (e *stoppedError) Error() string {
-	return fmt.Sprintf("the agent is stopped: %s; the reported usage counts, end the call and settle the hold", e.stop.Reason)
-}
-
-// Unwrap returns the kind of a denial.
-func (e *stoppedError) Unwrap() error { return api.ErrQuota }
-
-// RetryAfter returns when to ask again.
-func (e *stoppedError) RetryAfter() time.Duration {
-	return e.stop.Deny(&ratelimit.Request{}).RetryAfter
-}
-
-// mayContinue returns an error if an open hold belongs to a stopped agent.
-func (s *Service) mayContinue(tenant, agent string) error {
-	if stop := s.replica.Buckets.Stops.Of(tenant, agent); stop != nil {
-		return &stoppedError{stop}
-	}
-	return nil
-}
-
 // addStop adds the stop of an agent to its state.
 func (s *Service) addStop(a *wire.Agent) {
 	stop := s.replica.Buckets.Stops.Of(a.Tenant, a.Agent)
@@ -98,12 +72,4 @@ func stopText(stop *wire.Stop) string {
 	}
 	return fmt.Sprintf("It is stopped%s since %s: %s. Every call is denied until somebody runs: %s", by, translate.Time(int64(stop.StoppedAt)),
 		stop.Reason, admin.ResumeCommand(stop.Agent))
-}
-
-// MayContinue returns an error of kind api.ErrQuota if the agent is stopped. Calls that are open poll it.
-func (s *Service) MayContinue(tenant, agent string) error {
-	if stop := s.replica.Buckets.Stops.Of(tenant, agent); stop != nil {
-		return fmt.Errorf("%w: the agent is stopped: %s", api.ErrQuota, stop.Reason)
-	}
-	return nil
 }

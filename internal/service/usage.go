@@ -2,20 +2,17 @@ package service
 
 import (
 	"context"
-	"slices"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/core/commit"
-	"github.com/openclaw/clawd/internal/feature/billing"
 	"github.com/openclaw/clawd/internal/service/translate"
-	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
 
 // RecordUsage implements api.Billing.
 func (s *Service) RecordUsage(ctx context.Context, tenant string, events []rating.Event, out []api.UsageOutcome) error {
-	if err := s.publishPricesOf(tenant, events); err != nil {
+	if err := s.PublishPricesOf(tenant, events); err != nil {
 		return err
 	}
 	if s.replica.Rights.RowsStandStill(s.Now()) {
@@ -26,7 +23,7 @@ func (s *Service) RecordUsage(ctx context.Context, tenant string, events []ratin
 		res, wait, err := s.replica.Billing.RecordUsage(s.Now(), tenant, &events[i])
 		out[i] = api.UsageOutcome{Err: translate.Error(err)}
 		if err == nil {
-			out[i].Result = usageResult(events[i].EventID, &res)
+			out[i].Result = translate.UsageResult(events[i].EventID, &res)
 		}
 		last = last.Join(wait)
 	}
@@ -42,46 +39,6 @@ func consumersOf(events []rating.Event) (agents []string) {
 		}
 	}
 	return agents
-}
-
-// takesMoney reports whether an event counts in a limit of money.
-func (s *Service) takesMoney(tenant string, e *rating.Event) bool {
-	if !e.Consume {
-		return false
-	}
-	// If the limits cannot be read, recording the event reports why.
-	d, _ := s.replica.Buckets.Standing(s.Now(), &ratelimit.Request{Tenant: tenant, Agent: e.Agent, Session: e.Session})
-	return d.Unit == ratelimit.Money ||
-		slices.ContainsFunc(d.Limits, func(l ratelimit.LimitState) bool { return l.Rule.Unit == ratelimit.Money })
-}
-
-// Standing implements api.Billing.
-func (s *Service) Standing(_ context.Context, q *ratelimit.Request) (api.Decision, error) {
-	if stop := s.replica.Buckets.Stops.Of(q.Tenant, q.Agent); stop != nil {
-		return stop.Deny(q), nil
-	}
-	d, err := s.replica.Buckets.Standing(s.Now(), q)
-	if err != nil {
-		return d, translate.Error(err)
-	}
-	s.warn(q, &d, false)
-	return d, nil
-}
-
-func usageResult(id string, o *billing.Outcome) wire.UsageResult {
-	res := wire.UsageResult{EventID: id, Items: []wire.Item{}, Duplicate: o.Duplicate, DedupeUntil: wire.Time(o.DedupeUntil)}
-	if o.Priced {
-		total := o.Charge.Total // a pointer into o would allocate all of o
-		res.Total = &total
-		res.Currency = o.Charge.Currency
-		res.Items = o.Charge.Items
-		res.Provisional = o.Charge.Provisional
-		res.Reported = o.Reported
-		if !o.Reported {
-			res.PriceVersion = &wire.PriceVersion{Model: o.Price.Model, EffectiveFrom: o.Price.EffectiveFrom}
-		}
-	}
-	return res
 }
 
 // UsageConflicts implements api.Billing.

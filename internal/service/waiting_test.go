@@ -161,7 +161,7 @@ func TestWaitingCallsAreBounded(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		l.call(ctx, "first", "a", 10, time.Minute)
 		<-l.ended
-		for range maxAgentWaiting {
+		for range l.lines.PerLine {
 			l.call(ctx, "waits", "a", 1, 10*time.Minute)
 		}
 		l.expect()
@@ -171,8 +171,8 @@ func TestWaitingCallsAreBounded(t *testing.T) {
 		l.expect("other")
 		stop()
 		synctest.Wait()
-		if len(l.ended) != maxAgentWaiting {
-			t.Errorf("%d calls have ended, want %d", len(l.ended), maxAgentWaiting)
+		if len(l.ended) != l.lines.PerLine {
+			t.Errorf("%d calls have ended, want %d", len(l.ended), l.lines.PerLine)
 		}
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -36,46 +35,6 @@ var (
 	warningNotice = notice{"limit.warning", wire.WarningPrefix, warningText}
 	denialNotice  = notice{"limit.denied", wire.DenialPrefix, firstDenialText}
 )
-
-// warn reports the warnings that a decision shows to be due. denied states that the decision has denied a real call. The decision may
-// have counted open holds, so the buckets are asked again.
-func (s *Service) warn(q *ratelimit.Request, d *ratelimit.Decision, denied bool) {
-	due, noAmount := false, false
-	for i := range d.Limits {
-		l := &d.Limits[i]
-		due = due || l.Crossed || denied && l.FirstDenial
-		noAmount = noAmount || l.FirstDenial && l.Amount == 0
-	}
-	if !due {
-		return
-	}
-	ask := ratelimit.Request{Tenant: q.Tenant, Agent: q.Agent, Session: q.Session, Inline: q.Inline}
-	if denied {
-		ask.Tokens = q.Tokens
-		ask.Calls = q.Calls
-		ask.Money = q.Money
-		ask.Classes = q.Classes
-		ask.Free = q.Free
-		ask.ModelName, ask.PricedAs = q.ModelName, q.PricedAs
-		ask.Reaches = q.Reaches
-		ask.Provider = q.Provider
-		if noAmount {
-			ask.Holds = ratelimit.Token // only a hold needs money without stating any
-		}
-	}
-	settled, err := s.replica.Buckets.TakeWarnings(s.Now(), &ask)
-	if err != nil {
-		s.Logger.Warn("cannot check the warnings of an agent; its next call will", "agent", q.Agent, "error", err)
-		return
-	}
-	for i := range settled.Limits {
-		l := &settled.Limits[i]
-		s.report(&ask, l)
-		if at := slices.IndexFunc(d.Limits, func(x ratelimit.LimitState) bool { return x.Rule == l.Rule }); at >= 0 {
-			d.Limits[at].Warned = l.Warned
-		}
-	}
-}
 
 // ReportDueWarnings reports the budgets that have reached a fraction of their warn_at without a call at this node. Call it about once a
 // second.

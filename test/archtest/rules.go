@@ -44,7 +44,7 @@ var packages = []packageRule{
 		"internal/core/refill", "internal/core/replication", "internal/cluster/datadir", "internal/net/fastpath", "internal/feature/repair",
 		"internal/feature/replica", "internal/platform/gcpacer", "internal/caller/lease", "internal/net/listener", "internal/platform/memlimit", "internal/net/network",
 		"internal/platform/processors", "internal/protocol/envoy", "internal/protocol/resp", "internal/net/readloop", "internal/platform/report", "internal/service",
-		"internal/service/auditlog", "internal/service/backup", "internal/service/console", "internal/service/credentials",
+		"internal/service/auditlog", "internal/service/backup", "internal/service/console", "internal/service/credentials", "internal/service/decide",
 		"internal/service/edgehome", "internal/service/edgenode", "internal/service/owner", "internal/service/restore",
 		"internal/service/shadow", "internal/service/webhook", "internal/platform/task", "internal/format/tflite", "mlrefill", "ratelimit", "rating",
 		"sidecar", "storage",
@@ -53,15 +53,22 @@ var packages = []packageRule{
 	{path: "node/network", job: "the released import path of types in `node.Options`", imports: []string{"internal/net/network"}},
 	{path: "node/listener", job: "the released import path of types in `node.Options`", imports: []string{"internal/net/listener"}},
 	{path: "node/webhook", job: "the released name of the type of `node.Options.Webhook`", imports: []string{"internal/service/webhook"}},
-	{path: "internal/service", job: "implements the interfaces of `api` for decisions, and assembles the packages with the others", imports: []string{
-		"api", "api/wire", "crdt", "internal/access", "internal/catalog", "internal/cluster/deciding", "internal/cluster/edge",
-		"internal/cluster/episode", "internal/cluster/health", "internal/cluster/membership", "internal/cluster/poolqueue", "internal/cluster/telemetry",
-		"internal/core/bucket", "internal/core/commit", "internal/core/control", "internal/core/directory", "internal/core/hold",
-		"internal/core/peerqueue", "internal/core/refill", "internal/core/replication", "internal/cluster/denial", "internal/feature/billing",
-		"internal/feature/keyvalue", "internal/feature/modelcall", "internal/feature/replica", "internal/service/admin",
-		"internal/service/auditlog", "internal/service/kvstore", "internal/service/packed", "internal/service/shadow", "internal/service/statements",
-		"internal/service/translate", "internal/service/webhook", "internal/service/sizing", "internal/platform/task", "internal/cluster/waiting", "mlrefill",
+	{path: "internal/service", job: "implements the interfaces of `api` for agents and pools, and assembles the packages with the others", imports: []string{
+		"api", "api/wire", "crdt", "internal/access", "internal/cluster/deciding", "internal/cluster/denial", "internal/cluster/edge",
+		"internal/cluster/episode", "internal/cluster/health", "internal/cluster/membership", "internal/cluster/poolqueue",
+		"internal/cluster/telemetry", "internal/cluster/waiting", "internal/core/bucket", "internal/core/commit", "internal/core/control",
+		"internal/core/directory", "internal/core/hold", "internal/core/refill", "internal/core/replication", "internal/feature/billing",
+		"internal/feature/keyvalue", "internal/feature/replica", "internal/format/shell", "internal/platform/errkind",
+		"internal/platform/task", "internal/service/admin", "internal/service/auditlog", "internal/service/decide", "internal/service/kvstore",
+		"internal/service/shadow", "internal/service/statements", "internal/service/translate", "internal/service/webhook", "mlrefill",
 		"ratelimit", "rating",
+	}},
+	{path: "internal/service/decide", job: "takes each call from its admission to its settlement, whichever way it has come", imports: []string{
+		"api", "api/wire", "crdt", "internal/access", "internal/catalog", "internal/cluster/denial", "internal/cluster/edge",
+		"internal/cluster/episode", "internal/cluster/poolqueue", "internal/cluster/telemetry", "internal/cluster/waiting",
+		"internal/core/bucket", "internal/core/commit", "internal/core/control", "internal/core/hold", "internal/core/peerqueue",
+		"internal/core/refill", "internal/feature/modelcall", "internal/feature/replica", "internal/format/shell", "internal/platform/errkind",
+		"internal/service/packed", "internal/service/shadow", "internal/service/sizing", "internal/service/translate", "ratelimit", "rating",
 	}},
 	{path: "internal/service/kvstore", job: "implements the interfaces of `api` for the key-value store", imports: []string{
 		"api", "api/wire", "crdt", "internal/cluster/deciding", "internal/core/bucket", "internal/core/commit", "internal/core/decider",
@@ -80,8 +87,8 @@ var packages = []packageRule{
 		"internal/cluster/waiting", "ratelimit", "rating", "internal/format/jsondiff", "internal/core/directory",
 	}},
 	{path: "internal/service/translate", job: "converts between the terms of the replica and those of the API", imports: []string{
-		"api", "api/wire", "crdt", "internal/access", "internal/core/bucket", "internal/core/hold", "internal/feature/replica", "ratelimit",
-		"rating",
+		"api", "api/wire", "crdt", "internal/access", "internal/core/bucket", "internal/core/hold", "internal/feature/billing",
+		"internal/feature/replica", "ratelimit", "rating",
 	}},
 	{path: "internal/service/restore", job: "starts a node from a backup", imports: []string{
 		"api/wire", "crdt", "internal/cluster/flush", "internal/cluster/health", "internal/cluster/membership", "internal/core/commit",
@@ -91,7 +98,7 @@ var packages = []packageRule{
 	{path: "internal/service/edgenode", job: "runs the role of an edge node", imports: []string{
 		"api", "crdt", "internal/access", "internal/cluster/discovery", "internal/cluster/edge", "internal/cluster/edge/tunnel",
 		"internal/cluster/health", "internal/cluster/membership", "internal/cluster/telemetry", "internal/platform/gcpacer", "internal/net/listener",
-		"internal/net/network", "internal/net/pki", "internal/platform/report", "internal/service", "internal/service/owner", "internal/platform/task",
+		"internal/net/network", "internal/net/pki", "internal/platform/report", "internal/service/decide", "internal/service/owner", "internal/platform/task",
 	}},
 	{path: "internal/service/edgehome", job: "answers the reports of edge nodes", imports: []string{
 		"api", "crdt", "internal/cluster/edge", "internal/cluster/edge/tunnel", "internal/cluster/health", "internal/cluster/membership",

@@ -15,12 +15,12 @@ import (
 	"github.com/openclaw/clawd/internal/net/listener"
 	"github.com/openclaw/clawd/internal/net/network"
 	"github.com/openclaw/clawd/internal/platform/task"
-	"github.com/openclaw/clawd/internal/service"
+	"github.com/openclaw/clawd/internal/service/decide"
 )
 
 // Options are what the role uses of its node. node.Options describes the settings.
 type Options struct {
-	Limiter service.Edge
+	Limiter decide.Edge
 
 	Name, Cluster         string
 	DataDir               string // absolute; only the owner secret is read from it

@@ -1,4 +1,4 @@
-package service
+package decide
 
 import (
 	"cmp"
@@ -14,18 +14,18 @@ import (
 
 // priceSettlement completes the usage that a settlement bills. For a settlement of tokens alone, it prices these if the node has
 // priced the hold, which would otherwise cost all of its bound.
-func (s *Service) priceSettlement(st *hold.Settlement) error {
+func (s *Decider) priceSettlement(st *hold.Settlement) error {
 	if st.Usage != nil {
 		st.Usage.Agent = cmp.Or(st.Agent, st.Usage.Agent)
 		if err := s.recognizeRepetition(st); err != nil || st.Restated {
 			return err
 		}
-		return s.priceUsage(st)
+		return s.PriceUsage(st)
 	}
 	if !st.ID.Has(hold.Priced) || !st.Final || st.MoneyGiven {
 		return nil
 	}
-	h, err := s.replica.Holds.Get(s.Now(), st.Tenant, st.ID)
+	h, err := s.replica.Holds.Get(s.node.Now(), st.Tenant, st.ID)
 	if err != nil || h.Model == "" || h.State == hold.Settled {
 		return err
 	}
@@ -47,8 +47,8 @@ func (s *Service) priceSettlement(st *hold.Settlement) error {
 }
 
 // recognizeRepetition sets st.Restated before the present prices can make the usage look different.
-func (s *Service) recognizeRepetition(st *hold.Settlement) error {
-	h, err := s.replica.Holds.Get(s.Now(), st.Tenant, st.ID)
+func (s *Decider) recognizeRepetition(st *hold.Settlement) error {
+	h, err := s.replica.Holds.Get(s.node.Now(), st.Tenant, st.ID)
 	mayBeDetached := st.Agent != "" && (err != nil || h.State != hold.Open)
 	if h.State != hold.Settled && !mayBeDetached {
 		return nil // the settlement reports a missing hold
@@ -64,7 +64,7 @@ func (s *Service) recognizeRepetition(st *hold.Settlement) error {
 }
 
 // applyFacts completes the usage of a settlement with all that does not depend on prices.
-func (s *Service) applyFacts(st *hold.Settlement) (catalog.Facts, error) {
+func (s *Decider) applyFacts(st *hold.Settlement) (catalog.Facts, error) {
 	st.Names.Requested = cmp.Or(st.Names.Requested, st.Usage.Model)
 	if st.Names.Host == rating.SelfHosted && s.isFreeOnOwnServer(st.Tenant, st.Names) {
 		st.Names.Provider = rating.FreeProvider
@@ -77,9 +77,9 @@ func (s *Service) applyFacts(st *hold.Settlement) (catalog.Facts, error) {
 	return facts, nil
 }
 
-// priceUsage applies the facts about the model to the usage of a settlement, and chooses the name under which to bill it.
+// PriceUsage applies the facts about the model to the usage of a settlement, and chooses the name under which to bill it.
 // Repeating it changes nothing.
-func (s *Service) priceUsage(st *hold.Settlement) error {
+func (s *Decider) PriceUsage(st *hold.Settlement) error {
 	e := st.Usage
 	facts, err := s.applyFacts(st)
 	if err != nil {
@@ -127,7 +127,7 @@ func (s *Service) priceUsage(st *hold.Settlement) error {
 }
 
 // billOf finds the prices of all models that a call has run. The hour is that of the hold, so that a repeated settlement costs the same.
-func (s *Service) billOf(st *hold.Settlement, t *rating.Tariff, facts *catalog.Facts) (modelcall.Bill, error) {
+func (s *Decider) billOf(st *hold.Settlement, t *rating.Tariff, facts *catalog.Facts) (modelcall.Bill, error) {
 	began := time.UnixMilli(st.ID.Opened())
 	bill := modelcall.Bill{Rate: modelcall.RateOf(t, facts.PercentAt(began)), Usage: st.Usage.Usage, Tools: st.Tools}
 	runs := st.Tools.ListRuns()
@@ -150,18 +150,18 @@ func (s *Service) billOf(st *hold.Settlement, t *rating.Tariff, facts *catalog.F
 }
 
 // dated returns an event with the time at which it is billed.
-func (s *Service) dated(e rating.Event) *rating.Event {
-	e.OccurredAt = cmp.Or(e.OccurredAt, rating.UnixMS(s.Now().Wall))
+func (s *Decider) dated(e rating.Event) *rating.Event {
+	e.OccurredAt = cmp.Or(e.OccurredAt, rating.UnixMS(s.node.Now().Wall))
 	return &e
 }
 
 // tariffOfUsage returns the tariff of a settlement. It publishes an included price if the hold counts in a limit of money.
-func (s *Service) tariffOfUsage(st *hold.Settlement) (*rating.Tariff, error) {
+func (s *Decider) tariffOfUsage(st *hold.Settlement) (*rating.Tariff, error) {
 	t, err := s.tariff(st.Tenant, st.Names, st.ID.Has(hold.Priced))
 	if err != nil || len(t.Unpublished()) == 0 {
 		return t, err
 	}
-	h, err := s.replica.Holds.Get(s.Now(), st.Tenant, st.ID)
+	h, err := s.replica.Holds.Get(s.node.Now(), st.Tenant, st.ID)
 	if err != nil && st.Usage.Agent != "" { // The usage of a batch or of a detached settlement has no hold.
 		return t, nil
 	}
@@ -173,10 +173,10 @@ func (s *Service) tariffOfUsage(st *hold.Settlement) (*rating.Tariff, error) {
 
 // assumesPrice reports whether a limit that counts the call of a settlement has unknown_cost=assume. The call has taken place, so
 // other limits no longer have a say.
-func (s *Service) assumesPrice(st *hold.Settlement) (bool, error) {
+func (s *Decider) assumesPrice(st *hold.Settlement) (bool, error) {
 	agent := st.Usage.Agent // Usage that can outlive its hold names the agent.
 	if agent == "" {
-		h, err := s.replica.Holds.Get(s.Now(), st.Tenant, st.ID)
+		h, err := s.replica.Holds.Get(s.node.Now(), st.Tenant, st.ID)
 		if err != nil {
 			return false, err
 		}

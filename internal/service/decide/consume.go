@@ -1,4 +1,4 @@
-package service
+package decide
 
 import (
 	"cmp"
@@ -17,7 +17,8 @@ import (
 )
 
 // Consume implements api.Limiter.
-func (s *Service) Consume(ctx context.Context, q *ratelimit.Request, once *api.Once) (ratelimit.Decision, error) {
+func (s *Decider) Consume(ctx context.Context, q *ratelimit.Request, once *api.Once) (ratelimit.Decision, error) {
+	q.Agent = s.Spelling(q.Tenant, q.Agent)
 	var d ratelimit.Decision
 	var err error
 	if once != nil {
@@ -33,9 +34,9 @@ func (s *Service) Consume(ctx context.Context, q *ratelimit.Request, once *api.O
 	return d, nil
 }
 
-func (s *Service) consume(ctx context.Context, q *ratelimit.Request) (ratelimit.Decision, error) {
+func (s *Decider) consume(ctx context.Context, q *ratelimit.Request) (ratelimit.Decision, error) {
 	var out bucket.Outcome
-	now := s.Now()
+	now := s.node.Now()
 	err := s.decide(ctx, &now, q, &out)
 	return out.Decision, err
 }
@@ -45,7 +46,7 @@ func (s *Service) consume(ctx context.Context, q *ratelimit.Request) (ratelimit.
 //
 // If the changes of a decision do not reach the disk, the caller gets an error, so undo reverses them. If only the caller has
 // disconnected, they stand, as if the response had been lost.
-func (s *Service) decideFinally(
+func (s *Decider) decideFinally(
 	ctx context.Context, now *crdt.Instant, try func() (wait commit.Wait, again bool, err error), undo func() error,
 ) error {
 	for {
@@ -53,8 +54,8 @@ func (s *Service) decideFinally(
 		if err != nil || wait.None() && !again {
 			return err
 		}
-		err = s.Wait(ctx, wait)
-		*now = s.Now()
+		err = s.node.Wait(ctx, wait)
+		*now = s.node.Now()
 		if errors.Is(err, errkind.Unavailable) {
 			return errors.Join(err, undo())
 		}
@@ -65,7 +66,7 @@ func (s *Service) decideFinally(
 }
 
 // decide decides one request, and advances now if it waits.
-func (s *Service) decide(ctx context.Context, now *crdt.Instant, q *ratelimit.Request, out *bucket.Outcome) error {
+func (s *Decider) decide(ctx context.Context, now *crdt.Instant, q *ratelimit.Request, out *bucket.Outcome) error {
 	return s.decideFinally(ctx, now, func() (commit.Wait, bool, error) {
 		err := s.replica.Buckets.Consume(*now, q, out)
 		return out.Wait, out.Again, err
@@ -73,17 +74,20 @@ func (s *Service) decide(ctx context.Context, now *crdt.Instant, q *ratelimit.Re
 }
 
 // undo refunds a request if it was allowed.
-func (s *Service) undo(q *ratelimit.Request, out *bucket.Outcome) (err error) {
+func (s *Decider) undo(q *ratelimit.Request, out *bucket.Outcome) (err error) {
 	if !out.Again && out.Decision.Allowed {
-		_, _, err = s.replica.Buckets.Refund(s.Now(), q, nil)
+		_, _, err = s.replica.Buckets.Refund(s.node.Now(), q, nil)
 	}
 	return err
 }
 
 // ConsumeBatch implements api.Limiter.
-func (s *Service) ConsumeBatch(
+func (s *Decider) ConsumeBatch(
 	ctx context.Context, qs []ratelimit.Request, atomic bool, once *api.Once, out []ratelimit.Decision,
 ) (binding int, err error) {
+	for i := range qs {
+		qs[i].Agent = s.Spelling(qs[i].Tenant, qs[i].Agent)
+	}
 	outs := outcomes.Get().(*[]bucket.Outcome)
 	defer func() {
 		if cap(*outs) <= keepOutcomes {
@@ -108,8 +112,8 @@ func (s *Service) ConsumeBatch(
 }
 
 // DecidesFromMemory implements api.Sharing.
-func (p Public) DecidesFromMemory(q *ratelimit.Request) bool {
-	c, _ := p.replica.Buckets.Policies().Table(q.Tenant).Lookup(p.Spelling(q.Tenant, q.Agent))
+func (s *Decider) DecidesFromMemory(q *ratelimit.Request) bool {
+	c, _ := s.replica.Buckets.Policies().Table(q.Tenant).Lookup(s.Spelling(q.Tenant, q.Agent))
 	needsDisk := c.Policy.Durability == ratelimit.Reserve || c.Policy.Durability == ratelimit.Sync
 	isStrict := slices.ContainsFunc(c.Plan.Rules, func(r *ratelimit.Rule) bool { return r.Strict })
 	return !needsDisk && !isStrict && c.Policy.Pool == ""
@@ -133,7 +137,7 @@ var outcomes = sync.Pool{New: func() any { return new([]bucket.Outcome) }}
 const keepOutcomes = 4096
 
 // consumeBatch decides a batch. After an error, it has taken nothing, unless the caller has given up.
-func (s *Service) consumeBatch(
+func (s *Decider) consumeBatch(
 	ctx context.Context, qs []ratelimit.Request, atomic bool, outs []bucket.Outcome, out []ratelimit.Decision,
 ) (binding int, err error) {
 	clear(outs) // They are pooled, and undo must not find the decisions of another batch.
@@ -145,7 +149,7 @@ func (s *Service) consumeBatch(
 		return err
 	}
 	var b bucket.BatchOutcome
-	now := s.Now()
+	now := s.node.Now()
 	err = s.decideFinally(ctx, &now, func() (_ commit.Wait, _ bool, err error) {
 		b, err = s.replica.Buckets.ConsumeBatch(now, qs, atomic, nil, outs)
 		if atomic && (b.Again || err != nil) {

@@ -1,4 +1,4 @@
-package service
+package decide
 
 import (
 	"cmp"
@@ -23,13 +23,13 @@ type pricedCall struct {
 }
 
 // isFreeOnOwnServer reports whether a self-hosted model has no price of its own.
-func (s *Service) isFreeOnOwnServer(tenant string, names rating.ModelNames) bool {
+func (s *Decider) isFreeOnOwnServer(tenant string, names rating.ModelNames) bool {
 	t, err := s.tariff(tenant, names, false)
 	return err == nil && strings.HasPrefix(t.Model, rating.FreeProvider+"/")
 }
 
 // priceCall looks up the limits, the price and the history of a call.
-func (s *Service) priceCall(q *hold.Request, call *ratelimit.ModelCall) (p pricedCall, err error) {
+func (s *Decider) priceCall(q *hold.Request, call *ratelimit.ModelCall) (p pricedCall, err error) {
 	p.request = q
 	p.names = rating.ModelNames{Provider: hold.ProviderOf(call.Provider, call.Free), Host: call.Host, Requested: call.Model}
 	if call.Host == rating.SelfHosted && s.isFreeOnOwnServer(q.Tenant, p.names) {
@@ -81,7 +81,7 @@ func atSameServer(names rating.ModelNames, model string) rating.ModelNames {
 }
 
 // tariffOrSimilar is tariff. With assumes, a model without a price gets that of a similar one.
-func (s *Service) tariffOrSimilar(tenant string, names rating.ModelNames, limited, assumes bool) (*rating.Tariff, error) {
+func (s *Decider) tariffOrSimilar(tenant string, names rating.ModelNames, limited, assumes bool) (*rating.Tariff, error) {
 	t, err := s.tariff(tenant, names, limited)
 	if err == nil && assumes && !t.Priced() {
 		return s.assumedTariff(tenant, names, t)
@@ -90,7 +90,7 @@ func (s *Service) tariffOrSimilar(tenant string, names rating.ModelNames, limite
 }
 
 // rulesOfCall returns the limits that count a call, and sets the names in its request by which they select it.
-func (s *Service) rulesOfCall(q *hold.Request, call *ratelimit.ModelCall, names rating.ModelNames) ([]*ratelimit.Rule, error) {
+func (s *Decider) rulesOfCall(q *hold.Request, call *ratelimit.ModelCall, names rating.ModelNames) ([]*ratelimit.Rule, error) {
 	policy, _ := s.replica.Buckets.Policies().Table(q.Tenant).Lookup(q.Agent)
 	q.ModelName = call.Model
 	q.Provider = cmp.Or(call.Host, call.Provider)
@@ -128,7 +128,7 @@ func similarModel(names rating.ModelNames) rating.Estimate {
 }
 
 // assumedTariff returns the tariff of a similar model, or else unpriced, whose errors name the model of the call.
-func (s *Service) assumedTariff(tenant string, names rating.ModelNames, unpriced *rating.Tariff) (*rating.Tariff, error) {
+func (s *Decider) assumedTariff(tenant string, names rating.ModelNames, unpriced *rating.Tariff) (*rating.Tariff, error) {
 	similar := similarModel(names)
 	if similar.Like == "" || unpriced.HasVariants() {
 		return unpriced, nil
@@ -141,13 +141,13 @@ func (s *Service) assumedTariff(tenant string, names rating.ModelNames, unpriced
 }
 
 // budgetOf returns the state of a budget. After an error it is empty, and the decision reports the error.
-func (s *Service) budgetOf(q *hold.Request, r *ratelimit.Rule) ratelimit.LimitState {
-	l, _ := s.replica.Buckets.Budget(s.Now(), &q.Request, r)
+func (s *Decider) budgetOf(q *hold.Request, r *ratelimit.Rule) ratelimit.LimitState {
+	l, _ := s.replica.Buckets.Budget(s.node.Now(), &q.Request, r)
 	return l
 }
 
 // moneyLeft returns the least that a strict limit of money has left for a call, if its quote depends on that.
-func (s *Service) moneyLeft(p *pricedCall) rating.Nano {
+func (s *Decider) moneyLeft(p *pricedCall) rating.Nano {
 	left := modelcall.Unlimited
 	if !p.quote.NeedsLeft() {
 		return left
@@ -165,7 +165,7 @@ func (s *Service) moneyLeft(p *pricedCall) rating.Nano {
 }
 
 // firstOffer returns the amounts to ask for, lowered to what each limit can ever allow if that is possible.
-func (s *Service) firstOffer(p *pricedCall) modelcall.Offer {
+func (s *Decider) firstOffer(p *pricedCall) modelcall.Offer {
 	offer := p.quote.First(s.moneyLeft(p))
 	if s.tooSmallLimit(p, &offer) != nil {
 		offer, _ = p.quote.Reduce(&offer, false, func(o *modelcall.Offer) bool { return s.tooSmallLimit(p, o) == nil })
@@ -174,7 +174,7 @@ func (s *Service) firstOffer(p *pricedCall) modelcall.Offer {
 }
 
 // tooSmallLimit returns a limit that never allows an offer, or nil.
-func (s *Service) tooSmallLimit(p *pricedCall, o *modelcall.Offer) *ratelimit.Rule {
+func (s *Decider) tooSmallLimit(p *pricedCall, o *modelcall.Offer) *ratelimit.Rule {
 	for _, r := range p.quote.Rules {
 		denies := r.Size > 0 && !r.Shadow && !r.Flag && (r.Strict || !r.Own())
 		amount := o.Amount(p.request.Request, r)
@@ -193,7 +193,7 @@ func mostOf(r *ratelimit.Rule) int64 {
 	return r.Size
 }
 
-func (s *Service) mostWithTopUps(q *hold.Request, r *ratelimit.Rule) int64 {
+func (s *Decider) mostWithTopUps(q *hold.Request, r *ratelimit.Rule) int64 {
 	if r.Budget == nil {
 		return r.Size
 	}
@@ -201,7 +201,7 @@ func (s *Service) mostWithTopUps(q *hold.Request, r *ratelimit.Rule) int64 {
 }
 
 // nextOffer returns smaller amounts after a denial, and false if there are none, or if waiting for open holds is better.
-func (s *Service) nextOffer(p *pricedCall, denied *modelcall.Offer, d *ratelimit.Decision) (modelcall.Offer, bool) {
+func (s *Decider) nextOffer(p *pricedCall, denied *modelcall.Offer, d *ratelimit.Decision) (modelcall.Offer, bool) {
 	fits := func(o *modelcall.Offer) bool {
 		return !slices.ContainsFunc(d.Limits, func(l ratelimit.LimitState) bool {
 			return deniesByAmount(&l) && o.Amount(p.request.Request, l.Rule) > l.Left

@@ -1,4 +1,4 @@
-package service
+package decide
 
 import (
 	"cmp"
@@ -19,25 +19,28 @@ const (
 	maxAgentWaiting = 256
 )
 
+// NewLines returns empty lines with those bounds.
+func NewLines() *waiting.Lines {
+	return &waiting.Lines{PerLine: maxAgentWaiting, PerTenant: maxWaiting}
+}
+
 // stopInterval is how often a waiting call looks for a stop of its agent, which may come from another node.
 const stopInterval = time.Second
 
-// EndWaiting makes all waiting calls ask for their decision now, because the node stops.
-func (p *Process) EndWaiting() { p.lines.End() }
-
 // AwaitTokens implements api.Waiting. ctx ends when the client disconnects.
-func (s *Service) AwaitTokens(
+func (s *Decider) AwaitTokens(
 	ctx context.Context, q *ratelimit.Request, patience time.Duration, decide func() (ratelimit.Decision, error),
 ) (ratelimit.Decision, error) {
-	w := tokenWait{service: s, request: q, decide: decide, end: s.Now().Mono + patience.Nanoseconds()}
+	q.Agent = s.Spelling(q.Tenant, q.Agent)
+	w := tokenWait{service: s, request: q, decide: decide, end: s.node.Now().Mono + patience.Nanoseconds()}
 	line := waiting.Line{Tenant: q.Tenant, Agent: strings.Clone(q.Agent)}
-	err := s.lines.Wait(ctx, line, q.Tokens, func(place waiting.Place) (time.Duration, bool) { return w.step(ctx, place) })
+	err := s.node.Lines.Wait(ctx, line, q.Tokens, func(place waiting.Place) (time.Duration, bool) { return w.step(ctx, place) })
 	return w.answer, cmp.Or(w.err, err)
 }
 
 // tokenWait is a consume call that waits. It peeks until its tokens are there, because each decision counts in the metrics.
 type tokenWait struct {
-	service *Service
+	service *Decider
 	request *ratelimit.Request
 	decide  func() (ratelimit.Decision, error)
 	end     int64 // of the patience, in monotonic ns
@@ -53,7 +56,7 @@ func (w *tokenWait) step(ctx context.Context, place waiting.Place) (pause time.D
 		w.err = err
 		return 0, false
 	}
-	left := time.Duration(w.end - w.service.Now().Mono)
+	left := time.Duration(w.end - w.service.node.Now().Mono)
 	expected := untilAvailable(&state, w.request.Tokens, place.Ahead)
 	if lacksRights(&state) {
 		expected = 0
@@ -112,33 +115,22 @@ func untilAvailable(d *ratelimit.Decision, tokens, ahead int64) time.Duration {
 	return max(d.RetryAfter, time.Duration(float64(d.Window)*float64(missing)/float64(d.Capacity)))
 }
 
-// AwaitTokens is Service.AwaitTokens for any spelling of the agent's name.
-func (p Public) AwaitTokens(
-	ctx context.Context, q *ratelimit.Request, patience time.Duration, decide func() (ratelimit.Decision, error),
-) (ratelimit.Decision, error) {
-	q.Agent = p.Spelling(q.Tenant, q.Agent)
-	return p.Service.AwaitTokens(ctx, q, patience, decide)
-}
-
-// WaitingCalls returns how many calls wait for tokens, and how many did not because too many others did.
-func (p *Process) WaitingCalls() (now int, refused uint64) { return p.lines.Count() }
-
 // holdPoll is how often a waiting call asks again. Holds that end on other nodes, or that other agents have opened, do not wake it.
 const holdPoll = 200 * time.Millisecond
 
 // AwaitCall implements api.CallWaiting.
-func (p Public) AwaitCall(
+func (s *Decider) AwaitCall(
 	ctx context.Context, q *ratelimit.Request, patience time.Duration, decide func() (*api.HoldDecision, error),
 ) error {
-	end := p.Now().Mono + patience.Nanoseconds()
-	left := func() time.Duration { return time.Duration(end - p.Now().Mono) }
+	end := s.node.Now().Mono + patience.Nanoseconds()
+	left := func() time.Duration { return time.Duration(end - s.node.Now().Mono) }
 	d, err := decide()
 	if err != nil || !mayPass(d, left()) {
 		return err
 	}
-	line := waiting.Line{Tenant: q.Tenant, Agent: strings.Clone(p.Spelling(q.Tenant, q.Agent))}
+	line := waiting.Line{Tenant: q.Tenant, Agent: strings.Clone(s.Spelling(q.Tenant, q.Agent))}
 	hasPaused := false
-	gone := p.lines.Wait(ctx, line, q.Tokens, func(place waiting.Place) (time.Duration, bool) {
+	gone := s.node.Lines.Wait(ctx, line, q.Tokens, func(place waiting.Place) (time.Duration, bool) {
 		if hasPaused {
 			d, err = decide()
 			if err != nil || !mayPass(d, left()) {

@@ -1,4 +1,4 @@
-package service
+package decide
 
 import (
 	"context"
@@ -23,7 +23,7 @@ var errForFullNode = fmt.Errorf("%w: only a full node can decide this call", api
 // Edge is the limiter of an edge node. It returns api.ErrUnavailable for a call that it leaves to a full node.
 type Edge struct {
 	Node  *edge.Node
-	Local *Public // has its service before the API admits a call
+	Local func() *Decider // works before the API admits a call
 
 	asked bool // the caller has asked Decides, and could not forward a part of its call
 }
@@ -31,13 +31,13 @@ type Edge struct {
 var _ api.Limiter = Edge{}
 
 // Decides reports whether the edge node may decide a request.
-func (e Edge) Decides(q *ratelimit.Request) bool { return e.decides(e.Local.Now(), q) }
+func (e Edge) Decides(q *ratelimit.Request) bool { return e.decides(e.Local().node.Now(), q) }
 
 // DecidesFromMemory implements api.Sharing. Consume refuses what only a full node can decide.
 func (Edge) DecidesFromMemory(*ratelimit.Request) bool { return true }
 
 func (e Edge) decides(now crdt.Instant, q *ratelimit.Request) bool {
-	if guard := e.Local.Guard; guard.AnyBounded() {
+	if guard := e.Local().node.Guard; guard.AnyBounded() {
 		if t := guard.Bounded(q.Tenant); t != nil && (t.Quota().Agents > 0 || t.Quota().MergeShare > 0) {
 			return false // only full nodes count these
 		}
@@ -57,26 +57,26 @@ func hasOneSpelling(name string) bool {
 
 // Consume implements api.Limiter.
 func (e Edge) Consume(ctx context.Context, q *ratelimit.Request, once *api.Once) (ratelimit.Decision, error) {
-	now := e.Local.Now()
+	now := e.Local().node.Now()
 	if once != nil || !e.asked && !e.decides(now, q) {
 		return ratelimit.Decision{}, errForFullNode
 	}
 	var out bucket.Outcome
-	if err := e.Local.replica.Buckets.Consume(now, q, &out); err != nil {
-		e.Local.countError(ctx, q, err)
+	if err := e.Local().replica.Buckets.Consume(now, q, &out); err != nil {
+		e.Local().countError(ctx, q, err)
 		return ratelimit.Decision{}, translate.Error(err)
 	}
 	if out.Again { // the policy has changed this very moment
 		return ratelimit.Decision{}, errForFullNode
 	}
 	e.leaveWarnings(now, q, &out.Decision)
-	e.Local.count(q, &out.Decision)
+	e.Local().count(q, &out.Decision)
 	return out.Decision, nil
 }
 
 // ConsumeBatch implements api.Limiter. It decides all requests or none.
 func (e Edge) ConsumeBatch(ctx context.Context, qs []ratelimit.Request, atomic bool, once *api.Once, out []ratelimit.Decision) (int, error) {
-	now := e.Local.Now()
+	now := e.Local().node.Now()
 	for i := range qs {
 		if once != nil || !e.asked && !e.decides(now, &qs[i]) {
 			return -1, errForFullNode
@@ -89,9 +89,9 @@ func (e Edge) ConsumeBatch(ctx context.Context, qs []ratelimit.Request, atomic b
 		}
 	}()
 	*outs = slices.Grow((*outs)[:0], len(qs))[:len(qs)]
-	b, err := e.Local.replica.Buckets.ConsumeBatch(now, qs, atomic, nil, *outs)
+	b, err := e.Local().replica.Buckets.ConsumeBatch(now, qs, atomic, nil, *outs)
 	if err != nil {
-		e.Local.countBatchError(ctx, qs, err)
+		e.Local().countBatchError(ctx, qs, err)
 		return -1, batchError(err)
 	}
 	if b.Again {
@@ -101,7 +101,7 @@ func (e Edge) ConsumeBatch(ctx context.Context, qs []ratelimit.Request, atomic b
 	for i := range out {
 		e.leaveWarnings(now, &qs[i], &out[i])
 	}
-	e.Local.countBatch(qs, out)
+	e.Local().countBatch(qs, out)
 	if !atomic {
 		return lastGrantable(out), nil
 	}
@@ -158,11 +158,6 @@ func (e Edge) leaveWarnings(now crdt.Instant, q *ratelimit.Request, d *ratelimit
 	if firstDenial && !d.Allowed && e.Node.NoteDenial(q) {
 		ask := *q
 		ask.Limits = nil
-		_, _ = e.Local.replica.Buckets.TakeWarnings(now, &ask) // after an error, the next denial is noted again
+		_, _ = e.Local().replica.Buckets.TakeWarnings(now, &ask) // after an error, the next denial is noted again
 	}
-}
-
-// AnnounceDenial announces the budgets for which an edge node has denied a call, unless that was done before.
-func (s *Service) AnnounceDenial(q *ratelimit.Request) {
-	s.warn(q, &ratelimit.Decision{Limits: []ratelimit.LimitState{{FirstDenial: true, Amount: 1}}}, true)
 }

@@ -1,4 +1,4 @@
-package service
+package decide
 
 import (
 	"context"
@@ -9,24 +9,24 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-var _ api.Impatient = Public{}
+var _ api.Impatient = (*Decider)(nil)
 
 // ConsumeAtOnce implements api.Impatient.
-func (p Public) ConsumeAtOnce(ctx context.Context, q *ratelimit.Request) (d ratelimit.Decision, decided bool, err error) {
-	q.Agent = p.Spelling(q.Tenant, q.Agent)
-	if p.lines.Occupied(waiting.Line{Tenant: q.Tenant, Agent: q.Agent}) {
+func (s *Decider) ConsumeAtOnce(ctx context.Context, q *ratelimit.Request) (d ratelimit.Decision, decided bool, err error) {
+	q.Agent = s.Spelling(q.Tenant, q.Agent)
+	if s.node.Lines.Occupied(waiting.Line{Tenant: q.Tenant, Agent: q.Agent}) {
 		return d, false, nil
 	}
-	if policy, _ := p.replica.Buckets.Policies().Table(q.Tenant).Lookup(q.Agent); policy.Adaptive {
+	if policy, _ := s.replica.Buckets.Policies().Table(q.Tenant).Lookup(q.Agent); policy.Adaptive {
 		return d, false, nil // a denial here would add the call to the agent's demand twice
 	}
-	if d, err = p.consume(ctx, q); err != nil {
+	if d, err = s.consume(ctx, q); err != nil {
 		return ratelimit.Decision{}, false, translate.Error(err)
 	}
 	if !d.Allowed {
 		return ratelimit.Decision{}, false, nil
 	}
-	p.count(q, &d)
+	s.count(q, &d)
 	return d, true, nil
 }
 

@@ -1,4 +1,4 @@
-package service
+package decide
 
 import (
 	"context"
@@ -19,8 +19,9 @@ import (
 )
 
 // OpenHold implements api.Holds.
-func (s *Service) OpenHold(ctx context.Context, q *hold.Request, once *api.Once) (api.HoldDecision, error) {
-	if s.FlushFails() {
+func (s *Decider) OpenHold(ctx context.Context, q *hold.Request, once *api.Once) (api.HoldDecision, error) {
+	q.Agent = s.Spelling(q.Tenant, q.Agent)
+	if s.node.FlushFails() {
 		return api.HoldDecision{}, errHoldsInMemory
 	}
 	open := s.openPlainHold
@@ -37,7 +38,7 @@ func (s *Service) OpenHold(ctx context.Context, q *hold.Request, once *api.Once)
 }
 
 // openPlainHold opens a hold whose caller states the amounts.
-func (s *Service) openPlainHold(ctx context.Context, q *hold.Request, once *api.Once) (api.HoldDecision, error) {
+func (s *Decider) openPlainHold(ctx context.Context, q *hold.Request, once *api.Once) (api.HoldDecision, error) {
 	if q.Tokens == 0 && q.Money == 0 {
 		q.Tokens = ratelimit.Token
 	}
@@ -52,14 +53,14 @@ func (s *Service) openPlainHold(ctx context.Context, q *hold.Request, once *api.
 }
 
 // decideHold asks the limits for the amounts of a request, and adds their decision to out.
-func (s *Service) decideHold(ctx context.Context, q *hold.Request, once *api.Once, out *api.HoldDecision) error {
+func (s *Decider) decideHold(ctx context.Context, q *hold.Request, once *api.Once, out *api.HoldDecision) error {
 	out.Tokens = q.Tokens / ratelimit.Token
 	got, err := s.openHold(ctx, q, once, s.answerHeld(q, once, out))
 	if err != nil {
 		return translate.Error(err)
 	}
 	if got.Decision.Cause == ratelimit.CauseMaxHolds {
-		out.Open = s.replica.Holds.Count(s.Now(), q.Tenant, q.Agent)
+		out.Open = s.replica.Holds.Count(s.node.Now(), q.Tenant, q.Agent)
 	}
 	grant(out, &got)
 	out.ByPool = got.Decision.Cause == ratelimit.CausePool
@@ -73,7 +74,7 @@ func grant(d *api.HoldDecision, got *replica.HoldOutcome) {
 }
 
 // answerHeld returns the function that renders the answer to remember for a call with an idempotency key.
-func (s *Service) answerHeld(q *hold.Request, once *api.Once, d *api.HoldDecision) func(*replica.HoldOutcome) []byte {
+func (s *Decider) answerHeld(q *hold.Request, once *api.Once, d *api.HoldDecision) func(*replica.HoldOutcome) []byte {
 	if once == nil {
 		return nil
 	}
@@ -93,10 +94,10 @@ func (s *Service) answerHeld(q *hold.Request, once *api.Once, d *api.HoldDecisio
 var errHoldsInMemory = fmt.Errorf("%w: cannot store new holds: the disk accepts no writes", api.ErrUnavailable)
 
 // openHold decides about a hold, and waits until it is durable. With a key, it remembers the answer that render returns.
-func (s *Service) openHold(
+func (s *Decider) openHold(
 	ctx context.Context, q *hold.Request, once *api.Once, render func(*replica.HoldOutcome) []byte,
 ) (out replica.HoldOutcome, err error) {
-	now := s.Now()
+	now := s.node.Now()
 	err = s.decideFinally(ctx, &now, func() (_ commit.Wait, _ bool, err error) {
 		if once == nil {
 			out, err = s.replica.Holds.Open(now, q)
@@ -117,12 +118,13 @@ func (s *Service) openHold(
 }
 
 // WithdrawHold implements api.HoldWithdrawer.
-func (s *Service) WithdrawHold(once *api.Once) error {
-	return s.replica.Calls.Withdraw(s.Now(), translate.Once(once))
+func (s *Decider) WithdrawHold(once *api.Once) error {
+	return s.replica.Calls.Withdraw(s.node.Now(), translate.Once(once))
 }
 
 // SettleHold implements api.Holds.
-func (s *Service) SettleHold(ctx context.Context, id string, settlement *hold.Settlement, prompt bool) (wire.SettleResponse, error) {
+func (s *Decider) SettleHold(ctx context.Context, id string, settlement *hold.Settlement, prompt bool) (wire.SettleResponse, error) {
+	settlement.Agent = s.Spelling(settlement.Tenant, settlement.Agent)
 	if err := s.keepPlace(ctx, id, settlement); err != nil {
 		return wire.SettleResponse{}, err
 	}
@@ -154,11 +156,12 @@ func (s *Service) SettleHold(ctx context.Context, id string, settlement *hold.Se
 }
 
 // SettleWithoutWaiting implements api.SharedHolds.
-func (s *Service) SettleWithoutWaiting(id string, settlement *hold.Settlement) (answer wire.SettleResponse, flush uint64, err error) {
+func (s *Decider) SettleWithoutWaiting(id string, settlement *hold.Settlement) (answer wire.SettleResponse, flush uint64, err error) {
+	settlement.Agent = s.Spelling(settlement.Tenant, settlement.Agent)
 	if settlement.ID, err = s.holdID(id); err != nil {
 		return answer, 0, err
 	}
-	if _, hasPlace := s.replica.Holds.PlaceOf(s.Now(), settlement.Tenant, settlement.ID); hasPlace {
+	if _, hasPlace := s.replica.Holds.PlaceOf(s.node.Now(), settlement.Tenant, settlement.ID); hasPlace {
 		return answer, 0, api.ErrPostponed // The node that keeps its place must free it; see freePlace.
 	}
 	out, wait, err := s.applySettlement(settlement)
@@ -169,24 +172,24 @@ func (s *Service) SettleWithoutWaiting(id string, settlement *hold.Settlement) (
 }
 
 // applySettlement prices a settlement, and counts it in the limits, the bill and the pool of its hold.
-func (s *Service) applySettlement(settlement *hold.Settlement) (replica.SettleOutcome, commit.Wait, error) {
+func (s *Decider) applySettlement(settlement *hold.Settlement) (replica.SettleOutcome, commit.Wait, error) {
 	if err := s.priceSettlement(settlement); err != nil {
 		return replica.SettleOutcome{}, commit.Wait{}, err
 	}
 	draw := s.poolDrawOf(settlement.Tenant, settlement.ID)
-	out, wait, err := s.replica.Holds.Settle(s.Now(), settlement)
+	out, wait, err := s.replica.Holds.Settle(s.node.Now(), settlement)
 	s.settleDraw(draw, &out.Hold, settlement)
 	return out, wait, err
 }
 
 // concludeSettlement tells waiting calls, estimates and warnings of a settlement that has counted, and returns its response.
-func (s *Service) concludeSettlement(settlement *hold.Settlement, out *replica.SettleOutcome) wire.SettleResponse {
-	s.lines.Wake(waiting.Line{Tenant: settlement.Tenant, Agent: out.Hold.Agent})
+func (s *Decider) concludeSettlement(settlement *hold.Settlement, out *replica.SettleOutcome) wire.SettleResponse {
+	s.node.Lines.Wake(waiting.Line{Tenant: settlement.Tenant, Agent: out.Hold.Agent})
 	s.learnSize(settlement, out)
 	s.warnAfter(settlement, out.Hold.Agent)
 	answer := wire.SettleResponse{Hold: holdOf(&out.Hold), Repeated: out.Again}
 	if settlement.Usage != nil {
-		res := usageResult(out.EventID, &out.Usage)
+		res := translate.UsageResult(out.EventID, &out.Usage)
 		answer.Usage = &res
 	}
 	return answer
@@ -204,34 +207,34 @@ func patienceFor(settlement *hold.Settlement, prompt bool) time.Duration {
 }
 
 // settleDetached counts a settlement that has no open hold. priceSettlement has priced its usage.
-func (s *Service) settleDetached(ctx context.Context, settlement *hold.Settlement) (replica.SettleOutcome, error) {
-	out, wait, err := s.replica.Calls.SettleDetached(s.Now(), settlement)
+func (s *Decider) settleDetached(ctx context.Context, settlement *hold.Settlement) (replica.SettleOutcome, error) {
+	out, wait, err := s.replica.Calls.SettleDetached(s.node.Now(), settlement)
 	if err != nil {
 		return out, translate.Error(err)
 	}
-	return out, s.Wait(ctx, wait)
+	return out, s.node.Wait(ctx, wait)
 }
 
 // CancelHold implements api.Holds.
-func (s *Service) CancelHold(ctx context.Context, tenant, id string) (out wire.Hold, err error) {
+func (s *Decider) CancelHold(ctx context.Context, tenant, id string) (out wire.Hold, err error) {
 	err = s.withHold(ctx, tenant, id, holdTimeout, func(id hold.ID) (commit.Wait, error) {
 		draw := s.poolDrawOf(tenant, id)
-		v, wait, err := s.replica.Holds.Cancel(s.Now(), tenant, id)
+		v, wait, err := s.replica.Holds.Cancel(s.node.Now(), tenant, id)
 		s.settleDraw(draw, &v, &hold.Settlement{})
 		out = holdOf(&v)
 		return wait, err
 	})
 	if err == nil {
 		s.freePlace(ctx, tenant, id)
-		s.lines.Wake(waiting.Line{Tenant: tenant, Agent: out.Agent})
+		s.node.Lines.Wake(waiting.Line{Tenant: tenant, Agent: out.Agent})
 	}
 	return out, err
 }
 
 // GetHold implements api.Holds.
-func (s *Service) GetHold(ctx context.Context, tenant, id string) (out wire.Hold, err error) {
+func (s *Decider) GetHold(ctx context.Context, tenant, id string) (out wire.Hold, err error) {
 	err = s.withHold(ctx, tenant, id, holdTimeout, func(id hold.ID) (commit.Wait, error) {
-		v, err := s.replica.Holds.Get(s.Now(), tenant, id)
+		v, err := s.replica.Holds.Get(s.node.Now(), tenant, id)
 		out = holdOf(&v)
 		return commit.Wait{}, err
 	})
@@ -239,7 +242,7 @@ func (s *Service) GetHold(ctx context.Context, tenant, id string) (out wire.Hold
 }
 
 // ListHolds implements api.Holds.
-func (s *Service) ListHolds(_ context.Context, page api.Page, agent string) ([]wire.Hold, bool, error) {
+func (s *Decider) ListHolds(_ context.Context, page api.Page, agent string) ([]wire.Hold, bool, error) {
 	var after hold.ID
 	if page.After != "" {
 		var err error
@@ -247,7 +250,7 @@ func (s *Service) ListHolds(_ context.Context, page api.Page, agent string) ([]w
 			return nil, false, api.Invalid("after", "is %s", err)
 		}
 	}
-	open, more := s.replica.Holds.List(s.Now(), page.Tenant, agent, after, page.Limit)
+	open, more := s.replica.Holds.List(s.node.Now(), page.Tenant, s.Spelling(page.Tenant, agent), after, page.Limit)
 	list := make([]wire.Hold, len(open))
 	for i := range open {
 		list[i] = holdOf(&open[i])
@@ -257,23 +260,23 @@ func (s *Service) ListHolds(_ context.Context, page api.Page, agent string) ([]w
 
 // withHold calls do, which works on a hold, and waits for the disk if the answer needs it. With patience, it also waits for a
 // hold that another node has just opened and that has not arrived here yet.
-func (s *Service) withHold(ctx context.Context, tenant, text string, patience time.Duration, do func(id hold.ID) (commit.Wait, error)) error {
+func (s *Decider) withHold(ctx context.Context, tenant, text string, patience time.Duration, do func(id hold.ID) (commit.Wait, error)) error {
 	id, err := s.holdID(text)
 	if err != nil {
 		return err
 	}
 	wait, err := do(id)
 	if err == nil {
-		return s.Wait(ctx, wait)
+		return s.node.Wait(ctx, wait)
 	}
-	if patience == 0 || !errors.Is(err, errkind.NotFound) || !s.replica.Holds.MayCome(s.Now(), id) {
+	if patience == 0 || !errors.Is(err, errkind.NotFound) || !s.replica.Holds.MayCome(s.node.Now(), id) {
 		return translate.Error(err)
 	}
 	return s.awaitHold(ctx, tenant, id, patience, do)
 }
 
 // holdID parses the ID in a call about a hold, if the node can answer such calls.
-func (s *Service) holdID(text string) (id hold.ID, err error) {
+func (s *Decider) holdID(text string) (id hold.ID, err error) {
 	if id, err = hold.ParseID(text); err != nil {
 		return id, fmt.Errorf("%w: hold %q", api.ErrNotFound, text)
 	}
@@ -281,7 +284,7 @@ func (s *Service) holdID(text string) (id hold.ID, err error) {
 }
 
 // awaitHold repeats do whenever parts of holds arrive from peers.
-func (s *Service) awaitHold(ctx context.Context, tenant string, id hold.ID, patience time.Duration, do func(id hold.ID) (wait commit.Wait, err error)) error {
+func (s *Decider) awaitHold(ctx context.Context, tenant string, id hold.ID, patience time.Duration, do func(id hold.ID) (wait commit.Wait, err error)) error {
 	if !s.holdsAwaited.Take(tenant, 1) {
 		return errHoldOnItsWay
 	}
@@ -292,7 +295,7 @@ func (s *Service) awaitHold(ctx context.Context, tenant string, id hold.ID, pati
 		news := s.replica.Holds.News()
 		wait, err := do(id)
 		if err == nil {
-			return s.Wait(ctx, wait)
+			return s.node.Wait(ctx, wait)
 		}
 		if !errors.Is(err, errkind.NotFound) {
 			return translate.Error(err)
@@ -330,7 +333,7 @@ func holdOf(v *hold.View) wire.Hold {
 
 // learnSize adds the output of a call to the history from which holds are estimated. Repeated and late settlements do not
 // count, and neither do holds whose amount was given.
-func (s *Service) learnSize(settlement *hold.Settlement, out *replica.SettleOutcome) {
+func (s *Decider) learnSize(settlement *hold.Settlement, out *replica.SettleOutcome) {
 	h := &out.Hold
 	if h.Model == "" || !settlement.Final || out.Again || h.Late || settlement.AsHeld {
 		return
@@ -341,8 +344,8 @@ func (s *Service) learnSize(settlement *hold.Settlement, out *replica.SettleOutc
 	}
 	forecast := (h.Tokens - h.Input) / ratelimit.Token
 	s.sizes.learn(settlement.Tenant, h.Agent, h.Model, output, forecast)
-	s.Telemetry.HoldEstimates.Inc()
+	s.node.Telemetry.HoldEstimates.Inc()
 	if output <= forecast {
-		s.Telemetry.HoldEstimatesCovered.Inc()
+		s.node.Telemetry.HoldEstimatesCovered.Inc()
 	}
 }

@@ -1,4 +1,4 @@
-package service
+package decide
 
 import (
 	"context"
@@ -44,20 +44,20 @@ func (u *underWay) end(k onceName) {
 }
 
 // BeginOnce implements api.OnceKeeper.
-func (s *Service) BeginOnce(ctx context.Context, o *api.Once) ([]byte, error) {
-	if s.FlushFails() {
+func (s *Decider) BeginOnce(ctx context.Context, o *api.Once) ([]byte, error) {
+	if s.node.FlushFails() {
 		return nil, fmt.Errorf("%w: cannot store the idempotency key: changes do not reach the disk", api.ErrUnavailable)
 	}
 	name := onceName{o.Tenant, o.Key}
 	if !s.once.begin(name) {
 		return nil, api.ErrUnderWay
 	}
-	answer, found, err := s.replica.Calls.Recall(s.Now(), translate.Once(o))
+	answer, found, err := s.replica.Calls.Recall(s.node.Now(), translate.Once(o))
 	if err == nil && !found {
 		return nil, nil
 	}
 	s.once.end(name)
-	s.Store.CoverReplay(ctx)
+	s.node.CoverReplay(ctx)
 	if err != nil {
 		return nil, translate.Error(err)
 	}
@@ -71,19 +71,19 @@ func packsAnswer(q *hold.Request, o *api.Once) bool {
 }
 
 // EndOnce implements api.OnceKeeper.
-func (s *Service) EndOnce(o *api.Once) { s.once.end(onceName{o.Tenant, o.Key}) }
+func (s *Decider) EndOnce(o *api.Once) { s.once.end(onceName{o.Tenant, o.Key}) }
 
 // KeepOnce implements api.OnceKeeper.
-func (s *Service) KeepOnce(ctx context.Context, o *api.Once, answer []byte) error {
-	wait, err := s.replica.Calls.Keep(s.Now(), translate.Once(o), answer)
+func (s *Decider) KeepOnce(ctx context.Context, o *api.Once, answer []byte) error {
+	wait, err := s.replica.Calls.Keep(s.node.Now(), translate.Once(o), answer)
 	if err != nil {
 		return err
 	}
-	return s.Wait(ctx, wait)
+	return s.node.Wait(ctx, wait)
 }
 
 // consumeOnce is consume for a call with an idempotency key.
-func (s *Service) consumeOnce(ctx context.Context, o *api.Once, q *ratelimit.Request) (ratelimit.Decision, error) {
+func (s *Decider) consumeOnce(ctx context.Context, o *api.Once, q *ratelimit.Request) (ratelimit.Decision, error) {
 	var d [1]ratelimit.Decision
 	_, err := s.batchOnce(ctx, o, []ratelimit.Request{*q}, false, make([]bucket.Outcome, 1), d[:])
 	return d[0], err
@@ -91,7 +91,7 @@ func (s *Service) consumeOnce(ctx context.Context, o *api.Once, q *ratelimit.Req
 
 // batchOnce is consumeBatch for a call with an idempotency key. Unlike consumeBatch, it takes nothing while one request of the batch
 // has to wait for the disk.
-func (s *Service) batchOnce(
+func (s *Decider) batchOnce(
 	ctx context.Context, o *api.Once, qs []ratelimit.Request, atomic bool, outs []bucket.Outcome, out []ratelimit.Decision,
 ) (binding int, err error) {
 	once := translate.Once(o)
@@ -103,7 +103,7 @@ func (s *Service) batchOnce(
 		return o.Decided(out, b.Binding)
 	}
 	var b replica.OnceOutcome
-	now := s.Now()
+	now := s.node.Now()
 	err = s.decideFinally(ctx, &now, func() (_ commit.Wait, _ bool, err error) {
 		b, err = s.replica.Calls.Consume(now, qs, atomic, once, outs)
 		o.Kept = b.Kept && err == nil
@@ -117,9 +117,9 @@ func (s *Service) batchOnce(
 }
 
 // withdraw reverses a call with an idempotency key, if it has taken effect.
-func (s *Service) withdraw(o *api.Once) error {
+func (s *Decider) withdraw(o *api.Once) error {
 	if !o.Kept {
 		return nil
 	}
-	return s.replica.Calls.Withdraw(s.Now(), translate.Once(o))
+	return s.replica.Calls.Withdraw(s.node.Now(), translate.Once(o))
 }

@@ -1,4 +1,4 @@
-package service
+package decide
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 // The operations in this file are those that only descriptors of Envoy need. Their names are ASCII, and have one spelling.
 
 // PolicyOf returns the stored policy that matches an agent, or nil.
-func (s *Service) PolicyOf(tenant, agent string) (*ratelimit.Policy, error) {
+func (s *Decider) PolicyOf(tenant, agent string) (*ratelimit.Policy, error) {
 	if c, source := s.replica.Buckets.Policies().Table(tenant).Lookup(agent); source != ratelimit.SourceDefault {
 		return &c.Policy, nil
 	}
@@ -18,12 +18,12 @@ func (s *Service) PolicyOf(tenant, agent string) (*ratelimit.Policy, error) {
 }
 
 // InlineAllowed reports whether a limit in a request would apply to an agent.
-func (s *Service) InlineAllowed(tenant, agent string) bool {
+func (s *Decider) InlineAllowed(tenant, agent string) bool {
 	return s.replica.Buckets.Policies().Table(tenant).InlineAllowed(agent)
 }
 
 // PermittedModels returns the test whether an agent may call a model at a provider, or nil if the agent has no allow list.
-func (s *Service) PermittedModels(tenant, agent, provider string) func(model string) bool {
+func (s *Decider) PermittedModels(tenant, agent, provider string) func(model string) bool {
 	c, _ := s.replica.Buckets.Policies().Table(tenant).Lookup(agent)
 	if len(c.Plan.AllowLists) == 0 {
 		return nil
@@ -34,13 +34,13 @@ func (s *Service) PermittedModels(tenant, agent, provider string) func(model str
 }
 
 // PermitCall returns an error if an allow list of an agent refuses a model call.
-func (s *Service) PermitCall(tenant, agent string, call *ratelimit.ModelCall) error {
+func (s *Decider) PermitCall(tenant, agent string, call *ratelimit.ModelCall) error {
 	c, _ := s.replica.Buckets.Policies().Table(tenant).Lookup(agent)
 	return translate.Error(c.Plan.PermitCall(agent, call))
 }
 
 // Stopped returns the denial of a request if an operator has stopped its agent.
-func (s *Service) Stopped(q *ratelimit.Request) (d ratelimit.Decision, stopped bool) {
+func (s *Decider) Stopped(q *ratelimit.Request) (d ratelimit.Decision, stopped bool) {
 	if stop := s.replica.Buckets.Stops.Of(q.Tenant, q.Agent); stop != nil {
 		return stop.Deny(q), true
 	}
@@ -48,8 +48,8 @@ func (s *Service) Stopped(q *ratelimit.Request) (d ratelimit.Decision, stopped b
 }
 
 // Charge takes what was used already, as debt if necessary. It is durable with the next flush: nobody waits for the answer.
-func (s *Service) Charge(_ context.Context, q *ratelimit.Request) error {
-	tx := s.replica.Node.Begin(s.Now())
+func (s *Decider) Charge(_ context.Context, q *ratelimit.Request) error {
+	tx := s.replica.Node.Begin(s.node.Now())
 	defer tx.End()
 	_, err := s.replica.Buckets.Charge(tx, q)
 	return translate.Error(err)

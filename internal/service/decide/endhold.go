@@ -1,4 +1,4 @@
-package service
+package decide
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 )
 
 // EndHold implements api.Holds.
-func (s *Service) EndHold(id string, settlement *hold.Settlement) (flush uint64, err error) {
+func (s *Decider) EndHold(id string, settlement *hold.Settlement) (flush uint64, err error) {
 	if settlement.ID, err = s.holdID(id); err != nil {
 		return 0, err
 	}
@@ -23,9 +23,9 @@ func (s *Service) EndHold(id string, settlement *hold.Settlement) (flush uint64,
 	// Only Settle compares the agent, on which the caller's permission rests.
 	isUnused := settlement.Used == 0 && settlement.Usage == nil && !settlement.MoneyGiven
 	if isUnused && settlement.Agent == "" {
-		out.Hold, wait, err = s.replica.Holds.Cancel(s.Now(), settlement.Tenant, settlement.ID)
+		out.Hold, wait, err = s.replica.Holds.Cancel(s.node.Now(), settlement.Tenant, settlement.ID)
 	} else if err = s.priceSettlement(settlement); err == nil {
-		if out, wait, err = s.replica.Holds.Settle(s.Now(), settlement); err == nil {
+		if out, wait, err = s.replica.Holds.Settle(s.node.Now(), settlement); err == nil {
 			s.learnSize(settlement, &out)
 			s.warnAfter(settlement, out.Hold.Agent)
 		}
@@ -34,12 +34,12 @@ func (s *Service) EndHold(id string, settlement *hold.Settlement) (flush uint64,
 		return 0, translate.Error(err)
 	}
 	s.settleDraw(draw, &out.Hold, settlement)
-	s.lines.Wake(waiting.Line{Tenant: settlement.Tenant, Agent: out.Hold.Agent})
+	s.node.Lines.Wake(waiting.Line{Tenant: settlement.Tenant, Agent: out.Hold.Agent})
 	return wait.Flush, nil
 }
 
 // warnAfter reports the limits that a final settlement has taken to a fraction of their warn_at. Open holds do not count for that.
-func (s *Service) warnAfter(settlement *hold.Settlement, agent string) {
+func (s *Decider) warnAfter(settlement *hold.Settlement, agent string) {
 	policy, _ := s.replica.Buckets.Policies().Table(settlement.Tenant).Lookup(agent)
 	if !settlement.Final || !slices.ContainsFunc(policy.Plan.Rules, func(r *ratelimit.Rule) bool { return len(r.WarnAt) > 0 }) {
 		return
@@ -48,19 +48,19 @@ func (s *Service) warnAfter(settlement *hold.Settlement, agent string) {
 	if settlement.Usage != nil {
 		q.Session = settlement.Usage.Session
 	}
-	if d, err := s.replica.Buckets.Standing(s.Now(), &q); err == nil { // after an error, the next call warns
-		s.warn(&q, &d, false)
+	if d, err := s.replica.Buckets.Standing(s.node.Now(), &q); err == nil { // after an error, the next call warns
+		s.Warn(&q, &d, false)
 	}
 }
 
 // RequestFlush implements api.Holds.
-func (s *Service) RequestFlush(flush uint64) {
+func (s *Decider) RequestFlush(flush uint64) {
 	if flush > 0 {
 		s.replica.Node.RequestFlush()
 	}
 }
 
 // AwaitFlush implements api.Holds.
-func (s *Service) AwaitFlush(ctx context.Context, flush uint64) error {
-	return s.Wait(ctx, commit.Wait{Flush: flush})
+func (s *Decider) AwaitFlush(ctx context.Context, flush uint64) error {
+	return s.node.Wait(ctx, commit.Wait{Flush: flush})
 }

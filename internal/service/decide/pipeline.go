@@ -1,4 +1,4 @@
-package service
+package decide
 
 import (
 	"context"
@@ -12,7 +12,8 @@ import (
 
 // pipeline implements api.Pipeline.
 type pipeline struct {
-	*Public
+	decider func() *Decider
+	*Decider
 	begun bool
 	now   crdt.Instant
 	out   bucket.Outcome
@@ -22,12 +23,14 @@ type pipeline struct {
 	tokens  float64
 }
 
-// NewPipeline returns a pipeline for one connection. The connection may begin before p has its service.
-func (p *Public) NewPipeline() api.Pipeline { return &pipeline{Public: p} }
+// NewPipeline returns a pipeline for one connection. The connection may begin while the node still
+// loads, so the pipeline asks for its decider only when it has a call.
+func NewPipeline(decider func() *Decider) api.Pipeline { return &pipeline{decider: decider} }
 
 func (p *pipeline) Consume(ctx context.Context, q *ratelimit.Request) (*ratelimit.Decision, error) {
 	if !p.begun {
-		p.begun, p.now = true, p.Now()
+		p.Decider = p.decider()
+		p.begun, p.now = true, p.node.Now()
 	}
 	q.Agent = p.Spelling(q.Tenant, q.Agent)
 	if err := p.decide(ctx, &p.now, q, &p.out); err != nil {
@@ -36,7 +39,7 @@ func (p *pipeline) Consume(ctx context.Context, q *ratelimit.Request) (*ratelimi
 	}
 	d := &p.out.Decision
 	if d.Allowed && len(d.Limits) == 0 && inlineApplied(q, d) {
-		p.Telemetry.Lockout.Count(q.Tenant, q.Agent, true)
+		p.node.Telemetry.Lockout.Count(q.Tenant, q.Agent, true)
 		p.allowed++
 		p.tokens += float64(q.Tokens) / ratelimit.Token
 	} else {
@@ -47,9 +50,9 @@ func (p *pipeline) Consume(ctx context.Context, q *ratelimit.Request) (*ratelimi
 
 func (p *pipeline) End() {
 	if p.allowed > 0 {
-		p.Telemetry.Allowed.Add(float64(p.allowed))
-		p.Telemetry.InlineApplied.Add(float64(p.allowed))
-		p.Telemetry.AllowedTokens.Add(p.tokens)
+		p.node.Telemetry.Allowed.Add(float64(p.allowed))
+		p.node.Telemetry.InlineApplied.Add(float64(p.allowed))
+		p.node.Telemetry.AllowedTokens.Add(p.tokens)
 	}
-	*p = pipeline{Public: p.Public}
+	*p = pipeline{decider: p.decider}
 }

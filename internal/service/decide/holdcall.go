@@ -1,4 +1,4 @@
-package service
+package decide
 
 import (
 	"context"
@@ -19,7 +19,7 @@ import (
 const maxRepeats = 4
 
 // openModelHold opens the hold of a call that the node prices. pool is "" for a call outside of pools.
-func (s *Service) openModelHold(ctx context.Context, q *hold.Request, once *api.Once, pool string) (out api.HoldDecision, err error) {
+func (s *Decider) openModelHold(ctx context.Context, q *hold.Request, once *api.Once, pool string) (out api.HoldDecision, err error) {
 	call := q.Call
 	if call == nil {
 		call = &ratelimit.ModelCall{Model: q.Model, InputTokens: q.Input / ratelimit.Token, MaxOutputTokens: q.MaxOutput / ratelimit.Token}
@@ -56,7 +56,7 @@ func (s *Service) openModelHold(ctx context.Context, q *hold.Request, once *api.
 			break
 		}
 		// A hold that has just ended returns its rights with the next flush.
-		if flushed, err = true, s.Wait(ctx, s.replica.Node.RequestFlush()); err != nil {
+		if flushed, err = true, s.node.Wait(ctx, s.replica.Node.RequestFlush()); err != nil {
 			break
 		}
 	}
@@ -76,7 +76,7 @@ func (s *Service) openModelHold(ctx context.Context, q *hold.Request, once *api.
 func lacksOnlyRights(l ratelimit.LimitState) bool { return l.LacksRights && l.Rule.Budget != nil }
 
 // refusalOf returns why no state of the limits would allow a call, if so. A stop takes precedence.
-func (s *Service) refusalOf(p *pricedCall, offer *modelcall.Offer) (ratelimit.Cause, string) {
+func (s *Decider) refusalOf(p *pricedCall, offer *modelcall.Offer) (ratelimit.Cause, string) {
 	q := p.request
 	if s.replica.Buckets.Stops.Of(q.Tenant, q.Agent) != nil {
 		return ratelimit.NoCause, ""
@@ -103,7 +103,7 @@ func (s *Service) refusalOf(p *pricedCall, offer *modelcall.Offer) (ratelimit.Ca
 const refusalPause = time.Minute
 
 // refuse denies a call without asking its limits. The decision has their states, like any other.
-func (s *Service) refuse(ctx context.Context, q *hold.Request, cause ratelimit.Cause, detail string) (out api.HoldDecision, err error) {
+func (s *Decider) refuse(ctx context.Context, q *hold.Request, cause ratelimit.Cause, detail string) (out api.HoldDecision, err error) {
 	nothing := ratelimit.Request{Tenant: q.Tenant, Agent: q.Agent, Session: q.Session, Inline: q.Inline}
 	if out.Decision, err = s.Standing(ctx, &nothing); err != nil {
 		return out, err

@@ -1,4 +1,4 @@
-package service
+package decide
 
 import (
 	"cmp"
@@ -20,7 +20,7 @@ var causeOrder = []ratelimit.Cause{ratelimit.CauseHolds, ratelimit.CauseRights, 
 const topUpPause = time.Hour
 
 // explainDenial adds a message to the denial of a hold. needs returns the least that the call can take of a limit.
-func (s *Service) explainDenial(q *hold.Request, d *api.HoldDecision, needs func(*ratelimit.Rule) int64) {
+func (s *Decider) explainDenial(q *hold.Request, d *api.HoldDecision, needs func(*ratelimit.Rule) int64) {
 	d.Call = nil
 	switch cause := d.Decision.Cause; {
 	case cause == ratelimit.CauseStopped:
@@ -37,7 +37,7 @@ func (s *Service) explainDenial(q *hold.Request, d *api.HoldDecision, needs func
 
 // explainLimits names the limit that passes last. The limits were asked about the whole call, but a
 // model call can shrink, so its cause depends on the least that it needs.
-func (s *Service) explainLimits(q *hold.Request, d *api.HoldDecision, needs func(*ratelimit.Rule) int64) {
+func (s *Decider) explainLimits(q *hold.Request, d *api.HoldDecision, needs func(*ratelimit.Rule) int64) {
 	worst, cause := worstLimit(d.Limits, needs)
 	if worst == nil {
 		d.Detail = fmt.Sprintf("%s has reached its rate limit: limit %s has %s of %s left, and the call needs %s; try again in %s",
@@ -94,7 +94,7 @@ var periodNames = map[ratelimit.CalendarUnit]string{
 	ratelimit.Hourly: "hourly", ratelimit.Daily: "daily", ratelimit.Weekly: "weekly", ratelimit.Monthly: "monthly",
 }
 
-func (s *Service) denialText(q *hold.Request, cause ratelimit.Cause, l *ratelimit.LimitState, need int64) string {
+func (s *Decider) denialText(q *hold.Request, cause ratelimit.Cause, l *ratelimit.LimitState, need int64) string {
 	r := l.Rule
 	text := func(n int64) string { return s.amountText(q.Tenant, r.Unit, n) }
 	state := fmt.Sprintf("limit %s has %s of %s left", r.Label, text(l.Remaining), text(l.Capacity))
@@ -132,6 +132,6 @@ func waitText(d time.Duration) string {
 }
 
 // amountText formats an amount of a limit with its unit.
-func (s *Service) amountText(tenant string, u ratelimit.Unit, n int64) string {
+func (s *Decider) amountText(tenant string, u ratelimit.Unit, n int64) string {
 	return u.Text(n, s.replica.Billing.Currency(tenant))
 }

@@ -1,0 +1,2 @@
+// Package decide admits calls, and ends their holds.
+package decide

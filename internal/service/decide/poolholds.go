@@ -1,0 +1,203 @@
+package decide
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/internal/cluster/poolqueue"
+	"github.com/openclaw/clawd/internal/cluster/waiting"
+	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/internal/core/refill"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// A pool without an upstream is a rate from which holds draw. Their settlements correct the draw.
+
+// RatePool returns the pool without an upstream that the policies of an agent name, or nil.
+func (s *Decider) RatePool(tenant, agent string) *refill.Pool {
+	if s.refill == nil || !s.refill.HasPools() {
+		return nil
+	}
+	table := s.replica.Buckets.Policies().Table(tenant)
+	own, _ := table.Lookup(agent)
+	for _, name := range own.Plan.Chain {
+		if c := table.Named(name); c != nil && c.Policy.Pool != "" {
+			return s.refill.Pool(tenant, c.Policy.Pool)
+		}
+	}
+	return nil
+}
+
+// drawnOutput is the most output that the hold of a model call draws from a pool. A large maximum
+// would close the pool to everyone while the call runs.
+const drawnOutput = 512 * ratelimit.Token
+
+// drawOf returns what a hold draws from a pool.
+func drawOf(model string, input, held int64) int64 {
+	if model == "" {
+		return held
+	}
+	return min(held, input+drawnOutput)
+}
+
+func (s *Decider) orderOf(tenant, agent string, pool *refill.Pool) (*waiting.Order, []waiting.Share) {
+	name := poolqueue.Pool{Tenant: strings.Clone(tenant), Name: pool.Name()}
+	order, _ := s.orders.LoadOrStore(name, new(waiting.Order))
+	return order.(*waiting.Order), s.SharesOf(name, strings.Clone(agent))
+}
+
+// openPooledHold is openModelHold with the rules of pools.
+func (s *Decider) openPooledHold(ctx context.Context, q *hold.Request, once *api.Once) (api.HoldDecision, error) {
+	var name string
+	if q.Call != nil && q.Call.Route != ratelimit.RouteStorage {
+		name = s.UpstreamPool(q.Tenant, q.Call.Provider, q.Call.Model)
+	}
+	if name != "" {
+		s.leaveToPool(q)
+	}
+	pool := s.RatePool(q.Tenant, q.Agent)
+	if pool == nil || q.Call == nil {
+		return s.openModelHold(ctx, q, once, name)
+	}
+	order, shares := s.orderOf(q.Tenant, q.Agent, pool)
+	if !order.Enter(s.node.Now().Mono, shares) && s.replica.Buckets.Stops.Of(q.Tenant, q.Agent) == nil {
+		out, err := s.refuse(ctx, q, ratelimit.CauseQueue, busyText(pool.Name(), waiting.OrderPoll))
+		out.RetryAfter = waiting.OrderPoll
+		return out, err
+	}
+	out, err := s.openModelHold(ctx, q, once, pool.Name())
+	switch now := s.node.Now().Mono; {
+	case out.Allowed:
+		order.Leave(now, shares, float64(q.PoolTokens/ratelimit.Token))
+	case out.Decision.Cause == ratelimit.CausePool:
+		order.Denied(now, shares, out.RetryAfter)
+	default:
+		order.Leave(now, shares, 0)
+	}
+	return out, err
+}
+
+func busyText(pool string, wait time.Duration) string {
+	return fmt.Sprintf("the server is busy: the pool %s has no room for the call; try again in %s", pool, waitText(wait))
+}
+
+// poolDraw is an open hold that has drawn from a pool.
+type poolDraw struct {
+	tenant string
+	hold   hold.View
+	pool   *refill.Pool
+}
+
+// poolDrawOf returns the draw of a hold, or nil. Call it before the hold ends: only the first end counts.
+func (s *Decider) poolDrawOf(tenant string, id hold.ID) *poolDraw {
+	if s.refill == nil || !s.refill.HasPools() {
+		return nil
+	}
+	h, err := s.replica.Holds.Get(s.node.Now(), tenant, id)
+	pool := s.RatePool(tenant, h.Agent)
+	if err != nil || h.State != hold.Open || pool == nil {
+		return nil
+	}
+	return &poolDraw{tenant, h, pool}
+}
+
+// settleDraw corrects a draw, if there is one and its hold has ended.
+func (s *Decider) settleDraw(d *poolDraw, after *hold.View, st *hold.Settlement) {
+	if d == nil || after.ID != d.hold.ID || after.State == hold.Open {
+		return
+	}
+	cached := st.Classes.Cached // the server has not worked on these tokens
+	if st.Usage != nil {
+		cached = micro(int64(min(st.Usage.CachedInputTokens, ratelimit.MaxTokens)))
+	}
+	more := max(after.Used-cached, 0) - drawOf(d.hold.Model, d.hold.Input, d.hold.Tokens)
+	now := s.node.Now().Mono
+	if after.Used == 0 {
+		d.pool.ReturnUnused(now, -more)
+	} else {
+		d.pool.Correct(now, more)
+	}
+	if d.hold.Model != "" {
+		order, shares := s.orderOf(d.tenant, d.hold.Agent, d.pool)
+		order.Correct(now, shares, float64(more/ratelimit.Token))
+	}
+}
+
+func (s *Decider) QueueBounds(pool poolqueue.Pool) (waiting.Bounds, bool) {
+	pools := s.replica.Config.UpstreamPools(pool.Tenant)
+	at := slices.IndexFunc(pools, func(p ratelimit.Pool) bool { return p.Name == pool.Name })
+	if at < 0 {
+		return waiting.Bounds{}, false
+	}
+	p := &pools[at]
+	wait := waiting.Forever
+	if p.MaxQueueDelayMS != nil {
+		wait = time.Duration(*p.MaxQueueDelayMS) * time.Millisecond
+	}
+	return waiting.Bounds{
+		Calls: int(p.MaxCalls), TokensPerMinute: 60 * p.CapacityPerSecond.Float(), LendsAll: p.LendAll,
+		Wait: wait, LearnsSlots: p.LearnSlots,
+	}, true
+}
+
+// UpstreamPool returns the name of the pool through which a call passes, or "".
+func (s *Decider) UpstreamPool(tenant, upstream, model string) string {
+	pools := s.replica.Config.UpstreamPools(tenant)
+	for i := range pools {
+		if pools[i].Serves(upstream, model) {
+			return pools[i].Name
+		}
+	}
+	return ""
+}
+
+// SharesOf returns the claims on a pool of an agent's teams, the outermost one first, and of the agent.
+func (s *Decider) SharesOf(pool poolqueue.Pool, agent string) []waiting.Share {
+	table := s.replica.Buckets.Policies().Table(pool.Tenant)
+	_, hasUpstream := s.QueueBounds(pool)
+	shareOf := func(name string, p *ratelimit.Policy) waiting.Share {
+		share := waiting.Share{Name: name, Weight: 1}
+		switch {
+		case p.Pool == pool.Name && !hasUpstream:
+			share.Weight = p.SpareWeight()
+			share.Guarantee = p.GuaranteedRate()
+		case p.Pool == "" || p.Pool == pool.Name:
+			share.Weight = cmp.Or(p.Weight.Float(), 1)
+			if p.Guarantee != nil {
+				share.Guarantee = p.Guarantee.Float()
+			}
+		}
+		return share
+	}
+	own, _ := table.Lookup(agent)
+	path := []waiting.Share{shareOf(agent, &own.Policy)}
+	for i, name := range own.Plan.Chain {
+		if team := table.Named(name); team != nil && (i > 0 || team.Policy.Team) {
+			share := shareOf(name, &team.Policy)
+			share.Team = true
+			path = append(path, share)
+		}
+	}
+	slices.Reverse(path)
+	return path
+}
+
+// unlimited is the limit of an agent that only a pool limits.
+var unlimited = (&ratelimit.Policy{
+	Capacity: ratelimit.MaxTokens, RefillRate: ratelimit.Whole(ratelimit.MaxTokens), IntervalSeconds: ratelimit.Whole(1),
+}).Limit()
+
+// leaveToPool lifts the built-in default limit for a call that passes through the pool of its
+// upstream. Every limit that somebody has set still applies.
+func (s *Decider) leaveToPool(q *hold.Request) {
+	table := s.replica.Buckets.Policies().Table(q.Tenant)
+	own, _ := table.Lookup(q.Agent)
+	if q.Inline.Capacity == 0 && own == table.Default() && own.Single && own.Limit == new(ratelimit.DefaultPolicy()).Limit() {
+		q.Inline = unlimited
+	}
+}
