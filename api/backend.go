@@ -7,6 +7,7 @@ const DefaultTenant = access.DefaultTenant
 
 // PublicBackend answers the requests of the public listener. Each handler receives only the interface of its resource.
 type PublicBackend interface {
+	Decider
 	Limiter
 	OnceKeeper
 	Holds

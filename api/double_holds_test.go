@@ -133,3 +133,18 @@ func (d *double) EndHold(id string, s *hold.Settlement) (flush uint64, err error
 func (d *double) RequestFlush(uint64) {}
 
 func (d *double) AwaitFlush(context.Context, uint64) error { return nil }
+
+func (d *double) End(ctx context.Context, e *api.Ending) (err error) {
+	if e.Cancels {
+		e.Answer.Hold, err = d.CancelHold(ctx, e.Settlement.Tenant, e.ID)
+	} else {
+		e.Answer, err = d.SettleHold(ctx, e.ID, e.Settlement, false)
+	}
+	return err
+}
+
+func (d *double) FindHold(ctx context.Context, tenant, id string, _ api.Blocking) (wire.Hold, error) {
+	return d.GetHold(ctx, tenant, id)
+}
+
+func (d *double) WithdrawHold(*api.Once) error { return nil }

@@ -5,7 +5,6 @@ import (
 	"net/http"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/net/fastpath"
 )
 
@@ -20,12 +19,9 @@ func (f *FastPath) answerHold(
 	if err != nil {
 		return f.refuse(ctx, req, out, of, err)
 	}
-	if caller.Scoped() && of != &f.opening && !f.knowsHold(ctx, caller, name) {
-		return out, false // the check of the scope would wait for the hold to arrive from another node
-	}
 	call := newHoldCall()
 	defer call.release()
-	call.caller, call.tenant, call.name, call.body, call.prompt = caller, tenantName(caller), name, req.Body, true
+	call.caller, call.tenant, call.name, call.body, call.blocking = caller, tenantName(caller), name, req.Body, BlockBriefly
 	if req.IdempotencyKey != nil {
 		stored, err := f.beginOnce(ctx, req, call)
 		if err != nil {
@@ -57,14 +53,6 @@ func (f *FastPath) answerSharedHolds(ctx context.Context, req *fastpath.Request,
 		return f.refuse(ctx, req, out, &f.sharing, err)
 	}
 	return f.respond(ctx, req, out, &f.sharing, http.StatusOK, typeJSON, nil, *body), true
-}
-
-// knowsHold reports whether a hold has reached this node. It does not wait.
-func (f *FastPath) knowsHold(ctx context.Context, caller *access.Caller, id string) bool {
-	ctx, cancel := context.WithCancel(ctx)
-	cancel()
-	_, err := f.holds.GetHold(ctx, tenantName(caller), id)
-	return err == nil
 }
 
 // beginOnce is OnceKeeper.BeginOnce for a reservation. It sets call.once.

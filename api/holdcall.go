@@ -17,21 +17,22 @@ import (
 // net/http, so that the fast path can use it, too. Calls are pooled.
 type holdCall struct {
 	// The HTTP request. On the fast path, name and body point into the buffer of the connection.
-	caller *access.Caller // nil without API keys
-	tenant string
-	name   string // the agent or the hold in the path, decoded and valid
-	body   []byte
-	buf    bytes.Buffer
-	once   *Once
-	prompt bool // see Holds.SettleHold
-	wait   time.Duration
-	writer http.ResponseWriter // nil on the fast path, where no call waits
+	caller   *access.Caller // nil without API keys
+	tenant   string
+	name     string // the agent or the hold in the path, decoded and valid
+	body     []byte
+	buf      bytes.Buffer
+	once     *Once
+	blocking Blocking
+	wait     time.Duration
+	writer   http.ResponseWriter // nil on the fast path, where no call waits
 
 	// Its body, and the request to the backend.
 	opening    wire.HoldRequest
 	open       hold.Request
 	settling   wire.SettleRequest
 	settlement hold.Settlement
+	ending     Ending
 
 	// The response.
 	status      int
@@ -116,14 +117,15 @@ func openerOf(id hold.ID) access.Opener {
 }
 
 // permitEnd returns an error unless a caller may settle or cancel a hold. It leaves an invalid ID to the backend.
-func (h holds) permitEnd(ctx context.Context, c *access.Caller, tenant, name string) error {
+// It calls find only for a caller with a scope.
+func permitEnd(c *access.Caller, name string, find func() (wire.Hold, error)) error {
 	if c == nil {
 		return nil
 	}
 	var held wire.Hold
 	id, err := hold.ParseID(name)
 	if err == nil && c.Scoped() {
-		if held, err = h.GetHold(ctx, tenant, name); err != nil {
+		if held, err = find(); err != nil {
 			return err
 		}
 	}
@@ -133,7 +135,7 @@ func (h holds) permitEnd(ctx context.Context, c *access.Caller, tenant, name str
 // permitSettlement is permitEnd for a settlement that was read. Its usage must not take the ID of another hold.
 func (h holds) permitSettlement(ctx context.Context, call *holdCall) error {
 	if u := call.settlement.Usage; u != nil {
-		if err := permitCost(call.caller, h.Holds, u.Cost); err != nil {
+		if err := permitCost(call.caller, h.holdBackend, u.Cost); err != nil {
 			return err
 		}
 	}
@@ -150,5 +152,5 @@ func (h holds) permitSettlement(ctx context.Context, call *holdCall) error {
 		id, _ := hold.ParseID(call.name)
 		return PermitHold(call.caller, agent, openerOf(id))
 	}
-	return h.permitEnd(ctx, call.caller, call.tenant, call.name)
+	return permitEnd(call.caller, call.name, func() (wire.Hold, error) { return h.FindHold(ctx, call.tenant, call.name, call.blocking) })
 }

@@ -25,14 +25,10 @@ type Holds interface {
 	// OpenHold takes the tokens if the limits allow it. Durability and errors are those of Consume; too many open holds on
 	// the node are ErrUnavailable. once is nil for a call without an idempotency key.
 	OpenHold(ctx context.Context, q *hold.Request, once *Once) (HoldDecision, error)
-	// SettleHold reports what was used of a hold, whose ID it also stores in s. If the hold may still be on its way from
-	// another node, the call waits for it for a moment, unless prompt is true. Errors: ErrNotFound, ErrConflict (the hold
-	// was ended in another way), ErrGone (it expired long ago), ErrInvalid (less than was reported before), ErrUnavailable
-	// (the hold may not have reached this node yet), and with usage those of RecordUsage. A settlement that names
-	// its agent needs no open hold, unless prompt is true.
+	// SettleHold is Decider.End for a settlement. prompt selects BlockBriefly.
 	SettleHold(ctx context.Context, id string, s *hold.Settlement, prompt bool) (wire.SettleResponse, error)
-	// EndHold is a final SettleHold, or CancelHold if nothing was used. It neither waits for the disk nor requests a flush:
-	// the change is durable when AwaitFlush has returned nil.
+	// EndHold is a final SettleHold, or CancelHold if s is empty. It waits only if other nodes take part,
+	// as under a strict limit of concurrency. The change is durable when AwaitFlush has returned nil.
 	EndHold(id string, s *hold.Settlement) (flush uint64, err error)
 	// RequestFlush starts a flush before its interval has passed.
 	RequestFlush(flush uint64)
@@ -92,9 +88,14 @@ func (c callWaiting) AwaitTokens(
 	return c.last.Decision, err
 }
 
+type holdBackend interface {
+	Decider
+	Holds
+}
+
 // holds serves holds, whose paths name them reservations.
 type holds struct {
-	Holds
+	holdBackend
 	legacy bool
 }
 
@@ -174,8 +175,8 @@ func (h holds) storedGrant(call *holdCall, d *HoldDecision) []byte {
 
 // openLater opens a hold that may wait for its tokens.
 func (h holds) openLater(ctx context.Context, call *holdCall) (err error) {
-	var backend any = h.Holds
-	if waiting, ok := h.Holds.(CallWaiting); ok && call.open.Call != nil {
+	var backend any = h.holdBackend
+	if waiting, ok := h.holdBackend.(CallWaiting); ok && call.open.Call != nil {
 		backend = callWaiting{waiting, &call.decision}
 	}
 	call.decision.Decision, err = await(ctx, call.writer, backend, &call.open.Request, call.wait, func() (_ Decision, err error) {
@@ -354,16 +355,22 @@ func (h holds) answerSettlement(ctx context.Context, call *holdCall) error {
 	if err := call.readSettlement(); err != nil {
 		return err
 	}
-	if err := h.permitSettlement(ctx, call); err != nil {
-		return err
-	}
-	answer, err := h.SettleHold(ctx, call.name, &call.settlement, call.prompt)
-	if err != nil {
+	if err := h.end(ctx, call); err != nil {
 		return err
 	}
 	call.status, call.contentType = http.StatusOK, typeJSON
-	call.out = appendSettled(call.out, &answer)
+	call.out = appendSettled(call.out, &call.ending.Answer)
 	return nil
+}
+
+// end makes a settlement that was read, if the caller may.
+func (h holds) end(ctx context.Context, call *holdCall) error {
+	if err := h.permitSettlement(ctx, call); err != nil {
+		return err
+	}
+	e := &call.ending
+	e.ID, e.Settlement, e.Blocking = call.name, &call.settlement, call.blocking
+	return h.End(ctx, e)
 }
 
 // readSettlement validates the body and copies it to call.settlement.
@@ -475,7 +482,7 @@ func (h holds) cancel(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := h.permitEnd(r.Context(), callerOf(w), tenantOf(w), id); err != nil {
+	if err := PermitEnd(r.Context(), h, callerOf(w), id); err != nil {
 		return err
 	}
 	cancelled, err := h.CancelHold(r.Context(), tenantOf(w), id)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/format/jsonlex"
 	"github.com/openclaw/clawd/internal/net/fastpath"
 	"github.com/openclaw/clawd/ratelimit"
@@ -28,20 +27,11 @@ import (
 // ending, and would fire because settlements wait for the disk.
 const sharedHoldsTemplate = "/v1/hold-batch"
 
-// SharedHolds is what Holds needs in addition to serve shared requests.
-type SharedHolds interface {
-	Sharing
-	// SettleWithoutWaiting is SettleHold for a final settlement whose hold this node knows. The response may leave
-	// when AwaitFlush has returned nil for flush. Errors: those of SettleHold, and ErrPostponed if another node
-	// must hear of the settlement first.
-	SettleWithoutWaiting(id string, s *hold.Settlement) (answer wire.SettleResponse, flush uint64, err error)
-}
-
 // sharedHolds serves shared requests. It counts each call in the metrics of the route that the call would use alone.
 type sharedHolds struct {
 	holds             holds
 	keeper            OnceKeeper
-	backend           SharedHolds // nil if all calls are deferred
+	backend           Sharing // nil if all calls are deferred
 	now               func() time.Time
 	opening, settling series
 }
@@ -51,9 +41,9 @@ func newSharedHolds(o Options) (*sharedHolds, error) {
 	if err != nil {
 		return nil, err
 	}
-	backend, _ := o.Public.(SharedHolds)
+	backend, _ := o.Public.(Sharing)
 	return &sharedHolds{
-		holds: holds{Holds: o.Public}, keeper: o.Public, backend: backend, now: o.Now,
+		holds: holds{holdBackend: o.Public}, keeper: o.Public, backend: backend, now: o.Now,
 		opening: m.series(http.MethodPost, openTemplate), settling: m.series(http.MethodPost, settleTemplate),
 	}, nil
 }
@@ -155,6 +145,7 @@ func (h *sharedHolds) run(ctx context.Context, caller *access.Caller, in *wire.S
 	}
 	call := newHoldCall()
 	call.caller, call.tenant, call.body = caller, tenantName(caller), in.Body
+	call.blocking = NoBlock
 	path := []byte(in.Path)
 	if agent, isOpening := nameIn(path, "/v1/agents/", fastpath.HoldsSuffix); isOpening {
 		call.name = agent
@@ -191,22 +182,12 @@ func (h *sharedHolds) open(ctx context.Context, call *holdCall, in *wire.SharedC
 
 // settle makes a final settlement, whose response must wait for flush.
 func (h *sharedHolds) settle(ctx context.Context, call *holdCall) (flush uint64, isSettled bool) {
-	if call.readSettlement() != nil || !call.settlement.Final {
-		return 0, false
-	}
-	// The check of a scope would otherwise wait for a hold that is on its way from another node.
-	impatient, cancel := context.WithCancel(ctx)
-	cancel()
-	if h.holds.permitSettlement(impatient, call) != nil {
-		return 0, false
-	}
-	answer, flush, err := h.backend.SettleWithoutWaiting(call.name, &call.settlement)
-	if err != nil {
+	if call.readSettlement() != nil || !call.settlement.Final || h.holds.end(ctx, call) != nil {
 		return 0, false
 	}
 	call.status = http.StatusOK
-	call.out = appendSettled(call.out, &answer)
-	return flush, true
+	call.out = appendSettled(call.out, &call.ending.Answer)
+	return call.ending.Flush, true
 }
 
 // appendSharedResult appends the wire.SharedResult of a call that was answered.

@@ -36,7 +36,7 @@ func newHoldStreams(o Options) (*holdStreams, error) {
 		return nil, err
 	}
 	return &holdStreams{
-		Options: o, holds: holds{Holds: o.Public}, metrics: m,
+		Options: o, holds: holds{holdBackend: o.Public}, metrics: m,
 		waiting: access.NewShares(2 * maxStreamCalls), places: access.NewShares(maxHoldStreams),
 		opening: m.series(http.MethodPost, openTemplate), ending: m.series(http.MethodPost, settleTemplate),
 	}, nil

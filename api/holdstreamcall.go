@@ -102,8 +102,8 @@ func (s *holdStream) openOnce(ctx context.Context, c streamCall, call *holdCall,
 	if err := s.holds.answerOpening(ctx, call); err != nil {
 		return err
 	}
-	if withdrawer, ok := s.holds.Holds.(HoldWithdrawer); !s.reply(c, call.status, call.out) && call.decision.Allowed && ok {
-		_ = withdrawer.WithdrawHold(call.once) // no client knows its ID; after an error it expires
+	if !s.reply(c, call.status, call.out) && call.decision.Allowed {
+		_ = s.holds.WithdrawHold(call.once) // no client knows its ID; after an error it expires
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/ratelimit"
@@ -114,7 +115,7 @@ func permitEventID(c *access.Caller, text string) error {
 
 // PermitEnd is PermitHold for the ID of a hold, which it looks up if the caller has a scope.
 func PermitEnd(ctx context.Context, backend Holds, c *access.Caller, id string) error {
-	return holds{Holds: backend}.permitEnd(ctx, c, tenantName(c), id)
+	return permitEnd(c, id, func() (wire.Hold, error) { return backend.GetHold(ctx, tenantName(c), id) })
 }
 
 // KeyUse is what a request does with a key of the store.

@@ -66,3 +66,9 @@ func ProviderOf(name string, free bool) string {
 	}
 	return name
 }
+
+// IsEmpty reports whether a settlement states nothing: no use, and no agent that the node would have
+// to compare. A sidecar sends one for a call that has not taken place, and means a cancellation.
+func (s *Settlement) IsEmpty() bool {
+	return s.Used == 0 && s.Usage == nil && !s.MoneyGiven && s.Agent == ""
+}

@@ -4,7 +4,10 @@ import (
 	"sync"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/service/sizing"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // holdSizes estimates the output of model calls from the settlements that this node has seen since its start.
@@ -41,4 +44,23 @@ func (s *holdSizes) learn(tenant, agent, model string, output, forecast int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.book.Observe(sizing.Kind{Tenant: tenant, Agent: agent, Model: model}, output, forecast)
+}
+
+// learnSize adds the output of a call to the history from which holds are estimated. Repeated and late settlements do not
+// count, and neither do holds whose amount was given.
+func (s *Decider) learnSize(settlement *hold.Settlement, out *replica.SettleOutcome) {
+	h := &out.Hold
+	if h.Model == "" || !settlement.Final || out.Again || h.Late || settlement.AsHeld {
+		return
+	}
+	output := (h.Used - h.Input) / ratelimit.Token
+	if settlement.Usage != nil {
+		output = int64(settlement.Usage.OutputTokens)
+	}
+	forecast := (h.Tokens - h.Input) / ratelimit.Token
+	s.sizes.learn(settlement.Tenant, h.Agent, h.Model, output, forecast)
+	s.node.Telemetry.HoldEstimates.Inc()
+	if output <= forecast {
+		s.node.Telemetry.HoldEstimatesCovered.Inc()
+	}
 }

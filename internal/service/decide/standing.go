@@ -3,7 +3,6 @@ package decide
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/core/control"
@@ -40,33 +39,13 @@ func (s *Decider) Peek(_ context.Context, q *ratelimit.Request) (ratelimit.Decis
 
 // MayContinue returns an error of kind api.ErrQuota if the agent is stopped. Calls that are open poll it.
 func (s *Decider) MayContinue(tenant, agent string) error {
-	if stop := s.replica.Buckets.Stops.Of(tenant, agent); stop != nil {
+	if stop := s.stopOf(tenant, agent); stop != nil {
 		return fmt.Errorf("%w: the agent is stopped: %s", api.ErrQuota, stop.Reason)
 	}
 	return nil
 }
 
-// stoppedError is the answer to an interim report of a hold whose agent is stopped. What the report says was used counts.
-type stoppedError struct {
-	stop *control.Stop
-}
-
-func (e *stoppedError) Error() string {
-	return fmt.Sprintf("the agent is stopped: %s; the reported usage counts, end the call and settle the hold", e.stop.Reason)
-}
-
-// Unwrap returns the kind of a denial.
-func (e *stoppedError) Unwrap() error { return api.ErrQuota }
-
-// RetryAfter returns when to ask again.
-func (e *stoppedError) RetryAfter() time.Duration {
-	return e.stop.Deny(&ratelimit.Request{}).RetryAfter
-}
-
-// mayContinue returns an error if an open hold belongs to a stopped agent.
-func (s *Decider) mayContinue(tenant, agent string) error {
-	if stop := s.replica.Buckets.Stops.Of(tenant, agent); stop != nil {
-		return &stoppedError{stop}
-	}
-	return nil
+// stopOf returns the stop of an agent, or nil. A stop matches both spellings of a name.
+func (s *Decider) stopOf(tenant, agent string) *control.Stop {
+	return s.replica.Buckets.Stops.Of(tenant, agent)
 }

@@ -3,6 +3,7 @@ package decide
 import (
 	"slices"
 
+	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -49,4 +50,19 @@ func (s *Decider) Warn(q *ratelimit.Request, d *ratelimit.Decision, denied bool)
 // AnnounceDenial announces the budgets for which an edge node has denied a call, unless that was done before.
 func (s *Decider) AnnounceDenial(q *ratelimit.Request) {
 	s.Warn(q, &ratelimit.Decision{Limits: []ratelimit.LimitState{{FirstDenial: true, Amount: 1}}}, true)
+}
+
+// warnAfter reports the limits that a final settlement has taken to a fraction of their warn_at. Open holds do not count for that.
+func (s *Decider) warnAfter(settlement *hold.Settlement, agent string) {
+	policy, _ := s.replica.Buckets.Policies().Table(settlement.Tenant).Lookup(agent)
+	if !settlement.Final || !slices.ContainsFunc(policy.Plan.Rules, func(r *ratelimit.Rule) bool { return len(r.WarnAt) > 0 }) {
+		return
+	}
+	q := ratelimit.Request{Tenant: settlement.Tenant, Agent: agent}
+	if settlement.Usage != nil {
+		q.Session = settlement.Usage.Session
+	}
+	if d, err := s.replica.Buckets.Standing(s.node.Now(), &q); err == nil { // after an error, the next call warns
+		s.Warn(&q, &d, false)
+	}
 }
