@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/caller/lease"
 	"github.com/openclaw/clawd/internal/core/hold"
@@ -164,9 +166,13 @@ func (l *sidecarLimiter) Settle(h sidecar.Hold, used sidecar.Used) {
 	}
 }
 
-// settle does not wait for the disk, because no caller could repeat the settlement.
+// settle does not wait for the disk, because no caller could repeat the settlement. It names the agent,
+// so that the usage counts even if an operator has cancelled the hold.
 func (l *sidecarLimiter) settle(h sidecar.Hold, used sidecar.Used) error {
 	s := hold.Settlement{Tenant: h.Tenant, Used: used.Tokens() * ratelimit.Token, Final: true}
+	if used.TookPlace() {
+		s.Agent = h.Agent
+	}
 	if model, other := h.Models(&used); model != "" {
 		s.Usage = &rating.Event{Model: model, Usage: used.Usage, Session: h.Session, Tag: h.Tag, Cost: used.Cost}
 		s.Names.Answered = other
@@ -178,10 +184,24 @@ func (l *sidecarLimiter) settle(h sidecar.Hold, used sidecar.Used) error {
 		}
 	}
 	_, err := l.n.service.EndHold(h.ID, &s)
-	if err != nil && s.Usage != nil {
-		s.Usage = nil // usage that cannot be billed must not keep the hold open
-		_, unbilled := l.n.service.EndHold(h.ID, &s)
-		err = report.JoinCauses(err, unbilled)
+	if err == nil || s.Usage == nil {
+		return err
 	}
-	return err
+	if errors.Is(err, hold.ErrClosed) && l.billAsEvent(h.ID, &s) == nil {
+		return nil
+	}
+	s.Usage = nil // usage that cannot be billed must not keep the hold open
+	_, unbilled := l.n.service.EndHold(h.ID, &s)
+	return report.JoinCauses(err, unbilled)
+}
+
+// billAsEvent bills the priced usage of a hold that another program has settled. The event has the ID
+// of the hold, so the call is billed at most once.
+func (l *sidecarLimiter) billAsEvent(id string, s *hold.Settlement) error {
+	event := *s.Usage
+	event.EventID = id
+	event.Consume = true
+	var outcome [1]api.UsageOutcome
+	err := l.n.service.RecordUsage(context.Background(), s.Tenant, []rating.Event{event}, outcome[:])
+	return cmp.Or(err, outcome[0].Err)
 }

@@ -105,12 +105,7 @@ var wayRules = []wayRule{
 var knownToDisagree = []string{
 	"Envoy/a stop denies",
 	"Envoy/only allowed models pass",
-	"gateway/a call is billed although its reservation was cancelled",
 	"gateway/a call that waits and passes is no denial",
-	"gateway/the peers know that a strict slot is free",
-	"hold stream/a call is billed although its reservation was cancelled",
-	"hold stream/both spellings are one agent",
-	"hold stream/the peers know that a strict slot is free",
 	"message batch/a call is billed although its reservation was cancelled",
 	"message batch/both spellings are one agent",
 	"message batch/the peers know that a strict slot is free",
@@ -119,7 +114,6 @@ var knownToDisagree = []string{
 	"reservation with wait_ms/a call that waits and passes is no denial",
 	"standalone sidecar/a call that waits and passes is no denial",
 	"standalone sidecar/only allowed models pass",
-	"standalone sidecar/the peers know that a strict slot is free",
 }
 
 func TestAllWaysAgreeOnAllRules(t *testing.T) {

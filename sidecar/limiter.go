@@ -21,7 +21,8 @@ type Limiter interface {
 	// Hold reserves what h may use and calls h.Grant, or denies the call. It does not wait for a limit. Errors have the kinds of
 	// package api; an api.FieldError about "tokens" means that the amount exceeds the capacity of the agent.
 	Hold(ctx context.Context, h *Hold) (*Denial, error)
-	// Settle ends a hold. The answer waits for it, so it must not wait for a disk or a network.
+	// Settle ends a hold. The answer waits for it, so it waits for a disk or a network only if the
+	// agent's next call would otherwise be denied, as under a strict limit of concurrency.
 	Settle(h Hold, used Used)
 	// MayContinue returns an error if an open call must end, because an operator has stopped its agent.
 	MayContinue(h *Hold) error

@@ -334,24 +334,27 @@ func TestTheKeyOfAnAgentCannotEndTheHoldOfASidecar(t *testing.T) {
 
 // The nodes cancel a hold if an earlier attempt has opened another one.
 func TestTheUsageOfACancelledHoldStillCounts(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, setup{})
-	w.answerWith(func(answer http.ResponseWriter, r *http.Request) {
-		must(w.cl.Holds.Cancel(r.Context(), must(w.cl.Holds.List(r.Context(), "a", client.ListOptions{})).Holds[0].ID))
-		_, _ = io.WriteString(answer, `{"usage":{"prompt_tokens":100,"completion_tokens":20}}`)
+	inBoth(t, setup{}, func(_ *testing.T, w *world) {
+		w.answerWith(func(answer http.ResponseWriter, r *http.Request) {
+			must(w.cl.Holds.Cancel(r.Context(), must(w.cl.Holds.List(r.Context(), "a", client.ListOptions{})).Holds[0].ID))
+			_, _ = io.WriteString(answer, `{"usage":{"prompt_tokens":100,"completion_tokens":20}}`)
+		})
+		w.call(http.StatusOK, "a", chat)
+		w.charged("a", used)
 	})
-	w.call(http.StatusOK, "a", chat)
-	w.charged("a", used)
 }
 
 func TestTheUsageOfAHoldThatAnotherProgramHasSettledStillCounts(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, setup{})
-	w.answerWith(func(answer http.ResponseWriter, r *http.Request) {
-		must(w.cl.Holds.Settle(r.Context(), must(w.cl.Holds.List(r.Context(), "a", client.ListOptions{})).Holds[0].ID, 0))
-		_, _ = io.WriteString(answer, `{"usage":{"prompt_tokens":100,"completion_tokens":20}}`)
+	inBoth(t, setup{}, func(_ *testing.T, w *world) {
+		w.answerWith(func(answer http.ResponseWriter, r *http.Request) {
+			must(w.cl.Holds.Settle(r.Context(), must(w.cl.Holds.List(r.Context(), "a", client.ListOptions{})).Holds[0].ID, 0))
+			_, _ = io.WriteString(answer, `{"usage":{"prompt_tokens":100,"completion_tokens":20}}`)
+		})
+		w.call(http.StatusOK, "a", chat)
+		w.charged("a", used)
+		if w.alone != nil {
+			w.counted("clawd_sidecar_settlements_waiting 0")
+		}
+		w.counted("clawd_sidecar_settlements_lost_total 0")
 	})
-	w.call(http.StatusOK, "a", chat)
-	w.charged("a", used)
-	w.counted("clawd_sidecar_settlements_waiting 0", "clawd_sidecar_settlements_lost_total 0")
 }
