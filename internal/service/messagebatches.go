@@ -36,6 +36,7 @@ func (s *Service) MessageBatch(ctx context.Context, tenant, id string) (b wire.M
 
 // PutMessageBatch implements api.MessageBatches.
 func (s *Service) PutMessageBatch(ctx context.Context, tenant, id string, b *wire.MessageBatch) (wire.MessageBatch, error) {
+	b.Agent = s.Spelling(tenant, b.Agent)
 	stored, err := s.MessageBatch(ctx, tenant, id)
 	if errors.Is(err, api.ErrNotFound) {
 		stored, err = s.recordBatch(ctx, tenant, id, *b)
@@ -92,10 +93,9 @@ func (s *Service) recordBatch(ctx context.Context, tenant, id string, b wire.Mes
 // billBatch settles the hold of a batch or, if that has ended with an estimate, corrects its usage event. Both count once.
 func (s *Service) billBatch(ctx context.Context, tenant string, b *wire.MessageBatch) error {
 	st := settlementOfBatch(tenant, b)
-	flush, err := s.EndHold(b.Reservation, st)
-	if err == nil {
-		s.RequestFlush(flush)
-		return s.AwaitFlush(ctx, flush)
+	ending := api.Ending{ID: b.Reservation, Settlement: st, Cancels: st.IsEmpty()}
+	if err := s.End(ctx, &ending); ending.HasCounted() {
+		return err
 	}
 	change := billing.UsageChange{EventID: st.ID.String(), Reason: "results of the batch"}
 	if st.Usage != nil {
@@ -107,8 +107,13 @@ func (s *Service) billBatch(ctx context.Context, tenant string, b *wire.MessageB
 		change.Cost = st.Usage.Cost
 	}
 	_, _, wait, err := s.replica.Billing.CorrectUsage(s.Now(), tenant, &change)
-	if errors.Is(err, billing.ErrCorrected) { // An operator was first.
+	switch {
+	case errors.Is(err, billing.ErrCorrected): // An operator was first.
 		return nil
+	case errors.Is(err, billing.ErrUnknownEvent): // The hold has ended without a bill, as by a cancellation.
+		st = settlementOfBatch(tenant, b)
+		st.Agent = b.Agent
+		return s.End(ctx, &api.Ending{ID: b.Reservation, Settlement: st})
 	}
 	return s.Durably(ctx, wait, err)
 }
