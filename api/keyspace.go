@@ -17,8 +17,11 @@ const (
 
 // Transactor runs transactions on the keys of one tenant, on this node.
 type Transactor interface {
-	// Transact calls fn once, and applies all of its writes, or none if it returns an error. No other write of the tenant on this node
+	// Transact calls fn, and applies all of its writes, or none if it returns an error. No other write of the tenant on this node
 	// comes in between; other tenants proceed. It does not wait for the disk. Errors: that of fn, ErrUnavailable, quotas.
+	//
+	// If fn changes a key for which this node has forwarded a write, Transact discards the changes,
+	// waits for that write, and calls fn again.
 	Transact(tenant string, fn func(Transaction) error) (Commit, error)
 	// AwaitCommit returns when a transaction, and all with a smaller Commit, are on disk. Errors: ErrUnavailable.
 	AwaitCommit(ctx context.Context, c Commit) error
@@ -48,6 +51,9 @@ type Transaction interface {
 	Increment(key string, by int64) (int64, error)
 	// IncrementDecimal is Increment for a number in decimal notation, which it rounds to twelve places. It returns the text of the sum.
 	IncrementDecimal(key string, by []byte) (sum string, err error)
+	// AdjustCounter brings a counter to a number by adding the difference, and keeps its expiry. It
+	// reports false, and changes nothing, if the key is no counter or cannot take the difference.
+	AdjustCounter(key string, to int64) (done bool, err error)
 	// CountOnce states that a part of the increments of a new counter is its first number, which counts once if several nodes begin
 	// the counter at the same time.
 	CountOnce(key string, number int64) error

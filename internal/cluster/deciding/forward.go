@@ -42,9 +42,7 @@ func (n *Node) send(ctx context.Context, to decider.Member, w *Write) Result {
 	for {
 		select {
 		case r := <-f.result:
-			if r.Verdict == Decided {
-				n.Store.Reach(ctx, to, r.Position) // if this fails, the client's position still covers the result
-			}
+			n.reachResult(ctx, to, &r)
 			return r
 		case <-time.After(answerTimeout):
 		case <-ctx.Done():
@@ -53,8 +51,25 @@ func (n *Node) send(ctx context.Context, to decider.Member, w *Write) Result {
 			return Result{Verdict: Again}
 		}
 		if ctx.Err() != nil {
-			return unknown("the request has ended before the answer of the deciding node")
+			r := unknown("the request has ended before the answer of the deciding node")
+			r.AwaitEnd = func(ctx context.Context) {
+				select {
+				case late := <-f.result:
+					n.reachResult(ctx, to, &late)
+				case <-ctx.Done():
+				}
+			}
+			return r
 		}
+	}
+}
+
+// reachResult waits a short time for the effect of a write. It does so even if the client has gone,
+// because the next writes of other clients must follow that effect. If the effect does not arrive,
+// the client's position still covers it.
+func (n *Node) reachResult(ctx context.Context, from decider.Member, r *Result) {
+	if r.Verdict == Decided {
+		n.Store.Reach(context.WithoutCancel(ctx), from, r.Position)
 	}
 }
 

@@ -93,6 +93,9 @@ type Result struct {
 	// Stands reports whether no other node has taken over the key without this result. Ask it after
 	// a further wait for replicas. It is nil if no deciding node has executed the write.
 	Stands func(context.Context) bool `json:"-"`
+	// AwaitEnd is nil unless the request has ended while its write was on its way. It returns when
+	// this node has the write's effect, or the deciding node can no longer begin the write.
+	AwaitEnd func(context.Context) `json:"-"`
 }
 
 func (r Result) isUnknown() bool { return r.Failure != nil && r.Failure.Kind == errkind.Unknown }

@@ -3,6 +3,7 @@ package keyvalue
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"strconv"
 	"time"
 
@@ -204,6 +205,29 @@ func (t *Txn) Count(key string, by int64) (int64, error) {
 		return 0, err
 	}
 	return it.count(Decimal{Whole: by}), nil
+}
+
+// AdjustCounter brings a counter to a number by adding the difference, so that the increments which
+// this node has not seen yet still count. It reports false, and changes nothing, if the key is no
+// counter or cannot take the difference.
+func (t *Txn) AdjustCounter(key string, to int64) (done bool, err error) {
+	it, err := t.head(key)
+	if err != nil || !it.entry.Counter || it.refusal != nil {
+		return false, err
+	}
+	have := it.entry.Decimal()
+	by := Decimal{Whole: to}.minus(have)
+	if have.Whole == math.MinInt64 || overflows(to, -have.Whole) || overflows(it.delta.Whole, by.Whole) {
+		return false, nil
+	}
+	if by == (Decimal{}) {
+		return true, nil
+	}
+	if err := t.prepareCounter(it); err != nil {
+		return false, err
+	}
+	it.count(by)
+	return true, nil
 }
 
 // Increments calls fn with each cell to which the transaction has added, so that the caller can reverse that.

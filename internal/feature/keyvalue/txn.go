@@ -376,6 +376,16 @@ func (t *Txn) OnlyCounts() bool {
 	return t.writes() && len(t.members) == 0 && !slices.ContainsFunc(t.items, changesOther)
 }
 
+// Changes yields each key that the transaction has changed, and whether that key is now a counter.
+func (t *Txn) Changes(yield func(key string, isCounter bool) bool) {
+	for _, it := range t.items {
+		mayChangeMembers := it.entry.Set && len(t.members) > 0
+		if (it.changed() || mayChangeMembers) && !yield(it.entry.Key, it.entry.Counter) {
+			return
+		}
+	}
+}
+
 func (it *item) changed() bool { return it.written || it.counted || it.expiryWritten }
 
 func (t *Txn) writes() bool {

@@ -68,7 +68,7 @@ type conn struct {
 	keys     []string    // of the present command
 
 	tx        api.Transaction // nil outside a transaction
-	step      func() error    // what the present transaction does
+	step      step            // what the present transaction does
 	enter     func(api.Transaction) error
 	wrote     bool // the present command has changed the store
 	unsaved   unsaved

@@ -140,7 +140,7 @@ func (c *conn) evaluate(p *program, keys, argv [][]byte, readOnly bool) error {
 		e.read = nil
 		e.keys = nil
 	}
-	if overQuota := c.server.Gateway.AdmitMore(c.caller, e.requests-1, c.now); err == nil {
+	if overQuota := c.admitScriptRequests(e.requests - 1); err == nil {
 		c.out.b = out
 		return overQuota
 	}

@@ -263,10 +263,34 @@ func (c *conn) set(key string, value []byte, s *setting) (done bool, err error) 
 		if _, err = c.tx.Increment(key, number); err == nil && s.expiresAt != 0 {
 			_, err = c.tx.Expire(key, s.expiresAt)
 		}
+	case s.replies && found && c.server.Store.Clustered():
+		err = c.replaceRead(key, &old, value, s.expiresAt)
 	default:
 		err = c.tx.Set(key, slices.Clone(value), s.expiresAt)
 	}
 	return true, err
+}
+
+// replaceRead replaces a value that the client has read, and keeps the increments that are still on
+// their way from other nodes. Suppose that "GETSET calls 0" finds 70 while another node has counted
+// 2 more. The command subtracts 70, so the next GETSET gets those 2.
+func (c *conn) replaceRead(key string, old *api.Record, value []byte, expiresAt int64) error {
+	n, isWhole := parseInteger(value)
+	if !isWhole {
+		return c.tx.Set(key, slices.Clone(value), expiresAt)
+	}
+	adjusted, err := c.tx.AdjustCounter(key, n)
+	keepsExpiry := expiresAt == old.ExpiresAt
+	switch {
+	case err != nil:
+	case adjusted && !keepsExpiry:
+		_, err = c.tx.Expire(key, expiresAt)
+	case adjusted:
+	case keepsExpiry && bytes.Equal(value, old.Value): // another node may have made a counter of it
+	default:
+		err = c.tx.Set(key, slices.Clone(value), expiresAt)
+	}
+	return err
 }
 
 // doSetExpiring answers SETEX and PSETEX key time value.

@@ -27,6 +27,10 @@ func (r *recordingTransaction) IncrementDecimal(key string, _ []byte) (string, e
 	return "1", r.use(key)
 }
 
+func (r *recordingTransaction) AdjustCounter(key string, _ int64) (bool, error) {
+	return false, r.use(key)
+}
+
 func (r *recordingTransaction) Set(key string, _ []byte, _ int64) error      { return r.use(key) }
 func (r *recordingTransaction) Increment(key string, _ int64) (int64, error) { return 1, r.use(key) }
 func (r *recordingTransaction) CountOnce(key string, _ int64) error          { return r.use(key) }

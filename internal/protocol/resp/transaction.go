@@ -38,14 +38,49 @@ type unsaved struct {
 // span is a reply in the output.
 type span struct{ start, end int }
 
+// step is the work of a transaction. The store may run it several times, and only the last run counts.
+type step struct {
+	run func() error
+	// The lengths of the output and of throttle.refills before the first run.
+	start, refills int
+	// The requests of scripts in the present run, and how many of them the quotas have counted.
+	requests, admitted int
+}
+
+func (c *conn) beginStep(fn func() error) {
+	c.step = step{run: fn, start: len(c.out.b), refills: len(c.throttle.refills)}
+}
+
+// undoStep removes what a run has left in the connection.
+func (c *conn) undoStep() {
+	c.out.b = c.out.b[:c.step.start]
+	c.throttle.refills = c.throttle.refills[:c.step.refills]
+	c.step.requests = 0
+}
+
+func (c *conn) endStep(err error) {
+	if err != nil {
+		c.undoStep()
+	}
+	c.tx = nil
+	c.step.run = nil
+}
+
+// admitScriptRequests counts requests against the quotas, unless an earlier run has counted them.
+func (c *conn) admitScriptRequests(n int) error {
+	s := &c.step
+	s.requests += max(n, 0)
+	more := max(s.requests-s.admitted, 0)
+	s.admitted += more
+	return c.server.Gateway.AdmitMore(c.caller, more, c.now)
+}
+
 // transact runs fn as one transaction. If it returns an error, nothing has changed, and the replies of fn are removed.
 func (c *conn) transact(fn func() error) error {
-	start, refills := len(c.out.b), len(c.throttle.refills)
-	c.step = fn
+	c.beginStep(fn)
 	commit, err := c.server.Store.Transact(c.tenant, c.enter)
-	c.tx, c.step = nil, nil
+	c.endStep(err)
 	if err != nil {
-		c.out.b, c.throttle.refills = c.out.b[:start], c.throttle.refills[:refills]
 		return err
 	}
 	c.unsaved.commit = max(c.unsaved.commit, commit)
@@ -53,18 +88,11 @@ func (c *conn) transact(fn func() error) error {
 	return nil
 }
 
-// view runs fn as a transaction that only reads, and delays no write. fn may run again, after its replies were removed.
+// view runs fn as a transaction that only reads, and delays no write.
 func (c *conn) view(fn func() error) error {
-	start, refills := len(c.out.b), len(c.throttle.refills)
-	c.step = func() error {
-		c.out.b, c.throttle.refills = c.out.b[:start], c.throttle.refills[:refills]
-		return fn()
-	}
+	c.beginStep(fn)
 	err := c.server.Store.View(c.tenant, c.enter)
-	c.tx, c.step = nil, nil
-	if err != nil {
-		c.out.b, c.throttle.refills = c.out.b[:start], c.throttle.refills[:refills]
-	}
+	c.endStep(err)
 	return err
 }
 
@@ -84,7 +112,8 @@ func (c *conn) mayStore() bool {
 // enterTransaction is what the store calls. conn.enter keeps it, which saves an allocation per command.
 func (c *conn) enterTransaction(tx api.Transaction) error {
 	c.tx = tx
-	if err := c.step(); err != nil {
+	c.undoStep()
+	if err := c.step.run(); err != nil {
 		return err
 	}
 	return c.acquireReplyMemory()

@@ -5,19 +5,19 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/feature/keyvalue"
 )
 
 // TransactAsync is Transact for a caller that answers before the writes are on disk. While the disk fails or does not keep up, it
 // returns a commit to wait for nevertheless, so that a crash loses only a short time.
 // With onlyCounters, it also returns such a commit if the transaction has changed anything but counters and their expiries.
 func (s *Store) TransactAsync(tenant string, onlyCounters bool, fn func(api.Transaction) error) (api.Commit, error) {
-	t := s.replica.KV.Begin(tenant, s.node.Now)
-	defer t.End()
-	if err := fn(transaction{t}); err != nil {
-		return 0, err
-	}
-	t.Async = !onlyCounters || t.OnlyCounts()
-	wait, err := t.Commit()
+	run := func(t *keyvalue.Txn) error { return fn(transaction{t}) }
+	wait, err := s.transact(context.Background(), tenant, nil, run, func(t *keyvalue.Txn) (commit.Wait, error) {
+		t.Async = !onlyCounters || t.OnlyCounts()
+		return t.Commit()
+	})
 	return api.Commit(wait.Flush), err
 }
 

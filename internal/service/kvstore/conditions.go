@@ -58,10 +58,10 @@ func (s *Store) leadingConditions(ops []api.Operation) int {
 // decideAll executes conditional writes of different keys. After an error, none has begun.
 func (s *Store) decideAll(ctx context.Context, tenant string, ops []api.Operation, out []api.Outcome) error {
 	writes := make([]deciding.Write, len(ops))
-	keys := make([]string, len(ops))
+	keys := make([][]string, len(ops))
 	for i := range ops {
 		writes[i] = writeOf(ops[i].Op, &ops[i].Put)
-		keys[i] = ops[i].Put.Key
+		keys[i] = []string{ops[i].Put.Key}
 	}
 	results, err := s.decideWrites(ctx, tenant, writes, keys)
 	for i, r := range results {
@@ -78,15 +78,20 @@ func writeOf(op string, put *api.Put) deciding.Write {
 }
 
 // decideWrites sends writes to their deciding nodes at once. Those nodes first learn what this node
-// knows of the keys. After an error, no write has begun.
-func (s *Store) decideWrites(ctx context.Context, tenant string, writes []deciding.Write, keys []string) ([]deciding.Result, error) {
-	sess := s.sessionOf(ctx)
-	for _, key := range keys {
-		if _, _, err := s.replica.KV.ReadHead(s.node.Now(), tenant, key, &sess.position); err != nil {
-			return nil, translate.Error(err)
-		}
+// knows of the keys, which has a list for each write. After an error, no write has begun.
+func (s *Store) decideWrites(ctx context.Context, tenant string, writes []deciding.Write, keys [][]string) ([]deciding.Result, error) {
+	tickets, err := s.lines.joinForwarded(tenant, forwardingsOf(writes, keys))
+	if err != nil {
+		return nil, err
 	}
-	if err := s.coverReads(ctx, &sess.position); err != nil {
+	sess := s.sessionOf(ctx)
+	if err = s.awaitTurns(ctx, tenant, tickets); err == nil {
+		err = s.noteKeys(ctx, tenant, slices.Concat(keys...), &sess.position)
+	}
+	if err != nil {
+		for i := range tickets {
+			s.lines.leave(&tickets[i])
+		}
 		return nil, err
 	}
 	after := sess.Position()
@@ -95,6 +100,7 @@ func (s *Store) decideWrites(ctx context.Context, tenant string, writes []decidi
 		w := &writes[i]
 		w.Tenant, w.Replicas, w.After = tenant, sess.replicas, after
 		results[i] = s.decideWrite(ctx, w)
+		s.leaveAfter(&results[i], &tickets[i])
 	}
 	var others sync.WaitGroup
 	for i := 1; i < len(writes); i++ {
@@ -106,6 +112,55 @@ func (s *Store) decideWrites(ctx context.Context, tenant string, writes []decidi
 		sess.noteResult(&results[i])
 	}
 	return results, nil
+}
+
+func forwardingsOf(writes []deciding.Write, keys [][]string) []forwarding {
+	list := make([]forwarding, len(writes))
+	for i := range writes {
+		w := &writes[i]
+		list[i] = forwarding{decidingKey: w.Key, keys: keys[i], kind: forwardedWrite}
+		if w.Op == deciding.OpSetNew || slices.Contains(w.NoneMatch, "*") {
+			list[i].kind = forwardedCreation
+		}
+	}
+	return list
+}
+
+// awaitTurns returns when all earlier writes to the keys of the tickets have ended.
+func (s *Store) awaitTurns(ctx context.Context, tenant string, tickets []ticket) error {
+	for i := range tickets {
+		if err := tickets[i].wait(ctx); err != nil {
+			return err
+		}
+	}
+	// A transaction that was admitted before the lines began may still be committing.
+	s.replica.KV.Begin(tenant, s.node.Now).End()
+	return nil
+}
+
+// noteKeys adds to a position what this node knows of some keys.
+func (s *Store) noteKeys(ctx context.Context, tenant string, keys []string, p *keyvalue.Position) error {
+	for _, key := range keys {
+		if _, _, err := s.replica.KV.ReadHead(s.node.Now(), tenant, key, p); err != nil {
+			return translate.Error(err)
+		}
+	}
+	return s.coverReads(ctx, p)
+}
+
+// leaveAfter ends the turn of a forwarded write. A write whose client has gone may still be on its
+// way, and then keeps its turn until it has ended.
+func (s *Store) leaveAfter(r *deciding.Result, t *ticket) {
+	awaitEnd := r.AwaitEnd
+	if awaitEnd == nil {
+		s.lines.leave(t)
+		return
+	}
+	s.node.Go("abandoned conditional write", func(ctx context.Context) error {
+		awaitEnd(ctx)
+		s.lines.leave(t)
+		return nil
+	})
 }
 
 // decideWrite executes a write on its deciding node, or else on this one.
@@ -147,14 +202,14 @@ func (s *session) noteResult(r *deciding.Result) {
 func (s *Store) Decide(ctx context.Context, tenant string, list []api.DecidedWrite) []api.DecidedOutcome {
 	sess := s.sessionOf(ctx)
 	writes := make([]deciding.Write, len(list))
-	var keys []string
+	keys := make([][]string, len(list))
 	for i := range list {
 		if w := &list[i]; w.Program == nil {
 			writes[i] = writeOf(deciding.OpSetNew, &w.Put)
-			keys = append(keys, w.Put.Key)
+			keys[i] = []string{w.Put.Key}
 		} else {
 			writes[i] = deciding.Write{Op: deciding.OpProgram, Key: w.Put.Key, Value: w.Program, ReplyBytes: w.ReplyBytes}
-			keys = append(keys, w.Keys...)
+			keys[i] = w.Keys
 		}
 	}
 	if slices.ContainsFunc(list, func(w api.DecidedWrite) bool { return w.Program != nil }) {

@@ -137,7 +137,7 @@ func (b *decidedBatch) Apply(w *deciding.Write, r *deciding.Result, inTime func(
 	var out api.Outcome
 	var reply []byte
 	_ = b.session.position.Parse(w.After) // the replicas must have what the client has seen, too
-	wait, err := b.s.transact(w.Tenant, &b.session.position, func(t *keyvalue.Txn) error {
+	wait, err := b.s.transactOnce(w.Tenant, &b.session.position, func(t *keyvalue.Txn) error {
 		put := api.Put{Key: w.Key, Value: w.Value, ContentType: w.ContentType, TTL: w.TTL}
 		put.Cond = api.Condition{Match: w.Match, NoneMatch: w.NoneMatch}
 		commits := true
@@ -157,7 +157,7 @@ func (b *decidedBatch) Apply(w *deciding.Write, r *deciding.Result, inTime func(
 			return errUndone
 		}
 		return nil
-	})
+	}, (*keyvalue.Txn).Commit)
 	if errors.Is(err, errLeaseEnded) {
 		return false
 	}

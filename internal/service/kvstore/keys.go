@@ -102,21 +102,10 @@ func (s *Store) ListKeys(ctx context.Context, page api.Page, values bool) ([]api
 	return out, more, nil
 }
 
-// transact runs a transaction, and commits it unless fn returns an error. It does not wait for the disk.
-func (s *Store) transact(tenant string, p *keyvalue.Position, fn func(*keyvalue.Txn) error) (commit.Wait, error) {
-	t := s.replica.KV.Begin(tenant, s.node.Now)
-	defer t.End()
-	t.Position = p
-	if err := fn(t); err != nil {
-		return commit.Wait{}, err
-	}
-	return t.Commit()
-}
-
 // update runs a transaction, and returns when it is on disk.
 func (s *Store) update(ctx context.Context, tenant string, fn func(*keyvalue.Txn) error) error {
 	p := s.positionOf(ctx)
-	wait, err := s.transact(tenant, p, fn)
+	wait, err := s.transact(ctx, tenant, p, fn, (*keyvalue.Txn).Commit)
 	if failed := s.finish(ctx, p, wait); failed != nil {
 		return failed
 	}
@@ -253,13 +242,17 @@ func (s *Store) BatchKeys(ctx context.Context, tenant string, ops []api.Operatio
 	return s.runBatch(ctx, &b, ops, out)
 }
 
-// runBatch executes operations one after the other.
+// runBatch executes operations one after the other. An operation that gets no turn fails alone,
+// because the earlier ones have taken effect.
 func (s *Store) runBatch(ctx context.Context, b *keyBatch, ops []api.Operation, out []api.Outcome) error {
 	var last commit.Wait
 	for i := 0; i < len(ops); i++ {
 		if n := s.leadingConditions(ops[i:]); n > 0 {
 			s.sessionOf(ctx).unreplicated = true // the other operations may write here
-			if err := s.decideAll(ctx, b.tenant, ops[i:i+n], out[i:i+n]); err != nil {
+			err := s.decideAll(ctx, b.tenant, ops[i:i+n], out[i:i+n])
+			if errors.Is(err, errNoTurn) {
+				copy(out[i:], slices.Repeat([]api.Outcome{{Err: err}}, n))
+			} else if err != nil {
 				return err
 			}
 			i += n - 1
@@ -269,11 +262,15 @@ func (s *Store) runBatch(ctx context.Context, b *keyBatch, ops []api.Operation, 
 			b.get(s, &ops[i], &out[i])
 			continue
 		}
-		wait, err := s.transact(b.tenant, b.position, func(t *keyvalue.Txn) error {
+		wait, err := s.transact(ctx, b.tenant, b.position, func(t *keyvalue.Txn) error {
 			s.applyWrite(t, &ops[i], &out[i])
 			return nil
-		})
+		}, (*keyvalue.Txn).Commit)
 		last = last.Join(wait)
+		if errors.Is(err, errNoTurn) {
+			out[i] = api.Outcome{Err: err}
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -288,7 +285,15 @@ func (s *Store) BatchKeysOnce(ctx context.Context, o *api.Once, ops []api.Operat
 	if err := s.runDecidedKeys(ctx, &b, ops, out); err != nil {
 		return err
 	}
-	wait, err := s.commitOnce(&b, o, ops, out, answer)
+	valuesBefore := b.values
+	run := func(t *keyvalue.Txn) error {
+		b.values = valuesBefore
+		s.runLocalKeys(t, &b, ops, out)
+		return nil
+	}
+	wait, err := s.transact(ctx, b.tenant, b.position, run, func(t *keyvalue.Txn) (commit.Wait, error) {
+		return s.commitOnce(t, o, answer())
+	})
 	if err != nil {
 		return err
 	}
@@ -320,10 +325,8 @@ func (s *Store) runDecidedKeys(ctx context.Context, b *keyBatch, ops []api.Opera
 	return err
 }
 
-func (s *Store) commitOnce(b *keyBatch, o *api.Once, ops []api.Operation, out []api.Outcome, answer func() []byte) (commit.Wait, error) {
-	t := b.store.Begin(b.tenant, s.node.Now)
-	defer t.End()
-	t.Position = b.position
+// runLocalKeys executes the operations that runDecidedKeys has left.
+func (s *Store) runLocalKeys(t *keyvalue.Txn, b *keyBatch, ops []api.Operation, out []api.Outcome) {
 	for i := range ops {
 		if b.decided[ops[i].Put.Key] {
 			continue
@@ -334,7 +337,10 @@ func (s *Store) commitOnce(b *keyBatch, o *api.Once, ops []api.Operation, out []
 			s.applyWrite(t, &ops[i], &out[i])
 		}
 	}
-	response := answer()
+}
+
+// commitOnce commits a transaction together with its response, unless the response is nil.
+func (s *Store) commitOnce(t *keyvalue.Txn, o *api.Once, response []byte) (commit.Wait, error) {
 	if response == nil {
 		return t.Commit()
 	}
@@ -396,6 +402,7 @@ func keyError(key string, found bool, err error) error {
 
 // applyWrite executes one operation of a batch that is no get.
 func (s *Store) applyWrite(t *keyvalue.Txn, op *api.Operation, out *api.Outcome) {
+	*out = api.Outcome{} // the transaction may have run before
 	found, err := true, error(nil)
 	switch op.Op {
 	case wire.OpPut:

@@ -46,6 +46,7 @@ type Store struct {
 	// Conditions has the part of this node in conditional writes.
 	Conditions   *deciding.Node
 	decidedFlush atomic.Uint64 // the flush with the last conditional write
+	lines        lines
 	sessionless  sharedPosition
 	watchMemory  *watchMemory
 	pulls        pulls
@@ -54,6 +55,7 @@ type Store struct {
 // New returns the store of a loaded replica.
 func New(n Node, r *replica.Replica) *Store {
 	s := &Store{node: n, replica: r, watchMemory: newWatchMemory(defaultWatchMemory)}
+	s.lines.logger = n.Logger
 	s.Conditions = deciding.New(deciding.Options{
 		Self: decider.Member{Node: uint64(r.Node.ID), Run: uint64(r.Node.Run)}, Cluster: n.Deciders, Store: decidedStore{s},
 		Ready: n.BecameReady, Now: n.Now, Go: n.Go,

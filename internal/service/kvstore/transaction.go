@@ -2,6 +2,7 @@ package kvstore
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -15,8 +16,48 @@ var _ api.Transactor = (*Store)(nil)
 
 // Transact implements api.Transactor.
 func (s *Store) Transact(tenant string, fn func(api.Transaction) error) (api.Commit, error) {
-	wait, err := s.transact(tenant, nil, func(t *keyvalue.Txn) error { return fn(transaction{t}) })
+	run := func(t *keyvalue.Txn) error { return fn(transaction{t}) }
+	wait, err := s.transact(context.Background(), tenant, nil, run, (*keyvalue.Txn).Commit)
 	return api.Commit(wait.Flush), err
+}
+
+// committer commits a transaction. It does not wait for the disk.
+type committer = func(*keyvalue.Txn) (commit.Wait, error)
+
+// transact runs the transaction of a client, and commits it unless fn returns an error.
+//
+// Only a run shows which keys a transaction changes. If it must wait for one of them, transact
+// discards the run, and calls fn again when the transaction has its turn; see lines.go.
+func (s *Store) transact(
+	ctx context.Context, tenant string, p *keyvalue.Position, fn func(*keyvalue.Txn) error, end committer,
+) (commit.Wait, error) {
+	var attempt localAttempt
+	defer s.lines.leave(&attempt.ticket)
+	for {
+		wait, err := s.transactOnce(tenant, p, func(t *keyvalue.Txn) error {
+			if err := fn(t); err != nil || !s.lines.inUse.Load() {
+				return err
+			}
+			return s.lines.admit(tenant, t.Changes, &attempt)
+		}, end)
+		if err == nil || !errors.Is(err, errMustWait) {
+			return wait, err
+		}
+		if err := attempt.wait(ctx); err != nil {
+			return commit.Wait{}, err
+		}
+	}
+}
+
+// transactOnce is transact without regard to the lines.
+func (s *Store) transactOnce(tenant string, p *keyvalue.Position, fn func(*keyvalue.Txn) error, end committer) (commit.Wait, error) {
+	t := s.replica.KV.Begin(tenant, s.node.Now)
+	defer t.End()
+	t.Position = p
+	if err := fn(t); err != nil {
+		return commit.Wait{}, err
+	}
+	return end(t)
 }
 
 // View implements api.Viewer.
@@ -64,6 +105,11 @@ func (t transaction) IncrementDecimal(key string, by []byte) (string, error) {
 	}
 	sum, err := t.t.CountDecimal(key, amount)
 	return sum.String(), translate.Error(rangeError(err))
+}
+
+func (t transaction) AdjustCounter(key string, to int64) (bool, error) {
+	done, err := t.t.AdjustCounter(key, to)
+	return done, translate.Error(err)
 }
 
 func (t transaction) CountOnce(key string, number int64) error {
