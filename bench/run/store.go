@@ -20,6 +20,8 @@ const keyPrefix = "key:"
 var (
 	storedValue = strings.Repeat("v", valueBytes)
 	setCommand  = []string{"SET", keyPrefix + randomAgent, storedValue}
+
+	incrementCommand = []string{"INCR", "counter:" + randomAgent}
 )
 
 // keyValueStore compares the key-value store with Redis, and with a consume call. With -before, it compares with that binary instead.
@@ -31,7 +33,7 @@ func keyValueStore(ctx context.Context, b *bench) (section, error) {
 	s.head("operation", "server", "operations/s", "CPU µs/operation")
 	comparisons := []func(context.Context, *section) error{b.storeBesideRedis, b.getBesideConsume}
 	if b.before != "" {
-		comparisons = []func(context.Context, *section) error{b.durableSetBesideBefore}
+		comparisons = []func(context.Context, *section) error{b.writesBesideBefore("sync"), b.writesBesideBefore("async")}
 	}
 	for _, compare := range comparisons {
 		if err := compare(ctx, &s); err != nil {
@@ -71,7 +73,7 @@ func (b *bench) storeBesideRedis(ctx context.Context, s *section) error {
 		{"one client", setCommand, synchronous, one, func() goal.Goal {
 			return goal.AtLeast("SET/s of one client ÷ Redis with always", rate(one), 0.6, "%.2f")
 		}},
-		{"redis-benchmark", []string{"INCR", "counter:" + randomAgent}, d.all(), many, func() goal.Goal { return d.asyncGoal("INCR", many) }},
+		{"redis-benchmark", incrementCommand, d.all(), many, func() goal.Goal { return d.asyncGoal("INCR", many) }},
 		{"redis-benchmark", []string{"GET", keyPrefix + randomAgent}, synchronous, many, func() goal.Goal { return goal.AtLeast("GET/s ÷ Redis", rate(many), 1, "%.2f").AsAim() }},
 	} {
 		d.use(strings.ToLower(c.command[0]), c.command)
@@ -90,31 +92,49 @@ func (b *bench) storeBesideRedis(ctx context.Context, s *section) error {
 	return nil
 }
 
-// durableSetBesideBefore compares a SET that waits for the disk with the same in the binary of -before.
-func (b *bench) durableSetBesideBefore(ctx context.Context, s *section) error {
-	now, err := b.startForRedisClients(ctx)
-	if err != nil {
-		return err
+// writesBesideBefore returns the comparison of SET and INCR with the binary of -before, at one
+// value of --redis-durability.
+func (b *bench) writesBesideBefore(durability string) func(context.Context, *section) error {
+	return func(ctx context.Context, s *section) error {
+		now, err := b.startForRedisClients(ctx, "--redis-durability", durability)
+		if err != nil {
+			return err
+		}
+		restore := b.useBinary(b.before)
+		before, err := b.startForRedisClients(ctx, "--redis-durability", durability)
+		restore()
+		if err != nil {
+			return err
+		}
+		now.label, before.label = "clawd", "clawd before"
+		defer b.loadAllKeys()()
+		if err := fillEach(ctx, []*redisServer{now, before}, b.agents); err != nil {
+			return err
+		}
+		for _, command := range [][]string{setCommand, incrementCommand} {
+			if err := b.commandBesideBefore(ctx, s, now, before, command, durability); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
-	restore := b.useBinary(b.before)
-	before, err := b.startForRedisClients(ctx)
-	restore()
-	if err != nil {
-		return err
-	}
-	now.label, now.command = "clawd", setCommand
-	before.label, before.command = "clawd before", setCommand
+}
+
+func (b *bench) commandBesideBefore(ctx context.Context, s *section, now, before *redisServer, command []string, durability string) error {
 	servers := []*redisServer{now, before}
-	defer b.loadAllKeys()()
-	if err := fillEach(ctx, servers, b.agents); err != nil {
+	for _, server := range servers {
+		server.command = command
+		server.perSecond, server.cpu = nil, nil
+	}
+	loads := []redisLoad{{pipeline: 1}}
+	if durability == "sync" { // one client then shows the cost of a flush
+		loads = append(loads, redisLoad{pipeline: 1, alone: true})
+	}
+	if err := b.loadInTurns(ctx, servers, loads); err != nil {
 		return err
 	}
-	many, one := redisLoad{pipeline: 1}, redisLoad{pipeline: 1, alone: true}
-	if err := b.loadInTurns(ctx, servers, []redisLoad{many, one}); err != nil {
-		return err
-	}
-	for _, load := range []redisLoad{many, one} {
-		operation := fmt.Sprintf("`SET`, %d at once", load.connections())
+	for _, load := range loads {
+		operation := fmt.Sprintf("`%s` with `%s`, %d at once", command[0], durability, load.connections())
 		for _, t := range servers {
 			s.storeRow(operation, t.label, median(t.perSecond[load]), median(t.cpu[load]))
 		}
