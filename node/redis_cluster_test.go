@@ -61,8 +61,7 @@ func TestFirstCountsOfAllNodesAddUp(t *testing.T) {
 func TestARefusedScriptIsShownToTheOperator(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		a, onA, _ := redisPair(t)
-		onA.expect("INCR k -> 1")
-		onA.eval("overwrites", `redis.call('SET', KEYS[1], redis.call('GET', KEYS[1]) - 1)`, "k")
+		onA.eval("several of the keys", `redis.call('SETNX', KEYS[1], 'x') redis.call('SETNX', KEYS[2], 'x')`, "k", "other")
 		eventually(t, "the status names the client", func() bool {
 			return slices.ContainsFunc(a.health.Checks(), func(c wire.HealthCheck) bool {
 				return c.Name == "redis" && strings.Contains(c.Detail, onA.LocalAddr().String()) && strings.Contains(c.Detail, "overwrites")

@@ -5,11 +5,9 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/storage"
@@ -147,14 +145,7 @@ func TestALimiterFindsItsOpenWindowWithoutTheDecidingNode(t *testing.T) {
 		a := openReady(t, withRedis(t, "a"))
 		b := openReady(t, peered(t, "b", a))
 		meet(t, a, b)
-		var programs atomic.Int32
-		for _, n := range []*Node{a, b} {
-			run := n.service.Store.RunProgram
-			n.service.Store.RunProgram = func(tenant string, program []byte, tx api.Transaction) ([]byte, bool, error) {
-				programs.Add(1)
-				return run(tenant, program, tx)
-			}
-		}
+		programs := countPrograms(a, b)
 		c := dialRedis(t, a)
 		expectPrograms := func(key, reply string, want int32) {
 			t.Helper()
@@ -286,9 +277,6 @@ func TestAClusterRefusesUpdatesThatItCannotOrder(t *testing.T) {
 		c.expect("EXISTS a b {x}a {y}b -> 0")
 		c.eval("1", lockAll, "{x}a", "{x}b")
 		c.eval("OK", `return redis.call('MSET', KEYS[1], redis.call('GET', KEYS[1]) or 1, KEYS[2], 1)`, "read", "unread")
-
-		c.expect("INCR counter -> 1")
-		c.eval("overwrites a value that it has read", `redis.call('SET', KEYS[1], redis.call('GET', KEYS[1]) - 1)`, "counter")
 	})
 }
 

@@ -223,10 +223,10 @@ func TestScriptsAndWaitOnACluster(t *testing.T) {
 		onA.expect("WAIT 1 0 -> 1")
 		onB.expect("EVALSHA " + name + " 0 -> 7\nSCAN 0 -> [0 [k]]")
 
-		const refusal = "overwrites a value that it has read"
-		onA.eval(refusal, `local n = redis.call('GET', KEYS[1]) or redis.call('INCR', KEYS[1]) pcall(redis.call, 'SET', KEYS[1], n + 1)`, "n")
-		onA.eval(refusal, `if redis.call('DECR', KEYS[1]) < 0 then redis.call('SET', KEYS[1], 0) end`, "n")
-		onA.expect("EXISTS n -> 0")
+		// These scripts begin on the receiving node, and that run leaves no increment behind.
+		onA.eval("2", `local n = redis.call('GET', KEYS[1]) or redis.call('INCR', KEYS[1]) pcall(redis.call, 'SET', KEYS[1], n + 1) return n + 1`, "n")
+		onA.eval("nil", `if redis.call('DECRBY', KEYS[1], 3) < 0 then redis.call('SET', KEYS[1], 0) end`, "n")
+		onA.expect("GET n -> 0")
 
 		// Both nodes begin these windows with the count 1.
 		const django = ":1:rl:0123456789abcdef0123456789abcdef"

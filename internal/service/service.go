@@ -141,6 +141,7 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 		Now: p.Now, Wait: p.Wait, Logger: p.Logger, Go: p.Go, BecameReady: p.BecameReady,
 		FlushFails: p.FlushFails, WritesAreSlow: p.WritesAreSlow,
 		HasPeers: p.HasPeers, Pull: p.Pull, WantConfirmations: p.WantConfirmations, Deciders: p.Deciders,
+		AllDecideCountingLocks: p.allDecideCountingLocks,
 	}, r)
 	s.Decider = decide.New(decide.Node{
 		Now: p.Now, Wait: p.Wait, FlushFails: p.FlushFails, Guard: p.Guard, Telemetry: p.Telemetry, Shadows: p.Shadows,

@@ -15,6 +15,7 @@ import (
 var concurrentScripts = map[string]string{
 	"collect": `local n = redis.call('GET', KEYS[1]) redis.call('DEL', KEYS[1]) return n`,
 	"move":    `local n = redis.call('GET', KEYS[1]) redis.call('SET', KEYS[2], n or 7) return n`,
+	"cap":     `local n = redis.call('INCRBY', KEYS[1], 300) if n > 700 then redis.call('SET', KEYS[1], 5) end return n`,
 	"count":   `local n = redis.call('INCR', KEYS[1]) redis.call('EXPIRE', KEYS[1], 90000) return n`,
 }
 
@@ -24,7 +25,7 @@ var concurrentForms = []string{
 	"GET key", "INCR key", "INCRBY key number", "DECR key", "SET key number", "MSET key number key number", "DEL key", "DEL key key",
 	"EXPIRE key 90000", "PERSIST key", "SET key number XX", "SET key number XX EX 90000", "SET key number NX", "SET key number GET",
 	"GETSET key number", "GETSET key 0", "GETDEL key", "MSETNX key number key number",
-	"EVAL collect 1 key", "EVAL move 2 {a} {b}", "EVAL count 1 key",
+	"EVAL collect 1 key", "EVAL move 2 {a} {b}", "EVAL count 1 key", "EVAL cap 1 key", "MULTI; DECR key; EVAL cap 1 key; EXEC",
 	"MULTI; GET key; SET key number; EXEC", "MULTI; GET key; DEL key; EXEC", "MULTI; INCR key; SET key number; EXEC",
 }
 

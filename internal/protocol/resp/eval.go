@@ -19,8 +19,8 @@ var (
 	errSlowMulti = &refusalError{
 		tooLarge("transaction", "has scripts that ran for more than %v, and changed nothing: divide it", maxScriptsTime), budgetRefusal, "",
 	}
-	errOverwrite = &refusalError{&abortError{codedError{"ERR", "the script overwrites a value that it has read, which on a cluster would erase what other " +
-		"nodes have counted: either change the key only with increments, or write it only with scripts that have no increment"}}, overwriteRefusal, ""}
+	errOverwrite = &refusalError{&abortError{codedError{"ERR", "the script overwrites a value that it has read, which needs a deciding node, " +
+		"and its transaction is too long for that or uses a key of CL.THROTTLE: send the script on its own"}}, overwriteRefusal, ""}
 )
 
 // maxScriptsTime, from the start of an EXEC, is the deadline of all its scripts, including the time to compile them.
@@ -36,9 +36,14 @@ type evaluation struct {
 	read     []string // the keys on whose values its writes may depend
 	missed   []string // the keys that it has found absent, if it counts
 	windows  []window
-	updates  updates  // on a deciding node
-	keys     []string // of the present command
-	out      reply    // of the present command
+	// rehearsesZero is set for the last run of shareWindows.
+	rehearsesZero bool
+	lastSum       int64 // the reply to its last increment, if hasSum
+	hasSum        bool
+	taken         []string // see noteTaken
+	updates       updates  // on a deciding node
+	keys          []string // of the present command
+	out           reply    // of the present command
 }
 
 func isEval(name []byte) bool { return bytes.HasPrefix(name, []byte("EVAL")) }
@@ -50,9 +55,7 @@ func runEval(c *conn, _ string, args [][]byte) {
 	p, keys, argv, err := c.parseEval(args)
 	if err == nil && p.effectsOfCall(args[0]).needDecider() && c.mayUseDecider() {
 		if !c.answerIfNumberExists(p, keys, argv) {
-			var r request
-			c.addScript(&r, p, args, keys)
-			c.queueDecision(decision{request: r})
+			c.queueScript(p, args, keys)
 		}
 		return
 	}
@@ -69,7 +72,17 @@ func runEval(c *conn, _ string, args [][]byte) {
 		c.deadline = time.Time{}
 		err = c.transactOrView(!readOnly && !p.script.ReadOnly(), func() error { return c.evaluate(p, keys, argv, readOnly) })
 	}
+	if errors.Is(err, errNeedsDecider) {
+		c.queueScript(p, args, keys)
+		return
+	}
 	c.finish(start, err)
+}
+
+func (c *conn) queueScript(p *program, args, keys [][]byte) {
+	var r request
+	c.addScript(&r, p, args, keys)
+	c.queueDecision(decision{request: r})
 }
 
 // isLate reports whether the scripts of the present EXEC have used their time.
@@ -129,7 +142,14 @@ func (c *conn) evaluate(p *program, keys, argv [][]byte, readOnly bool) error {
 	if err == nil {
 		err = e.shareWindows(q)
 	}
+	if err == nil && len(e.taken) > 0 {
+		err = e.checkTaken()
+	}
 	c.running = nil
+	e.taken = nil
+	if err != nil && errors.Is(err, errNeedsDecider) {
+		return err // the deciding node reports the requests
+	}
 	if c.remote != nil {
 		c.remote.report.Requests += max(e.requests-1, 0)
 	}
@@ -166,7 +186,7 @@ func (e *evaluation) Call(args [][]byte) (_ []byte, err error) {
 	} else {
 		e.requests += max(len(e.keys), 1)
 		e.wrote = e.wrote || cmd.writes()
-		if c.remote != nil {
+		if c.remote != nil && e.program.effects&limits == 0 {
 			err = e.updates.note(effectsOf(cmd, args), e.keys)
 		}
 		if err == nil {
@@ -214,3 +234,11 @@ func (e *evaluation) noteRead(key string, found bool) {
 
 // overwrites reports whether a script runs that has read a key. Of two nodes that write back what they have read, one loses its write.
 func (e *evaluation) overwrites(key string) bool { return e != nil && slices.Contains(e.read, key) }
+
+// overwriteError ends a script that is about to overwrite what it has read on the receiving node.
+func (e *evaluation) overwriteError() error {
+	if e.c.mayForwardAfterAll() {
+		return errNeedsDecider
+	}
+	return errOverwrite
+}

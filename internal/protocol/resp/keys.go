@@ -58,9 +58,10 @@ func (c *conn) readValue(key string) (rec api.Record, found bool, err error) {
 	if found && rec.Counter {
 		rec.Value = strconv.AppendInt(nil, rec.Number, 10)
 	}
-	if c.remote == nil || rec.Counter { // a deciding node orders the writes of values, but not increments
-		c.running.noteRead(key, found)
+	if c.running.readsAsZero(key) {
+		rec.Value = []byte{'0'}
 	}
+	c.running.noteRead(key, found)
 	return rec, found, err
 }
 
@@ -230,9 +231,10 @@ func doSet(c *conn, keys []string, args [][]byte) error {
 // set stores a value if the conditions allow it. If the setting says so, it replies with the old value.
 func (c *conn) set(key string, value []byte, s *setting) (done bool, err error) {
 	number, first := c.opensWindow(key, value, s)
+	overwrites := c.running.overwrites(key) && c.server.Store.Clustered()
 	var old api.Record
 	var found bool
-	if s.nx || s.xx || s.replies || first || s.expiry == "KEEPTTL" {
+	if s.nx || s.xx || s.replies || first || overwrites || s.expiry == "KEEPTTL" {
 		if old, found, err = c.tx.Get(key); err != nil {
 			return false, err
 		}
@@ -249,8 +251,11 @@ func (c *conn) set(key string, value []byte, s *setting) (done bool, err error) 
 	if s.nx && found || s.xx && !found {
 		return false, nil
 	}
-	if c.running.overwrites(key) && c.server.Store.Clustered() {
-		return false, errOverwrite
+	if overwrites && c.remote == nil {
+		return false, c.running.overwriteError()
+	}
+	if s.nx {
+		c.running.noteTaken(key, value)
 	}
 	if s.expiry == "KEEPTTL" && found {
 		s.expiresAt = old.ExpiresAt
@@ -263,7 +268,7 @@ func (c *conn) set(key string, value []byte, s *setting) (done bool, err error) 
 		if _, err = c.tx.Increment(key, number); err == nil && s.expiresAt != 0 {
 			_, err = c.tx.Expire(key, s.expiresAt)
 		}
-	case s.replies && found && c.server.Store.Clustered():
+	case found && (overwrites || s.replies && c.server.Store.Clustered()):
 		err = c.replaceRead(key, &old, value, s.expiresAt)
 	default:
 		err = c.tx.Set(key, slices.Clone(value), s.expiresAt)
@@ -322,6 +327,9 @@ func doSetNew(c *conn, keys []string, args [][]byte) error {
 			c.out.integer(0)
 			return err
 		}
+	}
+	for i, key := range keys {
+		c.running.noteTaken(key, args[2+2*i])
 	}
 	c.out.integer(1)
 	return c.setAll(keys, args)
@@ -411,7 +419,7 @@ func doIncrement(c *conn, keys []string, args [][]byte) error {
 		c.endWindow(keys[0])
 	}
 	c.running.noteRead(keys[0], true)
-	c.running.noteIncrement(keys[0])
+	c.running.noteIncrement(keys[0], n)
 	c.out.integer(n)
 	return err
 }
@@ -429,6 +437,7 @@ func (c *conn) incrementDecimal(key string, amount []byte) error {
 		c.endWindow(key)
 	}
 	c.running.noteRead(key, true)
+	c.running.noteCounter(key)
 	c.out.text(sum)
 	return err
 }

@@ -21,7 +21,12 @@ import (
 //
 // A request that contains an increment is the exception, and runs on the node that receives it.
 // Increments of all nodes add up, and a limiter must neither wait for another node nor pause when
-// one fails. Such a script may not overwrite what it has read; see evaluation.overwrites.
+// one fails.
+//
+// Some calls of such a script do more than count: they overwrite what they have read, or take a
+// lock. Only the run shows that. The node then undoes the run, and forwards the request after all.
+// For example, a limiter that replaces the start of its window needs the deciding node once per
+// window, and counts all other calls alone.
 
 // effects says what a request can do to the store.
 type effects uint8
@@ -136,6 +141,10 @@ func (c *conn) placeTransaction() (r request, needed bool) {
 	if !c.mayUseDecider() || c.transactionUsesBucket() {
 		return r, false
 	}
+	return c.requestOfTransaction(), true
+}
+
+func (c *conn) requestOfTransaction() (r request) {
 	r.isTransaction = true
 	for _, q := range c.multi.commands {
 		if p, keys := c.scriptOf(&q); p != nil {
@@ -144,10 +153,10 @@ func (c *conn) placeTransaction() (r request, needed bool) {
 			r.add(q.keys, q.args)
 		}
 		if len(r.commands.b) > maxProgramBytes {
-			break // the caller refuses the request
+			break // the caller does not send the request
 		}
 	}
-	return r, true
+	return r
 }
 
 // effectsOfTransaction leaves out the reads of the key that the previous command has replaced,
@@ -211,8 +220,52 @@ func (c *conn) transactionUsesBucket() bool {
 	return false
 }
 
-// errNeedsDecider ends the local attempt of answerIfNumberExists.
+// errNeedsDecider ends the attempt to run a script on the receiving node.
 var errNeedsDecider = errors.New("the script needs its deciding node")
+
+// mayForwardAfterAll reports whether a request that has begun on this node can go to a deciding node.
+func (c *conn) mayForwardAfterAll() bool {
+	return c.remote == nil && !c.multi.staysHere && c.mayUseDecider()
+}
+
+// noteTaken records that a script that counts, if one runs, has created a key with NX, and that the
+// value may name the owner of a lock.
+//
+// A number is usually the count or the start of a window, which must not depend on another node.
+// The exception is the number that an increment has just returned, as in "number the attempt with
+// INCR, and store that number in the lock".
+func (e *evaluation) noteTaken(key string, value []byte) {
+	if e == nil || e.program.effects&limits == 0 {
+		return
+	}
+	n, isWhole := parseInteger(value)
+	isFencingToken := isWhole && e.hasSum && n == e.lastSum
+	if isFencingToken || !isWhole && !isDecimal(value) {
+		e.taken = append(e.taken, key)
+	}
+}
+
+// isDecimal reports a number such as 1700000000.25. It accepts no exponent, because a random token
+// of hex digits can look like one.
+func isDecimal(value []byte) bool {
+	whole, fraction, _ := bytes.Cut(bytes.TrimPrefix(value, []byte{'-'}), []byte{'.'})
+	return len(whole) > 0 && len(fraction) > 0 && len(bytes.Trim(slices.Concat(whole, fraction), "0123456789")) == 0
+}
+
+// checkTaken returns errNeedsDecider if the script has taken a lock. A key that has turned out to
+// be a window is none.
+func (e *evaluation) checkTaken() error {
+	isLock := func(key string) bool {
+		return !slices.ContainsFunc(e.windows, func(w window) bool { return w.key == key && w.isCounter })
+	}
+	if !slices.ContainsFunc(e.taken, isLock) || !e.c.mayForwardAfterAll() {
+		return nil
+	}
+	if e.c.server.Store.(Decider).AllDecideCountingLocks() {
+		return errNeedsDecider
+	}
+	return nil
+}
 
 // answerIfNumberExists answers a script on this node if all that the script does is to find with
 // EXISTS that its key exists, and that key holds a number. Laravel's limiter makes sure in this way

@@ -211,6 +211,9 @@ var errSeveralKeys = &refusalError{
 // Only the first key of a script chooses its node. Suppose that one script locks a and b, while
 // another one locks b and c. They run on different nodes, so both would get b. A common hash tag
 // states that keys are parts of one object, whose scripts all begin with the same key.
+//
+// A script that counts is exempt. Limiters renew the windows of a user and of the user's team in one
+// call, and such a script is accepted whenever it stays on its node.
 type updates struct {
 	read  map[string]bool
 	first string // "" until the script has updated a key

@@ -211,11 +211,12 @@ func (c *conn) attempt(cmd *command, keys []string, args [][]byte) error {
 
 // multi is the state between MULTI and EXEC.
 type multi struct {
-	open     bool
-	refused  bool // a command was refused, so EXEC executes nothing
-	commands []queued
-	bytes    int
-	payer    *access.Caller // the caller whose tenant pays for the bytes beyond smallBuffer
+	open      bool
+	refused   bool // a command was refused, so EXEC executes nothing
+	staysHere bool // the transaction cannot go to a deciding node
+	commands  []queued
+	bytes     int
+	payer     *access.Caller // the caller whose tenant pays for the bytes beyond smallBuffer
 }
 
 type queued struct {
@@ -338,14 +339,29 @@ func runExec(c *conn, _ string, _ [][]byte) {
 	case c.isLate() && slices.ContainsFunc(c.multi.commands, func(q queued) bool { return isEval(q.args[0]) }):
 		c.refuse(errSlowMulti)
 	case !needsDecider:
-		start := len(c.out.b)
-		c.finish(start, c.transactOrView(true, c.executeQueued))
+		c.executeHereFirst()
 	case len(r.commands.b) > maxProgramBytes:
 		c.refuse(errLongProgram)
 	default:
 		c.queueDecision(decision{request: r})
 		c.decideQueued()
 	}
+}
+
+// executeHereFirst answers EXEC on this node, unless a script turns out to need a deciding node.
+func (c *conn) executeHereFirst() {
+	start := len(c.out.b)
+	err := c.transactOrView(true, c.executeQueued)
+	if errors.Is(err, errNeedsDecider) {
+		if r := c.requestOfTransaction(); len(r.commands.b) <= maxProgramBytes && !c.transactionUsesBucket() {
+			c.queueDecision(decision{request: r})
+			c.decideQueued()
+			return
+		}
+		c.multi.staysHere = true
+		err = c.transactOrView(true, c.executeQueued)
+	}
+	c.finish(start, err)
 }
 
 func (c *conn) executeQueued() error {

@@ -229,6 +229,10 @@ func (s *Store) Decide(ctx context.Context, tenant string, list []api.DecidedWri
 	return out
 }
 
+// AllDecideCountingLocks reports whether each live member can be the deciding node of a Redis script
+// that takes a lock and counts.
+func (s *Store) AllDecideCountingLocks() bool { return s.node.AllDecideCountingLocks() }
+
 // sharedPosition covers what other nodes have written for the clients of this node that have no
 // session. WAIT of Redis includes these writes.
 type sharedPosition struct {
