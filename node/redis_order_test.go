@@ -17,6 +17,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/storage"
 	"github.com/openclaw/clawd/test/virtual"
 )
 
@@ -367,5 +368,60 @@ func TestGetSetKeepsTheIncrementsOfOtherNodes(t *testing.T) {
 		GETSET k -9223372036854775808 -> 9223372036854775807
 		GETSET k text -> -9223372036854775808
 		GET k -> text`)
+	})
+}
+
+// This test needs real time, because the forwarded write waits for a mutex.
+func TestATransactionThatOutlastsAForwardedWriteRunsAgain(t *testing.T) {
+	t.Parallel()
+	h := newHeldDecider(t)
+	c := dialRedis(t, h.a)
+	c.expect("SET " + h.key + " old -> OK")
+	release := h.hold(func() { c.expect("GETSET " + h.key + " forwarded -> old") })
+	answered := make(chan struct{})
+	isFirstRun := true
+	_, err := h.a.service.Store.Transact(access.DefaultTenant, func(tx api.Transaction) error {
+		old, _, err := tx.Get(h.key)
+		if isFirstRun {
+			isFirstRun = false
+			go func() {
+				release()
+				close(answered)
+			}()
+			select {
+			case <-answered:
+			case <-time.After(500 * time.Millisecond): // the answer must wait for this run
+			}
+		}
+		return errors.Join(err, tx.Set(h.key, []byte(string(old.Value)+"+local"), 0))
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-answered
+	c.expect("GET " + h.key + " -> forwarded+local")
+}
+
+func TestAForwardedWriteWaitsForEarlierWritesOnASlowDisk(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		disk, o := &stallingDisk{Memory: storage.NewMemory()}, withRedis(t, "a")
+		o.tuning.openStore = onto(disk)
+		a := openReady(t, o)
+		meet(t, a, openReady(t, peered(t, "b", a)))
+		request, logout, other := dialRedis(t, a), dialRedis(t, a), dialRedis(t, a)
+		for i := range manyKeys {
+			key := fmt.Sprint("session", i)
+			logout.expect("SET " + key + " old -> OK\nWAIT 1 0 -> 1")
+			repair := disk.stall()
+			var clients sync.WaitGroup
+			clients.Go(func() { other.expect("SET other x -> OK") }) // the deletion waits behind this flush
+			<-time.After(50 * time.Millisecond)
+			clients.Go(func() { logout.expect("DEL " + key + " -> 1") })
+			<-time.After(time.Millisecond)
+			clients.Go(func() { request.expect("SET " + key + " new XX -> nil") })
+			<-time.After(1200 * time.Millisecond)
+			repair()
+			clients.Wait()
+		}
 	})
 }

@@ -100,7 +100,7 @@ func (s *Store) decideWrites(ctx context.Context, tenant string, writes []decidi
 		w := &writes[i]
 		w.Tenant, w.Replicas, w.After = tenant, sess.replicas, after
 		results[i] = s.decideWrite(ctx, w)
-		s.leaveAfter(&results[i], &tickets[i])
+		s.leaveAfter(tenant, &results[i], &tickets[i])
 	}
 	var others sync.WaitGroup
 	for i := 1; i < len(writes); i++ {
@@ -133,10 +133,12 @@ func (s *Store) awaitTurns(ctx context.Context, tenant string, tickets []ticket)
 			return err
 		}
 	}
-	// A transaction that was admitted before the lines began may still be committing.
-	s.replica.KV.Begin(tenant, s.node.Now).End()
+	s.awaitTransaction(tenant) // it may have been admitted before the lines began
 	return nil
 }
+
+// awaitTransaction returns when the running transaction of a tenant, if there is one, has ended.
+func (s *Store) awaitTransaction(tenant string) { s.replica.KV.Begin(tenant, s.node.Now).End() }
 
 // noteKeys adds to a position what this node knows of some keys.
 func (s *Store) noteKeys(ctx context.Context, tenant string, keys []string, p *keyvalue.Position) error {
@@ -145,20 +147,34 @@ func (s *Store) noteKeys(ctx context.Context, tenant string, keys []string, p *k
 			return translate.Error(err)
 		}
 	}
+	// A read gives up on a slow flush after a second. A forwarded write would then erase the
+	// changes in that flush.
+	if s.replica.KV.Unsaved(p) && !s.node.FlushFails() {
+		if err := s.node.Wait(ctx, s.replica.Node.RequestFlush()); err != nil {
+			return fmt.Errorf("%w, because earlier writes to the key have not reached the disk: %w", errNoTurn, err)
+		}
+		s.replica.KV.Saved(p)
+	}
 	return s.coverReads(ctx, p)
 }
 
 // leaveAfter ends the turn of a forwarded write. A write whose client has gone may still be on its
 // way, and then keeps its turn until it has ended.
-func (s *Store) leaveAfter(r *deciding.Result, t *ticket) {
+func (s *Store) leaveAfter(tenant string, r *deciding.Result, t *ticket) {
+	leave := func() {
+		// A running transaction may have read the key before the result arrived. It must still
+		// find the line, or it would commit what it has made of the old value.
+		s.awaitTransaction(tenant)
+		s.lines.leave(t)
+	}
 	awaitEnd := r.AwaitEnd
 	if awaitEnd == nil {
-		s.lines.leave(t)
+		leave()
 		return
 	}
 	s.node.Go("abandoned conditional write", func(ctx context.Context) error {
 		awaitEnd(ctx)
-		s.lines.leave(t)
+		leave()
 		return nil
 	})
 }
