@@ -30,6 +30,9 @@ type batchCall struct {
 	once   *Once
 	checks []ratelimit.Request
 
+	blocking  Blocking
+	admission Call
+
 	metered int // checks after the first that have counted against the tenant's rate
 
 	// The response.
@@ -56,6 +59,8 @@ func (call *batchCall) release() {
 	call.contentType = nil
 	call.once = nil
 	call.metered = 0
+	call.blocking = MayBlock
+	call.admission = Call{}
 	batchCalls.Put(call)
 }
 
@@ -92,10 +97,11 @@ func (c *consumer) answerBatch(ctx context.Context, call *batchCall) error {
 		return err
 	}
 	call.decisions = slices.Grow(call.decisions[:0], len(call.checks))[:len(call.checks)]
-	binding, err := c.limiter.ConsumeBatch(ctx, call.checks, mode.atomic, call.once, call.decisions)
-	if err != nil {
+	call.admission = Call{Batch: call.checks, Atomic: mode.atomic, Once: call.once, Blocking: call.blocking, Decisions: call.decisions}
+	if err := c.decider.Admit(ctx, &call.admission); err != nil {
 		return err
 	}
+	binding := call.admission.Binding
 	call.status, call.contentType = http.StatusOK, typeJSON
 	if mode.atomic && binding >= 0 {
 		call.status = params.denyStatus

@@ -6,20 +6,12 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/net/fastpath"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
 // A shared batch carries unrelated calls of one client, so no check may fail or delay another one.
 // The node defers a check that has an error or could wait. The client then sends that call alone,
 // and gets exactly the answer that it would have got without the batch.
-
-// Sharing is a Limiter that decides the checks of shared batches.
-type Sharing interface {
-	// DecidesFromMemory reports whether Consume waits neither for the disk nor for another node.
-	DecidesFromMemory(q *ratelimit.Request) bool
-}
 
 // answerShared fills in the response to a shared batch.
 func (c *consumer) answerShared(ctx context.Context, call *batchCall) error {
@@ -31,10 +23,10 @@ func (c *consumer) answerShared(ctx context.Context, call *batchCall) error {
 	call.contentType = typeJSON
 	call.shown = 0
 	allowed := true
-	ctx = fastpath.Tentative(ctx)
+	call.admission = Call{Blocking: NoBlock}
 	out := append(call.out[:0], `{"results":`...)
 	for i := range call.checks {
-		d, decided := c.decideShared(ctx, call.caller, call.checks[i:i+1])
+		d, decided := c.decideShared(ctx, call, call.checks[i:i+1])
 		if decided {
 			call.shown = i
 		} else if call.caller != nil {
@@ -52,15 +44,13 @@ func (c *consumer) answerShared(ctx context.Context, call *batchCall) error {
 }
 
 // decideShared decides a list of one check. If it returns false, it has taken nothing.
-func (c *consumer) decideShared(ctx context.Context, caller *access.Caller, check []ratelimit.Request) (Decision, bool) {
-	q := &check[0]
-	sharing, ok := c.limiter.(Sharing)
-	isPermitted := nameChecks(caller, check) == nil && permitLimitOf(caller, q) == nil
-	if !ok || !isPermitted || !sharing.DecidesFromMemory(q) {
+func (c *consumer) decideShared(ctx context.Context, call *batchCall, check []ratelimit.Request) (Decision, bool) {
+	call.admission.Request = &check[0]
+	isPermitted := nameChecks(call.caller, check) == nil && permitLimitOf(call.caller, &check[0]) == nil
+	if !isPermitted || c.decider.Admit(ctx, &call.admission) != nil {
 		return Decision{}, false
 	}
-	d, err := c.limiter.Consume(ctx, q, nil)
-	return d, err == nil
+	return call.admission.Answer.Decision, true
 }
 
 // appendShared appends a wire.SharedDecision.

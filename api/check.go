@@ -36,7 +36,7 @@ func newCheck(o Options, around func(handler) handler) (http.Handler, error) {
 		return nil, err
 	}
 	s := h.(*server)
-	c := &consumer{limiter: o.Public, legacy: o.LegacyHeaders}
+	c := &consumer{decider: o.Public, legacy: o.LegacyHeaders}
 	s.router.NotFoundHandler = s.wrap(route{http.MethodPost, checkTemplate, needs(access.Consume).scoped(byHandler), decidedAtEdge, around(c.serveCheck)})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		keyFromPassword(r)

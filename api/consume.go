@@ -20,15 +20,9 @@ type Decision = ratelimit.Decision
 
 // Limiter admits or denies calls. The api has validated the names, and each amount is within its range.
 type Limiter interface {
-	// Consume takes the amounts of q if they are available now. The policy's durability determines whether that is on
-	// disk when it returns. once is nil for a call without an idempotency key. Errors: ErrInvalid (more tokens than the
-	// capacity, …), ErrConflict (too many live inline policies of one agent), ErrUnavailable. After an error nothing was
-	// taken.
+	// Consume is Decider.Admit for one request. once is nil for a call without an idempotency key.
 	Consume(ctx context.Context, q *ratelimit.Request, once *Once) (Decision, error)
-	// ConsumeBatch answers every request in out, which has the length of qs. It looks for invalid requests before it takes
-	// anything, and names them by InvalidCheck. When atomic and one request cannot pass, nothing is taken and no decision is
-	// Allowed; those that would have passed alone have RetryAfter 0. binding is the index of the denied request that will
-	// be grantable last, -1 when all were allowed.
+	// ConsumeBatch is Decider.Admit for a batch. out and binding are Call.Decisions and Call.Binding.
 	ConsumeBatch(ctx context.Context, qs []ratelimit.Request, atomic bool, once *Once, out []Decision) (binding int, err error)
 }
 
@@ -37,7 +31,7 @@ const consumeTemplate = "/v1/agents/{agent}/consume"
 // consumer answers consume calls. Its methods answer and answerBatch decode, decide and encode on bytes alone, so that the router
 // and the fast path share them.
 type consumer struct {
-	limiter Limiter
+	decider Decider
 	legacy  bool
 }
 
@@ -45,23 +39,26 @@ type consumer struct {
 type consumeCall struct {
 	// The HTTP request. agent is decoded and valid, query is as it was sent. On the fast path, agent, query and body point into the
 	// connection's buffer; else the body is read into buf.
-	caller *access.Caller
-	agent  string
-	query  string
-	body   []byte
-	buf    bytes.Buffer
-	once   *Once
-	writer http.ResponseWriter // nil on the fast path
+	caller   *access.Caller
+	agent    string
+	query    string
+	body     []byte
+	buf      bytes.Buffer
+	once     *Once
+	writer   http.ResponseWriter // nil on the fast path
+	blocking Blocking
 
-	request ratelimit.Request
+	request   ratelimit.Request
+	admission Call // has the decision
 
 	// The response.
 	status      int
 	contentType []string
-	decision    Decision
 	out         []byte
 	fields      rateFields
 }
+
+func (call *consumeCall) decision() *Decision { return &call.admission.Answer.Decision }
 
 var consumeCalls = sync.Pool{New: func() any { return new(consumeCall) }}
 
@@ -89,8 +86,8 @@ func (c *consumer) answer(ctx context.Context, call *consumeCall) error {
 
 // decide is answer for a call whose query was read, and whose caller may use the agent.
 func (c *consumer) decide(ctx context.Context, call *consumeCall, params consumeParams, wait time.Duration) (err error) {
-	q := &call.request
-	*q = ratelimit.Request{Tenant: tenantName(call.caller), Agent: call.agent, Limits: call.decision.Limits[:0]}
+	q, admission, d := &call.request, &call.admission, call.decision()
+	*q = ratelimit.Request{Tenant: tenantName(call.caller), Agent: call.agent, Limits: d.Limits[:0]}
 	var seen members
 	if len(call.body) > 0 {
 		if seen, err = scanConsume(call.body, q); err != nil {
@@ -116,60 +113,24 @@ func (c *consumer) decide(ctx context.Context, call *consumeCall, params consume
 			return c.remembered(&d[0], appendDecision(nil, q, &d[0]))
 		}
 	}
-	switch {
-	case wait == 0:
-		call.decision, err = c.limiter.Consume(ctx, q, call.once)
-	case call.writer == nil:
-		err = c.consumeAtOnce(ctx, call)
-	default:
-		err = c.consumeLater(ctx, call, wait)
-	}
-	if err != nil {
+	admission.Request, admission.Once, admission.Blocking, admission.Patience = q, call.once, call.blocking, wait
+	if err := admit(ctx, call.writer, c.decider, admission); err != nil {
 		return err
 	}
-	if call.decision.Limits == nil {
-		call.decision.Limits = q.Limits // keep it for a call that needs it
+	if d.Limits == nil {
+		d.Limits = q.Limits // keep it for a call that needs it
 	}
 	call.status, call.contentType = http.StatusOK, typeJSON
-	if !call.decision.Allowed {
+	if !d.Allowed {
 		call.status = params.denyStatus
 	}
 	if call.status == http.StatusOK {
-		call.out = appendDecision(call.out[:0], q, &call.decision)
+		call.out = appendDecision(call.out[:0], q, d)
 		return nil
 	}
 	call.contentType = typeProblem
-	call.out = appendDenial(call.out[:0], call.status, q, &call.decision)
+	call.out = appendDenial(call.out[:0], call.status, q, d)
 	return nil
-}
-
-// Impatient decides about calls that may wait for tokens, if they need not.
-type Impatient interface {
-	// ConsumeAtOnce is Limiter.Consume for a call that is allowed and overtakes no call that waits. If it returns false, it has
-	// taken nothing and counted no denial.
-	ConsumeAtOnce(ctx context.Context, q *ratelimit.Request) (d Decision, decided bool, err error)
-}
-
-// consumeAtOnce is consumeLater for the fast path. No call waits there, because only net/http notices when the client disconnects.
-func (c *consumer) consumeAtOnce(ctx context.Context, call *consumeCall) error {
-	impatient, ok := c.limiter.(Impatient)
-	if !ok {
-		return errGeneral
-	}
-	d, decided, err := impatient.ConsumeAtOnce(ctx, &call.request)
-	if err == nil && !decided {
-		return errGeneral
-	}
-	call.decision = d
-	return err
-}
-
-// consumeLater decides about a call that may wait for its tokens.
-func (c *consumer) consumeLater(ctx context.Context, call *consumeCall, wait time.Duration) (err error) {
-	call.decision, err = await(ctx, call.writer, c.limiter, &call.request, wait, func() (Decision, error) {
-		return c.limiter.Consume(ctx, &call.request, call.once)
-	})
-	return err
 }
 
 // remembered is the response to a call that was allowed, as it is stored with the idempotency key.
@@ -207,7 +168,7 @@ func (c *consumer) serve(w http.ResponseWriter, r *http.Request) error {
 func (c *consumer) respond(w http.ResponseWriter, call *consumeCall) {
 	h := w.Header()
 	h["Content-Type"] = call.contentType
-	call.fields.set(h, &call.decision, c.legacy)
+	call.fields.set(h, call.decision(), c.legacy)
 	w.WriteHeader(call.status)
 	_, _ = w.Write(call.out) // the client may have disconnected; the decision stands
 }
@@ -221,7 +182,10 @@ func (call *consumeCall) release() {
 	call.contentType = nil
 	call.once = nil
 	call.writer = nil
-	clear(call.decision.Limits) // do not keep policies alive
+	call.blocking = MayBlock
+	call.admission.Once = nil
+	call.admission.Answer.Detail = ""
+	clear(call.decision().Limits) // do not keep policies alive
 	call.request = ratelimit.Request{}
 	consumeCalls.Put(call)
 }

@@ -16,14 +16,15 @@ import (
 // alwaysAllow is a limiter that costs nothing, to measure what is around it.
 type alwaysAllow struct{ PublicBackend }
 
-func (alwaysAllow) Consume(_ context.Context, q *ratelimit.Request, _ *Once) (Decision, error) {
-	n := q.Tokens / ratelimit.Token
-	return decision("default", 1000, 1000-n, 1, n), nil
+func (alwaysAllow) Admit(_ context.Context, c *Call) error {
+	n := c.Request.Tokens / ratelimit.Token
+	c.Answer.Decision = decision("default", 1000, 1000-n, 1, n)
+	return nil
 }
 
 // TestAnswerAllocates: answering a consume call costs no allocation.
 func TestAnswerAllocates(t *testing.T) {
-	c := &consumer{limiter: alwaysAllow{}}
+	c := &consumer{decider: alwaysAllow{}}
 	call := &consumeCall{agent: "agent:42:tokens", query: "deny_status=403", body: []byte(`{"tokens":5}`)}
 	if n := testing.AllocsPerRun(100, func() {
 		if err := c.answer(context.Background(), call); err != nil || call.status != http.StatusOK {
@@ -47,7 +48,7 @@ func BenchmarkConsume(b *testing.B) {
 		b.Fatal(err)
 	}
 	b.Run("bytes", func(b *testing.B) {
-		c := &consumer{limiter: alwaysAllow{}}
+		c := &consumer{decider: alwaysAllow{}}
 		call := &consumeCall{agent: "agent:42:tokens", body: []byte(`{"tokens":5}`)}
 		b.ReportAllocs()
 		for b.Loop() {

@@ -2,14 +2,21 @@ package api
 
 import (
 	"context"
+	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/platform/errkind"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // Decider is the one path that calls take through a node, whichever way they have come.
 type Decider interface {
+	// Admit allows or denies a call, and fills in its answer. The policy's durability determines whether
+	// the call is on disk when Admit returns. Errors: ErrInvalid (more tokens than the capacity, …),
+	// ErrForbidden (the model), ErrConflict (too many inline limits of one agent), ErrUnavailable. An
+	// invalid request of a batch is named by InvalidCheck. After an error, nothing was taken.
+	Admit(ctx context.Context, c *Call) error
 	// End settles or cancels a hold, and fills in the answer of e. Errors: ErrNotFound, ErrConflict (the
 	// hold was ended in another way), ErrGone (it expired long ago), ErrInvalid (less than was reported
 	// before), ErrUnavailable (the hold may not have reached this node yet), and with usage those of
@@ -40,6 +47,37 @@ const (
 // ErrWouldBlock reports that a call would have to wait for longer than its Blocking permits. The
 // call has had no effect.
 var ErrWouldBlock = errkind.New(ErrPostponed, "the call would have to wait")
+
+// Call is a call on its way through a node, with its answer. It has a Request, a Batch or a Hold.
+type Call struct {
+	Request *ratelimit.Request
+	Batch   []ratelimit.Request
+	Atomic  bool // the batch takes nothing unless all of its requests pass
+	Hold    *hold.Request
+
+	Once     *Once // nil without an idempotency key
+	Blocking Blocking
+	// IsTentative states that the caller asks again if the call is refused, so a refusal does not count.
+	IsTentative bool
+	// StaysAtEdge states that the caller could not forward the call, and has found out beforehand that
+	// an edge node may decide it.
+	StaysAtEdge bool
+
+	// Patience is how long the call may wait for its limits. A batch does not wait.
+	Patience time.Duration
+	// Abandoned ends that wait with context.Canceled. Default: the end of the context.
+	Abandoned <-chan struct{}
+	// Recheck, if set, precedes each attempt of a call that waits. Its error ends the call.
+	Recheck func() error
+
+	// Answer is the answer to a Hold. A Request gets only its Decision.
+	Answer HoldDecision
+	// Decisions receives the answers to a Batch, and must have its length. If an atomic batch is denied,
+	// no decision is Allowed, and those that would have passed alone have RetryAfter 0.
+	Decisions []Decision
+	// Binding is the index of the denied request of a Batch that can pass last, or -1.
+	Binding int
+}
 
 // Ending is a settlement or a cancellation on its way through a node, with its answer.
 type Ending struct {

@@ -134,6 +134,23 @@ func (d *double) RequestFlush(uint64) {}
 
 func (d *double) AwaitFlush(context.Context, uint64) error { return nil }
 
+// Admit lets no call wait, but refuses to block as a node does.
+func (d *double) Admit(ctx context.Context, c *api.Call) (err error) {
+	switch {
+	case c.Hold != nil:
+		c.Answer, err = d.OpenHold(ctx, c.Hold, c.Once)
+	case c.Request != nil:
+		c.Answer.Decision, err = d.Consume(ctx, c.Request, c.Once)
+	default:
+		c.Binding, err = d.ConsumeBatch(ctx, c.Batch, c.Atomic, c.Once, c.Decisions)
+	}
+	wouldWait := err == nil && c.Patience > 0 && !c.Answer.Allowed
+	if wouldWait && c.Blocking != api.MayBlock {
+		return api.ErrWouldBlock
+	}
+	return err
+}
+
 func (d *double) End(ctx context.Context, e *api.Ending) (err error) {
 	if e.Cancels {
 		e.Answer.Hold, err = d.CancelHold(ctx, e.Settlement.Tenant, e.ID)

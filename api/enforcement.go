@@ -9,7 +9,6 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/net/fastpath"
 )
 
 // Enforcement shows what is refused, and turns the enforcement of limits off and on.
@@ -23,10 +22,6 @@ type Enforcement interface {
 	// TurnEnforcementOn returns when the change is on disk. Errors: ErrConflict (it is off for the whole tenant).
 	TurnEnforcementOn(ctx context.Context, tenant string, policies []string) (wire.Enforcement, error)
 }
-
-// IsTentative reports whether a call is made again if it fails, as on the fast path and in a shared
-// batch. Its error is then no refusal yet, and must not be counted as one.
-func IsTentative(ctx context.Context) bool { return fastpath.IsTentative(ctx) }
 
 // maxEnforcementPolicies bounds the policies of one request.
 const maxEnforcementPolicies = 100

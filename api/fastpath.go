@@ -75,7 +75,7 @@ func NewFastPath(o Options) (*FastPath, error) {
 // newFastPath returns a FastPath without series.
 func newFastPath(o Options) *FastPath {
 	return &FastPath{
-		consumer: consumer{limiter: o.Public, legacy: o.LegacyHeaders}, holds: holds{o.Public, o.LegacyHeaders},
+		consumer: consumer{decider: o.Public, legacy: o.LegacyHeaders}, holds: holds{o.Public, o.LegacyHeaders},
 		usage: usage{Billing: o.Public, now: o.date}, keys: keys{o.Public}, keeper: o.Public,
 		id: o.RequestID, gate: o.Gate, loaded: o.Loaded, log: o.Logger, now: o.Now, correction: o.ClockCorrection, access: o.Access, tracing: o.tracing(),
 	}
@@ -154,10 +154,11 @@ func (f *FastPath) answerConsume(ctx context.Context, req *fastpath.Request, age
 	call := consumeCalls.Get().(*consumeCall)
 	defer call.release()
 	call.caller, call.agent, call.query, call.body = caller, agent, text(req.Query), req.Body
+	call.blocking = BlockBriefly
 	if err := f.consumer.answer(ctx, call); err != nil {
 		return f.refuse(ctx, req, out, &f.single, err)
 	}
-	return f.respond(ctx, req, out, &f.single, call.status, call.contentType, &call.decision, call.out), true
+	return f.respond(ctx, req, out, &f.single, call.status, call.contentType, call.decision(), call.out), true
 }
 
 func (f *FastPath) answerBatch(ctx context.Context, req *fastpath.Request, out []byte) ([]byte, bool) {
@@ -172,6 +173,7 @@ func (f *FastPath) answerBatch(ctx context.Context, req *fastpath.Request, out [
 	defer call.release()
 	call.caller, call.mono = caller, mono(req.Began)
 	call.query, call.body = text(req.Query), req.Body
+	call.blocking = BlockBriefly
 	if err := f.consumer.answerBatch(ctx, call); err != nil {
 		out, answered := f.refuse(ctx, req, out, &f.batch, err)
 		if !answered && caller != nil {

@@ -22,7 +22,6 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/net/fastpath"
-	"github.com/openclaw/clawd/ratelimit"
 )
 
 // way is a server with a backend of its own, with or without the fast path.
@@ -76,12 +75,6 @@ func (o wayOptions) handlers(backend *double) (general http.Handler, fast fastpa
 		fast, errFast = api.NewFastPath(options)
 	}
 	return general, fast, errors.Join(err, errFast)
-}
-
-// ConsumeAtOnce implements api.Impatient.
-func (d *double) ConsumeAtOnce(ctx context.Context, q *ratelimit.Request) (api.Decision, bool, error) {
-	decision, err := d.Consume(ctx, q, nil)
-	return decision, decision.Allowed, err
 }
 
 // encrypt makes l speak TLS, and returns the configuration of its clients.

@@ -42,8 +42,9 @@ func (f *fastChecks) answerCheck(ctx context.Context, req *fastpath.Request, out
 	call := consumeCalls.Get().(*consumeCall)
 	defer call.release()
 	call.caller = caller
+	call.blocking = BlockBriefly
 	if err := f.consumer.answerCheck(ctx, call, text(req.Agent), text(req.Tokens), text(req.Query)); err != nil {
 		return f.refuse(ctx, req, out, &f.checking, err)
 	}
-	return f.respond(ctx, req, out, &f.checking, call.status, call.contentType, &call.decision, call.out), true
+	return f.respond(ctx, req, out, &f.checking, call.status, call.contentType, call.decision(), call.out), true
 }

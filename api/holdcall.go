@@ -24,12 +24,12 @@ type holdCall struct {
 	buf      bytes.Buffer
 	once     *Once
 	blocking Blocking
-	wait     time.Duration
 	writer   http.ResponseWriter // nil on the fast path, where no call waits
 
 	// Its body, and the request to the backend.
 	opening    wire.HoldRequest
 	open       hold.Request
+	admission  Call
 	settling   wire.SettleRequest
 	settlement hold.Settlement
 	ending     Ending
@@ -38,7 +38,6 @@ type holdCall struct {
 	status      int
 	contentType []string
 	shown       *Decision // for the rate limit headers; nil = there are none
-	decision    HoldDecision
 	out         []byte
 	granted     []byte // out with the body of the last grant that storedGrant has rendered, or nil
 	fields      rateFields
@@ -78,7 +77,7 @@ func (h holds) serve(w http.ResponseWriter, r *http.Request, param string, answe
 	}
 	call := newHoldCall()
 	defer call.release()
-	if call.wait, err = holdWait(r, param); err != nil {
+	if call.admission.Patience, err = holdWait(r, param); err != nil {
 		return err
 	}
 	call.writer, call.caller = w, callerOf(w)

@@ -22,8 +22,7 @@ const (
 
 // Holds opens, settles, cancels and lists holds, including those that another node opened.
 type Holds interface {
-	// OpenHold takes the tokens if the limits allow it. Durability and errors are those of Consume; too many open holds on
-	// the node are ErrUnavailable. once is nil for a call without an idempotency key.
+	// OpenHold is Decider.Admit for a hold. Too many open holds on the node are ErrUnavailable.
 	OpenHold(ctx context.Context, q *hold.Request, once *Once) (HoldDecision, error)
 	// SettleHold is Decider.End for a settlement. prompt selects BlockBriefly.
 	SettleHold(ctx context.Context, id string, s *hold.Settlement, prompt bool) (wire.SettleResponse, error)
@@ -60,32 +59,10 @@ type HoldDecision struct {
 	Detail string
 }
 
-// CallWaiting lets the holds of model calls wait.
-type CallWaiting interface {
-	// AwaitCall repeats decide while its denial can end within the patience. It ends with ctx.
-	AwaitCall(ctx context.Context, q *ratelimit.Request, patience time.Duration, decide func() (*HoldDecision, error)) error
-}
-
 // HoldWithdrawer reverses the opening of a hold with an idempotency key.
 type HoldWithdrawer interface {
 	// WithdrawHold cancels the hold and forgets the key. Call it before EndOnce.
 	WithdrawHold(once *Once) error
-}
-
-// callWaiting is the Waiting of a model call, whose amounts only a decision knows.
-type callWaiting struct {
-	CallWaiting
-	last *HoldDecision
-}
-
-func (c callWaiting) AwaitTokens(
-	ctx context.Context, q *ratelimit.Request, patience time.Duration, decide func() (Decision, error),
-) (Decision, error) {
-	err := c.AwaitCall(ctx, q, patience, func() (*HoldDecision, error) {
-		_, err := decide()
-		return c.last, err
-	})
-	return c.last.Decision, err
 }
 
 type holdBackend interface {
@@ -116,6 +93,14 @@ func (h holds) create(w http.ResponseWriter, r *http.Request) error {
 
 // answerOpening opens a hold and writes the response into call. After an error nothing was taken.
 func (h holds) answerOpening(ctx context.Context, call *holdCall) error {
+	if err := h.readOpening(call); err != nil {
+		return err
+	}
+	return h.open(ctx, call)
+}
+
+// readOpening validates the body and the caller's rights, and prepares call.admission.
+func (h holds) readOpening(call *holdCall) error {
 	body := &call.opening
 	if err := decodeScanned(call.body, body, scanHold); err != nil {
 		return err
@@ -129,22 +114,21 @@ func (h holds) answerOpening(ctx context.Context, call *holdCall) error {
 	if err := readHoldRequest(q, body); err != nil {
 		return err
 	}
-	if err := permitOpening(call.caller, q); err != nil {
-		return err
-	}
 	if call.once != nil {
 		call.once.Held = func(d *HoldDecision) []byte { return h.storedGrant(call, d) }
 	}
-	var err error
-	if call.wait > 0 {
-		err = h.openLater(ctx, call)
-	} else {
-		call.decision, err = h.OpenHold(ctx, q, call.once)
-	}
-	if err != nil {
+	call.admission.Hold = q
+	call.admission.Once = call.once
+	return permitOpening(call.caller, q)
+}
+
+// open is answerOpening for a call that was read.
+func (h holds) open(ctx context.Context, call *holdCall) error {
+	call.admission.Blocking = call.blocking
+	if err := admit(ctx, call.writer, h.holdBackend, &call.admission); err != nil {
 		return err
 	}
-	d := &call.decision
+	q, d := &call.open, &call.admission.Answer
 	call.shown = &d.Decision
 	if d.Allowed {
 		call.status, call.contentType = http.StatusCreated, typeJSON
@@ -171,20 +155,6 @@ func (h holds) storedGrant(call *holdCall, d *HoldDecision) []byte {
 	}
 	b = strconv.AppendInt(append(b, "\r\nContent-Length: "...), int64(len(body)), 10)
 	return append(append(b, "\r\n\r\n"...), body...)
-}
-
-// openLater opens a hold that may wait for its tokens.
-func (h holds) openLater(ctx context.Context, call *holdCall) (err error) {
-	var backend any = h.holdBackend
-	if waiting, ok := h.holdBackend.(CallWaiting); ok && call.open.Call != nil {
-		backend = callWaiting{waiting, &call.decision}
-	}
-	call.decision.Decision, err = await(ctx, call.writer, backend, &call.open.Request, call.wait, func() (_ Decision, err error) {
-		call.decision, err = h.OpenHold(ctx, &call.open, call.once)
-		return call.decision.Decision, err
-	})
-	call.decision.Tokens = call.open.Tokens / ratelimit.Token // also of a denial without a call to OpenHold
-	return err
 }
 
 // readHoldRequest validates a body and copies it to q.

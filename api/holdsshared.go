@@ -12,7 +12,6 @@ import (
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/format/jsonlex"
 	"github.com/openclaw/clawd/internal/net/fastpath"
-	"github.com/openclaw/clawd/ratelimit"
 )
 
 // A shared request carries unrelated reservations and settlements of one client. As in a shared
@@ -31,7 +30,6 @@ const sharedHoldsTemplate = "/v1/hold-batch"
 type sharedHolds struct {
 	holds             holds
 	keeper            OnceKeeper
-	backend           Sharing // nil if all calls are deferred
 	now               func() time.Time
 	opening, settling series
 }
@@ -41,9 +39,8 @@ func newSharedHolds(o Options) (*sharedHolds, error) {
 	if err != nil {
 		return nil, err
 	}
-	backend, _ := o.Public.(Sharing)
 	return &sharedHolds{
-		holds: holds{holdBackend: o.Public}, keeper: o.Public, backend: backend, now: o.Now,
+		holds: holds{holdBackend: o.Public}, keeper: o.Public, now: o.Now,
 		opening: m.series(http.MethodPost, openTemplate), settling: m.series(http.MethodPost, settleTemplate),
 	}, nil
 }
@@ -67,7 +64,7 @@ func (h *sharedHolds) serve(w http.ResponseWriter, r *http.Request) error {
 	if err := wantJSON(r.Header); err != nil {
 		return err
 	}
-	out, err := h.answer(fastpath.Tentative(r.Context()), callerOf(w), monoOf(w), body.Bytes(), nil)
+	out, err := h.answer(r.Context(), callerOf(w), monoOf(w), body.Bytes(), nil)
 	if err != nil {
 		return err
 	}
@@ -140,7 +137,7 @@ func (h *sharedHolds) awaitFlushes(ctx context.Context, results []sharedResult) 
 
 // run makes one call, or defers it.
 func (h *sharedHolds) run(ctx context.Context, caller *access.Caller, in *wire.SharedCall) sharedResult {
-	if h.backend == nil || len(in.Body) > maxJSONBody {
+	if len(in.Body) > maxJSONBody {
 		return sharedResult{}
 	}
 	call := newHoldCall()
@@ -166,9 +163,6 @@ func (h *sharedHolds) run(ctx context.Context, caller *access.Caller, in *wire.S
 func (h *sharedHolds) open(ctx context.Context, call *holdCall, in *wire.SharedCall) bool {
 	key, err := parseOnceKey(in.Key)
 	if err != nil || !strings.HasPrefix(key, retryPrefix) || PermitAgent(call.caller, call.name) != nil {
-		return false
-	}
-	if !h.backend.DecidesFromMemory(&ratelimit.Request{Tenant: call.tenant, Agent: call.name}) {
 		return false
 	}
 	// The key is copied, because the node remembers it after the buffer of the request has been used again.

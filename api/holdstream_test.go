@@ -22,16 +22,16 @@ type slowHolds struct {
 	hurried chan struct{} // signalled by RequestFlush
 }
 
-func (s *slowHolds) OpenHold(ctx context.Context, q *hold.Request, once *api.Once) (api.HoldDecision, error) {
-	switch q.Agent {
+func (s *slowHolds) Admit(ctx context.Context, c *api.Call) error {
+	switch c.Hold.Agent {
 	case "slow":
 		if err := s.AwaitFlush(ctx, 1); err != nil {
-			return api.HoldDecision{}, err
+			return err
 		}
 	case "bug":
 		panic("a bug")
 	}
-	return s.double.OpenHold(ctx, q, once)
+	return s.double.Admit(ctx, c)
 }
 
 func (s *slowHolds) EndHold(id string, _ *hold.Settlement) (uint64, error) {

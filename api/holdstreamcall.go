@@ -102,7 +102,7 @@ func (s *holdStream) openOnce(ctx context.Context, c streamCall, call *holdCall,
 	if err := s.holds.answerOpening(ctx, call); err != nil {
 		return err
 	}
-	if !s.reply(c, call.status, call.out) && call.decision.Allowed {
+	if !s.reply(c, call.status, call.out) && call.admission.Answer.Allowed {
 		_ = s.holds.WithdrawHold(call.once) // no client knows its ID; after an error it expires
 	}
 	return nil
@@ -112,9 +112,9 @@ func (s *holdStream) open(ctx context.Context, c streamCall, call *holdCall) err
 	if err := s.holds.answerOpening(ctx, call); err != nil {
 		return err
 	}
-	if !s.reply(c, call.status, call.out) && call.decision.Allowed {
+	if !s.reply(c, call.status, call.out) && call.admission.Answer.Allowed {
 		call.settlement.Tenant, call.settlement.Final = call.tenant, true
-		_, _ = s.holds.EndHold(call.decision.ID, &call.settlement) // no client knows its ID; after an error it expires
+		_, _ = s.holds.EndHold(call.admission.Answer.ID, &call.settlement) // no client knows its ID; after an error it expires
 	}
 	return nil
 }

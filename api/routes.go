@@ -89,7 +89,7 @@ func publicRoutes(o Options) ([]route, error) {
 
 // limitRoutes are the routes of consume calls, holds, usage and feedback.
 func limitRoutes(b PublicBackend, o Options) []route {
-	c := &consumer{limiter: b, legacy: o.LegacyHeaders}
+	c := &consumer{decider: b, legacy: o.LegacyHeaders}
 	calls := []route{
 		{http.MethodPost, consumeTemplate, needs(access.Consume).scoped(agentInPath), decidedAtEdge, once(b, maxConsumeBody, c.serve)},
 		{http.MethodPost, batchTemplate, needs(access.Consume).scoped(byHandler), decidedAtEdge, once(b, maxBatchBody, c.serveBatch)},

@@ -7,16 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"time"
-
-	"github.com/openclaw/clawd/ratelimit"
 )
-
-// Waiting lets calls wait for tokens.
-type Waiting interface {
-	// AwaitTokens calls decide when the tokens that q asks for are available, in the order of arrival for each agent. It returns
-	// the decision, or a denial at once if the tokens cannot be available within the patience. It ends with ctx.
-	AwaitTokens(ctx context.Context, q *ratelimit.Request, patience time.Duration, decide func() (Decision, error)) (Decision, error)
-}
 
 const (
 	waitParam = "wait_ms"
@@ -50,33 +41,31 @@ func parseWait(value string) (time.Duration, error) {
 	return time.Duration(n) * time.Millisecond, err
 }
 
-// await decides about a call that may wait. The response may then take longer than others.
-func await(
-	ctx context.Context, w http.ResponseWriter, backend any, q *ratelimit.Request, patience time.Duration, decide func() (Decision, error),
-) (Decision, error) {
-	waiting, ok := backend.(Waiting)
-	if !ok {
-		return decide()
+// admit is Decider.Admit for an HTTP request. If the call may wait, its response may take longer than
+// others, and its API key must stay valid. w is nil where no call waits.
+func admit(ctx context.Context, w http.ResponseWriter, decider Decider, c *Call) error {
+	if c.Patience == 0 || w == nil {
+		return decider.Admit(ctx, c)
 	}
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(patience + defaultPiece)) // best effort: a test's writer cannot
-	rec := recorderOf(w)
-	if rec == nil {
-		return waiting.AwaitTokens(clientOf(ctx), q, patience, decide)
-	}
-	rec.stream = true // its duration says nothing about the node
-	ctx, cancel := context.WithCancelCause(clientOf(ctx))
+	return admitPatiently(ctx, w, decider, c)
+}
+
+func admitPatiently(ctx context.Context, w http.ResponseWriter, decider Decider, c *Call) error {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(c.Patience + defaultPiece)) // best effort: a test's writer cannot
+	client, cancel := context.WithCancelCause(clientOf(ctx))
 	defer cancel(nil)
-	defer Watch(rec.now, rec.caller, nil, cancel)()
-	d, err := waiting.AwaitTokens(ctx, q, patience, func() (Decision, error) {
-		if err := Recheck(rec.caller, rec.now()); err != nil {
-			return Decision{}, err
-		}
-		return decide()
-	})
-	if errors.Is(err, context.Canceled) {
-		err = cmp.Or(context.Cause(ctx), err)
+	c.Abandoned = client.Done()
+	defer func() { c.Abandoned, c.Recheck = nil, nil }() // Calls are pooled.
+	if rec := recorderOf(w); rec != nil {
+		rec.stream = true // its duration says nothing about the node
+		defer Watch(rec.now, rec.caller, nil, cancel)()
+		c.Recheck = func() error { return Recheck(rec.caller, rec.now()) }
 	}
-	return d, err
+	err := decider.Admit(ctx, c)
+	if errors.Is(err, context.Canceled) {
+		err = cmp.Or(context.Cause(client), err)
+	}
+	return err
 }
 
 // clientKey is the key of the context that ends when the client disconnects, in that of a call that outlives it, see detached.

@@ -16,7 +16,6 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/net/fastpath"
-	"github.com/openclaw/clawd/internal/service/decide"
 	"github.com/openclaw/clawd/internal/service/edgenode"
 	"github.com/openclaw/clawd/storage"
 )
@@ -71,14 +70,13 @@ func (n *Node) openEdge(ctx context.Context) (err error) {
 	}
 	n.makeGroup(ctx)
 	n.makeProcess()
-	limiter := decide.Edge{Local: func() *decide.Decider { return n.service.Decider }}
-	limiter.Node = edge.NewNode(edge.Options{
+	n.process.Edge = edge.NewNode(edge.Options{
 		Session: uint64(n.id.run), Self: edge.Self{Name: n.id.name, HTTP: n.advertise.http, Version: o.Version},
 		Grace: o.Edge.Grace, MaxBuckets: o.HotAgents, Defaults: peering.DefaultsHash(o.DefaultPolicy),
 		Open: n.openEdgeReplica,
 	})
 	n.edge = edgenode.New(edgenode.Options{
-		Limiter: limiter, Name: n.id.name, Cluster: o.Cluster, Revision: o.tuning.revision,
+		State: n.process.Edge, Name: n.id.name, Cluster: o.Cluster, Revision: o.tuning.revision,
 		DataDir: datadir.Absolute(o.DataDir), Join: o.Join, Network: o.Network,
 		GossipKey: o.GossipKey, PeerSecret: o.PeerSecret, PeerCerts: n.credentials.Peer, StrictAuth: o.StrictAuth, HeapHeadroom: o.HeapHeadroom,
 		Grace: o.Edge.Grace, FlushInterval: o.FlushInterval, JoinInterval: o.tuning.joinInterval, DrainTimeout: o.DrainTimeout,
@@ -112,7 +110,7 @@ func (n *Node) openEdgeReplica(store *storage.Store) (r *replica.Replica, err er
 // backend returns what answers the public listener.
 func (n *Node) backend() api.PublicBackend {
 	if n.edge != nil {
-		return edgePublic{n.public(), n.edge.Limiter, n.edge}
+		return edgePublic{n.public(), n.edge}
 	}
 	return n.public()
 }
@@ -137,10 +135,9 @@ func (n *Node) fastHandler(o api.Options) (fastpath.Handler, error) {
 	return api.NewFastPath(o)
 }
 
-// edgePublic is the backend of an edge node. The methods of decide.Edge take the place of those of a full node.
+// edgePublic is the backend of an edge node.
 type edgePublic struct {
 	*public
-	decide.Edge
 	role *edgenode.Role
 }
 

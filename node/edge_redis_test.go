@@ -33,7 +33,7 @@ func openTunnel(t *testing.T, e *Node) {
 		t.Fatal(err)
 	}
 	eventually(t, "the tunnel to the home is open", func() bool {
-		response, err := e.edge.Calls.RoundTrip(edgenode.Addressed(request, *e.edge.Limiter.Node.Home()))
+		response, err := e.edge.Calls.RoundTrip(edgenode.Addressed(request, *e.edge.State.Home()))
 		return err == nil && response.Body.Close() == nil
 	})
 }
@@ -154,8 +154,8 @@ func TestAClientOfRedisOutlivesTheHomeOfItsEdgeNode(t *testing.T) {
 		e, c := edgeWithRedis(t, asEdge(t, "e", nodes...))
 		var home *Node
 		eventually(t, "two replicas have the write", func() bool { // the edge node may still move to a home that it prefers
-			c, home = dialRedis(t, e), nodes[slices.IndexFunc(nodes, func(n *Node) bool { return n.Name() == e.edge.Limiter.Node.Home().Name })]
-			return c.do("SET a x") == "OK" && c.do("WAIT 2 0") == "2" && home.Name() == e.edge.Limiter.Node.Home().Name
+			c, home = dialRedis(t, e), nodes[slices.IndexFunc(nodes, func(n *Node) bool { return n.Name() == e.edge.State.Home().Name })]
+			return c.do("SET a x") == "OK" && c.do("WAIT 2 0") == "2" && home.Name() == e.edge.State.Home().Name
 		})
 		closeNode(t, home)
 		eventually(t, "another home answers", func() bool { return dialRedis(t, e).do("GET a") == "x" })

@@ -292,7 +292,7 @@ func TestEdgeNodesComeAndGoAndLeaveExactTotals(t *testing.T) {
 		}
 		consume(t, stays, "a", 1)
 		synced(t, stays)
-		home := slices.IndexFunc(nodes, func(n *Node) bool { return n.Name() == stays.edge.Limiter.Node.Home().Name })
+		home := slices.IndexFunc(nodes, func(n *Node) bool { return n.Name() == stays.edge.State.Home().Name })
 		closeNode(t, nodes[home])
 		others := slices.Delete(nodes, home, home+1)
 		consume(t, stays, "a", 2)

@@ -141,8 +141,8 @@ func (n *Node) serveEnvoy(l net.Listener) (stop func(context.Context) error, err
 		return nil, err
 	}
 	if n.edge != nil {
-		o.Limiter = edgePublic{n.public(), n.edge.Limiter.ForDescriptors(), n.edge}
-		o.Edge = &envoy.Edge{Edge: n.edge.API(), Decides: n.edge.Limiter.Decides}
+		decides := func(q *ratelimit.Request) bool { return n.service.DecidesAtEdge(q) } // The service exists before the first call.
+		o.Edge = &envoy.Edge{Edge: n.edge.API(), Decides: decides}
 	}
 	s, err := envoy.Serve(l, o)
 	if err != nil {
@@ -168,7 +168,6 @@ func (n *Node) serveRedis(l net.Listener) (stop func(context.Context) error, err
 		return nil, err
 	}
 	if n.edge != nil {
-		o.Limiter = edgePublic{n.public(), n.edge.Limiter, n.edge}
 		o.Edge = new(n.edge.API())
 	}
 	return resp.Serve(l, o).Stop, nil

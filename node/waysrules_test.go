@@ -108,7 +108,6 @@ var knownToDisagree = []string{
 	"gateway/a call that waits and passes is no denial",
 	"reservation of Envoy/a stop denies",
 	"reservation of Envoy/only allowed models pass",
-	"reservation with wait_ms/a call that waits and passes is no denial",
 	"standalone sidecar/a call that waits and passes is no denial",
 	"standalone sidecar/only allowed models pass",
 }

@@ -28,6 +28,8 @@ type Request struct {
 	Inline Limit
 	// Retry states that the same request was denied before. A pool counts its demand once.
 	Retry bool
+	// Counted states that an earlier attempt at this node has counted the call as demand.
+	Counted bool
 	// NoPoolWaits makes a pool deny the request at once if this node has too few of its tokens.
 	NoPoolWaits bool
 	// PoolTokens, unless it is 0, is the most that the call draws from a pool.

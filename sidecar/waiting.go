@@ -21,9 +21,15 @@ func (s *Server) await(ctx context.Context, h *Hold, d *Denial, err error) (*Den
 		return d, nil
 	}
 	defer s.waitingMemory.leave(h)
-	line := waiting.Line{Tenant: h.Tenant, Agent: h.Agent, Session: h.Session}
+	line := waiting.Line{Tenant: h.Tenant, Agent: h.Agent}
 	// If the client has gone, the last denial stands.
-	_ = s.waiting.Wait(ctx, line, h.Tokens, func(place waiting.Place) (time.Duration, bool) { return w.step(ctx, place) })
+	need := &waiting.Need{Limit: waiting.Limit{Session: h.Session}}
+	s.waiting.Wait(ctx.Done(), line, func(place waiting.Place) (*waiting.Need, time.Duration) {
+		if pause, again := w.step(ctx, place); again {
+			return need, pause
+		}
+		return nil, 0
+	})
 	return w.denial, w.err
 }
 
@@ -45,7 +51,7 @@ func (w *deniedCall) step(ctx context.Context, place waiting.Place) (pause time.
 		return 0, false
 	}
 	if !w.asks {
-		if left := time.Until(w.end); !place.First && left > 0 {
+		if left := time.Until(w.end); place.IsBehind(waiting.Limit{Session: w.hold.Session}) && left > 0 {
 			return left, true
 		}
 		w.asks = true

@@ -11,6 +11,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
+	"github.com/openclaw/clawd/internal/cluster/waiting"
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/directory"
 	"github.com/openclaw/clawd/internal/service/translate"
@@ -206,6 +207,9 @@ func (s *Service) ranked(r telemetry.RankedAgent) (wire.AgentSummary, error) {
 
 // Refund implements api.Agents.
 func (s *Service) Refund(ctx context.Context, q *ratelimit.Request, once *api.Once) (wire.RefundResponse, error) {
+	if s.Edge != nil {
+		return wire.RefundResponse{}, fmt.Errorf("%w: only a full node can refund", api.ErrUnavailable)
+	}
 	answer := func(given int64, out *bucket.Outcome) wire.RefundResponse {
 		d := &out.Decision
 		return wire.RefundResponse{
@@ -232,6 +236,7 @@ func (s *Service) Refund(ctx context.Context, q *ratelimit.Request, once *api.On
 	if err := s.Wait(ctx, out.Wait); err != nil {
 		return wire.RefundResponse{}, err
 	}
+	s.lines.Wake(waiting.Line{Tenant: q.Tenant, Agent: q.Agent})
 	s.Telemetry.RefundedTokens.Add(float64(given) / ratelimit.Token)
 	return answer(given, &out), nil
 }

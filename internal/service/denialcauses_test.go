@@ -82,11 +82,14 @@ func TestExplanationAndMetricHaveTheCauseOfEachDenial(t *testing.T) {
 	}
 }
 
-func TestRecordingADenialAllocatesNothing(t *testing.T) {
-	s := newService(t)
+func TestADenialAllocatesNothing(t *testing.T) {
+	s := newServiceWith(t, ratelimit.Policy{Name: "default", Capacity: 1, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(86400)})
 	q := &ratelimit.Request{Tenant: api.DefaultTenant, Agent: "bot", Session: "s", ModelName: "m", Tokens: ratelimit.Token}
-	d := &ratelimit.Decision{Cause: ratelimit.CauseRate}
-	if n := testing.AllocsPerRun(100, func() { s.count(q, d) }); n != 0 {
-		t.Errorf("%v allocations", n)
+	call, ctx := &api.Call{Request: q}, t.Context()
+	if err := s.Admit(ctx, call); err != nil {
+		t.Fatal(err)
+	}
+	if n := testing.AllocsPerRun(100, func() { _ = s.Admit(ctx, call) }); n != 0 || call.Answer.Decision.Cause != ratelimit.CauseRate {
+		t.Errorf("%v allocations for %+v", n, call.Answer.Decision)
 	}
 }

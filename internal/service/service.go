@@ -81,6 +81,8 @@ type Options struct {
 
 	// Others lists the other members as gossip knows them. Default: none.
 	Others func() []membership.Member
+	// Edge makes this an edge node. Default: a full node.
+	Edge *edge.Node
 	// Edges lists the edge nodes that are in touch with this node. Default: none.
 	Edges func() []edge.Contact
 
@@ -145,7 +147,8 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 	}, r)
 	s.Decider = decide.New(decide.Node{
 		Now: p.Now, Wait: p.Wait, FlushFails: p.FlushFails, Guard: p.Guard, Telemetry: p.Telemetry, Shadows: p.Shadows,
-		Logger: p.Logger, LogsDenials: p.LogsDenials, Lines: p.lines, Report: s.report, CoverReplay: s.Store.CoverReplay,
+		Logger: p.Logger, LogsDenials: p.LogsDenials, Edge: p.Edge,
+		Lines: p.lines, Report: s.report, CoverReplay: s.Store.CoverReplay,
 	}, r, f)
 	s.Statements = statements.New(statements.Node{Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger}, r)
 	s.Admin = admin.New(admin.Node{

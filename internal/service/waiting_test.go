@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"slices"
@@ -9,8 +10,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/cluster/waiting"
+	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -29,15 +33,23 @@ func newLine(t *testing.T) *line {
 
 // call starts a call that waits, and returns when it does or has ended. Its name is in ended, with a minus after a denial.
 func (l *line) call(ctx context.Context, name, agent string, tokens int64, patience time.Duration) {
+	l.start(ctx, name, &api.Call{Request: new(tokensOf(agent, tokens)), Patience: patience})
+}
+
+func tokensOf(agent string, tokens int64) ratelimit.Request {
+	return ratelimit.Request{Tenant: "default", Agent: agent, Tokens: tokens * ratelimit.Token, Calls: ratelimit.Token}
+}
+
+// start is call for any call.
+func (l *line) start(ctx context.Context, name string, c *api.Call) {
 	go func() {
-		q := &ratelimit.Request{Tenant: "default", Agent: agent, Tokens: tokens * ratelimit.Token, Calls: ratelimit.Token}
-		d, err := l.AwaitTokens(ctx, q, patience, func() (ratelimit.Decision, error) { return l.Consume(ctx, q, nil) })
+		err := l.Admit(ctx, c)
 		switch {
 		case errors.Is(err, context.Canceled):
 			name += " gone"
 		case err != nil:
 			name += " " + err.Error()
-		case !d.Allowed:
+		case !c.Answer.Allowed:
 			name += "-"
 		}
 		l.ended <- name
@@ -174,5 +186,138 @@ func TestWaitingCallsAreBounded(t *testing.T) {
 		if len(l.ended) != l.lines.PerLine {
 			t.Errorf("%d calls have ended, want %d", len(l.ended), l.lines.PerLine)
 		}
+	})
+}
+
+// under returns a call for tokens of a limit that the request states.
+func under(limit wire.InlinePolicy, tokens int64, patience time.Duration) *api.Call {
+	q := tokensOf("a", tokens)
+	q.Inline = must(api.InlineLimit(limit.Capacity, limit.Capacity, int64(limit.IntervalSeconds.Float())))
+	q.Inline.Name = limit.Name
+	return &api.Call{Request: &q, Patience: patience}
+}
+
+func (l *line) store(policy string) {
+	var p ratelimit.Policy
+	if err := json.Unmarshal([]byte(policy), &p); err != nil {
+		l.t.Fatal(err)
+	}
+	must(l.Admin.PutPolicy(l.t.Context(), "default", p, api.Condition{}))
+}
+
+func TestACallDoesNotWaitBehindAnotherNamedLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, ctx := newLine(t), t.Context()
+		export := wire.InlinePolicy{Name: "export", Capacity: 1, IntervalSeconds: ratelimit.Whole(12)}
+		search := wire.InlinePolicy{Name: "search", Capacity: 100, IntervalSeconds: ratelimit.Whole(60)}
+		l.start(ctx, "first export", under(export, 1, time.Minute))
+		l.start(ctx, "second export", under(export, 1, time.Minute))
+		l.start(ctx, "third export", under(export, 1, time.Minute))
+		l.start(ctx, "search", under(search, 1, time.Minute))
+		l.call(ctx, "under the policy", "a", 1, time.Minute)
+		l.expect("first export", "search", "under the policy")
+		<-time.After(12100 * time.Millisecond)
+		l.expect("second export")
+		<-time.After(12 * time.Second)
+		l.expect("third export")
+	})
+}
+
+func TestSessionsWaitBehindEachOtherOnlyForALimitThatTheyShare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, ctx := newLine(t), t.Context()
+		l.store(`{"name":"a","capacity":20,"refill_rate":1,"interval_seconds":1,
+			"limits":[{"name":"each","scope":"session","capacity":10,"refill_rate":1,"interval_seconds":3}]}`)
+		inSession := func(name, session string, tokens int64) {
+			q := tokensOf("a", tokens)
+			q.Session = session
+			l.start(ctx, name, &api.Call{Request: &q, Patience: time.Minute})
+		}
+		inSession("x 1", "x", 10)
+		inSession("x 2", "x", 10) // waits for its session until 30 s
+		inSession("y", "y", 9)
+		l.expect("x 1", "y")
+		inSession("large", "z", 6) // waits for the agent until 5 s
+		inSession("small", "w", 1)
+		l.expect()
+		<-time.After(5100 * time.Millisecond)
+		l.expect("large")
+		<-time.After(time.Second)
+		l.expect("small")
+		<-time.After(24 * time.Second)
+		l.expect("x 2")
+	})
+}
+
+func TestAConsumeCallDoesNotWaitBehindAHoldThatLacksASlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, ctx := newLine(t), t.Context()
+		l.store(`{"name":"a","limits":[{"name":"slots","unit":"concurrency","capacity":1}]}`)
+		holding := func() *api.Call {
+			return &api.Call{Hold: &hold.Request{Request: tokensOf("a", 1), TTL: time.Hour}, Patience: time.Minute}
+		}
+		first, second := holding(), holding()
+		l.start(ctx, "first", first)
+		l.start(ctx, "second", second)
+		l.start(ctx, "third", holding())
+		l.call(ctx, "consume", "a", 1, time.Minute)
+		l.expect("first", "consume")
+		must(l.CancelHold(ctx, "default", first.Answer.ID))
+		l.expect("second")
+		<-time.After(time.Minute)
+		l.expect("third-")
+	})
+}
+
+func TestCallsUnderASlidingWindowWaitIfTheirTokensReturnInTime(t *testing.T) {
+	for name, limit := range map[string]string{
+		"tokens":   `"capacity":10,"interval_seconds":20,"algorithm":"sliding-window"`,
+		"requests": `"limits":[{"name":"calls","unit":"requests","capacity":10,"interval_seconds":20,"algorithm":"sliding-window"}]`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l, ctx := newLine(t), t.Context()
+				l.store(`{"name":"a",` + limit + `}`)
+				calls := func(n int, name string, patience time.Duration) []string {
+					for range n {
+						l.call(ctx, name, "a", 1, patience)
+					}
+					return slices.Repeat([]string{name}, n)
+				}
+				l.expect(calls(8, "early", time.Second)...)
+				<-time.After(16 * time.Second)
+				l.expect(calls(2, "late", time.Second)...)
+
+				soon := calls(8, "in 4 s", 10*time.Second)
+				ninth := &api.Call{Request: new(tokensOf("a", 1)), Patience: 10 * time.Second}
+				l.start(ctx, "ninth", ninth)
+				l.expect("ninth-")
+				if wait := ninth.Answer.RetryAfter; wait != 20*time.Second {
+					t.Errorf("the ninth call is told to wait for %v, want 20 s", wait)
+				}
+				later := calls(2, "in 20 s", 21*time.Second)
+				calls(1, "too impatient", 23*time.Second)
+				l.expect("too impatient-")
+				last := calls(1, "in 24 s", 25*time.Second)
+
+				<-time.After(4100 * time.Millisecond)
+				l.expect(soon...)
+				<-time.After(16 * time.Second)
+				l.expect(later...)
+				<-time.After(4 * time.Second)
+				l.expect(last...)
+			})
+		})
+	}
+}
+
+func TestARefundWakesAWaitingCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, ctx := newLine(t), t.Context()
+		l.call(ctx, "first", "a", 10, time.Minute)
+		l.call(ctx, "second", "a", 10, time.Minute)
+		l.expect("first")
+		must(l.Refund(ctx, new(tokensOf("a", 10)), nil))
+		l.expect("second")
 	})
 }

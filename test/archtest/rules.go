@@ -44,7 +44,7 @@ var packages = []packageRule{
 		"internal/core/refill", "internal/core/replication", "internal/cluster/datadir", "internal/net/fastpath", "internal/feature/repair",
 		"internal/feature/replica", "internal/platform/gcpacer", "internal/caller/lease", "internal/net/listener", "internal/platform/memlimit", "internal/net/network",
 		"internal/platform/processors", "internal/protocol/envoy", "internal/protocol/resp", "internal/net/readloop", "internal/platform/report", "internal/service",
-		"internal/service/auditlog", "internal/service/backup", "internal/service/console", "internal/service/credentials", "internal/service/decide",
+		"internal/service/auditlog", "internal/service/backup", "internal/service/console", "internal/service/credentials",
 		"internal/service/edgehome", "internal/service/edgenode", "internal/service/owner", "internal/service/restore",
 		"internal/service/shadow", "internal/service/webhook", "internal/platform/task", "internal/format/tflite", "mlrefill", "ratelimit", "rating",
 		"sidecar", "storage",
@@ -98,7 +98,7 @@ var packages = []packageRule{
 	{path: "internal/service/edgenode", job: "runs the role of an edge node", imports: []string{
 		"api", "crdt", "internal/access", "internal/cluster/discovery", "internal/cluster/edge", "internal/cluster/edge/tunnel",
 		"internal/cluster/health", "internal/cluster/membership", "internal/cluster/telemetry", "internal/platform/gcpacer", "internal/net/listener",
-		"internal/net/network", "internal/net/pki", "internal/platform/report", "internal/service/decide", "internal/service/owner", "internal/platform/task",
+		"internal/net/network", "internal/net/pki", "internal/platform/report", "internal/service/owner", "internal/platform/task",
 	}},
 	{path: "internal/service/edgehome", job: "answers the reports of edge nodes", imports: []string{
 		"api", "crdt", "internal/cluster/edge", "internal/cluster/edge/tunnel", "internal/cluster/health", "internal/cluster/membership",
@@ -164,7 +164,7 @@ var packages = []packageRule{
 		"api", "internal/platform/atomicfile", "internal/cluster/health", "internal/cluster/telemetry", "internal/cluster/datadir", "internal/platform/report",
 		"internal/platform/s3", "internal/service/auditlog", "internal/platform/task", "storage",
 	}},
-	{path: "internal/cluster/waiting", job: "the order in which waiting calls pass a limit or a pool", imports: []string{"internal/access", "api/wire", "mlrefill"}, stdlib: true},
+	{path: "internal/cluster/waiting", job: "the order in which waiting calls pass a limit or a pool", imports: []string{"internal/access", "api/wire", "mlrefill", "ratelimit"}, stdlib: true},
 	{path: "internal/platform/task", job: "goroutines with an owner, and waiting", stdlib: true},
 	{path: "internal/cluster/telemetry", job: "records what a node does: metrics, activity samples, busiest agents, denials, traces", imports: []string{
 		"internal/cluster/denial", "internal/cluster/episode",

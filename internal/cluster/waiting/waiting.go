@@ -4,27 +4,50 @@
 package waiting
 
 import (
-	"context"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Line names the calls that wait behind each other.
-type Line struct{ Tenant, Agent, Session string }
+// Line has the waiting calls of one agent, in the order of their arrival.
+type Line struct{ Tenant, Agent string }
+
+// Limit names what a call waits for. A call waits only behind calls that need the same limit.
+type Limit struct {
+	Name    string
+	Inline  string // tells the limits in requests apart, and is empty for a stored limit
+	Session string // only for a limit that counts each session separately
+}
+
+// Need is what a waiting call lacks.
+type Need struct {
+	Limit
+	Rule   *ratelimit.Rule // nil if the limit counts all calls of the agent
+	Unit   ratelimit.Unit
+	Amount int64
+	// MayEndAnyMoment reports that the call waits for other calls to end, or for other nodes, so that
+	// nobody can tell for how long.
+	MayEndAnyMoment bool
+}
 
 // Place is where a call stands in its line.
 type Place struct {
-	First bool  // no call is ahead
-	Ahead int64 // the tokens that the calls ahead ask for
-	Last  bool  // the call cannot wait any longer, because its line is full or the process stops
+	Ahead []Need // of the earlier calls
+	Last  bool   // the call cannot wait any longer, because its line is full or the process stops
 }
 
-// Step looks at the limit for a call. It returns the longest pause before the next step, or false if the call has its answer.
-// The next step comes earlier if the call becomes the first of its line, if Wake is called, or if the lines end.
-type Step func(Place) (pause time.Duration, again bool)
+// IsBehind reports whether an earlier call waits for a limit.
+func (p Place) IsBehind(limit Limit) bool {
+	return slices.ContainsFunc(p.Ahead, func(n Need) bool { return n.Limit == limit })
+}
+
+// Step looks at the limits for a call. It returns what the call lacks and the longest pause before the
+// next step, or nil if the call has its answer. The next step comes earlier if the call becomes the
+// first that waits for its limit, if Wake is called, or if the lines end.
+type Step func(Place) (need *Need, pause time.Duration)
 
 // Lines has the calls that wait. The zero value is empty and has no bounds.
 type Lines struct {
@@ -41,39 +64,89 @@ type Lines struct {
 }
 
 type waiter struct {
-	tokens int64
-	news   chan struct{}
+	need *Need // nil until the first step has ended
+	news chan struct{}
 }
 
-// Wait puts a call at the end of its line, and repeats step until the call has its answer. The error is that of ctx.
-func (l *Lines) Wait(ctx context.Context, line Line, tokens int64, step Step) error {
-	w := l.join(line, tokens)
+// Wait puts a call at the end of its line, and repeats step until the call has its answer. It returns
+// false if the call is abandoned before that.
+func (l *Lines) Wait(abandoned <-chan struct{}, line Line, step Step) (isAnswered bool) {
+	w := l.join(line)
 	if w == nil {
-		step(Place{First: true, Last: true})
-		return nil
+		step(Place{Last: true})
+		return true
 	}
 	defer l.leave(line, w)
 	for {
 		place := l.placeOf(line, w)
-		pause, again := step(place)
-		if !again || place.Last {
-			return nil
+		need, pause := step(place)
+		if need == nil || place.Last {
+			return true
 		}
-		if err := w.sleep(ctx, pause); err != nil {
-			return err
+		l.setNeed(line, w, need, place.IsBehind(need.Limit))
+		if !w.sleep(abandoned, pause) {
+			return false
 		}
 	}
 }
 
-// Wake lets the first call of a line take its next step now, because tokens were returned.
+// Occupied reports whether a call is in a line.
+func (l *Lines) Occupied(line Line) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.waiters[line]) > 0
+}
+
+// Wake lets the first call for each limit of a line take its next step now, because tokens were returned.
 func (l *Lines) Wake(line Line) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.count == 0 {
 		return
 	}
-	if waiters := l.waiters[line]; len(waiters) > 0 {
-		waiters[0].wake()
+	waiters := l.waiters[line]
+	for _, w := range waiters {
+		if w.need == nil || firstFor(waiters, w.need.Limit) == w {
+			w.wake()
+		}
+	}
+}
+
+// firstFor returns the earliest call that waits for a limit, or nil.
+func firstFor(waiters []*waiter, limit Limit) *waiter {
+	for _, w := range waiters {
+		if w.need != nil && w.need.Limit == limit {
+			return w
+		}
+	}
+	return nil
+}
+
+// setNeed records what a call lacks. wasBehind is what its step has assumed. If the line has changed
+// in that respect during the step, the call takes another one at once.
+func (l *Lines) setNeed(line Line, w *waiter, need *Need, wasBehind bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	waiters := l.waiters[line]
+	if w.need != nil && w.need.Limit != need.Limit {
+		w.giveWay(waiters)
+	}
+	w.need = need
+	if isBehind := firstFor(waiters, need.Limit) != w; isBehind != wasBehind {
+		w.wake()
+	}
+}
+
+// giveWay ends the wait of a call for its limit. If it was the first, the next call takes a step.
+func (w *waiter) giveWay(waiters []*waiter) {
+	if w.need == nil {
+		return
+	}
+	limit := w.need.Limit
+	wasFirst := firstFor(waiters, limit) == w
+	w.need = nil
+	if next := firstFor(waiters, limit); wasFirst && next != nil {
+		next.wake()
 	}
 }
 
@@ -97,7 +170,7 @@ func (l *Lines) Count() (now int, refused uint64) {
 }
 
 // join returns nil if the call finds no place.
-func (l *Lines) join(line Line, tokens int64) *waiter {
+func (l *Lines) join(line Line) *waiter {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ended {
@@ -114,7 +187,7 @@ func (l *Lines) join(line Line, tokens int64) *waiter {
 		l.refused++
 		return nil
 	}
-	w := &waiter{tokens: tokens, news: make(chan struct{}, 1)}
+	w := &waiter{news: make(chan struct{}, 1)}
 	l.waiters[line] = append(l.waiters[line], w)
 	l.count++
 	return w
@@ -127,6 +200,7 @@ func (l *Lines) leave(line Line, w *waiter) {
 	if l.places != nil {
 		l.places.Give(line.Tenant, 1)
 	}
+	w.giveWay(l.waiters[line])
 	at := slices.Index(l.waiters[line], w)
 	others := slices.Delete(l.waiters[line], at, at+1)
 	if len(others) == 0 {
@@ -134,18 +208,17 @@ func (l *Lines) leave(line Line, w *waiter) {
 		return
 	}
 	l.waiters[line] = others
-	if at == 0 {
-		others[0].wake()
-	}
 }
 
 func (l *Lines) placeOf(line Line, w *waiter) Place {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	waiters := l.waiters[line]
-	place := Place{First: waiters[0] == w, Last: l.ended}
+	place := Place{Last: l.ended}
 	for _, other := range waiters[:slices.Index(waiters, w)] {
-		place.Ahead += other.tokens
+		if other.need != nil {
+			place.Ahead = append(place.Ahead, *other.need)
+		}
 	}
 	return place
 }
@@ -157,14 +230,19 @@ func (w *waiter) wake() {
 	}
 }
 
-// sleep returns after the pause, or when the waiter is woken.
-func (w *waiter) sleep(ctx context.Context, pause time.Duration) error {
+// sleep returns after the pause, or when the waiter is woken. It returns false if the call is abandoned.
+func (w *waiter) sleep(abandoned <-chan struct{}, pause time.Duration) bool {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
 	select {
 	case <-w.news:
 	case <-timer.C:
-	case <-ctx.Done():
+	case <-abandoned:
 	}
-	return ctx.Err()
+	select {
+	case <-abandoned:
+		return false
+	default:
+		return true
+	}
 }

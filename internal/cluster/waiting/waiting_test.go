@@ -2,6 +2,7 @@ package waiting
 
 import (
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,7 +14,7 @@ func TestCallsLeavePlacesForOtherTenants(t *testing.T) {
 	for _, tenant := range []string{"a", "b", "c"} {
 		joined := 0
 		for i := range 3 * perTenant {
-			if l.join(Line{Tenant: tenant, Agent: string(rune('a' + i%100))}, 1) != nil {
+			if l.join(Line{Tenant: tenant, Agent: string(rune('a' + i%100))}) != nil {
 				joined++
 			}
 		}
@@ -23,42 +24,56 @@ func TestCallsLeavePlacesForOtherTenants(t *testing.T) {
 	}
 }
 
-func TestCallsReachTheFrontInTheirOrderOfArrival(t *testing.T) {
+func TestCallsReachTheFrontOfTheirLimitInTheirOrderOfArrival(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l Lines
 		line := Line{Tenant: "default", Agent: "a"}
-		open := make(chan struct{})
-		ahead := make(chan int64, 3)
-		served := make(chan int64, 3)
-		for _, tokens := range []int64{1, 2, 4} {
-			arrives := true
-			go func() {
-				_ = l.Wait(t.Context(), line, tokens, func(p Place) (time.Duration, bool) {
-					if arrives {
-						ahead <- p.Ahead
-						arrives = false
-					}
-					if !p.First {
-						return time.Hour, true
-					}
-					<-open
-					served <- tokens
-					return 0, false
-				})
-			}()
+		var open sync.Map // the names of the limits that let calls pass
+		served := make(chan int64, 4)
+		for i, name := range []string{"x", "x", "y", "x"} {
+			need := &Need{Limit: Limit{Name: name}, Amount: int64(i)}
+			go l.Wait(nil, line, func(p Place) (*Need, time.Duration) {
+				if _, isOpen := open.Load(name); !isOpen || p.IsBehind(need.Limit) {
+					return need, time.Hour
+				}
+				served <- need.Amount
+				return nil, 0
+			})
 			synctest.Wait()
 		}
 		began := time.Now()
-		close(open)
-		if got := []int64{<-served, <-served, <-served}; !slices.Equal(got, []int64{1, 2, 4}) || time.Since(began) > 0 {
+		for _, name := range []string{"y", "x"} {
+			open.Store(name, true)
+			l.Wake(line)
+			synctest.Wait()
+		}
+		if got := []int64{<-served, <-served, <-served, <-served}; !slices.Equal(got, []int64{2, 0, 1, 3}) || time.Since(began) > 0 {
 			t.Errorf("the calls were served in the order %v, after %v", got, time.Since(began))
 		}
-		if got := []int64{<-ahead, <-ahead, <-ahead}; !slices.Equal(got, []int64{0, 1, 3}) {
-			t.Errorf("the calls saw %v tokens ahead of them", got)
-		}
-		synctest.Wait()
 		if len(l.waiters) > 0 {
 			t.Errorf("%d lines are left", len(l.waiters))
+		}
+	})
+}
+
+// The first call leaves while the second one, in its first step, still takes it for being ahead.
+func TestACallNoticesThatTheCallAheadHasLeftDuringItsStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l Lines
+		need, abandoned := new(Need), make(chan struct{})
+		go l.Wait(abandoned, Line{}, func(Place) (*Need, time.Duration) { return need, time.Hour })
+		synctest.Wait()
+		began := time.Now()
+		l.Wait(nil, Line{}, func(p Place) (*Need, time.Duration) {
+			if !p.IsBehind(need.Limit) {
+				return nil, 0
+			}
+			close(abandoned)
+			synctest.Wait()
+			return need, time.Hour
+		})
+		if took := time.Since(began); took > 0 {
+			t.Errorf("the call has slept for %v", took)
 		}
 	})
 }

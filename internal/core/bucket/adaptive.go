@@ -52,7 +52,7 @@ func (t *Table) decideAdaptive(c *cell, now crdt.Instant, q *ratelimit.Request, 
 	// Without a pool, the bucket decides alone, and Want only counts the demand.
 	if a.Pool() == nil {
 		*d = c.bucket.Decide(now.Mono, c.policy, view, q.Tokens)
-		a.Want(now.Mono, refill.Draw{Tokens: q.Tokens, Retry: q.Retry, Fits: d.Allowed})
+		a.Want(now.Mono, refill.Draw{Tokens: q.Tokens, Retry: q.Retry, Counted: q.Counted, Fits: d.Allowed})
 		return
 	}
 	if repeatedTooEarly(q, out) {

@@ -69,7 +69,7 @@ type ticket struct {
 //   - Counted is set if an earlier attempt of the call has already counted this debit as demand.
 //     Retry means that the client has sent the request before, and was denied.
 func drawOf(q *ratelimit.Request, p *refill.Pool, i int, tokens, level int64) refill.Draw {
-	d := refill.Draw{Tokens: tokens, Fits: level >= tokens, Spare: level - tokens, Retry: q.Retry}
+	d := refill.Draw{Tokens: tokens, Fits: level >= tokens, Spare: level - tokens, Retry: q.Retry, Counted: q.Counted}
 	if q.PoolTokens != 0 {
 		d.Tokens = min(tokens, q.PoolTokens)
 	}

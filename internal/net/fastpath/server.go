@@ -88,7 +88,7 @@ func Listen(l net.Listener, o Options) *Server {
 		opts: o, parser: parser{checks: o.Checks, limit: o.BodyLimit}, inner: l, general: make(chan net.Conn),
 		conns: make(map[*conn]struct{}), closing: make(chan struct{}), acceptor: make(chan struct{}),
 	}
-	s.ctx, s.cancel = context.WithCancel(Tentative(context.Background()))
+	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.wg.Add(1)
 	go s.accept()
 	return s

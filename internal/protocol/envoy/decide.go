@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -19,7 +20,7 @@ import (
 
 // Limiter has the operations that descriptors ask for.
 type Limiter interface {
-	api.Limiter
+	api.Decider
 	api.Holds
 	// PolicyOf returns the stored policy that matches an agent, or nil; the caller must not change it. Errors: api.ErrUnavailable.
 	PolicyOf(tenant, agent string) (*ratelimit.Policy, error)
@@ -324,9 +325,22 @@ func (it *item) settlement() *hold.Settlement {
 	return s
 }
 
+var admissions = sync.Pool{New: func() any { return new(api.Call) }}
+
+// admitHits asks the limits for the hits of one descriptor. An edge node has checked beforehand that
+// it may decide all descriptors of the request.
+func (s *Server) admitHits(ctx context.Context, q *ratelimit.Request, isTentative bool) (api.Decision, error) {
+	call := admissions.Get().(*api.Call)
+	*call = api.Call{Request: q, StaysAtEdge: true, IsTentative: isTentative}
+	err := s.Limiter.Admit(ctx, call)
+	d := call.Answer.Decision
+	*call = api.Call{} // do not keep policies alive
+	admissions.Put(call)
+	return d, err
+}
+
 func (s *Server) consume(ctx context.Context, it *item) error {
-	d, err := s.Limiter.Consume(ctx, &it.request, nil)
-	if err == nil {
+	if d, err := s.admitHits(ctx, &it.request, false); err == nil {
 		it.set(d)
 	} else if err := s.denyExcess(ctx, it, err); err != nil {
 		return err
@@ -346,7 +360,7 @@ func (s *Server) exhaust(ctx context.Context, it *item) {
 			return
 		}
 		q.Tokens = d.Remaining - d.Remaining%ratelimit.Token
-		rest, err := s.Limiter.Consume(ctx, q, nil)
+		rest, err := s.admitHits(ctx, q, true) // The descriptor has counted as a denial already.
 		if err != nil || !rest.Allowed && (!rest.Fixed || rest.Unit != ratelimit.Tokens) {
 			return
 		}
@@ -387,11 +401,10 @@ func (s *Server) consumeTogether(ctx context.Context, items []item) (err error) 
 		}
 	}
 	if len(batch) > 0 && !anyDenied(items) {
-		decisions := make([]api.Decision, len(batch))
-		var binding int
-		if binding, err = s.Limiter.ConsumeBatch(ctx, requests, true, nil, decisions); err == nil {
-			for i, d := range decisions {
-				d.Allowed = i != binding && d.RetryAfter == 0 // a status is about its own descriptor
+		call := api.Call{Batch: requests, Atomic: true, StaysAtEdge: true, Decisions: make([]api.Decision, len(batch))}
+		if err = s.Limiter.Admit(ctx, &call); err == nil {
+			for i, d := range call.Decisions {
+				d.Allowed = i != call.Binding && d.RetryAfter == 0 // a status is about its own descriptor
 				batch[i].set(d)
 			}
 			return nil

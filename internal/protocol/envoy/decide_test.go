@@ -18,13 +18,7 @@ func (forbidding) PolicyOf(string, string) (*ratelimit.Policy, error) {
 
 func (forbidding) Stopped(*ratelimit.Request) (api.Decision, bool) { return api.Decision{}, false }
 
-func (forbidding) Consume(context.Context, *ratelimit.Request, *api.Once) (api.Decision, error) {
-	return api.Decision{}, api.ErrForbidden
-}
-
-func (forbidding) ConsumeBatch(context.Context, []ratelimit.Request, bool, *api.Once, []api.Decision) (int, error) {
-	return 0, api.ErrForbidden
-}
+func (forbidding) Admit(context.Context, *api.Call) error { return api.ErrForbidden }
 
 func (forbidding) OpenHold(context.Context, *hold.Request, *api.Once) (api.HoldDecision, error) {
 	return api.HoldDecision{}, api.ErrForbidden

@@ -7,9 +7,31 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // The methods in this file are shorter forms of Admit and End. They add no step.
+
+// Consume implements api.Limiter.
+func (s *Decider) Consume(ctx context.Context, q *ratelimit.Request, once *api.Once) (ratelimit.Decision, error) {
+	c := api.Call{Request: q, Once: once}
+	err := s.Admit(ctx, &c)
+	return c.Answer.Decision, err
+}
+
+// ConsumeBatch implements api.Limiter.
+func (s *Decider) ConsumeBatch(ctx context.Context, qs []ratelimit.Request, atomic bool, once *api.Once, out []ratelimit.Decision) (int, error) {
+	c := api.Call{Batch: qs, Atomic: atomic, Once: once, Decisions: out}
+	err := s.Admit(ctx, &c)
+	return c.Binding, err
+}
+
+// OpenHold implements api.Holds.
+func (s *Decider) OpenHold(ctx context.Context, q *hold.Request, once *api.Once) (api.HoldDecision, error) {
+	c := api.Call{Hold: q, Once: once}
+	err := s.Admit(ctx, &c)
+	return c.Answer, err
+}
 
 // SettleHold implements api.Holds.
 func (s *Decider) SettleHold(ctx context.Context, id string, st *hold.Settlement, prompt bool) (wire.SettleResponse, error) {

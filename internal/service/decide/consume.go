@@ -12,33 +12,18 @@ import (
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/platform/errkind"
-	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Consume implements api.Limiter.
-func (s *Decider) Consume(ctx context.Context, q *ratelimit.Request, once *api.Once) (ratelimit.Decision, error) {
-	q.Agent = s.Spelling(q.Tenant, q.Agent)
-	var d ratelimit.Decision
-	var err error
-	if once != nil {
-		d, err = s.consumeOnce(ctx, once, q)
-	} else {
-		d, err = s.consume(ctx, q)
-	}
-	if err != nil {
-		s.countError(ctx, q, err)
-		return ratelimit.Decision{}, translate.Error(err)
-	}
-	s.count(q, &d)
-	return d, nil
-}
-
-func (s *Decider) consume(ctx context.Context, q *ratelimit.Request) (ratelimit.Decision, error) {
+// consume is the attempt of a single request without an idempotency key.
+func (s *Decider) consume(ctx context.Context, now *crdt.Instant, q *ratelimit.Request, d *ratelimit.Decision) error {
 	var out bucket.Outcome
-	now := s.node.Now()
-	err := s.decide(ctx, &now, q, &out)
-	return out.Decision, err
+	err := s.decideFinally(ctx, now, func() (commit.Wait, bool, error) {
+		err := s.replica.Buckets.Consume(*now, q, &out)
+		return out.Wait, out.Again, err
+	}, func() error { return s.undo(q, &out) })
+	*d = out.Decision
+	return err
 }
 
 // decideFinally repeats a decision until it is final and may be answered. try decides once; again reports that it could not decide
@@ -54,6 +39,9 @@ func (s *Decider) decideFinally(
 		if err != nil || wait.None() && !again {
 			return err
 		}
+		if s.node.Edge != nil { // It has neither a disk nor peers. The policy has changed this very moment.
+			return errors.Join(errForFullNode, undo())
+		}
 		err = s.node.Wait(ctx, wait)
 		*now = s.node.Now()
 		if errors.Is(err, errkind.Unavailable) {
@@ -65,14 +53,6 @@ func (s *Decider) decideFinally(
 	}
 }
 
-// decide decides one request, and advances now if it waits.
-func (s *Decider) decide(ctx context.Context, now *crdt.Instant, q *ratelimit.Request, out *bucket.Outcome) error {
-	return s.decideFinally(ctx, now, func() (commit.Wait, bool, error) {
-		err := s.replica.Buckets.Consume(*now, q, out)
-		return out.Wait, out.Again, err
-	}, func() error { return s.undo(q, out) })
-}
-
 // undo refunds a request if it was allowed.
 func (s *Decider) undo(q *ratelimit.Request, out *bucket.Outcome) (err error) {
 	if !out.Again && out.Decision.Allowed {
@@ -81,42 +61,24 @@ func (s *Decider) undo(q *ratelimit.Request, out *bucket.Outcome) (err error) {
 	return err
 }
 
-// ConsumeBatch implements api.Limiter.
-func (s *Decider) ConsumeBatch(
-	ctx context.Context, qs []ratelimit.Request, atomic bool, once *api.Once, out []ratelimit.Decision,
-) (binding int, err error) {
-	for i := range qs {
-		qs[i].Agent = s.Spelling(qs[i].Tenant, qs[i].Agent)
-	}
+// attemptBatch decides a batch, and returns api.Call.Binding.
+func (s *Decider) attemptBatch(ctx context.Context, now *crdt.Instant, c *api.Call) (binding int, err error) {
 	outs := outcomes.Get().(*[]bucket.Outcome)
 	defer func() {
 		if cap(*outs) <= keepOutcomes {
 			outcomes.Put(outs)
 		}
 	}()
-	*outs = slices.Grow((*outs)[:0], len(qs))[:len(qs)]
-	if once != nil {
-		binding, err = s.batchOnce(ctx, once, qs, atomic, *outs, out)
+	*outs = slices.Grow((*outs)[:0], len(c.Batch))[:len(c.Batch)]
+	if c.Once != nil {
+		binding, err = s.batchOnce(ctx, c.Once, c.Batch, c.Atomic, *outs, c.Decisions)
 	} else {
-		binding, err = s.consumeBatch(ctx, qs, atomic, *outs, out)
+		binding, err = s.consumeBatch(ctx, now, c.Batch, c.Atomic, *outs, c.Decisions)
 	}
-	if err != nil {
-		s.countBatchError(ctx, qs, err)
-		return -1, batchError(err)
+	if err == nil && !c.Atomic {
+		binding = lastGrantable(c.Decisions)
 	}
-	s.countBatch(qs, out)
-	if !atomic {
-		binding = lastGrantable(out)
-	}
-	return binding, nil
-}
-
-// DecidesFromMemory implements api.Sharing.
-func (s *Decider) DecidesFromMemory(q *ratelimit.Request) bool {
-	c, _ := s.replica.Buckets.Policies().Table(q.Tenant).Lookup(s.Spelling(q.Tenant, q.Agent))
-	needsDisk := c.Policy.Durability == ratelimit.Reserve || c.Policy.Durability == ratelimit.Sync
-	isStrict := slices.ContainsFunc(c.Plan.Rules, func(r *ratelimit.Rule) bool { return r.Strict })
-	return !needsDisk && !isStrict && c.Policy.Pool == ""
+	return binding, err
 }
 
 // lastGrantable is the index of the denied decision with the longest wait, -1 if all were allowed.
@@ -138,7 +100,7 @@ const keepOutcomes = 4096
 
 // consumeBatch decides a batch. After an error, it has taken nothing, unless the caller has given up.
 func (s *Decider) consumeBatch(
-	ctx context.Context, qs []ratelimit.Request, atomic bool, outs []bucket.Outcome, out []ratelimit.Decision,
+	ctx context.Context, now *crdt.Instant, qs []ratelimit.Request, atomic bool, outs []bucket.Outcome, out []ratelimit.Decision,
 ) (binding int, err error) {
 	clear(outs) // They are pooled, and undo must not find the decisions of another batch.
 	undo := func() (err error) {
@@ -149,9 +111,8 @@ func (s *Decider) consumeBatch(
 		return err
 	}
 	var b bucket.BatchOutcome
-	now := s.node.Now()
-	err = s.decideFinally(ctx, &now, func() (_ commit.Wait, _ bool, err error) {
-		b, err = s.replica.Buckets.ConsumeBatch(now, qs, atomic, nil, outs)
+	err = s.decideFinally(ctx, now, func() (_ commit.Wait, _ bool, err error) {
+		b, err = s.replica.Buckets.ConsumeBatch(*now, qs, atomic, nil, outs)
 		if atomic && (b.Again || err != nil) {
 			clear(outs) // Nothing was taken.
 		}
@@ -163,7 +124,7 @@ func (s *Decider) consumeBatch(
 			continue
 		}
 		var d ratelimit.Decision
-		if d, err = s.consume(ctx, &qs[i]); err != nil {
+		if err = s.consume(ctx, now, &qs[i], &d); err != nil {
 			err = &bucket.BatchError{Index: i, Err: err}
 		} else {
 			outs[i] = bucket.Outcome{Decision: d}
@@ -189,20 +150,3 @@ func decisionsOf(outcomes []bucket.Outcome, out []ratelimit.Decision) {
 
 // micro returns whole tokens in µtok.
 func micro(tokens int64) int64 { return tokens * ratelimit.Token }
-
-// batchError is apiError for a batch.
-func batchError(err error) error {
-	if of, ok := errors.AsType[*bucket.BatchError](err); ok {
-		return inCheck(of.Index, translate.Error(of.Err))
-	}
-	return translate.Error(err)
-}
-
-// inCheck moves an error that names a field into the i-th check.
-func inCheck(i int, err error) error {
-	var field *api.FieldError
-	if errors.As(err, &field) && i >= 0 {
-		return api.InvalidCheck(i, field.Field, "%s", field.Reason)
-	}
-	return err
-}

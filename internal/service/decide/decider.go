@@ -7,6 +7,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/cluster/edge"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/cluster/waiting"
 	"github.com/openclaw/clawd/internal/core/commit"
@@ -26,6 +27,8 @@ type Node struct {
 	Shadows     *shadow.Denials
 	Logger      *slog.Logger
 	LogsDenials bool
+
+	Edge *edge.Node // nil on a full node
 
 	// Lines has the calls that wait; see NewLines.
 	Lines *waiting.Lines

@@ -41,7 +41,7 @@ func (s *Decider) PermitCall(tenant, agent string, call *ratelimit.ModelCall) er
 
 // Stopped returns the denial of a request if an operator has stopped its agent.
 func (s *Decider) Stopped(q *ratelimit.Request) (d ratelimit.Decision, stopped bool) {
-	if stop := s.replica.Buckets.Stops.Of(q.Tenant, q.Agent); stop != nil {
+	if stop := s.stopOf(q.Tenant, q.Agent); stop != nil {
 		return stop.Deny(q), true
 	}
 	return d, false

@@ -20,17 +20,10 @@ const maxRepeats = 4
 
 // openModelHold opens the hold of a call that the node prices. pool is "" for a call outside of pools.
 func (s *Decider) openModelHold(ctx context.Context, q *hold.Request, once *api.Once, pool string) (out api.HoldDecision, err error) {
-	call := q.Call
-	if call == nil {
-		call = &ratelimit.ModelCall{Model: q.Model, InputTokens: q.Input / ratelimit.Token, MaxOutputTokens: q.MaxOutput / ratelimit.Token}
-	}
-	p, err := s.priceCall(q, call)
+	p, offer, err := s.sizeModelCall(q)
 	if err != nil {
-		return out, translate.Error(err)
+		return out, err
 	}
-	offer := s.firstOffer(&p)
-	offer.Apply(&q.Request)
-	q.Free = p.free && q.Money == 0
 	if cause, detail := s.refusalOf(&p, &offer); cause != ratelimit.NoCause {
 		return s.refuse(ctx, q, cause, detail)
 	}
@@ -60,7 +53,7 @@ func (s *Decider) openModelHold(ctx context.Context, q *hold.Request, once *api.
 			break
 		}
 	}
-	if field, ok := errors.AsType[*api.FieldError](err); ok && field.Field == "tokens" && q.Call != nil {
+	if field, ok := errors.AsType[*api.FieldError](translate.Error(err)); ok && field.Field == "tokens" && q.Call != nil {
 		return s.refuse(ctx, q, ratelimit.CauseTooLarge, "the call may use more than "+q.Agent+" can ever have: "+field.Error())
 	}
 	if err != nil {
@@ -73,14 +66,26 @@ func (s *Decider) openModelHold(ctx context.Context, q *hold.Request, once *api.
 	return out, nil
 }
 
+// sizeModelCall prices a model call, and puts the amounts of its first offer into its request.
+func (s *Decider) sizeModelCall(q *hold.Request) (p pricedCall, offer modelcall.Offer, err error) {
+	call := q.Call
+	if call == nil {
+		call = &ratelimit.ModelCall{Model: q.Model, InputTokens: q.Input / ratelimit.Token, MaxOutputTokens: q.MaxOutput / ratelimit.Token}
+	}
+	if p, err = s.priceCall(q, call); err != nil {
+		return p, offer, err
+	}
+	offer = s.firstOffer(&p)
+	offer.Apply(&q.Request)
+	q.Free = p.free && q.Money == 0
+	return p, offer, nil
+}
+
 func lacksOnlyRights(l ratelimit.LimitState) bool { return l.LacksRights && l.Rule.Budget != nil }
 
-// refusalOf returns why no state of the limits would allow a call, if so. A stop takes precedence.
+// refusalOf returns why no state of the limits would allow a call, if so.
 func (s *Decider) refusalOf(p *pricedCall, offer *modelcall.Offer) (ratelimit.Cause, string) {
 	q := p.request
-	if s.replica.Buckets.Stops.Of(q.Tenant, q.Agent) != nil {
-		return ratelimit.NoCause, ""
-	}
 	similar := offer.Held.Unpriced && p.quote.SetsMoney && similarModel(p.names).Like != ""
 	if cause, detail := p.quote.Refusal(offer, q.Agent, similar); cause != "" {
 		return denial.Named(cause), detail

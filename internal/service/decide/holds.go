@@ -7,6 +7,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/service/packed"
@@ -14,24 +15,41 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// OpenHold implements api.Holds.
-func (s *Decider) OpenHold(ctx context.Context, q *hold.Request, once *api.Once) (api.HoldDecision, error) {
-	q.Agent = s.Spelling(q.Tenant, q.Agent)
+// attemptHold is the attempt of a hold. A stop comes first, because the replica would check it only
+// after a missing price or a busy pool has refused the call.
+func (s *Decider) attemptHold(ctx context.Context, q *hold.Request, once *api.Once) (out api.HoldDecision, err error) {
 	if s.node.FlushFails() {
-		return api.HoldDecision{}, errHoldsInMemory
+		return out, errHoldsInMemory
 	}
-	open := s.openPlainHold
-	if q.Call != nil || q.Model != "" {
-		open = s.openPooledHold
+	if stop := s.stopOf(q.Tenant, q.Agent); stop != nil {
+		return s.denyStopped(q, stop), nil
 	}
-	out, err := open(ctx, q, once)
-	if err != nil {
-		s.countError(ctx, &q.Request, err)
-		return out, err
+	if isModelCall(q) {
+		return s.openPooledHold(ctx, q, once)
 	}
-	s.countTold(&q.Request, &out.Decision, out.Detail)
-	return out, nil
+	return s.openPlainHold(ctx, q, once)
 }
+
+// denyStopped returns the denial of a stopped agent's hold. Of a model call, only the input is known.
+func (s *Decider) denyStopped(q *hold.Request, stop *control.Stop) api.HoldDecision {
+	switch {
+	case q.Call != nil:
+		q.Tokens, q.ModelName = micro(max(q.Call.InputTokens, 1)), q.Call.Model
+	case q.Model != "":
+		q.Tokens, q.ModelName = max(q.Input, ratelimit.Token), q.Model
+	}
+	out := api.HoldDecision{Decision: stop.Deny(&q.Request), Tokens: q.Tokens / ratelimit.Token}
+	if wantsMessage(q) {
+		s.explainDenial(q, &out, q.AmountOf)
+	}
+	return out
+}
+
+// isModelCall reports whether the node sets the amounts of a hold.
+func isModelCall(q *hold.Request) bool { return q.Call != nil || q.Model != "" }
+
+// wantsMessage reports whether the denial of a hold has a cause and a message for people.
+func wantsMessage(q *hold.Request) bool { return isModelCall(q) || q.Marks != 0 }
 
 // openPlainHold opens a hold whose caller states the amounts.
 func (s *Decider) openPlainHold(ctx context.Context, q *hold.Request, once *api.Once) (api.HoldDecision, error) {
@@ -42,7 +60,7 @@ func (s *Decider) openPlainHold(ctx context.Context, q *hold.Request, once *api.
 	if err := s.decideHold(ctx, q, once, &out); err != nil {
 		return out, err
 	}
-	if !out.Allowed && q.Marks != 0 {
+	if !out.Allowed && wantsMessage(q) {
 		s.explainDenial(q, &out, q.AmountOf)
 	}
 	return out, nil
@@ -53,7 +71,7 @@ func (s *Decider) decideHold(ctx context.Context, q *hold.Request, once *api.Onc
 	out.Tokens = q.Tokens / ratelimit.Token
 	got, err := s.openHold(ctx, q, once, s.answerHeld(q, once, out))
 	if err != nil {
-		return translate.Error(err)
+		return err
 	}
 	if got.Decision.Cause == ratelimit.CauseMaxHolds {
 		out.Open = s.replica.Holds.Count(s.node.Now(), q.Tenant, q.Agent)

@@ -53,19 +53,13 @@ func (s *Decider) orderOf(tenant, agent string, pool *refill.Pool) (*waiting.Ord
 
 // openPooledHold is openModelHold with the rules of pools.
 func (s *Decider) openPooledHold(ctx context.Context, q *hold.Request, once *api.Once) (api.HoldDecision, error) {
-	var name string
-	if q.Call != nil && q.Call.Route != ratelimit.RouteStorage {
-		name = s.UpstreamPool(q.Tenant, q.Call.Provider, q.Call.Model)
-	}
-	if name != "" {
-		s.leaveToPool(q)
-	}
+	name := s.leaveToPool(q)
 	pool := s.RatePool(q.Tenant, q.Agent)
 	if pool == nil || q.Call == nil {
 		return s.openModelHold(ctx, q, once, name)
 	}
 	order, shares := s.orderOf(q.Tenant, q.Agent, pool)
-	if !order.Enter(s.node.Now().Mono, shares) && s.replica.Buckets.Stops.Of(q.Tenant, q.Agent) == nil {
+	if !order.Enter(s.node.Now().Mono, shares) {
 		out, err := s.refuse(ctx, q, ratelimit.CauseQueue, busyText(pool.Name(), waiting.OrderPoll))
 		out.RetryAfter = waiting.OrderPoll
 		return out, err
@@ -193,11 +187,18 @@ var unlimited = (&ratelimit.Policy{
 }).Limit()
 
 // leaveToPool lifts the built-in default limit for a call that passes through the pool of its
-// upstream. Every limit that somebody has set still applies.
-func (s *Decider) leaveToPool(q *hold.Request) {
+// upstream, and returns the name of that pool, or "". Every limit that somebody has set still applies.
+func (s *Decider) leaveToPool(q *hold.Request) (pool string) {
+	if q.Call == nil || q.Call.Route == ratelimit.RouteStorage {
+		return ""
+	}
+	if pool = s.UpstreamPool(q.Tenant, q.Call.Provider, q.Call.Model); pool == "" {
+		return ""
+	}
 	table := s.replica.Buckets.Policies().Table(q.Tenant)
 	own, _ := table.Lookup(q.Agent)
 	if q.Inline.Capacity == 0 && own == table.Default() && own.Single && own.Limit == new(ratelimit.DefaultPolicy()).Limit() {
 		q.Inline = unlimited
 	}
+	return pool
 }

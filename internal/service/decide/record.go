@@ -2,7 +2,6 @@ package decide
 
 import (
 	"cmp"
-	"context"
 	"errors"
 
 	"github.com/openclaw/clawd/api"
@@ -13,24 +12,94 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// count adds one decision to the metrics.
-func (s *Decider) count(q *ratelimit.Request, d *ratelimit.Decision) { s.countTold(q, d, "") }
+// group is calls that share one reading of the clock, and one update of the metrics.
+type group struct {
+	now crdt.Instant
 
-// countTold is count for a decision whose caller gets a message.
-func (s *Decider) countTold(q *ratelimit.Request, d *ratelimit.Decision, detail string) {
-	s.countInline(q, d)
-	if len(d.Limits) > 0 {
-		s.countLimits(q, d)
+	allowed, denied, inlineApplied int
+	allowedTokens, deniedTokens    float64 // µtok
+}
+
+// end adds the calls of a group to the metrics.
+func (g *group) end(t *telemetry.Recorder) {
+	if g.allowed > 0 {
+		t.Allowed.Add(float64(g.allowed))
+		t.AllowedTokens.Add(g.allowedTokens / ratelimit.Token)
 	}
-	if !d.Allowed {
-		s.node.Telemetry.Denied.Inc()
-		s.node.Telemetry.DeniedTokens.Add(float64(q.Tokens) / ratelimit.Token)
-		s.RecordDenial(s.node.Now(), q, d, detail)
+	if g.denied > 0 {
+		t.Denied.Add(float64(g.denied))
+		t.DeniedTokens.Add(g.deniedTokens / ratelimit.Token)
+	}
+	if g.inlineApplied > 0 {
+		t.InlineApplied.Add(float64(g.inlineApplied))
+	}
+}
+
+// record counts a call once, with the answer that its caller gets. Attempts must not count: a call
+// that waits for a second and passes would otherwise add several denials, and six agents with such
+// calls would raise the alert about a lockout.
+func (s *Decider) record(c *api.Call, err error, g *group) {
+	switch {
+	case c.IsTentative && (err != nil || !c.Answer.Allowed):
+	case err != nil && c.Blocking != api.MayBlock: // The caller repeats the call.
+	case err != nil:
+		q := requestOf(c)
+		if inBatch, ok := errors.AsType[*bucket.BatchError](err); ok && q == nil {
+			q = &c.Batch[inBatch.Index]
+		}
+		s.recordRefusal(g, q, err)
+	case c.Batch == nil:
+		s.recordDecision(g, requestOf(c), &c.Answer.Decision, c.Answer.Detail)
+	default:
+		for i := range c.Batch {
+			s.recordDecision(g, &c.Batch[i], &c.Decisions[i], "")
+		}
+	}
+}
+
+// recordDecision counts the decision about one request. detail is the message of a denial, if any.
+func (s *Decider) recordDecision(g *group, q *ratelimit.Request, d *ratelimit.Decision, detail string) {
+	switch {
+	case q.Inline.Capacity == 0:
+	case inlineApplied(q, d):
+		g.inlineApplied++
+	default:
+		s.node.Telemetry.InlineIgnored.Inc()
+		s.node.Telemetry.Denials.AddIgnoredLimit(telemetry.Agent{Tenant: q.Tenant, Name: q.Agent}, &q.Inline)
+	}
+	if len(d.Limits) > 0 {
+		s.recordLimits(q, d)
+	}
+	if d.Allowed {
+		s.node.Telemetry.Lockout.Count(q.Tenant, q.Agent, true)
+		g.allowed++
+		g.allowedTokens += float64(q.Tokens)
 		return
 	}
-	s.node.Telemetry.Lockout.Count(q.Tenant, q.Agent, true)
-	s.node.Telemetry.Allowed.Inc()
-	s.node.Telemetry.AllowedTokens.Add(float64(q.Tokens) / ratelimit.Token)
+	g.denied++
+	g.deniedTokens += float64(q.Tokens)
+	if d.Cause != ratelimit.NoCause { // else another request of an atomic batch was denied
+		s.RecordDenial(g.now, q, d, detail)
+	}
+}
+
+// recordRefusal counts the error of a request as a denial, if a policy has caused it: by its list of
+// models, or by a limit that is smaller than the call. q is nil for an error of a whole batch.
+func (s *Decider) recordRefusal(g *group, q *ratelimit.Request, err error) {
+	if q == nil {
+		return
+	}
+	if ban, ok := errors.AsType[*ratelimit.FieldError](err); ok && errors.Is(ban, errkind.Forbidden) {
+		s.RecordDenial(g.now, q, &ratelimit.Decision{Cause: ratelimit.CauseModel}, ban.Field+" "+ban.Reason)
+	}
+	if limit, ok := errors.AsType[*bucket.LimitError](err); ok {
+		rule := limit.Rule
+		d := ratelimit.Decision{Cause: ratelimit.CauseTooLarge, Policy: rule.Label, Unit: rule.Unit, Capacity: rule.Size}
+		if !rule.Own() {
+			d.Binding = rule
+		}
+		s.recordDecision(g, q, &d, "the call asked for "+limit.Error())
+	}
 }
 
 // RecordDenial counts a denial by its cause, and keeps it for ExplainAgent. Every denial passes here.
@@ -54,78 +123,16 @@ func (s *Decider) RecordDenial(now crdt.Instant, q *ratelimit.Request, d *rateli
 	}
 }
 
-// countError counts the error of a request as a denial, if a policy has caused it: by its list of
-// models, or by a limit that is smaller than the call.
-func (s *Decider) countError(ctx context.Context, q *ratelimit.Request, err error) {
-	if api.IsTentative(ctx) {
-		return
-	}
-	if ban, ok := errors.AsType[*ratelimit.FieldError](err); ok && errors.Is(ban, errkind.Forbidden) {
-		s.RecordDenial(s.node.Now(), q, &ratelimit.Decision{Cause: ratelimit.CauseModel}, ban.Field+" "+ban.Reason)
-	}
-	if limit, ok := errors.AsType[*bucket.LimitError](err); ok {
-		rule := limit.Rule
-		d := ratelimit.Decision{Cause: ratelimit.CauseTooLarge, Policy: rule.Label, Unit: rule.Unit, Capacity: rule.Size}
-		if !rule.Own() {
-			d.Binding = rule
-		}
-		s.countTold(q, &d, "the call asked for "+limit.Error())
-	}
-}
-
-// countBatchError is countError for the request of a batch that has caused an error.
-func (s *Decider) countBatchError(ctx context.Context, qs []ratelimit.Request, err error) {
-	if bad, ok := errors.AsType[*bucket.BatchError](err); ok {
-		s.countError(ctx, &qs[bad.Index], err)
-	}
-}
-
-// countBatch is count for all of a batch.
-func (s *Decider) countBatch(qs []ratelimit.Request, out []ratelimit.Decision) {
-	var allowed int
-	var tokens, denied int64 // whole ones
-	now := s.node.Now()
-	for i := range qs {
-		s.countInline(&qs[i], &out[i])
-		if len(out[i].Limits) > 0 {
-			s.countLimits(&qs[i], &out[i])
-		}
-		if out[i].Allowed {
-			s.node.Telemetry.Lockout.Count(qs[i].Tenant, qs[i].Agent, true)
-			allowed++
-			tokens += qs[i].Tokens / ratelimit.Token
-			continue
-		}
-		denied += qs[i].Tokens / ratelimit.Token
-		if out[i].Cause != ratelimit.NoCause { // else another request of an atomic batch was denied
-			s.RecordDenial(now, &qs[i], &out[i], "")
-		}
-	}
-	s.node.Telemetry.Allowed.Add(float64(allowed))
-	s.node.Telemetry.AllowedTokens.Add(float64(tokens))
-	s.node.Telemetry.Denied.Add(float64(len(qs) - allowed))
-	s.node.Telemetry.DeniedTokens.Add(float64(denied))
-}
-
-// countInline counts a call that sent a limit of its own, and whether the limit was applied.
-func (s *Decider) countInline(q *ratelimit.Request, d *ratelimit.Decision) {
-	switch {
-	case q.Inline.Capacity == 0:
-	case inlineApplied(q, d):
-		s.node.Telemetry.InlineApplied.Inc()
-	default:
-		s.node.Telemetry.InlineIgnored.Inc()
-		s.node.Telemetry.Denials.AddIgnoredLimit(telemetry.Agent{Tenant: q.Tenant, Name: q.Agent}, &q.Inline)
-	}
-}
-
 // inlineApplied reports whether the limit that the caller sent has decided.
 func inlineApplied(q *ratelimit.Request, d *ratelimit.Decision) bool {
 	return q.Inline.Capacity > 0 && d.Policy == ratelimit.SourceInline && d.Capacity == q.Inline.Capacity
 }
 
-// countLimits adds what the limits of an agent decided to the metrics, and reports warnings.
-func (s *Decider) countLimits(q *ratelimit.Request, d *ratelimit.Decision) {
+// recordLimits adds what the limits of an agent decided to the metrics, and reports warnings.
+func (s *Decider) recordLimits(q *ratelimit.Request, d *ratelimit.Decision) {
+	if s.node.Edge != nil {
+		s.leaveWarnings(q, d)
+	}
 	if d.Binding != nil {
 		s.node.Telemetry.LimitDenials.WithLabelValues(d.Binding.Unit.String()).Inc()
 	}

@@ -13,7 +13,7 @@ import (
 // Standing implements api.Billing.
 func (s *Decider) Standing(_ context.Context, q *ratelimit.Request) (api.Decision, error) {
 	q.Agent = s.Spelling(q.Tenant, q.Agent)
-	if stop := s.replica.Buckets.Stops.Of(q.Tenant, q.Agent); stop != nil {
+	if stop := s.stopOf(q.Tenant, q.Agent); stop != nil {
 		return stop.Deny(q), nil
 	}
 	d, err := s.replica.Buckets.Standing(s.node.Now(), q)
@@ -26,6 +26,9 @@ func (s *Decider) Standing(_ context.Context, q *ratelimit.Request) (api.Decisio
 
 // Peek returns what a call would get now. It takes nothing and leaves no trace of the agent.
 func (s *Decider) Peek(_ context.Context, q *ratelimit.Request) (ratelimit.Decision, error) {
+	if s.node.Edge != nil {
+		return ratelimit.Decision{}, errForFullNode
+	}
 	q.Agent = s.Spelling(q.Tenant, q.Agent)
 	v, err := s.replica.Explain(s.node.Now(), q)
 	if err != nil {

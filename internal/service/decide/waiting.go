@@ -1,19 +1,27 @@
 package decide
 
 import (
-	"cmp"
 	"context"
 	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/waiting"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Bounds of the calls that wait for tokens. A further call gets its decision at once. Neither a tenant nor an agent can take
-// the places of all others.
+// A call with patience waits in the line of its agent. The invariant is that it overtakes no earlier
+// call that waits for a limit which counts both. Suppose that a limit has 1 token left and gains one a
+// second, and that a call for 5 waits. If later calls for 1 could pass, the first would never get its 5.
+//
+// A call does overtake those that wait for other limits. While an export waits for the limit "export",
+// a search under the limit "search" passes, and so does a call of another session if only the limit of
+// the first session is used up.
+
+// Bounds of the calls that wait. A further call gets its decision at once. Neither a tenant nor an
+// agent can take the places of all others.
 const (
 	maxWaiting      = 4096 // of one tenant; the node has twice as many places
 	maxAgentWaiting = 256
@@ -24,135 +32,124 @@ func NewLines() *waiting.Lines {
 	return &waiting.Lines{PerLine: maxAgentWaiting, PerTenant: maxWaiting}
 }
 
-// stopInterval is how often a waiting call looks for a stop of its agent, which may come from another node.
-const stopInterval = time.Second
+const (
+	// stopInterval is how often a waiting call looks for a stop of its agent, which may come from another node.
+	stopInterval = time.Second
+	// A call that waits for other calls asks again after a pause that grows from firstPoll to
+	// longestPoll. Holds that end on other nodes, or that other agents have opened, do not wake it.
+	firstPoll, longestPoll = 20 * time.Millisecond, 200 * time.Millisecond
+)
 
-// AwaitTokens implements api.Waiting. ctx ends when the client disconnects.
-func (s *Decider) AwaitTokens(
-	ctx context.Context, q *ratelimit.Request, patience time.Duration, decide func() (ratelimit.Decision, error),
-) (ratelimit.Decision, error) {
-	q.Agent = s.Spelling(q.Tenant, q.Agent)
-	w := tokenWait{service: s, request: q, decide: decide, end: s.node.Now().Mono + patience.Nanoseconds()}
-	line := waiting.Line{Tenant: q.Tenant, Agent: strings.Clone(q.Agent)}
-	err := s.node.Lines.Wait(ctx, line, q.Tokens, func(place waiting.Place) (time.Duration, bool) { return w.step(ctx, place) })
-	return w.answer, cmp.Or(w.err, err)
+// attemptInLine is attempt for a call with patience.
+func (s *Decider) attemptInLine(ctx context.Context, c *api.Call, now *crdt.Instant) error {
+	q := requestOf(c)
+	line := waiting.Line{Tenant: q.Tenant, Agent: q.Agent}
+	if c.Blocking != api.MayBlock {
+		// Under an adaptive rate, the repeated call would add to the agent's demand twice.
+		if s.node.Lines.Occupied(line) || s.policyOf(q).Adaptive {
+			return api.ErrWouldBlock
+		}
+		if err := s.attempt(ctx, c, now); err != nil || !mayPass(&c.Answer, c.Patience) {
+			return err
+		}
+		return api.ErrWouldBlock
+	}
+	line.Agent = strings.Clone(line.Agent)
+	abandoned := c.Abandoned
+	if abandoned == nil {
+		abandoned = ctx.Done()
+	}
+	w := waitingCall{Decider: s, call: c, end: now.Mono + c.Patience.Nanoseconds(), poll: firstPoll}
+	step := func(place waiting.Place) (*waiting.Need, time.Duration) {
+		*now = s.node.Now()
+		return w.step(ctx, now, place)
+	}
+	if !s.node.Lines.Wait(abandoned, line, step) {
+		return context.Canceled
+	}
+	return w.err
 }
 
-// tokenWait is a consume call that waits. It peeks until its tokens are there, because each decision counts in the metrics.
-type tokenWait struct {
-	service *Decider
-	request *ratelimit.Request
-	decide  func() (ratelimit.Decision, error)
-	end     int64 // of the patience, in monotonic ns
+// mayPass reports whether a call was denied for a cause that may end within the time left.
+func mayPass(d *api.HoldDecision, left time.Duration) bool {
+	switch d.Decision.Cause {
+	case ratelimit.CauseRate, ratelimit.CauseBudget, ratelimit.CauseHolds, ratelimit.CauseRights,
+		ratelimit.CausePool, ratelimit.CauseQueue, ratelimit.CauseMaxHolds:
+		return left > 0 && (d.RetryAfter <= left || mayEndAnyMoment(d))
+	default:
+		return false
+	}
+}
 
-	answer ratelimit.Decision
-	err    error
+// mayEndAnyMoment reports whether a denial lasts until other calls end, or until other nodes answer.
+func mayEndAnyMoment(d *api.HoldDecision) bool {
+	return d.Unit == ratelimit.Concurrency || d.Cause == wire.CauseHolds || d.Cause == wire.CauseRights
+}
+
+// waitingCall is a call in its line.
+type waitingCall struct {
+	*Decider
+	call *api.Call
+	end  int64         // of the patience, in monotonic ns
+	poll time.Duration // the next pause while other calls are in the way
+	err  error
 }
 
 // step implements waiting.Step.
-func (w *tokenWait) step(ctx context.Context, place waiting.Place) (pause time.Duration, again bool) {
-	state, err := w.service.Peek(ctx, w.request)
-	if err != nil {
-		w.err = err
-		return 0, false
-	}
-	left := time.Duration(w.end - w.service.node.Now().Mono)
-	expected := untilAvailable(&state, w.request.Tokens, place.Ahead)
-	if lacksRights(&state) {
-		expected = 0
-	}
-	if w.shouldDecide(&state, place) {
-		w.answer, w.err = w.decide()
-		final := w.err != nil || w.answer.Allowed || w.answer.Reason != ""
-		if final || place.Last || w.answer.RetryAfter > left {
-			return 0, false
+func (w *waitingCall) step(ctx context.Context, now *crdt.Instant, place waiting.Place) (*waiting.Need, time.Duration) {
+	c, q := w.call, requestOf(w.call)
+	if c.Recheck != nil {
+		if w.err = c.Recheck(); w.err != nil {
+			return nil, 0
 		}
-		expected = max(w.answer.RetryAfter, time.Millisecond) // Another call was faster.
 	}
-	// Nobody knows when a call under a limit of concurrency ends, so waiting for it is never hopeless.
-	hopeless := expected > left && state.Unit != ratelimit.Concurrency
-	if hopeless || left <= 0 {
-		w.deny(&state, expected)
-		return 0, false
+	left := time.Duration(w.end - now.Mono)
+	if need, expected := w.needBehindOthers(place, left); need != nil {
+		isHopeless := expected > left && !need.MayEndAnyMoment
+		if isHopeless || left <= 0 {
+			w.denyBehindOthers(need, expected)
+			return nil, 0
+		}
+		return need, min(left, stopInterval)
 	}
-	if !place.First {
-		expected = left // The call is woken when it becomes the first.
-	}
-	return min(expected, left, stopInterval), true
-}
 
-// shouldDecide reports whether a decision would allow the call, or end it in any case.
-func (w *tokenWait) shouldDecide(state *ratelimit.Decision, place waiting.Place) bool {
-	if place.Last || state.RetryAfter == ratelimit.Never {
-		return true
+	q.Pending = nil // Each attempt may ask the other nodes anew.
+	w.err = w.attempt(ctx, c, now)
+	q.Counted = true
+	left = time.Duration(w.end - w.node.Now().Mono)
+	if w.err != nil || !mayPass(&c.Answer, left) {
+		return nil, 0
 	}
-	if place.First && (state.Allowed || lacksRights(state)) {
-		return true
-	}
-	return w.service.replica.Buckets.Stops.Of(w.request.Tenant, w.request.Agent) != nil
-}
-
-// deny ends the call without a decision, which could overtake the calls ahead.
-func (w *tokenWait) deny(state *ratelimit.Decision, retryAfter time.Duration) {
-	w.answer = *state
-	w.answer.Allowed = false
-	w.answer.RetryAfter = max(retryAfter, time.Millisecond)
-	w.service.count(w.request, &w.answer)
-}
-
-// lacksRights reports whether a strict limit binds. Peek sees only this node's rights to it, but a decision asks the other nodes.
-func lacksRights(state *ratelimit.Decision) bool { return state.Binding != nil && state.Binding.Strict }
-
-// untilAvailable estimates when a call can have its tokens after those ahead of it.
-func untilAvailable(d *ratelimit.Decision, tokens, ahead int64) time.Duration {
-	missing := ahead + tokens - d.Remaining
+	need := w.needOf(q, &c.Answer)
+	pause := min(left, stopInterval)
 	switch {
-	case ahead == 0 || missing <= 0 || d.Unit != ratelimit.Tokens || d.Capacity == 0:
-		return d.RetryAfter
-	case d.Fixed || d.Next > 0: // the tokens of a window do not return steadily
-		return max(d.RetryAfter, d.Reset)
+	case place.IsBehind(need.Limit): // The call is woken when it becomes the first.
+	case need.MayEndAnyMoment:
+		pause = min(pause, w.poll)
+		w.poll = min(2*w.poll, longestPoll)
+	default:
+		pause = min(pause, max(c.Answer.RetryAfter, time.Millisecond))
 	}
-	return max(d.RetryAfter, time.Duration(float64(d.Window)*float64(missing)/float64(d.Capacity)))
+	return need, pause
 }
 
-// holdPoll is how often a waiting call asks again. Holds that end on other nodes, or that other agents have opened, do not wake it.
-const holdPoll = 200 * time.Millisecond
-
-// AwaitCall implements api.CallWaiting.
-func (s *Decider) AwaitCall(
-	ctx context.Context, q *ratelimit.Request, patience time.Duration, decide func() (*api.HoldDecision, error),
-) error {
-	end := s.node.Now().Mono + patience.Nanoseconds()
-	left := func() time.Duration { return time.Duration(end - s.node.Now().Mono) }
-	d, err := decide()
-	if err != nil || !mayPass(d, left()) {
-		return err
+// needOf returns what a denied call lacks.
+func (s *Decider) needOf(q *ratelimit.Request, d *api.HoldDecision) *waiting.Need {
+	need := &waiting.Need{
+		Limit: waiting.Limit{Name: d.Policy, Inline: s.inlineKey(q)},
+		Rule:  d.Binding, Unit: d.Unit, Amount: d.Decision.Tokens, MayEndAnyMoment: mayEndAnyMoment(d),
 	}
-	line := waiting.Line{Tenant: q.Tenant, Agent: strings.Clone(s.Spelling(q.Tenant, q.Agent))}
-	hasPaused := false
-	gone := s.node.Lines.Wait(ctx, line, q.Tokens, func(place waiting.Place) (time.Duration, bool) {
-		if hasPaused {
-			d, err = decide()
-			if err != nil || !mayPass(d, left()) {
-				return 0, false
-			}
-		}
-		hasPaused = true
-		switch {
-		case !place.First:
-			return left(), true // The call is woken when it becomes the first.
-		case d.Cause == wire.CauseRate:
-			return min(d.RetryAfter, left()), true
-		}
-		return min(d.RetryAfter, left(), holdPoll), true
-	})
-	return cmp.Or(err, gone)
+	if d.Binding != nil && d.Binding.Scope == ratelimit.ScopeSession {
+		need.Session = strings.Clone(q.Session)
+	}
+	return need
 }
 
-// mayPass reports whether a model call was denied for a cause that may end within the time left.
-func mayPass(d *api.HoldDecision, left time.Duration) bool {
-	if !d.Cause.Passing() || left <= 0 {
-		return false
+// inlineKey returns waiting.Limit.Inline for a request. All limits without a name have one key,
+// because each of them counts the calls of the others.
+func (s *Decider) inlineKey(q *ratelimit.Request) string {
+	if q.Inline.Capacity == 0 || !s.InlineAllowed(q.Tenant, q.Agent) {
+		return ""
 	}
-	return d.Cause != wire.CauseRate || d.RetryAfter <= left
+	return "/" + q.Inline.Name
 }

@@ -15,7 +15,7 @@ import (
 
 // assess updates the health of the node and informs the guard.
 func (e *Role) assess() {
-	s := e.Limiter.Node.Status()
+	s := e.State.Status()
 	now, grace := e.Now().Mono, e.Grace
 	problem := s.Problem
 	if err := e.searchErr.Load(); problem != nil && err != nil {
@@ -56,7 +56,7 @@ func (e *Role) IsCutOff() bool { return e.cutOff.Load() }
 
 // export registers the metrics that read the state of an edge node.
 func (e *Role) export() {
-	state := e.Limiter.Node
+	state := e.State
 	gauge := func(name, help string, labels prometheus.Labels, value func() float64) {
 		e.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}, value))
 	}

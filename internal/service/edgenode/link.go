@@ -128,7 +128,7 @@ func (e *Role) secretFor(to edge.Address) []byte {
 
 // RoundTrip implements http.RoundTripper: it sends a request to the home.
 func (e *Role) RoundTrip(r *http.Request) (*http.Response, error) {
-	home := e.Limiter.Node.Home()
+	home := e.State.Home()
 	if home == nil || e.cutOff.Load() {
 		if r.Body != nil {
 			_ = r.Body.Close() // it was only read from
@@ -158,7 +158,7 @@ func (e *Role) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-ticks.C:
-			e.Limiter.Node.Tick(e.Now())
+			e.State.Tick(e.Now())
 			e.assess()
 			round++
 			if round%10 == 0 {
@@ -168,14 +168,14 @@ func (e *Role) Run(ctx context.Context) error {
 		case <-reports.C:
 		case <-e.kick:
 		}
-		for _, c := range e.Limiter.Node.Due(e.Now()) {
+		for _, c := range e.State.Due(e.Now()) {
 			calls.Go(func() { e.call(ctx, c) })
 		}
 	}
 }
 
 func (e *Role) call(ctx context.Context, c *edge.Call) {
-	state, result := e.Limiter.Node, "ok"
+	state, result := e.State, "ok"
 	if a, err := e.send(ctx, c); err != nil {
 		state.Failed(e.Now(), c, err)
 		result = "failed"
@@ -225,7 +225,7 @@ func (e *Role) Settle(ctx context.Context, patient bool) error {
 		e.mu.Lock()
 		ended := e.ended
 		e.mu.Unlock()
-		switch s := e.Limiter.Node.Status(); {
+		switch s := e.State.Status(); {
 		case s.Settled >= began:
 			return nil
 		case s.Problem == nil:
@@ -236,7 +236,7 @@ func (e *Role) Settle(ctx context.Context, patient bool) error {
 		select {
 		case <-ended:
 		case <-ctx.Done():
-			return cmp.Or(e.Limiter.Node.Status().Problem, ctx.Err())
+			return cmp.Or(e.State.Status().Problem, ctx.Err())
 		}
 	}
 }
@@ -249,7 +249,7 @@ func (e *Role) sync(ctx context.Context) {
 
 // LastReport sends what the node has admitted, after the listeners have stopped.
 func (e *Role) LastReport(ctx context.Context) error {
-	if !e.Limiter.Node.Unreported() || e.Group.Err() != nil {
+	if !e.State.Unreported() || e.Group.Err() != nil {
 		return nil
 	}
 	// The listeners may have used up the time of the drain.

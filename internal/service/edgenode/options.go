@@ -10,17 +10,17 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/cluster/edge"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/net/listener"
 	"github.com/openclaw/clawd/internal/net/network"
 	"github.com/openclaw/clawd/internal/platform/task"
-	"github.com/openclaw/clawd/internal/service/decide"
 )
 
 // Options are what the role uses of its node. node.Options describes the settings.
 type Options struct {
-	Limiter decide.Edge
+	State *edge.Node
 
 	Name, Cluster         string
 	DataDir               string // absolute; only the owner secret is read from it

@@ -25,7 +25,7 @@ func (e *Role) Search(ctx context.Context) error {
 	var lines report.LogLimiter
 	hasFound := false // from then on, outdated nodes do not end this one
 	for wait := e.JoinInterval; ctx.Err() == nil; task.Sleep(ctx, wait-rand.N(wait/4+1)) {
-		if e.Limiter.Node.Status().Problem == nil {
+		if e.State.Status().Problem == nil {
 			wait = e.JoinInterval
 			continue
 		}
@@ -38,7 +38,7 @@ func (e *Role) Search(ctx context.Context) error {
 		e.searchErr.Store(&err)
 		if err != nil {
 			lines.Log(e.Log, slog.LevelInfo, e.SystemTime(), "no full node found yet; still trying", "reason", report.OneLine(err))
-		} else if !e.Limiter.Node.Learn(e.Now(), found) && e.cutOff.Load() {
+		} else if !e.State.Learn(e.Now(), found) && e.cutOff.Load() {
 			return errClusterReplaced
 		}
 		task.Signal(e.kick)
