@@ -13,9 +13,8 @@ var ErrBadID = errors.New("crdt: an id is 16 hexadecimal digits")
 // same across restarts, and breaks ties between writers of a register.
 type NodeID uint64
 
-// Origin identifies one run, which is one start of one process, and owns counter rows. It is never
-// used again: if a restarted process continued old rows after the end of its log was lost, its
-// counters would go back.
+// Origin identifies one run and owns counter rows. It is never used again: if a restarted process
+// continued old rows after the end of its log was lost, its counters would go back.
 type Origin uint64
 
 // String returns the id as 16 hexadecimal digits.

@@ -10,9 +10,9 @@ import (
 // member counts as having nothing until its next acknowledgement, which delays collection and has
 // no other effect.
 //
-// An acknowledgement is the version vector on a member's disk: for each run, which is one process
-// of a node, the sequence number (seq) up to which the member has stored all its changes.
-// Collection deletes the rows that all members have acknowledged.
+// An acknowledgement is the version vector on a member's disk: for each run, the seq up to which
+// the member has stored all its changes. Collection deletes the rows that all members have
+// acknowledged.
 type Acks struct {
 	of map[crdt.NodeID]ack
 }

@@ -13,9 +13,6 @@ import (
 // package replication runs it. One node hashes the records of a range of keys into sums, and sends
 // a Comparison. The peer computes the same sums, and answers with its records of the sums that
 // differ. If one record of 800 differs and there are 100 sums, about eight records travel.
-//
-// A register is a value of which the last write wins. A cell has the rows of one key and their
-// total, and a row is what one run, which is one process of a node, has consumed under that key.
 
 // MaxCompared is the maximum number of keys in one step of a comparison.
 const MaxCompared = 16384

@@ -1,10 +1,8 @@
 // Package antientropy is the sync protocol between replicas without the network: the messages, and
 // the rules by which a replica accepts a page.
 //
-// Every run (one start of one process, see crdt.Origin) numbers its changes. The version vector of
-// a replica has for each run the sequence number up to which the replica knows all changes; it
-// requests the others from its peers. A page is one message with changes of one run, and a session
-// is a series of pages for one range of sequence numbers.
+// A replica requests from its peers the changes that its version vector does not cover. See
+// docs/internals/glossary.md for the terms.
 //
 // The invariant is that a vector never passes a change that its replica lacks. Suppose that B has
 // A's changes up to 10, the page with 11 to 20 is lost, and the page with 21 to 30 arrives. If B

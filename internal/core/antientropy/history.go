@@ -8,10 +8,9 @@ import (
 
 // History is what a store has of each run. A node that was away sends it before it pulls.
 //
-// A run is one process of a node, and numbers its changes with seqs. A node deletes, or collects,
-// old rows of a run, and then cannot send them any more. Its receipt for that run has the greatest
-// seq that it has dropped. From two histories, a node can thus tell whether it lacks changes that
-// no pull can bring, and must rebuild its store.
+// A node collects old rows of a run, and then cannot send them any more. Its receipt for that run
+// has the greatest seq that it has dropped. From two histories, a node can thus tell whether it
+// lacks changes that no pull can bring, and must rebuild its store.
 type History struct {
 	From     crdt.NodeID
 	Restored bool // the store comes from a backup, so no peer has waited for it

@@ -13,17 +13,6 @@ import (
 // changes asks for them with a Pull. Suppose that B has the changes of a run of A up to seq 10, and
 // a push begins after seq 15. B reports a GapError and pulls the changes after 10. If it moved its
 // vector to the end of the push, it would never ask for 11 to 15.
-//
-// The file uses these terms:
-//
-//   - A run is one process of a node, and its origin identifies it. A seq is the number of one of
-//     its changes.
-//   - A version vector has, for each run, the seq up to which a node has all changes.
-//   - An entry is a register, of which the last write wins, or a row, which is what one run has
-//     counted under one key. The Birth of a row is the seq at which it began.
-//   - A run is sealed when a newer run of its node exists, or when the node has left or was
-//     forgotten. Once every member has all of a sealed run, the nodes collect it: they delete its
-//     rows, and keep only the totals.
 
 // Limits of one message. A message that exceeds them is rejected, so that its length bounds the
 // memory that it can take.

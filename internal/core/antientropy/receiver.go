@@ -7,10 +7,6 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// A run is one process of a node, and numbers its changes. A replica's vector of a run says up to
-// which change it has them all. A page is one message with changes of a run, and a session is the
-// series of pages from one scan of the sender. A row is one run's entry in a replicated counter.
-//
 // FromSeq is the number after which a page's session begins, and AfterSeq the number after which
 // the page itself begins, so they are equal in the first page. The last page is Complete, and its
 // Upto and Stable are the new vector.

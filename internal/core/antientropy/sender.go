@@ -5,10 +5,8 @@ import "github.com/openclaw/clawd/crdt"
 // Pager cuts the changes of one run into the pages of one session. The changes must come from one
 // consistent view, in ascending order of their seqs.
 //
-// A run is one process of a node, and a seq is the number of one of its changes. A page is one
-// message, and a session is the series of pages for one range of seqs. Each page names the last seq
-// of the page before it, so that the receiver notices a lost one. Only the last page is complete,
-// and tells the receiver that it has the whole range.
+// Each page names the last seq of the page before it, so that the receiver notices a lost one. The
+// complete page tells the receiver that it has the whole range.
 type Pager struct {
 	// Head has the common fields of all pages.
 	Head Page

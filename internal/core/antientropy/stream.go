@@ -15,8 +15,8 @@ import (
 // entries follow, and the checksum is that of the whole page.
 const shortPageVersion = 0x13
 
-// headNumbers are the seven numbers of an encoded page before its entries. A page is one message
-// with changes of one run, which is one process of a node. Page.Append encodes it like this:
+// headNumbers are the seven numbers of an encoded page before its entries. Page.Append encodes it
+// like this:
 //
 //	version, cluster, node | clock | run | session | 5 varints | entries | checksum
 //

@@ -16,8 +16,7 @@ import (
 // So each bucket must find the refill of that minute, too. That includes the buckets of agents
 // that A has never seen, and buckets whose rate was raised while A was down.
 //
-// A row is the replicated record of what one process of a node has consumed under a key. The node
-// is catching up from Begin until End, while it fetches the rows that it has missed.
+// The node is catching up from Begin until End, while it fetches the rows that it has missed.
 
 // Absence is the time between the end of the previous process and the start of this one.
 type Absence struct {

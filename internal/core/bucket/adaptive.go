@@ -10,8 +10,7 @@ import (
 )
 
 // This file connects decisions to package refill, for policies with an adaptive rate or a pool. An
-// adaptive rate follows a forecast of the agent's demand. A pool is the capacity of a downstream
-// service that several agents share.
+// adaptive rate follows a forecast of the agent's demand.
 //
 // A call with a pool must fit both the agent's own bucket and the pool. Suppose that the agent's
 // bucket has 100 tokens, and the pool has 20 for the agent. A call for 30 is denied with the pool
@@ -22,8 +21,7 @@ import (
 // caller holds the lock of the bucket throughout.
 //
 // decideAdaptive decides for an agent with a single limit. With several limits, a call has a debit
-// for each, which is the amount that it takes from that limit. drawPools then draws for all debits
-// or for none, and askPools only checks them.
+// for each. drawPools then draws for all debits or for none, and askPools only checks them.
 //
 // The file relies on these functions:
 //

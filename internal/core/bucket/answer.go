@@ -16,20 +16,17 @@ import (
 // a verdict. The decision describes one limit, and lists the states of all if there are several.
 //
 // If the request is allowed, that limit is the one with the smallest fraction left. With 50 of 100
-// tokens left of a rate, and 1,000 of 10,000 of a budget, it is the budget. A shadow limit, which
-// only reports what it would deny, and an idle limit, which is for other models, do not compete for
-// that.
+// tokens left of a rate, and 1,000 of 10,000 of a budget, it is the budget. A shadow limit and an
+// idle limit, which is for other models, do not compete for that.
 //
 // These fields of a debit say what kind of limit it has:
 //
 //   - rule is nil for an agent's own bucket that limits nothing, and only counts the agent's total.
 //   - c is the cell with the limit's bucket. It is nil for a limit on the number of open holds.
-//   - period is set for a budget, which is an amount for each period. A prepaid budget is a balance
-//     that no new period renews.
+//   - period is set for a budget.
 //   - c.policy.CountsOnly means that the bucket has no level. That is so for a budget, whose
 //     remainder follows from its total, and for a strict limit.
-//   - rights is set if this node cannot admit the amount from its rights, which are the tokens of a
-//     strict limit that it may spend without asking another node.
+//   - rights is set if this node cannot admit the amount from its rights.
 //
 // The verdict is fits or denied, or one of three that let a request pass beyond the limit: flagged
 // (as debt), throttled (within a slower rate) and shadowed (by a shadow limit).
@@ -83,9 +80,9 @@ func (t *Table) answer(debits []debit, now crdt.Instant, q *ratelimit.Request, d
 	}
 }
 
-// cause returns why a debit is denied. fullPool is a pool, the shared capacity of a downstream
-// service, that denies what the limit itself allows. A closed rule has the size 0, and denies every
-// call. A lack of rights is a cause of its own only under a budget.
+// cause returns why a debit is denied. fullPool is a pool that denies what the limit itself allows.
+// A closed rule has the size 0, and denies every call. A lack of rights is a cause of its own only
+// under a budget.
 func (d *debit) cause() ratelimit.Cause {
 	switch {
 	case d.fullPool != nil:

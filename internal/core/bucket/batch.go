@@ -9,16 +9,13 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A debit is the amount that a request takes from one of its limits.
-//
 // An atomic batch allows all of its requests or takes nothing. Several of them may meet the same
 // bucket, so the batch adds up their debits for each bucket before it checks any. Suppose that two
 // requests of 60 tokens share a team's limit that has 100 left. Each would pass alone, but the
 // batch checks one debit of 120, and is denied.
 //
 // The batch holds the locks of all its buckets from the first check to the last debit, so no other
-// call can take tokens in between. A bucket is kept in a cell, and a shard is a set of cells with
-// one lock.
+// call can take tokens in between.
 
 // BatchOutcome answers several requests at once.
 type BatchOutcome struct {
@@ -82,10 +79,9 @@ func (t *Table) ConsumeBatch(
 		}
 	}
 	for i := range qs {
-		// A pool is the capacity of a downstream service, and may let a request wait for tokens of
-		// other nodes. A caller that collects effects would then undo the other requests, and
-		// repeat the whole batch. That undo restores only their buckets, so their pools would pay
-		// twice. The pool must therefore decide at once.
+		// A pool may let a request wait for tokens of other nodes. A caller that collects effects
+		// would then undo the other requests, and repeat the whole batch. That undo restores only
+		// their buckets, so their pools would pay twice. The pool must therefore decide at once.
 		if effects != nil && len(qs) > 1 {
 			qs[i].NoPoolWaits = true
 		}

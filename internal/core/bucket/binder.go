@@ -14,11 +14,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A cell is the state of one key in memory.
-//
-// A change of the policies must not visit a million cells. So each cell remembers the generation
-// of the policies in which it has looked up its limit, and looks it up again when it is next used.
-// That is called binding the cell.
+// A change of the policies must not visit a million cells. So each cell remembers the generation of
+// the policies in which it has looked up its limit, and looks it up again when it is next used.
 //
 // A late binding must give the same level as an immediate one. Suppose that a bucket of 1,000 is
 // empty at second 0 and refills 1 token a second. Its rate rises to 10 at second 20, and its next
@@ -26,15 +23,8 @@ import (
 // tokens. As of second 30, it would have only 30. Only the time of the latest change is known, so
 // this is exact if the policies have changed once since the cell was used.
 //
-// The file uses these terms:
-//
-//   - Under a strict limit, a node spends only its rights, which are its part of the tokens.
-//     c.strict() is the account of these rights, and the shares say which part each node has. Under
-//     an eventual limit, each node has a bucket for the whole limit.
-//   - A budget is an amount for a period, and its account has the kind Periodic. The account of a
-//     rate limit has the kind Refilling.
-//   - A top-up is an amount that was added to a budget. A waiver turns enforcement off for a time.
-//   - A node is catching up from its restart until it has fetched what it has missed.
+// c.strict() is the account of a strict limit. That account has the kind Periodic for a budget, and
+// Refilling for a rate limit.
 
 // binder gives one cell the limit that the present policies, shares and resets define. Each of
 // these is replaced as a whole, and a cell follows when it is used next. The caller has locked the

@@ -5,17 +5,15 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file measures budgets. A budget is an amount for one period, such as a month, and a prepaid
-// balance is a budget without an end. The bucket of a budget has no level. It only has the sum of
-// what all nodes have consumed in the period, so the remainder must be computed.
+// This file measures budgets. The bucket of a budget has no level. It only has the sum of what all
+// nodes have consumed in the period, so the remainder must be computed.
 //
 // Suppose that a budget has the size 1,000 and a top-up of 200, that A has consumed 300, and B 100.
 // measureBudget finds a size of 1,200, of which 800 are left. It stores both in the debit, which
 // describes what one request takes from one limit.
 //
-// Budget, Spent and SettledBudget read a budget without a request. A hold, which is a reservation
-// for a call that still runs, counts as consumed. The trend keeps earlier readings of the sum, from
-// which the consumption is forecast.
+// Budget, Spent and SettledBudget read a budget without a request. A hold counts as consumed. The
+// trend keeps earlier readings of the sum, from which the consumption is forecast.
 
 // measureBudget sets the size and the remainder of a budget, and returns the most that a call can
 // ever take of it. Both include the top-ups, and the rollover: what earlier periods have left

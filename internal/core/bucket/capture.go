@@ -7,31 +7,13 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// This file copies changed cells into the batch of a flush, which is called capturing them. A cell
-// is the state of one key in memory, and is dirty while it has changes that the disk lacks.
+// This file captures changed cells into the batch of a flush.
 //
 // A flush must contain all cells as of one instant, or a crash could keep a call's charge in one
 // bucket and lose it in another. But calls go on while the flush encodes its cells. The invariant
 // is that a dirty cell is captured before it changes again. Suppose that a bucket has 10 unwritten
 // tokens when flush 8 begins, and a call takes 5 more before captureShard has reached the cell. The
 // call first runs captureLocked itself. Flush 8 thus has the 10, and flush 9 has the 5.
-//
-// The file uses these terms:
-//
-//   - A row is what one run, which is one process of a node, has consumed and refunded under a key.
-//     The own row belongs to this process. A slot holds the row of another run.
-//   - A seq is the sequence number that a run gives to a change. The by-sequence index on disk
-//     leads from a run and a seq to the key, so that a peer can pull all rows after a seq.
-//   - A collected row is one that no member needs any more. Only the cell's total still contains
-//     it.
-//   - A full flush also writes the rows that peers have sent for buckets. Other flushes leave those
-//     rows waiting in memory; see deferred.go.
-//   - A mark is the amount up to which a bucket with the durability `reserve` may admit calls
-//     without waiting for the disk; see reserve.go.
-//   - An annex is a separate record with rows of ended runs, so that a change of the cell need not
-//     write them again; see record.go.
-//   - A cell is void if its agent or counter was deleted, and present if its bucket has been set
-//     up. A policy is CountsOnly if its bucket needs no level, as for budgets and strict limits.
 
 // capture is what one shard contributes to a flush: the state that its dirty cells had when the
 // flush began. It also has what Flusher.EndFlush and Flusher.RevertFlush need to complete or undo

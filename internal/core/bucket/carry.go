@@ -8,10 +8,6 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// Rights are the tokens of a strict limit that a node may spend without asking another node. A
-// reserve mark is the stored amount up to which a bucket may admit calls without waiting for the
-// disk.
-//
 // A node whose store is too old or damaged replaces it by the snapshot of a peer. That snapshot
 // has the peer's rights to strict limits, and not this node's. Suppose that A has spent 40 of its
 // 100 tokens of a budget, and given 30 to B. Only A's own record says that it has 30 left. So that

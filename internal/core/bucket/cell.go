@@ -13,24 +13,7 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file defines the cell, which is the state of one key in memory, and its accessors. Its
-// fields use these terms:
-//
-//   - A run, or origin, is one process of a node. A row is what one run has consumed and refunded
-//     under the key. The own row belongs to this process, and a slot holds the row of another run.
-//   - The total is the sum of all rows that the cell has ever had, plus the pending amounts. A
-//     collected row is deleted, and remains only in the total.
-//   - Pending amounts are what this process has consumed or refunded since it last updated its row.
-//     A flush does that when it captures the cell, which means that it copies the cell for the
-//     disk.
-//   - A seq is the sequence number of a run's change. Birth is the seq at which a row began to
-//     count from 0, which is called a generation of the row; see rows.go.
-//   - The by-seq index on disk lists the rows of each run in the order of their seqs.
-//   - A cell is dirty while it has changes that no flush has captured. If only rows of peers are
-//     new, the cell may be deferred: it waits for a full flush, which also writes the rows of other
-//     runs.
-//   - An annex is a further record on disk for the rows of ended runs, so that a change of the cell
-//     does not rewrite them.
+// This file defines the cell and its accessors.
 //
 // The invariant is that the total counts each amount once. This process adds an amount to the total
 // when it becomes pending, and not again when it enters the own row.

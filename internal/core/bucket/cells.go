@@ -13,17 +13,16 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// This file finds and keeps the cells in memory. A cell is the state of one key: a bucket or a
-// counter. The cells are divided into shards, each with its own lock. The owner of a key, which is
-// its tenant and agent, selects the shard, so one lock covers all buckets of an agent. A group is
-// all agents that share the limits of one policy, and the buckets of groups have separate shards.
+// This file finds and keeps the cells in memory. The cells are divided into shards, each with its
+// own lock. The owner of a key, which is its tenant and agent, selects the shard, so one lock
+// covers all buckets of an agent. A group is all agents that share the limits of one policy, and
+// the buckets of groups have separate shards.
 //
 // A cell is clean if the store has all of its state. A dirty cell waits for the next flush. In a
 // deferred cell, only the rows of peers are new, and they wait for a full flush; see deferred.go.
 //
-// A row is the replicated record of what one run, which is one process of a node, has consumed
-// under a key. A cell is active if it has a row, or consumption that will become one. A cell is
-// void if its agent or counter was deleted, or if the collector has forgotten its key.
+// A cell is active if it has a row, or consumption that will become one. A cell is void if its
+// agent or counter was deleted, or if the collector has forgotten its key.
 
 // Cells keeps the cells in memory, in shards, and knows which of them the store lacks. It computes
 // no limit. A cell that is not clean is in a list of its shard, and stays in memory.
@@ -86,8 +85,8 @@ func (cs *Cells) groupIndex(hash uint64) int {
 // removeLocked removes a cell to which neither a dirty list nor a flush refers.
 func (cs *Cells) removeLocked(sh *shard, c *cell) {
 	_, hash := cs.locate(c.appendKey(nil))
-	// An inline limit is one that a caller sends with its request. Each has its own bucket, and a
-	// new one must find the agent's others. The filter tells it to look for them on the disk.
+	// Each inline limit has its own bucket, and a new one must find the agent's others. The filter
+	// tells it to look for them on the disk.
 	if !c.void && c.policy != nil && c.policy.Inline {
 		cs.inlineOnDisk.add(hash)
 	}

@@ -13,9 +13,8 @@ import (
 )
 
 // This file deletes what a node no longer needs, because the store would otherwise grow with every
-// restart, session and period. A cell is the state of one key. It has a total, and a row for each
-// run, which is one process of a node, that has consumed under the key. Package replication walks
-// over all stored cells again and again, and deletes in two steps:
+// restart, session and period. Package replication walks over all stored cells again and again, and
+// deletes in two steps:
 //
 //  1. DropRows deletes the rows that no member needs any more. The caller decides which those are.
 //     The total keeps their amounts.
@@ -140,8 +139,8 @@ func (cl *Collector) Forget(now crdt.Instant, kind crdt.Kind, key string) error 
 const cellOverhead = 80
 
 // forgetLocked deletes a cell whose total is not needed, by marking it void for the next flush. The
-// cell stays if it has rows, unflushed changes or a reserve mark, which is a stored amount up to
-// which it may admit calls without waiting for the disk. A bucket must also be forgettable.
+// cell stays if it has rows, unflushed changes or a reserve mark. A bucket must also be
+// forgettable.
 func (cl *Collector) forgetLocked(sh *shard, c *cell, k *crdt.LimitKey, now crdt.Instant) bool {
 	hasRows := c.hasOwn() || slices.ContainsFunc(c.slots(), func(s slot) bool { return !s.collected })
 	if hasRows || c.dirty != clean || c.marks() != (reserveMarks{}) {
@@ -171,8 +170,7 @@ func (cl *Collector) forgetsIdle(k *crdt.BucketKey) bool {
 //   - A strict limit of concurrency stays if this node has given or received rights, because only
 //     the cell records those transfers.
 //   - Another strict limit refills. It may go if this node has no account of rights to it, or a
-//     full one, because a new account never opens with more than that. Rights are the tokens that a
-//     node may spend without asking another node.
+//     full one, because a new account never opens with more than that.
 //   - Any other bucket with CountsOnly limits nothing, so its deletion gives no tokens back.
 //   - A bucket with a level may go when it is full.
 func (cl *Collector) forgettable(c *cell, k *crdt.LimitKey, now crdt.Instant) bool {

@@ -7,22 +7,21 @@ import (
 )
 
 // This file has the entry point of a decision. Consume first checks whether an operator has stopped
-// the agent, and whether the agent may use the model. It then locks the shard, which is the part of
-// the table with the agent's buckets, and decides by the plan, which lists the agent's limits:
+// the agent, and whether the agent may use the model. It then locks the agent's shard, and decides
+// by the agent's plan:
 //
 //   - decideSingleLocked handles the usual agent, whose only limit is its own bucket.
 //   - allowStrictLocked is the fast path for an agent whose only limit is strict.
 //   - decidePlanLocked handles all other cases; see limits.go.
 //
 // A decision does not wait for the disk or for other nodes while it holds the lock. It returns that
-// wait in the Outcome. countLocked adds the admitted tokens to the cell, which is the state of the
-// bucket's key, and the next flush stores them and sends them to the peers.
+// wait in the Outcome. countLocked adds the admitted tokens to the cell, and the next flush stores
+// them and sends them to the peers.
 //
-// A strict limit is divided among the nodes, and each spends only its part. An inline limit is one
-// that a caller sends with its request, and has a bucket of its own. A limit is waived while an
-// operator has turned its enforcement off; decidePlanLocked handles that case, even for a single
-// limit. A policy is Limited if its bucket belongs to one limit of a plan, and is not the agent's
-// own.
+// A strict limit is divided among the nodes, and each spends only its part. An inline limit has a
+// bucket of its own. A limit is waived while an operator has turned its enforcement off;
+// decidePlanLocked handles that case, even for a single limit. A policy is Limited if its bucket
+// belongs to one limit of a plan, and is not the agent's own.
 
 // mode says how a request is evaluated, beside what it asks for. A decision uses only admitted. The
 // other flags are for reports that take nothing; see standing.go.
@@ -95,15 +94,14 @@ func (t *Table) decideSingleLocked(
 	if n > limit.Capacity {
 		return &LimitError{Rule: c.policy.Plan.Rules[0]}
 	}
-	// With the durability `reserve`, the disk has a mark, which is an upper bound of what this
-	// process has consumed, and a call may pass only within it. If the mark is too low, coverLocked
-	// asks for a higher one, and the caller repeats the call after that flush. A call that the
-	// bucket denies needs no mark.
+	// With the durability `reserve`, the disk has a reserve mark, and a call may pass only within
+	// it. If the mark is too low, coverLocked asks for a higher one, and the caller repeats the
+	// call after that flush. A call that the bucket denies needs no mark.
 	if limit.Durability == ratelimit.Reserve && c.bucket.Level(now.Mono, limit, view) >= n && !t.coverLocked(sh, c, n, out) {
 		return nil
 	}
-	// An adaptive policy has a planned rate, or draws on a pool that several agents share. Both
-	// branches take n from the bucket only if they allow the call.
+	// An adaptive policy has a planned rate, or draws on a pool. Both branches take n from the
+	// bucket only if they allow the call.
 	if c.policy.Adaptive {
 		t.decideAdaptive(c, now, q, out)
 	} else {

@@ -10,10 +10,9 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file lets features keep replicated sums that have no limit. A counter is a cell, which is
-// the state of one key, and is flushed and replicated like a bucket. Each run, which is one process
-// of a node, adds only to its own row, and the total is the sum of all rows. If A adds 3 and B adds
-// 4 at the same time, both have 7 when the rows have arrived.
+// This file lets features keep replicated sums that have no limit. A counter is a cell, and is
+// flushed and replicated like a bucket. Each run adds only to its own row, and the total is the sum
+// of all rows. If A adds 3 and B adds 4 at the same time, both have 7 when the rows have arrived.
 //
 // To collect a row is to delete it, and to keep its amount only in the total. This package does not
 // know when a counter as a whole may go, so each feature describes that in a CounterOwner.

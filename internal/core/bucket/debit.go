@@ -9,9 +9,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file checks and takes debits. A debit is the amount that one request takes from one of its
-// limits. checkLimitLocked compares a debit with what its limit has left, and sets one of these
-// verdicts:
+// This file checks and takes debits. checkLimitLocked compares the debit with what its limit has
+// left, and sets one of these verdicts:
 //
 //   - fits: the limit has the amount.
 //   - denied: the limit lacks the amount, and the request fails.
@@ -27,10 +26,8 @@ import (
 // and passes one debit for each bucket, so a verdict is still true when its debit is taken. takeAll
 // does everything that can refuse or postpone the request before its last loop, which cannot fail.
 //
-// A limit is a rate, whose bucket refills, a budget, which is an amount for one period, or a limit
-// of concurrency, which counts open holds. A hold is a reservation for a call that still runs. Each
-// of the three can be strict: a node then spends only its rights, which are the tokens that it may
-// use without asking another node; see strict.go.
+// A limit is a rate, whose bucket refills, a budget, or a limit of concurrency, which counts open
+// holds. Each of the three can be strict: a node then spends only its rights; see strict.go.
 
 // checkLimitLocked sets the verdict of a debit, and takes nothing. It returns a *LimitError if the
 // limit would deny an amount that it can never allow. Its caller, checkLocked, lets a denied debit
@@ -175,9 +172,9 @@ func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, 
 	if out.Again {
 		return nil
 	}
-	// A pool is a capacity that several agents share. It may deny what their buckets allow.
-	// drawPools is the first step that takes tokens, and the last that can refuse. If a pool denies
-	// or postpones a debit, drawPools returns what it has drawn for the earlier ones.
+	// A pool may deny what the buckets of its agents allow. drawPools is the first step that takes
+	// tokens, and the last that can refuse. If a pool denies or postpones a debit, drawPools
+	// returns what it has drawn for the earlier ones.
 	if denier = drawPools(debits, now, q, t.View(), out); denier != nil || out.Again {
 		return denier
 	}

@@ -25,18 +25,6 @@ import (
 //
 // Everything else makes the next flush a full one: registers, counters, usage, sealed runs,
 // repairs, and collection, which depends on the stable times on disk.
-//
-// The file uses these terms:
-//
-//   - A run is one process of a node, and numbers its changes with seqs. A node's vector of a run
-//     is the seq up to which it has all those changes.
-//   - A row is the replicated record of what one run has consumed under a key.
-//   - A pull asks a peer for the changes that a node lacks.
-//   - A register is a replicated value of which the last write wins.
-//   - A cell has all rows of one key, each in a slot. It is clean if no flush needs to write it,
-//     deferred if only a full flush does, and otherwise dirty: the next flush writes it.
-//   - To collect a row is to delete it, and to keep its amount only in the total. The stable time
-//     of its run says when that is safe, unless the run is sealed, which means that it has ended.
 
 // waitingRows is what the rows of peers have changed in a bucket since the last full flush.
 type waitingRows struct {

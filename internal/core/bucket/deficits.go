@@ -8,9 +8,6 @@ import (
 	"github.com/openclaw/clawd/internal/core/escrow"
 )
 
-// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
-// that to the used amount. The rows are the replicated counters of what each node has consumed.
-//
 // A bucket refills while a hold is open, so that a long call does not delay the next one. Tokens
 // that the refill has replaced must not return a second time: an agent could otherwise save up
 // holds, and get a full bucket with each one that it cancels.
@@ -35,16 +32,6 @@ import (
 //
 // A sliding window needs no such history, because its log of calls says whether the tokens of a
 // hold have returned. It uses the type deficits only for the overflow.
-//
-// The file uses these terms:
-//
-//   - Under a strict limit, a node spends rights, which are the tokens that it may use without
-//     asking another node. A Refilling limit keeps them in a token bucket, and a Periodic one is a
-//     budget.
-//   - A policy is CountsOnly if its cell keeps no level. That is so for a budget, for a limit of
-//     concurrency, for a bucket that limits nothing, and for a strict limit, whose level is the
-//     rights.
-//   - The rest of a hold is the amount that its call has not used.
 
 // deficits is the history that finds the smallest deficit of a bucket since any instant. It is
 // only in memory.

@@ -7,13 +7,10 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A cell is the state of one key in memory. A flush writes the changed cells, which are called
-// dirty, to the store. To bind a cell is to look up its limit in the present policies.
-//
 // A flush has the cells as of the instant at which it began, but copies them later, while calls go
-// on. So a cell that the flush has yet to copy is captured, which means copied for that flush,
-// before it changes; flush.go has an example. Code that changes a cell must therefore get it from
-// the functions of this file, which capture it first. shard.find is only for reading.
+// on. So a cell that the flush has yet to copy is captured before it changes; flush.go has an
+// example. Code that changes a cell must therefore get it from the functions of this file, which
+// capture it first. shard.find is only for reading.
 
 // editor moves cells between memory and the store: it loads and binds them, and captures them.
 type editor struct {

@@ -12,18 +12,14 @@ import (
 )
 
 // This file changes buckets without a decision: Charge records usage that has already happened, and
-// Refund gives tokens back. An effect is the amount that a call has taken from one bucket, together
-// with the key of that bucket. Apply and Revert repeat or undo a list of effects.
+// Refund gives tokens back. Apply and Revert repeat or undo a list of effects.
 //
-// A change has two sides. Book changes this node's row, which is the replicated record of what it
-// has consumed. SpendRights changes its rights, which are the tokens of a strict limit that it may
-// spend without asking another node. A debit is the amount that a request takes from one of its
-// limits.
+// A change has two sides. Book changes this node's row. SpendRights changes its rights.
 //
 // Suppose that a bucket has 20 tokens, and a caller charges 50. No limit denies that, and the
 // bucket goes into a debt of 30.
 //
-// The policy of a cell, which is the state of one key in memory, says what kind of bucket it has:
+// The policy of a cell says what kind of bucket it has:
 //
 //   - CountsOnly: the bucket has no level. That applies to budgets and strict limits, where the
 //     totals or the rights decide.
@@ -72,8 +68,7 @@ func (t *Table) charge(tx commit.Tx, q *ratelimit.Request, spared func(*ratelimi
 // only from the limits of tokens and money for that model that are not among the buckets of the
 // hold. It fails only if the store does.
 //
-// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
-// that to the used amount. held has the keys of the buckets of the hold.
+// held has the keys of the buckets of the hold.
 func (t *Table) ChargeModel(tx commit.Tx, q *ratelimit.Request, held []string) (taken []ratelimit.Effect, err error) {
 	c, _ := t.Policies().Table(q.Tenant).Lookup(q.Agent)
 	for _, rule := range c.Plan.Rules {

@@ -7,9 +7,9 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// This file bounds the memory of the cells, each of which is the state of one key. Eviction removes
-// a cell only from memory, and its next use loads it from the store again. The cells are divided
-// into shards with separate locks, and a shard allocates them from its slab.
+// This file bounds the memory of the cells. Eviction removes a cell only from memory, and its next
+// use loads it from the store again. The cells are divided into shards with separate locks, and a
+// shard allocates them from its slab.
 //
 // The clock algorithm moves a position, the hand, around the slab, and removes the unused cells
 // that it passes. Each call continues where the last one has stopped.

@@ -10,9 +10,8 @@ import (
 )
 
 // This file tells an operator why an agent would be allowed or denied. Explain lists the agent's
-// buckets with their levels and their rows, and consumes nothing. A row is what one run, which is
-// one process of a node, has consumed of a bucket. Beside the bucket of its policy, an agent has a
-// bucket for each inline limit, which is a limit that its callers have sent with their requests.
+// buckets with their levels and their rows, and consumes nothing. Beside the bucket of its policy,
+// an agent has a bucket for each inline limit.
 //
 // A policy has several limits if one token bucket cannot express it, for example because it has a
 // budget or belongs to a team. Its plan lists these limits, and explainLimits evaluates them. Their
@@ -144,7 +143,7 @@ func (t *Table) explainBucket(now crdt.Instant, key string, tokens int64) (View,
 	resident := c != nil
 	if !resident {
 		var err error
-		// The cell, which is the state of the bucket, is not in memory, so read it from the disk.
+		// The cell is not in memory, so read it from the disk.
 		if c, err = t.binder.readLocked(sh, key, now); err != nil {
 			return View{}, err
 		}
@@ -170,8 +169,8 @@ func (t *Table) explainBucket(now crdt.Instant, key string, tokens int64) (View,
 	// The tokens are also allowed if the bucket is the agent's only limit (Single), and an operator
 	// has waived it, which turns its enforcement off.
 	b.Decision = c.bucket.Describe(now.Mono, c.policy, view, tokens, b.Level >= tokens || c.policy.Single && t.isSingleLimitWaived(k.Tenant, c))
-	// An agent with an adaptive rate may also draw from a pool, which is a capacity that several
-	// agents share. The pool may have less room than the bucket.
+	// An agent with an adaptive rate may also draw from a pool. The pool may have less room than
+	// the bucket.
 	if a := c.adaptive(); a != nil {
 		could, room, wait := a.Could(now.Mono, tokens, view)
 		b.Decision.Allowed = b.Decision.Allowed && could
@@ -222,7 +221,7 @@ func (t *Table) Overshoot(now crdt.Instant, tenant, agent string) (unseen, debt 
 
 // rowViews lists the rows of a cell. It leaves out the collected ones, which no node needs any more
 // and the next flush deletes. The total keeps their amounts, so it can exceed the sum of the listed
-// rows. This run's row includes what is pending, which means not written into the row yet.
+// rows. This run's row includes what is pending.
 func (t *Table) rowViews(c *cell, now crdt.Instant) []RowView {
 	var rows []RowView
 	view := func(o crdt.Origin, row *crdt.Row) RowView {

@@ -13,7 +13,7 @@ import (
 // A flush must contain the cells as of one instant, or a crash could keep a call's charge in one
 // bucket and lose it in another. But calls cannot wait while thousands of cells are encoded. So
 // BeginFlush stops them only to exchange the lists of dirty cells, and reserves a sequence number
-// (seq) for each cell. The cells are captured, which means copied into the batch, afterwards.
+// (seq) for each cell. The cells are captured afterwards.
 //
 // The invariant is that a cell is captured before it changes again. Suppose that a bucket has 10
 // unwritten tokens when flush 8 begins, and a call takes 5 more before the flusher has reached
@@ -26,21 +26,6 @@ import (
 //
 // Publish sends changed rows to the peers without a flush, while the disk accepts nothing. Their
 // cells stay dirty, so a later flush stores them.
-//
-// The file uses these terms:
-//
-//   - A cell is the state of one key in memory.
-//   - A shard is a group of cells with one lock.
-//   - A row is the replicated record of what one run, which is one process of a node, has consumed
-//     under a key.
-//   - The own row of a cell is the row of this process. It counts from 0 again when it begins a new
-//     generation, whose first seq is its Birth.
-//   - A cell is dirty if the next flush must write it. It is deferred if it has only new rows of
-//     peers, which wait in memory for a full flush; see deferred.go.
-//   - A reserve mark is a stored amount up to which the own row may grow without waiting for the
-//     disk. After a crash, the node charges the whole mark; see reserve.go.
-//   - A page is one message with rows, and a session is a series of pages for one range of seqs. A
-//     complete page tells the receiver that it has all changes up to the end of that range.
 
 // Flusher takes the changed cells for a flush, or their rows for peers. One flush runs at a time.
 type Flusher struct {
@@ -273,9 +258,9 @@ func (fl *Flusher) RevertFlush(c Changes, pushed bool) {
 
 // Publishing says which rows Publish takes.
 //
-// Only a complete page moves the receiver's version vector, which is the seq up to which it has all
-// changes. It must not pass a row that the receiver may lack. So a row that has left in an
-// incomplete page, or not at all, keeps the flag resend until a complete page has it.
+// Only a complete page moves the receiver's version vector. It must not pass a row that the
+// receiver may lack. So a row that has left in an incomplete page, or not at all, keeps the flag
+// resend until a complete page has it.
 type Publishing struct {
 	Stamp    Stamp
 	Unsent   *Changes // also send the rows of this flush, whose pages wait for its fsync; nil = none
@@ -426,7 +411,7 @@ func (fl *Flusher) revertShard(sh *shard, k *capture, pushed bool) {
 		m := d.cell.needMore()
 		m.slots = append(m.slots, d.slot)
 	}
-	// An annex is a separate record with the rows of ended runs. The next flush must write it.
+	// The next flush must write the annexes again.
 	for _, c := range k.annexed {
 		c.more.annexesStale = true
 	}

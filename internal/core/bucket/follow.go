@@ -16,15 +16,9 @@ import (
 // reported 5 that the gauge does not contain yet, and has admitted 3 more since that report. It
 // sets the bucket to 48 used. With 40, it would admit those 8 tokens again.
 //
-// The file uses these terms:
-//
-//   - A cell is the state of one bucket in memory. Its pendingConsumed is what it has admitted
-//     since the last report, and it is dirty until TakeAdmitted has visited it. It is void if it
-//     was deleted.
-//   - A limit is eventual if a decision needs only the use of its bucket, and no other node, pool
-//     or disk.
-//   - A budget is an amount for a period. Its cell has no level, but only a sum (CountsOnly).
-//   - An inline limit is one that the caller sends with its request.
+// Here, the pendingConsumed of a cell is what it has admitted since the last report, and the cell
+// is dirty until TakeAdmitted has visited it. A limit counts as eventual only if a decision needs
+// nothing but the use of its bucket: no other node, pool or disk.
 
 // Eventual returns the plan of a request, nil for an inline limit, and reports whether gauges
 // suffice to decide it. A limit that refills and has warnings needs more, because only a decision

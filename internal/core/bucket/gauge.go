@@ -8,9 +8,6 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// An eventual limit is one that each node enforces from the consumption that it has heard of. The
-// rows are the replicated counters of what each node has consumed.
-//
 // A gauge states how much of an eventual limit is used, without the rows behind it. This file
 // reads gauges from a table that has all rows, and follow.go applies them to a table that has
 // none.

@@ -15,10 +15,9 @@ import (
 )
 
 // A node that stops hands its parts of the running budgets to another node, and a running node
-// gives some away if it has more than its share. rights/handover.go has the protocol. A handover by
-// a running node is called a rebalancing. A handover has entitlements, which give a part of every
-// budget, and a balance for each budget of which the node has a record. This file makes the
-// balances from the allowances, which are this node's rights to each budget, and adds them at the
+// gives some away if it has more than its share. rights/handover.go has the protocol. A handover
+// has entitlements, which give a part of every budget, and a balance for each budget of which the
+// node has a record. This file makes the balances from this node's allowances, and adds them at the
 // recipient.
 //
 // The invariant is that an entitlement moves together with the balances of all its budgets, in one
@@ -33,15 +32,8 @@ import (
 // So each side works in two passes. The first loads all budgets and pins them in memory. If it
 // fails, no rights have moved. The second changes the pinned budgets.
 //
-// The file uses these terms:
-//
-//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
-//     c.strict() is the account with a budget's allowance, or nil. A record on disk that has an
-//     escrow.Owner contains such an account.
-//   - The shares say which part of each strict limit this node has.
-//   - A hold is a reservation for a running call. Its rest is what the call does not use.
-//   - A division gives each node a new part of what is left of the running budgets, by the
-//     consumption that the replicated rows show.
+// c.strict() is the account with a budget's allowance, or nil. A record on disk that has an
+// escrow.Owner contains such an account.
 
 // Handover moves all rights of this node when the members of the cluster change.
 type Handover struct {

@@ -13,9 +13,6 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A roster is a numbered list of the nodes that have equal parts of every strict limit. It is
-// agreed once no node uses an earlier one.
-//
 // When a new roster moves capacity of the refilling limits between nodes, the tokens move with it;
 // rights/release.go has the protocol. The node that loses capacity lists the buckets that were not
 // full, with their shortfalls, and the others take every unlisted bucket for full. They do so only
@@ -27,13 +24,7 @@ import (
 // buckets that are not full. If that fails, or A cannot charge a listed bucket, the new capacity
 // comes empty.
 //
-// The file uses these terms:
-//
-//   - A cell is the state of one key in memory. It is void if its agent was deleted, and present if
-//     its bucket has been set up. A stored checkpoint is Present if it has a level or rights.
-//   - Rights are the tokens of a strict limit that a node may spend without asking another node. An
-//     eventual limit is one that is not strict.
-//   - The shares are this node's parts of all strict limits under its rosters.
+// A stored checkpoint is Present if it has a level or rights.
 
 // refillsStrictly reports whether a cell is the bucket of a strict refilling limit. Its policy is
 // bound.

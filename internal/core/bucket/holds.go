@@ -12,9 +12,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A hold reserves tokens for a call whose cost is not known yet. For rates and budgets, opening a
-// hold is ordinary consumption; package hold has its later life, and deficits.go the return of its
-// unused tokens.
+// For rates and budgets, opening a hold is ordinary consumption; package hold has its later life,
+// and deficits.go the return of its unused tokens.
 //
 // A limit of concurrency has no consumption to add up, and counts the open holds that this node
 // knows instead. The count and the new hold must be under one commit.Tx. Otherwise, two calls
@@ -22,9 +21,7 @@ import (
 // before they have heard of each other's hold. Only a strict limit prevents it, by dividing the 6
 // places among the nodes.
 //
-// A place is the right to have one hold open. A lease is an open hold of a node that has no part in
-// that division. A shadow limit only reports what it would have denied. Sizes and amounts of a
-// limit of concurrency count ratelimit.Token for each hold.
+// Sizes and amounts of a limit of concurrency count ratelimit.Token for each hold.
 
 // OpenHolds counts the open holds, to which limits of concurrency apply. The table calls it only
 // while it has a commit.Tx. If group is set, name is the name of a policy whose agents share a

@@ -8,18 +8,18 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// An inline limit is one that a caller sends with its request. It is part of its bucket's key, so
-// an agent has one inline bucket for each limit that its callers ever sent. A caller must not get
-// a second quota by changing its limit. So each of these buckets also counts the consumption of
-// its siblings, which are the limits with the same name, or all limits without a name.
+// An inline limit is part of its bucket's key, so an agent has one inline bucket for each limit
+// that its callers ever sent. A caller must not get a second quota by changing its limit. So each
+// of these buckets also counts the consumption of its siblings, which are the limits with the same
+// name, or all limits without a name.
 //
 // Suppose that an agent has used 80 tokens of a limit of 100, and a new version of its program
 // sends a limit of 120. The new bucket begins with 40, and not with 120. From then on, a call
 // under either limit takes from both buckets.
 
 // inlineBase is the part of a cell key that all inline buckets of an agent share. That is the kind,
-// the tenant and the agent (the placement), a zero byte, and the epoch, which is the version of the
-// agent's last deletion. The limit's name, if it has one, and its numbers follow.
+// the owner, a zero byte, and the epoch, which is the version of the agent's last deletion. The
+// limit's name, if it has one, and its numbers follow.
 func inlineBase(key []byte) []byte {
 	n := len(placement(key)) + 1
 	// The epoch is a varint, whose last byte is the first one below 0x80.

@@ -8,10 +8,9 @@ import "sync"
 // An agent is added when a bucket leaves memory, and when the collection walk meets a bucket. Each
 // walk fills a new filter, so that forgotten agents do not saturate it.
 //
-// An inline limit is one that a caller sends with its request. Each has a bucket of its own, which
-// also counts the consumption of the agent's other inline buckets, its siblings. The filter may
-// name an agent wrongly, which only costs a scan. It must never miss one, or a caller would get a
-// full bucket by changing its limit.
+// Each inline limit has a bucket of its own, which also counts the consumption of the agent's other
+// inline buckets, its siblings. The filter may name an agent wrongly, which only costs a scan. It
+// must never miss one, or a caller would get a full bucket by changing its limit.
 type inlineFilter struct {
 	mu       sync.Mutex
 	complete *bloom // nil until the first walk has ended

@@ -27,18 +27,9 @@ import (
 //   - The row is an ordinary one, and B has collected it too early, because B has missed one of its
 //     changes. That is a fault. B adds all 55, and reports that a total may be too high.
 //
-// The file uses these terms:
-//
-//   - A run is one process of a node, and numbers its changes with seqs. A node's vector of a run
-//     is the seq up to which it has all those changes.
-//   - A row is the replicated record of what one run has consumed under a key.
-//   - To collect a row is to delete it, and to keep its amount only in the total of its key.
-//   - A generation of a row counts from 0, and its Birth is its first seq.
-//   - A row is short-lived if nodes collect it soon after its bucket has refilled, instead of after
-//     a day. Its agent keeps no lifetime total, so only the level matters; see rowlife.go.
-//   - A cell has all rows of one key, each in a slot, with their total and their bucket.
-//   - An inline limit is one that a caller sends with its request. It has a bucket of its own,
-//     which also counts what the agent consumes under its siblings; see inline.go.
+// A row is short-lived if nodes collect it soon after its bucket has refilled, instead of after a
+// day. Its agent keeps no lifetime total, so only the level matters; see rowlife.go. The bucket of
+// an inline limit also counts what the agent consumes under its siblings; see inline.go.
 
 // Source describes the run whose rows a page carries.
 type Source struct {
@@ -104,9 +95,8 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 			}
 			t.Cells.stats.merged.Add(1)
 		}
-		// An annex is a separate record with the rows of ended runs, and must be written again.
-		// Other rows of buckets may wait in memory for a later full flush, which is one that also
-		// writes the vectors. Any remaining row makes the next flush a full one, so that no row
+		// An annex that has the row must be written again. Other rows of buckets may wait in memory
+		// for a later full flush. Any remaining row makes the next flush a full one, so that no row
 		// reaches the disk before its vector; see deferred.go.
 		if have.annex != 0 {
 			c.more.annexesStale = true

@@ -6,14 +6,13 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file builds and inspects the keys of cells. A cell is the state of one key in memory. The
-// key of a bucket's cell has these parts, in this order: one byte for the kind, the tenant, a zero
-// byte, the agent, a zero byte, the epoch, and the limit unless it is the agent's own bucket.
+// This file builds and inspects the keys of cells. The key of a bucket's cell has these parts, in
+// this order: one byte for the kind, the tenant, a zero byte, the agent, a zero byte, the epoch,
+// and the limit unless it is the agent's own bucket.
 //
 // The epoch identifies the agent's last deletion. The part up to the end of the agent's name is
-// called the owner, and selects the shard, which is a group of cells with one lock. A group is all
-// agents that share the limits of one policy, and its keys have the policy's name in place of an
-// agent. An inline limit is one that a caller sends with its request.
+// called the owner, and selects the shard. A group is all agents that share the limits of one
+// policy, and its keys have the policy's name in place of an agent.
 
 // placement returns the owner in a key: all that precedes the second zero byte. All buckets of an
 // agent share one shard, so that its inline buckets can be counted under one lock.

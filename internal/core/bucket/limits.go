@@ -14,8 +14,7 @@ import (
 )
 
 // An agent can have several limits: its own, those of its session, and those that it shares with a
-// team. Its plan lists them as rules. A request makes one debit for each rule that applies, which
-// is the amount that it would take from that rule's bucket.
+// team. Its plan lists them as rules. A request makes one debit for each rule that applies.
 //
 // The invariant is that a request takes all of its debits, or none. Suppose that a call needs 30
 // tokens, and the agent's rate has 100 left, but its team's budget has only 20. If the debits were
@@ -24,19 +23,17 @@ import (
 // locks the agent's shard first, and then the shards of groups in ascending order, so that two
 // decisions cannot wait for each other.
 //
-// The file uses these terms:
+// These details matter below:
 //
 //   - The own bucket of an agent counts all that the agent consumes. It also enforces the agent's
 //     capacity, which is the rule for which Own is true. Other rules have buckets of their own.
 //   - A group is a set of agents, such as a team, that share the buckets of a policy. A session is
 //     a name that the caller sends, and that some limits count separately.
-//   - A hold reserves an amount for a call whose cost is not known yet. Request.Holds is above 0 if
-//     the call opens one. A limit of concurrency counts open holds, and has no bucket here.
+//   - Request.Holds is above 0 if the call opens a hold. A limit of concurrency counts open holds,
+//     and has no bucket here.
 //   - The mode allLimits also lists the limits that do not apply to the request, so that they can
 //     be shown.
 //   - A throttle is a rate at which calls still pass after a limit is exhausted.
-//   - An effect records what a request has taken from one bucket, so that it can be corrected
-//     later.
 
 // ErrSession reports that a limit counts each session separately, and the request names none.
 var ErrSession = errors.New("is required: a limit counts each session separately")

@@ -14,9 +14,8 @@ import (
 // Each node derives that amount from the rows and the top-ups of the ended periods. It is not
 // stored, so two nodes cannot grant it twice.
 //
-// A top-up is an amount that was added to a budget, and the allowance is what the period has
-// without top-ups. The rows are the replicated counters of consumption. Each period counts them in
-// a sum, which has its own key and its own cell, or state in memory.
+// Here, the allowance is what the period has without top-ups. Each period counts the rows in a sum,
+// which has its own key and its own cell.
 
 // followEndedPeriods gives a budget the unspent top-ups of the periods that an assignment has ended
 // early; see ratelimit.Shortened. With peeks, the buckets of those periods stay out of memory.

@@ -10,14 +10,12 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file lets a call wait for tokens that other nodes have of a pool. A pool is the capacity of
-// a downstream service that several agents share, and each node has a part of it. Without the wait,
-// a node would deny a burst that exceeds its own part, although the whole pool has room for it.
+// This file lets a call wait for tokens that other nodes have of a pool. Each node has only a part
+// of a pool. Without the wait, a node would deny a burst that exceeds its own part, although the
+// whole pool has room for it.
 //
-// A debit is what a call takes from one of its limits, so a call can have several. A transfer is
-// the exchange in which a node asks the others for tokens; see package refill. A ticket is the
-// claim of one waiting call on the result of a transfer. Suppose that a call needs 40 tokens at A,
-// which has 30, while B has plenty:
+// A call can have several debits. Suppose that a call needs 40 tokens at A, which has 30, while B
+// has plenty:
 //
 //  1. drawOf describes the debit to the pool. The pool returns a ticket instead of a decision.
 //  2. repeatAfter stores the ticket in the request, and tells the caller to repeat the call when the

@@ -7,17 +7,16 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// This file translates between a cell, which is the state of one key in memory, and its record in
-// the store. A node needs that to continue after a restart, and to load a cell that it has evicted.
-// readRecord fills a cell. A flush writes one with writeCheckpoint, writeStrict and writeAnnexes.
+// This file translates between a cell and its record in the store. A node needs that to continue
+// after a restart, and to load a cell that it has evicted. readRecord fills a cell. A flush writes
+// one with writeCheckpoint, writeStrict and writeAnnexes.
 //
 // A record has these parts:
 //
 //   - The total of all consumption and refunds.
-//   - The slots. Each has the row of one run: what one process of a node has consumed and refunded.
+//   - The slots. Each has the row of one run.
 //   - The checkpoint of a bucket. For an eventual limit, which each node enforces from the rows
-//     that it knows, that is the level and its time. For a strict limit, it is this node's rights:
-//     the tokens that the node may spend without asking another node.
+//     that it knows, that is the level and its time. For a strict limit, it is this node's rights.
 //
 // Suppose that A stores a level of 40 for an eventual limit of 100 that refills 1 token a second,
 // and loads the record 10 s later. The bucket continues at 50. Without the checkpoint, it would
@@ -31,8 +30,7 @@ import (
 // Under the ID of a peer, the number is the refill that the full bucket had forfeited when that
 // peer's last page of changes arrived. What the bucket has forfeited since then can pay for
 // consumption that the peer reports late. IDs that no node has serve as the names of further
-// fields. In loadMark, the mark is the amount up to which a bucket with the durability `reserve`
-// may admit calls without waiting for the disk; see reserve.go.
+// fields. In loadMark, it is the reserve mark; see reserve.go.
 //
 // A policy is CountsOnly if its bucket has no level, as for budgets and strict limits. A cell is
 // present if its bucket has been set up, and a checkpoint is Present if it has a level or rights.
@@ -132,8 +130,7 @@ func checkpointOf(k *storage.Checkpoint) ratelimit.Checkpoint {
 }
 
 // writeCheckpoint stores the level of an eventual limit in k. It leaves out the effect of the
-// peers' rows that wait for a full flush, which is the kind of flush that writes those rows; see
-// deferred.go.
+// peers' rows that wait for a full flush; see deferred.go.
 //
 // Suppose that such a row has lowered the level from 70 to 40. The record lacks the row, so it gets
 // the level 70. After a crash, the row arrives again, and the level is 40 again. From a stored
@@ -225,9 +222,9 @@ func (bn *binder) readStrict(c *cell, k *storage.Checkpoint, now crdt.Instant) b
 }
 
 // Each restart of a node leaves the row of an ended run in a cell, and every change of the cell
-// would write all those rows again. So they move into annexes, which are separate records; see
-// storage.MaxAnnexes. A cell gets its first annex at firstAnnex such rows, which the restarts of a
-// small cluster do not reach, and a further one at nextAnnex more.
+// would write all those rows again. So they move into annexes; see storage.MaxAnnexes. A cell gets
+// its first annex at firstAnnex such rows, which the restarts of a small cluster do not reach, and
+// a further one at nextAnnex more.
 const (
 	firstAnnex = 8
 	nextAnnex  = 3

@@ -8,9 +8,8 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A row is the replicated record of what one run, which is one process of a node, has consumed
-// under a key. A row sometimes begins a new generation, which counts from 0 again; see rows.go. The
-// own row belongs to this process. A capture takes the changes of a bucket into a flush.
+// A row sometimes begins a new generation; see rows.go. The own row belongs to this process. A
+// capture takes the changes of a bucket into a flush.
 //
 // A crash loses the consumption since the last flush, and an fsync for each call would be slow. A
 // bucket with the durability `reserve` instead stores a high-water mark some way ahead of its

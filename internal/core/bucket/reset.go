@@ -16,9 +16,7 @@ import (
 // to agree on an amount, rows from before the reset that arrive late count in the old sum, and the
 // two resets grant one budget of 1,000.
 //
-// A row is what one run, which is one process of a node, has consumed of a bucket. A cell is the
-// state of a bucket in memory. It has no level (CountsOnly) if it belongs to a budget, or to a
-// strict limit, whose tokens are divided among the nodes.
+// The cell of a budget or of a strict limit has no level (CountsOnly).
 
 // ResetLimits fills the buckets of an agent, and the limits that it shares with others. Rows and
 // lifetime totals stay. The caller must not confirm the reset before the returned wait is over.

@@ -8,9 +8,6 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A row is the replicated record of what one run, which is one process of a node, has consumed
-// under a key.
-//
 // To collect a row is to delete it, and to keep its amount only in the total of its key. A row
 // stays for Options.Idle, a day by default, after its last change, and until all members have it.
 //

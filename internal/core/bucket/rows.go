@@ -16,11 +16,11 @@ import (
 // begins a new generation of the row, with a higher birth and only the 5. Both B and C add a new
 // generation in full, and count 55.
 //
-// The invariant is that a run never continues a row that a peer may have deleted. A run, which is
-// one process of a node, announces a stable time that only grows. A row is Outdated once that time
-// is a whole row life, usually a day, past the row's last change. A peer deletes a row of a live
-// run only if it is outdated by a stable time that the peer has received. The writer tests the same
-// with the largest one that it has sent, so it finds the row outdated no later than any peer.
+// The invariant is that a run never continues a row that a peer may have deleted. A run announces a
+// stable time that only grows. A row is Outdated once that time is a whole row life, usually a day,
+// past the row's last change. A peer deletes a row of a live run only if it is outdated by a stable
+// time that the peer has received. The writer tests the same with the largest one that it has sent,
+// so it finds the row outdated no later than any peer.
 //
 // A new generation replaces the old row, so a peer that had only 30 of the 50 would never count the
 // other 20. The run therefore holds its stable time back, so that no row of the usual life becomes
@@ -34,8 +34,7 @@ import (
 // acknowledged the row's seq, because the new generation replaces the row. seq is the sequence
 // number of this change, and becomes the birth of a new generation.
 //
-// A reserve mark is the stored amount up to which the row may grow without waiting for the disk. It
-// counts from the start of the generation, so it moves with each new one.
+// A reserve mark counts from the start of the generation, so it moves with each new one.
 func (cs *Cells) writeOwnRow(k *capture, c *cell, seq uint64) {
 	consumed, refunded := c.pending()
 	if row := &c.own; !c.hasOwn() {

@@ -13,7 +13,7 @@ import (
 
 // This file bounds the sessions of an agent. Callers choose the names of sessions, so one agent
 // could otherwise create any number of buckets. admitSession refuses a new session beyond the
-// bounds. A row is the replicated record of what one process of a node has consumed of a bucket.
+// bounds.
 //
 // A limit with the scope session has a bucket for each session of an agent. Two numbers bound them
 // for each agent and limit: active sessions, whose buckets are not full, and sessions of the last

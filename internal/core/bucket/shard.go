@@ -7,10 +7,10 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// The cells of a node, each of which is the state of one key, are divided into shards with separate
-// locks, so that calls of different agents rarely wait for each other. All cells of one agent are
-// in one shard. A shard allocates its cells from a slab, and finds them through an index by hash.
-// Most cells of an agent have the same hash, so a lookup also compares the keys.
+// The cells of a node are divided into shards with separate locks, so that calls of different
+// agents rarely wait for each other. All cells of one agent are in one shard. A shard allocates its
+// cells from a slab, and finds them through an index by hash. Most cells of an agent have the same
+// hash, so a lookup also compares the keys.
 //
 // A cell is dirty if the next flush must write it, and deferred if only the rows of peers have
 // changed; see deferred.go. A void cell is deleted, and stays in the shard until a flush has erased

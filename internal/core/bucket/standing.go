@@ -10,13 +10,12 @@ import (
 
 // This file reports the standing of an agent: what its limits have left, and what they would decide
 // about a request. It runs the same checks as a decision, but takes nothing and asks no other node.
-// A debit is the amount that the request would take from one limit, with the result of its check.
 //
 // The flags of a mode say how the request is evaluated:
 //
 //   - admitted skips the quotas of the tenant.
 //   - allLimits includes the limits of open holds and of other models.
-//   - withPools also asks the pools, which are capacities that several agents share.
+//   - withPools also asks the pools.
 //   - withLocks shows which strict budgets are locked; see strictlocked.go.
 //   - reporting records the warnings that are due as given, because the caller reports them.
 

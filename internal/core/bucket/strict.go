@@ -11,10 +11,9 @@ import (
 )
 
 // An eventual limit decides by the replicated rows, which arrive late, so several nodes can admit
-// the same last tokens. A strict limit decides by rights instead: the tokens that this node may
-// spend without asking another one. The invariant is that a node admits a call only after it has
-// taken the call's tokens from its own rights. Package rights keeps the sum of all rights within
-// the limit.
+// the same last tokens. A strict limit decides by rights instead. The invariant is that a node
+// admits a call only after it has taken the call's tokens from its own rights. Package rights keeps
+// the sum of all rights within the limit.
 //
 // Suppose that A, B and C have 100 tokens each of a limit of 300, and a call at A needs 120.
 // checkStrict denies it for now, and prepares a transfer that asks B and C for tokens. The caller
@@ -23,26 +22,15 @@ import (
 //
 // The caller holds the bucket's lock from checkStrict until takeStrict, so no other call or peer
 // can take the rights in between. A charge that cannot be refused may still make the rights
-// negative, which is a debt; see adjustRights.
+// negative; see adjustRights.
 //
 // The node also books each call in its row, as for any other limit, so that all nodes can report
 // what the whole limit has left.
 //
-// The file uses these terms:
-//
-//   - A row is the replicated record of what one process of a node has consumed of a limit.
-//   - A debit is what one request takes from one limit.
-//   - An account has this node's rights to one limit. Its kind is Refilling for a rate, Periodic
-//     for a budget, and Concurrent for a limit on the number of open calls, whose rights are
-//     places.
-//   - A node is frozen while it does not know whether its disk was copied or restored. It then uses
-//     no rights.
-//   - An account is closed if this node has no part of the limit at present. It is unanswered if a
-//     node with a part did not answer the last transfer.
-//   - The credit of a request is what its transfers have brought beyond the room in this node's
-//     bucket. The givers have deducted it, but it is not in the account, so only that request can
-//     spend it.
-//   - A hold reserves an amount for a call that still runs, and returns the unused rest later.
+// An account is closed if this node has no part of the limit at present. It is unanswered if a node
+// with a part did not answer the last transfer. The credit of a request is what its transfers have
+// brought beyond the room in this node's bucket. The givers have deducted it, but it is not in the
+// account, so only that request can spend it.
 
 // strictTable is what all strict limits of this node share.
 type strictTable struct {

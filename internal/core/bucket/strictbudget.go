@@ -23,20 +23,11 @@ import (
 // 60, of which A's part is 20. A has 15 left of Monday. It books them as used on Monday, and adds
 // them to Tuesday, so its rights in both days together stay the same. The peers have the other 45,
 // so A asks them for 5 of Monday's rights, and moves those at a later call.
-//
-// The file uses these terms:
-//
-//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
-//   - The rows are the replicated counters of what each node has consumed.
-//   - The rollover is the unused amount that a budget takes over from earlier periods.
 
 // WithholdRests keeps the unused rest of certain holds from returning to the rights of this node.
 // After a new division of the budgets, another node may still read that refund in the rows, and
 // count it into its own part; see rights/counting.go. It applies to the holds that were opened
 // until an instant, in mono ns. The value 0 ends it.
-//
-// A hold reserves an amount for a call, and its rest is what the call has not used. A division is
-// one distribution of the running budgets among the nodes.
 func (t *Table) WithholdRests(_ commit.Tx, openedUntil int64) { t.strict.withheld.Store(openedUntil) }
 
 // WithholdsRests reports whether WithholdRests applies.

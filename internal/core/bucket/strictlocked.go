@@ -24,13 +24,6 @@ import (
 //
 // This file moves no rights, and decides no call. Its result only tells the operator, who can ask
 // for the division.
-//
-// The file uses these terms:
-//
-//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
-//   - The rows are the replicated counters of what each node has consumed.
-//   - A division is one distribution of the running budgets among the nodes. A new division voids
-//     the rights of the earlier one.
 
 const (
 	lockProof = time.Minute

@@ -13,8 +13,6 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Rights are the tokens of a strict limit that a node may spend without asking another node.
-//
 // This file answers peers that ask for rights to a strict limit. The invariant is that a deduction
 // is on this node's disk before the answer leaves. Suppose that B has 200 tokens, gives 50 to A,
 // and crashes. If the answer had left before the flush, A would have the 50, and B would start
@@ -28,8 +26,7 @@ import (
 //   - A Refilling limit is a token bucket. An answer says only what it gives, so this node
 //     remembers the answer for a peer that repeats its question.
 //   - A Periodic limit is a budget, whose rights come back with the next period.
-//   - A Concurrent limit has places instead of tokens. A hold, which is the reservation for a
-//     running call, occupies a place until it ends.
+//   - A Concurrent limit has places instead of tokens. A hold occupies a place until it ends.
 
 // GiveRights answers another node's request for rights. The caller must not send the answer before
 // the returned wait is over.
@@ -132,8 +129,8 @@ func (t *Table) SurveyRights(now crdt.Instant, q *ratelimit.Request) (waits []co
 }
 
 // foresee changes a checked debit into the result that a call would get after asking the other
-// nodes for rights. A debit is what a request takes of one limit. foresee returns the rights of all
-// nodes if they have just answered, and otherwise nil.
+// nodes for rights. foresee returns the rights of all nodes if they have just answered, and
+// otherwise nil.
 func (t *Table) foresee(d *debit, now crdt.Instant, q *ratelimit.Request) (holders []ratelimit.Holder) {
 	_, s, err := t.rightsOf(d, now, q)
 	if s == nil || err != nil { // the check has reported the error

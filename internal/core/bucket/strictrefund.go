@@ -5,8 +5,7 @@ import (
 )
 
 // This file applies refunds to strict limits. Under a strict limit, a node admits calls only with
-// its rights, which are the tokens that it may spend without asking another node. The rows, which
-// are the replicated counters of consumption, only record what has happened.
+// its rights. The rows only record what has happened.
 //
 // Any node may book a refund in its rows, but rights return only to nodes that have spent them. The
 // invariant is that a refund of n returns at most n in total, and that no node takes back more than

@@ -16,15 +16,9 @@ import (
 // nodes as possible, and keeps what arrives for that call. A limit holds few calls if it has at
 // most eight for each node: on three nodes, that applies to calls of 10 under a limit of 240.
 //
-// The file uses these terms:
-//
-//   - Rights are the tokens of a strict limit that a node may spend without asking another node. An
-//     escrow.Account has this node's rights to one limit. Its Capacity is this node's part, while
-//     c.limit().Capacity is the size of the whole limit.
-//   - An eventual limit is one that is not strict. Each node decides it with an ordinary token
-//     bucket of the whole size, c.bucket.
-//   - A cell is the state of one limit's key. It has a row for each process that has consumed under
-//     that key. Rows are replicated, and so arrive with a delay.
+// The Capacity of an escrow.Account is this node's part, while c.limit().Capacity is the size of
+// the whole limit. Each node decides an eventual limit with an ordinary token bucket of the whole
+// size, c.bucket. The rows of other nodes arrive with a delay.
 
 // fewCallsPerNode is the size of a node's part, in calls, up to which calls move as a whole.
 const fewCallsPerNode = 8

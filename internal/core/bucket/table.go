@@ -18,9 +18,7 @@ import (
 )
 
 // This file builds the Table from its parts, and has its accessors. The table keeps one cell for
-// each key in memory. A cell has the key's token bucket and its rows, which are the replicated
-// counters of what each process has consumed. A flush writes the changed cells to the disk. A shard
-// is a group of cells under one lock.
+// each key in memory.
 
 // Errors of requests. A denial is an outcome, not an error.
 var (

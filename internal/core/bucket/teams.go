@@ -13,8 +13,7 @@ import (
 //
 // Usage can be reported after its agent has changed teams. Suppose that an agent uses 100 tokens in
 // the team red, moves to the team blue, and only then reports them. An ordinary charge would take
-// them from blue. ChargeInTeams takes them from the budgets of red. An effect is the amount that a
-// call takes from one bucket, together with the key of that bucket.
+// them from blue. ChargeInTeams takes them from the budgets of red.
 
 // permitModel returns an error if the policies of an agent do not allow the model of a request.
 func (t *Table) permitModel(q *ratelimit.Request) error {

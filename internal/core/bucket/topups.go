@@ -7,9 +7,9 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file applies top-ups to the buckets of budgets. A top-up is an amount that an operator adds
-// to one period of a budget, or to a prepaid balance. Package control stores and replicates the
-// top-ups. TopUp grants one, and topUpsChanged gives a bucket its new sum on each node.
+// This file applies top-ups to the buckets of budgets. An operator adds a top-up to one period of a
+// budget, or to a prepaid balance. Package control stores and replicates the top-ups. TopUp grants
+// one, and topUpsChanged gives a bucket its new sum on each node.
 //
 // Three amounts can raise a budget above the size that its rule states:
 //

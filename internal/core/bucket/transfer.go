@@ -9,8 +9,6 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Rights are the tokens of a strict limit that a node may spend without asking another node.
-//
 // A request under a strict limit may lack rights on this node, while other nodes have some. A
 // decision cannot wait for them under the lock of its shard. So it prepares a transfer for each
 // such limit, returns a wait, and the caller repeats the request when the answers have arrived.
@@ -25,10 +23,7 @@ import (
 // or ignored can thus leave the nodes too few rights, but never too many. The estimates and pauses
 // in this file only decide whether asking is worth while.
 //
-// A transfer is one attempt to get rights from the other nodes, and a question is its message to
-// one of them. An account has this node's rights to one limit. The rows are the replicated records
-// of what the nodes have consumed, so they show, with a delay, what the whole limit has left. A
-// debit is what a request takes from one of its limits.
+// The rows show, with a delay, what the whole limit has left.
 
 // transferOf returns the last transfer of a request for a bucket, or nil.
 func transferOf(q *ratelimit.Request, c *cell) *escrow.Transfer {

@@ -7,9 +7,8 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// This file selects the rows that should reach the peers before the next flush. A row is the
-// replicated record of what this process has consumed of one bucket. Suppose that a limit has 10
-// tokens left, and A admits them. Until A's row arrives, B can admit the same 10.
+// This file selects the rows that should reach the peers before the next flush. Suppose that a
+// limit has 10 tokens left, and A admits them. Until A's row arrives, B can admit the same 10.
 //
 // A decision calls noteLeftLocked, which may list the row as urgent and signal UrgentRows. Package
 // replication then takes the rows with PublishUrgent, or flushes if Urgency says that they must be

@@ -10,10 +10,10 @@ import (
 // This file adds the quantities of usage events to the sums from which bills are computed. A sum
 // is either a line row, which has all quantities, or the row of one quantity; see crdt.LineMeter.
 //
-// A line has the five quantities of one line of a bill. A cell is the replicated counter of one
-// key, and its meter is the byte of that key which names a table and a quantity. A line row packs
-// the five sums into bit fields of one counter. If two processes added to that counter, a field
-// could overflow into the next, so its key names the process.
+// A line has the five quantities of one line of a bill. The meter of a cell is the byte of its key
+// which names a table and a quantity. A line row packs the five sums into bit fields of one
+// counter. If two processes added to that counter, a field could overflow into the next, so its key
+// names the process.
 
 // usageChange is what one cell grows by.
 type usageChange struct {

@@ -9,8 +9,7 @@ import (
 )
 
 // This file applies waivers to decisions and buckets. A waiver turns the enforcement of limits off;
-// package control stores it. A debit, which is the amount that a request takes from one limit, then
-// passes although it exceeds the limit, and still counts.
+// package control stores it. A debit then passes although it exceeds the limit, and still counts.
 //
 // A rate limit can thus be in debt when the waiver ends, and would then deny its agent for calls
 // that the operator has allowed. So fillAfterWaiver fills its bucket once. A budget keeps what was

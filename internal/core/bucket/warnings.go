@@ -9,9 +9,6 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
-// that to the used amount. The rows are the replicated counters of what each node has consumed.
-//
 // Warnings follow settled consumption, because a hold may be many times what its call uses.
 // Suppose that a budget of 1,000 warns at 80 %, 500 tokens are settled, and a hold takes 400. The
 // rows show 900. If the node warned now, and the call then used 50, the warning would be false,
@@ -22,10 +19,10 @@ import (
 // by the rows of peers, the expiry of a hold, or a price that arrives late. DueWarnings finds
 // those warnings.
 //
-// A debit is one limit's view of a request: d.size is the size of the limit, d.left is what it has
-// left, and d.held is the part of its consumption that is in open holds. A budget is a limit for a
-// period, and only its debit has d.period. The rule lists the thresholds of the warnings in
-// ascending order, as amounts in WarnAt and as fractions in Warnings.
+// In a debit, d.size is the size of the limit, d.left is what it has left, and d.held is the part
+// of its consumption that is in open holds. Only the debit of a budget has d.period. The rule lists
+// the thresholds of the warnings in ascending order, as amounts in WarnAt and as fractions in
+// Warnings.
 
 // warnings are what this node has reported of a bucket: the first given thresholds, and with
 // denial, that the budget has denied a call.

@@ -138,9 +138,8 @@ func (n *Node) RequestFlush() Wait {
 // WaitForNext returns the wait for the next flush, and does not request it.
 func (n *Node) WaitForNext() Wait { return Wait{Flush: n.NextFlush()} }
 
-// RequestFull makes the next flush a full one. Other flushes may defer the rows of peers, which are
-// the replicated records of what those have consumed, and leave them in memory. A full flush writes
-// them, too. Call RequestFull before the change that needs it.
+// RequestFull makes the next flush a full one. Other flushes may defer the rows of peers, and leave
+// them in memory. A full flush writes them, too. Call RequestFull before the change that needs it.
 func (n *Node) RequestFull() { n.fullDue.Store(true) }
 
 // FullRequested reports whether the next flush has to be a full one.

@@ -26,9 +26,7 @@ import (
 // A reset is a second register. It fills the agent's buckets once, and keeps their rows and
 // totals. The versions of both registers together are the agent's epoch.
 //
-// A row is what one run, which is one process of a node, has consumed under a key. A register is a
-// replicated value of which the last write wins. Its version is a timestamp of a hybrid logical
-// clock.
+// The version of a register is a timestamp of a hybrid logical clock.
 
 // Epoch has the versions of an agent's last deletion and last reset. Reset is never below Deleted,
 // because a deleted agent begins with full buckets, too.

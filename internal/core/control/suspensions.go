@@ -8,10 +8,10 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// A stop keeps an agent from beginning calls, and is stored in a register, which is a replicated
-// value. A suspension is a stop that precedes the removal of a person. It has one of two causes: an
-// import, which is an uploaded list of all people, lacks the person, or an administrator has named
-// the person (ByName). A later import ends only the first kind.
+// A stop keeps an agent from beginning calls, and is stored in a register. A suspension is a stop
+// that precedes the removal of a person. It has one of two causes: an import, which is an uploaded
+// list of all people, lacks the person, or an administrator has named the person (ByName). A later
+// import ends only the first kind.
 //
 // A suspension shares one register with an operator's stop of the same name. SuspendedAt is set
 // while the suspension lasts, and the reason says whether there is an operator's stop, too. The

@@ -151,8 +151,7 @@ func (t *TopUps) add(key string, sum *TopUpSum) {
 	t.used.Store(true)
 }
 
-// prune forgets the sums of periods that have long ended.
-// It goes by the proven time, which is the wall time without its recent jumps, because the
+// prune forgets the sums of periods that have long ended. It goes by the proven time, because the
 // correction of a clock would not bring a sum back.
 func (t *TopUps) prune(tx commit.Tx) {
 	wall := tx.Now.Proven()

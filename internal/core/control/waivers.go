@@ -50,9 +50,8 @@ type Waiver struct {
 	hasEnded bool // on this node
 }
 
-// covers reports whether the waiver applies to a limit of its policy.
-// No waiver covers a closed limit, which has the size 0 and denies every call. A strict limit is
-// one that the nodes together must never exceed.
+// covers reports whether the waiver applies to a limit of its policy. No waiver covers a closed
+// limit, which has the size 0 and denies every call.
 func (w *Waiver) covers(r *ratelimit.Rule) bool {
 	switch {
 	case r.Closed():

@@ -24,11 +24,10 @@ import (
 // deciding node, and raises that epoch when it gives up on the node. If B sent A a write with
 // epoch 4, and its reply to A's next greeting has epoch 5, A refuses the write; see Lease.Admits.
 //
-// A name is what one node at a time decides about, such as a key or a pool. A member claims its
-// names while it wants to decide, which its Candidacy says. A peer is reachable if gossip lists it
-// as alive, and this node has not passed over it for failing to answer. The view counts the changes
-// that end this node's lease: those of the members, of their candidacies and of the epochs in their
-// replies. A round is current while the view is the one in which it began.
+// A member claims its names while it wants to decide, which its Candidacy says. A peer is reachable
+// if gossip lists it as alive, and this node has not passed over it for failing to answer. The view
+// counts the changes that end this node's lease: those of the members, of their candidacies and of
+// the epochs in their replies. A round is current while the view is the one in which it began.
 
 const (
 	// Term is how long a node may decide after it has begun a round of greetings.

@@ -15,15 +15,10 @@ import (
 // lease, for which it fetches the decisions of the members that it reaches. B and C refuse that
 // lease while their promises to A run, so A's lease has ended by then; see lease.go.
 //
-// The file uses these terms:
-//
-//   - A name is what one node at a time decides about, such as a key or a pool. A hash of the name
-//     gives the order of the members.
-//   - A lease is this node's right to decide for 1 s. It greets the members, and each grants the
-//     lease by promising not to go on without this node for 2 s.
-//   - An epoch is a number that this node keeps for each peer, and sends with each write to it. It
-//     rises when this node goes on without the peer. The peer learns the new epoch with its next
-//     lease, and then refuses the earlier writes.
+// A hash of a name gives the order of the members. This node's lease lasts 1 s. Each member grants
+// it by promising not to go on without this node for 2 s. An epoch is a number that this node keeps
+// for each peer, and sends with each write to it. It rises when this node goes on without the peer.
+// The peer learns the new epoch with its next lease, and then refuses the earlier writes.
 
 // Phase is a step in the life of a process. It never goes back.
 type Phase int

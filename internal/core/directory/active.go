@@ -10,10 +10,9 @@ import (
 )
 
 // This file finds the agents that have recently consumed something. No index has them, so
-// ActiveAgents scans the buckets of a tenant, and reads the time of each row. A row is what one
-// run, which is one process of a node, has consumed of a bucket, so the rows also show the calls at
-// other nodes. The scan reads only the name prefixes that the patterns can match, such as "bot-"
-// for "bot-*".
+// ActiveAgents scans the buckets of a tenant, and reads the time of each row. The rows also show
+// the calls at other nodes. The scan reads only the name prefixes that the patterns can match, such
+// as "bot-" for "bot-*".
 
 // These bound the time and the memory of one search for active agents.
 const (

@@ -12,18 +12,13 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Account has the rights of this node to one strict limit: the tokens that it may spend without
-// asking another node. The replicated rows of the limit's bucket only count what was consumed.
+// Account has the rights of this node to one strict limit. The replicated rows of the limit's
+// bucket only count what was consumed.
 //
 // A refilling limit keeps its rights in a token bucket. A budget and a limit of concurrency do not
-// refill, and keep theirs in an allowance: this node's part, plus what it has received, minus what
-// it has given and used.
+// refill, and keep theirs in an allowance: this node's part, plus what it has received, minus what it has given and used.
 //
-// The shares say which part of each limit this node has. They follow from a roster, which is a
-// numbered list of the nodes that have equal parts. If A, B and C share a budget of 300, and A has
-// received 20 from B and has used 50, A has 70 left. A transfer is one attempt to get rights from
-// other nodes. A hold is a reservation for a call that is still running, and occupies one place of
-// a limit of concurrency.
+// If A, B and C share a budget of 300, and A has received 20 from B and has used 50, A has 70 left.
 //
 // The invariant is that the rights of all nodes never add up to more than is left of the limit. An
 // account cannot check that alone. The parts add up to the limit, and the callers of GiveBack and

@@ -17,19 +17,9 @@ import (
 // yet, its part is too large by its share of them. The caller also denies what the rows do not
 // allow, so that part admits nothing beyond the budget once the rows are complete.
 //
-// The file uses these terms:
-//
-//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
-//   - A division is one distribution of the running budgets among the nodes. A new division voids
-//     the rights of the earlier one.
-//   - The rollover is the unused amount that a budget takes over from earlier periods.
-//   - The allowance records what a node has received, given and used, beside its part of the
-//     budget.
-//   - The shares say which part each node has. s.roster is the number of the division to which the
-//     account belongs, and the part is rights.Closed while the node must not use the budget.
-//   - The rows are the replicated counters of consumption, and t.Spent is their sum for all nodes.
-//   - A hold reserves an amount for a call. Its rest is what it has reserved and not used.
-//   - A budget is paused while it is not strict, after it has been strict in this period.
+// s.roster is the number of the division to which the account belongs, and the part is
+// rights.Closed while the node must not use the budget. t.Spent is the sum of the rows of all
+// nodes.
 
 // budgetRights is what a node knows of one period of a strict budget, beside its allowance of
 // rights.

@@ -9,9 +9,9 @@ import (
 	"github.com/openclaw/clawd/internal/core/rights"
 )
 
-// This file asks the other nodes for rights to a strict limit, which are the tokens that a node may
-// spend without asking. A question states a need, which a peer gives as far as it can, and a wish,
-// which is a further amount for later calls. Collect is the entry point.
+// This file asks the other nodes for rights to a strict limit. A question states a need, which a
+// peer gives as far as it can, and a wish, which is a further amount for later calls. Collect is
+// the entry point.
 //
 // A node that lacks rights does not know which peers have them, and each round of questions makes
 // a caller wait. So the first round asks all peers for equal amounts. The answers tell what each

@@ -1,6 +1,10 @@
 // Package escrow keeps one node's rights to one strict limit in an [Account], and moves rights
-// between nodes with a [Transfer]. Rights are the tokens that a node may spend without asking
-// another node. Package rights decides which part each node has.
+// between nodes with a [Transfer]. Package rights decides which part each node has. See
+// docs/internals/glossary.md for the common terms.
+//
+// An account has the kind Refilling for a rate, Periodic for a budget, and Concurrent for a limit
+// of concurrency. A budget is paused while it is not strict, after it has been strict in this
+// period.
 //
 // The invariant is that rights are never created: a node deducts rights on its disk before another
 // node adds them, and a refund returns rights only to a node that has spent them.

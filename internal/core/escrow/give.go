@@ -7,8 +7,6 @@ import (
 	"github.com/openclaw/clawd/internal/core/rights"
 )
 
-// Rights are the tokens of a strict limit that a node may spend without asking another node.
-//
 // This file answers a peer that asks for rights. The invariant is that rights only move: the peer
 // gains at most what this node has deducted and stored, and a node gives no more than it has.
 //
@@ -28,9 +26,7 @@ import (
 // Serves reports whether this node can answer a question: its account is not closed, and belongs to
 // the same division of a budget, or the same roster of places, as the peer's account.
 //
-// An account is closed if this node has no part of the limit at present. A division is one
-// distribution of the budgets among the nodes. A roster is a numbered list of the nodes that share
-// the places of a limit of concurrency, each of which allows one open call.
+// An account is closed if this node has no part of the limit at present.
 func (s *Account) Serves(ask *rights.Ask) bool { return !s.Closed() && s.roster == ask.Roster }
 
 // AcceptRefund answers a peer that forwards a refund. The node takes back at most what it has

@@ -20,7 +20,7 @@ import (
 // balance, and B gains 190 − 30 = 160. If A had just sent the −40 that it has spent, B would have
 // gained 150, and with a lower reading than A's, it would have gained too much.
 //
-// The file uses these terms:
+// These details matter below:
 //
 //   - s.before is this node's reading, 300 for A. A Basis tells the recipient the giver's reading.
 //     Releases up to 0.8.0 send no Basis.
@@ -31,17 +31,13 @@ import (
 //   - portion is what some entitlements have of an amount. Shares.Part is the same for all
 //     entitlements of a node. Both take s.start, s.unit and s.seed, which name the period and fix
 //     the rounding.
-//   - The allowance has what a node has received, given and spent, beside its part.
-//   - A budget is paused while it has been strict in this period, but is not strict at present.
-//     s.pausedAt is the consumption when the pause began. The size of the budget is then unknown,
-//     so portion cannot be used. reduction gives the least and the most that the entitlements lose
-//     when a budget of any size shrinks by an amount.
-//   - The rollover is the unused amount that a budget takes over from earlier periods.
+//   - s.pausedAt is the consumption when a pause of the budget began. The size of a paused budget
+//     is unknown, so portion cannot be used. reduction gives the least and the most that the
+//     entitlements lose when a budget of any size shrinks by an amount.
 
 // Cede empties the account of a budget whose entitlements this node hands over, and returns its
 // balance. earlier are the node's shares before the handover. held is the amount in open holds,
-// which are reservations for running calls, whose unused rest will return to this node. Those
-// rights stay spent here.
+// whose unused rest will return to this node. Those rights stay spent here.
 //
 // The allowance supplies a balance that refers to this node's part, −40 in the example. Cede makes
 // it refer to the entitlements' portion of the whole budget.

@@ -16,20 +16,8 @@ import (
 // 1,200. resume has this rule, and its variants for debt, refunds and rollover.
 //
 // A node may also have to hand a paused budget to another node, with some or all of its
-// entitlements, which are its parts of all budgets; see rights.Handover. Without a strict policy,
-// it does not know the size of the budget. So givenOf and reduction compute bounds that hold for
-// every size.
-//
-// The file uses these terms:
-//
-//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
-//   - An eventual limit is one that each node enforces from the consumption that it has heard of.
-//   - The rollover is the unused amount that a budget takes over from earlier periods.
-//   - The allowance is a node's account of a budget: what it has received, minus what it has given
-//     and used, plus Carried, which the rollover has moved into it. The node's rights are its part
-//     of the budget plus the allowance. Negative rights are a debt.
-//   - A hold reserves an amount for a call whose cost is not known yet. Its rest is the amount that
-//     the call has not used.
+// entitlements; see rights.Handover. Without a strict policy, it does not know the size of the
+// budget. So givenOf and reduction compute bounds that hold for every size.
 
 // hugeBudget is larger than any budget with its top-ups.
 const hugeBudget = 1 << 62

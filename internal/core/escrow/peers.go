@@ -20,20 +20,16 @@ import (
 // Nothing in this file moves rights. A pause can only deny calls, and never admits one, so its
 // thresholds and lengths only trade useless questions against needless denials.
 //
-// The file uses these terms:
+// These details matter below:
 //
-//   - Rights are the tokens of a strict limit that a node may spend without asking. The shares say
-//     which part of the limit each node has. The rows are the replicated counters of consumption.
-//   - A hold is a reservation for a call that is still running. Under a limit of concurrency, the
-//     rights are places, and each open hold occupies one.
 //   - The holders, in Account.elsewhere, are the other nodes that may have rights: those that had
 //     some left when they answered, and those that gave no usable answer.
 //   - A lost node has left the cluster for good without handing over its part of a budget. It stays
 //     among the holders, so that a denial can name it, but it never answers.
 //   - Account.quiet is the end of the pause, and Account.fruitless counts the pauses since a
 //     question last brought something.
-//   - A transfer is one attempt to get rights from the other nodes. Under a refilling limit, it
-//     reserves room for them in this node's bucket, and the refill cannot use that room meanwhile.
+//   - Under a refilling limit, a transfer reserves room for the rights in this node's bucket, and
+//     the refill cannot use that room meanwhile.
 
 // surveyLife is how long the answers of other nodes describe their rights.
 const surveyLife = int64(time.Second)

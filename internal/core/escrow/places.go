@@ -5,10 +5,6 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
-// that to the used amount. A roster is a numbered list of the nodes that have equal parts of every
-// strict limit. It is agreed once no node uses an earlier one.
-//
 // A strict limit of concurrency has places instead of tokens, and each open hold occupies one.
 // Nodes transfer free places like the tokens of a budget. This file keeps one node's count for one
 // limit. The invariant is that all nodes together never open a hold beyond the limit. A node's free

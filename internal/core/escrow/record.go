@@ -21,8 +21,7 @@ const usedMark = ^crdt.NodeID(0)
 // has exchanged rights has two marks under its ID: all that the owner has given to it, and all that
 // the owner has received from it.
 //
-// Rights are the tokens of a strict limit that a node may spend without asking another node. The
-// other fields depend on the kind of the limit:
+// The other fields depend on the kind of the limit:
 //
 //   - A refilling limit has its rights in the level. strictUpRoster and strictUpAge date that
 //     level.

@@ -4,8 +4,6 @@ import (
 	"github.com/openclaw/clawd/internal/core/rights"
 )
 
-// Rights are the tokens of a strict limit that a node may spend without asking another node.
-//
 // Any node may receive a refund, but rights return only to nodes that have spent them. Suppose
 // that A has spent 10 tokens of a budget and B has spent 40, and that A receives a refund of 30. A
 // takes back 10, and forwards 20 to B.

@@ -9,10 +9,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Rights are the tokens of a strict limit that a node may spend without asking. A node keeps the
-// rights to a refilling limit in a token bucket, whose capacity is the node's part of the limit. It
-// keeps the rights to a budget or to a limit of concurrency in an allowance, which is a balance
-// that does not refill.
+// A node keeps the rights to a refilling limit in a token bucket, whose capacity is the node's part
+// of the limit. It keeps the rights to a budget or to a limit of concurrency in an allowance.
 //
 // A transfer fetches rights from other nodes, without holding the lock of the account while the
 // messages travel:

@@ -2,8 +2,8 @@ package hold
 
 import "math"
 
-// Amount is a quantity of tokens, in µtok, and of money, in 10⁻⁹ of a unit. A hold reserves an
-// Amount for a call, and each node books, or adds to its counters, a share of what the call costs.
+// Amount is a quantity of tokens, in µtok, and of money, in 10⁻⁹ of a unit. Each node books a share
+// of what a call costs.
 //
 // A weighted bucket counts each class of tokens, such as cached input or output, with its own
 // factor. For a hold with such a bucket, split divides Tokens into these classes. It is zero

@@ -8,21 +8,21 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// This file stores ended holds in little memory. A hold reserves an amount for a call, and a node
-// must remember it for some minutes after its end, so that a repeated settlement changes nothing.
+// This file stores ended holds in little memory. A node must remember a hold for some minutes after
+// its end, so that a repeated settlement changes nothing.
 //
-// The archive appends each hold to a large block of bytes. A hold's ID has the run, which is the
-// process that opened it, and a number. These two select a page, which is an array for 256
-// consecutive numbers, and a place in that page, which has the hold's block and offset. A place
-// here is only such a position, and has nothing to do with the places of a limit of concurrency.
+// The archive appends each hold to a large block of bytes. A hold's ID has the run that opened it,
+// and a number. These two select a page, which is an array for 256 consecutive numbers, and a place
+// in that page, which has the hold's block and offset. A place here is only such a position, and
+// has nothing to do with the places of a limit of concurrency.
 //
 // The invariant is that a place points to the bytes of its hold until that hold is dropped. So
 // bytes never move within a block, and a block is freed only when all its holds are dropped. If a
 // block has 1,000 holds and 999 are dropped, it keeps all its memory for the last one.
 //
 // A packed hold has, in this order: its ID, its archivedTimes, the time of its arrival unless it is
-// closed, the number of its parts, and each part after the ID of its node. A part is what one node
-// states about the hold. Its encoding includes the hold's terms, such as the agent and the amount.
+// closed, the number of its parts, and each part after the ID of its node. The encoding of a part
+// includes the hold's terms, such as the agent and the amount.
 
 // archive has the ended holds that need no flush and no correction: the own part does not wait for
 // the disk, and the booked amounts are right. They are kept for minutes, so that a repeated call

@@ -3,8 +3,7 @@ package hold
 import "math"
 
 // Any node may settle a hold and refund its unused rest in its rows, because a double refund is
-// corrected later. Under a strict limit, later is too late: a node spends its rights, the tokens
-// that it may use without asking, at once.
+// corrected later. Under a strict limit, later is too late: a node spends its rights at once.
 //
 // The invariant is that the rest of a hold returns to the rights of only one node. That node is
 // said to have the custody of the hold. It is the opener, unless the opener has handed the hold
@@ -22,10 +21,7 @@ type Charge struct {
 // trackCharge notes by how much the target charge of a hold has changed, if this node has its
 // custody.
 //
-// A hold reserves an amount for a call. Each node that acts on it writes a part, which says what
-// that node has booked in its rows, the replicated counters of consumption. The target charge is
-// what the hold must count for: the held amount while it is open, and the used amount after its
-// settlement.
+// Each node that acts on a hold writes a part, which says what that node has booked.
 func (t *Table) trackCharge(mono int64, h *Hold) {
 	if !t.hasCustody(h) {
 		return
@@ -114,7 +110,7 @@ func (t *Table) trackReturns(h *Hold, before Amount) {
 }
 
 // TakeReturns returns what peers have returned since the last call. The list is valid until the
-// next segment, which is a batch of one node's parts, is merged.
+// next segment is merged.
 func (t *Table) TakeReturns() []Return {
 	returns := t.returns
 	t.returns = t.returns[:0]

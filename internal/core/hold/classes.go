@@ -30,16 +30,15 @@ import (
 // splits gives the difference of their amounts: 300 fewer output tokens return 1,200.
 //
 // Weigh records a weighted bucket when a hold opens. Settlement.split and classified find the split
-// of a settlement, and of the target charge, which is what the hold must count for at present.
-// trackCharges applies a change of that split to strict limits. appendClasses and readClasses
-// encode the splits in a part, which is what one node states about a hold.
+// of a settlement, and of the target charge. trackCharges applies a change of that split to strict
+// limits. appendClasses and readClasses encode the splits in a part.
 //
 // These amounts carry a split:
 //
 //   - Held is the estimate.
 //   - A part's Used is the usage that was reported to its node.
-//   - A part's Booked is what its node has added to the replicated counters of consumption. It is
-//     negative after a return: B has booked −300 output tokens in the example.
+//   - A part's Booked is what its node has added to its rows. It is negative after a return: B has
+//     booked −300 output tokens in the example.
 //   - h.charged is what this node has paid for the hold under strict limits; see trackCharges.
 
 // Weighted is the bucket of a limit that distinguishes token classes. A hold keeps the factors
@@ -192,9 +191,8 @@ func (h *Hold) weigh(a Amount) (effects []ratelimit.Effect) {
 	return effects
 }
 
-// trackCharges notes how a change of a hold changes this node's rights, which are the tokens of a
-// strict limit that it may spend without asking another node. Only the node with the custody of the
-// hold, usually its opener, does that; see charge.go.
+// trackCharges notes how a change of a hold changes this node's rights. Only the node with the
+// custody of the hold, usually its opener, does that; see charge.go.
 //
 // h.charged is what the rights have paid for the hold. trackCharge updates its totals of tokens and
 // money, for the buckets without factors. The rest of this function chooses the split that belongs
@@ -229,7 +227,7 @@ func (t *Table) trackCharges(mono int64, h *Hold) {
 	}
 	// The first rule overrides that choice. It matters while Postpone delays the booking of a
 	// settlement. After B's settlement with 1,000 and 200, charge already has that split. But the
-	// replicated counters still contain all 3,000, so the 1,200 must not return to the rights yet.
+	// rows still contain all 3,000, so the 1,200 must not return to the rights yet.
 	if h.isBookedAsHeld() {
 		charge = h.Held
 	}

@@ -7,9 +7,9 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// This file counts the open holds, each of which reserves an amount for a call that still runs. A
-// limit of concurrency bounds their number for one agent, or for a group, which is all agents below
-// one policy. The table keeps the counts up to date, so that a decision need not visit all holds.
+// This file counts the open holds. A limit of concurrency bounds their number for one agent, or for
+// a group, which is all agents below one policy. The table keeps the counts up to date, so that a
+// decision need not visit all holds.
 //
 // The counts include the holds of other nodes. If A has opened 2 holds of an agent and knows of 3
 // that B has opened, AgentOpen returns 5. A strict limit divides the number among the nodes, and so

@@ -25,15 +25,7 @@ import (
 // with the custody once B may have it. B writes its list in the same flush as the rights that it
 // takes over, so a crash keeps both or neither.
 //
-// The file uses these terms:
-//
-//   - A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
-//     that to the used amount.
-//   - The rest of a hold is the amount that it has reserved and not used.
-//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
-//   - A part is what one node states about a hold.
-//   - The charge of a hold, h.charged, is the amount that this node's rights have paid for the
-//     hold.
+// The charge of a hold, h.charged, is the amount that this node's rights have paid for the hold.
 
 // hasCustody reports whether the rights of this node follow the charge of a hold. t.moved lists the
 // exceptions: the own holds that this node has ceded, and the other holds that it has inherited.

@@ -1,19 +1,16 @@
 // Package hold has the holds of a cluster as one node knows them.
 //
-// A hold is an amount of tokens and money that a caller takes before it knows
-// how much it will use. Opening a hold consumes the held amount, so that every
-// bucket and every peer sees ordinary rows. The settlement corrects that
-// consumption to the used amount.
+// Opening a hold consumes the held amount, so that every bucket and every peer sees ordinary rows.
+// The settlement corrects that consumption to the used amount. See docs/internals/glossary.md for
+// the common terms.
 //
 // # Parts
 //
-// Any node may settle a hold. Each node that does something about a hold writes
-// a [Part] of its own: the usage that was reported to it, whether it ended the
-// hold, and the amount that it booked in its rows, the replicated counters of
-// consumption. A hold is the join of its parts. From that join follows its
-// target charge: the held amount while it is open, and the used amount after
-// its settlement. The node that settles books the difference between the target
-// charge and the booked amounts of all parts.
+// Any node may settle a hold. Each node that does something about a hold writes a [Part] of its
+// own: the usage that was reported to it, whether it ended the hold, and the amount that it booked
+// in its rows. A hold is the join of its parts. From that join follows its target charge: the held
+// amount while it is open, and the used amount after its settlement. The node that settles books
+// the difference between the target charge and the booked amounts of all parts.
 //
 // The invariant is that the booked amounts come to equal the target charge.
 // Suppose that A opens a hold of 100, and that B and C each settle it with 60
@@ -24,6 +21,9 @@
 // separates them. That is the task of the caller, like everything else that has
 // an effect: the package reads no clock and does no I/O. It books rows through
 // the interface [Rows].
+//
+// A segment is one register with the parts that a node has changed between two flushes. A hold is
+// dirty while this node's part waits for a segment; see segment.go.
 //
 // # Memory
 //

@@ -11,9 +11,6 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
-// that to the used amount. A part is what one node states about a hold.
-//
 // Under heavy traffic, the ended holds may not fit into memory until they can be forgotten; see
 // expiry.go. Beyond MaxEnded, the table therefore evicts the oldest holds that were settled or
 // cancelled, and keeps one bit for each.
@@ -26,8 +23,7 @@ import (
 // Eviction never affects another hold, or a hold that can still be settled.
 //
 // The archive has the ended holds in packed form, and t.ended is a heap of all ended holds, by the
-// time at which they may be forgotten. A hold's ID has a number and a run, which is the process
-// that opened it. A segment is a replicated value, or register, that stores many parts.
+// time at which they may be forgotten. A hold's ID has a number and the run that opened it.
 
 // evictedPage has the bits of holds with consecutive numbers of one run.
 type evictedPage struct {

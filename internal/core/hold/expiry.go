@@ -8,9 +8,6 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
-// that to the used amount. A part is what one node states about a hold.
-//
 // A node must forget ended holds, but their parts can arrive again, and a restart may find only
 // some of them on the disk. Suppose that A opens a hold of 100 tokens that cancels on expiry, and
 // B settles it with 60. If A forgot the hold and later saw its own part alone, it would take the
@@ -59,8 +56,7 @@ func (t *Table) Expire(mono int64) {
 		h := t.open[0]
 		t.vacatePlace(h)
 		t.updateState(mono, h)
-		// The opener, which is the node that created the hold, adds to the metrics of usage an
-		// estimate for what nobody has reported.
+		// The opener adds to the metrics of usage an estimate for what nobody has reported.
 		t.addUsage(h, t.estimate(h))
 		if t.OnExpiry != nil && h.Opener == t.Node {
 			t.OnExpiry(h.Tenant, new(h.View(mono)))

@@ -11,10 +11,9 @@ import (
 	"github.com/openclaw/clawd/internal/platform/errkind"
 )
 
-// A hold reserves an amount for a call whose cost is not known yet, and any node may end it. Nodes
-// do not coordinate before they act, so each writes only its own part of the hold, and a hold is
-// the set of all parts. From the parts follows the target charge, which is what the hold must
-// count for in its limits:
+// Any node may end a hold. Nodes do not coordinate before they act, so each writes only its own
+// part of the hold, and a hold is the set of all parts. From the parts follows the target charge,
+// which is what the hold must count for in its limits:
 //
 //	open                     the held amount, or the reported usage if that is more
 //	settled or cancelled     the greatest usage that was reported to any node
@@ -31,9 +30,8 @@ import (
 // cancels it. When the parts meet, the hold is settled on every node, and its target charge is 60.
 // If the last write won instead, the cancellation could erase usage that B has confirmed.
 //
-// The rows are the replicated counters of what each node has consumed. A part records what its node
-// has booked, or added to its rows, for the hold. settle.go brings the sum of these amounts to the
-// target charge.
+// A part records what its node has booked, or added to its rows, for the hold. settle.go brings the
+// sum of these amounts to the target charge.
 
 // The times of holds.
 const (

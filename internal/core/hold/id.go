@@ -8,10 +8,9 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// ID identifies a hold in the cluster. A hold reserves an amount for a call whose cost is not known
-// yet. The ID has 6 bytes for the time at which the hold was opened, in unix ms, 8 for the run that
-// opened it, which is one process of a node, and 4 for a number. IDs sort by time, except that all
-// IDs with the compact mark follow those without it.
+// ID identifies a hold in the cluster. It has 6 bytes for the time at which the hold was opened, in
+// unix ms, 8 for the run that opened it, and 4 for a number. IDs sort by time, except that all IDs
+// with the compact mark follow those without it.
 type ID [idBytes]byte
 
 const (

@@ -7,9 +7,6 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
-// that to the used amount.
-//
 // A call can outlast its hold, for example in a long outage. The estimate of the expired hold then
 // counts as used, and the real usage must replace that estimate even after the hold is forgotten.
 //

@@ -6,9 +6,6 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
-// that to the used amount. A part is what one node states about a hold.
-//
 // Under a strict limit of concurrency, an open hold occupies a place of its opener. The invariant
 // is that the place does not become free while the call may still run, even if the wall clock
 // steps before or during a restart.

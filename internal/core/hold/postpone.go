@@ -5,13 +5,6 @@ package hold
 // ends with 60 after A has read the rows, and before B does. B would count half of the 40 into its
 // part, and A would not, so the 40 could not return to the rights safely. The rows therefore stand
 // still until all nodes have read them.
-//
-// The file uses these terms:
-//
-//   - A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
-//     that to the used amount.
-//   - The rows are the replicated counters of what each node has consumed.
-//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
 
 // Postpone keeps the rows unchanged when a hold ends that has taken from a bucket for which
 // isAffected is true. It applies until an instant, in mono ns. The hold ends as usual, and Correct

@@ -7,9 +7,8 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
-// A hold reserves tokens and money for a call whose cost is not known yet. A settlement reports
-// what the call has used, and the final one returns the rest. A hold of 1,000 tokens that is
-// settled with 300 thus returns 700. A µtok is a millionth of a token.
+// A settlement of a hold reports what the call has used, and the final one returns the rest. A hold
+// of 1,000 tokens that is settled with 300 thus returns 700.
 
 // Request asks to open a hold. It is the same value from the HTTP handler to the replica.
 type Request struct {

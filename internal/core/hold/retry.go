@@ -24,14 +24,8 @@ import (
 // claim. Such a claim wins against a carried key, because its node may not look for duplicates
 // among the holds.
 //
-// The file uses these terms:
-//
-//   - A hold reserves an amount for a call whose cost is not known yet. Its opener is the node that
-//     has opened it, and a part is what one node states about it.
-//   - A segment is one replicated record with the parts that a node has changed between two
-//     flushes. A hold is dirty while this node's part waits for a segment.
-//   - An ID is compact if its opener writes the compact formats; see id.go. Only such a hold can
-//     carry a key.
+// An ID is compact if its opener writes the compact formats; see id.go. Only such a hold can carry
+// a key.
 
 // RetryLife is how long after its opening a hold answers for its retry key.
 const RetryLife = 10 * time.Minute

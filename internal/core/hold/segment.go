@@ -11,14 +11,11 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
-// that to the used amount. A register is a replicated value of which the last write wins.
-//
-// A part is what one node states about one hold. A register for each part would cost a record on
-// disk and an entry in a page for every call. So the parts that a node changes between two flushes
-// go into one register, a segment, which holds hundreds of them. A segment never changes: a later
-// state of a part goes into a later segment, and wins by its version. The name of a segment
-// consists of its node, its run and a number.
+// A register for each part of a hold would cost a record on disk and an entry in a page for every
+// call. So the parts that a node changes between two flushes go into one register, a segment, which
+// holds hundreds of them. A segment never changes: a later state of a part goes into a later
+// segment, and wins by its version. The name of a segment consists of its node, its run and a
+// number.
 //
 // A hold must not come back after a node has dropped it. Suppose that A opens a hold, B settles it,
 // and C later forgets it. If A's segment then reached C again, C would see an open hold. So a table
@@ -31,8 +28,8 @@ import (
 //     their parts, and sets t.loaded.
 //   - The hold is evicted: it was settled or cancelled, and the table has kept only one bit of it.
 //
-// A run is one process of a node. A Retry has the answer to the request that opened a hold, for a
-// client that repeats the request. A weighted bucket counts classes of tokens differently.
+// A Retry has the answer to the request that opened a hold, for a client that repeats the request.
+// A weighted bucket counts classes of tokens differently.
 
 const (
 	segmentFormat = 1
@@ -182,8 +179,8 @@ func (t *Table) MergeSegment(now crdt.Instant, name string, value []byte) error 
 // joinPart merges one part into its hold, and creates the hold if it is unknown and was not dropped
 // here. terms are what the hold was opened with, which every part repeats.
 //
-// A part states what its node has booked, which means added to the replicated counters of
-// consumption. Those counters arrive separately, so joinPart books nothing.
+// A part states what its node has booked. Those counters arrive separately, so joinPart books
+// nothing.
 func (t *Table) joinPart(now crdt.Instant, id ID, terms *Terms, p *Part) {
 	h := t.find(id)
 	if h == nil {

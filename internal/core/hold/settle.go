@@ -5,9 +5,6 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
-// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
-// that to the used amount. The rows are the replicated counters of what each node has consumed.
-//
 // Each node that acts on a hold writes its own part of it, which records what that node has booked
 // in its rows for the hold. The invariant is that these amounts come to add up to the target
 // charge, which depends on the state of the hold:
@@ -252,9 +249,8 @@ func (t *Table) NeedsCorrection() bool { return len(t.corrections) > 0 }
 // refunded the unused rest of a hold. In the example at the top, that is 60 − 20 = 40.
 //
 // When the nodes divide a strict budget again, they count that amount as spent. It would otherwise
-// enter their rights, which are the tokens that a node may spend without asking another node, and
-// stay there: a correction changes only the rows. Rows that are too high are left out, because they
-// only make the rights smaller.
+// enter their rights, and stay there: a correction changes only the rows. Rows that are too high
+// are left out, because they only make the rights smaller.
 func (t *Table) Missing(mono int64) map[string]int64 {
 	missing := make(map[string]int64)
 	for _, h := range t.corrections {

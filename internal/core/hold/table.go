@@ -25,15 +25,10 @@ import (
 // Open adds a hold, and Get finds one. After a change, updateState moves the hold between the open
 // and the ended ones. archiveEnded packs ended holds into the archive, which needs less memory.
 //
-// The file uses these terms:
+// These details matter below:
 //
-//   - A part is what one node states about a hold. The opener is the node that has opened the hold.
-//   - The rows are the replicated counters of consumption. A part's booked amount is what its node
-//     has added to them. The target charge is what all parts together should have booked, 60 in the
-//     example. A correction books the difference.
-//   - A segment is one replicated record with the parts that a node has changed between two
-//     flushes. A hold is dirty while this node's part waits for a segment; see segment.go.
-//   - A place is the right to one open hold under a strict limit of concurrency; see place.go.
+//   - In the example, the target charge is 60. A correction books its difference from the booked
+//     amounts.
 //   - A hold has ended when it is settled, cancelled or expired. Its due is when it expires. An
 //     expired hold opens again if a part arrives that has extended it.
 //   - Beyond MaxEnded, the table evicts the oldest holds that were settled or cancelled, and keeps

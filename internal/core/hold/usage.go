@@ -1,8 +1,5 @@
 package hold
 
-// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
-// that to the used amount. The rows are the replicated counters of what each node has consumed.
-//
 // Metrics count tokens as used, not as held. The rows cannot tell what was used: they contain a
 // hold in full as soon as it is opened. So the table sums, by agent, the difference between the
 // usage and the change of this node's rows, and each flush adds that sum.
@@ -24,9 +21,8 @@ func (h *Hold) unreported() int64 {
 	return max(0, h.Held.Tokens-h.Used().Tokens)
 }
 
-// estimate is the part of unreported that this node counts: all of it at the opener, which is the
-// node that has opened the hold. It is 0 until the table has loaded the holds on disk, because
-// earlier processes have counted those.
+// estimate is the part of unreported that this node counts: all of it at the opener. It is 0 until
+// the table has loaded the holds on disk, because earlier processes have counted those.
 func (t *Table) estimate(h *Hold) int64 {
 	if !t.loaded || h.Opener != t.Node {
 		return 0

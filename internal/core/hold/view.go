@@ -2,10 +2,9 @@ package hold
 
 import "github.com/openclaw/clawd/rating"
 
-// View is a hold as callers see it. A hold reserves an amount for a call whose cost is not known
-// yet. If it holds 100 tokens and is settled with 60, Charged is 60 and Returned is 40. If it is
-// settled with 130, Charged is 130 and Overrun is 30. An open hold is charged what it holds, or
-// what was reported if that is more.
+// View is a hold as callers see it. If the hold has 100 tokens and is settled with 60, Charged is
+// 60 and Returned is 40. If it is settled with 130, Charged is 130 and Overrun is 30. An open hold
+// is charged what it holds, or what was reported if that is more.
 //
 // Durable makes answers about the hold wait for the disk. Model is the model for which the amount
 // was estimated, or "" if the caller gave the amount, and Input is the input of that estimate.

@@ -4,9 +4,8 @@
 // A decision adds a request. The node takes the request, sends it, and ends it exactly once, which
 // wakes the caller. All methods are safe for concurrent use, and nothing is durable.
 //
-// Rights are the tokens of a strict limit that a node may spend without asking. A pool is a
-// capacity that several agents share, and a hold is the reservation for a running call. A refund is
-// a transfer that returns rights to the nodes that have spent them. No caller waits for it.
+// A refund is a transfer that returns rights to the nodes that have spent them. No caller waits for
+// it.
 package peerqueue
 
 import (

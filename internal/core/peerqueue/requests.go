@@ -11,10 +11,10 @@ import (
 
 // This file has the three kinds of requests that a decision can make of other nodes:
 //
-//   - A transfer of rights, which are the tokens of a strict limit that a node may spend without
-//     asking. It fetches rights, or forwards a refund to the nodes that have spent them.
-//   - A transfer of tokens of a pool, which is a capacity that several agents share.
-//   - A question about a hold, which is the reservation for a running call.
+//   - A transfer of rights. It fetches rights, or forwards a refund to the nodes that have spent
+//     them.
+//   - A transfer of tokens of a pool.
+//   - A question about a hold.
 //
 // A decision holds locks, so it only adds its request, and its caller waits afterwards. The node
 // takes the requests of each kind, sends them, and ends each exactly once. The invariant is that
@@ -85,9 +85,8 @@ func (q *Queue) CollectPool(g *PoolTransfer, now func() crdt.Instant, ask func([
 	close(g.ended)
 }
 
-// HoldQuestion is about a hold under a strict limit of concurrency. With a TTL, it asks the opener,
-// which is the node that created the hold, to extend it. Without one, it asks all nodes to answer
-// when they know that the hold has ended.
+// HoldQuestion is about a hold under a strict limit of concurrency. With a TTL, it asks the opener
+// to extend it. Without one, it asks all nodes to answer when they know that the hold has ended.
 type HoldQuestion struct {
 	Tenant string        `json:"tenant"`
 	ID     string        `json:"id"`

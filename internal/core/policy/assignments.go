@@ -165,8 +165,8 @@ func (s *Set) KeptCredit(key string, rule *ratelimit.Rule) int64 {
 	return kept.Unit.Amount(kept.Amount)
 }
 
-// Follow applies the register of an agent, which is the replicated value that stores its
-// assignment. An unreadable register counts as no assignment.
+// Follow applies the register of an agent, which stores its assignment. An unreadable register
+// counts as no assignment.
 func (all *Assignments) Follow(agent string, reg *crdt.Register) (readable bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()

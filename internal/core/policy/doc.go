@@ -9,4 +9,8 @@
 //
 // [Assignments], each of which puts one agent under a policy or gives it its own amounts, are the
 // exception to immutability: they change in place, and all sets share them.
+//
+// A register stores a policy under its name, and a record is the decoded form of such a register or
+// of its tombstone. A stamp is the version and the writer of a change. A trace is the tombstone
+// that a renamed policy leaves under its old name.
 package policy

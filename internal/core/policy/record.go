@@ -22,10 +22,9 @@ import (
 // again. And if two valid changes give an invalid policy together, the later one wins with all its
 // fields but the name; see takeLater.
 //
-// A register is the replicated value that stores a policy under its name, and a tombstone is a
-// deleted register. Only stamped policies merge in this way: teams, their members and renamed
-// policies. A policy that has stamps keeps them. A plain policy is any other one that was written
-// as a whole. It is stored without stamps, and the later register replaces it.
+// Only stamped policies merge in this way: teams, their members and renamed policies. A policy that
+// has stamps keeps them. A plain policy is any other one that was written as a whole. It is stored
+// without stamps, and the later register replaces it.
 
 // Fields is a set of the parts of a policy that change independently.
 type Fields uint8

@@ -9,14 +9,12 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file converts between a record, which is what a node knows of one policy, and the register
-// that stores it. A register is a replicated value under a name, and a tombstone is a deleted
-// register.
+// This file converts between a record and the register that stores it.
 //
-// Teams, their members and renamed policies are stamped: each field has a stamp, which is the
-// version and the writer of its last change. Two states of such a policy merge field by field, and
-// the later stamp wins; see record.go. Any other policy is plain, as is all that earlier releases
-// write. It is stored without a Lineage, and the later register replaces it as a whole.
+// Teams, their members and renamed policies are stamped: each field has a stamp. Two states of such
+// a policy merge field by field, and the later stamp wins; see record.go. Any other policy is
+// plain, as is all that earlier releases write. It is stored without a Lineage, and the later
+// register replaces it as a whole.
 //
 // The ID of a policy is the name in the keys of the buckets that its agents share, and a rename
 // keeps it. If the team "search" becomes "discovery", the register "discovery" has the CountsAs

@@ -13,9 +13,8 @@ import (
 // Set is one state of the policies of all tenants. A bucket remembers the generation in which it
 // found its policy, and looks again in another one.
 //
-// A policy is stored in a register, which is a replicated value of which the last write wins. The
-// key of that register has the stored name of the tenant: "" for the tenant "default", and
-// otherwise the tenant's name; see storedTenant.
+// The key of a policy's register has the stored name of the tenant: "" for the tenant "default",
+// and otherwise the tenant's name; see storedTenant.
 type Set struct {
 	Gen         uint32 // differs from that of any earlier set with other policies, and from 0
 	Since       int64  // mono ns when this node learned of it

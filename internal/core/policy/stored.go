@@ -10,8 +10,7 @@ import (
 )
 
 // Stored is the value of a policy's register: the JSON of the policy, and what that JSON omits. The
-// register is the replicated value that stores the policy under its name. The policy is in one of
-// three members, and the first that is set applies:
+// policy is in one of three members, and the first that is set applies:
 //
 //   - Latest, if a limit was renamed or has changed its window, and continues its earlier sum. The
 //     embedded Policy then has only the name.

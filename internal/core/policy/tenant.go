@@ -31,8 +31,7 @@ import (
 //
 // The identity of a policy is the name with which it was created, with a suffix if another policy
 // has that identity already. A rename keeps it, so "discovery" has the identity "search". A
-// register is a replicated value, and a tombstone is a deleted register. A register has one of
-// these:
+// register has one of these:
 //
 //   - A stamped record, in which each field has the stamp of its last change, and merges on its
 //     own. Teams, the policies directly below them, renamed policies and all repairs are stamped. A
@@ -41,8 +40,7 @@ import (
 //     a whole, and all that earlier releases write.
 //   - A deleted record, which is the tombstone of a stamped policy. It keeps the identity, the name
 //     and the stamp of the deletion, so that the deletion wins against simultaneous edits.
-//   - A trace, which is the tombstone that a rename leaves under the old name. It only tells the
-//     new name, and deletes nothing.
+//   - A trace, which only tells the new name, and deletes nothing.
 //   - A plain tombstone, which the deletion of a plain policy leaves. It has no record, and decode
 //     returns nil for it.
 

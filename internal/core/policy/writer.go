@@ -19,14 +19,8 @@ import (
 // stamp on every field, the team would have no budget. An edit that replaces a whole policy is
 // different: it also states the models and limits that it leaves empty.
 //
-// The file uses these terms:
-//
-//   - A stamp is the version and the writer of a change.
-//   - A register is the replicated value that stores a policy under its name, and a tombstone is a
-//     deleted register. A record is the decoded form of either.
-//   - The identity of a policy is its GroupName, which a rename keeps. Records with the same
-//     identity merge. CountsAs has the identity if it differs from the name.
-//   - A trace is the tombstone that a renamed policy leaves under its old name.
+// The identity of a policy is its GroupName, which a rename keeps. Records with the same identity
+// merge. CountsAs has the identity if it differs from the name.
 //
 // Beside the stamps of its fields, a record has the stamps Created and Deleted. The policy exists
 // if Created is the later one. An edit of an existing policy moves neither, so it cannot undo a

@@ -11,9 +11,6 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A pool is the capacity of a downstream, which is a service that several agents call. Each node
-// has a share of it.
-//
 // An agent of a pool has a guaranteed rate, and may use more while the pool has spare capacity.
 // Busy agents must not take the tokens that a quiet agent's guarantee needs. So the lowest tokens
 // of the pool's bucket are a reserve, and each request has a tier, which says how far it may draw
@@ -29,14 +26,9 @@ import (
 // The invariant is that the small bucket pays for every request that the pool admits as guaranteed.
 // That bounds what one agent can take from the reserve.
 //
-// The file uses these terms:
-//
-//   - The caller's bucket is the agent's ordinary token bucket, which the caller of this package
-//     keeps. A plan sets the agent's planned rate from a forecast of its demand.
-//   - The scale of a pool is the fraction of the guarantees in effect. It falls below 1 when the
-//     pool has too little capacity for them; see rescaleLocked.
-//   - A transfer fetches tokens of the pool from other nodes. A ticket stands for a request that
-//     waits for one.
+// The caller's bucket is the agent's ordinary token bucket, which the caller of this package keeps.
+// The scale of a pool is the fraction of the guarantees in effect. It falls below 1 when the pool
+// has too little capacity for them; see rescaleLocked.
 
 // Agent is the additional state of a bucket whose policy has a pool or an adaptive rate. Fetching
 // agents from memory dominates the cost of a plan, so the fields that a plan reads come first.

@@ -2,9 +2,8 @@ package refill
 
 import "sync"
 
-// agentSet holds the recently active agents of one pool, or those without a pool. A pool is a
-// capacity that several agents share. Only these agents are planned, which means that their refill
-// is computed again.
+// agentSet holds the recently active agents of one pool, or those without a pool. Only these agents
+// are planned, which means that their refill is computed again.
 //
 // An agent is in the list at most once: Agent.listed is set while it is there, and changes only
 // under mu. An agent that was removed returns with its next request.

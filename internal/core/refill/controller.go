@@ -11,14 +11,12 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file has the entry point of the package. A Controller owns the pools of a node, each of
-// which is the capacity of a downstream service that several agents share, and the adaptive rates
-// of the agents without a pool. The caller passes it the pools with SetPool and the members with
-// SetMembers, and calls Tick about once a second to plan the rates.
+// This file has the entry point of the package. A Controller owns the pools of a node, and the
+// adaptive rates of the agents without a pool. The caller passes it the pools with SetPool and the
+// members with SetMembers, and calls Tick about once a second to plan the rates.
 //
-// The controller sends nothing itself. Tick and Announce return registers, which are values that
-// the caller stores and replicates. A statement has one node's demand and share of a pool, and a
-// ledger is the account of all shares; see ledger.go.
+// The controller sends nothing itself. Tick and Announce return registers, which the caller stores
+// and replicates.
 //
 // The invariant is that the nodes' shares never add up to more than the pool. A share moves only
 // when its owner gives it away in a statement. Suppose that A has 40 tokens a second, and gives 10

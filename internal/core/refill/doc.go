@@ -1,19 +1,20 @@
-// Package refill implements the adaptive rates of a node: the state that buckets have in
-// addition if their policy has a pool or an adaptive rate, and the loop that plans these rates.
-// Buckets with other policies have no such state and no cost.
+// Package refill implements the adaptive rates of a node: the state that buckets have in addition
+// if their policy has a pool or an adaptive rate, and the loop that plans these rates. Buckets with
+// other policies have no such state and no cost. See docs/internals/glossary.md for the common
+// terms.
 //
 // # Problem
 //
-// A downstream is a service that the agents call, such as a model API, and a pool is the capacity
-// of a downstream that several agents share. Fixed rates would either leave that capacity unused
-// while some agents are quiet, or overload the downstream when all are busy. So each agent has a
-// guarantee, a rate that its policy promises, and busy agents may use what the others leave. A plan
-// divides the capacity by forecasts of the agents' demand, and gives each a planned rate.
+// Fixed rates would either leave the capacity of a pool unused while some agents are quiet, or
+// overload the downstream when all are busy. So each agent has a guarantee, a rate that its policy
+// promises, and busy agents may use what the others leave. A plan divides the capacity by forecasts
+// of the agents' demand, and gives each a planned rate.
 //
-// A pool has a token bucket, and each node has a part of it. Two amounts at the bottom of the
-// bucket protect the quiet agents. The reserve is only for requests within a guarantee. The margin
-// lies above the reserve, and is also for requests within a planned rate. It exists only while the
-// expected demand exceeds the capacity.
+// A pool has a token bucket, and each node has a part of it. The bucket holds about the tokens of
+// the queue delay, which is how long requests may wait at the downstream. Two amounts at the bottom
+// of the bucket protect the quiet agents. The reserve is only for requests within a guarantee. The
+// margin lies above the reserve, and is also for requests within a planned rate. It exists only
+// while the expected demand exceeds the capacity.
 //
 // Suppose that a pool on one node takes 1,000 tokens a second, and allows requests to queue for
 // 0.5 s at the downstream. With busy agents, its bucket holds 570 tokens, the reserve is 69, and the
@@ -36,13 +37,17 @@
 //	planned      above it, within the planned rate: down to the reserve
 //	borrowed     above that: down to the margin above the reserve
 //
+// These are the three tiers of a request, and the level at which a tier must stop is its floor.
+//
 // A node that runs low asks the others for tokens, and a request that it cannot admit waits for
 // their answer with a [Ticket]; see [Transfer] and [Controller.EnableTransfers].
 //
 // # Plans
 //
-// A register is a replicated value. A statement is the register in which a node publishes its
-// demand and its share of a pool, and a ledger is the account of which node has which share.
+// A statement is the register in which a node publishes its demand and its share of a pool, and a
+// ledger is the account of which node has which share. A tick is one periodic update of a pool. A
+// guessed limit is a lower rate that mlrefill.Downstream has inferred from a backlog, from errors
+// or from a spent quota.
 //
 // [Controller.Tick], about once a second, processes the reports about the downstreams,
 // estimates the capacity of each pool and this node's part of it, plans the rates, and

@@ -15,14 +15,6 @@ import (
 //
 // So a transfer across regions has one round, which also asks for what the waiting requests lack.
 // The tickets of requests that are still unpaid move on to the next transfer, up to three times.
-//
-// The file uses these terms:
-//
-//   - A pool is the capacity of a downstream, which is a service that several agents call. Each
-//     node has a share of it.
-//   - The queue delay is how long requests may wait at the downstream.
-//   - A transfer fetches tokens of a pool from other nodes, and a ticket is the claim of one
-//     waiting request on them.
 
 const (
 	// farRoundTrip is the round trip from which a member counts as being in another region.

@@ -8,9 +8,6 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A pool is the capacity of a downstream, which is a service that several agents call. Each node
-// has a share of it. A statement is what one node publishes about a pool.
-//
 // A pool estimates the capacity of its downstream from the outcomes that callers report;
 // mlrefill.Downstream has the rules, and Ĝ is the name of the estimate. A caller may report to
 // another node than the one that has admitted its call. If A admitted 100 calls a second and B
@@ -24,15 +21,11 @@ import (
 // at the downstream from growing. To shorten the queue, drainLocked also puts this node's bucket
 // into debt.
 //
-// The file uses these terms:
-//
-//   - A tick is one periodic update of a pool. p.window counts what happened since the last one,
-//     and is saturated if the pool has refused a call for lack of tokens.
-//   - p.capacity is this node's own estimate, p.agreed is the estimate that the nodes share, and
-//     p.rate is this node's part of p.agreed. All are in tokens a second.
-//   - p.part is the token bucket that refills at p.rate. It counts µtok, millionths of a token.
-//   - The stated capacity is the one in the pool's settings, p.spec, and may be missing.
-//   - The queue delay is the time for which a call waits at the downstream.
+// p.window counts what happened since the last tick, and is saturated if the pool has refused a
+// call for lack of tokens. p.capacity is this node's own estimate, p.agreed is the estimate that
+// the nodes share, and p.rate is this node's part of p.agreed. All are in tokens a second. p.part
+// is the token bucket that refills at p.rate. It counts µtok. The stated capacity is the one in the
+// pool's settings, p.spec, and may be missing.
 
 // Outcome is a caller's report about its requests to a downstream.
 type Outcome struct {
@@ -177,9 +170,6 @@ func (p *Pool) ReturnUnused(now, n int64) {
 }
 
 // withheldLocked returns the tokens a second by which a guessed limit lowers the capacity.
-//
-// A guessed limit is a lower rate that mlrefill.Downstream has inferred from a backlog, from errors
-// or from a spent quota.
 func (p *Pool) withheldLocked() float64 { return p.capacity.Capacity.Rate() - p.capacity.Rate() }
 
 // Correct adds what a call has used beyond its draw, in µtok. A negative amount returns tokens.

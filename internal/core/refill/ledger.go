@@ -7,9 +7,6 @@ import (
 	"github.com/openclaw/clawd/mlrefill"
 )
 
-// A pool is the capacity of a downstream, which is a service that several agents call. Each node
-// has a share of it.
-//
 // A ledger records which share of a pool each node owns; mlrefill.Ledger has the arithmetic. It
 // begins with equal shares for its founders. After that, a share moves only when its owner gives
 // it away, and each node publishes in a statement the total that it has ever given to each other
@@ -31,10 +28,10 @@ import (
 // announcement. If A used 60 at once, the pool could admit 130. The same rule makes it safe if two
 // nodes each begin a ledger: all end with the later one. Before the first ledger, every share is 0.
 //
-// The beginning of a ledger and each statement are registers, which are replicated values of which
-// the last write wins. The version of the beginning orders the ledgers of a pool, and is 0 while
-// there is none. The epoch of a statement orders the statements of one node. A statement can also
-// give tokens. If it is marked as restored, only its shares count, and no tokens are credited.
+// The beginning of a ledger and each statement are registers. The version of the beginning orders
+// the ledgers of a pool, and is 0 while there is none. The epoch of a statement orders the
+// statements of one node. A statement can also give tokens. If it is marked as restored, only its
+// shares count, and no tokens are credited.
 
 // poolHistory is what this node has received about the ledgers of a pool. It has the latest
 // beginning of any pool, and the statements only while the pool does not exist here.

@@ -20,17 +20,6 @@ import (
 // The invariant is that a linked part uses only its share of the whole bucket. If transfers could
 // draw on the deeper buckets, one burst could collect about 150 tokens, and overload the
 // downstream. Only a node's own requests may go slightly beyond that share; see required.
-//
-// The file uses these terms:
-//
-//   - A pool is the capacity of a downstream, which is a service that several agents call. Each
-//     node has a share of it.
-//   - The queue delay is how long requests may wait at the downstream.
-//   - A guarantee is the rate that a policy promises to an agent.
-//   - The tier of a request is guaranteed, planned or borrowed, and says how far it may drain the
-//     bucket of the pool. The level at which a tier must stop is its floor.
-//   - The reserve is the tokens that only guaranteed requests may take. They lie below the floor of
-//     the planned tier.
 
 // tiers is the number of values of mlrefill.Tier.
 const tiers = mlrefill.Borrowed + 1

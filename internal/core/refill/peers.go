@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// This file tracks which nodes a Part, which is this node's bucket of a pool, may ask for tokens.
-// Requests wait for the answers, so a node that does not answer would delay each of them by a
-// timeout. Such a node is left out for a while: for 1 s after the first unanswered question, for
-// 2 s after the second, and so on up to 32 s. One answer ends that.
+// This file tracks which nodes a Part may ask for tokens. Requests wait for the answers, so a node
+// that does not answer would delay each of them by a timeout. Such a node is left out for a while:
+// for 1 s after the first unanswered question, for 2 s after the second, and so on up to 32 s. One
+// answer ends that.
 
 // peer is a node that a Part may ask for tokens.
 type peer struct {

@@ -5,11 +5,9 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file plans, about once a second, how the agents divide this node's part of a pool. A pool is
-// the capacity of a downstream service that several agents share. Each agent has a guarantee, which
-// is the rate that its policy promises. The plan gives it a planned rate, up to which its requests
-// go before those of agents that have exceeded theirs. Without a plan, the agent that asks most
-// often could take the spare capacity.
+// This file plans, about once a second, how the agents divide this node's part of a pool. The plan
+// gives each agent a planned rate, up to which its requests go before those of agents that have
+// exceeded theirs. Without a plan, the agent that asks most often could take the spare capacity.
 //
 // Suppose that the part is 100 tokens a second, and that two agents have equal weights, guarantees
 // of 10, and trusted forecasts of 20 and 200. Their planned rates move to 20 and 80. The invariant

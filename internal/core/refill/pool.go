@@ -11,9 +11,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file has one node's state of a pool. A pool is the capacity of a downstream, which is a
-// service that several agents call. All nodes together must not send more than the downstream
-// takes, so each node admits requests only from its own part of the capacity.
+// This file has one node's state of a pool. All nodes together must not send more than the
+// downstream takes, so each node admits requests only from its own part of the capacity.
 //
 // Suppose that A, B and C estimate the capacity at 900, 1,000 and 1,050 tokens a second. The agreed
 // capacity, written Ĝ, is the median, 1,000. The ledger, which records the share of each node,
@@ -27,18 +26,11 @@ import (
 // estimate from the reports about the downstream, plans the rates of the agents, and publishes this
 // node's statement, which tells the other nodes its demand and its share.
 //
-// The file uses these terms:
+// These details matter below:
 //
-//   - A guarantee is the rate that a policy promises to an agent.
-//   - The tier of a request is guaranteed, planned or borrowed, and says how far the request may
-//     drain the bucket. Only guaranteed requests may take the last tokens, which are called the
-//     reserve.
 //   - Offered tokens, or demand, are what requests ask for, whether or not they are admitted.
-//   - The queue delay is how long requests may wait at the downstream. The bucket holds about the
-//     tokens of that time.
 //   - The occupancy says whether the pool has one agent, has several, or is contended because they
 //     are expected to ask for more than this node's part.
-//   - A ticket is the claim of a waiting request on tokens that this node fetches from other nodes.
 //   - A quiet agent is one that is expected to stay within its guarantee.
 //   - The tuner adjusts the queue delay, the reserve and the growth of the rate; see tuner.go.
 //   - A node is in a minority if it reaches less than half of the members, or the half without the
@@ -254,8 +246,7 @@ func (p *Pool) take(now int64, d *Draw, demand float64, tier mlrefill.Tier) Draw
 // mayOverdrawLocked lets guaranteed requests use the depth that a guessed limit has taken from the
 // bucket. The reserve of such a bucket is often smaller than one model call.
 //
-// A guessed limit is a lower rate that mlrefill.Downstream has inferred from a backlog, from errors
-// or from a spent quota. The bucket shrinks with the rate. A guaranteed request may take it into
+// Under a guessed limit, the bucket shrinks with the rate. A guaranteed request may take it into
 // debt by as much as it has shrunk.
 //
 // Suppose that a guess lowers Ĝ from 1,000 to 600 tokens a second, that this node has 30 % of it,

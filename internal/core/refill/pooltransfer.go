@@ -3,13 +3,9 @@ package refill
 import "slices"
 
 // This file connects the transfers of a pool to the caller, which owns the network and the
-// goroutines. A transfer fetches tokens of the pool from other nodes, and a ticket is the claim of
-// one waiting request on those tokens; transfer.go has the rules. The asking node runs Collect, and
-// the other nodes answer with Give. Collect releases the pool's lock while the questions travel, so
-// that other requests can go on.
-//
-// A pool is a capacity that several agents share, and each node has a part of it. A µtok is a
-// millionth of a token.
+// goroutines. transfer.go has the rules of a transfer. The asking node runs Collect, and the other
+// nodes answer with Give. Collect releases the pool's lock while the questions travel, so that
+// other requests can go on.
 
 // EnableTransfers lets pools ask other nodes for tokens, from the next SetMembers on. A pool calls
 // start, with its lock held, for each new transfer. The caller then calls [Pool.Collect] in another

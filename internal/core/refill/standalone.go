@@ -11,11 +11,11 @@ import (
 	"github.com/openclaw/clawd/mlrefill"
 )
 
-// standaloneAgents manages the agents with an adaptive rate but without a pool, which is a capacity
-// that several agents share. Each agent has one rate in the whole cluster, decided by its owner:
-// the reachable member that a hash of the agent's name selects. All nodes send the owner their
-// forecasts for busy agents; the owner adds them up and sends its decision. This file exchanges
-// these statements, and planRound.plan in standaloneplan.go uses them.
+// standaloneAgents manages the agents with an adaptive rate but without a pool. Each agent has one
+// rate in the whole cluster, decided by its owner: the reachable member that a hash of the agent's
+// name selects. All nodes send the owner their forecasts for busy agents; the owner adds them up
+// and sends its decision. This file exchanges these statements, and planRound.plan in
+// standaloneplan.go uses them.
 //
 // The invariant is that a node's rate stays within the bounds of the policy, whatever it receives,
 // and that a decision ends unless its owner renews it. HearRates therefore checks only that the
@@ -46,8 +46,7 @@ type StandaloneTotals struct {
 }
 
 // peerRates is the latest statement of a peer. A statement has the peer's forecasts, and the rates
-// that it has decided as an owner. It travels in a register, which is a replicated value of which
-// the last write wins.
+// that it has decided as an owner. It travels in a register.
 type peerRates struct {
 	at     int64
 	expect map[string]expectation

@@ -15,16 +15,15 @@ import (
 // rate unless the owner renews it. Every node keeps the rate within the bounds of the policy,
 // whatever it receives.
 //
-// The file uses these terms:
+// These details matter below:
 //
 //   - A forecast has a mean, which is the expected demand in a second, and a bound, which is its
 //     95th percentile.
 //   - Trust, from 0 to 1, is the weight of a forecast. With a static rate of 100, a bound of 200
 //     and a trust of 0.5, the plan aims at 150. A model is in fallback while its forecasts must not
 //     be used, and its trust is then 0.
-//   - The downstream is the service that the agent calls. Its capacity is estimated from what
-//     callers report about it, and is infinite without reports. Only the capacity can lower a rate
-//     below the static one.
+//   - The capacity of the agent's downstream is estimated from what callers report about it, and is
+//     infinite without reports. Only the capacity can lower a rate below the static one.
 
 // planRound is one plan of all agents without a pool.
 type planRound struct {

@@ -10,11 +10,9 @@ import (
 	"github.com/openclaw/clawd/mlrefill"
 )
 
-// This file exchanges the statements about a pool, which is the capacity of a downstream service
-// that the nodes divide. A statement is a replicated value, or register, in which one node
-// publishes its demand, its estimate of the capacity, and the shares that it has given to other
-// nodes. The ledger is the account of these shares; see ledger.go. Without statements, a busy node
-// would keep its first share while an idle node wasted its own.
+// This file exchanges the statements about a pool. In a statement, one node publishes its demand,
+// its estimate of the capacity, and the shares that it has given to other nodes. Without
+// statements, a busy node would keep its first share while an idle node wasted its own.
 //
 // Suppose that A and B each have half of a pool of 100 tokens a second, and A gives a tenth of the
 // pool to B. A goes down to 40 when publishLocked makes the statement, and B goes up to 60 when
@@ -26,10 +24,10 @@ import (
 // shares and tokens that its node has ever given in a ledger, and the receiver adds only their
 // growth. So a repeated statement adds nothing, and the next one makes up for a lost one.
 //
-// A tick is one periodic update of a pool, and p.window counts the tokens that callers have asked
-// for (offered) and got (admitted) since the last one. Reports are the outcomes of calls, from
-// which a node estimates the capacity. A node's activity is the admissions and the reports of its
-// last tick. p.part is this node's bucket, and adoptLocked sets its rate from the ledger.
+// p.window counts the tokens that callers have asked for (offered) and got (admitted) since the
+// last tick. Reports are the outcomes of calls, from which a node estimates the capacity. A node's
+// activity is the admissions and the reports of its last tick. p.part is this node's bucket, and
+// adoptLocked sets its rate from the ledger.
 
 // exchange tracks the statements sent and received.
 type exchange struct {

@@ -10,14 +10,10 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A pool is the capacity of a downstream, which is a service that several agents call. Each node
-// has a share of it. The tier of a request is guaranteed, planned or borrowed, and says how far it
-// may drain the bucket of the pool.
-//
 // The shares of a pool follow the demand only once a second, which is too slow for a burst. So a
-// node also fetches tokens from the buckets of the others. What a bucket lacks is called its
-// node's queue. The first round of a transfer levels the queues, and tells what the nodes have
-// left. A second round fetches what waiting requests still lack.
+// node also fetches tokens from the buckets of the others. The first round of a transfer levels the
+// nodes' queues (see Part), and tells what the nodes have left. A second round fetches what waiting
+// requests still lack.
 //
 // Suppose that A and B have equal shares, A's bucket lacks 40 tokens, and B's is full. A reserves
 // room for 20, and B gives 20. Each bucket then lacks 20, and B refills again instead of losing
@@ -29,16 +25,15 @@ import (
 // that arrive late are lost. Nothing needs to be durable, because a node starts with an empty
 // bucket.
 //
-// The file uses these terms:
+// These details matter below:
 //
 //   - A Part is this node's bucket of a pool. Its level is its tokens, and poolDepth is the
 //     capacity that the bucket would have on a single node.
-//   - The floor of a tier is the level below which the tier may not draw. It is lowest for
-//     guaranteed requests, which sort first, and highest for borrowed ones. A node gives to others
-//     only above sharedFloor, where a tier has this node's share of what it would have on a single
-//     node.
-//   - A ticket stands for a waiting request. The transfer pays it, refuses it, or moves it on to
-//     the next transfer. A paid ticket has a credit, which the request spends when it is repeated.
+//   - The floor is lowest for guaranteed requests, which sort first, and highest for borrowed ones.
+//     A node gives to others only above sharedFloor, where a tier has this node's share of what it
+//     would have on a single node.
+//   - The transfer pays a ticket, refuses it, or moves it on to the next transfer. A paid ticket
+//     has a credit, which the request spends when it is repeated.
 //   - A peer that has failed to answer is not asked until its silence ends.
 
 // Ask asks another node for tokens of a pool. Amounts are µtok.

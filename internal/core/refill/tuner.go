@@ -7,10 +7,9 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file chooses the settings of a pool, which is the capacity of a downstream service that
-// several agents share. Cautious settings deny requests that the downstream could serve, and
-// generous ones let requests queue there. Which is worse depends on the traffic, so the tuner
-// compares seven fixed combinations of settings, called arms.
+// This file chooses the settings of a pool. Cautious settings deny requests that the downstream
+// could serve, and generous ones let requests queue there. Which is worse depends on the traffic,
+// so the tuner compares seven fixed combinations of settings, called arms.
 //
 // Each arm has a shadow: a simulated bucket, with a simulated queue of the downstream behind it.
 // observe passes the requests to all shadows. Once a second, tick computes the loss of each arm,
@@ -142,9 +141,8 @@ func (t *tuner) observe(now int64, n int64, demand float64, tier mlrefill.Tier, 
 
 // buildLimit gives a shadow the bucket that this node's part of the pool would have under an arm.
 // The rate follows the pool's rate, but grows at most by the factor Slew. Depth scales the queue
-// delay, and with it the capacity. Headroom scales the floors, which are the levels below which
-// each tier of requests may not draw. The first call creates a full bucket, and later calls resize
-// it.
+// delay, and with it the capacity. Headroom scales the floors of the tiers. The first call creates
+// a full bucket, and later calls resize it.
 func (s *shadow) buildLimit(now int64, a Arm, p *Pool) {
 	old := s.limit
 	next := p.rate

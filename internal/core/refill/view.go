@@ -8,10 +8,9 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file copies the state of a pool for the API and the metrics. A pool is the capacity of a
-// downstream service that several agents share, and Ĝ is the estimate of that capacity, in tokens a
-// second. A cut lowers Ĝ after congestion. A guarantee is the rate that a policy promises to an
-// agent.
+// This file copies the state of a pool for the API and the metrics. Ĝ is the estimate of a pool's
+// capacity, in tokens a second. A cut lowers Ĝ after congestion. A guarantee is the rate that a
+// policy promises to an agent.
 //
 // A ledger records the share of each node. The removal of a member opens a new ledger, and the
 // earlier one stays open until all nodes know the new one.

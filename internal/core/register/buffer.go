@@ -26,14 +26,8 @@ import (
 // completed, the buffer proves nothing, and the caller must read again. Absence and Seen work in
 // this way.
 //
-// The file uses these terms:
-//
-//   - A register is a replicated value of which the last write wins. A tombstone is a register that
-//     records a deletion.
-//   - A run is one process of a node, and a seq is the number of one of its changes. A register's
-//     Origin is the run that has published it.
-//   - The index by sequence lists each register under its run and seq, so that peers can pull it. A
-//     timer lists it under its expiry. A flush must remove the former entries.
+// A flush must remove the former entries of a register from the index by sequence and from the
+// timers.
 
 // buffer has the registers that are not on disk yet.
 type buffer struct {

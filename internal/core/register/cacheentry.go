@@ -6,9 +6,9 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// cacheEntry is a register, which is a replicated value with its version, in the memory of the
-// cache: a header, the key, Meta and the value. Entries are plain bytes in large segments, because
-// the garbage collector would otherwise follow millions of pointers.
+// cacheEntry is a register in the memory of the cache: a header, the key, Meta and the value.
+// Entries are plain bytes in large segments, because the garbage collector would otherwise follow
+// millions of pointers.
 type cacheEntry []byte
 
 // The offsets in the header.

@@ -20,16 +20,8 @@ import (
 // rule. A space with NeededUntil is the one exception to the invariant: its expired registers wait
 // for a member only for a time.
 //
-// The file uses these terms:
-//
-//   - A register is a replicated value of which the last write wins. A space is the set of
-//     registers of one feature, its owner, and the first byte of a key names it.
-//   - A space is ShortLived if its registers end as fast as clients create them, as do claims,
-//     which record executed calls, and holds, which reserve tokens. They need not reach the age
-//     Options.Tombstones.
-//   - A run is one process of a node, and a seq numbers its changes. A register's Origin and Seq
-//     name the change that wrote it.
-//   - A flush writes the changes that wait in s.buffer to the disk.
+// A space is ShortLived if its registers end as fast as clients create them, as claims and holds
+// do. They need not reach the age Options.Tombstones. Changes wait in s.buffer for the next flush.
 //
 // A register can leave the disk in three ways:
 //

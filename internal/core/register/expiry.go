@@ -6,7 +6,6 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A register is a replicated value of which the last write wins, and a tombstone is a deleted one.
 // Each node expires values by itself, and an expiry must not undo a later write. So the invariant
 // is that an expired value becomes a tombstone with the same version and writer. With these equal,
 // a tombstone wins against a value, so it replaces just the value that has expired. All nodes get
@@ -24,8 +23,8 @@ import (
 // It lingers if a member may have extended its life without this node knowing yet. And its expiry
 // is unproven if it rests on a jump of the clock, which may be a mistake.
 //
-// A timer is a stored reminder to look at a value. It begins in the queue expiring, and moves to
-// the queue lingering or unproven while the value waits. Each queue has its own deadline.
+// A timer begins in the queue expiring, and moves to the queue lingering or unproven while the
+// value waits. Each queue has its own deadline.
 
 const (
 	expiryBatch = 256 // timers that are read at a time

@@ -20,17 +20,9 @@ import (
 // entry, this node would not pass the write on. With the old entry left behind, A's run would seem
 // to have a register for ever, and could never be purged.
 //
-// The file uses these terms:
-//
-//   - A register is a replicated value of which the last write wins. A run is one process of a
-//     node, and a pull asks a peer for the changes of runs. A run that has ended is purged, or
-//     forgotten, when nothing refers to it any more.
-//   - A flush writes all waiting changes to the disk in one atomic batch. BeginFlush moves them
-//     from buffer.pending to buffer.flushing, and Write fills the batch. EndFlush follows a
-//     success, and RevertFlush a failure. New writes become pending meanwhile.
-//   - A place is the run and the seq of an entry in the index.
-//   - A timer is a stored reminder to expire a value. The key and the time of the expiry identify
-//     it.
+// BeginFlush moves the waiting changes from buffer.pending to buffer.flushing, and Write fills the
+// batch. EndFlush follows a success, and RevertFlush a failure. New writes become pending
+// meanwhile. The key and the time of the expiry identify a timer.
 
 // Changes are the registers of one flush.
 type Changes struct {
@@ -162,8 +154,8 @@ func (s *Store) leaveIndex(batch *storage.Batch, w *write) (stays bool) {
 }
 
 // FreeDeleted removes the large values that the tombstones of a flush replace, although the flush
-// does not fit on the full disk. A large value has a record of its own. Its head, which is the
-// register without that value, stays, and so does its entry in the index.
+// does not fit on the full disk. A large value has a record of its own. Its head stays, and so does
+// its entry in the index.
 //
 // A crash before the flush loses the tombstone, and leaves a head without a value. The node then
 // fetches the value again. So a value goes only if isOnPeers reports that a peer has acknowledged

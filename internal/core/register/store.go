@@ -13,10 +13,10 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A register is a value that any node may write without asking the others. The invariant is that
-// nodes which have received the same writes have the same value, in whichever order the writes
-// came: the later version wins, and crdt.Register.Join breaks ties. A deletion is a write, too,
-// which leaves a tombstone.
+// Any node may write a register without asking the others. The invariant is that nodes which have
+// received the same writes have the same value, in whichever order the writes came: the later
+// version wins, and crdt.Register.Join breaks ties. A deletion is a write, too, which leaves a
+// tombstone.
 //
 // Versions come from the clocks, which may be wrong. Suppose that A writes k=1 at 12:00:30, and B,
 // whose clock is a minute behind, receives it and then writes k=2. With the version 11:59:30, B's
@@ -27,16 +27,8 @@ import (
 // which pulls find it. A node can give a register a new place without changing its value or its
 // version, so that the peers receive it again and no newer write is undone; see repeated.
 //
-// The file uses these terms:
-//
-//   - A run is one process of a node, and a pull asks a peer for the changes that a node lacks.
-//   - A flush writes all changes to the disk at once, and flushes are numbered. Until then, a
-//     staged write waits in the buffer. buffer.completed is the number of the last flush that has
-//     reached the disk.
-//   - A head is a register that was read without its large value. Omitted then has the length of
-//     that value.
-//   - To collect a register is to delete it from the disk without a tombstone. A walk is the scan
-//     that finds such registers; see collect.go.
+// Flushes are numbered, and a staged write waits in the buffer for the next one. buffer.completed
+// is the number of the last flush that has reached the disk.
 
 // Space describes the registers whose keys begin with one byte. Its owner adds it before Load. All
 // functions may be nil.

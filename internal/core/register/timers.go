@@ -13,12 +13,11 @@ import (
 // A timer enters and leaves the disk in the same flush as the change of its register. A timer only
 // causes a look at the register, so an outdated one does no harm.
 //
-// A register is a replicated value, and a flush writes all changes to the disk at once. A timer
-// fires when the store looks at its register, and stays on the disk until the next flush. A cursor
-// for each queue keeps it from firing again meanwhile. The invariant is that no timer stays behind
-// its cursor without firing. Suppose that the cursor is at 12:00:05, and a flush then stores a
-// peer's value that expired at 12:00:03. include moves the cursor back to that timer, or the value
-// would not be deleted.
+// A timer fires when the store looks at its register, and stays on the disk until the next flush. A
+// cursor for each queue keeps it from firing again meanwhile. The invariant is that no timer stays
+// behind its cursor without firing. Suppose that the cursor is at 12:00:05, and a flush then stores
+// a peer's value that expired at 12:00:03. include moves the cursor back to that timer, or the
+// value would not be deleted.
 //
 // A cursor can be past a timer that has not fired in three ways, and include follows each of them:
 //
@@ -148,8 +147,8 @@ const backfillStep = 20_000
 // ResumeTimers continues the timers of the last run, or begins the backfill. b is the batch that
 // makes the run of this process the current one.
 //
-// A run is one process of this node. Each run marks the store once all values have timers. If the
-// mark does not name the last run, the store is a snapshot, or an earlier release has written it.
+// Each run of this node marks the store once all values have timers. If the mark does not name the
+// last run, the store is a snapshot, or an earlier release has written it.
 //
 // Values that are written during the backfill get their timers from their flush. The mark is in the
 // batch of the scan's last step, so a crash before that step makes the next run scan again.

@@ -9,10 +9,6 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// A run is one process of a node, and numbers its changes with seqs. A node's vector of a run is
-// the seq up to which it has all those changes. A row is the replicated record of what one run has
-// consumed under a key.
-//
 // A node deletes rows, and confirms replicated writes, because its peers have acknowledged them.
 // An acknowledgement must therefore survive a crash: it is the version vector on the disk, and
 // never the one in memory.

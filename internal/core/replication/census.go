@@ -17,7 +17,7 @@ import (
 //   - A voter is a serving member that does not wait for its vote, as a new or returning one does;
 //     see votes.go.
 //   - The store is the replicated key-value store, whose writes can wait for a majority of copies.
-//   - Collection deletes the rows that all members have. Revocation withdraws API keys.
+//   - Collection deletes the rows that all members have, and revocation withdraws API keys.
 //   - A share is the part of a limit that the nodes keep free for a silent peer; see peers.go.
 
 // Census lists members as one node sees them, that node first. It is the one place that says who

@@ -9,10 +9,6 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A run is one process of a node, and numbers its changes with seqs. A node's vector of a run is
-// the seq up to which it has all those changes. A row is the replicated record of what one run has
-// consumed under a key.
-//
 // A cell has one row for each run that has used it, so old rows must be deleted, or collected. The
 // cell's total keeps their amounts. But a node merges a row by adding the difference from the row
 // that it has, so it cannot merge a newer state of a row that it has deleted.

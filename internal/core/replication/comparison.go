@@ -14,10 +14,6 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A run is one process of a node, and numbers its changes with seqs. A node's vector of a run is
-// the seq up to which it has all those changes. A row is the replicated record of what one run has
-// consumed under a key.
-//
 // A bug or a disk fault can lose a change that a node's version vector covers, and no pull would
 // ever bring that change again. The consistency check finds such losses by comparing the data of
 // two nodes. But two nodes under traffic never have equal vectors, so their totals differ even if
@@ -40,9 +36,7 @@ import (
 // The sums hash the totals before any reduction, so they also differ for keys whose changes are on
 // their way. They only select the records that EndStep examines.
 //
-// A record is a register, which is a value of which the last write wins, or a cell, which has the
-// rows of one key and their total. The total also contains the rows that were collected, which
-// means deleted because no node needs them any more.
+// A record is a register or a cell. The total of a cell also contains its collected rows.
 
 // BeginStep reads at most 4,096 keys, or about 512 KiB. The peer may have more keys in the same
 // range, so it reads up to peerFactor times as much, which is the most that a message may carry.

@@ -12,10 +12,9 @@ import (
 // nodes have the same data, and where they differ. It changes nothing, and no node asks these
 // questions: nodes find and repair differences as comparison.go describes.
 //
-// A run is one process of a node. A node's vector of a run is the sequence number up to which it
-// has all changes of that run. A digest has a sum for each of 1,024 groups of keys, called digest
-// buckets. If A and B have equal vectors, but B has lost a row, their digests differ in the bucket
-// of that row's key, and DigestBucket lists the entries to compare.
+// A digest has a sum for each of 1,024 groups of keys, called digest buckets. If A and B have equal
+// vectors, but B has lost a row, their digests differ in the bucket of that row's key, and
+// DigestBucket lists the entries to compare.
 
 // Digest sums all rows and registers on disk that the vectors cover, except those that are about to
 // be collected. Two replicas with equal vectors have equal digests.

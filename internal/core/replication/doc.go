@@ -4,15 +4,14 @@
 //
 // # Terms
 //
-//   - A run is one process of a node, from its start to its exit. It numbers its changes with
-//     consecutive sequence numbers (seqs). A run is sealed when it is known to have ended.
-//   - A row is one run's entry in a counter. A cell has all rows of one key, and their total.
-//   - A register is a value of which the last write wins.
-//   - The vector of a run is the seq up to which this node has all changes of that run. A version,
-//     or version vector, has such a seq for each run.
-//   - A page is one message with changes of one run. A session is a series of pages, of which only
-//     the last moves the receiver's vector.
-//   - To collect is to delete what no member needs any more. A collected row stays in the total.
+// Beside the terms of docs/internals/glossary.md, the package uses these:
+//
+//   - The stages of a run are, in this order: live, sealed, collected by a peer, collected, and
+//     purged. A node collects a sealed run when all members have its rows, and refuses those rows
+//     from then on. The run is purged when no row or register of it is left.
+//   - A receipt records up to which seq this node has deleted rows of a run; see receipts.go.
+//   - To publish rows is to send them to the peers outside a flush; see publish.go.
+//   - A donor is the node from whose snapshot a store was copied.
 //
 // # Guarantees
 //

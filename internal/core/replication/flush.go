@@ -13,9 +13,9 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A flush writes the changes of this node to the disk, and gives them the sequence numbers (seqs)
-// under which the peers receive them. Peers send only what lies beyond a node's version vector, so
-// a vector that covers a lost row would hide that loss for good.
+// A flush writes the changes of this node to the disk, and gives them the seqs under which the
+// peers receive them. Peers send only what lies beyond a node's version vector, so a vector that
+// covers a lost row would hide that loss for good.
 //
 // The invariant is that a vector reaches the disk in the same batch as the rows that it covers, or
 // later. To save writes, the rows of peers may be deferred: they wait in memory until a full
@@ -31,20 +31,8 @@ import (
 // from a peer. A flush with an own register is pushed only after the fsync: features rely on a node
 // never forgetting a register that its peers have seen. assemble has the other exceptions.
 //
-// The file uses these terms:
-//
-//   - A run is one process of a node, and numbers its changes with seqs. A node's vector of a run
-//     is the seq up to which it has all those changes.
-//   - A row is the replicated record of what one run has consumed under a key.
-//   - A register is a replicated value of which the last write wins.
-//   - A page is one message with changes of one run. A cell is the state of one key, with its rows.
-//   - The stable time is a time that this run announces in its pages. All nodes delete a row of the
-//     run once that time is Options.Idle past the row's last change; see ownrun.go.
-//   - A reserve mark is the stored amount up to which a bucket may admit calls without waiting for
-//     the disk. After a crash, the next start charges the part of it that no row accounts for.
-//   - A receipt records up to which seq this node has deleted rows of a run.
-//   - To publish rows is to send them outside a flush, for example while its fsync stalls; see
-//     publish.go. The seqs of this run then go beyond those of the flush.
+// If rows are published while a flush is in progress, for example while its fsync stalls, the seqs
+// of this run go beyond those of the flush; see publish.go.
 
 // Flush is everything that changed up to one instant: a batch for the store and pages for the
 // peers. The caller commits the batch with sync and then calls EndFlush. It may send the pages

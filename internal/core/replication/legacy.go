@@ -29,12 +29,12 @@ func ReceiptsSince(disk storage.Queries, now crdt.Instant) (int64, error) {
 // forgotWithoutReceipt reports whether such a release has collected a run and forgotten it. It has
 // done so if it has long known that the run has ended.
 //
-// A run is one process of a node. To collect it is to delete its rows and keep only their totals,
-// so its rows would count twice if they arrived again. A receipt is the record that proves a
-// collection. A node forgets a collected run twice ForgetAfter after the run's end. So the run must
-// have ended that long before the first receipt: its node had left by then, or a later run of the
-// node had begun. This node must also have known of that end for long, which means from its disk at
-// the start or for ForgetAfter. Otherwise, the run may just be new to it.
+// Only the totals of a collected run remain, so its rows would count twice if they arrived again. A
+// receipt is the record that proves a collection. A node forgets a collected run twice ForgetAfter
+// after the run's end. So the run must have ended that long before the first receipt: its node had
+// left by then, or a later run of the node had begun. This node must also have known of that end
+// for long, which means from its disk at the start or for ForgetAfter. Otherwise, the run may just
+// be new to it.
 func (s *State) forgotWithoutReceipt(tx commit.Tx, run crdt.Run) bool {
 	horizon := s.receiptsSince - 2*s.opts.ForgetAfter.Milliseconds()
 	if run.Started.WallMS() >= horizon {

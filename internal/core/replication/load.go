@@ -10,13 +10,11 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// This file restores the state of replication when a process starts. A run is one process of a
-// node, and numbers its changes with seqs. The vector of a run has the seq up to which this node
-// has all its changes, and the run's stable time, which says which of its idle rows may be deleted.
+// This file restores the state of replication when a process starts.
 //
 // A process never continues an earlier run, because peers may have changes of that run which a
 // crash has lost here; runs.go has an example. So Load begins a new run, and that seals the earlier
-// runs of this node, which means that they are known to have ended.
+// runs of this node.
 
 // Load loads the runs and vectors on disk. It begins the run of this process, which seals the
 // earlier ones of this node.
@@ -74,8 +72,8 @@ func (s *State) Load(tx commit.Tx) error {
 	return s.loadDonor(tx)
 }
 
-// loadDonor makes a peer of the donor, which is the node whose snapshot this store was copied
-// from. Collection waits for the donor, even if this node has not heard from it since.
+// loadDonor makes a peer of the donor. Collection waits for the donor, even if this node has not
+// heard from it since.
 func (s *State) loadDonor(tx commit.Tx) error {
 	donor, found, err := s.node.Store.Donor()
 	if err == nil && found && donor != s.self && s.peers[donor] == nil {

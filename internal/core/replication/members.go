@@ -25,14 +25,6 @@ import (
 // to 50. A day after B has acknowledged that, A and B delete the row, and keep the 50 in their
 // totals. If C came back with its disk, no pull could bring it the missing 20. So C gets
 // ErrForgotten, and must start again with empty data and a new identity.
-//
-// The file uses these terms:
-//
-//   - A row is the replicated record of what one run, which is one process of a node, has consumed
-//     under a key.
-//   - To collect a row is to delete it, and to keep its amount only in the total of its key.
-//   - A run is sealed when it is known to have ended.
-//   - A register is a replicated value of which the last write wins.
 
 // ErrSelf reports that an operation is not possible on the node itself.
 var ErrSelf = errkind.New(errkind.Conflict, "cannot be done to the node itself")
@@ -230,10 +222,9 @@ func (s *State) WrittenOnCopy(_ commit.Tx, reg *crdt.Register) bool {
 	return reg.Version > s.runs.of(s.node.Run).Started
 }
 
-// RefillMembers are the members with which the refill controller shares pools. A pool is the
-// capacity of a downstream service, of which each node has a share. Minority is set unless this
-// node and the peers that it has heard lately are a majority. Such a node must not divide a pool
-// anew.
+// RefillMembers are the members with which the refill controller shares pools. Minority is set
+// unless this node and the peers that it has heard lately are a majority. Such a node must not
+// divide a pool anew.
 func (s *State) RefillMembers(now crdt.Instant) refill.Members {
 	census := s.Members(now)
 	m := refill.Members{Minority: !census.mayTakeShares(heardLately)}

@@ -29,24 +29,10 @@ import (
 // pages of a live run as long as the run's own node has sent a complete page within the last 3 s.
 // doubt.go deals with the registers that this node misses in that way.
 //
-// The file uses these terms:
-//
-//   - A run is one process of a node, and numbers its changes with seqs. A node's vector of a run
-//     is the seq up to which it has all those changes.
-//   - A page is one message with changes of one run.
-//   - A pull asks a peer for the changes that a node lacks.
-//   - To collect a row is to delete it, and to keep its amount only in the total of its key. A node
-//     collects a whole sealed run when all members have its rows, and refuses those rows from then
-//     on.
-//   - A push is a page that a node sends unasked. A session is a series of pages that cover a range
-//     of seqs. Its last page is complete, and only that page moves the vector.
-//   - A run is sealed once it is known to have ended, and live until then.
-//   - A register is a replicated value of which the last write wins, so a second copy changes
-//     nothing. A tombstone records a deletion, and ends when the node drops that record. After
-//     that, a second copy of the deleted value would bring it back.
-//   - A GapError says that changes before a page are missing, so that the node must pull. With
-//     Relayed, it only says that this node has skipped the page, and the rest of the answer still
-//     counts.
+// A second copy of a register changes nothing, unless the node has dropped the tombstone of that
+// value: the copy would then bring the deleted value back. A GapError says that changes before a
+// page are missing, so that the node must pull. With Relayed, it only says that this node has
+// skipped the page, and the rest of the answer still counts.
 
 // MergePush is MergePushed, followed by Ack.
 func (s *State) MergePush(now crdt.Instant, p *antientropy.Page) (antientropy.Ack, error) {

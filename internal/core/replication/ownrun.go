@@ -6,12 +6,6 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// A row is the replicated record of what one run, which is one process of a node, has consumed
-// under a key. A page is one message with changes of one run. A run numbers its changes with seqs,
-// and a node's vector of the run is the seq up to which it has them all. A flush writes the changes
-// to the disk. Rows are published if they go to the peers outside a flush. A new generation of a
-// row counts from 0 again.
-//
 // All nodes delete a row of a live run when it has been idle for Options.Idle, 24 hours by
 // default. If each node judged that by its own clock, one could delete a row that another still
 // lacks, or that its run is about to continue.

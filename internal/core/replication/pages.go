@@ -8,11 +8,10 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// This file cuts changes into pages, which are the messages that carry them to peers. A page has
-// changes of one run, which is one process of a node, in the order of their sequence numbers
-// (seqs). A session is a series of pages for one range of seqs, and only its last page is complete:
-// it tells the receiver that it now has everything up to the end of that range. The stable time in
-// a complete page tells the peers which idle rows they may delete; see ownrun.go.
+// This file cuts changes into pages. A page has its changes in the order of their seqs. The
+// complete page of a session tells the receiver that it now has everything up to the end of the
+// session's range. The stable time in that page tells the peers which idle rows they may delete;
+// see ownrun.go.
 
 func bySeq(a, b crdt.Entry) int { return cmp.Compare(a.Seq(), b.Seq()) }
 

@@ -9,8 +9,6 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// A register is a replicated value of which the last write wins.
-//
 // A node that shuts down cleanly may restart in a minute, or may have been replaced for good. If
 // it went on counting, majorities would depend on nodes that never return. If it simply stopped
 // counting, it could take with it a write that no other node has.
@@ -233,9 +231,9 @@ func (s *State) Stop(now crdt.Instant) (stated bool, err error) {
 // ends the catch-up. After a crash, the last time on the disk stands for the end of the previous
 // process.
 //
-// A row is the replicated record of what one process has consumed of a token bucket. All rows of
-// the missed time arrive at once, and would put the buckets into debt, so the buckets also credit
-// the refill of that time; see bucket.Absence. ranUntil is 0 on a node that has never run.
+// All rows of the missed time arrive at once, and would put the buckets into debt, so the buckets
+// also credit the refill of that time; see bucket.Absence. ranUntil is 0 on a node that has never
+// run.
 func (s *State) BeginCatchUp(now crdt.Instant) {
 	tx := s.node.Begin(now)
 	defer tx.End()

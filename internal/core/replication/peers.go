@@ -11,8 +11,6 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// An eventual limit is one that each node enforces from the consumption that it has heard of.
-//
 // Under an eventual limit, a bucket predicts what a silent peer consumes, and holds that share of
 // the limit back. If the peer has crashed, the share is wasted, so the other nodes release it
 // after Options.ReleaseAfter, 10 s by default. But a node cannot tell a crash from a partition.
@@ -212,8 +210,8 @@ func (s *State) releaseShares(tx commit.Tx, after time.Duration) (released uint6
 // Each node does so for its own earlier runs. For a former member, the live member with the
 // smallest ID does.
 //
-// A run is one process of a node. It is collected when it has ended and every member has all its
-// changes. To republish a register is to give it a sequence number of the present run.
+// A run is collected when it has ended and every member has all its changes. To republish a
+// register is to give it a sequence number of the present run.
 func (t *memberTable) isSuccessor(of crdt.NodeID) bool {
 	if of == t.self {
 		return true

@@ -17,14 +17,6 @@ import (
 // that it must refuse the rest. In the example, that is the register in which A states which
 // tombstones it has dropped. The asking node only examines a preface, and merges nothing of it.
 // The same registers follow again in the order of their seqs.
-//
-// The file uses these terms:
-//
-//   - A pull asks a peer for the changes that a node lacks.
-//   - A run is one process of a node, and numbers its changes with seqs. A node's vector of a run
-//     is the seq up to which it has all those changes.
-//   - A register is a replicated value of which the last write wins.
-//   - A tombstone is the record that a register was deleted.
 
 // preface sends the registers that the features name, if the asking replica lacks them.
 func (a *answer) preface(known []offer) error {

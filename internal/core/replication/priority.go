@@ -7,10 +7,9 @@ import (
 	"github.com/openclaw/clawd/internal/core/antientropy"
 )
 
-// A pull asks a peer for all changes that a node lacks, and they arrive in the order in which they
-// were written. After a long absence, an important register, which is a replicated value, can thus
-// wait behind a great many counters. This file answers a request for the registers of chosen name
-// spaces alone, so that the asking node has them before its pull ends.
+// The changes of a pull arrive in the order in which they were written. After a long absence, an
+// important register can thus wait behind a great many counters. This file answers a request for
+// the registers of chosen name spaces alone, so that the asking node has them before its pull ends.
 
 // maxPriorityBytes bounds the memory of AnswerPriority. Further registers arrive with the pull.
 const maxPriorityBytes = 8 << 20
@@ -50,9 +49,8 @@ func (s *State) AnswerPriority(now crdt.Instant, q *antientropy.Pull, spaces []b
 	}
 	for _, o := range known {
 		entries := missing[o.run.Origin]
-		// A run is one process of a node, and each page has the changes of one run. The asking
-		// process has its own changes, and the pull has separate pages for runs whose rows are
-		// deleted.
+		// The asking process has its own changes, and the pull has separate pages for runs whose
+		// rows are deleted.
 		if o.stage >= runCollected || o.run.Origin == q.Run.Origin {
 			continue
 		}

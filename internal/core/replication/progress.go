@@ -16,10 +16,8 @@ import (
 // older value. Visible is the one exception: it names what a reader may have seen, so it must
 // never be too low.
 //
-// A run is one process of a node, and numbers its changes with seqs. A node's vector of a run is
-// the seq up to which it has all those changes, and a version has one such seq for each run. A
-// member acknowledges the version on its disk. To collect a run is to delete its rows, which a node
-// does once all members have them.
+// A member acknowledges the version on its disk. A node collects a run once all members have its
+// rows.
 //
 // A peer that sends a run leaves out each write that a later one has replaced. Suppose that A's
 // write with seq 5 was replaced by one of B, which has not arrived here. This node's vector of A is

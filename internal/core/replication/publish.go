@@ -35,26 +35,20 @@ import (
 //   - A register leaves the node only after its fsync.
 //   - The rows of counters and of billed usage belong to registers of the same flush, such as the
 //     expiry of a counter.
-//   - Some buckets must store a row before it leaves, above all those with a reserve mark. A mark
-//     is a stored amount up to which the bucket may admit calls. After a crash, the node charges
-//     the part of the mark that its stored row lacks. With a mark of 15 and a stored row of 5, it
-//     charges 10. If the peers had the row with 12, they would count 22. PublishAll makes an
-//     exception.
+//   - Some buckets must store a row before it leaves, above all those with a reserve mark. After a
+//     crash, the node charges the part of the reserve mark that its stored row lacks. With a mark
+//     of 15 and a stored row of 5, it charges 10. If the peers had the row with 12, they would
+//     count 22. PublishAll makes an exception.
 //
-// The file uses these terms:
+// These details matter below:
 //
-//   - A run is one process of a node, and numbers its changes with seqs. A node's vector of a run
-//     is the seq up to which it has all those changes.
-//   - A row is the replicated record of what one run has consumed under a key.
-//   - A register is a replicated value of which the last write wins.
-//   - A page is one message with changes of one run. A session is a series of pages that cover a
-//     range of seqs. The receiver moves its vector only at the complete page that ends a session. A
-//     partial page carries rows, but its session has no such end.
+//   - A partial page carries rows, but its session has no complete page, so the receiver's vector
+//     does not move.
 //   - own.seq is the last seq that this run has assigned. own.pushed is the seq up to which it has
 //     sent complete pages, and own.partial is the last seq in a partial page. own.unstored says
 //     that peers may have rows that this disk lacks.
-//   - The stable time (own.stable) accompanies the vector in a complete page. All nodes delete the
-//     rows of this run that were idle by that time; see ownrun.go. Publishing does not move it.
+//   - The stable time (own.stable) accompanies the vector in a complete page. Publishing does not
+//     move it; see ownrun.go.
 
 // Publication is what the peers have to learn while the disk accepts nothing.
 type Publication struct {

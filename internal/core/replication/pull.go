@@ -32,23 +32,11 @@ import (
 //  4. the changes of all other runs, the sealed ones first;
 //  5. the own rows that are not on the disk yet; see publish.go.
 //
-// The file uses these terms:
-//
-//   - A run is one process of a node, and numbers its changes with seqs. A node's vector of a run
-//     is the seq up to which it has all those changes.
-//   - A row is the replicated record of what one run has consumed under a key.
-//   - A register is a replicated value of which the last write wins.
-//   - A page is one message with changes of one run.
-//   - A run is sealed when it is known to have ended.
-//   - A session is the sequence of pages that one answer has for one run. Only its last page moves
-//     the receiver's vector. That page also has the stable time, up to which the receiver then has
-//     all changes, by the clock of the run.
-//   - The stages of a run are, in this order: live, sealed, collected by a peer, collected, and
-//     purged. A node collects a sealed run when all members have its rows, and then deletes those.
-//     The run is purged when no row or register of it is left.
-//   - An offer is a run that an answer may include. It is incomplete if this node has entries of
-//     the run beyond its vector, as after a session that broke off, or if the vector is in doubt,
-//     because a write that it covers may be missing; see doubt.go.
+// An answer has one session for each run. Its last page also has the stable time, up to which the
+// receiver then has all changes, by the clock of the run. An offer is a run that an answer may
+// include. It is incomplete if this node has entries of the run beyond its vector, as after a
+// session that broke off, or if the vector is in doubt, because a write that it covers may be
+// missing; see doubt.go.
 
 // PullRequest asks for everything that this replica lacks. It names collected runs as long as
 // their vectors are kept, since registers may refer to them, but does not acknowledge them.

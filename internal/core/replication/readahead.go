@@ -11,9 +11,6 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A page is one message with changes of one run. A pull asks a peer for the changes that a node
-// lacks.
-//
 // Pages are in the order of seqs, which number the changes of a run, and the disk is in the order
 // of keys. In a long pull, each lookup would read and decompress a block of its own. So both sides
 // read many entries ahead, in the order of their keys.

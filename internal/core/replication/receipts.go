@@ -10,11 +10,6 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A run is one process of a node, and numbers its changes with seqs. A row is what one run has
-// consumed under one key. A node's vector of a run is the seq up to which the node has all its
-// changes, and a pull asks a peer for the changes after that. To collect or drop a row is to delete
-// it, and to keep its amount only in the total of its key.
-//
 // A pull cannot bring rows that the peer has collected, because only the peer's totals still
 // contain them. A node that has missed such rows must notice that, or its totals stay too low.
 //

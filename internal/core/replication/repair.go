@@ -10,19 +10,16 @@ import (
 )
 
 // This file restores the changes that a node has lost through a bug or a disk fault, once a
-// comparison with a peer has found them (comparison.go). A node's vector of a run, which is one
-// process of a node, is the sequence number (seq) up to which it has all changes of that run. A pull
-// asks only for later changes, so it never brings a lost one again.
+// comparison with a peer has found them (comparison.go). A pull asks only for the changes beyond
+// the vector, so it never brings a lost one again.
 //
-// The invariant is that a repair never restores what this node has collected, which means deleted
-// on purpose. Suppose that A and B both have the vector 10 for a run of C, and that only A has C's
-// row with seq 7 and 30 tokens. If B has lost that row, B must add the 30 tokens. If B has collected
-// it, the total of its key still contains them, and they would count twice.
+// The invariant is that a repair never restores what this node has collected on purpose. Suppose
+// that A and B both have the vector 10 for a run of C, and that only A has C's row with seq 7 and
+// 30 tokens. If B has lost that row, B must add the 30 tokens. If B has collected it, the total of
+// its key still contains them, and they would count twice.
 //
-// A row is the record of what one run has consumed under a key, and a register is a value of which
-// the last write wins. An entry is either of them, and a page is one message with entries of one
-// run. A run is sealed when it is known to have ended. A node collects all rows of a sealed run
-// once every member has them, and single rows of any run once they have been idle for long enough.
+// A node collects all rows of a sealed run once every member has them, and single rows of any run
+// once they have been idle for long enough.
 
 // repair merges the entries of a peer's page that this node's vector covers, and that this node
 // should therefore have. It returns the number of entries that were missing or older here. More

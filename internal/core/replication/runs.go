@@ -7,9 +7,8 @@ import (
 	"github.com/openclaw/clawd/internal/core/antientropy"
 )
 
-// A run is one process of a node, from its start to its exit. Each run has its own rows and its
-// own sequence numbers (seqs), and the invariant is that no process ever continues those of
-// another one.
+// Each run has its own rows and its own seqs, and the invariant is that no process ever continues
+// those of another one.
 //
 // Suppose that A pushes a row with 50 tokens and seq 10 to B, and crashes while its disk has the
 // row with 40 tokens and seq 9. If A continued that run and admitted 5 more, it would send 45 with
@@ -20,15 +19,6 @@ import (
 // of it is left. A run is sealed when a newer run of the same node exists, or when its node has
 // left or was forgotten. Silence does not seal a run, because its process may be cut off and still
 // admit calls. collect.go decides when the rows of a sealed run may be deleted.
-//
-// The file uses these terms:
-//
-//   - A row is the replicated record of what one run has consumed under a key. A register is a
-//     replicated value of which the last write wins, and refers to the run that has published it.
-//   - A node's vector of a run is the seq up to which it has all changes of that run.
-//   - A page is one message with changes of one run. A session is a series of pages that cover a
-//     range of seqs. The receiver moves its vector only at the page that ends the session.
-//   - To collect a run is to delete its rows, and to keep their amounts only in the totals.
 
 // Runs returns the descriptions of all known runs.
 func (s *State) Runs() map[crdt.Origin]crdt.Run {

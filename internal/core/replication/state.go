@@ -15,11 +15,11 @@ import (
 
 // Options configure replication. replica.Options has the defaults.
 //
-// A row, which is what one process of a node has consumed under a key, is deleted after Idle
-// without a change. MessageLife is the longest time for which a message can be on its way. After
-// ForgetAfter, the deletion stops waiting for an absent member. The rows of peers wait in memory
-// for at most MergeInterval before a flush writes them. After ReleaseAfter, the limits keep nothing
-// free for a failed peer any more. PageRows and PageBytes bound one message.
+// A row is deleted after Idle without a change. MessageLife is the longest time for which a message
+// can be on its way. After ForgetAfter, the deletion stops waiting for an absent member. The rows
+// of peers wait in memory for at most MergeInterval before a flush writes them. After ReleaseAfter,
+// the limits keep nothing free for a failed peer any more. PageRows and PageBytes bound one
+// message.
 type Options struct {
 	Cluster, Name                  string
 	Idle, MessageLife, ForgetAfter time.Duration
@@ -56,10 +56,6 @@ type Hooks struct {
 
 // State is what this node knows of the members, of their runs, and of who has which changes. It
 // decides which changes to send, and which rows no member needs any more.
-//
-// A run is one process of a node, and numbers its changes. A node's version has for each run the
-// number up to which the node has all changes, and a pull asks a peer for the later ones. A page is
-// one message with changes of one run. A flush writes all changes to the disk at once.
 type State struct {
 	node          *commit.Node
 	regs          *register.Store
@@ -69,9 +65,8 @@ type State struct {
 	stopwatch     func() crdt.Instant // see SetStopwatch
 	startMono     int64
 	receiptsSince int64 // see storage.Batch.PutReceiptsSince
-	// latestFlush is the flush with the latest proven time, which is the wall time without its
-	// recent jumps. It shows whether the clock went back. Load estimates it for earlier runs. The
-	// state lock guards it.
+	// latestFlush is the flush with the latest proven time. It shows whether the clock went back.
+	// Load estimates it for earlier runs. The state lock guards it.
 	latestFlush crdt.Instant
 	// ranUntil is the latest time on the disk at the start, in unix ms. The previous process ran
 	// at least until then.
@@ -89,8 +84,8 @@ type State struct {
 	doubts    doubts
 	merging   bool // the entries of a page are being merged
 	contacted bool // a peer has sent an acknowledgement
-	// importOpen is set while the data came from a donor, which is the node whose snapshot was
-	// copied, and no peer knows of this node. If this node restarts, it begins a new import.
+	// importOpen is set while the data came from a donor, and no peer knows of this node. If this
+	// node restarts, it begins a new import.
 	importOpen bool
 
 	sessions     atomic.Uint64 // of pages

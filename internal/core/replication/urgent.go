@@ -7,9 +7,6 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// A row is the replicated record of what one run, which is one process of a node, has consumed
-// under a key. A register is a replicated value of which the last write wins.
-//
 // Rows normally reach the peers with the next flush. Close to a limit, that delay causes
 // overshoot: if 10 tokens are left and A admits them, B can admit the same 10 until A's row
 // arrives. So this node pushes the rows of such buckets at once, and leaves it to the next flush

@@ -7,9 +7,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/antientropy"
 )
 
-// This file keeps the vectors of a node. A run is one process of a node, and numbers its changes
-// with seqs. The vector of a run has the seq up to which this node has all its changes, and the
-// run's stable time, which says which of its idle rows may be deleted; see ownrun.go.
+// This file keeps the vectors of a node.
 //
 // The invariant is that a vector does not reach the disk before the changes that it covers. Only a
 // full flush writes all rows of peers, so only a full flush writes their vectors. Suppose that B

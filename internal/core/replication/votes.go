@@ -7,8 +7,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// A voter is a member that counts for the majorities which confirm writes. A register is a
-// replicated value of which the last write wins.
+// A voter is a member that counts for the majorities which confirm writes.
 //
 // Nodes learn of new members at different times, so two groups of nodes can disagree on the size
 // of a majority. Suppose that C is cut off from A and B, and that D and E start beside C. If they

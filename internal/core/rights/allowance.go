@@ -105,8 +105,7 @@ const handovers = 0
 // In a handover, a node passes its part of a budget to another node, together with a Balance that
 // corrects that part. The recipient gains the part plus Carried plus Beyond, where Beyond is what
 // the node has received, minus what it has given and used. The balance's Used only says how much a
-// refund may return. A hold is a reservation for a running call, and its rest is what the call does
-// not use.
+// refund may return.
 //
 // Suppose that the node has a part of 100, has carried 10 over, and has used 40, so that it has 70
 // left. The balance has Beyond −40, Carried 10 and Used 40, and the recipient gains 100 − 40 + 10 =

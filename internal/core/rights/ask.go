@@ -1,8 +1,7 @@
 package rights
 
-// Ask asks another node for a part of its rights to one limit. Rights are the tokens of a strict
-// limit that a node may spend without asking. The node gives Need as far as it can, and may give up
-// to Wish in addition. If both are 0, it only tells what it has left.
+// Ask asks another node for a part of its rights to one limit. The node gives Need as far as it
+// can, and may give up to Wish in addition. If both are 0, it only tells what it has left.
 type Ask struct {
 	Bucket []byte `json:"bucket"` // key of the limit's bucket
 	Need   int64  `json:"need"`   // what a request lacks

@@ -14,20 +14,7 @@ import "slices"
 // holds. A node waits for the nodes of every roster that it has heard of; see unplaced. So a node
 // borrows only if a lender has announced a pending roster that lists it.
 //
-// The file uses these terms:
-//
-//   - A roster is a numbered list of the nodes that have equal parts of every strict limit. It is
-//     agreed once no node uses an earlier one.
-//   - A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
-//     that to the used amount.
-//   - A declaration is what one node publishes about its rosters and its parts.
-//   - A place is the right to one open hold under a strict limit of concurrency. Places.Roster, in
-//     a declaration, is the only roster by which that node opens holds.
-//   - The rosters in use of a node are its last agreed one, if it has any, and all later ones. The
-//     later ones are pending.
-//   - A lease is an open hold that a node outside the roster has listed in its declaration. The
-//     others count it until it has ended or run out.
-//   - A node is gone if it has left the cluster for good, or was forgotten.
+// Places.Roster, in a declaration, is the only roster by which that node opens holds.
 
 // pending returns the first roster that the node has adopted and does not know as agreed, or nil.
 func (s *Declaration) pending() *Roster {

@@ -33,17 +33,8 @@ import "slices"
 // the budgets with AwaitCounts, so that they admit no calls, and postpones the booking of holds
 // that end. Those measures end after a timeout, and the invariant does not depend on them.
 //
-// The file uses these terms:
-//
-//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
-//   - The rows are the replicated counters of what each node has consumed.
-//   - A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
-//     that to the used amount.
-//   - The rest of a hold is the amount that it has reserved and not used.
-//   - A declaration is what one node publishes about its rosters and its parts.
-//   - A roster lists the nodes that have a part of every strict limit.
-//   - Divisions are numbered, and 0 means that the budgets were never divided again. Counted,
-//     HeardCounts and FinalCounts each have the last division for which a node has taken that step.
+// Divisions are numbered, and 0 means that the budgets were never divided again. Counted,
+// HeardCounts and FinalCounts each have the last division for which a node has taken that step.
 
 // countsOf reports whether each node that takes part in the last division has reached a step for
 // it. count returns the last division for which a declaration has reached that step.

@@ -10,9 +10,8 @@ import (
 // member, so until then, each node that sees the excess closes its budgets.
 //
 // A node finds the excess in the declarations, in which each node publishes its entitlements. An
-// entitlement is a node's part of the budgets of all periods that begin in some interval: one of
-// three entitlements gives a third of each budget. To close the budgets is to admit nothing under
-// them; see Withhold.
+// entitlement covers all periods that begin in some interval, and one of three entitlements gives a
+// third of each budget. To close the budgets is to admit nothing under them; see Withhold.
 //
 // A node is gone if it has left the cluster for good. Its declaration does not count here.
 

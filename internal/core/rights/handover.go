@@ -28,33 +28,17 @@ import (
 //
 // A handover names several recipients in order, because they may be stopping, too. If B and C both
 // took A's 60 tokens, the budget would be exceeded by 60. So a recipient may accept only when all
-// recipients before it have provably declined. Each recipient is named with its term, a number that
-// rises when that node makes a handover of its own. C may accept when B's declaration shows a later
-// term, and no acceptance of this handover. Unless A leaves for good, its last recipient is A
-// itself in its next term, for a cluster that stops as a whole.
+// recipients before it have provably declined. Each recipient is named with its term. C may accept
+// when B's declaration shows a later term, and no acceptance of this handover. Unless A leaves for
+// good, its last recipient is A itself in its next term, for a cluster that stops as a whole.
 //
 // A later roster may divide future periods that a handover also covers. The recipient therefore
 // takes only the periods before that roster's From; see Inheritance.
 //
-// The file uses these terms:
-//
-//   - A roster is a numbered list of the nodes that have equal parts of every strict limit. It is
-//     agreed once no node uses an earlier one.
-//   - A declaration is what one node publishes about its rosters and its parts.
-//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
-//   - A node's horizon is a time that it has published. It uses no period that begins then or
-//     later, so that a new roster can divide those periods, from the roster's From on.
-//   - A division is one distribution of the running budgets. A roster with Anew begins a new one,
-//     which voids all earlier entitlements and handovers.
-//   - A node is outside if its last agreed roster does not list it, and gone if it has left the
-//     cluster for good. It is closed if it has lost its rights to a copy or a restore of its disk.
-//   - An allowance is a node's record of its rights to one budget in one period.
-//   - A node's term is 0 if it runs a release that knows no handovers. Such a node is never a
-//     recipient.
-//   - A node stays unless it has stopped, has asked for a roster without itself (Leaving), is gone,
-//     or is not expected to keep running; see stays.
-//   - A hold reserves an amount for a call that is still running. Under a limit of concurrency, it
-//     occupies a place, which a node may borrow while it waits for its first roster; see borrow.go.
+// A node's term is 0 if it runs a release that knows no handovers. Such a node is never a
+// recipient. A node stays unless it has stopped, has asked for a roster without itself (Leaving),
+// is gone, or is not expected to keep running; see stays. A node may borrow places while it waits
+// for its first roster; see borrow.go.
 
 // Entitlement is one node's part of the budgets of all periods that begin in an interval.
 type Entitlement struct {
@@ -423,7 +407,7 @@ const (
 	revisionOfSplits       = 2 // it also gives the entitlements of earlier rosters, and pieces of entitlements
 )
 
-// SetRuns sets the present run, which is one process, of each node, as far as it is known.
+// SetRuns sets the present run of each node, as far as it is known.
 func (r *Rosters) SetRuns(runs map[uint64]uint64) { r.runs = runs }
 
 // hasRights reports whether the present process of a node has stated that it has the node's

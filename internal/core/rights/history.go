@@ -10,11 +10,11 @@ import (
 // that limit has changed. The invariant is that the bucket gains no refill that belonged to another
 // node at the time, and no tokens that another node still has.
 //
-// A roster is a numbered list of the nodes that share every strict limit. A node first adopts a new
-// roster, and later marks it as Agreed, once it knows that no node uses an earlier one. Its rosters
-// in use are the last one that it has marked and all later ones, and it has the smallest of its
-// parts in them. So a part shrinks at the adoption, and grows only with the mark. Each of the two
-// moments adds an entry to a history, which a bucket replays when it is next used.
+// A node first adopts a new roster, and later marks it as Agreed, once it knows that no node uses
+// an earlier one. Its rosters in use are the last one that it has marked and all later ones, and it
+// has the smallest of its parts in them. So a part shrinks at the adoption, and grows only with the
+// mark. Each of the two moments adds an entry to a history, which a bucket replays when it is next
+// used.
 //
 // The replay adds tokens in two ways. The first is the refill, at the rate that the node had in
 // each stretch of time. Suppose that A, B and C share a refill of 6 tokens a second. A's bucket is

@@ -6,9 +6,6 @@ import (
 	"time"
 )
 
-// A roster is a numbered list of the nodes that have equal parts of every strict limit. It is
-// agreed once no node uses an earlier one.
-//
 // A node that shuts down cleanly cannot know whether it returns. Suppose that C stops while it
 // shares a limit of 600 with A and B. If C stayed in the roster, its 200 tokens would be unusable,
 // and no later roster could be agreed without its announcement. So C first leaves the roster,
@@ -26,19 +23,8 @@ import (
 // C cannot simply resign without waiting, because a roster that is created at the same moment may
 // still list it.
 //
-// The file uses these terms:
-//
-//   - A declaration is what one node publishes about its rosters. To announce a roster is to list
-//     it there. r.own is the declaration of this node.
-//   - The rosters in use of a node are the last one that it knows as agreed, and all later ones.
-//   - A budget is a limit for each period, such as a day. A roster divides the budgets of the
-//     periods that begin at or after its From.
-//   - A node is stopped if its process has shut down cleanly, and gone if it has left the cluster
-//     for good.
-//   - A closed node has lost its rights, because its disk was copied or restored. A frozen node
-//     does not know yet whether that has happened.
-//   - A place is the right to one open hold under a strict limit of concurrency. Places move to a
-//     new roster in a step of their own; see places.go.
+// To announce a roster is to list it in a declaration. r.own is the declaration of this node.
+// Places move to a new roster in a step of their own; see places.go.
 
 // SetReachable sets the members that respond, this node among them. nil stands for all members.
 func (r *Rosters) SetReachable(nodes []uint64) {

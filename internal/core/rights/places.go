@@ -7,10 +7,6 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A hold reserves an amount for a call whose cost is not known yet, and its settlement corrects
-// that to the used amount. A roster is a numbered list of the nodes that have equal parts of every
-// strict limit. It is agreed once no node uses an earlier one.
-//
 // A strict limit of concurrency has places instead of tokens. An open hold occupies a place of the
 // node that opened it, and nodes transfer free places like a budget, in an Allowance. The invariant
 // is that no node opens a hold if all nodes together could then have more than the limit.
@@ -30,8 +26,7 @@ import (
 //
 // A new node that waits for its first roster has no part either. It may borrow: it uses the roster
 // of a peer, with a part of zero, and opens holds only on places that others transfer to it; see
-// borrow.go. Each node publishes its Places in its declaration, which is the record of its rosters
-// and parts. A node is gone if it has left the cluster for good, or was forgotten.
+// borrow.go. Each node publishes its Places in its declaration.
 //
 // A seed is the hash of a limit's key, and identifies the limit in a declaration. A closed limit
 // admits no hold. A node is closed if it has lost its rights, because its disk was copied or
@@ -94,8 +89,7 @@ type Occupied struct {
 }
 
 // StatePlaces moves this node to the last agreed roster, and updates its excess. It calls occupied
-// only if there is something to state. No hold may be opened until the caller has new shares, which
-// are the snapshot of its parts by which it decides.
+// only if there is something to state. No hold may be opened until the caller has new shares.
 func (r *Rosters) StatePlaces(occupied func() []Occupied) {
 	if r.closed || !r.Agreed() {
 		return

@@ -21,20 +21,16 @@ import (
 // entitlements, and 200 tokens. If the entitlements brought their full 300, A would keep only 100,
 // and would be in debt under every budget of which it has spent more than half.
 //
-// The file uses these terms:
+// These details matter below:
 //
-//   - A roster lists the nodes that have equal parts of the budgets whose periods begin at or after
-//     its From. An entitlement is one of Of such parts, for the periods that begin in an interval.
-//   - A declaration is what one node publishes about its rosters and its entitlements. Its Revision
-//     tells which parts of the protocol the node knows, and its Epoch grows with every change.
+//   - An entitlement is one of the Of equal parts of a roster.
+//   - The Revision of a declaration tells which parts of the protocol the node knows, and its Epoch
+//     grows with every change.
 //   - A declaration has entitlements in two places. Its Rosters imply some (rosterEntitlements).
 //     Its field Entitlements lists the others: those that the node has inherited, and those that it
 //     has moved out of its rosters. allEntitlements returns both kinds.
 //   - A handover covers only periods that begin before its Until.
-//   - A division is one distribution of the running budgets among the nodes.
-//   - A node's horizon is a time. The node uses only the periods that begin before it.
-//   - A term is a number that rises when a node hands over its entitlements in order to stop. A
-//     recipient may accept only in the term with which the handover names it, so a later term
+//   - A recipient may accept only in the term with which the handover names it, so a later term
 //     without an acceptance proves that it has declined. If B stops without accepting and C accepts
 //     instead, B cannot return and accept, too.
 

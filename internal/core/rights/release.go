@@ -8,10 +8,9 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A roster is a numbered list of the nodes that have equal parts of every strict limit. A node that
-// adopts a roster announces it in its Declaration, which is all that the node publishes about
-// rosters. The roster is agreed once no node uses an earlier one. Each node then concludes its own
-// transition: it sets the field Agreed in its copy of the roster, and uses its new part.
+// A node that adopts a roster announces it in its Declaration. Once the roster is agreed, each node
+// concludes its own transition: it sets the field Agreed in its copy of the roster, and uses its
+// new part.
 //
 // A new roster takes capacity of the refilling limits from some nodes, and gives it to others. If
 // the new capacity came empty, each restart of a node would cost every agent tokens. If it came

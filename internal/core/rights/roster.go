@@ -9,9 +9,9 @@ import (
 )
 
 // This file computes the part that one node has of a strict limit. Every node computes its part
-// alone, from the roster, which is the list of the nodes that share the limits. The invariant is
-// that the parts of one roster add up to exactly the limit: three nodes get 4, 3 and 3 of 10
-// tokens, and not 4 each. rosters.go has the protocol by which the nodes agree on a roster.
+// alone, from the roster. The invariant is that the parts of one roster add up to exactly the
+// limit: three nodes get 4, 3 and 3 of 10 tokens, and not 4 each. rosters.go has the protocol by
+// which the nodes agree on a roster.
 
 // Roster is a list of nodes. Each of them has an equal part of every strict limit.
 type Roster struct {

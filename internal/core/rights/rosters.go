@@ -5,10 +5,9 @@ import (
 	"slices"
 )
 
-// A roster lists the nodes that have a part of every strict limit. There is one for the cluster,
-// and not one for each limit. Nodes learn of a new roster at different times. Suppose that C joins
-// A and B under a limit of 600. If C used its new part of 200 while A and B still used 300 each,
-// they would admit 800.
+// There is one roster for the cluster, and not one for each limit. Nodes learn of a new roster at
+// different times. Suppose that C joins A and B under a limit of 600. If C used its new part of 200
+// while A and B still used 300 each, they would admit 800.
 //
 // The invariant is that the parts in use never add up to more than the limit. So a node that adopts
 // a roster announces it in its Declaration, and uses the smaller of its old and its new part. The
@@ -27,22 +26,16 @@ import (
 // its From, and a node adopts it only if its horizon is not later than From.
 //
 // The parts of the running periods move by other means: a node hands them over (handover.go), or an
-// operator has them divided again, which begins a new division (counting.go). A node's part of the
-// budgets of certain periods is called an entitlement.
+// operator has them divided again, which begins a new division (counting.go).
 //
-// The file also uses these terms:
+// These details matter below:
 //
-//   - Rights are the tokens of a strict limit that a node may spend without asking another node.
 //   - A roster is First if its creator knew no earlier one, and Anew if it begins a new division.
 //   - x.Agreed is set when the node that publishes x has ended its transition to x. The method
 //     agreed tests whether it may do so.
-//   - A node is outside if its last agreed roster does not list it. It has then given up its part,
-//     and later rosters can do without its announcement; see leave.go.
-//   - A node is closed, or suspended, if it has lost its rights: its disk was copied or restored,
-//     or the node is gone. It adopts and announces nothing.
-//   - The age of a roster is the time for which the node has had its part in it.
-//   - Places are a node's part of the limits of concurrency, which bound the open holds, or
-//     reservations for running calls; see places.go.
+//   - A node that is outside has given up its part, and later rosters can do without its
+//     announcement; see leave.go.
+//   - A closed node adopts and announces nothing.
 
 // Declaration is what one node publishes about rosters. Only that node writes it, and it leaves the
 // node only when it is on disk.

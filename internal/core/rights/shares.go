@@ -12,25 +12,13 @@ import (
 // returns the node's part of a refilling limit, and Budget its part of one period of a budget. Fill
 // and AtStart return the level with which the node's bucket begins.
 //
-// A roster is a numbered list of the nodes that have equal parts. It is agreed once no node uses an
-// earlier one. The invariant is that the parts in use never add up to more than the limit, so a
-// node uses its smallest part in the last agreed roster and all later ones. Suppose that C joins A
-// and B under a limit of 600. Until the new roster is agreed, A and B use 200 instead of 300 as
-// soon as they adopt it, and C uses 0. If C used its 200 at once, the nodes could admit 800.
+// The invariant is that the parts in use never add up to more than the limit, so a node uses its
+// smallest part in the last agreed roster and all later ones. Suppose that C joins A and B under a
+// limit of 600. Until the new roster is agreed, A and B use 200 instead of 300 as soon as they
+// adopt it, and C uses 0. If C used its 200 at once, the nodes could admit 800.
 //
-// The file uses these terms:
-//
-//   - The age of a roster is the time for which the node has run with its part in it.
-//   - An entitlement is a part of the budgets of certain periods that the node has in addition to
-//     its rosters, for example from a node that has stopped; see handover.go.
-//   - The horizon is a time that the node has published. It uses no period that begins then or
-//     later, so that a new roster can divide those periods.
-//   - A division is one distribution of the running periods among the nodes. A new division voids
-//     the rights of the earlier one; see counting.go.
-//   - A closed node has lost its rights, because its disk was copied or restored. A frozen node
-//     does not know yet whether that has happened.
-//   - The parameter unit is the smallest amount that is worth dividing, usually one token. seed is
-//     a hash of the limit's key, and selects the nodes that get the odd units.
+// The parameter unit is the smallest amount that is worth dividing, usually one token. seed is a
+// hash of the limit's key, and selects the nodes that get the odd units.
 
 // Shares reports which part of each strict limit a node may use. It never changes: [Rosters]
 // returns new ones.
@@ -222,8 +210,8 @@ func (s *Shares) Uptime(now int64) Uptime {
 // no wall clock. If the record has the age 100 s, the last declaration has 160 s, and the part
 // refills 1 token a second, the bucket starts with 60 more tokens.
 func (s *Shares) AtStart(level int64, stored Uptime, whole *ratelimit.Limit, unit int64, seed uint64) int64 {
-	// A declaration is what a node publishes about its rosters, and restored has the rosters of the
-	// last one on disk. stored.Roster is the last agreed roster when the bucket was written.
+	// restored has the rosters of the last declaration on disk. stored.Roster is the last agreed
+	// roster when the bucket was written.
 	//
 	// A bucket can reach the disk before the declaration that shows its roster as agreed. Suppose
 	// that its level of 300 includes 100 tokens that came with that roster. After a crash, the node

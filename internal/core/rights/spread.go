@@ -22,9 +22,7 @@ import (
 // which, so their rounding cannot create tokens.
 //
 // An entitlement applies to the budgets whose period begins in its interval, from From to Until. So
-// the file compares the two nodes in each interval separately. A declaration is the record in which
-// a node publishes its entitlements, and a roster is a numbered list of the nodes that have equal
-// parts.
+// the file compares the two nodes in each interval separately.
 
 const (
 	// rounding is the tolerance for sums of fractions, such as three thirds.

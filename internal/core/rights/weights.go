@@ -2,9 +2,6 @@ package rights
 
 import "slices"
 
-// A roster is a numbered list of the nodes that have equal parts of every strict limit. It is
-// agreed once no node uses an earlier one.
-//
 // A limit of 5 on three nodes has the parts 2, 2 and 1. With equal thirds of the refill, the small
 // part is full early and forfeits refill, so that a full interval restores only 4⅓ tokens. The
 // refill therefore follows the size of the parts.
