@@ -61,7 +61,7 @@ var strictLimits = []Mutant{
 	strictBug("stockkept", "a node keeps its allowance when the budgets are divided again",
 		Edit{"internal/core/escrow.(*Account).FollowDivision", "rights.Allowance{}", "s.allowance"}),
 	strictBug("leaseignored", "the holds of a node that has left the roster occupy no places",
-		Edit{"internal/core/rights.(*Shares).Leases", "s.leases[seed]", "s.leases[seed][:0]"}),
+		Edit{"internal/core/rights.(*Shares).Strays", "s.strays[seed]", "s.strays[seed][:0]"}),
 	{
 		Name: "rollbackunseen", Why: "a node on files that were copied back uses its rights before a peer has confirmed them",
 		Edits:  []Edit{{"internal/feature/replica.(*Rights).hearDeclaration", "Freeze(rk.doubted)", "Freeze(false)"}},

@@ -32,10 +32,10 @@ type OpenHolds interface {
 	// Open returns the number of open holds.
 	Open(tenant, name string, group bool) int
 	// OpenAt counts only the holds that occupy places of this node: its own, and those of nodes
-	// without places or leases. owner is tenant 0x00 name.
+	// without places or strays. owner is tenant 0x00 name.
 	OpenAt(owner string, group bool, shares *rights.Shares) int
-	// Leased counts the leases whose holds may be open.
-	Leased(now crdt.Instant, leases []rights.Lease) int
+	// OpenStrays counts the strays whose holds may be open.
+	OpenStrays(now crdt.Instant, strays []rights.Stray) int
 	// Amount returns how much of a bucket the open holds take.
 	Amount(bucket string) int64
 	// Delay estimates the time until one of the holds ends.

@@ -141,9 +141,9 @@ func (t *Table) rightsOf(d *debit, now crdt.Instant, q *ratelimit.Request) (c *c
 		return c, nil, nil // the policy changes this very moment
 	}
 	// A limit of concurrency is never charged. Instead, each check counts the occupied places anew:
-	// the places of this node's open holds, and of its leases; see escrow/places.go.
+	// the places of this node's open holds, and of its strays; see escrow/places.go.
 	if s = t.binder.strictOf(c, now); s.Kind() == escrow.Concurrent {
-		s.Occupy(t.openPlaces(c, s), t.opts.Holds.Leased(now, s.Leases()))
+		s.Occupy(t.openPlaces(c, s), t.opts.Holds.OpenStrays(now, s.Strays()))
 	}
 	return c, s, nil
 }

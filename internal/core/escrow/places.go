@@ -10,11 +10,11 @@ import (
 // limit. The invariant is that all nodes together never open a hold beyond the limit. A node's free
 // places are:
 //
-//	its part of the roster − the excess of the other nodes + received − given − its holds − leases
+//	its part of the roster − the excess of the other nodes + received − given − its holds − strays
 //
 // A node's excess is the number of its open holds that did not fit into its part when the roster
-// began. A lease is an open hold of a node that has left the roster. Every other node keeps places
-// free for both; rights/places.go has the protocol by which the nodes state them.
+// began. Every other node keeps places free for the excess and for the strays; rights/places.go has
+// the protocol by which the nodes state them.
 //
 // Suppose that A has a part of 2 under a limit of 6, and has 3 open holds on places of an earlier
 // roster. Its excess is 1, so B and C each have 1 free place instead of 2.
@@ -31,13 +31,13 @@ func (s *Account) dividePlaces(t Terms) {
 	}
 }
 
-// Leases returns the places that this node keeps for the holds of other nodes.
-func (s *Account) Leases() []rights.Lease { return s.shares.Leases(s.seed) }
+// Strays returns the places that this node keeps for the holds of other nodes.
+func (s *Account) Strays() []rights.Stray { return s.shares.Strays(s.seed) }
 
-// Occupy sets the places that this node's own holds and its leases occupy.
-func (s *Account) Occupy(open, leased int) { s.allowance.Used = int64(open+leased) * ratelimit.Token }
+// Occupy sets the places that this node's own holds and its strays occupy.
+func (s *Account) Occupy(open, strays int) { s.allowance.Used = int64(open+strays) * ratelimit.Token }
 
-// OccupyForPeer is Occupy before an answer to a peer. It does not count the leases or the excess
+// OccupyForPeer is Occupy before an answer to a peer. It does not count the strays or the excess
 // holds of other nodes. This node must keep places free for those when it opens a hold itself, but
 // may pass these places on, because the peer must then keep them free in turn. The part already
 // lacks the excess, so the excess is added back here, which can make Used negative.

@@ -56,7 +56,7 @@ func (r *Rosters) lentRoster() *Roster {
 	return nil
 }
 
-// borrowers returns the other nodes whose open holds, unless they are leases, occupy borrowed
+// borrowers returns the other nodes whose open holds, unless they are strays, occupy borrowed
 // places.
 func (r *Rosters) borrowers() (nodes []uint64) {
 	for i := range r.peers {

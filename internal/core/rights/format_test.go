@@ -26,7 +26,7 @@ func TestFormats(t *testing.T) {
 		},
 		{Roster{Version: 7, Division: 1, Anew: true, Idle: 9}, `{"version":7,"nodes":null,"division":1,"anew":true,"idle":9}`},
 		{
-			Places{Roster: 7, Excess: []Excess{{1, 2}}, Leases: []Lease{{1, "h", 3, 4}}},
+			Places{Roster: 7, Excess: []Excess{{1, 2}}, Strays: []Stray{{1, "h", 3, 4}}},
 			`{"roster":7,"excess":[{"seed":1,"amount":2}],"leases":[{"seed":1,"hold":"h","expires":3}]}`,
 		},
 		{Shortfall{[]byte("k"), 1}, `{"bucket":"aw==","missing":1}`},

@@ -21,7 +21,7 @@ import (
 // each have 1 place to use until one of A's holds has ended.
 //
 // A node outside the roster may stop, and could then never withdraw an excess. It lists its holds
-// instead, as leases, which the others count until each has ended or run out. If C leaves with 1
+// instead, as strays, which the others count until each has ended or run out. If C leaves with 1
 // open hold, A's part grows to 3, but A uses only 2 of these places meanwhile.
 //
 // A new node that waits for its first roster has no part either. It may borrow: it uses the roster
@@ -37,11 +37,11 @@ import (
 type Places struct {
 	// Roster is the version of the only roster by which the node opens holds.
 	Roster uint64 `json:"roster"`
-	// Crowded are the classes of the limits with an excess, in ascending order; see classOf. If
-	// the excesses or leases are too many to list, all nodes close all limits of these classes.
+	// Crowded are the classes of the limits with an excess, in ascending order; see classOf. If the
+	// excesses or strays are too many to list, all nodes close all limits of these classes.
 	Crowded []uint16 `json:"crowded,omitempty"`
 	Excess  []Excess `json:"excess,omitempty"`
-	Leases  []Lease  `json:"leases,omitempty"`
+	Strays  []Stray  `json:"leases,omitempty"`
 }
 
 // Excess is what the open holds of a node occupy of one limit beyond its part.
@@ -50,26 +50,26 @@ type Excess struct {
 	Amount int64  `json:"amount"`
 }
 
-// Lease is an open hold of a node outside the roster, under one limit.
-type Lease struct {
+// Stray is an open hold of a node outside the roster, under one limit.
+type Stray struct {
 	Seed    uint64 `json:"seed"`
 	Hold    string `json:"hold"`
 	Expires int64  `json:"expires"` // unix ms
-	// Heard is when this process learned of the lease, mono ns.
+	// Heard is when this process learned of the stray, mono ns.
 	Heard int64 `json:"-"`
 }
 
-// MaxListed bounds the excesses and the leases in a declaration.
+// MaxListed bounds the excesses and the strays in a declaration.
 const MaxListed = 4096
 
 func (p *Places) equal(q *Places) bool {
-	return p.Roster == q.Roster && slices.Equal(p.Crowded, q.Crowded) && slices.Equal(p.Excess, q.Excess) && slices.Equal(p.Leases, q.Leases)
+	return p.Roster == q.Roster && slices.Equal(p.Crowded, q.Crowded) && slices.Equal(p.Excess, q.Excess) && slices.Equal(p.Strays, q.Strays)
 }
 
-// closes returns the classes that no node may use. Crowded classes without any excess or lease mean
+// closes returns the classes that no node may use. Crowded classes without any excess or stray mean
 // that the lists were longer than MaxListed, and were left out.
 func (p *Places) closes() []uint16 {
-	if len(p.Excess)+len(p.Leases) > 0 {
+	if len(p.Excess)+len(p.Strays) > 0 {
 		return nil
 	}
 	return p.Crowded
@@ -85,7 +85,7 @@ func classOf(seed uint64) uint16 { return uint16(seed >> 52) }
 type Occupied struct {
 	Seed       uint64
 	Open, Size int64
-	Leases     []Lease
+	Strays     []Stray
 }
 
 // StatePlaces moves this node to the last agreed roster, and updates its excess. It calls occupied
@@ -115,14 +115,14 @@ func (r *Rosters) StatePlaces(occupied func() []Occupied) {
 		if x.lists(r.own.Node) {
 			next.Excess = append(next.Excess, Excess{o.Seed, amount})
 		} else {
-			next.Leases = append(next.Leases, o.Leases...)
+			next.Strays = append(next.Strays, o.Strays...)
 		}
 	}
-	if len(next.Excess)+len(next.Leases) > MaxListed {
-		next.Excess, next.Leases = nil, nil
+	if len(next.Excess)+len(next.Strays) > MaxListed {
+		next.Excess, next.Strays = nil, nil
 	}
 	slices.SortFunc(next.Excess, func(a, b Excess) int { return cmp.Compare(a.Seed, b.Seed) })
-	slices.SortFunc(next.Leases, func(a, b Lease) int { return cmp.Or(cmp.Compare(a.Seed, b.Seed), cmp.Compare(a.Hold, b.Hold)) })
+	slices.SortFunc(next.Strays, func(a, b Stray) int { return cmp.Or(cmp.Compare(a.Seed, b.Seed), cmp.Compare(a.Hold, b.Hold)) })
 	slices.Sort(next.Crowded)
 	next.Crowded = slices.Compact(next.Crowded)
 	if !next.equal(have) {
@@ -151,12 +151,12 @@ func (p *Places) mostExcess(seed uint64) int64 {
 
 // placement is how the nodes divide the limits of concurrency.
 type placement struct {
-	places    *Roster  // nil while the nodes change it
-	borrowers []uint64 // see borrow.go
-	crowded   []uint16
-	excess    map[uint64]int64   // of the other nodes, by seed
-	leases    map[uint64][]Lease // of the other nodes, by seed
-	leasing   []uint64           // their nodes
+	places     *Roster  // nil while the nodes change it
+	borrowers  []uint64 // see borrow.go
+	crowded    []uint16
+	excess     map[uint64]int64   // of the other nodes, by seed
+	strays     map[uint64][]Stray // of the other nodes, by seed
+	strayNodes []uint64           // their nodes
 }
 
 // places returns the roster by which all nodes open holds, and what they have stated. It returns no
@@ -180,13 +180,13 @@ func (r *Rosters) places() (p placement) {
 	}
 	p = placement{
 		places: &Roster{Version: x.Version, Nodes: x.Nodes}, crowded: slices.Clone(r.savedPlaces.closes()),
-		excess: make(map[uint64]int64), leases: make(map[uint64][]Lease), borrowers: borrowers,
+		excess: make(map[uint64]int64), strays: make(map[uint64][]Stray), borrowers: borrowers,
 	}
 	for i := range r.peers {
 		s := &r.peers[i]
 		// An excess refers to the part in one roster, so it counts only if that is x.
 		//
-		// A placeless node states no excess, but it closes classes if its leases are too many to
+		// A placeless node states no excess, but it closes classes if its strays are too many to
 		// list. These stand for whole holds, so they count under any roster. They stop counting
 		// when the node is gone, because its open holds then count on every node; see HasPlaces.
 		if s.Places.Roster == x.Version || !slices.Contains(r.gone, s.Node) && s.placeless() {
@@ -197,13 +197,14 @@ func (r *Rosters) places() (p placement) {
 				p.excess[e.Seed] += min(max(e.Amount, 0), maxDebt/MaxListed)
 			}
 		}
-		// A lease is a whole hold, whatever the roster. It counts until it ends, even if its node is gone.
-		if len(s.Places.Leases) > 0 {
-			p.leasing = append(p.leasing, s.Node)
+		// A stray is a whole hold, whatever the roster. It counts until it ends, even if its node
+		// is gone.
+		if len(s.Places.Strays) > 0 {
+			p.strayNodes = append(p.strayNodes, s.Node)
 		}
-		for _, l := range s.Places.Leases {
-			l.Heard = s.heard
-			p.leases[l.Seed] = append(p.leases[l.Seed], l)
+		for _, stray := range s.Places.Strays {
+			stray.Heard = s.heard
+			p.strays[stray.Seed] = append(p.strays[stray.Seed], stray)
 		}
 	}
 	slices.Sort(p.crowded)
@@ -223,7 +224,7 @@ func (s *Declaration) placeless() bool {
 //
 //   - A node that has moved to x has stated its excess.
 //   - A node that has moved past y, to a roster without it, has given up its places of y, and has
-//     listed its holds as leases. If it were placeless only in a roster before y, it could yet move
+//     listed its holds as strays. If it were placeless only in a roster before y, it could yet move
 //     to y, and get places there.
 //   - A node that is gone, and that x does not list, opens no further holds. Its open ones count on
 //     every node; see HasPlaces.
@@ -255,7 +256,7 @@ func (r *Rosters) unplaced(x *Roster) (nodes []uint64) {
 // the roster that it returns.
 //
 // Each node subtracts the whole excess of all others, so the part can be negative. The node's own
-// excess is not subtracted, because the caller counts the node's open holds, and the leases,
+// excess is not subtracted, because the caller counts the node's open holds, and the strays,
 // against the part. In the example at the top, A gets 2 and has 3 holds, so it opens none. B and C
 // get 2 − 1 each, and the nodes together have at most 5 of the 6 holds.
 func (s *Shares) Places(size int64, seed uint64) (part int64, roster uint64) {
@@ -274,9 +275,9 @@ func (s *Shares) HasPlaces(node uint64) bool {
 // Excess returns the excess of the other nodes under a limit, which Places has subtracted.
 func (s *Shares) Excess(seed uint64) int64 { return s.excess[seed] }
 
-// Leases returns the holds that nodes outside the roster have listed under a limit. They count on
+// Strays returns the holds that nodes outside the roster have listed under a limit. They count on
 // every node.
-func (s *Shares) Leases(seed uint64) []Lease { return s.leases[seed] }
+func (s *Shares) Strays(seed uint64) []Stray { return s.strays[seed] }
 
-// HasLeases reports whether a node has listed its open holds.
-func (s *Shares) HasLeases(node uint64) bool { return slices.Contains(s.leasing, node) }
+// HasStrays reports whether a node has listed its open holds.
+func (s *Shares) HasStrays(node uint64) bool { return slices.Contains(s.strayNodes, node) }

@@ -28,7 +28,7 @@ func (o openHolds) Open(tenant, name string, group bool) int {
 
 func (o openHolds) OpenAt(owner string, group bool, shares *rights.Shares) int {
 	counts := func(opener crdt.NodeID) bool {
-		return opener == o.table.Node || !shares.HasPlaces(uint64(opener)) && !shares.HasLeases(uint64(opener))
+		return opener == o.table.Node || !shares.HasPlaces(uint64(opener)) && !shares.HasStrays(uint64(opener))
 	}
 	if group {
 		return o.table.GroupOpenedBy(owner, counts)
@@ -39,17 +39,18 @@ func (o openHolds) OpenAt(owner string, group bool, shares *rights.Shares) int {
 // clockRange is the largest difference between the clocks of two nodes for which strict limits hold.
 const clockRange = 48 * time.Hour
 
-// Leased counts a lease until this node knows that its hold has ended, or has seen the whole lifetime of the hold pass. The hold itself
-// may not have arrived, or may have expired early by the clock of this node.
-func (o openHolds) Leased(now crdt.Instant, leases []rights.Lease) (open int) {
-	for _, l := range leases {
-		id, err := hold.ParseID(l.Hold)
+// OpenStrays counts a stray until this node knows that its hold has ended, or has seen the whole
+// lifetime of the hold pass. The hold itself may not have arrived, or may have expired early by the
+// clock of this node.
+func (o openHolds) OpenStrays(now crdt.Instant, strays []rights.Stray) (open int) {
+	for _, stray := range strays {
+		id, err := hold.ParseID(stray.Hold)
 		ended := err != nil
 		for _, p := range o.table.Parts(id) {
-			ended, l.Expires = ended || p.Settled || p.Cancelled, max(l.Expires, p.Expires)
+			ended, stray.Expires = ended || p.Settled || p.Cancelled, max(stray.Expires, p.Expires)
 		}
-		lifetime := time.Duration(min(l.Expires-id.Opened(), hold.MaxTTL.Milliseconds())) * time.Millisecond
-		if !ended && now.Mono-l.Heard < lifetime.Nanoseconds() && now.Wall < l.Expires+clockRange.Milliseconds() {
+		lifetime := time.Duration(min(stray.Expires-id.Opened(), hold.MaxTTL.Milliseconds())) * time.Millisecond
+		if !ended && now.Mono-stray.Heard < lifetime.Nanoseconds() && now.Wall < stray.Expires+clockRange.Milliseconds() {
 			open++
 		}
 	}
@@ -110,7 +111,7 @@ func (b *Holds) occupiedPlaces(tx commit.Tx) (list []rights.Occupied) {
 			}
 			o := &list[at[seed]]
 			o.Open += ratelimit.Token
-			o.Leases = append(o.Leases, rights.Lease{Seed: seed, Hold: h.ID.String(), Expires: h.View(tx.Now.Mono).Expires})
+			o.Strays = append(o.Strays, rights.Stray{Seed: seed, Hold: h.ID.String(), Expires: h.View(tx.Now.Mono).Expires})
 		}
 	}
 	return list

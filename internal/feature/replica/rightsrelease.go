@@ -116,11 +116,11 @@ func (rk *Rights) Leave(now crdt.Instant, permanent bool) bool {
 	if !permanent && rk.rosters.WouldGather(m.Ready) {
 		return false
 	}
-	leases := 0
+	strays := 0
 	for _, o := range rk.holds.occupiedPlaces(tx) {
-		leases += len(o.Leases)
+		strays += len(o.Strays)
 	}
-	return leases <= rights.MaxListed && rk.rosters.Leave()
+	return strays <= rights.MaxListed && rk.rosters.Leave()
 }
 
 // Leaving reports whether the others have yet to take over this node's part.
