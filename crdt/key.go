@@ -151,7 +151,7 @@ const (
 	SpaceCorrection byte = 'q' // corrections of usage events: hash of the event ID, slash, node
 	SpaceClosing    byte = 'u' // closing periods of usage
 	SpaceRights     byte = 'g' // who has a part of the strict limits: "roster", and the statement of each node
-	SpacePast       byte = 'o' // places and names of policies that have ended: node, slash, time
+	SpacePast       byte = 'o' // affiliations and names of policies that have ended: node, slash, time
 	SpaceTopUp      byte = 'b' // top-ups of budgets: the hash of the ID
 	SpaceWill       byte = 'w' // strict budgets that a node hands over: node, dot, term; for a page also slash, number
 	SpaceAssignment byte = 'z' // the policy that is assigned to an agent: the agent's composed name

@@ -10,9 +10,9 @@ import (
 // control flag. A deletion is a register, too (a tombstone), since an old write could undo it
 // otherwise.
 //
-// Version and Writer decide which value wins. Origin, Gen and Seq are the place in the by-sequence
-// index: the successor of a collected run republishes its registers with the same value and the next
-// Gen.
+// Version and Writer decide which value wins. Origin, Gen and Seq are the listing in the
+// by-sequence index: the successor of a collected run republishes its registers with the same value
+// and the next Gen.
 type Register struct {
 	Value   []byte // must not be modified: joins share it
 	Meta    string // such as the content type; not interpreted here
@@ -29,9 +29,10 @@ type Register struct {
 	Seq    uint64
 }
 
-// Join returns the greater of both registers, and whether it differs from r in its value (all that a
-// reader sees) and in its place in the index. The order is total and includes the bytes of the value:
-// if the order of arrival decided between equal versions, two nodes could keep two values for ever.
+// Join returns the greater of both registers, and whether it differs from r in its value (all that
+// a reader sees) and in its listing in the index. The order is total and includes the bytes of the
+// value: if the order of arrival decided between equal versions, two nodes could keep two values
+// for ever.
 //
 // The zero Register means that there is none.
 func (r Register) Join(o Register) (joined Register, valueChanged, indexChanged bool) {

@@ -18,7 +18,7 @@ type Row struct {
 	Consumed uint64 // in this generation
 	Refunded uint64 // in this generation
 	TS       int64  // unix ms of the flush by the run's clock; comparable only with that clock
-	Seq      uint64 // place in the run's by-sequence index
+	Seq      uint64 // listing in the run's by-sequence index
 }
 
 // Delta is what a join added: the increase of the counters, or for a new generation their whole values.

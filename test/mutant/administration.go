@@ -13,7 +13,7 @@ var administration = []Mutant{
 	adminBug("mergeunsaved", "a merged team is only in memory, so other nodes and a restart lack a change",
 		Edit{"internal/feature/replica.(*Config).repairPolicies", "!cfg.buckets.Policies().NeedsRepair", "cfg != nil"}),
 	adminBug("stalemove", "the record of a move repeats a team that another node had ended",
-		Edit{"internal/core/policy.(*Set).Timeline", "p.Place = before.Next", "_ = before"}),
+		Edit{"internal/core/policy.(*Set).Timeline", "p.Affiliation = before.Next", "_ = before"}),
 	adminBug("begunoneach", "each node that begins a budget counts its past usage",
 		Edit{"internal/feature/replica.(*Calls).BeginBudget", "n, effect.Bucket)", "n, effect.Bucket+ic.node.ID.String())"}),
 }

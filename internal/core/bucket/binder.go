@@ -145,7 +145,7 @@ func (bn *binder) bindAdaptive(c *cell, now crdt.Instant) {
 		return
 	}
 	name := c.key()
-	a := bn.opts.Refill.Bind(have, placement(name), c.policy, now.Mono, bn.view.Load())
+	a := bn.opts.Refill.Bind(have, ownerOf(name), c.policy, now.Mono, bn.view.Load())
 	c.needExtra().adaptive = a
 	c.policy = a.Policy()
 }
@@ -268,7 +268,7 @@ func (bn *binder) lastReset(rule *ratelimit.Rule, owner []byte) crdt.HLC {
 	}
 	// A key begins with one byte that is not part of the name. The tenant, a zero byte and the
 	// agent or group follow.
-	name := placement(owner)[1:]
+	name := ownerOf(owner)[1:]
 	if rule.Scope == ratelimit.ScopeGroup {
 		var space [2*keySpace + crdt.MaxNameBytes]byte
 		tenant := name[:len(name)-len(rule.Group)]

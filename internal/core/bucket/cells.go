@@ -49,7 +49,7 @@ type cellStats struct {
 // same hash, so that they are in one shard and can be listed. The agent's usage rows are in that
 // shard, too, but each has its own hash, since there are several for each day and model.
 func (cs *Cells) locate(key []byte) (*shard, uint64) {
-	owner := placement(key)
+	owner := ownerOf(key)
 	if isGroup(key, len(owner)) {
 		hash := cs.hashOwner(owner)
 		return &cs.shards[cs.groupIndex(hash)], hash
@@ -200,7 +200,7 @@ func (cs *Cells) Unsaved(kind crdt.Kind, prefix string, fn func(key string, tota
 	shards := cs.shards
 	// A prefix that goes beyond the owner selects one shard. That does not hold for buckets,
 	// because a group with the owner's name is in another shard.
-	if owner := placement(prefix); kind != crdt.KindBucket && len(owner) < len(prefix) {
+	if owner := ownerOf(prefix); kind != crdt.KindBucket && len(owner) < len(prefix) {
 		shards = shards[cs.shardIndex(cs.hashOwner(appendCellKey(nil, kind, owner))):][:1]
 	}
 	for i := range shards {
@@ -220,20 +220,20 @@ func (cs *Cells) Unsaved(kind crdt.Kind, prefix string, fn func(key string, tota
 // hasActive looks for an active cell of an agent in memory.
 func (cs *Cells) hasActive(sh *shard, hash uint64, owner []byte) (found bool) {
 	sh.each(hash, owner, func(c *cell) {
-		found = found || c.active() && string(placement(c.appendKey(nil))) == string(owner)
+		found = found || c.active() && string(ownerOf(c.appendKey(nil))) == string(owner)
 	})
 	return found
 }
 
 // knownLocked reports whether any bucket of the agent has a row.
 func (cs *Cells) knownLocked(sh *shard, hash uint64, key []byte) (known bool, err error) {
-	owner := placement(key)
+	owner := ownerOf(key)
 	if cs.hasActive(sh, hash, owner) {
 		return true, nil
 	}
 	name := string(owner[1:])
 	err = cs.node.Store.Cells(crdt.KindBucket, name, "", func(key string, c *storage.Cell) bool {
-		if placement(key) != name {
+		if ownerOf(key) != name {
 			return false
 		}
 		known = len(c.Slots) > 0

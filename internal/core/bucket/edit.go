@@ -129,7 +129,7 @@ func (ed *editor) loadLocked(sh *shard, hash uint64, name []byte, now crdt.Insta
 func (ed *editor) eachSiblingLocked(sh *shard, c *cell, now crdt.Instant, fn func(other *cell)) {
 	var space [keySpace]byte
 	key := c.appendKey(space[:0])
-	hash := ed.cells.hashOwner(placement(key))
+	hash := ed.cells.hashOwner(ownerOf(key))
 	if sh.alone(hash, c) { // nearly always
 		return
 	}

@@ -145,5 +145,5 @@ func (t *Table) PlacesSeed(tenant, agent string, rule *ratelimit.Rule) uint64 {
 
 // openPlaces returns the number of holds that occupy places of this node.
 func (t *Table) openPlaces(c *cell, s *escrow.Account) int {
-	return t.opts.Holds.OpenAt(placement(c.key()), c.policy.Rule.Scope == ratelimit.ScopeGroup, s.Shares())
+	return t.opts.Holds.OpenAt(ownerOf(c.key()), c.policy.Rule.Scope == ratelimit.ScopeGroup, s.Shares())
 }

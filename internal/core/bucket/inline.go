@@ -21,7 +21,7 @@ import (
 // the owner, a zero byte, and the epoch, which is the version of the agent's last deletion. The
 // limit's name, if it has one, and its numbers follow.
 func inlineBase(key []byte) []byte {
-	n := len(placement(key)) + 1
+	n := len(ownerOf(key)) + 1
 	// The epoch is a varint, whose last byte is the first one below 0x80.
 	for n < len(key) && key[n] >= 0x80 {
 		n++
@@ -71,7 +71,7 @@ func (ed *editor) catchUpLocked(sh *shard, c *cell, now crdt.Instant) error {
 	})
 	var space [keySpace]byte
 	name := c.appendKey(space[:0])
-	hash := ed.cells.hashOwner(placement(name))
+	hash := ed.cells.hashOwner(ownerOf(name))
 	if !ed.cells.inlineOnDisk.mayHave(hash) {
 		return nil
 	}

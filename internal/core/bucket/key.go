@@ -14,9 +14,9 @@ import (
 // called the owner, and selects the shard. A group is all agents that share the limits of one
 // policy, and its keys have the policy's name in place of an agent.
 
-// placement returns the owner in a key: all that precedes the second zero byte. All buckets of an
+// ownerOf returns the owner in a key: all that precedes the second zero byte. All buckets of an
 // agent share one shard, so that its inline buckets can be counted under one lock.
-func placement[K string | []byte](key K) K {
+func ownerOf[K string | []byte](key K) K {
 	names := 0
 	for i := range len(key) {
 		if key[i] == 0 {
@@ -57,7 +57,8 @@ func appendGroup(b []byte, tenant, policy string) []byte {
 	return crdt.BucketKey{Tenant: tenant, Agent: policy}.Append(append(b, byte(crdt.KindBucket)))
 }
 
-// isGroup reports whether a cell key is that of a limit which agents share. owner is the length of its placement.
+// isGroup reports whether a cell key is that of a limit which agents share. owner is the length of
+// the owner in the key.
 func isGroup[K string | []byte](key K, owner int) bool {
 	return crdt.Kind(key[0]) == crdt.KindBucket && isGroupTail(key[owner:])
 }
@@ -101,6 +102,6 @@ func (bn *binder) placesKey(tenant, agent string, rule *ratelimit.Rule) []byte {
 
 // AgentOf returns the agent whose bucket has a key, as tenant 0x00 agent. ok is false for a bucket that agents share.
 func AgentOf(key string) (agent string, ok bool) {
-	agent = placement(key)
+	agent = ownerOf(key)
 	return agent, !isGroupTail(key[len(agent):])
 }

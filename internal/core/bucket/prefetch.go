@@ -17,29 +17,29 @@ const PrefetchRows = 16
 // Prefetch prepares the processor's caches for joining the first PrefetchRows entries. It skips
 // those whose shard is busy.
 func (cs *Cells) Prefetch(entries []crdt.Entry) {
-	type place struct {
+	type probe struct {
 		shard *shard
 		tag   uint32
 	}
-	places := make([]place, 0, PrefetchRows)
+	probes := make([]probe, 0, PrefetchRows)
 	for i := range entries[:min(len(entries), PrefetchRows)] {
 		if e := &entries[i]; e.Kind == crdt.KindBucket {
 			var space [keySpace]byte
 			sh, hash := cs.locate(appendCellKey(space[:0], e.Kind, e.Key))
 			if sh.mu.TryLock() {
-				places = append(places, place{sh, tagOf(hash)})
+				probes = append(probes, probe{sh, tagOf(hash)})
 			}
 		}
 	}
 	cells := make([]*cell, 0, PrefetchRows)
-	for _, p := range places {
+	for _, p := range probes {
 		probe := p.shard.index.probe(p.tag)
 		if number, found := probe.next(); found {
 			cells = append(cells, p.shard.slab.at(number))
 		}
 	}
 	prefetchLocked(cells)
-	for _, p := range places {
+	for _, p := range probes {
 		p.shard.mu.Unlock()
 	}
 }

@@ -49,7 +49,7 @@ func (t *Table) noteChangeLocked(sh *shard, c *cell, now crdt.Instant, here bool
 	}
 	var space [keySpace]byte
 	key := c.appendKey(space[:0])
-	owner := placement(key)
+	owner := ownerOf(key)
 	tenant := tenantIn(owner[1:])
 	bounded := t.opts.Quotas.Of(tenant)
 	if bounded == nil {

@@ -56,7 +56,7 @@ func (cs *Cells) writeOwnRow(k *capture, c *cell, seq uint64) {
 		key = k.keys.of(c)
 	}
 	if spends {
-		k.spent = append(k.spent, Spent{placement(key), int64(consumed - refunded)})
+		k.spent = append(k.spent, Spent{ownerOf(key), int64(consumed - refunded)})
 	}
 	c.own.Consumed += consumed
 	c.own.Refunded += refunded

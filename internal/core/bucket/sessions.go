@@ -98,7 +98,7 @@ func (t *Table) countSessions(sh *shard, hash uint64, own []byte, limit string, 
 	view := t.View()
 	var idle []*cell
 	seen := map[string]bool{}
-	sh.eachSession(hash, own[:len(placement(own))], func(c *cell) {
+	sh.eachSession(hash, own[:len(ownerOf(own))], func(c *cell) {
 		key := c.key()
 		k, err := crdt.ParseBucketKey(key)
 		if err != nil || k.Limit.Name != limit || seen[key] {
@@ -182,7 +182,7 @@ func cellHash(owner uint64, rest []byte) uint64 {
 // eachSession calls fn with the cells of an agent's sessions, if prefix is no more than the name
 // of the agent.
 func (sh *shard) eachSession(hash uint64, prefix []byte, fn func(c *cell)) {
-	if crdt.Kind(prefix[0]) != crdt.KindBucket || len(prefix) > len(placement(prefix))+1 {
+	if crdt.Kind(prefix[0]) != crdt.KindBucket || len(prefix) > len(ownerOf(prefix))+1 {
 		return
 	}
 	for part := range uint64(sessionParts) {

@@ -12,11 +12,10 @@ import (
 // its end, so that a repeated settlement changes nothing.
 //
 // The archive appends each hold to a large block of bytes. A hold's ID has the run that opened it,
-// and a number. These two select a page, which is an array for 256 consecutive numbers, and a place
-// in that page, which has the hold's block and offset. A place here is only such a position, and
-// has nothing to do with the places of a limit of concurrency.
+// and a number. These two select a page, which is an array for 256 consecutive numbers, and a
+// location in that page, which has the hold's block and offset.
 //
-// The invariant is that a place points to the bytes of its hold until that hold is dropped. So
+// The invariant is that a location points to the bytes of its hold until that hold is dropped. So
 // bytes never move within a block, and a block is freed only when all its holds are dropped. If a
 // block has 1,000 holds and 999 are dropped, it keeps all its memory for the last one.
 //
@@ -37,14 +36,14 @@ type archive struct {
 	last   uint32   // number of the block that is being filled
 }
 
-// archivePage has the places of holds with consecutive numbers. Holds of one run are used in that
-// order, so a page stays in the caches of the processor, which a map of IDs would miss with each
-// hold.
+// archivePage has the locations of holds with consecutive numbers. Holds of one run are used in
+// that order, so a page stays in the caches of the processor, which a map of IDs would miss with
+// each hold.
 type archivePage struct {
-	places [1 << archivePageBits]archivePlace
-	kept   int
-	age    *list.Element
-	next   int // the place at which nextClosed continues
+	locations [1 << archivePageBits]archiveLocation
+	kept      int
+	age       *list.Element
+	next      int // the location at which nextClosed continues
 }
 
 const archivePageBits = 8
@@ -56,10 +55,12 @@ type archivePageKey struct {
 
 func pageOf(id ID) archivePageKey { return archivePageKey{id.Run(), id.number() >> archivePageBits} }
 
-func (p *archivePage) at(id ID) *archivePlace { return &p.places[id.number()&(1<<archivePageBits-1)] }
+func (p *archivePage) at(id ID) *archiveLocation {
+	return &p.locations[id.number()&(1<<archivePageBits-1)]
+}
 
-// archivePlace is the position of a packed hold. The zero value is free.
-type archivePlace struct {
+// archiveLocation is the position of a packed hold. The zero value is free.
+type archiveLocation struct {
 	block uint32 // number + 1
 	at    uint32
 }
@@ -89,40 +90,40 @@ func (h *Hold) times() archivedTimes {
 	return archivedTimes{h.at, h.due, h.flushedAt, h.expires(), h.State(h.due) != Expired}
 }
 
-// place returns the place of a hold and its packed form, from its times on.
-func (a *archive) place(id ID) (place *archivePlace, packed []byte) {
+// location returns the location of a hold and its packed form, from its times on.
+func (a *archive) locate(id ID) (location *archiveLocation, packed []byte) {
 	page := a.pages[pageOf(id)]
 	if page == nil {
 		return nil, nil
 	}
-	place = page.at(id)
-	if place.block == 0 {
+	location = page.at(id)
+	if location.block == 0 {
 		return nil, nil
 	}
-	packed = a.blocks[place.block-1].b[place.at:]
+	packed = a.blocks[location.block-1].b[location.at:]
 	// An ID also has the time of the opening, so another hold can have the same run and number. The
 	// conversion reads only the first idBytes of packed.
 	if ID(packed) != id {
 		return nil, nil
 	}
-	return place, packed[idBytes:]
+	return location, packed[idBytes:]
 }
 
-// hasPlace reports whether a hold can be archived: two holds with the same run and number cannot.
-func (a *archive) hasPlace(id ID) bool {
+// hasRoom reports whether a hold can be archived: two holds with the same run and number cannot.
+func (a *archive) hasRoom(id ID) bool {
 	page := a.pages[pageOf(id)]
 	return page == nil || page.at(id).block == 0
 }
 
 func (a *archive) has(id ID) bool {
-	place, _ := a.place(id)
-	return place != nil
+	location, _ := a.locate(id)
+	return location != nil
 }
 
 // times returns the times of a hold without unpacking it.
 func (a *archive) times(id ID) (t archivedTimes, ok bool) {
-	place, packed := a.place(id)
-	if place == nil {
+	location, packed := a.locate(id)
+	if location == nil {
 		return t, false
 	}
 	return readArchivedTimes(crdt.NewReader(packed)), true
@@ -132,8 +133,8 @@ func (a *archive) times(id ID) (t archivedTimes, ok bool) {
 func (a *archive) all() iter.Seq[ID] {
 	return func(yield func(ID) bool) {
 		for _, page := range a.pages {
-			for _, place := range page.places {
-				if place.block != 0 && !yield(ID(a.blocks[place.block-1].b[place.at:])) {
+			for _, location := range page.locations {
+				if location.block != 0 && !yield(ID(a.blocks[location.block-1].b[location.at:])) {
 					return
 				}
 			}
@@ -148,12 +149,12 @@ func (a *archive) all() iter.Seq[ID] {
 // that has only expired is skipped, because a late settlement still needs its parts.
 func (a *archive) nextClosed() (id ID, t archivedTimes, found bool) {
 	page := a.byAge.Front().Value.(*archivePage)
-	for ; page.next < len(page.places); page.next++ {
-		place := page.places[page.next]
-		if place.block == 0 {
+	for ; page.next < len(page.locations); page.next++ {
+		location := page.locations[page.next]
+		if location.block == 0 {
 			continue
 		}
-		packed := a.blocks[place.block-1].b[place.at:]
+		packed := a.blocks[location.block-1].b[location.at:]
 		if t = readArchivedTimes(crdt.NewReader(packed[idBytes:])); t.closed {
 			return ID(packed), t, true
 		}
@@ -167,7 +168,7 @@ func readArchivedTimes(d *crdt.Reader) archivedTimes {
 	return archivedTimes{int64(d.Uint64()), int64(d.Uint64()), int64(d.Uint64()), int64(d.Uint64()), d.Byte() != 0}
 }
 
-// put packs a hold that hasPlace accepts.
+// put packs a hold that hasRoom accepts.
 func (a *archive) put(h *Hold) {
 	key := pageOf(h.ID)
 	page := a.pages[key]
@@ -180,7 +181,7 @@ func (a *archive) put(h *Hold) {
 		a.pages[key] = page
 	}
 	b := a.block()
-	*page.at(h.ID) = archivePlace{block: a.last + 1, at: uint32(len(b.b))}
+	*page.at(h.ID) = archiveLocation{block: a.last + 1, at: uint32(len(b.b))}
 	page.kept++
 	a.count++
 	b.kept++
@@ -236,8 +237,8 @@ func (a *archive) release(n uint32) {
 
 // take unpacks a hold and removes it. It returns nil if the hold is not archived.
 func (a *archive) take(id ID) *Hold {
-	place, packed := a.place(id)
-	if place == nil {
+	location, packed := a.locate(id)
+	if location == nil {
 		return nil
 	}
 	d := crdt.NewReader(packed)
@@ -259,12 +260,12 @@ func (a *archive) take(id ID) *Hold {
 
 // drop removes a hold.
 func (a *archive) drop(id ID) {
-	place, _ := a.place(id)
-	if place == nil {
+	location, _ := a.locate(id)
+	if location == nil {
 		return
 	}
-	block := place.block - 1
-	*place = archivePlace{}
+	block := location.block - 1
+	*location = archiveLocation{}
 	a.count--
 	key := pageOf(id)
 	if page := a.pages[key]; page.kept == 1 {

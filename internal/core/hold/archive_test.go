@@ -49,15 +49,15 @@ func TestArchiveAgainstAMap(t *testing.T) {
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"put": func(t *rapid.T) {
-				if h := anyEndedHold(t, id(t)); p.hasPlace(h.ID) {
+				if h := anyEndedHold(t, id(t)); p.hasRoom(h.ID) {
 					p.put(h)
 					want[h.ID] = h
 				}
 			},
 			"take": func(t *rapid.T) {
 				id := id(t)
-				if p.has(id) != (want[id] != nil) || p.has(id) && p.hasPlace(id) {
-					t.Fatalf("%s is there: %v, has room: %v", id, p.has(id), p.hasPlace(id))
+				if p.has(id) != (want[id] != nil) || p.has(id) && p.hasRoom(id) {
+					t.Fatalf("%s is there: %v, has room: %v", id, p.has(id), p.hasRoom(id))
 				}
 				if got := p.take(id); !reflect.DeepEqual(got, want[id]) {
 					t.Fatalf("%+v, want %+v", got, want[id])

@@ -369,12 +369,12 @@ func (t *Table) noteArchivable(h *Hold) {
 // copy, so a hold must stay while either lists it.
 //
 // A hold that is no longer in t.byID was dropped after it was noted, and must not come back. The
-// archive finds a hold by its run and number, so hasPlace is false if it has another hold with the
+// archive finds a hold by its run and number, so hasRoom is false if it has another hold with the
 // same ones.
 func (t *Table) archiveEnded() {
 	for i, h := range t.archivable {
 		h.mayArchive, t.archivable[i] = false, nil
-		if h.ended && !h.dirty && !h.uncorrected && !h.inCorrection && t.byID[h.ID] == h && t.archive.hasPlace(h.ID) {
+		if h.ended && !h.dirty && !h.uncorrected && !h.inCorrection && t.byID[h.ID] == h && t.archive.hasRoom(h.ID) {
 			delete(t.byID, h.ID)
 			t.archive.put(h)
 		}

@@ -12,14 +12,14 @@ import (
 )
 
 // Usage is stored by agent, but is reported by the team that the agent had at the time. Suppose
-// that a member spends 30 in the team "search", moves to "ads" at 12:00, and spends 20 more. By
-// the present policies alone, "ads" would get all 50. So each move records the place that has
+// that a member spends 30 in the team "search", moves to "ads" at 12:00, and spends 20 more. By the
+// present policies alone, "ads" would get all 50. So each move records the affiliation that has
 // ended, as a Past, and a Timeline derives the agent's stints from these records: the periods in
 // which its teams stayed the same.
 //
 // The invariant is that an agent has exactly one stint at each instant, so that its usage counts
 // for one team. Timeline turns the records of each policy into spans, which are its successive
-// places, and Stints finds for each instant the policy that matched the agent then.
+// affiliations, and Stints finds for each instant the policy that matched the agent then.
 //
 // Two nodes can move a member at once. If A moves it from "search" to "ads" at 12:00, and B, which
 // has not seen that, moves it to "sales" at 12:05, both record that "search" has ended. B's Move
@@ -30,11 +30,11 @@ import (
 // their team. The identity of a policy is its GroupName, which a rename keeps. A deleted policy can
 // be created again with the same identity.
 
-// Place is the part of a policy that decides the team of its agents. The zero value is that of a
-// policy that does not exist. Match is its pattern, if it has one. Envoy marks a policy for the
-// descriptors of Envoy, whose wildcards do not match a slash, and Alias is a second pattern of such
-// a policy.
-type Place struct {
+// Affiliation is the part of a policy that decides the team of its agents. The zero value is that
+// of a policy that does not exist. Match is its pattern, if it has one. Envoy marks a policy for
+// the descriptors of Envoy, whose wildcards do not match a slash, and Alias is a second pattern of
+// such a policy.
+type Affiliation struct {
 	Exists bool   `json:"exists,omitempty"`
 	Match  string `json:"match,omitempty"`
 	Parent string `json:"parent,omitempty"`
@@ -42,21 +42,21 @@ type Place struct {
 	Alias  string `json:"alias,omitempty"`
 }
 
-// PlaceOf returns the place of a policy, which is nil if it does not exist.
-func PlaceOf(p *ratelimit.Policy) Place {
+// AffiliationOf returns the affiliation of a policy, which is nil if it does not exist.
+func AffiliationOf(p *ratelimit.Policy) Affiliation {
 	if p == nil {
-		return Place{}
+		return Affiliation{}
 	}
-	place := Place{Exists: true, Match: p.Match, Parent: p.Parent, Envoy: p.Envoy != nil}
-	if place.Envoy {
-		place.Alias = p.Envoy.Alias
+	affiliation := Affiliation{Exists: true, Match: p.Match, Parent: p.Parent, Envoy: p.Envoy != nil}
+	if affiliation.Envoy {
+		affiliation.Alias = p.Envoy.Alias
 	}
-	return place
+	return affiliation
 }
 
-// Prefix returns a text with which the names of all agents begin that a policy in this place
+// Prefix returns a text with which the names of all agents begin that a policy in this affiliation
 // matches.
-func (p Place) Prefix(policy string) string {
+func (p Affiliation) Prefix(policy string) string {
 	switch {
 	case p.Alias != "":
 		return ""
@@ -66,13 +66,13 @@ func (p Place) Prefix(policy string) string {
 	return policy
 }
 
-// Past states that a policy had a place, or a name, until an instant. Only what has ended is
+// Past states that a policy had an affiliation, or a name, until an instant. Only what has ended is
 // recorded, so a policy without any record has always been where it is now. That is also the rule
 // for the usage that earlier releases have stored.
 type Past struct {
 	Policy string `json:"policy"`
 	Until  int64  `json:"until"` // unix ms
-	Place
+	Affiliation
 	// RenamedTo is set if only the name has ended.
 	RenamedTo string `json:"renamed_to,omitempty"`
 	// Move is nil in the records of earlier releases.
@@ -83,16 +83,16 @@ type Past struct {
 // same time.
 type Move struct {
 	// The GroupNames of the policy, and of its parents before and after the move.
-	ID           string `json:"id"`
-	ParentID     string `json:"parent_id,omitempty"`
-	NextParentID string `json:"next_parent_id,omitempty"`
-	Next         Place  `json:"next"`
+	ID           string      `json:"id"`
+	ParentID     string      `json:"parent_id,omitempty"`
+	NextParentID string      `json:"next_parent_id,omitempty"`
+	Next         Affiliation `json:"next"`
 	// Follows is the version of the last move that its node had seen, and Version is its own.
 	Follows crdt.HLC `json:"follows"`
 	Version crdt.HLC `json:"version"`
 }
 
-// LastMove returns the version of the last change of a policy's place, by its GroupName.
+// LastMove returns the version of the last change of a policy's affiliation, by its GroupName.
 func (s *Set) LastMove(tenant, id string) crdt.HLC {
 	r := s.of(tenant).records[id]
 	if r == nil {
@@ -141,9 +141,9 @@ type Timeline struct {
 	patterns *glob.Table[candidate]
 }
 
-// span is a place with its end.
+// span is an affiliation with its end.
 type span struct {
-	Place
+	Affiliation
 	until    int64
 	parentID string // "" = unknown
 }
@@ -151,12 +151,12 @@ type span struct {
 // candidate is a policy that matches an agent while it has a certain pattern.
 type candidate struct {
 	policy string
-	match  Place // without the parent
+	match  Affiliation // without the parent
 }
 
 // Timeline returns the timeline of a tenant from its present policies and its past, which must be
 // in the order of Until. Each record becomes a span from the end of the policy's previous one, and
-// the present place lasts until math.MaxInt64, which is forever.
+// the present affiliation lasts until math.MaxInt64, which is forever.
 func (s *Set) Timeline(tenant string, past []Past) *Timeline {
 	present := s.Policies(tenant)
 	t := &Timeline{spans: make(map[string][]span, len(present)), exact: make(map[string][]candidate, len(present))}
@@ -164,13 +164,13 @@ func (s *Set) Timeline(tenant string, past []Past) *Timeline {
 	for _, p := range s.of(tenant).underPresentNames(past) {
 		// A record says where the policy was, as its own node saw that. In the example at the top,
 		// A's move has the version 5, and B's follows the version 3, so B had not seen it. B's
-		// record then gets the place that A's move has begun. The spans are "search" until 12:00,
-		// "ads" until 12:05, and then the present place.
+		// record then gets the affiliation that A's move has begun. The spans are "search" until
+		// 12:00, "ads" until 12:05, and then the present affiliation.
 		if before := last[p.Policy]; before != nil && p.Move != nil && p.Move.Follows < before.Version {
-			p.Place = before.Next // the node of this move had not seen the one before
+			p.Affiliation = before.Next // the node of this move had not seen the one before
 			p.Move.ParentID = before.NextParentID
 		}
-		ended := span{Place: p.Place, until: p.Until}
+		ended := span{Affiliation: p.Affiliation, until: p.Until}
 		if p.Move != nil {
 			ended.parentID = p.Move.ParentID
 		}
@@ -179,18 +179,18 @@ func (s *Set) Timeline(tenant string, past []Past) *Timeline {
 	}
 	for i := range present {
 		p := &present[i]
-		t.spans[p.Name] = append(t.spans[p.Name], span{PlaceOf(p), math.MaxInt64, idOf(s.of(tenant).byName[p.Parent].policy)})
+		t.spans[p.Name] = append(t.spans[p.Name], span{AffiliationOf(p), math.MaxInt64, idOf(s.of(tenant).byName[p.Parent].policy)})
 	}
 	// Each distinct way in which a policy has matched agents is one candidate. The parent plays no
 	// part in matching, and is read from the span at the time in question.
 	var entries []glob.Entry[candidate]
 	for name, spans := range t.spans {
-		var seen []Place
+		var seen []Affiliation
 		for _, one := range spans {
 			one.Parent = ""
-			if one.Exists && !slices.Contains(seen, one.Place) {
-				seen = append(seen, one.Place)
-				entries = t.index(entries, candidate{name, one.Place})
+			if one.Exists && !slices.Contains(seen, one.Affiliation) {
+				seen = append(seen, one.Affiliation)
+				entries = t.index(entries, candidate{name, one.Affiliation})
 			}
 		}
 	}
@@ -201,9 +201,9 @@ func (s *Set) Timeline(tenant string, past []Past) *Timeline {
 	return t
 }
 
-// underPresentNames returns the places of the past, with the names that their policies and parents
-// have now.
-func (t *tenant) underPresentNames(past []Past) (places []Past) {
+// underPresentNames returns the affiliations of the past, with the names that their policies and
+// parents have now.
+func (t *tenant) underPresentNames(past []Past) (affiliations []Past) {
 	later := make(map[string]string)
 	// present returns today's name of a policy that a record, made at until, calls name. Normally,
 	// the identity gives it: "search" becomes "discovery" after a rename. A policy that is deleted
@@ -234,10 +234,10 @@ func (t *tenant) underPresentNames(past []Past) (places []Past) {
 		}
 		p.Policy = present(p.Policy, move.ID, p.Until)
 		p.Parent = present(p.Parent, move.ParentID, p.Until)
-		places = append(places, p)
+		affiliations = append(affiliations, p)
 	}
-	slices.Reverse(places)
-	return places
+	slices.Reverse(affiliations)
+	return affiliations
 }
 
 // index adds a candidate under its exact names, and returns entries with those of its patterns. A
@@ -306,8 +306,8 @@ type instant struct {
 	teamID   string // of the last policy that has matched
 }
 
-// span returns the place of a policy at this instant, and lowers next to its end. After the last
-// span of a deleted policy, the result is the zero span, which matches no agent.
+// span returns the affiliation of a policy at this instant, and lowers next to its end. After the
+// last span of a deleted policy, the result is the zero span, which matches no agent.
 func (v *instant) span(policy string) span {
 	for _, s := range v.spans[policy] {
 		if v.at < s.until {
@@ -349,7 +349,7 @@ func (v *instant) parentOf(agent string) string {
 func (v *instant) matches(c candidate) (parent string, ok bool) {
 	s := v.span(c.policy)
 	parent, s.Parent = s.Parent, ""
-	if s.Place != c.match {
+	if s.Affiliation != c.match {
 		return "", false
 	}
 	v.teamID = s.parentID

@@ -45,28 +45,28 @@ type write struct {
 	key     string
 	reg     crdt.Register
 	own     bool // written or republished here: gets a seq of this run
-	changed bool // the value is new, not only its place in the index
+	changed bool // the value is new, not only its listing in the index
 	timed   bool // the value gets a timer, if it has an expiry
 	drop    bool // collected: to be deleted on disk
 	// fresh reports that the disk has nothing under the key, so a flush need not look for its
-	// former place in the index.
+	// former listing in the index.
 	fresh bool
-	// former is that place. If it is zero and fresh is not set, the flush reads it from the disk.
-	former place
+	// former is that listing. If it is zero and fresh is not set, the flush reads it from the disk.
+	former listing
 	// isFreed reports that FreeDeleted has nothing left to do for this tombstone.
 	isFreed bool
 }
 
-// place is where the index by sequence and the timers list a register. The zero value is none.
-type place struct {
+// listing is where the index by sequence and the timers list a register. The zero value is none.
+type listing struct {
 	Origin    crdt.Origin
 	Seq       uint64
 	ExpiresAt int64
 	IsLarge   bool // the value has a record of its own
 }
 
-func placeOf(key string, reg *crdt.Register) place {
-	return place{reg.Origin, reg.Seq, reg.ExpiresAt, storage.IsLarge(key, reg)}
+func listingOf(key string, reg *crdt.Register) listing {
+	return listing{reg.Origin, reg.Seq, reg.ExpiresAt, storage.IsLarge(key, reg)}
 }
 
 // bytes is about what the write takes in memory.
@@ -114,9 +114,9 @@ func (b *buffer) put(w *write) {
 // stage puts a write in the place of an earlier one that no flush has taken yet.
 //
 // The disk will never see the earlier write, so next takes over what that write owed: the report of
-// a change, the timer, and the removal of the former place. It also takes over own, unless a peer's
-// register has replaced the own write: the flush must not give that register a seq of this run. run
-// is the run of this process.
+// a change, the timer, and the removal of the former listing. It also takes over own, unless a
+// peer's register has replaced the own write: the flush must not give that register a seq of this
+// run. run is the run of this process.
 //
 // Suppose that the disk lists k under a peer's seq 5, a write with seq 6 waits, and next has seq 7.
 // The flush must remove the entry 5, because 6 has never reached the index. So fresh and former
@@ -129,27 +129,27 @@ func (b *buffer) stage(next *write, run crdt.Origin) {
 		next.timed = next.timed || w.timed
 		next.own = next.own || w.own && next.reg.Origin == run
 		next.fresh, next.former = w.fresh, w.former
-	} else if !next.fresh && next.former == (place{}) {
-		next.former = b.storedPlace(next.key)
+	} else if !next.fresh && next.former == (listing{}) {
+		next.former = b.storedListing(next.key)
 	}
 	b.put(next)
 }
 
-// storedPlace returns the place that a register has on disk after the flush in progress, if memory
-// knows it, and otherwise the zero place. It assumes that this flush succeeds. If the flush fails,
-// RevertFlush clears the former place of the later write.
-func (b *buffer) storedPlace(key string) place {
+// storedListing returns the listing that a register has on disk after the flush in progress, if
+// memory knows it, and otherwise the zero listing. It assumes that this flush succeeds. If the
+// flush fails, RevertFlush clears the former listing of the later write.
+func (b *buffer) storedListing(key string) listing {
 	if w := b.flushing[key]; w != nil {
 		if w.drop {
-			return place{}
+			return listing{}
 		}
-		return placeOf(key, &w.reg)
+		return listingOf(key, &w.reg)
 	}
 	if e := b.cache.find(key); e != nil && e.found() {
 		reg, _ := e.read()
-		return placeOf(key, &reg)
+		return listingOf(key, &reg)
 	}
-	return place{}
+	return listing{}
 }
 
 // errNoRoom bounds the registers that wait for a flush while the disk hangs.

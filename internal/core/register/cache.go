@@ -19,13 +19,13 @@ type cache struct {
 	maxBytes     int
 	segmentBytes int
 
-	index    map[uint64]cachePlace // by the hash of the key; of two keys with one hash, the later stays
-	segments [][]byte              // the oldest first
-	dropped  uint32                // the number of segments before these
-	lastMeta string                // saves the allocation of a repeated content type
+	index    map[uint64]cacheLocation // by the hash of the key; of two keys with one hash, the later stays
+	segments [][]byte                 // the oldest first
+	dropped  uint32                   // the number of segments before these
+	lastMeta string                   // saves the allocation of a repeated content type
 }
 
-type cachePlace struct{ segment, offset uint32 }
+type cacheLocation struct{ segment, offset uint32 }
 
 const (
 	maxSegmentBytes = 1 << 20
@@ -39,7 +39,7 @@ const (
 func newCache(maxBytes int) cache {
 	return cache{
 		seed: maphash.MakeSeed(), maxBytes: maxBytes, segmentBytes: min(maxBytes/minSegments, maxSegmentBytes),
-		index: make(map[uint64]cachePlace),
+		index: make(map[uint64]cacheLocation),
 	}
 }
 
@@ -93,7 +93,7 @@ func (c *cache) put(key string, reg *crdt.Register, found bool) {
 	offset := len(c.segments[last])
 	c.segments[last] = c.segments[last][:offset+size]
 	cacheEntry(c.segments[last][offset:]).write(key, reg, found)
-	c.index[hash] = cachePlace{c.dropped + uint32(last), uint32(offset)}
+	c.index[hash] = cacheLocation{c.dropped + uint32(last), uint32(offset)}
 	for c.bytes() > c.maxBytes {
 		c.dropOldest()
 	}

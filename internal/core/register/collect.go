@@ -441,10 +441,10 @@ func (s *Store) mayHaveEnded(key string, reg *crdt.Register) bool {
 
 // Drop makes the next flush delete a register without a tombstone, unless it was written since the
 // caller has seen it. A walk reads without the state lock, so the key may have got a new value, or
-// a new place that not every member has. Equal compares both.
+// a new listing that not every member has. Equal compares both.
 //
 // Drop also leaves a key alone while a write or a drop of it waits in the buffer. seen may then not
-// be what the disk has, so the flush could not take the former place in the index from it.
+// be what the disk has, so the flush could not take the former listing in the index from it.
 func (s *Store) Drop(_ commit.Tx, key string, seen crdt.Register) error {
 	have, found, err := s.Get(key)
 	if err != nil || !found || !have.Equal(seen) {
@@ -453,7 +453,7 @@ func (s *Store) Drop(_ commit.Tx, key string, seen crdt.Register) error {
 	s.buffer.mu.Lock()
 	defer s.buffer.mu.Unlock()
 	if _, busy := s.buffer.get(key); !busy {
-		s.buffer.put(&write{key: key, reg: seen, drop: true, former: placeOf(key, &seen)})
+		s.buffer.put(&write{key: key, reg: seen, drop: true, former: listingOf(key, &seen)})
 		s.dropped++
 	}
 	return nil

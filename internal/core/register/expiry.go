@@ -16,7 +16,7 @@ import (
 // and B's value wins when it arrives. A tombstone with the version 10:01:00 would delete B's value
 // on every node.
 //
-// The bytes of the value leave the disk. The tombstone gets a new place in the index, which lists
+// The bytes of the value leave the disk. The tombstone gets a new listing in the index, which lists
 // the registers in the order of their changes, so that a watch that resumes receives the deletion.
 //
 // A tombstone cannot be undone, so an expired value stays on the disk in two cases; see waitsIn.
@@ -38,8 +38,8 @@ const (
 // the buffer.
 func (s *Store) maxFired() int64 { return int64(max(s.opts.WaitingBytes/1024, expiryBatch)) }
 
-// tombstoneOf returns the tombstone of an expired value. The result still has the value's place in
-// the index; Store.repeated gives it the new one.
+// tombstoneOf returns the tombstone of an expired value. The result still has the value's listing
+// in the index; Store.repeated gives it the new one.
 func tombstoneOf(reg crdt.Register) crdt.Register {
 	reg.Deleted = true
 	reg.Value = nil
@@ -152,7 +152,7 @@ func (s *Store) expireValue(tx commit.Tx, t storage.Timer, due deadlines) error 
 		return err
 	}
 	s.node.Store.NoteFreed(reg.Size())
-	// repeated changes only the place in the index, and keeps the version and the writer.
+	// repeated changes only the listing in the index, and keeps the version and the writer.
 	w := s.repeated(key, tombstoneOf(reg))
 	if s.node.Store.Full() && !s.buffer.has(key) { // else a flush may be writing a newer one
 		var smaller storage.Batch
@@ -194,9 +194,9 @@ func (s *Store) provenFor(now crdt.Instant, reg *crdt.Register) int64 {
 const usualLingering = 5000
 
 // announce tells watchers that a small value has expired, although it does not become a tombstone
-// yet. A watch that resumes finds changes by their place in the index, and only the tombstone gets
-// a new place. So if the value still waits after usualLingering, announce gives the value a new
-// place, too.
+// yet. A watch that resumes finds changes by their listing in the index, and only the tombstone
+// gets a new listing. So if the value still waits after usualLingering, announce gives the value a
+// new listing, too.
 func (s *Store) announce(tx commit.Tx, wall int64, key string, reg crdt.Register) {
 	w := &write{key: key, reg: reg}
 	if late := reg.ExpiresAt + usualLingering; wall < late {

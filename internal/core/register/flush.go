@@ -104,7 +104,7 @@ func (s *Store) Write(c Changes, batch *storage.Batch) {
 		stays := !w.fresh && s.leaveIndex(batch, w)
 		if w.drop {
 			batch.DeleteRegister(w.key)
-			// A drop has the place of the stored register, so leaveIndex has kept that entry.
+			// A drop has the listing of the stored register, so leaveIndex has kept that entry.
 			batch.DeleteIndex(w.reg.Origin, w.reg.Seq)
 			continue
 		}
@@ -123,9 +123,9 @@ func (s *Store) Write(c Changes, batch *storage.Batch) {
 
 // leaveIndex deletes what the stored state of a register has beside its record: its large value,
 // its timer if the expiry has changed, and its index entry. stays reports that the register keeps
-// its place in the index, so that the entry was not deleted.
+// its listing in the index, so that the entry was not deleted.
 func (s *Store) leaveIndex(batch *storage.Batch, w *write) (stays bool) {
-	// former is the place of the stored state in the index, if memory knows it. The seq 0 means
+	// former is the listing of the stored state in the index, if memory knows it. The seq 0 means
 	// that it is unknown, and must be read from the disk.
 	old := w.former
 	if old.Seq == 0 {
@@ -136,7 +136,7 @@ func (s *Store) leaveIndex(batch *storage.Batch, w *write) (stays bool) {
 		if !found {
 			return false
 		}
-		old = placeOf(w.key, &reg)
+		old = listingOf(w.key, &reg)
 	}
 	if old.IsLarge {
 		batch.DeleteLargeValue(w.key)
@@ -221,11 +221,11 @@ func (s *Store) RevertFlush(c Changes) {
 	for _, w := range c.writes {
 		if later := b.pending[w.key]; later != nil {
 			// Suppose that the disk lists k under seq 5, and that w was to move it to 6. The later
-			// write has taken 6 as its former place, and would leave 5 in the index for ever.
-			// Without a former place, the next flush reads the true one from the disk.
+			// write has taken 6 as its former listing, and would leave 5 in the index for ever.
+			// Without a former listing, the next flush reads the true one from the disk.
 			//
 			// later.fresh needs no reset: a lookup of the key has found w, so it is not set.
-			later.former = place{}
+			later.former = listing{}
 			later.timed = later.timed || w.timed
 			later.changed = later.changed || w.changed // The later write may only repeat the value of w.
 			continue
@@ -234,7 +234,7 @@ func (s *Store) RevertFlush(c Changes) {
 		if w.own {
 			w.reg.Seq = 0
 		}
-		w.fresh, w.former = false, place{} // the failed commit may have written it
+		w.fresh, w.former = false, listing{} // the failed commit may have written it
 		b.put(w)
 	}
 }

@@ -23,8 +23,8 @@ import (
 // write would lose on every node, although B has confirmed it. So a write always gets a later
 // version than the register that it replaces; see stamp.
 //
-// Beside its version, a register has a place in the index: the run and the sequence number under
-// which pulls find it. A node can give a register a new place without changing its value or its
+// Beside its version, a register has a listing in the index: the run and the sequence number under
+// which pulls find it. A node can give a register a new listing without changing its value or its
 // version, so that the peers receive it again and no newer write is undone; see repeated.
 //
 // Flushes are numbered, and a staged write waits in the buffer for the next one. buffer.completed
@@ -75,7 +75,7 @@ type Space struct {
 	// skipped. The walk calls the result, unless it is nil, at the end of its step.
 	Examine func(previous, key string, reg crdt.Register) func(commit.Tx) error
 	// SortedByTime is for a ShortLived space in which some ranges of keys sort by the time of their
-	// creation; see oldest.go. It returns the range that contains a key, or a later place where
+	// creation; see oldest.go. It returns the range that contains a key, or a later position where
 	// such a range may be. end is greater than key, and does not belong to the range.
 	SortedByTime func(key string) (begin, end string)
 	// Forgotten is for an owner that removes registers with Drop, which leaves no tombstone. It
@@ -266,8 +266,8 @@ type Mode uint8
 
 const (
 	// Fresh states that no register has the key, which saves two lookups. Put does not check that.
-	// If it were false, the write might not get the later version, and the old place would stay in
-	// the index.
+	// If it were false, the write might not get the later version, and the old listing would stay
+	// in the index.
 	Fresh Mode = 1 << iota
 	// Quiet skips Changed, because the owner has the content in memory already.
 	Quiet
@@ -353,7 +353,7 @@ func (s *Store) Overtaken(_ commit.Tx, key string, seen *Seen) bool {
 
 // Offer writes a register whose version and writer the caller has chosen, unless this node has a
 // later one. It does not request a flush. seen usually saves two lookups, for the present register
-// and for its place in the index.
+// and for its listing in the index.
 func (s *Store) Offer(tx commit.Tx, key string, reg crdt.Register, seen *Seen) (err error) {
 	s.buffer.mu.Lock()
 	have, waiting := s.buffer.get(key)
@@ -383,8 +383,9 @@ func (s *Store) Offer(tx commit.Tx, key string, reg crdt.Register, seen *Seen) (
 	reg.Seq = 0
 	w := &write{key: key, reg: reg, own: true, changed: true, fresh: !found}
 	if !waiting {
-		// The flush must delete the register's former place in the index, and need not look it up.
-		w.former = placeOf(key, &have)
+		// The flush must delete the register's former listing in the index, and need not look it
+		// up.
+		w.former = listingOf(key, &have)
 	}
 	s.replacing(tx, key, &have, &reg, true)
 	s.stage(tx, w)
@@ -408,14 +409,14 @@ func (s *Store) Join(tx commit.Tx, key string, in crdt.Register) error {
 	if joining := s.spaceOf(key).Joining; joining != nil {
 		joining(tx, key, have, in)
 	}
-	// value reports that the content changes, and index that the register gets a new place.
+	// value reports that the content changes, and index that the register gets a new listing.
 	joined, value, index := have.Join(in)
 	// An expired value becomes a tombstone with the same version, which wins the join. But a clock
 	// that is ahead must not delete the value here. expiredTooEarly reports that one register is
 	// such a tombstone of the other, and that the expiry is still to come by this node's clock.
 	//
 	// Suppose that k expires at 12:01:00, and that B's tombstone arrives at 12:00:30 by this clock.
-	// The node keeps the value, at the place that has won the join. At 12:01:00, its own timer
+	// The node keeps the value, at the listing that has won the join. At 12:01:00, its own timer
 	// makes the same tombstone, so the nodes differ only until then.
 	if s.expiredTooEarly(tx.Now.Wall, key, &have, &in) {
 		live := &have
@@ -437,14 +438,15 @@ func (s *Store) Join(tx commit.Tx, key string, in crdt.Register) error {
 	}
 	if index && s.PastExpiry(tx.Now.Wall, key, &joined) {
 		// A watch may have moved here from the peer before the register expired there, so the
-		// watchers must get the register at its new place.
+		// watchers must get the register at its new listing.
 		s.showToWatchers(w)
 	}
 	return nil
 }
 
 // RestoreValue completes a head whose large value is missing, if a peer has sent the same write. A
-// value can be missing after FreeDeleted and a crash. The register keeps its version and its place.
+// value can be missing after FreeDeleted and a crash. The register keeps its version and its
+// listing.
 func (s *Store) RestoreValue(tx commit.Tx, key string, in *crdt.Register) bool {
 	head, _, err := s.Head(key)
 	isSameWrite := head.Version == in.Version && head.Writer == in.Writer && head.Size() == len(in.Value)
@@ -458,8 +460,8 @@ func (s *Store) RestoreValue(tx commit.Tx, key string, in *crdt.Register) bool {
 }
 
 // Republish moves a register from the run of to the run of this process. That run has ended, and
-// the nodes can forget it only when no register has a place in it. The value and the version stay.
-// A register that has left that run meanwhile is not touched.
+// the nodes can forget it only when no register has a listing in it. The value and the version
+// stay. A register that has left that run meanwhile is not touched.
 func (s *Store) Republish(tx commit.Tx, key string, of crdt.Origin) {
 	reg, found, err := s.Get(key)
 	if err != nil || !found || reg.Origin != of {
@@ -481,11 +483,11 @@ func (s *Store) Repeat(tx commit.Tx, key string, reg crdt.Register) error {
 	return nil
 }
 
-// repeated returns the write that gives a register a new place in the index, in the run of this
+// repeated returns the write that gives a register a new listing in the index, in the run of this
 // process.
 func (s *Store) repeated(key string, reg crdt.Register) *write {
 	reg.Origin, reg.Seq = s.node.Run, 0
-	// Of two copies with the same version, the place with the greater Gen wins.
+	// Of two copies with the same version, the listing with the greater Gen wins.
 	reg.Gen++
 	return &write{key: key, reg: reg, own: true}
 }

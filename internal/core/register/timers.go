@@ -41,7 +41,7 @@ const (
 type timerChanges struct{ fired, set []storage.Timer }
 
 // cursors say where each queue continues. A queue is ordered by time, and then by key. next is the
-// first place that takeDue has yet to read.
+// first position that takeDue has yet to read.
 type cursors struct {
 	mu    sync.Mutex
 	next  [queues]storage.Timer
@@ -100,8 +100,8 @@ func (c *cursors) skip(t storage.Timer) {
 	c.skipped[t.Queue] = min(cmp.Or(c.skipped[t.Queue], t.At), t.At)
 }
 
-// takeSkipped returns the places from which the queues must continue. Their keys are empty, so each
-// precedes all timers of its millisecond.
+// takeSkipped returns the positions from which the queues must continue. Their keys are empty, so
+// each precedes all timers of its millisecond.
 func (c *cursors) takeSkipped() (from []storage.Timer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

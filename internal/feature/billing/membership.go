@@ -18,15 +18,17 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
-// Usage belongs to the team that its agent had when the usage occurred. Usage rows do not name a team. Instead, each change of a policy
-// that can move an agent leaves a register with the place that has ended, and a statement looks each day up in that history.
+// Usage belongs to the team that its agent had when the usage occurred. Usage rows do not name a
+// team. Instead, each change of a policy that can move an agent leaves a register with the
+// affiliation that has ended, and a statement looks each day up in that history.
 //
 // A usage row has a whole day. So on the day of a move, the events after the move also count in move rows; see claim.Detail.Moved.
 
-// pastLife is how long an ended place is kept: a little longer than the usage that it attributes.
+// pastLife is how long an ended affiliation is kept: a little longer than the usage that it
+// attributes.
 const pastLife = UsageLife + 35*24*time.Hour
 
-// history has the ended places of all tenants.
+// history has the ended affiliations of all tenants.
 type history struct {
 	// latest has the time of the last change of each tenant, so that most events need no timeline.
 	latest atomic.Pointer[map[string]int64]
@@ -102,7 +104,7 @@ func (h *history) ofLocked(tenant string) *tenantHistory {
 	return t
 }
 
-// lastChange returns the end of the latest place of a tenant, 0 if none has ended.
+// lastChange returns the end of the latest affiliation of a tenant, 0 if none has ended.
 func (h *history) lastChange(tenant string) int64 {
 	if latest := h.latest.Load(); latest != nil {
 		return (*latest)[tenant]
@@ -110,10 +112,11 @@ func (h *history) lastChange(tenant string) int64 {
 	return 0
 }
 
-// HasPast reports whether a place of a tenant has ended.
+// HasPast reports whether an affiliation of a tenant has ended.
 func (b *Ledger) HasPast(tenant string) bool { return b.history.lastChange(tenant) != 0 }
 
-// NotePast records that a place or a name ends now. Call it before the change of the policy, and in the same transaction.
+// NotePast records that an affiliation or a name ends now. Call it before the change of the policy,
+// and in the same transaction.
 func (b *Ledger) NotePast(tx commit.Tx, tenant string, past policy.Past) error {
 	past.Until = tx.Now.Wall
 	if last := b.history.lastChange(tenant); !tx.Now.Misdated(last) {
@@ -150,9 +153,9 @@ func (b *Ledger) Timeline(tenant string) *policy.Timeline {
 	return t.timeline
 }
 
-// placeEvent finds the stint of an event. moved is the beginning of that stint if it began on the event's day, and otherwise 0. ended is
-// the stint if it is not the present one.
-func (b *Ledger) placeEvent(tenant string, e *rating.Event) (moved int64, ended *policy.Stint) {
+// findStint finds the stint of an event. moved is the beginning of that stint if it began on the
+// event's day, and otherwise 0. ended is the stint if it is not the present one.
+func (b *Ledger) findStint(tenant string, e *rating.Event) (moved int64, ended *policy.Stint) {
 	occurred := int64(e.OccurredAt)
 	dayStart := rating.DayStart(rating.DayOf(occurred))
 	if b.history.lastChange(tenant) <= dayStart {

@@ -363,7 +363,7 @@ func (b *Ledger) bill(
 	if b.keepsDetails(tenant) {
 		c.Detail = claim.Detail{Kept: true, Labels: rating.Labels{Session: e.Session, Tag: e.Tag}}
 	}
-	moved, endedStint := b.placeEvent(tenant, &e.Event)
+	moved, endedStint := b.findStint(tenant, &e.Event)
 	c.Detail.Moved = moved
 	c.Price = priceOf(book, e)
 	if out, err = outcomeOf(book, &c, *before); err != nil {

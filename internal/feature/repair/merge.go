@@ -128,7 +128,7 @@ func (m *merger) putRun(r run) {
 func (m *merger) joinRegister(key string) error {
 	ours, _, errOurs := m.Old.Register(key)
 	theirs, found, errTheirs := m.Loaded.Register(key)
-	if joined, newValue, newPlace := theirs.Join(ours); newValue || newPlace {
+	if joined, newValue, newListing := theirs.Join(ours); newValue || newListing {
 		if storage.IsLarge(key, &theirs) {
 			m.batch.DeleteLargeValue(key)
 		}

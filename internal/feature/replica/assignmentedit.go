@@ -50,7 +50,7 @@ func (d *Draft) movedAgents(all *policy.Assignments) (agents map[string]*ratelim
 	agents = make(map[string]*ratelimit.Assignment)
 	for _, name := range d.Names {
 		was, is := d.Earlier(name), d.Later(name)
-		if policy.PlaceOf(was) == policy.PlaceOf(is) && d.NameBefore(name) == name {
+		if policy.AffiliationOf(was) == policy.AffiliationOf(is) && d.NameBefore(name) == name {
 			continue
 		}
 		for _, p := range []*ratelimit.Policy{was, is} {
