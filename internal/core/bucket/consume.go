@@ -195,17 +195,16 @@ func (t *Table) newBucketLocked(sh *shard, hash uint64, key []byte, now crdt.Ins
 		return nil, err
 	}
 	// An agent may have only so many inline buckets. Counting them reads the disk, so that happens
-	// only if memory cannot rule out an excess, and the bucket is really new. The last argument of
-	// loadLocked says whether to create a bucket that the disk lacks.
+	// only if memory cannot rule out an excess, and the bucket is really new.
 	if q.Inline.Capacity == 0 || t.editor.hasRoomForInlineLocked(sh, hash, key) {
-		return t.editor.loadLocked(sh, hash, key, now, true)
+		return t.editor.loadLocked(sh, hash, key, now, createIfMissing)
 	}
-	if c, err := t.editor.loadLocked(sh, hash, key, now, false); c != nil || err != nil {
+	if c, err := t.editor.loadLocked(sh, hash, key, now, nilIfMissing); c != nil || err != nil {
 		return c, err
 	}
 	// The first byte of a cell's key is its kind, and the bucket's key follows.
 	if err := t.editor.checkInlineLocked(sh, hash, string(key[1:])); err != nil {
 		return nil, err
 	}
-	return t.editor.loadLocked(sh, hash, key, now, true)
+	return t.editor.loadLocked(sh, hash, key, now, createIfMissing)
 }

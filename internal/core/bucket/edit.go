@@ -64,7 +64,10 @@ func (ed *editor) cellLocked(sh *shard, hash uint64, key []byte, now crdt.Instan
 			return nil, err
 		}
 	}
-	return ed.loadLocked(sh, hash, key, now, l.create)
+	if l.create {
+		return ed.loadLocked(sh, hash, key, now, createIfMissing)
+	}
+	return ed.loadLocked(sh, hash, key, now, nilIfMissing)
 }
 
 // residentLocked is cellLocked for a cell in memory.
@@ -76,9 +79,16 @@ func (ed *editor) residentLocked(sh *shard, hash uint64, key []byte) *cell {
 	return c
 }
 
-// loadLocked loads the cell of a key that is not resident. With create, an unknown key gets a new
-// cell; else the result is nil.
-func (ed *editor) loadLocked(sh *shard, hash uint64, name []byte, now crdt.Instant, create bool) (*cell, error) {
+// ifMissing says what loadLocked does about a key that the store lacks.
+type ifMissing int
+
+const (
+	nilIfMissing ifMissing = iota
+	createIfMissing
+)
+
+// loadLocked loads the cell of a key that is not resident.
+func (ed *editor) loadLocked(sh *shard, hash uint64, name []byte, now crdt.Instant, missing ifMissing) (*cell, error) {
 	kind, key := crdt.Kind(name[0]), string(name[1:])
 	// A void cell is still in memory, but is about to be deleted, and shard.find does not return
 	// it. It comes back into use unless it is the own bucket of a deleted agent.
@@ -93,7 +103,7 @@ func (ed *editor) loadLocked(sh *shard, hash uint64, name []byte, now crdt.Insta
 	if err != nil {
 		return nil, err
 	}
-	if !found && !create {
+	if !found && missing == nilIfMissing {
 		return nil, nil
 	}
 	if len(sh.slab.free) == 0 {

@@ -26,8 +26,9 @@ func (p *Pool) setPeersLocked(m *Members, now int64) {
 	others := slices.DeleteFunc(slices.Clone(m.Ready), func(id uint64) bool { return id == p.c.opts.Self })
 	p.part.roundTrip = m.RoundTrip
 	// Ready has the reachable members, and serving counts all members that have not stopped
-	// cleanly, this node included. The last argument thus reports that no member is missing.
-	p.part.SetPeers(now, others, len(others) >= m.serving()-1)
+	// cleanly, this node included.
+	reachesAll := len(others) >= m.serving()-1
+	p.part.SetPeers(now, others, reachesAll)
 }
 
 // Collect runs a transfer as soon as the previous one of the pool has ended. ask sends the

@@ -62,5 +62,5 @@ func (r *Rosters) Withhold(withheld bool) {
 	}
 }
 
-// Withheld returns the last argument of [Rosters.Withhold].
+// Withheld reports whether [Rosters.Withhold] has closed the budgets of this node.
 func (s *Shares) Withheld() bool { return s.withheld }

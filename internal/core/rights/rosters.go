@@ -189,7 +189,7 @@ func (r *Rosters) Freeze(frozen bool) {
 	r.changes++
 }
 
-// Frozen reports the last argument of Freeze.
+// Frozen reports whether Freeze has stopped the use of all rights.
 func (r *Rosters) Frozen() bool { return r.frozen }
 
 // Alone reports whether no other member may have rights or may run. That is so if each is gone, or
