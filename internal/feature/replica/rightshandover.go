@@ -15,6 +15,33 @@ import (
 	"github.com/openclaw/clawd/internal/core/rights"
 )
 
+// This file carries out the handovers of strict budgets. rights/handover.go decides who may give
+// and accept what. Here, those decisions become registers, and change the buckets and the holds.
+//
+// Without a handover, the rights of a node that stops would be unusable until their periods end.
+// But the giver cannot wait for an answer, its registers arrive in any order, and either node may
+// crash at any step. The invariant is that the rights are never usable at two nodes: the giver
+// loses them in the flush that writes the handover, and one recipient gains them in the flush that
+// deletes it.
+//
+// Suppose that A, B and C have 100 tokens each of a budget of 300. A has spent 40, and stops:
+//
+//  1. Under one commit.Tx, Stop cedes A's entitlement, empties its allowance, and writes the
+//     handover. A further register has the balance of -40. The IDs of A's open holds follow, if
+//     their custody passes, too. If A crashes before the flush, it keeps its 60 tokens, and no
+//     peer has seen the handover.
+//  2. B is the first recipient. In inherit, it waits until all these registers have arrived.
+//     Otherwise, it would gain 100 by the entitlement without losing the 40.
+//  3. B accepts in its declaration, and waits until that is on disk. If B spent the tokens at once
+//     and then crashed, it could forget the acceptance and decline, and C would take the same 60.
+//  4. A later call of inherit adds the entitlement and the balance, takes over the holds, and
+//     deletes the registers, again under one commit.Tx. B now has 160 tokens. A crash keeps all of
+//     this step or none of it, so B never adds the 60 twice.
+//
+// If the budgets were divided again in the meantime, the handover is void, and B deletes it without
+// gaining anything. A rebalancing takes the same steps, but give begins it while the node keeps
+// running, and it passes no holds.
+
 // storedHandover is the register of a handover in crdt.SpaceWill. Further registers, the pages, have its balances and then its holds.
 type storedHandover struct {
 	rights.Handover
