@@ -27,10 +27,8 @@ import (
 // The node also books each call in its row, as for any other limit, so that all nodes can report
 // what the whole limit has left.
 //
-// An account is closed if this node has no part of the limit at present. It is unanswered if a node
-// with a part did not answer the last transfer. The credit of a request is what its transfers have
-// brought beyond the room in this node's bucket. The givers have deducted it, but it is not in the
-// account, so only that request can spend it.
+// The credit of a request is what its transfers have brought beyond the room in this node's bucket.
+// The givers have deducted it, but it is not in the account, so only that request can spend it.
 
 // strictTable is what all strict limits of this node share.
 type strictTable struct {

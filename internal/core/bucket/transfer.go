@@ -162,8 +162,6 @@ func (t *Table) noteDenial(debits []debit) {
 			continue
 		}
 		d.left = min(d.left, d.amount-1)
-		// An account is closed if this node has no part of the limit at present. It is unanswered
-		// if a node with a part did not answer the last question.
 		if d.rights.Closed() {
 			t.strict.deniedNoRights.Add(1)
 		} else if d.rights.Unanswered() {

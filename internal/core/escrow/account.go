@@ -237,9 +237,8 @@ func (s *Account) Full(mono int64) bool {
 	return s.bucket.Left(mono) >= s.bucket.Capacity() && !s.shares.Releasing(&s.bucket)
 }
 
-// Closed reports whether this node has no part of a limit at present, whatever is left of it. A
-// node is frozen while it does not know whether its disk was copied or restored. The part
-// rights.Closed stands for all reasons for which a node must not use a budget or its places.
+// Closed reports whether this node has no part of a limit at present, whatever is left of it. The
+// part rights.Closed stands for all reasons for which a node must not use a budget or its places.
 func (s *Account) Closed() bool {
 	if s.kind == Refilling {
 		return s.shares.Frozen() || s.shares.Fraction() == 0

@@ -25,8 +25,6 @@ import (
 
 // Serves reports whether this node can answer a question: its account is not closed, and belongs to
 // the same division of a budget, or the same roster of places, as the peer's account.
-//
-// An account is closed if this node has no part of the limit at present.
 func (s *Account) Serves(ask *rights.Ask) bool { return !s.Closed() && s.roster == ask.Roster }
 
 // AcceptRefund answers a peer that forwards a refund. The node takes back at most what it has

@@ -90,7 +90,7 @@ func (h *Hold) times() archivedTimes {
 	return archivedTimes{h.at, h.due, h.flushedAt, h.expires(), h.State(h.due) != Expired}
 }
 
-// location returns the location of a hold and its packed form, from its times on.
+// locate returns the location of a hold and its packed form, from its times on.
 func (a *archive) locate(id ID) (location *archiveLocation, packed []byte) {
 	page := a.pages[pageOf(id)]
 	if page == nil {

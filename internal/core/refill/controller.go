@@ -175,8 +175,8 @@ func (c *Controller) agentSetOf(a *Agent) *agentSet {
 func (c *Controller) addAgent(a *Agent, now int64) {
 	home := c.agentSetOf(a)
 	home.add(a)
-	// A guarantee is a rate that the pool promises to one agent. A single agent needs no reserve
-	// for it, but a second one does, and should not wait for the next Tick.
+	// A single agent needs no reserve for its guarantee, but a second one does, and should not wait
+	// for the next Tick.
 	if a.pool != nil && home.size() > 1 {
 		a.pool.reserveForGuarantees(now)
 	}

@@ -9,8 +9,7 @@ import (
 )
 
 // This file copies the state of a pool for the API and the metrics. Ĝ is the estimate of a pool's
-// capacity, in tokens a second. A cut lowers Ĝ after congestion. A guarantee is the rate that a
-// policy promises to an agent.
+// capacity, in tokens a second. A cut lowers Ĝ after congestion.
 //
 // A ledger records the share of each node. The removal of a member opens a new ledger, and the
 // earlier one stays open until all nodes know the new one.

@@ -13,7 +13,7 @@ import (
 // entitlement covers all periods that begin in some interval, and one of three entitlements gives a
 // third of each budget. To close the budgets is to admit nothing under them; see Withhold.
 //
-// A node is gone if it has left the cluster for good. Its declaration does not count here.
+// The declaration of a node that is gone does not count here.
 
 // Overdivided reports whether the parts of the running budgets add up to more than the whole. Two
 // clusters that have merged each bring a whole division.

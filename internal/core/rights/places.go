@@ -29,8 +29,7 @@ import (
 // borrow.go. Each node publishes its Places in its declaration.
 //
 // A seed is the hash of a limit's key, and identifies the limit in a declaration. A closed limit
-// admits no hold. A node is closed if it has lost its rights, because its disk was copied or
-// restored, and frozen while it does not know yet whether that has happened.
+// admits no hold.
 
 // Places is what a node states about the limits of concurrency: the roster by which it opens
 // holds, and the open holds that do not fit into its part.

@@ -23,7 +23,6 @@ import (
 //
 // These details matter below:
 //
-//   - An entitlement is one of the Of equal parts of a roster.
 //   - The Revision of a declaration tells which parts of the protocol the node knows, and its Epoch
 //     grows with every change.
 //   - A declaration has entitlements in two places. Its Rosters imply some (rosterEntitlements).
