@@ -13,17 +13,16 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// This file finds and keeps the cells in memory. A cell is the state of one key: a bucket or a
-// counter. The cells are divided into shards, each with its own lock. The owner of a key, which is
-// its tenant and agent, selects the shard, so one lock covers all buckets of an agent. A group is
-// all agents that share the limits of one policy, and the buckets of groups have separate shards.
+// This file finds and keeps the cells in memory. The cells are divided into shards, each with its
+// own lock. The owner of a key, which is its tenant and agent, selects the shard, so one lock
+// covers all buckets of an agent. A group is all agents that share the limits of one policy, and
+// the buckets of groups have separate shards.
 //
 // A cell is clean if the store has all of its state. A dirty cell waits for the next flush. In a
 // deferred cell, only the rows of peers are new, and they wait for a full flush; see deferred.go.
 //
-// A row is the replicated record of what one run, which is one process of a node, has consumed
-// under a key. A cell is active if it has a row, or consumption that will become one. A cell is
-// void if its agent or counter was deleted, or if the collector has forgotten its key.
+// A cell is active if it has a row, or consumption that will become one. A cell is void if its
+// agent or counter was deleted, or if the collector has forgotten its key.
 
 // Cells keeps the cells in memory, in shards, and knows which of them the store lacks. It computes
 // no limit. A cell that is not clean is in a list of its shard, and stays in memory.
@@ -50,7 +49,7 @@ type cellStats struct {
 // same hash, so that they are in one shard and can be listed. The agent's usage rows are in that
 // shard, too, but each has its own hash, since there are several for each day and model.
 func (cs *Cells) locate(key []byte) (*shard, uint64) {
-	owner := placement(key)
+	owner := ownerOf(key)
 	if isGroup(key, len(owner)) {
 		hash := cs.hashOwner(owner)
 		return &cs.shards[cs.groupIndex(hash)], hash
@@ -86,8 +85,8 @@ func (cs *Cells) groupIndex(hash uint64) int {
 // removeLocked removes a cell to which neither a dirty list nor a flush refers.
 func (cs *Cells) removeLocked(sh *shard, c *cell) {
 	_, hash := cs.locate(c.appendKey(nil))
-	// An inline limit is one that a caller sends with its request. Each has its own bucket, and a
-	// new one must find the agent's others. The filter tells it to look for them on the disk.
+	// Each inline limit has its own bucket, and a new one must find the agent's others. The filter
+	// tells it to look for them on the disk.
 	if !c.void && c.policy != nil && c.policy.Inline {
 		cs.inlineOnDisk.add(hash)
 	}
@@ -201,7 +200,7 @@ func (cs *Cells) Unsaved(kind crdt.Kind, prefix string, fn func(key string, tota
 	shards := cs.shards
 	// A prefix that goes beyond the owner selects one shard. That does not hold for buckets,
 	// because a group with the owner's name is in another shard.
-	if owner := placement(prefix); kind != crdt.KindBucket && len(owner) < len(prefix) {
+	if owner := ownerOf(prefix); kind != crdt.KindBucket && len(owner) < len(prefix) {
 		shards = shards[cs.shardIndex(cs.hashOwner(appendCellKey(nil, kind, owner))):][:1]
 	}
 	for i := range shards {
@@ -221,20 +220,20 @@ func (cs *Cells) Unsaved(kind crdt.Kind, prefix string, fn func(key string, tota
 // hasActive looks for an active cell of an agent in memory.
 func (cs *Cells) hasActive(sh *shard, hash uint64, owner []byte) (found bool) {
 	sh.each(hash, owner, func(c *cell) {
-		found = found || c.active() && string(placement(c.appendKey(nil))) == string(owner)
+		found = found || c.active() && string(ownerOf(c.appendKey(nil))) == string(owner)
 	})
 	return found
 }
 
 // knownLocked reports whether any bucket of the agent has a row.
 func (cs *Cells) knownLocked(sh *shard, hash uint64, key []byte) (known bool, err error) {
-	owner := placement(key)
+	owner := ownerOf(key)
 	if cs.hasActive(sh, hash, owner) {
 		return true, nil
 	}
 	name := string(owner[1:])
 	err = cs.node.Store.Cells(crdt.KindBucket, name, "", func(key string, c *storage.Cell) bool {
-		if placement(key) != name {
+		if ownerOf(key) != name {
 			return false
 		}
 		known = len(c.Slots) > 0

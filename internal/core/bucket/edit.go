@@ -7,13 +7,10 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A cell is the state of one key in memory. A flush writes the changed cells, which are called
-// dirty, to the store. To bind a cell is to look up its limit in the present policies.
-//
 // A flush has the cells as of the instant at which it began, but copies them later, while calls go
-// on. So a cell that the flush has yet to copy is captured, which means copied for that flush,
-// before it changes; flush.go has an example. Code that changes a cell must therefore get it from
-// the functions of this file, which capture it first. shard.find is only for reading.
+// on. So a cell that the flush has yet to copy is captured before it changes; flush.go has an
+// example. Code that changes a cell must therefore get it from the functions of this file, which
+// capture it first. shard.find is only for reading.
 
 // editor moves cells between memory and the store: it loads and binds them, and captures them.
 type editor struct {
@@ -67,7 +64,10 @@ func (ed *editor) cellLocked(sh *shard, hash uint64, key []byte, now crdt.Instan
 			return nil, err
 		}
 	}
-	return ed.loadLocked(sh, hash, key, now, l.create)
+	if l.create {
+		return ed.loadLocked(sh, hash, key, now, createIfMissing)
+	}
+	return ed.loadLocked(sh, hash, key, now, nilIfMissing)
 }
 
 // residentLocked is cellLocked for a cell in memory.
@@ -79,9 +79,16 @@ func (ed *editor) residentLocked(sh *shard, hash uint64, key []byte) *cell {
 	return c
 }
 
-// loadLocked loads the cell of a key that is not resident. With create, an unknown key gets a new
-// cell; else the result is nil.
-func (ed *editor) loadLocked(sh *shard, hash uint64, name []byte, now crdt.Instant, create bool) (*cell, error) {
+// ifMissing says what loadLocked does about a key that the store lacks.
+type ifMissing int
+
+const (
+	nilIfMissing ifMissing = iota
+	createIfMissing
+)
+
+// loadLocked loads the cell of a key that is not resident.
+func (ed *editor) loadLocked(sh *shard, hash uint64, name []byte, now crdt.Instant, missing ifMissing) (*cell, error) {
 	kind, key := crdt.Kind(name[0]), string(name[1:])
 	// A void cell is still in memory, but is about to be deleted, and shard.find does not return
 	// it. It comes back into use unless it is the own bucket of a deleted agent.
@@ -96,7 +103,7 @@ func (ed *editor) loadLocked(sh *shard, hash uint64, name []byte, now crdt.Insta
 	if err != nil {
 		return nil, err
 	}
-	if !found && !create {
+	if !found && missing == nilIfMissing {
 		return nil, nil
 	}
 	if len(sh.slab.free) == 0 {
@@ -132,7 +139,7 @@ func (ed *editor) loadLocked(sh *shard, hash uint64, name []byte, now crdt.Insta
 func (ed *editor) eachSiblingLocked(sh *shard, c *cell, now crdt.Instant, fn func(other *cell)) {
 	var space [keySpace]byte
 	key := c.appendKey(space[:0])
-	hash := ed.cells.hashOwner(placement(key))
+	hash := ed.cells.hashOwner(ownerOf(key))
 	if sh.alone(hash, c) { // nearly always
 		return
 	}

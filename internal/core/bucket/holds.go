@@ -12,9 +12,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A hold reserves tokens for a call whose cost is not known yet. For rates and budgets, opening a
-// hold is ordinary consumption; package hold has its later life, and deficits.go the return of its
-// unused tokens.
+// For rates and budgets, opening a hold is ordinary consumption; package hold has its later life,
+// and deficits.go the return of its unused tokens.
 //
 // A limit of concurrency has no consumption to add up, and counts the open holds that this node
 // knows instead. The count and the new hold must be under one commit.Tx. Otherwise, two calls
@@ -22,9 +21,7 @@ import (
 // before they have heard of each other's hold. Only a strict limit prevents it, by dividing the 6
 // places among the nodes.
 //
-// A place is the right to have one hold open. A lease is an open hold of a node that has no part in
-// that division. A shadow limit only reports what it would have denied. Sizes and amounts of a
-// limit of concurrency count ratelimit.Token for each hold.
+// Sizes and amounts of a limit of concurrency count ratelimit.Token for each hold.
 
 // OpenHolds counts the open holds, to which limits of concurrency apply. The table calls it only
 // while it has a commit.Tx. If group is set, name is the name of a policy whose agents share a
@@ -35,10 +32,10 @@ type OpenHolds interface {
 	// Open returns the number of open holds.
 	Open(tenant, name string, group bool) int
 	// OpenAt counts only the holds that occupy places of this node: its own, and those of nodes
-	// without places or leases. owner is tenant 0x00 name.
+	// without places or strays. owner is tenant 0x00 name.
 	OpenAt(owner string, group bool, shares *rights.Shares) int
-	// Leased counts the leases whose holds may be open.
-	Leased(now crdt.Instant, leases []rights.Lease) int
+	// OpenStrays counts the strays whose holds may be open.
+	OpenStrays(now crdt.Instant, strays []rights.Stray) int
 	// Amount returns how much of a bucket the open holds take.
 	Amount(bucket string) int64
 	// Delay estimates the time until one of the holds ends.
@@ -148,5 +145,5 @@ func (t *Table) PlacesSeed(tenant, agent string, rule *ratelimit.Rule) uint64 {
 
 // openPlaces returns the number of holds that occupy places of this node.
 func (t *Table) openPlaces(c *cell, s *escrow.Account) int {
-	return t.opts.Holds.OpenAt(placement(c.key()), c.policy.Rule.Scope == ratelimit.ScopeGroup, s.Shares())
+	return t.opts.Holds.OpenAt(ownerOf(c.key()), c.policy.Rule.Scope == ratelimit.ScopeGroup, s.Shares())
 }

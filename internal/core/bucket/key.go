@@ -6,18 +6,17 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file builds and inspects the keys of cells. A cell is the state of one key in memory. The
-// key of a bucket's cell has these parts, in this order: one byte for the kind, the tenant, a zero
-// byte, the agent, a zero byte, the epoch, and the limit unless it is the agent's own bucket.
+// This file builds and inspects the keys of cells. The key of a bucket's cell has these parts, in
+// this order: one byte for the kind, the tenant, a zero byte, the agent, a zero byte, the epoch,
+// and the limit unless it is the agent's own bucket.
 //
 // The epoch identifies the agent's last deletion. The part up to the end of the agent's name is
-// called the owner, and selects the shard, which is a group of cells with one lock. A group is all
-// agents that share the limits of one policy, and its keys have the policy's name in place of an
-// agent. An inline limit is one that a caller sends with its request.
+// called the owner, and selects the shard. A group is all agents that share the limits of one
+// policy, and its keys have the policy's name in place of an agent.
 
-// placement returns the owner in a key: all that precedes the second zero byte. All buckets of an
+// ownerOf returns the owner in a key: all that precedes the second zero byte. All buckets of an
 // agent share one shard, so that its inline buckets can be counted under one lock.
-func placement[K string | []byte](key K) K {
+func ownerOf[K string | []byte](key K) K {
 	names := 0
 	for i := range len(key) {
 		if key[i] == 0 {
@@ -58,7 +57,8 @@ func appendGroup(b []byte, tenant, policy string) []byte {
 	return crdt.BucketKey{Tenant: tenant, Agent: policy}.Append(append(b, byte(crdt.KindBucket)))
 }
 
-// isGroup reports whether a cell key is that of a limit which agents share. owner is the length of its placement.
+// isGroup reports whether a cell key is that of a limit which agents share. owner is the length of
+// the owner in the key.
 func isGroup[K string | []byte](key K, owner int) bool {
 	return crdt.Kind(key[0]) == crdt.KindBucket && isGroupTail(key[owner:])
 }
@@ -102,6 +102,6 @@ func (bn *binder) placesKey(tenant, agent string, rule *ratelimit.Rule) []byte {
 
 // AgentOf returns the agent whose bucket has a key, as tenant 0x00 agent. ok is false for a bucket that agents share.
 func AgentOf(key string) (agent string, ok bool) {
-	agent = placement(key)
+	agent = ownerOf(key)
 	return agent, !isGroupTail(key[len(agent):])
 }

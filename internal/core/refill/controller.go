@@ -11,14 +11,12 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file has the entry point of the package. A Controller owns the pools of a node, each of
-// which is the capacity of a downstream service that several agents share, and the adaptive rates
-// of the agents without a pool. The caller passes it the pools with SetPool and the members with
-// SetMembers, and calls Tick about once a second to plan the rates.
+// This file has the entry point of the package. A Controller owns the pools of a node, and the
+// adaptive rates of the agents without a pool. The caller passes it the pools with SetPool and the
+// members with SetMembers, and calls Tick about once a second to plan the rates.
 //
-// The controller sends nothing itself. Tick and Announce return registers, which are values that
-// the caller stores and replicates. A statement has one node's demand and share of a pool, and a
-// ledger is the account of all shares; see ledger.go.
+// The controller sends nothing itself. Tick and Announce return registers, which the caller stores
+// and replicates.
 //
 // The invariant is that the nodes' shares never add up to more than the pool. A share moves only
 // when its owner gives it away in a statement. Suppose that A has 40 tokens a second, and gives 10
@@ -177,8 +175,8 @@ func (c *Controller) agentSetOf(a *Agent) *agentSet {
 func (c *Controller) addAgent(a *Agent, now int64) {
 	home := c.agentSetOf(a)
 	home.add(a)
-	// A guarantee is a rate that the pool promises to one agent. A single agent needs no reserve
-	// for it, but a second one does, and should not wait for the next Tick.
+	// A single agent needs no reserve for its guarantee, but a second one does, and should not wait
+	// for the next Tick.
 	if a.pool != nil && home.size() > 1 {
 		a.pool.reserveForGuarantees(now)
 	}

@@ -3,13 +3,9 @@ package refill
 import "slices"
 
 // This file connects the transfers of a pool to the caller, which owns the network and the
-// goroutines. A transfer fetches tokens of the pool from other nodes, and a ticket is the claim of
-// one waiting request on those tokens; transfer.go has the rules. The asking node runs Collect, and
-// the other nodes answer with Give. Collect releases the pool's lock while the questions travel, so
-// that other requests can go on.
-//
-// A pool is a capacity that several agents share, and each node has a part of it. A µtok is a
-// millionth of a token.
+// goroutines. transfer.go has the rules of a transfer. The asking node runs Collect, and the other
+// nodes answer with Give. Collect releases the pool's lock while the questions travel, so that
+// other requests can go on.
 
 // EnableTransfers lets pools ask other nodes for tokens, from the next SetMembers on. A pool calls
 // start, with its lock held, for each new transfer. The caller then calls [Pool.Collect] in another
@@ -30,8 +26,9 @@ func (p *Pool) setPeersLocked(m *Members, now int64) {
 	others := slices.DeleteFunc(slices.Clone(m.Ready), func(id uint64) bool { return id == p.c.opts.Self })
 	p.part.roundTrip = m.RoundTrip
 	// Ready has the reachable members, and serving counts all members that have not stopped
-	// cleanly, this node included. The last argument thus reports that no member is missing.
-	p.part.SetPeers(now, others, len(others) >= m.serving()-1)
+	// cleanly, this node included.
+	reachesAll := len(others) >= m.serving()-1
+	p.part.SetPeers(now, others, reachesAll)
 }
 
 // Collect runs a transfer as soon as the previous one of the pool has ended. ask sends the

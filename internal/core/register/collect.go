@@ -20,16 +20,8 @@ import (
 // rule. A space with NeededUntil is the one exception to the invariant: its expired registers wait
 // for a member only for a time.
 //
-// The file uses these terms:
-//
-//   - A register is a replicated value of which the last write wins. A space is the set of
-//     registers of one feature, its owner, and the first byte of a key names it.
-//   - A space is ShortLived if its registers end as fast as clients create them, as do claims,
-//     which record executed calls, and holds, which reserve tokens. They need not reach the age
-//     Options.Tombstones.
-//   - A run is one process of a node, and a seq numbers its changes. A register's Origin and Seq
-//     name the change that wrote it.
-//   - A flush writes the changes that wait in s.buffer to the disk.
+// A space is ShortLived if its registers end as fast as clients create them, as claims and holds
+// do. They need not reach the age Options.Tombstones. Changes wait in s.buffer for the next flush.
 //
 // A register can leave the disk in three ways:
 //
@@ -449,10 +441,10 @@ func (s *Store) mayHaveEnded(key string, reg *crdt.Register) bool {
 
 // Drop makes the next flush delete a register without a tombstone, unless it was written since the
 // caller has seen it. A walk reads without the state lock, so the key may have got a new value, or
-// a new place that not every member has. Equal compares both.
+// a new listing that not every member has. Equal compares both.
 //
 // Drop also leaves a key alone while a write or a drop of it waits in the buffer. seen may then not
-// be what the disk has, so the flush could not take the former place in the index from it.
+// be what the disk has, so the flush could not take the former listing in the index from it.
 func (s *Store) Drop(_ commit.Tx, key string, seen crdt.Register) error {
 	have, found, err := s.Get(key)
 	if err != nil || !found || !have.Equal(seen) {
@@ -461,7 +453,7 @@ func (s *Store) Drop(_ commit.Tx, key string, seen crdt.Register) error {
 	s.buffer.mu.Lock()
 	defer s.buffer.mu.Unlock()
 	if _, busy := s.buffer.get(key); !busy {
-		s.buffer.put(&write{key: key, reg: seen, drop: true, former: placeOf(key, &seen)})
+		s.buffer.put(&write{key: key, reg: seen, drop: true, former: listingOf(key, &seen)})
 		s.dropped++
 	}
 	return nil

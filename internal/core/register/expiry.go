@@ -6,7 +6,6 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A register is a replicated value of which the last write wins, and a tombstone is a deleted one.
 // Each node expires values by itself, and an expiry must not undo a later write. So the invariant
 // is that an expired value becomes a tombstone with the same version and writer. With these equal,
 // a tombstone wins against a value, so it replaces just the value that has expired. All nodes get
@@ -17,15 +16,15 @@ import (
 // and B's value wins when it arrives. A tombstone with the version 10:01:00 would delete B's value
 // on every node.
 //
-// The bytes of the value leave the disk. The tombstone gets a new place in the index, which lists
+// The bytes of the value leave the disk. The tombstone gets a new listing in the index, which lists
 // the registers in the order of their changes, so that a watch that resumes receives the deletion.
 //
 // A tombstone cannot be undone, so an expired value stays on the disk in two cases; see waitsIn.
 // It lingers if a member may have extended its life without this node knowing yet. And its expiry
 // is unproven if it rests on a jump of the clock, which may be a mistake.
 //
-// A timer is a stored reminder to look at a value. It begins in the queue expiring, and moves to
-// the queue lingering or unproven while the value waits. Each queue has its own deadline.
+// A timer begins in the queue expiring, and moves to the queue lingering or unproven while the
+// value waits. Each queue has its own deadline.
 
 const (
 	expiryBatch = 256 // timers that are read at a time
@@ -39,8 +38,8 @@ const (
 // the buffer.
 func (s *Store) maxFired() int64 { return int64(max(s.opts.WaitingBytes/1024, expiryBatch)) }
 
-// tombstoneOf returns the tombstone of an expired value. The result still has the value's place in
-// the index; Store.repeated gives it the new one.
+// tombstoneOf returns the tombstone of an expired value. The result still has the value's listing
+// in the index; Store.repeated gives it the new one.
 func tombstoneOf(reg crdt.Register) crdt.Register {
 	reg.Deleted = true
 	reg.Value = nil
@@ -153,7 +152,7 @@ func (s *Store) expireValue(tx commit.Tx, t storage.Timer, due deadlines) error 
 		return err
 	}
 	s.node.Store.NoteFreed(reg.Size())
-	// repeated changes only the place in the index, and keeps the version and the writer.
+	// repeated changes only the listing in the index, and keeps the version and the writer.
 	w := s.repeated(key, tombstoneOf(reg))
 	if s.node.Store.Full() && !s.buffer.has(key) { // else a flush may be writing a newer one
 		var smaller storage.Batch
@@ -195,9 +194,9 @@ func (s *Store) provenFor(now crdt.Instant, reg *crdt.Register) int64 {
 const usualLingering = 5000
 
 // announce tells watchers that a small value has expired, although it does not become a tombstone
-// yet. A watch that resumes finds changes by their place in the index, and only the tombstone gets
-// a new place. So if the value still waits after usualLingering, announce gives the value a new
-// place, too.
+// yet. A watch that resumes finds changes by their listing in the index, and only the tombstone
+// gets a new listing. So if the value still waits after usualLingering, announce gives the value a
+// new listing, too.
 func (s *Store) announce(tx commit.Tx, wall int64, key string, reg crdt.Register) {
 	w := &write{key: key, reg: reg}
 	if late := reg.ExpiresAt + usualLingering; wall < late {

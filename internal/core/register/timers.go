@@ -13,12 +13,11 @@ import (
 // A timer enters and leaves the disk in the same flush as the change of its register. A timer only
 // causes a look at the register, so an outdated one does no harm.
 //
-// A register is a replicated value, and a flush writes all changes to the disk at once. A timer
-// fires when the store looks at its register, and stays on the disk until the next flush. A cursor
-// for each queue keeps it from firing again meanwhile. The invariant is that no timer stays behind
-// its cursor without firing. Suppose that the cursor is at 12:00:05, and a flush then stores a
-// peer's value that expired at 12:00:03. include moves the cursor back to that timer, or the value
-// would not be deleted.
+// A timer fires when the store looks at its register, and stays on the disk until the next flush. A
+// cursor for each queue keeps it from firing again meanwhile. The invariant is that no timer stays
+// behind its cursor without firing. Suppose that the cursor is at 12:00:05, and a flush then stores
+// a peer's value that expired at 12:00:03. include moves the cursor back to that timer, or the
+// value would not be deleted.
 //
 // A cursor can be past a timer that has not fired in three ways, and include follows each of them:
 //
@@ -42,7 +41,7 @@ const (
 type timerChanges struct{ fired, set []storage.Timer }
 
 // cursors say where each queue continues. A queue is ordered by time, and then by key. next is the
-// first place that takeDue has yet to read.
+// first position that takeDue has yet to read.
 type cursors struct {
 	mu    sync.Mutex
 	next  [queues]storage.Timer
@@ -101,8 +100,8 @@ func (c *cursors) skip(t storage.Timer) {
 	c.skipped[t.Queue] = min(cmp.Or(c.skipped[t.Queue], t.At), t.At)
 }
 
-// takeSkipped returns the places from which the queues must continue. Their keys are empty, so each
-// precedes all timers of its millisecond.
+// takeSkipped returns the positions from which the queues must continue. Their keys are empty, so
+// each precedes all timers of its millisecond.
 func (c *cursors) takeSkipped() (from []storage.Timer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -148,8 +147,8 @@ const backfillStep = 20_000
 // ResumeTimers continues the timers of the last run, or begins the backfill. b is the batch that
 // makes the run of this process the current one.
 //
-// A run is one process of this node. Each run marks the store once all values have timers. If the
-// mark does not name the last run, the store is a snapshot, or an earlier release has written it.
+// Each run of this node marks the store once all values have timers. If the mark does not name the
+// last run, the store is a snapshot, or an earlier release has written it.
 //
 // Values that are written during the backfill get their timers from their flush. The mark is in the
 // batch of the scan's last step, so a crash before that step makes the next run scan again.

@@ -10,11 +10,10 @@ import (
 // member, so until then, each node that sees the excess closes its budgets.
 //
 // A node finds the excess in the declarations, in which each node publishes its entitlements. An
-// entitlement is a node's part of the budgets of all periods that begin in some interval: one of
-// three entitlements gives a third of each budget. To close the budgets is to admit nothing under
-// them; see Withhold.
+// entitlement covers all periods that begin in some interval, and one of three entitlements gives a
+// third of each budget. To close the budgets is to admit nothing under them; see Withhold.
 //
-// A node is gone if it has left the cluster for good. Its declaration does not count here.
+// The declaration of a node that is gone does not count here.
 
 // Overdivided reports whether the parts of the running budgets add up to more than the whole. Two
 // clusters that have merged each bring a whole division.
@@ -63,5 +62,5 @@ func (r *Rosters) Withhold(withheld bool) {
 	}
 }
 
-// Withheld returns the last argument of [Rosters.Withhold].
+// Withheld reports whether [Rosters.Withhold] has closed the budgets of this node.
 func (s *Shares) Withheld() bool { return s.withheld }
