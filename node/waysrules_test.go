@@ -103,11 +103,7 @@ var wayRules = []wayRule{
 
 // knownToDisagree has the cells that are wrong today.
 var knownToDisagree = []string{
-	"Envoy/a stop denies",
-	"Envoy/only allowed models pass",
 	"gateway/a call that waits and passes is no denial",
-	"reservation of Envoy/a stop denies",
-	"reservation of Envoy/only allowed models pass",
 	"standalone sidecar/a call that waits and passes is no denial",
 	"standalone sidecar/only allowed models pass",
 }

@@ -30,6 +30,8 @@ type Limiter interface {
 	PermitCall(tenant, agent string, call *ratelimit.ModelCall) error
 	// Stopped returns the denial of a request if an operator has stopped its agent.
 	Stopped(q *ratelimit.Request) (d api.Decision, stopped bool)
+	// RecordRefusal counts a call that Stopped has denied with d, or that PermitCall has refused with err.
+	RecordRefusal(q *ratelimit.Request, d *api.Decision, err error)
 	// Standing returns what a call would get now, and takes nothing.
 	Standing(ctx context.Context, q *ratelimit.Request) (api.Decision, error)
 	// Charge takes what was used already, as debt if necessary.
@@ -62,6 +64,11 @@ type answer struct {
 	decided  bool // there is a decision
 	decision api.Decision
 	hold     string // ID
+
+	// isBarred reports that a stop or an allow list has denied the call before its limits. forbidden
+	// is the error of the list.
+	isBarred  bool
+	forbidden error
 
 	terms  *ratelimit.EnvoyTerms   // of the policy that matches, even if the limit of the descriptor applies
 	sent   bool                    // the limit of the descriptor applies
@@ -111,6 +118,9 @@ func (s *Server) decide(ctx context.Context, caller *access.Caller, tenant strin
 		} else if err != nil {
 			it.answer = answer{}
 			it.refuse()
+		}
+		if it.isBarred && it.op != opQuery {
+			s.Limiter.RecordRefusal(&it.request, &it.decision, it.forbidden)
 		}
 	}
 	replace(items)
@@ -184,12 +194,16 @@ func (s *Server) match(tenant string, it *item) error {
 	}
 	if stopped && !it.op.reports() {
 		it.set(d)
+		it.isBarred = true
 		return nil
 	}
 	namesModel := it.call.Model != "" || it.call.Unmetered != ""
-	if namesModel && !it.op.reports() && s.Limiter.PermitCall(tenant, q.Agent, &it.call) != nil {
-		it.refuse()
-		return nil
+	if namesModel && !it.op.reports() {
+		if it.forbidden = s.Limiter.PermitCall(tenant, q.Agent, &it.call); it.forbidden != nil {
+			it.refuse()
+			it.isBarred = true
+			return nil
+		}
 	}
 	switch it.sent = it.limit.seconds > 0 && s.Limiter.InlineAllowed(tenant, it.agent); {
 	case it.sent && it.limit.requests == 0:

@@ -3,6 +3,7 @@ package decide
 import (
 	"context"
 
+	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -22,17 +23,6 @@ func (s *Decider) InlineAllowed(tenant, agent string) bool {
 	return s.replica.Buckets.Policies().Table(tenant).InlineAllowed(agent)
 }
 
-// PermittedModels returns the test whether an agent may call a model at a provider, or nil if the agent has no allow list.
-func (s *Decider) PermittedModels(tenant, agent, provider string) func(model string) bool {
-	c, _ := s.replica.Buckets.Policies().Table(tenant).Lookup(agent)
-	if len(c.Plan.AllowLists) == 0 {
-		return nil
-	}
-	return func(model string) bool {
-		return c.Plan.PermitModel(&ratelimit.Request{Agent: agent, ModelName: model, Provider: provider}) == nil
-	}
-}
-
 // PermitCall returns an error if an allow list of an agent refuses a model call.
 func (s *Decider) PermitCall(tenant, agent string, call *ratelimit.ModelCall) error {
 	c, _ := s.replica.Buckets.Policies().Table(tenant).Lookup(agent)
@@ -45,6 +35,14 @@ func (s *Decider) Stopped(q *ratelimit.Request) (d ratelimit.Decision, stopped b
 		return stop.Deny(q), true
 	}
 	return d, false
+}
+
+// RecordRefusal counts a call that Stopped has denied with d, or that PermitCall has refused with err.
+// Envoy asks for both before Admit, because they also hold for a descriptor that no limit counts.
+func (s *Decider) RecordRefusal(q *ratelimit.Request, d *ratelimit.Decision, err error) {
+	g := group{now: s.node.Now()}
+	s.record(&api.Call{Request: q, Answer: api.HoldDecision{Decision: *d}}, err, &g)
+	g.end(s.node.Telemetry)
 }
 
 // Charge takes what was used already, as debt if necessary. It is durable with the next flush: nobody waits for the answer.

@@ -52,3 +52,15 @@ func (s *Decider) MayContinue(tenant, agent string) error {
 func (s *Decider) stopOf(tenant, agent string) *control.Stop {
 	return s.replica.Buckets.Stops.Of(tenant, agent)
 }
+
+// PermittedModels returns the test whether an agent may call a model at a provider, or nil if the agent has no allow list.
+func (s *Decider) PermittedModels(tenant, agent, provider string) func(model string) bool {
+	agent = s.Spelling(tenant, agent)
+	c, _ := s.replica.Buckets.Policies().Table(tenant).Lookup(agent)
+	if len(c.Plan.AllowLists) == 0 {
+		return nil
+	}
+	return func(model string) bool {
+		return c.Plan.PermitModel(&ratelimit.Request{Agent: agent, ModelName: model, Provider: provider}) == nil
+	}
+}
