@@ -111,13 +111,19 @@ type holdStream struct {
 	unflushed map[uint64][]streamCall // ended holds, by the flush that their answers wait for
 }
 
-// read runs the calls in their order, so that a hold sees the tokens that earlier lines have returned. It returns when the
-// stream ends, or when another goroutine has taken over.
+// reader is the goroutine that runs the calls of a stream.
+type reader struct {
+	isReplaced bool // its call waits, and another goroutine reads on
+}
+
+// read runs the calls in their order, so that a hold sees the tokens that earlier lines have returned.
+// Only a call that has to wait can be overtaken. read returns when the stream ends, or when another
+// goroutine has taken over.
 func (s *holdStream) read() {
+	var r reader
 	for {
-		loop := &handover{Context: s.ctx, takeOver: s.startReader}
-		err := s.next(loop)
-		if !loop.keepsLoop() {
+		err := s.next(&r)
+		if r.isReplaced {
 			s.waiting.Give(s.tenant, 1)
 			s.conn.Flush()
 			return
@@ -127,6 +133,21 @@ func (s *holdStream) read() {
 			return
 		}
 	}
+}
+
+// promptly makes a call with NoBlock, because nearly all calls return at once, and a goroutine for each
+// would cost more than the call. After an error, it repeats the call with MayBlock.
+func (s *holdStream) promptly(r *reader, call *holdCall, do func(context.Context, *holdCall) error) error {
+	call.blocking = NoBlock
+	err := do(s.ctx, call)
+	if err == nil {
+		return nil
+	}
+	if errors.Is(err, ErrWouldBlock) {
+		r.isReplaced = s.startReader()
+	}
+	call.blocking = MayBlock
+	return do(s.ctx, call)
 }
 
 // startReader replaces the goroutine of a call that waits, unless too many calls wait.
@@ -139,7 +160,7 @@ func (s *holdStream) startReader() bool {
 }
 
 // next runs one call. It returns an error if the stream cannot continue.
-func (s *holdStream) next(ctx context.Context) error {
+func (s *holdStream) next(r *reader) error {
 	line, err := s.conn.Receive()
 	if err != nil {
 		if !errors.Is(err, holdstream.ErrTooLong) {
@@ -155,7 +176,7 @@ func (s *holdStream) next(ctx context.Context) error {
 		return errStopping
 	}
 	defer s.calls.Done()
-	return s.run(ctx, &call)
+	return s.run(r, &call)
 }
 
 // begin counts a call, unless the stream is closing.

@@ -25,6 +25,9 @@ type slowHolds struct {
 func (s *slowHolds) Admit(ctx context.Context, c *api.Call) error {
 	switch c.Hold.Agent {
 	case "slow":
+		if c.Blocking == api.NoBlock {
+			return api.ErrWouldBlock
+		}
 		if err := s.AwaitFlush(ctx, 1); err != nil {
 			return err
 		}
@@ -40,6 +43,11 @@ func (s *slowHolds) EndHold(id string, _ *hold.Settlement) (uint64, error) {
 	default:
 	}
 	return 1, nil
+}
+
+func (s *slowHolds) End(_ context.Context, e *api.Ending) (err error) {
+	e.Flush, err = s.EndHold(e.ID, e.Settlement)
+	return err
 }
 
 func (s *slowHolds) RequestFlush(uint64) { task.Signal(s.hurried) }

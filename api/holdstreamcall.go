@@ -2,7 +2,6 @@ package api
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -26,7 +25,7 @@ type streamCall struct {
 }
 
 // run answers a call, or has it answered later. It returns an error if the key of the stream has become invalid.
-func (s *holdStream) run(ctx context.Context, line *holdstream.Call) error {
+func (s *holdStream) run(r *reader, line *holdstream.Call) error {
 	c := streamCall{number: line.Number, series: &s.opening, began: s.Now()}
 	if line.Operation == holdstream.End {
 		c.series = &s.ending
@@ -34,7 +33,7 @@ func (s *holdStream) run(ctx context.Context, line *holdstream.Call) error {
 	defer s.recovered(c)
 	caller, err := s.admit(c.began)
 	if err == nil {
-		err = s.dispatch(ctx, c, line, caller)
+		err = s.dispatch(r, c, line, caller)
 	}
 	if err == nil {
 		return nil
@@ -58,7 +57,7 @@ func (s *holdStream) admit(now time.Time) (caller *access.Caller, err error) {
 }
 
 // dispatch answers a call now or later, unless it returns an error.
-func (s *holdStream) dispatch(ctx context.Context, c streamCall, line *holdstream.Call, caller *access.Caller) error {
+func (s *holdStream) dispatch(r *reader, c streamCall, line *holdstream.Call, caller *access.Caller) error {
 	call := newHoldCall()
 	defer call.release()
 	call.buf.Write(line.Body) // the next reader reuses the memory of the line
@@ -66,7 +65,7 @@ func (s *holdStream) dispatch(ctx context.Context, c streamCall, line *holdstrea
 	key, once := strings.CutPrefix(line.Operation, holdstream.OpenOnce)
 	switch {
 	case line.Operation == holdstream.End:
-		return s.end(ctx, c, call)
+		return s.end(r, c, call)
 	case line.Operation != holdstream.Open && !once:
 		return Invalid("operation", "must be %s, %sKEY or %s", holdstream.Open, holdstream.OpenOnce, holdstream.End)
 	}
@@ -74,13 +73,13 @@ func (s *holdStream) dispatch(ctx context.Context, c streamCall, line *holdstrea
 		return err
 	}
 	if once {
-		return s.openOnce(ctx, c, call, key)
+		return s.openOnce(r, c, call, key)
 	}
-	return s.open(ctx, c, call)
+	return s.open(r, c, call)
 }
 
 // openOnce opens a hold as the equal request with an idempotency key does, so that each can repeat the other.
-func (s *holdStream) openOnce(ctx context.Context, c streamCall, call *holdCall, key string) error {
+func (s *holdStream) openOnce(r *reader, c streamCall, call *holdCall, key string) error {
 	if key == "" || len(key) > maxOnceKey || !printable(key) {
 		return Invalid("operation", "must end with a key of 1 to %d visible ASCII characters", maxOnceKey)
 	}
@@ -88,8 +87,8 @@ func (s *holdStream) openOnce(ctx context.Context, c streamCall, call *holdCall,
 		return err
 	}
 	path := "/v1/agents/" + url.PathEscape(call.name) + "/reservations"
-	call.once = &Once{Tenant: call.tenant, Key: key, Digest: requestDigest(http.MethodPost, path, "", call.body)}
-	was, err := s.Public.BeginOnce(ctx, call.once)
+	call.once = newOnce(call.caller, key, requestDigest(http.MethodPost, path, "", call.body))
+	was, err := s.Public.BeginOnce(s.ctx, call.once)
 	if err != nil {
 		return err
 	}
@@ -99,7 +98,7 @@ func (s *holdStream) openOnce(ctx context.Context, c streamCall, call *holdCall,
 		return nil
 	}
 	defer s.Public.EndOnce(call.once)
-	if err := s.holds.answerOpening(ctx, call); err != nil {
+	if err := s.answerOpening(r, call); err != nil {
 		return err
 	}
 	if !s.reply(c, call.status, call.out) && call.admission.Answer.Allowed {
@@ -108,8 +107,8 @@ func (s *holdStream) openOnce(ctx context.Context, c streamCall, call *holdCall,
 	return nil
 }
 
-func (s *holdStream) open(ctx context.Context, c streamCall, call *holdCall) error {
-	if err := s.holds.answerOpening(ctx, call); err != nil {
+func (s *holdStream) open(r *reader, c streamCall, call *holdCall) error {
+	if err := s.answerOpening(r, call); err != nil {
 		return err
 	}
 	if !s.reply(c, call.status, call.out) && call.admission.Answer.Allowed {
@@ -119,25 +118,30 @@ func (s *holdStream) open(ctx context.Context, c streamCall, call *holdCall) err
 	return nil
 }
 
+func (s *holdStream) answerOpening(r *reader, call *holdCall) error {
+	if err := s.holds.readOpening(call); err != nil {
+		return err
+	}
+	return s.promptly(r, call, s.holds.open)
+}
+
 // end ends a hold, and has the call answered when that is durable.
-func (s *holdStream) end(ctx context.Context, c streamCall, call *holdCall) error {
+func (s *holdStream) end(r *reader, c streamCall, call *holdCall) error {
 	if err := call.readSettlement(); err != nil {
 		return err
 	}
 	if !call.settlement.Final {
 		return Invalid("final", "must be true")
 	}
-	if err := s.holds.permitSettlement(ctx, call); err != nil {
-		return err
-	}
 	if !s.waiting.Take(s.tenant, 1) {
 		return errStreamsFull
 	}
-	flush, err := s.holds.EndHold(call.name, &call.settlement)
-	if err != nil {
+	call.ending.Cancels = call.settlement.IsEmpty()
+	if err := s.promptly(r, call, s.holds.end); err != nil {
 		s.waiting.Give(s.tenant, 1)
 		return err
 	}
+	flush := call.ending.Flush
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closing {
