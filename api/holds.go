@@ -115,6 +115,7 @@ func (h holds) readOpening(call *holdCall) error {
 		return err
 	}
 	if call.once != nil {
+		call.admission.IsTentative = body.Sidecar && call.once.isTentative
 		call.once.Held = func(d *HoldDecision) []byte { return h.storedGrant(call, d) }
 	}
 	call.admission.Hold = q

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
 )
 
@@ -32,6 +33,8 @@ type Once struct {
 	// ForRetries reports a key that covers only the repetitions of one client, which end within minutes.
 	ForRetries bool
 
+	isTentative bool // the key has wire.TentativeKeyPrefix
+
 	// Decided encodes the response to a consume call or a batch, Held that to a granted hold, JSON that to any other call. They
 	// are called under locks and must be quick.
 	Decided func(d []Decision, binding int) []byte
@@ -47,7 +50,7 @@ type Once struct {
 func newOnce(caller *access.Caller, key string, digest [16]byte) *Once {
 	return &Once{
 		Tenant: tenantName(caller), Key: onceSpace(caller) + key, Digest: digest,
-		ForRetries: strings.HasPrefix(key, retryPrefix), JSON: jsonAnswer,
+		ForRetries: strings.HasPrefix(key, retryPrefix), isTentative: strings.HasPrefix(key, wire.TentativeKeyPrefix), JSON: jsonAnswer,
 	}
 }
 

@@ -126,10 +126,11 @@ func (l *sidecarLimiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.De
 	q.Agent = h.Agent
 	q.Session = h.Session
 	q.Tokens, q.Calls = h.Tokens*ratelimit.Token, ratelimit.Token
-	d, err := l.n.public().OpenHold(ctx, &q, nil)
-	if err != nil {
+	call := api.Call{Hold: &q, Patience: h.Patience, IsTentative: h.IsTentative}
+	if err := l.n.service.Admit(ctx, &call); err != nil {
 		return nil, err
 	}
+	d := &call.Answer
 	if !d.Allowed {
 		strict := slices.ContainsFunc(d.Limits, func(s ratelimit.LimitState) bool { return s.Rule.Strict })
 		return sidecar.DenialOf(d.Cause, d.Detail, d.RetryAfter, strict), nil

@@ -101,13 +101,6 @@ var wayRules = []wayRule{
 	}},
 }
 
-// knownToDisagree has the cells that are wrong today.
-var knownToDisagree = []string{
-	"gateway/a call that waits and passes is no denial",
-	"standalone sidecar/a call that waits and passes is no denial",
-	"standalone sidecar/only allowed models pass",
-}
-
 func TestAllWaysAgreeOnAllRules(t *testing.T) {
 	t.Parallel()
 	x := newCrossroads(t)
@@ -115,7 +108,7 @@ func TestAllWaysAgreeOnAllRules(t *testing.T) {
 	for row, w := range ways {
 		for column, rule := range wayRules {
 			name := w.name + "/" + rule.name
-			if w.can&rule.needs != rule.needs || slices.Contains(knownToDisagree, name) {
+			if w.can&rule.needs != rule.needs {
 				continue
 			}
 			t.Run(name, func(t *testing.T) {

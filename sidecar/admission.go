@@ -18,8 +18,6 @@ const (
 	// holdsTimeout is how long a call waits for open holds under a strict limit, most of which returns when a model has answered.
 	// Proxies close a silent connection after a minute.
 	holdsTimeout = 50 * time.Second
-	// A call that waits for open holds asks again after a pause that grows from firstPoll to longestPoll.
-	firstPoll, longestPoll = 20 * time.Millisecond, 250 * time.Millisecond
 	// usefulOutput is the lowest maximum output that the sidecar puts into a request. A shorter answer is mostly cut off.
 	usefulOutput = 256
 )
@@ -27,10 +25,28 @@ const (
 // inputCounter asks the provider for the number of input tokens of a call. It returns false if the provider does not tell.
 type inputCounter func(ctx context.Context) (tokens int64, ok bool)
 
-// acquire opens the hold of a call, or returns why the call may not take place. If the upper bound of the call does not fit into a
+// acquire opens the hold of a call that cannot be adapted, or returns why the call may not take place.
+func (s *Server) acquire(ctx context.Context, h *Hold) (*Denial, error) {
+	d, err := s.try(ctx, h, nil)
+	return s.conclude(ctx, h, d, err)
+}
+
+// conclude follows the last try. If the limits have refused the call, it asks once more, and only that
+// refusal counts. A call that needs three tries and then passes is therefore no denial.
+func (s *Server) conclude(ctx context.Context, h *Hold, d *Denial, err error) (*Denial, error) {
+	isRefused := d != nil && d.Cause != "" || errors.Is(err, api.ErrForbidden)
+	if !isRefused || ctx.Err() != nil {
+		return d, err
+	}
+	h.IsTentative = false
+	return s.ask(ctx, h)
+}
+
+// try opens the hold of a call, or returns a denial that has not counted yet. If the upper bound of the call does not fit into a
 // strict limit, it tries the provider's count of the input, then a lower maximum output, and waits while only open holds are in the
 // way. count may be nil.
-func (s *Server) acquire(ctx context.Context, h *Hold, count inputCounter) (*Denial, error) {
+func (s *Server) try(ctx context.Context, h *Hold, count inputCounter) (*Denial, error) {
+	h.IsTentative = true
 	if err := api.CheckLabels(h.Session, h.Tag); err != nil {
 		return nil, err
 	}

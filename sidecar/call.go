@@ -157,7 +157,7 @@ func (s *Server) admit(ctx context.Context, c *call, r *http.Request) (*Denial, 
 		if c.hold.Tokens, err = serviceCost(stated); err != nil {
 			return nil, err
 		}
-		return s.acquire(ctx, &c.hold, nil)
+		return s.acquire(ctx, &c.hold)
 	}
 	e, err := c.classify(r)
 	if err == nil {
@@ -180,7 +180,7 @@ func (s *Server) admit(ctx context.Context, c *call, r *http.Request) (*Denial, 
 	case storage:
 		c.description = ratelimit.ModelCall{Route: ratelimit.RouteStorage, Provider: c.to.name, Free: c.to.free, NoOutput: true}
 		c.hold.Call = &c.description
-		return s.acquire(ctx, &c.hold, nil)
+		return s.acquire(ctx, &c.hold)
 	default:
 		return s.admitRecognised(ctx, c, r, &e)
 	}
@@ -192,15 +192,23 @@ func (s *Server) admitRecognised(ctx context.Context, c *call, r *http.Request, 
 	if c.to.mayBeSelfHosted() {
 		c.recognise(ctx)
 	}
-	d, err := s.admitModel(ctx, c, r, e)
-	if d == nil || d.Cause != wire.CauseUnpriced || c.description.Unmetered != "" || c.description.Model == "" || c.selfHosted.Load() {
+	if d, err := s.admitModel(ctx, c, r, e, c.provesSelfHosted); !errors.Is(err, errDescribeAgain) {
 		return d, err
+	}
+	return s.admitModel(ctx, c, r, e, nil)
+}
+
+// errDescribeAgain reports that a call was denied for a description that is outdated now.
+var errDescribeAgain = errors.New("the description of the call is outdated")
+
+// provesSelfHosted reports whether a model that lacks a price runs on the upstream's own server.
+func (c *call) provesSelfHosted(ctx context.Context, d *Denial) bool {
+	mayBeFree := c.description.Unmetered == "" && c.description.Model != "" && !c.selfHosted.Load()
+	if d.Cause != wire.CauseUnpriced || !mayBeFree {
+		return false
 	}
 	c.recognise(ctx)
-	if !c.to.self.runs(c.description.Model) {
-		return d, err
-	}
-	return s.admitModel(ctx, c, r, e)
+	return c.to.self.runs(c.description.Model)
 }
 
 var errNoMember = fmt.Errorf("%w: this address accepts only the keys of members (sidecar-members-only): "+
@@ -309,8 +317,11 @@ func isLendable(r *http.Request, e *endpoint) bool {
 	return e.cost == free || e.cost == metered && r.Method == http.MethodPost
 }
 
-// admitModel opens the hold of a call of a model, and prepares its body and its meter.
-func (s *Server) admitModel(ctx context.Context, c *call, r *http.Request, e *endpoint) (*Denial, error) {
+// admitModel opens the hold of a call of a model, and prepares its body and its meter. If isOutdated
+// is not nil, and holds for a denial, it returns errDescribeAgain.
+func (s *Server) admitModel(
+	ctx context.Context, c *call, r *http.Request, e *endpoint, isOutdated func(context.Context, *Denial) bool,
+) (*Denial, error) {
 	q := &request{body: c.prompt.data, contentType: r.Header.Get("Content-Type"), dialect: c.to.dialect, aliases: c.to.models}
 	q.provider, q.host = c.to.name, c.to.dialect.host
 	if c.to.self.program() == ollama {
@@ -347,15 +358,18 @@ func (s *Server) admitModel(ctx context.Context, c *call, r *http.Request, e *en
 			return c.countInput(ctx, path, body)
 		}
 	}
-	thinking, denial, err := s.acquireWithThinking(ctx, &c.hold, q, count)
-	if denial != nil || err != nil {
+	thinking, denial, err := s.tryWithThinking(ctx, &c.hold, q, count)
+	if denial != nil && isOutdated != nil && isOutdated(ctx, denial) {
+		return nil, errDescribeAgain
+	}
+	if denial, err = s.conclude(ctx, &c.hold, denial, err); denial != nil || err != nil {
 		return denial, err
 	}
 	if c.hold.Model == catalog.UnknownRoute {
 		c.description.Model = c.hold.Model
 	}
 	c.prepareChat(q)
-	c.prompt.data = q.edited(c.hold.MaxOutput, thinking, q.routing(c.hold.MaxInputPrice, c.hold.MaxOutputPrice))
+	c.prompt.data = q.edited(c.hold.MaxOutput, thinking.lowered(c.hold.MaxOutput), q.routing(c.hold.MaxInputPrice, c.hold.MaxOutputPrice))
 	c.hide = q.usage.text != ""
 	c.meter.expect(&c.hold, q.expects, int64(s.opts.DefaultOutput))
 	c.meter.turn = c.hold.turn

@@ -18,8 +18,9 @@ const backgroundTTL = 24 * time.Hour
 
 // Limiter holds and settles what calls use. The proxy calls it concurrently.
 type Limiter interface {
-	// Hold reserves what h may use and calls h.Grant, or denies the call. It does not wait for a limit. Errors have the kinds of
-	// package api; an api.FieldError about "tokens" means that the amount exceeds the capacity of the agent.
+	// Hold reserves what h may use and calls h.Grant, or denies the call. It should wait for a limit for up to
+	// h.Patience. Errors have the kinds of package api;
+	// an api.FieldError about "tokens" means that the amount exceeds the capacity of the agent.
 	Hold(ctx context.Context, h *Hold) (*Denial, error)
 	// Settle ends a hold. The answer waits for it, so it waits for a disk or a network only if the
 	// agent's next call would otherwise be denied, as under a strict limit of concurrency.
@@ -41,6 +42,12 @@ type Hold struct {
 	Background bool
 	// Lease is the lifetime of a hold that the Limiter renews until its settlement, or 0.
 	Lease time.Duration
+
+	// Patience is how long the Limiter may let the call wait for its limits. If it denies the call
+	// sooner, the proxy asks again after a pause.
+	Patience time.Duration
+	// IsTentative reports that the proxy asks again after a denial, so the Limiter must not count one.
+	IsTentative bool
 
 	// Grant sets the remaining fields.
 	ID    string

@@ -15,6 +15,9 @@ import (
 
 // A call in a pool takes its turn before its hold, so that it holds nothing while it waits. The
 // first hold of a kind of call tells the sidecar that there is a pool, so other calls cost nothing more.
+//
+// A call that its limits have denied takes its hold first from then on. If it kept a turn while it
+// waits for those limits, one agent could keep the slots of a whole pool idle.
 
 // callKind is what decides whether a call is in a pool.
 type callKind struct{ tenant, agent, upstream, model string }
@@ -50,23 +53,38 @@ func (s *Server) holdInTurn(ctx context.Context, h *Hold) (*Denial, error) {
 		return s.opts.Limiter.Hold(ctx, h)
 	}
 	kind := callKind{h.Tenant, h.Agent, h.Call.Provider, h.Call.Model}
-	if s.pooled.has(kind) {
-		return s.newTurn(kind, h).hold(ctx, h)
+	isFirstAttempt := h.IsTentative && h.Patience == 0
+	isPooled := s.pooled.has(kind)
+	open := func() (*Denial, error) { return s.opts.Limiter.Hold(ctx, h) }
+	if isPooled && isFirstAttempt {
+		return s.newTurn(kind, h).hold(ctx, h, open)
 	}
 	asked := *h
-	d, err := s.opts.Limiter.Hold(ctx, h)
+	d, err := open()
 	if d != nil || err != nil || h.pool == "" {
 		return d, err
 	}
-	s.pooled.add(kind)
+	if !isPooled {
+		s.pooled.add(kind)
+	}
 	t := s.newTurn(kind, h)
 	if state := t.send(ctx).State; state != wire.TurnWaiting && state != wire.TurnBusy {
 		h.turn = t.run(ctx)
 		return nil, nil
 	}
-	s.opts.Limiter.Settle(*h, Used{})
-	*h = asked
-	return t.hold(ctx, h)
+	cancel := func() {
+		s.opts.Limiter.Settle(*h, Used{})
+		*h = asked
+	}
+	if isFirstAttempt {
+		cancel()
+		return t.hold(ctx, h, open)
+	}
+	// The call keeps the hold for which it has waited, or it would have to wait again.
+	if d, err = t.hold(ctx, h, func() (*Denial, error) { return nil, nil }); d != nil || err != nil {
+		cancel()
+	}
+	return d, err
 }
 
 // turn is the place of a call in its pool. The methods that report accept nil.
@@ -112,20 +130,20 @@ func (t *turn) await(ctx context.Context, h *Hold) wire.TurnAnswer {
 	defer t.server.waitingMemory.leave(h)
 	t.state.Wait = wire.TurnRenewal
 	a := t.send(ctx)
-	for a.State == wire.TurnWaiting && ctx.Err() == nil && !t.server.stopping.Load() {
+	for a.State == wire.TurnWaiting && ctx.Err() == nil && t.server.stopping.Err() == nil {
 		a = t.send(ctx)
 	}
 	t.state.Wait = 0
 	return a
 }
 
-// hold waits for the turn, and then asks for the hold.
-func (t *turn) hold(ctx context.Context, h *Hold) (d *Denial, err error) {
+// hold waits for the turn, and then calls open for the hold.
+func (t *turn) hold(ctx context.Context, h *Hold, open func() (*Denial, error)) (d *Denial, err error) {
 	a := t.await(ctx, h)
 	switch {
 	case ctx.Err() != nil:
 		err = ctx.Err()
-	case a.State == wire.TurnWaiting && t.server.stopping.Load():
+	case a.State == wire.TurnWaiting && t.server.stopping.Err() != nil:
 		err = errStopped
 	case a.State == wire.TurnWaiting:
 		d = noMemoryToWait(a.Pool)
@@ -133,9 +151,9 @@ func (t *turn) hold(ctx context.Context, h *Hold) (d *Denial, err error) {
 		d = &Denial{Message: a.Detail, Wait: time.Duration(a.RetryAfterMS) * time.Millisecond}
 	case a.State == wire.TurnNoPool:
 		t.server.pooled.kinds.Delete(t.kind)
-		return t.server.opts.Limiter.Hold(ctx, h)
+		return open()
 	default:
-		d, err = t.server.opts.Limiter.Hold(ctx, h)
+		d, err = open()
 	}
 	if d == nil && err == nil {
 		h.turn = t.run(ctx)

@@ -16,7 +16,6 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/cluster/waiting"
 	"github.com/openclaw/clawd/internal/net/listener"
 	"github.com/openclaw/clawd/internal/platform/report"
 )
@@ -65,7 +64,6 @@ type Server struct {
 	// connections that it has closed, and they still have to settle.
 	calls   sync.RWMutex
 	tunnels tunnels
-	waiting waiting.Lines
 	prompts countedPrompts
 	batches openBatches
 
@@ -75,7 +73,10 @@ type Server struct {
 	turns     sync.WaitGroup
 	announced atomic.Bool
 	lateCalls atomic.Uint64
-	stopping  atomic.Bool
+
+	// stopping ends when Stop begins, and with it the waits of calls.
+	stopping context.Context
+	endWaits context.CancelFunc
 
 	// closing ends when Stop no longer waits for answers, and with it the calls that go on without their programs.
 	closing   context.Context
@@ -113,6 +114,7 @@ func Serve(l net.Listener, o Options) (*Server, error) {
 	s := &Server{opts: o, upstreams: upstreams, gateway: gateway, memory: api.NewBodyMemory(o.API.MaxHeldBytes)}
 	s.waitingMemory.most, s.waitingMemory.mostOfTenant = s.memory.Bounds()
 	s.places = access.NewShares(int64(cmp.Or(o.MaxCalls, math.MaxInt32)))
+	s.stopping, s.endWaits = context.WithCancel(context.Background())
 	s.closing, s.cutOff = context.WithCancel(context.Background())
 	s.transport = cmp.Or(o.Transport, http.DefaultTransport.(*http.Transport)).Clone()
 	s.transport.MaxIdleConns, s.transport.MaxIdleConnsPerHost = 0, idleConnections
@@ -147,8 +149,7 @@ func (s *Server) Drain(ctx context.Context) { _ = s.http.Drain(ctx) } // Stop re
 // go on for half of the time until the deadline of ctx: the other half is for storing their usage. Then
 // they are cut off, and cost what was generated. Call it once.
 func (s *Server) Stop(ctx context.Context) error {
-	s.waiting.End()
-	s.stopping.Store(true)
+	s.endWaits()
 	drain := ctx
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc

@@ -12,26 +12,38 @@ import (
 // leastThinking is the smallest budget for thinking that Anthropic accepts.
 const leastThinking = 1024
 
-// acquireWithThinking is acquire, and lowers the budget for thinking if nothing else makes the call fit. The maximum output must
-// exceed that budget. Another budget makes the provider drop the cached messages, so the sidecar changes it last, and in few steps.
-// The edit has no text if the budget stays.
-func (s *Server) acquireWithThinking(ctx context.Context, h *Hold, q *request, count inputCounter) (edit, *Denial, error) {
+// thinkingBudget is the budget for thinking in a request. It is zero unless the sidecar may lower it.
+type thinkingBudget struct {
+	place  edit
+	tokens int64
+}
+
+// tryWithThinking is try, and gives up the budget for thinking if nothing else makes the call fit. The maximum output must
+// exceed that budget. Another budget makes the provider drop the cached messages, so the sidecar changes it last.
+func (s *Server) tryWithThinking(ctx context.Context, h *Hold, q *request, count inputCounter) (thinkingBudget, *Denial, error) {
 	const least = leastThinking + usefulOutput
-	d, err := s.acquire(ctx, h, count)
+	d, err := s.try(ctx, h, count)
 	lacksMoney := d != nil && (d.Cause == wire.CauseBudget || d.Cause == wire.CauseTooLarge)
 	if !lacksMoney || h.Call.MinOutputTokens <= least {
-		return edit{}, d, err
+		return thinkingBudget{}, d, err
 	}
 	place, budget := findThinkingBudget(q.body)
 	if budget+1 != h.Call.MinOutputTokens {
-		return edit{}, d, err
+		return thinkingBudget{}, d, err
 	}
 	h.Call.MinOutputTokens = least
-	if d, err = s.acquire(ctx, h, nil); d == nil && h.MaxOutput > 0 && h.MaxOutput <= budget {
-		powerOfTwo := int64(1) << (bits.Len64(uint64(h.MaxOutput-usefulOutput)) - 1)
-		place.text = strconv.FormatInt(max(powerOfTwo, leastThinking), 10)
+	d, err = s.try(ctx, h, nil)
+	return thinkingBudget{place, budget}, d, err
+}
+
+// lowered returns the edit that fits the budget below a maximum output. It takes a power of two, so that
+// the budget changes in few steps. The edit has no text if the budget stays.
+func (b thinkingBudget) lowered(maxOutput int64) edit {
+	if maxOutput > 0 && maxOutput <= b.tokens {
+		powerOfTwo := int64(1) << (bits.Len64(uint64(maxOutput-usefulOutput)) - 1)
+		b.place.text = strconv.FormatInt(max(powerOfTwo, leastThinking), 10)
 	}
-	return place, d, err
+	return b.place
 }
 
 // findThinkingBudget returns the place and the value of the budget in a request to Anthropic or Bedrock. The value is 0 unless the

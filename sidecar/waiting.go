@@ -6,70 +6,48 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/cluster/waiting"
+	"github.com/openclaw/clawd/internal/platform/task"
 )
 
-// await repeats a denied call while it may pass soon, and returns the last answer. The calls of an agent wait in their order of
-// arrival, and only the first one asks.
+// repeatPause precedes the next attempt if the limiter denies a call before its patience has ended,
+// as a node does while it stops, or when too many calls wait there.
+const repeatPause = 250 * time.Millisecond
+
+// await lets a denied call wait at the limiter if it may pass soon, and returns the last answer.
 func (s *Server) await(ctx context.Context, h *Hold, d *Denial, err error) (*Denial, error) {
 	if d == nil {
 		return nil, err
 	}
-	w := deniedCall{server: s, hold: h, denial: d, began: time.Now(), poll: firstPoll}
-	w.end = w.began.Add(s.patienceFor(d))
-	if !mayPass(d, w.end) || !s.waitingMemory.enter(h) {
+	began := time.Now()
+	end := began.Add(s.patienceFor(d))
+	if !d.MayPassBefore(end) || !s.waitingMemory.enter(h) {
 		return d, nil
 	}
 	defer s.waitingMemory.leave(h)
-	line := waiting.Line{Tenant: h.Tenant, Agent: h.Agent}
-	// If the client has gone, the last denial stands.
-	need := &waiting.Need{Limit: waiting.Limit{Session: h.Session}}
-	s.waiting.Wait(ctx.Done(), line, func(place waiting.Place) (*waiting.Need, time.Duration) {
-		if pause, again := w.step(ctx, place); again {
-			return need, pause
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.stopping, cancel)()
+	for left := time.Until(end); left > 0 && ctx.Err() == nil; left = time.Until(end) {
+		h.Patience = left
+		next, err := s.ask(ctx, h)
+		h.Patience = 0
+		if err != nil && ctx.Err() != nil { // The client has gone or the sidecar stops, and the last denial stands.
+			break
 		}
-		return nil, 0
-	})
-	return w.denial, w.err
-}
-
-// deniedCall is a model call that waits for its limits.
-type deniedCall struct {
-	server     *Server
-	hold       *Hold
-	began, end time.Time
-	asks       bool          // the call has reached the front of its line, or the end of its patience
-	poll       time.Duration // the next pause while other calls are in the way
-
-	denial *Denial // nil once the call is allowed or has failed
-	err    error
-}
-
-// step implements waiting.Step.
-func (w *deniedCall) step(ctx context.Context, place waiting.Place) (pause time.Duration, again bool) {
-	if place.Last {
-		return 0, false
-	}
-	if !w.asks {
-		if left := time.Until(w.end); place.IsBehind(waiting.Limit{Session: w.hold.Session}) && left > 0 {
-			return left, true
+		if next == nil {
+			return nil, err
 		}
-		w.asks = true
-		return min(w.denial.Wait, firstPoll) - time.Since(w.began), true
+		d = next
+		if later := began.Add(s.patienceFor(d)); later.After(end) {
+			end = later
+			continue
+		}
+		if !d.MayPassBefore(end) {
+			break
+		}
+		task.Sleep(ctx, min(repeatPause, time.Until(end)))
 	}
-	w.denial, w.err = w.server.ask(ctx, w.hold)
-	if w.denial == nil {
-		return 0, false
-	}
-	if later := w.began.Add(w.server.patienceFor(w.denial)); later.After(w.end) {
-		w.end = later
-	}
-	pause = w.denial.Wait
-	if w.denial.Cause == wire.CauseHolds || w.denial.Cause == wire.CauseRights {
-		pause = min(pause, w.poll)
-	}
-	w.poll = min(2*w.poll, longestPoll)
-	return pause, mayPass(w.denial, w.end)
+	return d, nil
 }
 
 // patienceFor returns how long a call waits after a denial.
@@ -81,8 +59,8 @@ func (s *Server) patienceFor(d *Denial) time.Duration {
 	return delay
 }
 
-// mayPass reports whether a denial may end before an instant.
-func mayPass(d *Denial, end time.Time) bool {
+// MayPassBefore reports whether a denial may end before an instant.
+func (d *Denial) MayPassBefore(end time.Time) bool {
 	switch left := time.Until(end); d.Cause {
 	case wire.CauseHolds, wire.CauseRights:
 		return left > 0

@@ -110,6 +110,11 @@ const (
 // Passing reports whether the cause can end at any moment, so that a caller should wait or repeat the call.
 func (c Cause) Passing() bool { return c == CauseRate || c == CauseHolds || c == CauseRights }
 
+// TentativeKeyPrefix begins the idempotency key of a hold that a sidecar asks for again if it is
+// denied. The node does not count that denial. The mark is a part of the key, because the hold stream
+// has no headers, and because a node of 0.10.0 would refuse a new field.
+const TentativeKeyPrefix = "clawd-tentative:"
+
 // HoldDenial is the body of a denied hold. If it has a Cause, its detail is a message for the user of the agent.
 type HoldDenial struct {
 	Denial

@@ -315,7 +315,7 @@ var packages = []packageRule{
 		path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd",
 		imports: []string{
 			"internal/catalog", "internal/feature/modelcall", "internal/llm/modelname", "internal/llm/providers",
-			"internal/access", "api", "api/wire", "internal/format/jsonlex", "internal/format/textfile", "internal/net/listener", "internal/platform/report", "internal/cluster/waiting", "ratelimit", "rating",
+			"internal/access", "api", "api/wire", "internal/format/jsonlex", "internal/format/textfile", "internal/net/listener", "internal/platform/report", "internal/platform/task", "ratelimit", "rating",
 		},
 	},
 	{path: "internal/cli/standalone", job: "runs the sidecar as a process of its own, which reaches the nodes through the API", imports: []string{
@@ -323,7 +323,7 @@ var packages = []packageRule{
 		"internal/net/network", "internal/platform/report", "internal/platform/task", "internal/caller/fallback", "internal/caller/lease",
 	}},
 	{path: "internal/cli/launch", job: "runs a program under a budget of money, for `clawd run`", imports: []string{
-		"api/wire", "client", "internal/cli/launch/adapter", "internal/cli/launch/environ", "internal/cli/launch/plaintext",
+		"api/wire", "client", "internal/cluster/waiting", "internal/cli/launch/adapter", "internal/cli/launch/environ", "internal/cli/launch/plaintext",
 		"internal/cli/launch/proc", "internal/cli/launch/proxy", "internal/cli/launch/runreport", "internal/cli/launch/runstate",
 		"internal/cli/launch/shim", "internal/cli/launch/sysnet", "internal/cli/launch/terms", "internal/cli/launch/wiring",
 		"internal/cli/standalone", "internal/format/textfile", "ratelimit", "rating", "sidecar",

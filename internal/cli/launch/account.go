@@ -20,6 +20,7 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/runreport"
 	"github.com/openclaw/clawd/internal/cli/launch/runstate"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
+	"github.com/openclaw/clawd/internal/cluster/waiting"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 	"github.com/openclaw/clawd/sidecar"
@@ -33,6 +34,7 @@ type account struct {
 	plans   terms.Plans
 	journal atomic.Pointer[os.File] // nil without a state
 
+	lines   waiting.Lines
 	asking  sync.Mutex // Calls under the budget of a run ask in turn, so that each knows what the others have left.
 	closing context.Context
 	cutOff  context.CancelFunc
@@ -89,8 +91,41 @@ func (a *account) wrap(node sidecar.Limiter) sidecar.Limiter {
 	return a
 }
 
-// Hold implements sidecar.Limiter.
-func (a *account) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
+// A call that waits asks again after a pause that grows from firstPoll to longestPoll.
+const firstPoll, longestPoll = 20 * time.Millisecond, 250 * time.Millisecond
+
+// Hold implements sidecar.Limiter. A call waits here instead of at the node, because no limit of its
+// agent stands for the budgets of the runs or for a plan, and each attempt must look at those again.
+func (a *account) Hold(ctx context.Context, h *sidecar.Hold) (denial *sidecar.Denial, err error) {
+	if h.Patience == 0 {
+		return a.attempt(ctx, h)
+	}
+	end := time.Now().Add(h.Patience)
+	h.Patience = 0
+	need := &waiting.Need{Limit: waiting.Limit{Session: ctx.Value(callKey{}).(*call).run.session}}
+	poll := firstPoll
+	step := func(position waiting.Position) (*waiting.Need, time.Duration) {
+		if left := time.Until(end); left > 0 && position.IsBehind(need.Limit) {
+			return need, left
+		}
+		if denial, err = a.attempt(ctx, h); denial == nil || !denial.MayPassBefore(end) {
+			return nil, 0
+		}
+		pause := denial.Wait
+		if denial.Cause == wire.CauseHolds || denial.Cause == wire.CauseRights {
+			pause = poll
+			poll = min(2*poll, longestPoll)
+		}
+		return need, pause
+	}
+	if !a.lines.Wait(ctx.Done(), waiting.Line{Agent: h.Agent}, step) {
+		return nil, ctx.Err()
+	}
+	return denial, err
+}
+
+// attempt asks the node and the budgets of the runs once.
+func (a *account) attempt(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
 	c := ctx.Value(callKey{}).(*call)
 	h.Session = c.run.session
 	h.Tag = cmp.Or(h.Tag, c.run.tag())
@@ -114,7 +149,7 @@ func (a *account) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, e
 		c.denial = denial.Message
 		k.log.Logger.Info("a call does not fit", "reason", denial.Message)
 		if denial.Cause == wire.CauseHolds && k.Cluster == nil {
-			// The sidecar asks again. After an error, the call waits as it does for any open hold.
+			// The call asks again. After an error, the call waits as it does for any open hold.
 			_ = k.state.Exclusively(func() error { _, err := k.state.SettleKilled(ctx); return err })
 		}
 	default:

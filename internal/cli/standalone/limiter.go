@@ -73,6 +73,9 @@ func (l *limiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, e
 		if refusal := refusalOf(err); refusal != nil {
 			return explain(refusal)
 		}
+		if h.Patience > 0 && ctx.Err() != nil { // The call was abandoned, which is no outage.
+			return nil, ctx.Err()
+		}
 		l.failed(err)
 	}
 	l.offline.Inc()
@@ -126,6 +129,9 @@ func (l *limiter) keepSlot(id string, lifetime time.Duration) {
 // stream keeps that order, but a request can overtake another one, so after a denial the function waits for the settlements
 // that are sent as requests, and asks once more.
 func (l *limiter) holdAfterSettlements(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
+	if h.Patience > 0 || !h.IsTentative { // An earlier attempt has waited for the settlements.
+		return l.holdAtNode(ctx, h)
+	}
 	earlier := l.reporter.byAgent.of(h.Agent)
 	d, err := l.holdAtNode(ctx, h)
 	if d == nil {
@@ -143,16 +149,31 @@ func (l *limiter) holdAfterSettlements(ctx context.Context, h *sidecar.Hold) (*s
 	return l.holdAtNode(ctx, h)
 }
 
+// longestWait is the largest wait_ms that a node accepts.
+const longestWait = time.Minute
+
 // holdAtNode asks for a hold on the stream and, if that brings no decision, in a request with the same idempotency key.
+// A call that waits needs a request, because the stream has no wait_ms.
 func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
-	deadline, key := time.Now().Add(l.timeout), rand.Text()
-	answer, granted, lost := l.stream.hold(h, key, l.timeout/2) // The rest is for another node.
+	deadline, key := time.Now().Add(min(h.Patience, longestWait)+l.timeout), rand.Text()
+	if h.IsTentative {
+		key = wire.TentativeKeyPrefix + key
+	}
+	var answer []byte
+	var granted, lost bool
+	if h.Patience == 0 {
+		answer, granted, lost = l.stream.hold(h, key, l.timeout/2) // The rest is for another node.
+	}
 	if granted {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.pause = 0
 		l.local.ObserveGrant(h.Agent, answer, time.Now())
 		return nil, nil
+	}
+	var problem wire.Problem
+	if json.Unmarshal(answer, &problem) == nil && problem.Field != "" { // A request would be refused, and counted, again.
+		return nil, &client.Error{Status: problem.Status, Problem: problem}
 	}
 	var d client.HoldDecision
 	if json.Unmarshal(answer, &d) != nil || d.Agent == "" { // the rejection by a quota of the tenant names no agent
@@ -184,22 +205,26 @@ func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Den
 }
 
 // request asks for a hold without the stream. It goes on if the program leaves: only the answer has the ID with which to cancel
-// the hold. lost reports that a node may have opened a hold for the key already.
+// the hold. A call that waits must give up its place in the node's line, so its hold is searched later instead. lost reports that
+// a node may have opened a hold for the key already.
 func (l *limiter) request(
 	ctx context.Context, h *sidecar.Hold, key string, lost bool, deadline time.Time,
 ) (client.HoldDecision, error) {
-	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
+	if h.Patience == 0 {
+		ctx = context.WithoutCancel(ctx)
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	first := opening{agent: h.Agent, key: key, body: holdRequest(h)}
-	d, err := l.sendAfterFirstAttempt(ctx, &first, lost)
+	d, err := l.sendAfterFirstAttempt(ctx, &first, min(h.Patience, longestWait), lost)
 	l.trackOrphans(&d, err, attempt{first, lost})
 	return d, err
 }
 
 // sendAfterFirstAttempt sends an opening. After a lost answer, it repeats the opening while a node is still at the first attempt.
-func (l *limiter) sendAfterFirstAttempt(ctx context.Context, o *opening, lost bool) (client.HoldDecision, error) {
+func (l *limiter) sendAfterFirstAttempt(ctx context.Context, o *opening, wait time.Duration, lost bool) (client.HoldDecision, error) {
 	for {
-		d, err := o.send(ctx, l.client)
+		d, err := o.send(ctx, l.client, wait)
 		if !lost || !errors.Is(err, client.ErrConflict) || ctx.Err() != nil {
 			return d, err
 		}

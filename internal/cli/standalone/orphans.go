@@ -16,8 +16,12 @@ type opening struct {
 	body       client.HoldRequest
 }
 
-func (o *opening) send(ctx context.Context, c *client.Client) (client.HoldDecision, error) {
-	return c.Holds.Create(client.WithIdempotencyKey(ctx, o.key), o.agent, o.body)
+func (o *opening) send(ctx context.Context, c *client.Client, wait time.Duration) (client.HoldDecision, error) {
+	ctx = client.WithIdempotencyKey(ctx, o.key)
+	if wait > 0 {
+		return c.Holds.CreateWithin(ctx, o.agent, wait, o.body)
+	}
+	return c.Holds.Create(ctx, o.agent, o.body)
 }
 
 const (
@@ -97,7 +101,7 @@ func (o *orphans) run(ctx context.Context) error {
 }
 
 func (o *orphans) cancel(ctx context.Context, lost *orphan) error {
-	d, err := lost.send(ctx, o.client)
+	d, err := lost.send(ctx, o.client, 0)
 	if err == nil && d.Allowed && d.ID != lost.used {
 		_, err = o.client.Holds.Cancel(ctx, d.ID)
 	}

@@ -77,7 +77,7 @@ func (s *stream) connect(ctx context.Context) error {
 	return c.Err()
 }
 
-// hold asks for a hold, and returns the JSON of the decision, or nil. If the hold is granted, it records that in h. lost reports
+// hold asks for a hold, and returns the JSON of the decision or the refusal, or nil. If the hold is granted, it records that in h. lost reports
 // that a node may have opened the hold, although no answer has arrived.
 func (s *stream) hold(h *sidecar.Hold, key string, timeout time.Duration) (decision []byte, granted, lost bool) {
 	c := s.open.Load()
@@ -94,7 +94,7 @@ func (s *stream) hold(h *sidecar.Hold, key string, timeout time.Duration) (decis
 	switch {
 	case a.Status == http.StatusCreated:
 		return a.Body, readGrant(a.Body, h), false
-	case a.Status == http.StatusTooManyRequests:
+	case a.Status == http.StatusTooManyRequests, a.Status == http.StatusForbidden, a.Status == http.StatusBadRequest:
 		return a.Body, false, false
 	case err != nil:
 		s.client.Avoid(address)

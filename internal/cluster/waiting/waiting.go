@@ -33,21 +33,21 @@ type Need struct {
 	MayEndAnyMoment bool
 }
 
-// Place is where a call stands in its line.
-type Place struct {
+// Position is where a call stands in its line.
+type Position struct {
 	Ahead []Need // of the earlier calls
 	Last  bool   // the call cannot wait any longer, because its line is full or the process stops
 }
 
 // IsBehind reports whether an earlier call waits for a limit.
-func (p Place) IsBehind(limit Limit) bool {
+func (p Position) IsBehind(limit Limit) bool {
 	return slices.ContainsFunc(p.Ahead, func(n Need) bool { return n.Limit == limit })
 }
 
 // Step looks at the limits for a call. It returns what the call lacks and the longest pause before the
 // next step, or nil if the call has its answer. The next step comes earlier if the call becomes the
 // first that waits for its limit, if Wake is called, or if the lines end.
-type Step func(Place) (need *Need, pause time.Duration)
+type Step func(Position) (need *Need, pause time.Duration)
 
 // Lines has the calls that wait. The zero value is empty and has no bounds.
 type Lines struct {
@@ -73,17 +73,17 @@ type waiter struct {
 func (l *Lines) Wait(abandoned <-chan struct{}, line Line, step Step) (isAnswered bool) {
 	w := l.join(line)
 	if w == nil {
-		step(Place{Last: true})
+		step(Position{Last: true})
 		return true
 	}
 	defer l.leave(line, w)
 	for {
-		place := l.placeOf(line, w)
-		need, pause := step(place)
-		if need == nil || place.Last {
+		position := l.positionOf(line, w)
+		need, pause := step(position)
+		if need == nil || position.Last {
 			return true
 		}
-		l.setNeed(line, w, need, place.IsBehind(need.Limit))
+		l.setNeed(line, w, need, position.IsBehind(need.Limit))
 		if !w.sleep(abandoned, pause) {
 			return false
 		}
@@ -210,17 +210,17 @@ func (l *Lines) leave(line Line, w *waiter) {
 	l.waiters[line] = others
 }
 
-func (l *Lines) placeOf(line Line, w *waiter) Place {
+func (l *Lines) positionOf(line Line, w *waiter) Position {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	waiters := l.waiters[line]
-	place := Place{Last: l.ended}
+	position := Position{Last: l.ended}
 	for _, other := range waiters[:slices.Index(waiters, w)] {
 		if other.need != nil {
-			place.Ahead = append(place.Ahead, *other.need)
+			position.Ahead = append(position.Ahead, *other.need)
 		}
 	}
-	return place
+	return position
 }
 
 func (w *waiter) wake() {

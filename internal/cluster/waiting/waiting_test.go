@@ -32,7 +32,7 @@ func TestCallsReachTheFrontOfTheirLimitInTheirOrderOfArrival(t *testing.T) {
 		served := make(chan int64, 4)
 		for i, name := range []string{"x", "x", "y", "x"} {
 			need := &Need{Limit: Limit{Name: name}, Amount: int64(i)}
-			go l.Wait(nil, line, func(p Place) (*Need, time.Duration) {
+			go l.Wait(nil, line, func(p Position) (*Need, time.Duration) {
 				if _, isOpen := open.Load(name); !isOpen || p.IsBehind(need.Limit) {
 					return need, time.Hour
 				}
@@ -61,10 +61,10 @@ func TestACallNoticesThatTheCallAheadHasLeftDuringItsStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l Lines
 		need, abandoned := new(Need), make(chan struct{})
-		go l.Wait(abandoned, Line{}, func(Place) (*Need, time.Duration) { return need, time.Hour })
+		go l.Wait(abandoned, Line{}, func(Position) (*Need, time.Duration) { return need, time.Hour })
 		synctest.Wait()
 		began := time.Now()
-		l.Wait(nil, Line{}, func(p Place) (*Need, time.Duration) {
+		l.Wait(nil, Line{}, func(p Position) (*Need, time.Duration) {
 			if !p.IsBehind(need.Limit) {
 				return nil, 0
 			}

@@ -60,9 +60,9 @@ func (s *Decider) attemptInLine(ctx context.Context, c *api.Call, now *crdt.Inst
 		abandoned = ctx.Done()
 	}
 	w := waitingCall{Decider: s, call: c, end: now.Mono + c.Patience.Nanoseconds(), poll: firstPoll}
-	step := func(place waiting.Place) (*waiting.Need, time.Duration) {
+	step := func(position waiting.Position) (*waiting.Need, time.Duration) {
 		*now = s.node.Now()
-		return w.step(ctx, now, place)
+		return w.step(ctx, now, position)
 	}
 	if !s.node.Lines.Wait(abandoned, line, step) {
 		return context.Canceled
@@ -96,7 +96,7 @@ type waitingCall struct {
 }
 
 // step implements waiting.Step.
-func (w *waitingCall) step(ctx context.Context, now *crdt.Instant, place waiting.Place) (*waiting.Need, time.Duration) {
+func (w *waitingCall) step(ctx context.Context, now *crdt.Instant, position waiting.Position) (*waiting.Need, time.Duration) {
 	c, q := w.call, requestOf(w.call)
 	if c.Recheck != nil {
 		if w.err = c.Recheck(); w.err != nil {
@@ -104,7 +104,7 @@ func (w *waitingCall) step(ctx context.Context, now *crdt.Instant, place waiting
 		}
 	}
 	left := time.Duration(w.end - now.Mono)
-	if need, expected := w.needBehindOthers(place, left); need != nil {
+	if need, expected := w.needBehindOthers(position, left); need != nil {
 		isHopeless := expected > left && !need.MayEndAnyMoment
 		if isHopeless || left <= 0 {
 			w.denyBehindOthers(need, expected)
@@ -123,7 +123,7 @@ func (w *waitingCall) step(ctx context.Context, now *crdt.Instant, place waiting
 	need := w.needOf(q, &c.Answer)
 	pause := min(left, stopInterval)
 	switch {
-	case place.IsBehind(need.Limit): // The call is woken when it becomes the first.
+	case position.IsBehind(need.Limit): // The call is woken when it becomes the first.
 	case need.MayEndAnyMoment:
 		pause = min(pause, w.poll)
 		w.poll = min(2*w.poll, longestPoll)

@@ -17,8 +17,8 @@ import (
 // needBehindOthers returns the limit for which a call has to wait behind others, and how long that
 // takes at least. It returns nil if the call may make an attempt. That includes a call that its limits
 // refuse in any case, because only an attempt words the refusal.
-func (w *waitingCall) needBehindOthers(place waiting.Place, left time.Duration) (need *waiting.Need, expected time.Duration) {
-	if len(place.Ahead) == 0 || place.Last {
+func (w *waitingCall) needBehindOthers(position waiting.Position, left time.Duration) (need *waiting.Need, expected time.Duration) {
+	if len(position.Ahead) == 0 || position.Last {
 		return nil, 0
 	}
 	q, mayWait := w.preview(left)
@@ -26,15 +26,15 @@ func (w *waitingCall) needBehindOthers(place waiting.Place, left time.Duration) 
 		return nil, 0
 	}
 	inline := w.inlineKey(&q)
-	at := slices.IndexFunc(place.Ahead, func(n waiting.Need) bool { return n.Inline == inline && counts(&n, &q) })
+	at := slices.IndexFunc(position.Ahead, func(n waiting.Need) bool { return n.Inline == inline && counts(&n, &q) })
 	if at < 0 {
 		return nil, 0
 	}
-	need = new(place.Ahead[at])
+	need = new(position.Ahead[at])
 	state := stateOf(&w.call.Answer.Decision, need.Name)
 	need.Amount = state.Amount
 	var ahead int64
-	for _, other := range place.Ahead {
+	for _, other := range position.Ahead {
 		if other.Limit == need.Limit {
 			ahead += other.Amount
 		}
