@@ -62,6 +62,21 @@ func unmodified(w http.ResponseWriter, r *http.Request, version string) (done bo
 	return true, nil
 }
 
+// withoutConditions refuses a request to the store that has a header which h cannot check. Suppose
+// that a former owner renews its lease with /expire and If-Match. If the node ignored the header,
+// that request would extend the lease of the next owner.
+func withoutConditions(h handler, headers ...string) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		for _, header := range headers {
+			if r.Header.Get(header) != "" {
+				return Invalid(header, "cannot be checked on this route, so nothing was done: remove the header, "+
+					"or use PUT or DELETE of one key (in a batch, if_match or if_none_match of an operation)")
+			}
+		}
+		return h(w, r)
+	}
+}
+
 // parseTags reads the value of If-Match or If-None-Match: "*" or a list of entity tags. An absent header is nil.
 func parseTags(field string, values []string) ([]string, error) {
 	if len(values) == 0 {

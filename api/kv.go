@@ -34,14 +34,21 @@ const (
 
 // routes has only POST below a key, and no POST for a key itself. That is why a key may contain plain slashes.
 func (k keys) routes(w *watch, keeper OnceKeeper) []route {
-	write := func(maxBody int64, h handler) handler { return k.inSession(k.replicated(once(keeper, maxBody, h))) }
+	conditionalWrite := func(maxBody int64, h handler) handler {
+		return k.inSession(k.replicated(once(keeper, maxBody, h)))
+	}
+	write := func(maxBody int64, h handler) handler {
+		return k.inSession(withoutConditions(k.replicated(once(keeper, maxBody, h)), "If-Match", "If-None-Match"))
+	}
+	// A listing has no entity tag. It therefore meets If-None-Match, which caches may add to any read.
+	list := k.inSession(withoutConditions(w.orElse(k.list), "If-Match"))
 	return []route{
-		{http.MethodGet, "/v1/kv", needs(access.Read).scoped(byHandler), forwarded, k.inSession(w.orElse(k.list))},
+		{http.MethodGet, "/v1/kv", needs(access.Read).scoped(byHandler), forwarded, list},
 		{http.MethodPost, "/v1/kv", needs(access.Store).scoped(byHandler), forwarded, write(wire.MaxKVBatchBytes, k.serveBatch)},
 		{http.MethodDelete, "/v1/kv", needs(access.Store).scoped(byHandler), forwarded, write(maxJSONBody, k.deletePrefix)},
 		{http.MethodGet, keyTemplate, needs(access.Read).scoped(byHandler), forwarded, k.inSession(k.get)},
-		{http.MethodPut, keyTemplate, needs(access.Store).scoped(byHandler), forwarded, write(maxValueBody, k.put)},
-		{http.MethodDelete, keyTemplate, needs(access.Store).scoped(byHandler), forwarded, write(maxJSONBody, k.delete)},
+		{http.MethodPut, keyTemplate, needs(access.Store).scoped(byHandler), forwarded, conditionalWrite(maxValueBody, k.put)},
+		{http.MethodDelete, keyTemplate, needs(access.Store).scoped(byHandler), forwarded, conditionalWrite(maxJSONBody, k.delete)},
 		{http.MethodPost, incrementTemplate, needs(access.Store).scoped(byHandler), forwarded, write(maxJSONBody, k.increment)},
 		{http.MethodPost, keyTemplate + "/add", needs(access.Store).scoped(byHandler), forwarded, write(wire.MaxKVBatchBytes, k.add)},
 		{http.MethodPost, keyTemplate + "/remove", needs(access.Store).scoped(byHandler), forwarded, write(wire.MaxKVBatchBytes, k.remove)},
@@ -98,7 +105,10 @@ func (k keys) get(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Set("Expires", time.UnixMilli(rec.ExpiresAt).UTC().Format(http.TimeFormat))
 	}
 	presentSet(&rec)
-	if rec.Counter { // it has no entity tag
+	if rec.Counter { // it has no entity tag, so only * matches it
+		if done, err := unmodified(w, r, ""); done || err != nil {
+			return err
+		}
 		writeJSON(w, http.StatusOK, wire.Counter{Key: key, Value: rec.Number})
 		return nil
 	}

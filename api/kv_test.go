@@ -50,6 +50,39 @@ func TestKeys(t *testing.T) {
 	}
 }
 
+func TestAConditionIsCheckedOrRefused(t *testing.T) {
+	b := newBench(t, api.Options{})
+	b.run([]exchange{
+		{"PUT /v1/kv/lease", "mine", nil, 201, ""},
+		{"POST /v1/kv/calls/increment", "", nil, 200, `{"key":"calls","value":1}`},
+	})
+	for request, body := range map[string]string{
+		"POST /v1/kv/lease/expire":    `{"ttl_seconds":1}`,
+		"POST /v1/kv/lease/persist":   "",
+		"POST /v1/kv/calls/increment": "",
+		"POST /v1/kv/jobs/add":        `{"members":["a"]}`,
+		"POST /v1/kv/jobs/remove":     `{"members":["a"]}`,
+		"POST /v1/kv":                 `{"operations":[{"op":"delete","key":"lease"}]}`,
+		"DELETE /v1/kv?prefix=lease":  "",
+	} {
+		for _, header := range []string{"If-Match", "If-None-Match"} {
+			res, answer := b.do(request, body, header+`: "old"`)
+			if res.StatusCode != 400 || !strings.Contains(answer, `"field":"`+header+`"`) {
+				t.Errorf("%s with %s: %d %s, want 400 for that header", request, header, res.StatusCode, answer)
+			}
+		}
+	}
+	const problem = `{"type":"about:blank",…`
+	b.run([]exchange{
+		{"GET /v1/kv/lease", "", nil, 200, "mine"},
+		{"GET /v1/kv/calls", "", []string{`If-Match: *`}, 200, `{"key":"calls","value":1}`},
+		{"GET /v1/kv/calls", "", []string{`If-Match: "old"`}, 412, problem},
+		{"GET /v1/kv/calls", "", []string{`If-None-Match: *`}, 304, ""},
+		{"GET /v1/kv", "", []string{`If-Match: "old"`}, 400, problem},
+		{"GET /v1/kv?prefix=none", "", []string{`If-None-Match: "old"`}, 200, `{"keys":[]}`},
+	})
+}
+
 func TestCounters(t *testing.T) {
 	b := newBench(t, api.Options{})
 	b.run([]exchange{

@@ -3445,7 +3445,9 @@ components:
     if_match:
       name: If-Match
       in: header
-      description: Write only if the current value has one of these entity tags; `*` = any value exists.
+      description: |
+        Write only if the current value has one of these entity tags; `*` = any value exists. A write to the store that
+        does not list this header answers 400 to it, and to `If-None-Match`.
       schema: { type: string }
     if_none_match:
       name: If-None-Match
