@@ -18,6 +18,7 @@ type streams struct {
 	of       string // name in errors
 	places   *access.Shares
 	every    time.Duration // interval of the comments that keep an idle stream open
+	comment  func() string // returns the text of such a comment
 	patience time.Duration // maximum time for which a write may block
 	stopping <-chan struct{}
 	now      func() time.Time
@@ -26,6 +27,7 @@ type streams struct {
 func newStreams(of string, most int, o Options) streams {
 	return streams{
 		of: of, places: access.NewShares(int64(most)), every: o.Heartbeat, patience: o.PieceTimeout, stopping: o.Stopping, now: o.date,
+		comment: func() string { return "" },
 	}
 }
 
@@ -80,7 +82,7 @@ func follow[T any](ctx context.Context, s *streams, out *eventWriter, news <-cha
 				return
 			}
 		case <-heartbeat.C:
-			out.buf.WriteString(":\n\n")
+			out.buf.WriteString(":" + s.comment() + "\n\n")
 		case <-recheck.C:
 			if !admitted() {
 				return

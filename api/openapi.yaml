@@ -2115,6 +2115,10 @@ paths:
         - `synced`, only with `initial`: the stream has caught up with the store.
 
         With `initial` and without `Last-Event-ID`, the stream begins with `reset` and the present content, and `open` has no `id`.
+
+        With `Clawd-Heartbeat`, the stream has a comment every second: `: current`, or `: stale` if the node does not hear from a
+        majority or cannot store changes. After `stale`, or four seconds of silence, resume on another node. A `HEAD` with the
+        same header tells the state of a node without opening a stream.
       parameters:
         - $ref: "#/components/parameters/position"
         - $ref: "#/components/parameters/read_replicas"
@@ -2146,10 +2150,17 @@ paths:
           in: header
           description: Resume a change stream after this event.
           schema: { type: string, maxLength: 1024, pattern: "^[!-~]*$" }
+        - name: Clawd-Heartbeat
+          in: header
+          description: Any value, such as `1`, asks a change stream for heartbeats with the state of the node.
+          schema: { type: string }
       responses:
         "200":
           description: Keys in order, or a stream of events.
           headers:
+            Clawd-Heartbeat:
+              description: The state of the node, if a change stream was asked for heartbeats. Nodes of 0.10.0 do not send it.
+              schema: { type: string, enum: [current, stale] }
             Clawd-Position: { $ref: "#/components/headers/Clawd-Position" }
           content:
             application/json:

@@ -14,11 +14,43 @@ import (
 //	event: put          open, put, delete, reset or synced
 //	data: {"key":…}     one line of JSON
 //
-// A comment every Heartbeat keeps an idle stream open. A stream ends when the client disconnects or reads too slowly, or when
-// the node stops. In each case the client resumes with the last ID that it received, and misses nothing.
+// A comment every Heartbeat keeps an idle stream open; wire.HeaderHeartbeat asks for quicker ones.
+// A stream ends when the client disconnects or reads too slowly, or when the node stops. In each
+// case the client resumes with the last ID that it received, and misses nothing.
 type watch struct {
 	watcher KeyValueStore
 	streams
+}
+
+// staleReporter is a KeyValueStore that can fall behind its cluster.
+type staleReporter interface {
+	// IsStale reports whether change streams may lack changes that a majority has confirmed.
+	IsStale() bool
+}
+
+// state returns what a heartbeat says about the node.
+func (s *watch) state() string {
+	if store, hasPeers := s.watcher.(staleReporter); hasPeers && store.IsStale() {
+		return wire.HeartbeatStale
+	}
+	return wire.HeartbeatCurrent
+}
+
+// agreeOnHeartbeats returns the settings of the stream that a request asks for, and announces them.
+func (s *watch) agreeOnHeartbeats(w http.ResponseWriter, r *http.Request) streams {
+	settings := s.streams
+	if r.Header.Get(wire.HeaderHeartbeat) == "" {
+		return settings
+	}
+	state := s.state()
+	w.Header().Set(wire.HeaderHeartbeat, state)
+	if state == wire.HeartbeatStale && isHead(w) {
+		// The client looks for a better node. Its next connection lets a balancer choose again.
+		w.Header().Set("Connection", "close")
+	}
+	settings.every = wire.HeartbeatInterval
+	settings.comment = func() string { return " " + s.state() }
+	return settings
 }
 
 // maxTokenBytes bounds Last-Event-ID.
@@ -74,6 +106,7 @@ func (s *watch) orElse(list handler) handler {
 }
 
 func (s *watch) serve(w http.ResponseWriter, r *http.Request, prefix string, initial bool) error {
+	settings := s.agreeOnHeartbeats(w, r)
 	if isHead(w) {
 		w.Header().Set("Content-Type", wire.ContentTypeEvents)
 		return nil
@@ -100,18 +133,18 @@ func (s *watch) serve(w http.ResponseWriter, r *http.Request, prefix string, ini
 		return err
 	}
 	defer countStream(w)()
-	s.stream(ctx, w, sub, initial, s.admits(callerOf(w)))
+	streamChanges(ctx, w, &settings, sub, initial, s.admits(callerOf(w)))
 	return nil
 }
 
-// stream writes changes until follow ends.
-func (s *watch) stream(ctx context.Context, w http.ResponseWriter, sub Subscription, initial bool, admitted func() bool) {
-	out := newEventWriter(w, s.streams.patience)
+// streamChanges writes changes until follow ends.
+func streamChanges(ctx context.Context, w http.ResponseWriter, s *streams, sub Subscription, initial bool, admitted func() bool) {
+	out := newEventWriter(w, s.patience)
 	if sub.Sent != nil {
 		out.sent = sub.Sent
 	}
 	out.event(sub.Token, wire.EventOpen, wire.Event{})
-	follow(ctx, &s.streams, out, sub.Changes, admitted, func(c Change, ok bool) <-chan Change {
+	follow(ctx, s, out, sub.Changes, admitted, func(c Change, ok bool) <-chan Change {
 		if !ok {
 			return nil
 		}

@@ -162,6 +162,23 @@ const (
 	EventSynced = "synced"
 )
 
+// HeaderHeartbeat, with any value, asks a change stream for a heartbeat every HeartbeatInterval.
+// Each heartbeat is a comment with the state of the node, such as ": current". The response has the
+// state in the same header, also for a HEAD. A node of 0.10.0 ignores the request, and sends no
+// such header.
+const HeaderHeartbeat = "Clawd-Heartbeat"
+
+// HeartbeatInterval is the time between two heartbeats with a state.
+const HeartbeatInterval = time.Second
+
+// States of a node in a heartbeat.
+const (
+	// HeartbeatCurrent states that the node hears from a majority, and can store its changes.
+	HeartbeatCurrent = "current"
+	// HeartbeatStale states that the stream may lack changes which another node has.
+	HeartbeatStale = "stale"
+)
+
 // Event is the data of a server-sent event, whose ID is the token to resume from.
 type Event struct {
 	Key         string `json:"key,omitempty"`

@@ -3,9 +3,12 @@ package kvstore
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
 	"github.com/openclaw/clawd/internal/service/translate"
 )
@@ -13,6 +16,30 @@ import (
 // watchTimeout is the longest time for which a change waits for a reader. The stream then ends, and the client resumes with
 // its last token.
 const watchTimeout = 30 * time.Second
+
+// peerSilence is the time after which a watch no longer counts on a peer. Even an idle peer sends a
+// page every second. Gossip would take much longer to declare the peer failed.
+const peerSilence = 3 * time.Second
+
+// members is the census with the present time, without which no member has a staleness.
+func (s *Store) members() replication.Census { return s.replica.Peers.Members(s.node.Now()) }
+
+func isSilent(m replication.MemberInfo) bool {
+	return !m.Self && m.Serves() && m.Staleness > peerSilence
+}
+
+// IsStale reports whether change streams may lack changes that a majority has confirmed. A stream
+// delivers only what is on disk, so a bad disk has the same effect as a partition.
+func (s *Store) IsStale() bool {
+	census := s.members()
+	isHeard := func(node crdt.NodeID) bool {
+		return slices.ContainsFunc(census, func(m replication.MemberInfo) bool {
+			return m.Node == node && !isSilent(m)
+		})
+	}
+	hasSlowDisk := s.node.WritesAreSlow != nil && s.node.WritesAreSlow()
+	return census.MissingVotes(isHeard) > 0 || s.node.FlushFails() || hasSlowDisk
+}
 
 // WatchKeys implements api.Store.
 func (s *Store) WatchKeys(ctx context.Context, tenant, prefix, token string) (api.Subscription, error) {
@@ -88,6 +115,11 @@ func (s *Store) follow(ctx, stopping context.Context, w *keyvalue.Watch, changes
 // the client knows.
 const catchUpTimeout = 10 * time.Second
 
+// catchUpBesideSilence replaces catchUpTimeout while a member is silent. A client that has left a
+// failed node often knows that node's last changes, which cannot arrive. Meanwhile, its stream
+// would withhold the changes of the healthy nodes.
+const catchUpBesideSilence = 2 * time.Second
+
 // catchesUp waits until this node has all changes that the client knows. It returns false if they do not arrive, for example
 // because a backup was restored: the client must then discard them.
 func (s *Store) catchesUp(ctx context.Context, w *keyvalue.Watch) bool {
@@ -95,8 +127,12 @@ func (s *Store) catchesUp(ctx context.Context, w *keyvalue.Watch) bool {
 	defer cancel()
 	ticker := time.NewTicker(catchUpTimeout / 100)
 	defer ticker.Stop()
+	began := time.Now()
 	for w.Ahead() {
 		if !s.node.HasPeers() {
+			return false
+		}
+		if time.Since(began) >= catchUpBesideSilence && slices.ContainsFunc(s.members(), isSilent) {
 			return false
 		}
 		select {
