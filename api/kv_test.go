@@ -234,3 +234,13 @@ func TestConditions(t *testing.T) {
 		}
 	}
 }
+
+func TestAWatchTellsTheStateOfItsNodeOnlyIfAsked(t *testing.T) {
+	b := newBench(t, api.Options{})
+	for header, want := range map[string]string{"Clawd-Heartbeat: 1": "current", "Accept: */*": ""} {
+		res, _ := b.do("HEAD /v1/kv?watch=1", "", header)
+		if got := res.Header.Get("Clawd-Heartbeat"); res.StatusCode != 200 || got != want {
+			t.Errorf("with %s: %d %q, want %q", header, res.StatusCode, got, want)
+		}
+	}
+}
