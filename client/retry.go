@@ -38,7 +38,8 @@ func retry[T any](ctx context.Context, t *transport, c call, attempt func(contex
 	}
 }
 
-// tryEachNode moves a call from node to node, while it cannot take effect twice.
+// tryEachNode moves a call from node to node, while it cannot take effect twice. It begins at
+// the address of the call, if that has one.
 func tryEachNode[T any](ctx context.Context, t *transport, c call, once bool, attempt func(context.Context, call) (T, error)) (T, error) {
 	if c.path == leavePath { // No other node may leave instead.
 		c.base = t.addresses.urls[0]
@@ -46,7 +47,9 @@ func tryEachNode[T any](ctx context.Context, t *transport, c call, once bool, at
 	}
 	var tried []string
 	for {
-		c.base = t.pick(tried)
+		if c.base == "" {
+			c.base = t.pick(tried)
+		}
 		v, err := attempt(ctx, c)
 		t.noteAttempt(ctx, c.base, err)
 		isLast := len(tried)+1 == len(t.addresses.urls) || ctx.Err() != nil
@@ -57,6 +60,7 @@ func tryEachNode[T any](ctx context.Context, t *transport, c call, once bool, at
 			return v, err
 		}
 		tried = append(tried, c.base)
+		c.base = ""
 	}
 }
 

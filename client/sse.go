@@ -7,6 +7,8 @@ import (
 	"io"
 	"strconv"
 	"time"
+
+	"github.com/openclaw/clawd/api/wire"
 )
 
 // maxEventBytes limits one line of an event stream. JSON can make a value of 1 MiB six times as
@@ -21,6 +23,8 @@ type sseEvent struct {
 	name  string
 	data  []byte
 	retry time.Duration // 0 = not stated
+	// isStale marks a heartbeat of a stale node, which has no other fields.
+	isStale bool
 }
 
 // sseReader reads server-sent events as defined by the HTML standard: lines with fields, a
@@ -36,7 +40,7 @@ func newSSEReader(r io.Reader) *sseReader {
 	return &sseReader{lines}
 }
 
-// next returns the next event with data, or io.EOF.
+// next returns the next event with data, a heartbeat of a stale node, or io.EOF.
 func (s *sseReader) next() (sseEvent, error) {
 	var (
 		e    sseEvent
@@ -54,6 +58,10 @@ func (s *sseReader) next() (sseEvent, error) {
 		field, value, _ := bytes.Cut(line, []byte(":"))
 		value = bytes.TrimPrefix(value, []byte(" "))
 		switch string(field) {
+		case "":
+			if !data && string(value) == wire.HeartbeatStale {
+				return sseEvent{isStale: true}, nil
+			}
 		case "id":
 			e.id = string(value)
 		case "event":

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"strings"
@@ -46,8 +47,9 @@ type WatchOptions struct {
 	Initial bool
 	// GiveUp is how long the client tries to restore a broken stream. Default: 1 min.
 	GiveUp time.Duration
-	// Idle is how long a stream can be silent before the client regards it as broken. It must
-	// exceed the node's heartbeat interval of 15 s. Default: 1 min.
+	// Idle is how long a stream of a node of 0.10.0 can be silent before the client regards it as
+	// broken. It must exceed that node's heartbeat interval of 15 s. Default: 1 min. Later nodes
+	// send a heartbeat every second, and may be silent for at most 4 s.
 	Idle time.Duration
 	// Opened, if set, is called for each connection when the node starts to send changes; id
 	// resumes at this point.
@@ -58,6 +60,9 @@ type WatchOptions struct {
 // stream continues after the last received event, so that a change may arrive twice but none is
 // lost. Several quick changes of one key may be merged into the last. The sequence ends after
 // the first error.
+//
+// The watch leaves a node that hangs. It also leaves a node that is cut off from the majority, if
+// the client knows a better one.
 func (k *KV) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, error] {
 	if o.GiveUp <= 0 {
 		o.GiveUp = time.Minute
@@ -92,15 +97,23 @@ type watch struct {
 	connected      bool          // a connection was established before
 	disconnectedAt time.Time     // zero while connected
 	attempts       int           // since disconnectedAt
+	timeouts       int           // attempts in a row without a response
+	better         string        // the address of the next connection, if a search has found one
+	nextSearch     time.Time
+	hasWarned      bool // that no better node is known
 }
 
-// follow reads one connection to its end. more is false if the consumer has ended the sequence.
-func (w *watch) follow(ctx context.Context, yield func(Event, error) bool) (more bool, err error) {
+// maxSilence is how long a node with quick heartbeats may be silent. A node has as long to open a
+// stream, unless all nodes have failed to do so.
+const maxSilence = 4 * wire.HeartbeatInterval
+
+// request returns the call that opens the next connection.
+func (w *watch) request() call {
 	c := call{
 		method: http.MethodGet,
 		path:   "/v1/kv",
 		query:  url.Values{"watch": {"1"}},
-		header: withHeader(nil, "Accept", wire.ContentTypeEvents),
+		header: http.Header{"Accept": {wire.ContentTypeEvents}, wire.HeaderHeartbeat: {"1"}},
 		store:  true,
 	}
 	if w.options.Initial && !w.synced {
@@ -112,19 +125,18 @@ func (w *watch) follow(ctx context.Context, yield func(Event, error) bool) (more
 	if w.lastID != "" {
 		c.header.Set("Last-Event-ID", w.lastID)
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	silent := time.AfterFunc(w.options.Idle, func() { cancel(errIdle) }) // also limits the time until the response
-	defer silent.Stop()
-	resp, err := w.open(ctx, c)
+	return c
+}
+
+// follow reads one connection to its end. more is false if the consumer has ended the sequence.
+func (w *watch) follow(ctx context.Context, yield func(Event, error) bool) (more bool, err error) {
+	c := w.request()
+	conn, err := w.open(ctx, c)
 	if err != nil {
-		if errors.Is(context.Cause(ctx), errIdle) {
-			err = c.wrap(errIdle)
-		}
 		return true, err
 	}
-	defer resp.Body.Close()
-	if kind := resp.Header.Get("Content-Type"); kind != "" && !strings.HasPrefix(kind, wire.ContentTypeEvents) {
+	defer conn.close()
+	if kind := conn.response.Header.Get("Content-Type"); kind != "" && !strings.HasPrefix(kind, wire.ContentTypeEvents) {
 		return true, &badEventError{errors.New("the response is not an event stream (is this the right address?)")}
 	}
 	w.connected = true
@@ -134,12 +146,20 @@ func (w *watch) follow(ctx context.Context, yield func(Event, error) bool) (more
 			w.disconnectedAt, w.attempts = time.Time{}, 0
 		}
 	}()
-	silent.Reset(w.options.Idle)
-	events := newSSEReader(activityReader{resp.Body, silent, w.options.Idle})
+	events := newSSEReader(conn)
 	for {
 		raw, err := events.next()
+		if errors.Is(err, errIdle) {
+			w.t.noteOutcome(conn.base, context.DeadlineExceeded)
+		}
 		if err != nil {
 			return true, c.wrap(err)
+		}
+		if raw.isStale {
+			if w.better = w.search(ctx, conn.base); w.better != "" {
+				return true, c.wrap(errStale)
+			}
+			continue
 		}
 		if raw.retry > 0 {
 			w.retry = raw.retry
@@ -169,31 +189,115 @@ func (w *watch) follow(ctx context.Context, yield func(Event, error) bool) (more
 // stream that breaks each time it has opened would otherwise never end with an error.
 const steadyStream = 5 * time.Second
 
-// errIdle ends an attempt without any response from the node.
-var errIdle = errors.New("the node does not respond")
+// The causes for which the client ends a connection.
+var (
+	errIdle  = errors.New("the node does not respond")
+	errStale = errors.New("the node is cut off from its cluster, or cannot store changes")
+)
 
-// activityReader resets the idle timer with every received byte, including heartbeats.
-type activityReader struct {
-	from   io.Reader
-	silent *time.Timer
-	idle   time.Duration
+// connection is the open stream of one node.
+type connection struct {
+	base     string
+	response *http.Response
+	idle     time.Duration
+	silent   *time.Timer // cancels the request
+	cancel   context.CancelFunc
 }
 
-func (h activityReader) Read(p []byte) (int, error) {
-	n, err := h.from.Read(p)
-	if n > 0 {
-		h.silent.Reset(h.idle)
+// Read bounds only the wait for the node, so a slow consumer does not make the node seem silent.
+func (c *connection) Read(p []byte) (int, error) {
+	c.silent.Reset(c.idle)
+	n, err := c.response.Body.Read(p)
+	if !c.silent.Stop() {
+		return n, errIdle
 	}
 	return n, err
 }
 
+func (c *connection) close() {
+	_ = c.response.Body.Close()
+	c.cancel()
+}
+
 // open establishes the first connection with the usual retries. For later ones, resume controls
 // the retries.
-func (w *watch) open(ctx context.Context, c call) (*http.Response, error) {
-	if w.connected {
-		return tryEachNode(ctx, w.t, c, false, w.t.attempt)
+func (w *watch) open(ctx context.Context, c call) (*connection, error) {
+	opening, cancel := withTimeout(ctx, w.options.Idle)
+	defer cancel()
+	deadline := time.Now().Add(w.options.Idle)
+	attempt := func(_ context.Context, c call) (*connection, error) {
+		patience := time.Until(deadline)
+		if w.timeouts < len(w.t.addresses.urls) {
+			patience = min(patience, maxSilence)
+		}
+		return w.connect(ctx, c, patience) // the connection outlasts opening
 	}
-	return w.t.stream(ctx, c)
+	if !w.connected {
+		return retry(opening, w.t, c, attempt)
+	}
+	c.base = w.better
+	w.better = ""
+	return tryEachNode(opening, w.t, c, false, attempt)
+}
+
+// connect makes one attempt, whose response must begin within patience.
+func (w *watch) connect(ctx context.Context, c call, patience time.Duration) (*connection, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	silent := time.AfterFunc(patience, cancel)
+	resp, err := w.t.attempt(ctx, c) //nolint:bodyclose // the connection closes it
+	if isInTime := silent.Stop(); err != nil {
+		cancel()
+		if !isInTime {
+			w.timeouts++
+			err = c.wrap(errIdle)
+		}
+		return nil, err
+	}
+	w.timeouts = 0
+	conn := &connection{base: c.base, response: resp, idle: w.options.Idle, silent: silent, cancel: cancel}
+	if resp.Header.Get(wire.HeaderHeartbeat) != "" {
+		conn.idle = min(conn.idle, maxSilence)
+	}
+	return conn, nil
+}
+
+// searchTimeout bounds the question about the state of one node.
+const searchTimeout = 2 * time.Second
+
+// search returns an address whose node is not stale, or "". Without such a node, the watch stays:
+// the last node of a cluster still reports the writes of its own clients. The stream is not read
+// during a search, so searches take at most a third of the time.
+func (w *watch) search(ctx context.Context, stale string) string {
+	began := time.Now()
+	if began.Before(w.nextSearch) {
+		return ""
+	}
+	urls := w.t.addresses.urls
+	for _, base := range urls {
+		mayBeBalancer := len(urls) == 1
+		if (base != stale || mayBeBalancer) && w.isCurrent(ctx, base) {
+			w.hasWarned = false
+			return base
+		}
+	}
+	w.nextSearch = time.Now().Add(2 * time.Since(began))
+	if !w.hasWarned && ctx.Err() == nil {
+		slog.WarnContext(ctx, "a watch of clawd may be late, and knows no better node", "error", errStale)
+		w.hasWarned = true
+	}
+	return ""
+}
+
+// isCurrent asks a node for its state. A node of 0.10.0 tells none, and gets the benefit of doubt.
+func (w *watch) isCurrent(ctx context.Context, base string) bool {
+	ctx, cancel := withTimeout(ctx, searchTimeout)
+	defer cancel()
+	c := w.request()
+	c.base = base
+	c.method = http.MethodHead
+	c.store = false
+	answer, err := w.t.exchange(ctx, c)
+	return err == nil && answer.header.Get(wire.HeaderHeartbeat) != wire.HeartbeatStale
 }
 
 // resume waits before the next connection. It reports false if the client should not reconnect

@@ -99,7 +99,7 @@ func TestWatchGivesUpOnASilentNode(t *testing.T) {
 			return nil, r.Context().Err()
 		}
 		for name, replies := range map[string][]func(*http.Request) (*http.Response, error){
-			"from the beginning": {hang}, "later": {reply(200, twoEvents), hang, hang, hang},
+			"from the beginning": {hang, hang}, "later": {reply(200, twoEvents), hang, hang, hang},
 		} {
 			node := &fakeNode{t: t, replies: replies}
 			start := time.Now()
@@ -301,5 +301,78 @@ func TestASessionJoinsPositions(t *testing.T) {
 	s.advance(sent, "a.9,b.5,c.1")
 	if got := s.position().String(); got != "a.10,b.z,c.1" {
 		t.Errorf("the position is %s", got)
+	}
+}
+
+// beating answers with a stream that tells a state every second, or with silence for "".
+func beating(state string) func(*http.Request) (*http.Response, error) {
+	return func(r *http.Request) (*http.Response, error) {
+		resp, err := reply(200, "")(r)
+		resp.Header.Set(wire.HeaderHeartbeat, wire.HeartbeatCurrent)
+		beats, w := io.Pipe()
+		context.AfterFunc(r.Context(), func() { w.CloseWithError(r.Context().Err()) })
+		go func() {
+			for n := 1; state != "" && sleep(r.Context(), time.Second); n++ {
+				_, _ = io.WriteString(w, ": "+state+"\n\n")
+				if n%30 == 0 {
+					_, _ = io.WriteString(w, twoEvents)
+				}
+			}
+		}()
+		resp.Body = beats
+		return resp, err
+	}
+}
+
+func TestAWatchMovesOnlyToABetterNode(t *testing.T) {
+	for _, test := range []struct {
+		name, first, others string
+		consumerTakes       time.Duration
+		want                []string // the nodes of its streams
+	}{
+		{"a silent node", "", "current", 0, []string{"a", "b"}},
+		{"a stale node", "stale", "current", 0, []string{"a", "c"}},
+		{"no better node", "stale", "stale", 0, []string{"a"}},
+		{"a slow consumer", "current", "current", time.Minute, []string{"a"}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var streams []string
+			began := time.Now()
+			nodes := roundTrip(func(r *http.Request) (*http.Response, error) {
+				state := test.others
+				if r.URL.Host == "a" {
+					state = test.first
+				}
+				if r.Method == http.MethodHead && r.URL.Host == "c" {
+					resp, err := reply(200, "")(r)
+					resp.Header.Set(wire.HeaderHeartbeat, state)
+					return resp, err
+				}
+				if r.Method == http.MethodHead || r.URL.Path == "/readyz" {
+					<-r.Context().Done()
+					return nil, r.Context().Err()
+				}
+				if took := time.Since(began); took > 10*time.Second {
+					t.Errorf("%s: the watch has moved after %v", test.name, took)
+				}
+				streams = append(streams, r.URL.Host)
+				return beating(state)(r)
+			})
+			c, err := New("a,b,c", Options{HTTPClient: &http.Client{Transport: nodes}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			events := 0
+			for _, err := range c.KV.Watch(t.Context(), WatchOptions{}) {
+				events++
+				if err != nil || events == 3 {
+					break
+				}
+				sleep(t.Context(), test.consumerTakes)
+			}
+			if err := c.Close(t.Context()); err != nil || events != 3 || !reflect.DeepEqual(streams, test.want) {
+				t.Errorf("%s: %d events from %v, want 3 from %v; %v", test.name, events, streams, test.want, err)
+			}
+		})
 	}
 }
