@@ -13,7 +13,7 @@ import (
 // ErrLockLost reports that another holder may have a lock.
 var ErrLockLost = errors.New("the lock is lost: stop its work, and take it again")
 
-// LockOptions describe a lock.
+// LockOptions describe a lock of the deprecated function Lock. KV.Lock has KVLockOptions.
 type LockOptions struct {
 	// TTL is the time after which the lock of a dead holder ends. Default: 30 s.
 	TTL time.Duration
@@ -24,6 +24,10 @@ type LockOptions struct {
 // Lock calls work while no other holder in the cluster has the lock with a name, and renews the lock
 // meanwhile. If the lock is lost, the context of work ends, and the error wraps ErrLockLost. A policy
 // must give the agent lock:NAME a strict concurrency of 1.
+//
+// Deprecated: Use [KV.Lock]. While the node that has last granted this lock is down, nobody can take
+// or renew it. The two kinds of lock do not exclude each other, so stop all programs that use Lock
+// for a name before any program uses KV.Lock for the same work.
 func Lock(ctx context.Context, c *Client, name string, o LockOptions, work func(context.Context) error) error {
 	ttl := max(cmp.Or(o.TTL, 30*time.Second), time.Second)
 	d, err := awaitHold(ctx, c, "lock:"+name, ttl, o.NoWait)
@@ -39,7 +43,7 @@ func Lock(ctx context.Context, c *Client, name string, o LockOptions, work func(
 		_, _ = c.Holds.Cancel(releasing, d.ID) // After an error, the hold expires.
 	}()
 	if !slices.ContainsFunc(d.Limits, isExclusive) {
-		return fmt.Errorf("%w: no policy makes %s a lock: run clawd policy set locks --match 'lock:*' --limit concurrency=1,mode=strict", ErrInvalid, d.Agent)
+		return fmt.Errorf("%w: no policy makes %s a lock: use KV.Lock, or run clawd policy set locks --match 'lock:*' --limit concurrency=1,mode=strict", ErrInvalid, d.Agent)
 	}
 	l := lockHold{client: c, id: d.ID, ttl: ttl}
 	if err := l.renew(ctx); err != nil { // The wait may have been longer than the lifetime.

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -32,6 +33,7 @@ type transport struct {
 	open           openHolds
 	background     background
 	sharing        sharing
+	lockAddress    atomic.Int64 // see lockRoute
 }
 
 type call struct {
@@ -219,7 +221,7 @@ func (t *transport) send(ctx context.Context, c call, after position) (*http.Res
 		}
 		return nil, c.wrap(asTimeout(ctx, withoutURL(err)))
 	}
-	if reached := resp.Header.Get(wire.HeaderPosition); reached != "" && t.opts.KVSession != SessionOff {
+	if reached := resp.Header.Get(wire.HeaderPosition); c.store && reached != "" && t.opts.KVSession != SessionOff {
 		t.session.advance(after, reached)
 	}
 	if resp.StatusCode >= 300 && !slices.Contains(c.accept, resp.StatusCode) {
