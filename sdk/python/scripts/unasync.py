@@ -21,6 +21,7 @@ RULES = [
     (r"\b__aenter__\b", "__enter__"),
     (r"\b__aexit__\b", "__exit__"),
     (r"\b_drive_async\b", "_drive"),
+    (r"\basynccontextmanager\b", "contextmanager"),
     (r"\baclose\b", "close"),
     (r"\baiter_(lines|bytes)\b", r"iter_\1"),
     (r"\bAsync(?=[A-Z])", ""),

@@ -5,15 +5,18 @@ from __future__ import annotations
 import gc
 import os
 from collections.abc import Iterator
+from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
+import httpx2
 import pytest
 from hypothesis import HealthCheck
 from hypothesis import settings as hypothesis_settings
 
 from openclaw_rating import OpenClawClient, TokenBucket
 from openclaw_rating.testing import ClawdProcess, FakeUpstream
-from waiting import PATIENT
+from waiting import PATIENT, eventually
 
 # How long an example takes says something of the machine, not of the code.
 UNHURRIED = hypothesis_settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
@@ -55,6 +58,22 @@ def key() -> str:
 def client(clawd: ClawdProcess) -> Iterator[OpenClawClient]:
     with OpenClawClient(base_url=clawd.url, timeout=PATIENT) as client:
         yield client
+
+
+def _tolerates_a_failure(node: ClawdProcess) -> bool:
+    return bool(httpx2.get(f"{node.url}/v1/cluster", timeout=PATIENT).json().get("tolerated_failures") == 1)
+
+
+@pytest.fixture
+def three_nodes() -> Iterator[list[ClawdProcess]]:
+    """A cluster that one test may damage. Each node knows that the others count for a majority."""
+    with ExitStack() as stack:
+        first = stack.enter_context(ClawdProcess(flags=["--name=a"]))
+        others = [ClawdProcess(join=[first.gossip_addr], flags=[f"--name={name}"]) for name in "bc"]
+        nodes = [first, *map(stack.enter_context, others)]
+        for node in nodes:
+            eventually(partial(_tolerates_a_failure, node))
+        yield nodes
 
 
 @pytest.fixture

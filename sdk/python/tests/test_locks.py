@@ -58,3 +58,22 @@ async def test_tasks_take_a_lock_in_turn(node: ClawdProcess) -> None:
             async with async_lock(client, "a", ttl_seconds=10) as held:
                 await asyncio.to_thread(cancel_after_a_renewal, node)
                 await asyncio.to_thread(eventually, lambda: held.lost)
+
+
+def test_the_error_tells_a_failed_node_from_another_holder(three_nodes: list[ClawdProcess]) -> None:
+    first, second, _ = three_nodes
+    policy = {"match": "lock:*", "limits": [{"name": "one", "unit": "concurrency", "capacity": 1, "mode": "strict"}]}
+    eventually(lambda: httpx2.put(f"{first.url}/v1/policies/locks", json=policy, timeout=PATIENT).is_success)
+    eventually(lambda: httpx2.get(f"{second.url}/v1/policies/locks", timeout=PATIENT).is_success)
+    with (
+        OpenClawClient(base_url=first.url, timeout=PATIENT) as holder,
+        OpenClawClient(base_url=second.url, timeout=PATIENT) as other,
+    ):
+        with lock(holder, "a"), pytest.raises(RateLimitError, match="another holder"), lock(other, "a", wait=2):
+            pass
+        with lock(holder, "b"):
+            pass
+        eventually(lambda: not httpx2.get(f"{second.url}/v1/agents/lock:b/reservations").json()["holds"])
+        first.kill()
+        with pytest.raises(RateLimitError, match=r"another node \(\w+\).*kv\.lock"), lock(other, "b", wait=2):
+            pass

@@ -6,7 +6,6 @@ import re
 from pathlib import Path
 from typing import Any
 
-import httpx2
 import prometheus_client
 import pytest
 
@@ -22,8 +21,6 @@ def test_the_examples_run(
     monkeypatch.setenv("OPENAI_BASE_URL", upstream.url)
     monkeypatch.setenv("OPENAI_API_KEY", "sk")
     monkeypatch.setattr(prometheus_client.registry, "REGISTRY", prometheus_client.CollectorRegistry())
-    limit = {"name": "one", "unit": "concurrency", "capacity": 1, "mode": "strict"}
-    httpx2.put(f"{clawd.url}/v1/policies/lock:report", json={"limits": [limit]}, timeout=60).raise_for_status()
     text = README.read_text()
     names: dict[str, Any] = {}
     examples = list(re.finditer(r"^```python\n(.*?)^```$", text, re.DOTALL | re.MULTILINE))

@@ -24,6 +24,8 @@ from ._errors import (
     ConflictError,
     FeatureUnavailableError,
     InternalServerError,
+    LockBusyError,
+    LockLostError,
     NotFoundError,
     OpenClawError,
     PermissionDeniedError,
@@ -32,6 +34,7 @@ from ._errors import (
     UnprocessableEntityError,
     UpstreamError,
 )
+from ._lock import KVLock
 from ._models import (
     Agent,
     AgentSummary,
@@ -101,9 +104,12 @@ __all__ = [
     "Health",
     "InlinePolicy",
     "InternalServerError",
+    "KVLock",
     "KVResult",
     "LimitState",
     "LimitWarning",
+    "LockBusyError",
+    "LockLostError",
     "Member",
     "ModelCall",
     "NotFoundError",

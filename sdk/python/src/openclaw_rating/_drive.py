@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import threading
 import time
+from collections.abc import Callable, Generator
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, TypeVar
 
 import httpx2
@@ -25,6 +27,10 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 ROUND_AFTER_FAULT = 1.0
+
+
+class _BlockEndedError(Exception):
+    """Ends a flow that runs beside a block."""
 
 
 class Driver:
@@ -93,7 +99,7 @@ class Driver:
             raise RuntimeError("the client was closed")
         return self._carry(flow)
 
-    def _carry(self, flow: Flow[T]) -> T:
+    def _carry(self, flow: Flow[T], pause: Callable[[float], None] | None = None) -> T:
         http, light = self._connections or self._connect()
         try:
             effect = flow.send(None)
@@ -105,7 +111,7 @@ class Driver:
                     elif type(effect) is Send:
                         outcome = self._send(http, effect.request, stream=effect.stream)
                     elif type(effect) is Pause:
-                        time.sleep(effect.seconds)
+                        (pause or time.sleep)(effect.seconds)
                     elif type(effect) is Close:
                         effect.response.close()
                 except BaseException as exc:  # noqa: BLE001 - the flow decides what it means
@@ -115,6 +121,27 @@ class Driver:
         except StopIteration as stop:
             value: T = stop.value
             return value
+
+    @contextmanager
+    def beside(self, flow: Flow[None]) -> Generator[None, None, None]:
+        """Carry a flow in a thread, at most until the block ends. The end waits for a request that is under way."""
+        ended = threading.Event()
+
+        def pause(seconds: float) -> None:
+            if ended.wait(seconds) or self._closed:
+                raise _BlockEndedError
+
+        def carry() -> None:
+            with suppress(_BlockEndedError):
+                self._carry(flow, pause)
+
+        thread = threading.Thread(target=carry, name="openclaw-rating-beside", daemon=True)
+        thread.start()
+        try:
+            yield
+        finally:
+            ended.set()
+            thread.join()
 
     def follow(self, turn: BaseTurn) -> None:
         """Send the changes of a turn until it has ended."""

@@ -10,7 +10,7 @@ import asyncio
 import ssl
 import threading
 from collections.abc import AsyncGenerator
-from contextlib import closing, suppress
+from contextlib import asynccontextmanager, closing, suppress
 from contextvars import Context
 from typing import TypeVar
 
@@ -182,6 +182,18 @@ class AsyncDriver:
         except StopIteration as stop:
             value: T = stop.value
             return value
+
+    @asynccontextmanager
+    async def beside(self, flow: Flow[None]) -> AsyncGenerator[None, None]:
+        """Carry a flow in a task, at most until the block ends."""
+        task = asyncio.create_task(self.run(flow), name="openclaw-rating-beside")
+        try:
+            yield
+        finally:
+            task.cancel()
+            await asyncio.wait([task])
+            if not task.cancelled() and task.exception() and not self._closed:
+                log.error("work in the background failed", exc_info=task.exception())
 
     def follow(self, turn: BaseTurn) -> None:
         """Send the changes of a turn until it has ended."""

@@ -202,6 +202,14 @@ class InternalServerError(APIStatusError):
     """5xx: the node has failed, or is temporarily unavailable (503)."""
 
 
+class LockBusyError(OpenClawError):
+    """Another holder has kept a lock for the whole wait."""
+
+
+class LockLostError(OpenClawError):
+    """Another holder may have the lock."""
+
+
 class UpstreamError(OpenClawError):
     """The model's API returned no usable response.
 

@@ -33,7 +33,12 @@ LONGEST_WAIT = 8.0
 """The longest pause, in seconds, that an answer may ask for before the error goes to the caller instead."""
 
 SILENCE = 60.0
-"""A change stream that is silent for this many seconds is dead: nodes send heartbeats more often."""
+"""A change stream of a node of 0.10.0 that is silent for this many seconds is dead."""
+
+QUICK_SILENCE = 4.0
+"""The same for a node that sends a heartbeat every second. In the first round, a node has as long to open a stream."""
+
+HEARTBEAT = "Clawd-Heartbeat"
 
 
 class Nodes:
@@ -51,6 +56,7 @@ class Nodes:
         self.endpoints = Endpoints(settings.urls)
         self.messages = Messages(settings)
         self.session = Session()
+        self.lock_endpoint = self.endpoints.all[0]  # see _lock.Route
         self.is_light: Callable[[str], bool] = lambda _: False
         self.wake: Callable[[], None] = lambda: None
 
@@ -127,7 +133,7 @@ class Nodes:
             try:
                 response = yield from self._send(call, endpoint, timeout)
             except httpx2.TransportError as exc:
-                lost = connection_error(endpoint, exc) if second_chance else self._note_failure(endpoint, exc)
+                lost = connection_error(endpoint, exc) if second_chance else self.note_failure(endpoint, exc)
                 if lost.maybe_done:
                     unknown_outcome = lost
                     call = again() if again else call
@@ -154,16 +160,21 @@ class Nodes:
                 raise error
             tried.extend([endpoint] if remedy == "elsewhere" else self.endpoints.all)
 
-    def open_stream(self, call: calls.Call[Any], *, again: bool = False) -> Flow[httpx2.Response]:
+    def open_stream(
+        self, call: calls.Call[Any], *, again: bool = False, first: Endpoint | None = None
+    ) -> Flow[tuple[Endpoint, httpx2.Response]]:
         """Make a call whose answer does not end. Its head is read; the rest is the caller's, to read and to close."""
         if again:
             yield Pause(_backoff(0) / 4)
         usual = self.settings.timeout
-        timeout = httpx2.Timeout(connect=usual.connect, read=SILENCE, write=usual.write, pool=usual.pool)
         tried: list[Endpoint] = []
         retry = 0
         while True:
-            endpoint = self.endpoints.pick(self.now(), tried, even_open=True)
+            is_last_attempt = retry >= self.settings.max_retries and len(tried) + 1 == len(self.endpoints.all)
+            patience = QUICK_SILENCE if retry == 0 and not is_last_attempt else SILENCE
+            timeout = httpx2.Timeout(connect=usual.connect, read=patience, write=usual.write, pool=usual.pool)
+            endpoint = first or self.endpoints.pick(self.now(), tried, even_open=True)
+            first = None
             if endpoint is None:
                 tried.clear()
                 retry += 1
@@ -172,11 +183,14 @@ class Nodes:
             try:
                 response = yield from self._send_in_session(call, endpoint, timeout, stream=True)
             except httpx2.TransportError as exc:
-                error: OpenClawError = self._note_failure(endpoint, exc)
+                error: OpenClawError = self.note_failure(endpoint, exc)
             else:
                 if response.status_code == 200:
                     self.note_healthy(endpoint)
-                    return response
+                    # The transport reads this timeout again when it begins with the body.
+                    silence = QUICK_SILENCE if HEARTBEAT in response.headers else SILENCE
+                    response.request.extensions["timeout"]["read"] = silence
+                    return endpoint, response
                 error = class_of(response.status_code)(
                     f"{call.method} {call.path}: {response.status_code}", status_code=response.status_code
                 )
@@ -192,7 +206,7 @@ class Nodes:
         try:
             response = yield from self._send(call, endpoint, None)
         except httpx2.TransportError as exc:
-            raise self._note_failure(endpoint, exc) from exc
+            raise self.note_failure(endpoint, exc) from exc
         if is_answer(call, response):
             return self.messages.read(call, endpoint, response)
         raise status_error(call, self.messages.whole(call, endpoint, response))
@@ -206,7 +220,8 @@ class Nodes:
         self.endpoints.unreachable(endpoint, self.now())
         return False
 
-    def _note_failure(self, endpoint: Endpoint, exc: httpx2.TransportError) -> APIConnectionError:
+    def note_failure(self, endpoint: Endpoint, exc: httpx2.TransportError) -> APIConnectionError:
+        """Take a node out of use after a request without an answer, and return the error of that request."""
         error = connection_error(endpoint, exc)
         if not isinstance(exc, httpx2.PoolTimeout):  # that one is about this process, not about the node
             if self.endpoints.unreachable(endpoint, self.now()):

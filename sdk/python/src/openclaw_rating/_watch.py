@@ -4,15 +4,21 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
+
+import httpx2
 
 from ._calls import Call, decode
 from ._errors import APIConnectionError, APIStatusError
+from ._flow import Flow, Send
 from ._local import SECOND
 from ._models import Change, Entry
+from ._nodes import HEARTBEAT, Nodes
+from ._observe import log
 
 if TYPE_CHECKING:
-    import httpx2
+    from ._endpoints import Endpoint
 
 MAX_EVENT_BYTES = 16 << 20
 """JSON can make a value of 1 MiB six times as long, and a set seven times."""
@@ -20,12 +26,15 @@ STEADY = 5 * SECOND
 """A connection that lasts so long counts as restored, even without a change."""
 MAX_BREAKS = 20
 """After this many connections in a row that broke at once, the watch cannot continue."""
+SEARCH_TIMEOUT = httpx2.Timeout(2.0)
+"""Bounds the question about the state of one node."""
 
 
 class Watch:
     """Reads the server-sent events of a node, and knows where to resume."""
 
-    def __init__(self, prefix: str, last_id: str | None, *, initial: bool) -> None:
+    def __init__(self, nodes: Nodes, prefix: str, last_id: str | None, *, initial: bool) -> None:
+        self._nodes = nodes
         self._prefix = prefix
         self._last_id = last_id
         self._initial = initial
@@ -33,18 +42,66 @@ class Watch:
         self._began = 0
         self._line = bytearray()
         self._fields: dict[bytes, bytes] = {}
+        self._endpoint: Endpoint | None = None  # of the last connection
+        self._better: Endpoint | None = None
+        self._is_stale = False  # by the last heartbeat
+        self._next_search = 0
+        self._has_warned = False
 
-    def call(self) -> Call[Any]:
-        """The call that opens the next connection."""
+    def _call(self) -> Call[Any]:
         params = {"watch": "1", "prefix": self._prefix or None, "initial": "1" if self._initial else None}
-        headers = (("Last-Event-ID", self._last_id),) if self._last_id else ()
-        return Call("GET", "/v1/kv", decode, params, headers=headers, store=True)
+        resumes = (("Last-Event-ID", self._last_id),) if self._last_id else ()
+        return Call("GET", "/v1/kv", decode, params, headers=((HEARTBEAT, "1"), *resumes), store=True)
 
-    def begin(self, response: httpx2.Response, now: int) -> None:
+    def open(self) -> Flow[httpx2.Response]:
+        """Make the next connection, which the caller reads and closes."""
+        again = self._endpoint is not None
+        self._endpoint, response = yield from self._nodes.open_stream(self._call(), again=again, first=self._better)
+        self._better = None
+        self._is_stale = False
+        return response
+
+    def begin(self, response: httpx2.Response) -> None:
         """Begin a connection. An event that the last one left incomplete does not count."""
         if not response.headers.get("content-type", "").startswith("text/event-stream"):
             raise _unreadable("the answer is not an event stream")
-        self._began, self._line, self._fields = now, bytearray(), {}
+        self._began, self._line, self._fields = self._nodes.now(), bytearray(), {}
+
+    @property
+    def should_search(self) -> bool:
+        """Whether the node is cut off or cannot store changes, and it is time to look for a better one."""
+        return self._is_stale and self._nodes.now() >= self._next_search
+
+    def search(self) -> Flow[bool]:
+        """Look for a node that is not stale, and return whether the next connection has one.
+
+        Without such a node, the watch stays: the last node of a cluster still reports the writes of its own clients.
+        The stream is not read during a search, so searches take at most a third of the time.
+        """
+        began = self._nodes.now()
+        self._is_stale = False
+        endpoints = self._nodes.endpoints.all
+        may_be_balancer = len(endpoints) == 1
+        for endpoint in endpoints:
+            if (endpoint is not self._endpoint or may_be_balancer) and (yield from self._is_current(endpoint)):
+                self._better = endpoint
+                self._has_warned = False
+                return True
+        now = self._nodes.now()
+        self._next_search = now + 2 * (now - began)
+        if not self._has_warned:
+            log.warning("a watch may be late: its node is cut off or cannot store changes, and no better node is known")
+            self._has_warned = True
+        return False
+
+    def _is_current(self, endpoint: Endpoint) -> Flow[bool]:
+        """Ask a node for its state. A node of 0.10.0 tells none, and gets the benefit of doubt."""
+        question = replace(self._call(), method="HEAD", store=False)
+        try:
+            response: httpx2.Response = yield Send(self._nodes.messages.request(question, endpoint, SEARCH_TIMEOUT))
+        except httpx2.TransportError:
+            return False
+        return response.status_code == 200 and response.headers.get(HEARTBEAT) != "stale"
 
     def read(self, data: bytes) -> Iterator[Change]:
         """The changes that the next bytes of the connection complete."""
@@ -54,6 +111,8 @@ class Watch:
             name, _, value = line.partition(b":")
             if name in (b"id", b"event", b"data"):
                 self._fields[name] = value.removeprefix(b" ")
+            elif not name and value:
+                self._is_stale = value == b" stale"
             elif not line and b"data" in self._fields:
                 yield self._change()
         self._line += rest
@@ -73,9 +132,11 @@ class Watch:
         self._initial = self._initial and event != "synced"
         return Change(event, self._last_id or "", entry)
 
-    def ended(self, now: int, cause: Exception | None) -> None:
+    def ended(self, cause: Exception | None) -> None:
         """Note the end of a connection, and raise if another one is pointless."""
-        self._breaks = 0 if now - self._began >= STEADY else self._breaks + 1
+        if isinstance(cause, httpx2.ReadTimeout) and self._endpoint is not None:
+            self._nodes.note_failure(self._endpoint, cause)
+        self._breaks = 0 if self._nodes.now() - self._began >= STEADY else self._breaks + 1
         if self._breaks >= MAX_BREAKS:
             raise APIConnectionError(f"the change stream broke {MAX_BREAKS} times in a row without a change") from cause
 

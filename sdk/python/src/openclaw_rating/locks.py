@@ -1,4 +1,9 @@
-"""Locks that have one holder in the whole cluster."""
+"""Deprecated: use `client.kv.lock`.
+
+While the node that has last granted one of these locks is down, nobody can take or renew that lock. The two kinds of
+lock do not exclude each other, so stop all programs that use this module before any program uses `kv.lock` for the
+same work.
+"""
 
 from __future__ import annotations
 
@@ -12,11 +17,11 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from . import _calls as calls
-from ._errors import APIStatusError, ConfigurationError, OpenClawError, RateLimitError
+from ._errors import APIStatusError, ConfigurationError, LockLostError, OpenClawError, RateLimitError
 
 if TYPE_CHECKING:
     from ._async.client import AsyncOpenClawClient
-    from ._models import Settlement
+    from ._models import Decision, Settlement
     from ._sync.client import OpenClawClient
 
 __all__ = ["Lock", "LockLostError", "async_lock", "lock"]
@@ -26,10 +31,6 @@ _SAFE_PART = 0.8
 _RENEWALS_PER_LIFETIME = 5
 _LONGEST_WAIT = 30.0
 _RETRY_PAUSE = 0.1
-
-
-class LockLostError(OpenClawError):
-    """Another holder may have the lock."""
 
 
 class Lock:
@@ -59,7 +60,7 @@ class Lock:
 
     def _granted(self, answer: calls.Reserved) -> bool:
         if not answer.id and time.monotonic() >= self._deadline:
-            raise RateLimitError(f"{self._agent} has another holder: wait longer", decision=answer.decision)
+            raise self._refusal(answer.decision)
         self._id = answer.id or ""
         self._is_exclusive = any(
             (limit["unit"], limit.get("mode"), float(limit["limit"])) == ("concurrency", "strict", 1)
@@ -68,10 +69,19 @@ class Lock:
         )
         return bool(self._id)
 
+    def _refusal(self, decision: Decision) -> RateLimitError:
+        if decision.rights_elsewhere:
+            nodes = ", ".join(decision.rights_elsewhere)
+            cause = f"{self._agent} can only be granted by another node ({nodes})"
+            return RateLimitError(f"{cause}: wait until that node answers, or use kv.lock", decision=decision)
+        if decision.reason or decision.cause not in ("", "rate", "concurrency"):
+            return RateLimitError.of(decision)
+        return RateLimitError(f"{self._agent} has another holder: wait longer", decision=decision)
+
     def _renewal(self) -> calls.Call[Settlement]:
         if not self._is_exclusive:
             remedy = "clawd policy set locks --match 'lock:*' --limit concurrency=1,mode=strict"
-            raise ConfigurationError(f"no policy makes {self._agent} a lock: run {remedy}")
+            raise ConfigurationError(f"no policy makes {self._agent} a lock: use kv.lock, or run {remedy}")
         return calls.renew(self._id, 0, self._ttl)
 
     def _renewed(self, sent: float, answer: Settlement) -> None:
@@ -88,10 +98,12 @@ class Lock:
 
 @contextmanager
 def lock(client: OpenClawClient, name: str, *, ttl_seconds: int = 30, wait: float = math.inf) -> Iterator[Lock]:
-    """Take a lock for a block, and renew it in a thread. The block ends with `LockLostError` if the lock was lost.
+    """Deprecated: use `client.kv.lock`.
+
+    Take a lock for a block, and renew it in a thread. The block ends with `LockLostError` if the lock was lost.
 
     Args:
-        client: reaches the nodes, which need the policy for locks from the guide to the store.
+        client: reaches the nodes, whose policy must give the agent `lock:NAME` a strict concurrency of 1.
         name: the name of the lock.
         ttl_seconds: after this time, the lock of a dead holder ends.
         wait: seconds after which a lock that stays taken raises `RateLimitError`.
@@ -125,7 +137,7 @@ def lock(client: OpenClawClient, name: str, *, ttl_seconds: int = 30, wait: floa
 async def async_lock(
     client: AsyncOpenClawClient, name: str, *, ttl_seconds: int = 30, wait: float = math.inf
 ) -> AsyncIterator[Lock]:
-    """As `lock`, with a task in place of the thread."""
+    """Deprecated: use `client.kv.lock`. As `lock`, with a task in place of the thread."""
     held = Lock(name, ttl_seconds, wait)
     while not held._granted(await client._call(held._request())):  # noqa: ASYNC110 - only a node knows
         await asyncio.sleep(_RETRY_PAUSE)

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Iterable, Mapping, Sequence
+from contextlib import asynccontextmanager
 from datetime import date, datetime
 from secrets import token_hex
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -11,6 +12,7 @@ import httpx2
 
 from .. import _calls as calls
 from .._errors import ConflictError, NotFoundError
+from .._lock import Claim, KVLock
 from .._models import (
     WINDOWS,
     Agent,
@@ -452,23 +454,54 @@ class AsyncKV(_AsyncResource):
         change, but may repeat one. After a `reset` event, the current value of every watched key
         follows, and then `synced`. With `initial`, the watch begins that way. A watch that cannot
         continue raises an `OpenClawError`.
+
+        The watch leaves a node that hangs. It also leaves a node that is cut off from the majority,
+        if the client knows a better one.
         """
-        core = self._client._core
-        watch = Watch(prefix, last_id, initial=initial)
-        again = False
+        driver = self._client._driver
+        watch = Watch(self._client._core.nodes, prefix, last_id, initial=initial)
         while True:
-            response = await self._client._driver.run(core.nodes.open_stream(watch.call(), again=again))
-            again, cause = True, None
+            response = await driver.run(watch.open())
+            cause = None
             try:
-                watch.begin(response, core.now())
+                watch.begin(response)
                 async for data in response.aiter_bytes():
                     for change in watch.read(data):
                         yield change
+                    if watch.should_search and await driver.run(watch.search()):
+                        break
             except httpx2.RequestError as exc:
                 cause = exc
             finally:
                 await response.aclose()
-            watch.ended(core.now(), cause)
+            watch.ended(cause)
+
+    @asynccontextmanager
+    async def lock(self, name: str, *, ttl_seconds: int = 30, wait: float = 10) -> AsyncGenerator[KVLock, None]:
+        """Hold a lock during a `with` block, and renew it meanwhile.
+
+        The block ends with `LockLostError` if the lock was lost. That happens after 80 % of `ttl_seconds` without a
+        renewal. While no majority answers, the client goes on trying for `wait` seconds, and for at least 10.
+
+        Args:
+            name: the key of the lock. Use that key for nothing else.
+            ttl_seconds: after this time, the lock of a dead holder ends. Below 15, the failure of a node can cost a
+                holder its lock.
+            wait: seconds after which a lock that stays taken raises `LockBusyError`; `math.inf` waits without an end.
+        """
+        driver = self._client._driver
+        claim = Claim(self._client._core.nodes, name, ttl_seconds)
+        try:
+            held = await driver.run(claim.take(wait))
+            async with driver.beside(claim.keep()):
+                try:
+                    yield held
+                finally:
+                    claim.end_work()
+        finally:
+            if not driver.closed:
+                await driver.run(claim.release())
+        claim.check()
 
 
 class AsyncUsage(_AsyncResource):

@@ -3,7 +3,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from datetime import date, datetime
 from secrets import token_hex
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -12,6 +13,7 @@ import httpx2
 
 from .. import _calls as calls
 from .._errors import ConflictError, NotFoundError
+from .._lock import Claim, KVLock
 from .._models import (
     WINDOWS,
     Agent,
@@ -453,23 +455,54 @@ class KV(_Resource):
         change, but may repeat one. After a `reset` event, the current value of every watched key
         follows, and then `synced`. With `initial`, the watch begins that way. A watch that cannot
         continue raises an `OpenClawError`.
+
+        The watch leaves a node that hangs. It also leaves a node that is cut off from the majority,
+        if the client knows a better one.
         """
-        core = self._client._core
-        watch = Watch(prefix, last_id, initial=initial)
-        again = False
+        driver = self._client._driver
+        watch = Watch(self._client._core.nodes, prefix, last_id, initial=initial)
         while True:
-            response = self._client._driver.run(core.nodes.open_stream(watch.call(), again=again))
-            again, cause = True, None
+            response = driver.run(watch.open())
+            cause = None
             try:
-                watch.begin(response, core.now())
+                watch.begin(response)
                 for data in response.iter_bytes():
                     for change in watch.read(data):
                         yield change
+                    if watch.should_search and driver.run(watch.search()):
+                        break
             except httpx2.RequestError as exc:
                 cause = exc
             finally:
                 response.close()
-            watch.ended(core.now(), cause)
+            watch.ended(cause)
+
+    @contextmanager
+    def lock(self, name: str, *, ttl_seconds: int = 30, wait: float = 10) -> Generator[KVLock, None]:
+        """Hold a lock during a `with` block, and renew it meanwhile.
+
+        The block ends with `LockLostError` if the lock was lost. That happens after 80 % of `ttl_seconds` without a
+        renewal. While no majority answers, the client goes on trying for `wait` seconds, and for at least 10.
+
+        Args:
+            name: the key of the lock. Use that key for nothing else.
+            ttl_seconds: after this time, the lock of a dead holder ends. Below 15, the failure of a node can cost a
+                holder its lock.
+            wait: seconds after which a lock that stays taken raises `LockBusyError`; `math.inf` waits without an end.
+        """
+        driver = self._client._driver
+        claim = Claim(self._client._core.nodes, name, ttl_seconds)
+        try:
+            held = driver.run(claim.take(wait))
+            with driver.beside(claim.keep()):
+                try:
+                    yield held
+                finally:
+                    claim.end_work()
+        finally:
+            if not driver.closed:
+                driver.run(claim.release())
+        claim.check()
 
 
 class Usage(_Resource):
