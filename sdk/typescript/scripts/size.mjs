@@ -3,8 +3,10 @@ import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
 const LIMIT = 10_000;
-// Two entry points contain the whole client, with its leases, its fallback and its transport for Node.js.
+// The whole client, with its leases, its fallback and its transport for Node.js.
 const CLIENT = 15_110;
+// The client with the store, its lock and its watch.
+const KV = 15_550;
 // The limit is for code that programs bundle. Only the gateway loads the plugin, from disk. It consists of the entry
 // points `index` and `fetch`, and of 5000 bytes of its own.
 const PLUGIN = CLIENT + LIMIT + 5000;
@@ -14,7 +16,7 @@ const entries = {
   ai: LIMIT,
   store: LIMIT,
   middleware: LIMIT,
-  kv: CLIENT,
+  kv: KV,
   edge: LIMIT,
   openclaw: PLUGIN,
 };

@@ -1,12 +1,16 @@
 // The client with the key-value store. It has an entry point of its own, so that programs which only limit do not bundle it.
 import { OpenClawClient as Client } from "./client.js";
-import { type Change, changes, type Entry, entryOf, SET, type WatchOptions } from "./entries.js";
+import { type Entry, entryOf, SET } from "./entries.js";
 import { APIStatusError, ConfigurationError } from "./errors.js";
 import { type Answer, answerOf, type Call, type Http, newKey, type Send } from "./http.js";
+import { hold, type KVLock, type KVLockOptions } from "./kvlock.js";
+import { Nodes } from "./nodes.js";
 import type { ClientOptions } from "./settings.js";
+import { type Change, changes, type WatchOptions } from "./watch.js";
 import { segment, snake } from "./wire.js";
 
-export type { Change, Entry, WatchOptions };
+export { LockBusyError, LockLostError } from "./kvlock.js";
+export type { Change, Entry, KVLock, KVLockOptions, WatchOptions };
 
 export interface KVClientOptions extends ClientOptions {
   /**
@@ -75,17 +79,20 @@ const [POSITION_WAIT, REPLICAS_WAIT] = [1000, 5000];
 /** Registers hold bytes, and the last write wins; counters add up; sets keep every addition. */
 export class KV {
   readonly #http: Http;
+  readonly #nodes: Nodes;
   readonly #mode: NonNullable<KVClientOptions["kvSession"]>;
   readonly #exactlyOnce: boolean;
   /** The number of each name. Answers to parallel calls arrive in any order, so their positions are joined. */
   readonly #position = new Map<string, string>();
 
   /** @internal */
-  constructor(http: Http, { kvSession = "fallback", exactlyOnce = false }: KVClientOptions) {
+  constructor(http: Http, options: KVClientOptions) {
+    const { kvSession = "fallback", exactlyOnce = false } = options;
     if (!["fallback", "strict", "off"].includes(kvSession)) {
       throw new ConfigurationError(`kvSession must be fallback, strict or off, not ${kvSession}`);
     }
     this.#http = http;
+    this.#nodes = new Nodes(options);
     this.#mode = kvSession;
     this.#exactlyOnce = exactlyOnce;
   }
@@ -202,10 +209,24 @@ export class KV {
   /**
    * Changes as they happen. A lost connection is made again, and goes on after the last change: nothing is missed,
    * though a change may be seen twice. A watch that cannot continue throws an `OpenClawError`.
+   *
+   * The watch leaves a node that hangs. It also leaves a node that is cut off from the majority, if it knows a better one.
    */
   watch(options: WatchOptions = {}): AsyncGenerator<Change> {
     const read = async (response: Response): Promise<Response> => response;
-    return changes(options, this.#http.now, async (call) => (await this.#call(call, {}, { read, endless: true })).body);
+    const open = async (call: Call, http: Http): Promise<Response> =>
+      (await this.#call(call, {}, { read, endless: true }, http)).body;
+    return changes(options, this.#nodes, open);
+  }
+
+  /**
+   * Run `work` while this client holds a lock, and renew the lock meanwhile. The lock is the key with that name, so use
+   * the key for nothing else. While no majority answers, the client goes on trying for `waitMs`, and for at least 10 s.
+   *
+   * @throws LockBusyError if the lock stays taken, and LockLostError if it was lost before `work` ended.
+   */
+  lock<T>(name: string, work: (lock: KVLock) => T | Promise<T>, options: KVLockOptions = {}): Promise<T> {
+    return hold(this.#nodes, name, work, options);
   }
 
   #change(key: string, verb: string, body: unknown, options: WriteOptions): Promise<Answer> {
@@ -218,10 +239,15 @@ export class KV {
     return this.#call({ method: "POST", path, body, repeatable: false }, { ...options, idempotencyKey });
   }
 
-  #call(call: Call, { replicas, idempotencyKey }: WriteOptions = {}, form: Form = {}): Promise<Answer> {
+  #call(
+    call: Call,
+    { replicas, idempotencyKey }: WriteOptions = {},
+    form: Form = {},
+    http = this.#http,
+  ): Promise<Answer> {
     const waitMs = (this.#mode === "off" ? 0 : POSITION_WAIT) + (replicas === undefined ? 0 : REPLICAS_WAIT);
     const mayRepeat = call.repeatable !== false || idempotencyKey !== undefined;
-    const done = this.#http.execute({
+    const done = http.execute({
       repeatable: true,
       ...call,
       query: { ...call.query, replicas, wait_ms: undefined },

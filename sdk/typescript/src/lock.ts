@@ -1,14 +1,12 @@
 import type { OpenClawClient } from "./client.js";
-import { APIStatusError, ConfigurationError, OpenClawError, RateLimitError } from "./errors.js";
+import { APIStatusError, ConfigurationError, RateLimitError } from "./errors.js";
 import { newKey } from "./http.js";
+import { LockLostError } from "./kvlock.js";
 import { whole } from "./limit.js";
 import { untilGranted } from "./waiting.js";
 import { decisionOf, segment } from "./wire.js";
 
-/** Another holder may have the lock. */
-export class LockLostError extends OpenClawError {
-  override name = "LockLostError";
-}
+export { LockLostError };
 
 export interface LockOptions {
   /** The lock of a dead holder ends after this time. Default: 30. */
@@ -25,6 +23,9 @@ const RENEWALS_PER_LIFETIME = 5;
  * Run `work` while no other holder in the cluster has the lock. The signal aborts if the lock is lost.
  *
  * @throws RateLimitError if the lock stays taken, and LockLostError if it was lost before `work` ended.
+ * @deprecated Use `kv.lock` of `openclaw-rating-sdk/kv`. While the node that has last granted this lock is down, nobody
+ * can take or renew it. The two kinds of lock do not exclude each other, so stop all programs that use this function
+ * before any program uses `kv.lock` for the same work.
  */
 export async function lock<T>(
   client: OpenClawClient,
@@ -85,7 +86,7 @@ function acquire(client: OpenClawClient, agent: string, ttlSeconds: number, pati
       return path;
     await client.request("DELETE", path);
     throw new ConfigurationError(
-      `no policy makes ${agent} a lock: run clawd policy set locks --match 'lock:*' --limit concurrency=1,mode=strict`,
+      `no policy makes ${agent} a lock: use kv.lock, or run clawd policy set locks --match 'lock:*' --limit concurrency=1,mode=strict`,
     );
   });
 }

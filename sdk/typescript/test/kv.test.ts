@@ -1,20 +1,12 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { type Change, type KVClientOptions, OpenClawClient } from "../src/kv.js";
-import { ClawdNode, eventually, freePort, serve } from "./support.js";
+import { type ClawdNode, serve, threeNodes } from "./support.js";
 
 const nodes: ClawdNode[] = [];
 
 before(async () => {
-  const seed = `127.0.0.1:${await freePort()}`;
-  nodes.push(await ClawdNode.start("--name=a", `--gossip-addr=${seed}`));
-  for (const name of ["b", "c"]) nodes.push(await ClawdNode.start(`--name=${name}`, `--join=${seed}`));
-  for (const { url } of nodes) {
-    await eventually(async () => {
-      const { members } = await (await fetch(`${url}/v1/cluster`)).json();
-      return members.filter(({ state }: { state: string }) => state === "ready").length === 3;
-    }, "a cluster of three");
-  }
+  nodes.push(...(await threeNodes()));
 });
 after(() => Promise.all(nodes.map((node) => node.remove())));
 

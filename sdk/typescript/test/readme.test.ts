@@ -3,7 +3,6 @@ import { execFile } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
-import { OpenClawClient } from "../src/index.js";
 import { MockModel } from "./model.js";
 import { ClawdNode } from "./support.js";
 
@@ -16,9 +15,6 @@ let model: MockModel;
 
 before(async () => {
   [node, model] = await Promise.all([ClawdNode.start(), MockModel.start()]);
-  const limits = [{ name: "one", unit: "concurrency", capacity: 1, mode: "strict" }];
-  const admin = new OpenClawClient({ baseUrl: node.url, timeoutMs: 20_000 });
-  await admin.request("PUT", "/v1/policies/locks", { body: { match: "lock:*", limits } });
   mkdirSync(directory, { recursive: true });
   examples.forEach((code, index) => void writeFileSync(`${directory}/example-${index}.mts`, code));
 });

@@ -91,12 +91,19 @@ export class ClawdNode {
     }, "readiness of the node");
   }
 
+  /** Crash, pause or resume the node. */
+  signal(name: "SIGKILL" | "SIGSTOP" | "SIGCONT"): void {
+    this.#process?.kill(name);
+    if (name === "SIGKILL") this.#process = undefined;
+  }
+
   async stop(): Promise<void> {
     const child = this.#process;
     this.#process = undefined;
     if (!child) return;
     const ended = once(child, "exit");
     child.kill("SIGTERM");
+    child.kill("SIGCONT");
     await ended;
   }
 
@@ -104,6 +111,20 @@ export class ClawdNode {
     await this.stop();
     rmSync(this.#data, { recursive: true, force: true });
   }
+}
+
+/** Three nodes that know each other. */
+export async function threeNodes(): Promise<ClawdNode[]> {
+  const seed = `127.0.0.1:${await freePort()}`;
+  const nodes = [await ClawdNode.start("--name=a", `--gossip-addr=${seed}`)];
+  for (const name of ["b", "c"]) nodes.push(await ClawdNode.start(`--name=${name}`, `--join=${seed}`));
+  for (const { url } of nodes) {
+    await eventually(async () => {
+      const { members, tolerated_failures: tolerated } = await (await fetch(`${url}/v1/cluster`)).json();
+      return tolerated === 1 && members.filter(({ state }: { state: string }) => state === "ready").length === 3;
+    }, "a cluster of three");
+  }
+  return nodes;
 }
 
 /** An HTTP server on a free port. */
