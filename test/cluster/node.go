@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -41,6 +42,11 @@ func (n *Node) DataDir() string {
 		return n.data
 	}
 	return filepath.Join(n.Dir, "data")
+}
+
+// Dial connects from the node's machine.
+func (n *Node) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	return n.at.Dial(ctx, network, addr)
 }
 
 // SetBinary changes the binary of later starts, for upgrades.

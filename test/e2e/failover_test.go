@@ -179,6 +179,7 @@ func (o *outage) judge(feature string, calls []timedCall, failed time.Duration) 
 // run returns the column of a failure.
 func (o *outage) run(begin func(*outage) func() error) (column []string) {
 	w := newWorkload(o.t, o.Cluster)
+	w.useStrictLocks(o.sick)
 	ctx, stop := context.WithCancel(o.t.Context())
 	var healthy, sick sync.WaitGroup
 	defer healthy.Wait()
@@ -239,7 +240,7 @@ func failureTable(columns [][]string) string {
 	for _, f := range features {
 		rows = append(rows, "| "+f.name+" |")
 	}
-	rows = append(rows, "| Usable part of an unused strict budget |", "| Strict locks that can be taken |")
+	rows = append(rows, "| Usable part of an unused strict budget |", "| Deprecated locks that can be taken, if the third node has granted them last |")
 	for i, column := range columns {
 		for row, cell := range slices.Concat([]string{nodeFailures[i].name, "--:"}, column) {
 			rows[row] += " " + cell + " |"

@@ -220,6 +220,19 @@ func (w *workload) spendBudget(nodes []*cluster.Node) (spent int) {
 	return spent
 }
 
+// useStrictLocks takes and releases each lock on one node, as a client with its first address does.
+func (w *workload) useStrictLocks(n *cluster.Node) {
+	for i := range strictLocks {
+		must(w.t, cluster.Until(within(w.t, patience), func(ctx context.Context) error {
+			id, err := w.openHold(n, fmt.Sprint("lock", i))
+			if err == nil {
+				_, err = n.Client.Holds.Cancel(ctx, id)
+			}
+			return err
+		}))
+	}
+}
+
 func (w *workload) countStrictLocks(n *cluster.Node) (taken int) {
 	for i := range strictLocks {
 		if _, err := w.openHold(n, fmt.Sprint("lock", i)); err == nil {
