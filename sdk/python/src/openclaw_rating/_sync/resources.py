@@ -453,8 +453,8 @@ class KV(_Resource):
 
         After a lost connection, the client reconnects, to another node if necessary. It misses no
         change, but may repeat one. After a `reset` event, the current value of every watched key
-        follows, and then `synced`. With `initial`, the watch begins that way. A watch that cannot
-        continue raises an `OpenClawError`.
+        follows. With `initial`, the watch begins that way, and marks the end of these first values
+        with `synced`. A watch that cannot continue raises an `OpenClawError`.
 
         The watch leaves a node that hangs. It also leaves a node that is cut off from the majority,
         if the client knows a better one.
