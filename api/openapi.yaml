@@ -3445,8 +3445,8 @@ components:
       name: wait_ms
       in: query
       description: |
-        How long the call may wait for its tokens. The response is sent when they are available, in the order of arrival for each agent, or at
-        once as a denial if they cannot be available in time.
+        How long the call may wait for its tokens. The response is sent when they are available, or at once as a denial if they
+        cannot be available in time. The calls of an agent that wait for the same limit pass in the order of their arrival.
       schema: { type: integer, minimum: 1, maximum: 60000 }
     deny_status:
       name: deny_status

@@ -12,7 +12,7 @@ const (
 	CauseRights                 // a strict budget has enough left, but this node lacks the rights
 	CauseTooLarge               // the call needs more than a limit ever allows
 	CausePool                   // the pool of a rate has no room
-	CauseQueue                  // other calls wait for the pool
+	CauseQueue                  // earlier calls wait for the pool, or for the same limit
 	CauseMaxHolds               // the agent has Policy.MaxHolds open holds
 	CauseMaxMoney               // the call may cost more than ModelCall.MaxMoney
 	CauseStopped                // the agent is stopped

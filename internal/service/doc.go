@@ -1,7 +1,8 @@
 // Package service implements the interfaces of package api on top of the replica: it translates requests, applies the
 // bounds of the node, waits until writes are on disk, and translates answers and errors.
 //
-// The packages kvstore, statements and admin below this one do so for the store, for bills, and for policies, teams and keys.
+// The packages decide, kvstore, statements and admin below this one do so for calls, for the store, for bills, and for policies,
+// teams and keys.
 //
 // A [Process] exists from the start of a node, and a [Service] from the moment at which its replica is loaded. Package api
 // admits no call of a Service before that.

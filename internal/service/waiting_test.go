@@ -33,10 +33,10 @@ func newLine(t *testing.T) *line {
 
 // call starts a call that waits, and returns when it does or has ended. Its name is in ended, with a minus after a denial.
 func (l *line) call(ctx context.Context, name, agent string, tokens int64, patience time.Duration) {
-	l.start(ctx, name, &api.Call{Request: new(tokensOf(agent, tokens)), Patience: patience})
+	l.start(ctx, name, &api.Call{Request: new(requestFor(agent, tokens)), Patience: patience})
 }
 
-func tokensOf(agent string, tokens int64) ratelimit.Request {
+func requestFor(agent string, tokens int64) ratelimit.Request {
 	return ratelimit.Request{Tenant: "default", Agent: agent, Tokens: tokens * ratelimit.Token, Calls: ratelimit.Token}
 }
 
@@ -191,7 +191,7 @@ func TestWaitingCallsAreBounded(t *testing.T) {
 
 // under returns a call for tokens of a limit that the request states.
 func under(limit wire.InlinePolicy, tokens int64, patience time.Duration) *api.Call {
-	q := tokensOf("a", tokens)
+	q := requestFor("a", tokens)
 	q.Inline = must(api.InlineLimit(limit.Capacity, limit.Capacity, int64(limit.IntervalSeconds.Float())))
 	q.Inline.Name = limit.Name
 	return &api.Call{Request: &q, Patience: patience}
@@ -229,7 +229,7 @@ func TestSessionsWaitBehindEachOtherOnlyForALimitThatTheyShare(t *testing.T) {
 		l.store(`{"name":"a","capacity":20,"refill_rate":1,"interval_seconds":1,
 			"limits":[{"name":"each","scope":"session","capacity":10,"refill_rate":1,"interval_seconds":3}]}`)
 		inSession := func(name, session string, tokens int64) {
-			q := tokensOf("a", tokens)
+			q := requestFor("a", tokens)
 			q.Session = session
 			l.start(ctx, name, &api.Call{Request: &q, Patience: time.Minute})
 		}
@@ -254,7 +254,7 @@ func TestAConsumeCallDoesNotWaitBehindAHoldThatLacksASlot(t *testing.T) {
 		l, ctx := newLine(t), t.Context()
 		l.store(`{"name":"a","limits":[{"name":"slots","unit":"concurrency","capacity":1}]}`)
 		holding := func() *api.Call {
-			return &api.Call{Hold: &hold.Request{Request: tokensOf("a", 1), TTL: time.Hour}, Patience: time.Minute}
+			return &api.Call{Hold: &hold.Request{Request: requestFor("a", 1), TTL: time.Hour}, Patience: time.Minute}
 		}
 		first, second := holding(), holding()
 		l.start(ctx, "first", first)
@@ -289,7 +289,7 @@ func TestCallsUnderASlidingWindowWaitIfTheirTokensReturnInTime(t *testing.T) {
 				l.expect(calls(2, "late", time.Second)...)
 
 				soon := calls(8, "in 4 s", 10*time.Second)
-				ninth := &api.Call{Request: new(tokensOf("a", 1)), Patience: 10 * time.Second}
+				ninth := &api.Call{Request: new(requestFor("a", 1)), Patience: 10 * time.Second}
 				l.start(ctx, "ninth", ninth)
 				l.expect("ninth-")
 				if wait := ninth.Answer.RetryAfter; wait != 20*time.Second {
@@ -317,7 +317,7 @@ func TestARefundWakesAWaitingCall(t *testing.T) {
 		l.call(ctx, "first", "a", 10, time.Minute)
 		l.call(ctx, "second", "a", 10, time.Minute)
 		l.expect("first")
-		must(l.Refund(ctx, new(tokensOf("a", 10)), nil))
+		must(l.Refund(ctx, new(requestFor("a", 10)), nil))
 		l.expect("second")
 	})
 }

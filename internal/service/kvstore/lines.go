@@ -7,6 +7,7 @@ import (
 	"iter"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -144,7 +145,8 @@ func (l *lines) joinForwarded(tenant string, writes []forwarding) ([]ticket, err
 		tickets[i].tenant = own
 		for _, key := range w.keys {
 			if own.byKey[key] == nil {
-				own.byKey[key] = &line{key: key, movedAt: now}
+				kept := strings.Clone(key) // The line may outlast the request whose buffer has the key.
+				own.byKey[kept] = &line{key: kept, movedAt: now}
 			}
 			tickets[i].join(own.byKey[key], w.kind, sharing{isForwarded: true, decidingKey: w.decidingKey}, now.Add(linePatience))
 		}
