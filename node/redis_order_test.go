@@ -199,12 +199,29 @@ func (h *heldDecider) hold(send func()) (end func()) {
 	}
 }
 
+// dialEdgeOf connects to an edge node that forwards to home. Each edge node draws its home from the
+// full nodes, so this starts one after the other.
+func dialEdgeOf(t *testing.T, home *Node) *redisConn {
+	t.Helper()
+	for i := range 40 {
+		edge, _ := edgeWithRedis(t, asEdge(t, fmt.Sprint("edge", i), home))
+		<-time.After(time.Minute) // It moves once, when it has heard from all full nodes.
+		if uint64(edge.edge.State.Home().Node) == uint64(home.id.node) {
+			openTunnel(t, edge)
+			return dialRedis(t, edge)
+		}
+		closeNode(t, edge)
+	}
+	t.Fatal("no edge node has chosen this home")
+	return nil
+}
+
 func TestEveryKindOfWriteWaitsForAForwardedOne(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		h := newHeldDecider(t)
 		ctx, store, tenant, key := t.Context(), h.a.service.Store, access.DefaultTenant, h.key
+		onEdge := dialEdgeOf(t, h.a)
 		forwarder, other := dialRedis(t, h.a), dialRedis(t, h.a)
-		_, onEdge := edgeWithRedis(t, asEdge(t, "edge", h.a))
 		put := api.Put{Tenant: tenant, Key: key, Value: []byte("mine")}
 		batch := []api.Operation{{Op: wire.OpPut, Put: put}}
 		redis := func(text string) func() error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 	"github.com/openclaw/clawd/test/virtual"
@@ -55,8 +56,11 @@ func TestStoredSpellingsStay(t *testing.T) {
 		n := open(t, o)
 		waitReady(t, n)
 		old := norm.NFD.String("zoë")
-		if d, err := n.service.Consume(t.Context(), &ratelimit.Request{Tenant: api.DefaultTenant, Agent: old, Tokens: 100 * ratelimit.Token}, nil); err != nil || !d.Allowed {
-			t.Fatalf("%+v %v", d, err)
+		// Every call of the service spells the name, so the old name goes straight to the buckets.
+		var stored bucket.Outcome
+		q := ratelimit.Request{Tenant: api.DefaultTenant, Agent: old, Tokens: 100 * ratelimit.Token}
+		if err := n.replica.Buckets.Consume(n.service.Now(), &q, &stored); err != nil || !stored.Decision.Allowed {
+			t.Fatalf("%+v %v", stored, err)
 		}
 		event := rating.Event{EventID: "e", Agent: norm.NFD.String("chloé"), Model: "m", Usage: rating.Usage{InputTokens: 7, Requests: 1}}
 		out := make([]api.UsageOutcome, 1)
