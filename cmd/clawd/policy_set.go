@@ -74,11 +74,11 @@ concurrency (reservations). tokens=100k/1h refills, money=25/month and
 money=5,window=day are budgets, and money=0,prepaid is a balance for top-ups.
 Further fields are name, algorithm, scope, models, rollover, warn_at, shadow,
 on_exhaustion, throttle_rate, mode, unknown_cost, weights.input, weights.cached
-and weights.output. A limit replaces an existing one with the same name. The default
-name is the unit; a second limit of that unit in one command also has its period
-in its name, as in requests-month. A limit with models is named after its unit and
-its first pattern, as in money-gpt-5. A call must pass all limits; otherwise it
-consumes nothing.
+and weights.output. A limit replaces an existing one with the same name, but keeps
+its algorithm unless you state one. The default name is the unit; a second limit of
+that unit in one command also has its period in its name, as in requests-month. A
+limit with models is named after its unit and its first pattern, as in money-gpt-5.
+A call must pass all limits; otherwise it consumes nothing.
 
 The command prints which limits and teams the agents lose. In a terminal, it asks
 before it lifts a limit.`,
@@ -121,7 +121,9 @@ before it lifts a limit.`,
 			if err != nil {
 				return usagef("--limit %s: %w", text, err)
 			}
-			given.setLimit(limit)
+			if lost := given.setLimit(limit); len(lost) > 0 {
+				fmt.Fprintf(c.stderr, "note: the limit %q loses its %s; to keep a field, repeat it in --limit\n", limit["name"].Text, strings.Join(lost, ", "))
+			}
 			c.noteRefillingMoney(text)
 		}
 		var p client.Policy
@@ -317,16 +319,40 @@ func defaultLimitName(limit fields) string {
 	return limit["unit"].Text
 }
 
-// setLimit adds a limit to those of the policy, or replaces the one with the same name.
-func (f fields) setLimit(limit fields) {
+// setLimit adds a limit to those of the policy, or puts it in the place of the one with the same name.
+// A window stays a window, unless the new limit states an algorithm or cannot be one. lost names the
+// other settings that only the earlier limit had.
+func (f fields) setLimit(limit fields) (lost []string) {
 	all := f["limits"]
-	all.Kind = document.List
-	all.Items = slices.DeleteFunc(slices.Clone(all.Items), func(old document.Value) bool {
+	all.Kind, all.Items = document.List, slices.Clone(all.Items)
+	at := slices.IndexFunc(all.Items, func(old document.Value) bool {
 		name := old.Member("name")
 		return name != nil && name.Text == limit["name"].Text
 	})
-	all.Items = append(all.Items, limit.value())
+	if at < 0 {
+		all.Items = append(all.Items, limit.value())
+		f["limits"] = all
+		return nil
+	}
+	old := &all.Items[at]
+	if algorithm := old.Member("algorithm"); algorithm != nil && limit["algorithm"].Text == "" && limit.canBeWindow() {
+		limit["algorithm"] = *algorithm
+	}
+	for _, member := range []string{"algorithm", "mode", "models", "on_exhaustion", "rollover", "scope", "shadow", "unknown_cost", "warn_at", "weights"} {
+		if _, isStated := limit[member]; !isStated && old.Member(member) != nil {
+			lost = append(lost, member)
+		}
+	}
+	all.Items[at] = limit.value()
 	f["limits"] = all
+	return lost
+}
+
+// canBeWindow reports whether a limit is a rate that returns its whole capacity in each interval, and is not strict.
+func (f fields) canBeWindow() bool {
+	_, isBudget := f["window"]
+	rate, refills := f["refill_rate"]
+	return refills && !isBudget && rate.Text == f["capacity"].Text && f["mode"].Text != string(ratelimit.ModeStrict)
 }
 
 // withFlagName replaces the field in an error by its flag.
