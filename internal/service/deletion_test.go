@@ -43,3 +43,25 @@ func TestADeletedAgentHasNoLastDenial(t *testing.T) {
 		}
 	})
 }
+
+func TestDeletingAPolicyAndThenItsCustomerNamesTheCreditEachTime(t *testing.T) {
+	sell(t, `{"name":"credit","capacity":0,"prepaid":true}`, tokenBudget("quota", 100, "month"), func(u seller) {
+		want := func(change, text string) {
+			t.Helper()
+			if got := fmt.Sprint(u.send(200, "POST effects", change)["effects"]); !strings.Contains(got, text) {
+				t.Errorf("the effects of %s are %s, want %s", change, got, text)
+			}
+		}
+		const deletion = `{"reset":{"owner":"c:1","scope":"agent","deletes":true}}`
+		u.topUp("1", 50, "50")
+		u.use(20)
+		want(`{"delete":["free"]}`, "A balance of 30 tokens with top-ups is left in it")
+		u.send(201, "POST budgets/top-ups", `{"id":"2","owner":"c:2","amount":7}`)
+		want(`{"delete":["free"]}`, "2 balances with top-ups are left in it, 37 tokens in all")
+
+		u.send(204, "DELETE policies/free", "")
+		want(deletion, `c:1 loses its prepaid balance in the limit "credit", which its policy no longer has`)
+		u.send(204, "DELETE agents/c:1", "")
+		want(deletion, "[]")
+	})
+}

@@ -206,6 +206,9 @@ func (c *comparison) leavesTeam(name, team string, joinsAnother bool) error {
 
 // compareRule adds the effect on a limit. is is nil if the limit ends, and agent is "" for a pattern.
 func (c *comparison) compareRule(name, agent string, was, is *ratelimit.Rule) error {
+	if is == nil && was.Prepaid() {
+		return c.endsPrepaid(name, was)
+	}
 	e := wire.Effect{Kind: wire.EffectLimitEnds, Owner: name, Lifts: true}
 	if is != nil && is.Enforced() {
 		sameKind := was.Unit == is.Unit && translate.Period(was) == translate.Period(is) && slices.Equal(was.Models, is.Models)
@@ -454,35 +457,6 @@ func (sp *spending) forgetting(agent string, rules []*ratelimit.Rule, deletes bo
 			who = "the team " + rule.Policy
 		}
 		e.Text = fmt.Sprintf("The budget forgets %s that %s has spent %s.", sp.text(rule, used), who, runningPeriod(rule))
-		effects = append(effects, e)
-	}
-	return effects, nil
-}
-
-// destroyedCredit names the prepaid balances that are smaller after the deletion of an agent. These
-// include the balances of earlier plans, which the agent would have found on its return.
-func (sp *spending) destroyedCredit(agent string, rules []*ratelimit.Rule) (effects []wire.Effect, err error) {
-	q := ratelimit.Request{Tenant: sp.Tenant, Agent: agent}
-	all := sp.replica.Buckets.Policies().Assignments(sp.Tenant)
-	parked := all.Of(agent).ParkedCredit()
-	for _, rule := range slices.Concat(rules, parked) {
-		if !rule.Prepaid() {
-			continue
-		}
-		state, err := sp.replica.Buckets.SettledBudget(sp.node.Now(), &q, rule)
-		if err != nil {
-			return nil, err
-		}
-		balance := state.Left + state.Held
-		if slices.Contains(parked, rule) {
-			balance += rule.Unit.Amount(all.CreditOf(agent).Of(rule.Key).Amount)
-		}
-		if balance <= rule.Size {
-			continue
-		}
-		e := effectf(wire.EffectDestroysCredit, agent, "%s loses its prepaid balance of %s in the limit %q, and begins again with %s.",
-			agent, sp.text(rule, balance), rule.Name, sp.text(rule, rule.Size))
-		e.Amount = moneyOf(rule, balance)
 		effects = append(effects, e)
 	}
 	return effects, nil

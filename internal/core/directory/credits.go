@@ -1,0 +1,47 @@
+package directory
+
+import (
+	"slices"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// Credit is a prepaid balance that has received a top-up. It outlasts the limit that it belongs to.
+type Credit struct {
+	Owner   string // the agent or the group
+	Limit   string // the key of the limit
+	isGroup bool
+	bucket  string
+}
+
+// IsOf reports whether the balance is the one that a limit has for the owner.
+func (c Credit) IsOf(rule *ratelimit.Rule) bool {
+	isOfGroup := rule.Scope == ratelimit.ScopeGroup
+	return rule.Prepaid() && rule.Key == c.Limit && isOfGroup == c.isGroup && (!isOfGroup || rule.Group == c.Owner)
+}
+
+// Credits returns the balances of one agent, or of all agents and groups if agent is "". It reads no disk.
+func (d *Directory) Credits(tenant, agent string) (credits []Credit) {
+	keys := d.buckets.TopUps.Buckets(tenant)
+	slices.Sort(keys)
+	for _, key := range keys {
+		k, err := crdt.ParseBucketKey(key)
+		if isPrepaid := d.buckets.TopUps.Of(key).End() < 0; err != nil || !isPrepaid {
+			continue
+		}
+		isGroup := k.Limit.Scope == crdt.ScopeGroup
+		_, isPresent := d.listed(key, "") // and not of an agent that was deleted since
+		if isGroup && agent == "" || isPresent && (agent == "" || agent == k.Agent) {
+			credits = append(credits, Credit{Owner: k.Agent, Limit: k.Limit.Name, isGroup: isGroup, bucket: key})
+		}
+	}
+	return credits
+}
+
+// HasUnspentTopUps reports whether the top-ups of a balance exceed all that was spent of it.
+func (d *Directory) HasUnspentTopUps(c Credit) (bool, error) {
+	total, _, err := d.buckets.Cells.Total(crdt.KindBucket, c.bucket)
+	spent := ratelimit.Spent(total.Consumed.Hi, total.Consumed.Lo, total.Refunded.Hi, total.Refunded.Lo)
+	return d.buckets.TopUps.Of(c.bucket).Amount() > spent, err
+}
