@@ -171,7 +171,7 @@ func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, seen *telemetry
 	}
 	out = append(out, s.reservationTexts(a)...)
 	if a.Level < 0 {
-		out = append(out, debtText(a))
+		out = append(out, debtText(a, s.replica.Buckets.Waivers.HasAny(a.Tenant, append([]string{a.Policy.Name}, a.Chain...)...)))
 	}
 	if x.LastDenial != nil {
 		out = append(out, denialText(x, seen, currency))
@@ -252,10 +252,14 @@ func bucketVerdict(a *wire.Agent, asked int64) string {
 }
 
 // debtText lists the causes of debt. Other nodes and other limits are one only if they have counted something.
-func debtText(a *wire.Agent) string {
+// wasWaived reports that the agent's enforcement is off, or has been.
+func debtText(a *wire.Agent, wasWaived bool) string {
 	text := "The agent is in debt: a settlement or a usage event reported more than was left"
 	if sharesWithUsedLimit(a) {
 		text = "The agent is in debt under this limit, because the calls under its other limits count here, too"
+	}
+	if wasWaived {
+		text += ", or calls above the limit passed while enforcement was off"
 	}
 	if nodesOf(a) > 1 {
 		text += ", or several nodes allowed calls at the same time"

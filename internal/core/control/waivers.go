@@ -181,6 +181,15 @@ func (t *Waivers) Running(tenant string) (list []Waiver) {
 	return list
 }
 
+// HasAny reports whether one of some policies has a waiver, running or ended. A waiver for all policies counts, too.
+func (t *Waivers) HasAny(tenant string, policies ...string) bool {
+	byKey := t.table.Load().byKey
+	return slices.ContainsFunc(append(slices.Clone(policies), AllPolicies), func(policy string) bool {
+		_, found := byKey[waiverKey{tenant, policy}]
+		return found
+	})
+}
+
 // CountRunning returns the number of running waivers of all tenants, and the end of the last one in unix ms.
 func (t *Waivers) CountRunning() (count int, until int64) {
 	for _, w := range t.table.Load().byKey {
