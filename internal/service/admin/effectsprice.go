@@ -207,7 +207,8 @@ func (c *priceComparison) keptEffects(currency string) (effects []wire.Effect) {
 
 // correctionCommand returns the command that changes one version of a price, without its amounts.
 func correctionCommand(pattern string, from rating.UnixMS) string {
-	return shell.Command("clawd price correct --from "+time.UnixMilli(int64(from)).UTC().Format(time.RFC3339Nano), pattern)
+	began := time.UnixMilli(int64(from)).UTC().Format(time.RFC3339Nano)
+	return shell.Command("clawd price correct --from "+began+" --reason 'wrong price'", pattern)
 }
 
 // add adds the amounts from a day on: those of some lines under the earlier prices, and those of the same usage under the later prices.
