@@ -4060,7 +4060,7 @@ components:
           description: |
             `leaves_team`, `limit_ends`, `limit_changes`, `more_models`, `usage_ignored`, `usage_counted`, `forgets`, `revokes_keys`,
             `no_key`, `bill_rises`, `bill_falls`, `bill_stays`, `stops`, `no_effect`, `no_budget`, `key_stays`,
-            `destroys_credit`, `not_shown`, `not_undone`, `moves_agents`, `other_limit` or `denies`.
+            `destroys_credit`, `not_shown`, `not_undone`, `moves_agents`, `other_limit`, `denies` or `replaces_inline`.
             Later versions may add others.
         owner: { type: string, description: "The agent, the policy, the team or the model that the effect is about." }
         team: { type: string, description: "The team that it leaves, or whose spending a reset forgets." }
@@ -5875,6 +5875,10 @@ components:
         previous: { $ref: "#/components/schemas/Assignment" }
         changed: { type: boolean, description: "False if the agent had exactly this assignment already, and no period has ended." }
         period_ended: { type: boolean, description: "True if `period_start` has ended a running month." }
+        replaced_limits:
+          type: array
+          items: { type: string }
+          description: The limits in the agent's requests that the assignment switches off, in words, unless they are independent.
     AssignmentList:
       type: object
       required: [assignments]

@@ -186,7 +186,15 @@ func (t *Table) lookupName(agent string) (c *Compiled, source string) {
 // InlineAllowed reports whether a limit that a caller sends with its request replaces the agent's policy. It replaces the default
 // policy unless AllowInline is false, and a stored policy only if AllowInline is true.
 func (t *Table) InlineAllowed(agent string) bool {
-	c, source := t.Lookup(agent)
+	return allowsInline(t.Lookup(agent))
+}
+
+// InlineAllowedWith is InlineAllowed for an agent with another assignment, which may be nil.
+func (t *Table) InlineAllowedWith(agent string, a *Assignment) bool {
+	return allowsInline(t.LookupWith(agent, a))
+}
+
+func allowsInline(c *Compiled, source string) bool {
 	if source == SourceDefault && c.Policy.AllowInline == nil {
 		return !c.Policy.Several()
 	}

@@ -58,6 +58,19 @@ type Assigned struct {
 	Changed bool `json:"changed"`
 	// PeriodEnded reports that PeriodStart has ended a running month.
 	PeriodEnded bool `json:"period_ended,omitempty"`
+	// ReplacedLimits are the limits in the agent's requests that the assignment switches off, in words.
+	ReplacedLimits []string `json:"replaced_limits,omitempty"`
+}
+
+// ReplacedLimitsText says that a change switches off some limits in the requests for some agents.
+func ReplacedLimitsText(agents string, limits []string) string {
+	const maxListed = 5
+	list := strings.Join(limits[:min(len(limits), maxListed)], ", ")
+	if len(limits) > maxListed {
+		list += fmt.Sprintf(" and %d more", len(limits)-maxListed)
+	}
+	return fmt.Sprintf("For %s, the policy switches off the limits that callers send in their requests: %s. "+
+		"Such a limit stays in force only if the program marks it as independent.", agents, list)
 }
 
 // String describes the change in one line.

@@ -62,4 +62,6 @@ const (
 	EffectMovesAgents = "moves_agents" // a policy applies to other names
 	EffectOtherLimit  = "other_limit"  // active agents get another limit, which denies none of them
 	EffectDenies      = "denies"       // active agents get another limit, which denies some of them
+	// EffectReplacesInline says that a stored policy replaces limits which callers send with their requests.
+	EffectReplacesInline = "replaces_inline"
 )

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -27,6 +28,7 @@ func (c *cli) assignCommands() []*cobra.Command {
 func (c *cli) assignCommand() *cobra.Command {
 	var limits []string
 	var to client.Assignment
+	var dryRun bool
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "assign AGENT POLICY",
 		Short: "Give an agent a policy, such as a customer's plan",
@@ -47,6 +49,9 @@ month began earlier, it ends on that date, and the agent begins a full month.`,
 				return err
 			}
 			to.Agent, to.Policy, to.Limits = args[0], args[1], amounts
+			if dryRun {
+				return c.previewAssignment(ctx, cl, to)
+			}
 			done, err := cl.Agents.Assign(ctx, to)
 			if err == nil && changesOwnAmounts(&done) {
 				c.warnOfDebt(ctx, cl, done.Agent)
@@ -58,7 +63,40 @@ month began earlier, it ends on that date, and the agent begins a full month.`,
 	cmd.Flags().IntVar(&to.MonthStart, "month-start", 0, "`day` on which the agent's monthly budgets begin, 1 to 31")
 	cmd.Flags().StringVar(&to.PeriodStart, "period-start", "", "`date` on which the paid period began, as YYYY-MM-DD; its day is the default of --month-start")
 	cmd.Flags().BoolVar(&to.KeepLimits, "keep-limits", false, "keep the agent's other own amounts if it has this policy already")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would change, and change nothing")
 	return cmd
+}
+
+func (c *cli) previewAssignment(ctx context.Context, cl *client.Client, to client.Assignment) error {
+	results, err := cl.Agents.CheckAssignments(ctx, []client.Assignment{to})
+	if err != nil {
+		return err
+	}
+	c.warnOfReplacedLimits(results)
+	for i := range results {
+		fmt.Fprintln(c.stderr, printable("without --dry-run: "+results[i].String()))
+	}
+	return c.showResult(map[string]any{"dry_run": true, "results": results}, "dry run: nothing was changed")
+}
+
+// warnOfReplacedLimits names the limits in requests that some assignments switch off.
+func (c *cli) warnOfReplacedLimits(results []client.Assigned) {
+	var agents, limits []string
+	for i := range results {
+		if r := &results[i]; len(r.ReplacedLimits) > 0 {
+			agents = append(agents, r.Agent)
+			limits = append(limits, r.ReplacedLimits...)
+		}
+	}
+	if len(agents) == 0 {
+		return
+	}
+	who := agents[0]
+	if len(agents) > 1 {
+		who = fmt.Sprintf("%d agents, such as %s", len(agents), agents[0])
+	}
+	slices.Sort(limits)
+	fmt.Fprintln(c.stderr, harmless(wire.ReplacedLimitsText(who, slices.Compact(limits))))
 }
 
 func changesOwnAmounts(done *client.Assigned) bool {
@@ -106,6 +144,7 @@ func (c *cli) showAssigned(done client.Assigned, err error) error {
 	if err != nil {
 		return err
 	}
+	c.warnOfReplacedLimits([]client.Assigned{done})
 	return c.show(done, func(io.Writer) error {
 		c.printf("%s", printable(done.String()))
 		return nil
@@ -196,6 +235,7 @@ func (c *cli) importAssignments(ctx context.Context, cl *client.Client, rows []i
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
+	c.warnOfReplacedLimits(plan.Replacing)
 	changed, verb := len(plan.Changes), "dry run: would change"
 	if !dryRun {
 		verb = "changed"

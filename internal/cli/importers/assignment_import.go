@@ -17,6 +17,8 @@ type AssignmentImport struct {
 	Unchanged int
 	// Examples describe the first changes.
 	Examples []string
+	// Replacing are the changes that switch off limits in requests.
+	Replacing []wire.Assigned
 
 	client *client.Client
 	lines  []int // of Changes
@@ -72,6 +74,9 @@ func (plan *AssignmentImport) check(ctx context.Context) error {
 		}
 		plan.Changes = append(plan.Changes, change)
 		plan.lines = append(plan.lines, lines[i])
+		if hasResult && len(results[i].ReplacedLimits) > 0 {
+			plan.Replacing = append(plan.Replacing, results[i])
+		}
 		if hasResult && len(plan.Examples) < maxExamples {
 			plan.Examples = append(plan.Examples, results[i].String())
 		}

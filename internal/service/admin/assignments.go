@@ -130,6 +130,16 @@ func (s *Admin) assign(
 	if err := s.node.Durably(ctx, wait, nil); err != nil {
 		return nil, nil, err
 	}
+	for i := range done {
+		agent := requests[i].Agent
+		if !table.InlineAllowedWith(agent, done[i].Before) || table.InlineAllowedWith(agent, done[i].After) {
+			continue
+		}
+		// The assignment is stored, so a failed read must not look as if it had no effect.
+		if results[i].ReplacedLimits, err = s.limitsInRequests(tenant, agent); err != nil {
+			results[i].ReplacedLimits = []string{"unknown ones, which the node cannot read"}
+		}
+	}
 	return results, changes, nil
 }
 

@@ -48,7 +48,7 @@ type shift struct {
 	example                 string // a denied agent
 }
 
-// findActiveAgents adds an effect for each shift.
+// findActiveAgents adds an effect for each shift, and one for the limits in requests that end.
 func (c *comparison) findActiveAgents(ctx context.Context) error {
 	patterns := c.changedPatterns()
 	if len(patterns) == 0 {
@@ -68,7 +68,7 @@ func (c *comparison) findActiveAgents(ctx context.Context) error {
 	if len(shifts) == 0 && !complete {
 		c.add(wire.Effect{Kind: wire.EffectOtherLimit}, "The tenant has too many agents to count the active ones that get other limits.")
 	}
-	return nil
+	return c.findReplacedLimits(ctx, active)
 }
 
 // changedPatterns returns patterns that match all agents whose limits the draft can change.
