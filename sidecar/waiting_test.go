@@ -20,12 +20,12 @@ func (w *world) limitSlots() {
 	must(w.cl.Policies.Put(w.t.Context(), client.Policy{Name: "a", Limits: []ratelimit.LimitSpec{slots}}))
 }
 
-// start makes a call in the background. The channel gets its status, or 0 after an error.
-func (w *world) start(ctx context.Context, agent string) <-chan int {
+// start makes a call of the agent "a" in the background. The channel gets its status, or 0 after an error.
+func (w *world) start(ctx context.Context) <-chan int {
 	status := make(chan int, 1)
 	go func() {
 		defer close(status)
-		if resp, err := w.http.Do(w.request(http.MethodPost, completions, agent, chat).WithContext(ctx)); err == nil {
+		if resp, err := w.http.Do(w.request(http.MethodPost, completions, "a", chat).WithContext(ctx)); err == nil {
 			_, _ = io.Copy(io.Discard, resp.Body)
 			_ = resp.Body.Close()
 			status <- resp.StatusCode
@@ -52,9 +52,9 @@ func TestCallsWaitAtTheNodeAndLeaveWithTheirPrograms(t *testing.T) {
 		running := w.openStream("", finish)
 		w.other.Store(nil)
 		impatient, leave := context.WithCancel(t.Context())
-		left := w.start(impatient, "a")
+		left := w.start(impatient)
 		w.nodeCounts("clawd_limiter_waiting_calls 1")
-		stays := w.start(t.Context(), "a")
+		stays := w.start(t.Context())
 		w.nodeCounts("clawd_limiter_waiting_calls 2")
 		leave()
 		<-left
@@ -80,7 +80,7 @@ func TestACallThatWaitsForItsLimitTakesNoSlotOfItsPool(t *testing.T) {
 		finish := make(chan struct{})
 		running := w.openStream("", finish)
 		w.other.Store(nil)
-		waits := w.start(t.Context(), "a")
+		waits := w.start(t.Context())
 		w.nodeCounts("clawd_limiter_waiting_calls 1")
 		w.call(http.StatusOK, "other", chat)
 
@@ -97,7 +97,7 @@ func TestAStoppingSidecarAnswersTheCallsThatWait(t *testing.T) {
 	inBoth(t, setup{settings: patient}, func(t *testing.T, w *world) {
 		w.limitSlots()
 		must(w.cl.Holds.Create(t.Context(), "a", client.HoldRequest{Tokens: new(int64(1))}))
-		waits := w.start(t.Context(), "a")
+		waits := w.start(t.Context())
 		w.nodeCounts("clawd_limiter_waiting_calls 1")
 		w.check(w.stopSidecar(time.Minute))
 		if status := <-waits; status != http.StatusTooManyRequests {

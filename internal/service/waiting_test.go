@@ -189,12 +189,12 @@ func TestWaitingCallsAreBounded(t *testing.T) {
 	})
 }
 
-// under returns a call for tokens of a limit that the request states.
-func under(limit wire.InlinePolicy, tokens int64, patience time.Duration) *api.Call {
-	q := requestFor("a", tokens)
+// under returns a call for one token of a limit that the request states.
+func under(limit wire.InlinePolicy) *api.Call {
+	q := requestFor("a", 1)
 	q.Inline = must(api.InlineLimit(limit.Capacity, limit.Capacity, int64(limit.IntervalSeconds.Float())))
 	q.Inline.Name = limit.Name
-	return &api.Call{Request: &q, Patience: patience}
+	return &api.Call{Request: &q, Patience: time.Minute}
 }
 
 func (l *line) store(policy string) {
@@ -210,10 +210,10 @@ func TestACallDoesNotWaitBehindAnotherNamedLimit(t *testing.T) {
 		l, ctx := newLine(t), t.Context()
 		export := wire.InlinePolicy{Name: "export", Capacity: 1, IntervalSeconds: ratelimit.Whole(12)}
 		search := wire.InlinePolicy{Name: "search", Capacity: 100, IntervalSeconds: ratelimit.Whole(60)}
-		l.start(ctx, "first export", under(export, 1, time.Minute))
-		l.start(ctx, "second export", under(export, 1, time.Minute))
-		l.start(ctx, "third export", under(export, 1, time.Minute))
-		l.start(ctx, "search", under(search, 1, time.Minute))
+		l.start(ctx, "first export", under(export))
+		l.start(ctx, "second export", under(export))
+		l.start(ctx, "third export", under(export))
+		l.start(ctx, "search", under(search))
 		l.call(ctx, "under the policy", "a", 1, time.Minute)
 		l.expect("first export", "search", "under the policy")
 		<-time.After(12100 * time.Millisecond)

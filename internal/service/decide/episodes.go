@@ -62,6 +62,7 @@ func (s *Decider) recordExpiry(tenant string, v *hold.View) {
 	})
 }
 
+// LastDeletion returns the version of the last deletion of an agent, or 0 if it was never deleted.
 func (s *Decider) LastDeletion(tenant, agent string) crdt.HLC {
 	if epochs := s.replica.Buckets.Epochs; epochs.Any() {
 		return epochs.Of(tenant, agent).Deleted

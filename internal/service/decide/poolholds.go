@@ -122,6 +122,7 @@ func (s *Decider) settleDraw(d *poolDraw, after *hold.View, st *hold.Settlement)
 	}
 }
 
+// QueueBounds returns the limits of a pool's queue, and false if the pool does not exist.
 func (s *Decider) QueueBounds(pool poolqueue.Pool) (waiting.Bounds, bool) {
 	pools := s.replica.Config.UpstreamPools(pool.Tenant)
 	at := slices.IndexFunc(pools, func(p ratelimit.Pool) bool { return p.Name == pool.Name })
