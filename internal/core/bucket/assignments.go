@@ -46,7 +46,7 @@ func (t *Table) rebindAgent(now crdt.Instant, tenant, agent string) error {
 	if !hasEdges && !t.Policies().Strict {
 		return nil
 	}
-	// The notices for edge nodes and Handover.LoadPartlyFilled scan the store only when the
+	// The notices for edge nodes and Handover.FindPartlyFilled scan the store only when the
 	// policies change. So they must find the agent's other buckets in memory.
 	keys, err := t.Cells.storedKeys(crdt.KindBucket, prefix)
 	for i := 0; i < len(keys) && err == nil; i++ {

@@ -296,11 +296,7 @@ func (bn *binder) evictable(c *cell, now crdt.Instant, crowded bool) bool {
 	if awaitsFlush || usedRecently {
 		return false
 	}
-	account := c.strict()
-	hasRefillingRights := account != nil && c.policy.Strict && account.Kind() == escrow.Refilling
-	// Rights that are still refilling stay, because only the cell in memory counts all the time in
-	// which they refill.
-	if hasRefillingRights && !bn.strictOf(c, now).Full(now.Mono) {
+	if account := c.strict(); account != nil && account.AwaitsTokens(now.Mono) {
 		return false
 	}
 	if c.kind != crdt.KindBucket || c.policy.CountsOnly || c.bucket.Level(now.Mono, c.limit(), bn.view.Load()) >= 0 {

@@ -167,6 +167,7 @@ func (ed *editor) captureLocked(sh *shard, k *capture, c *cell) {
 	// The record also has this node's rights to a strict limit, so they are stored as of the same
 	// instant as the rows.
 	ed.binder.writeStrict(c, k.now, &rec.Check)
+	ed.binder.writeRunState(c, k.now, &rec.Check)
 	k.batch.PutCell(c.kind, key, rec)
 	if c.kind == crdt.KindCounter {
 		k.totals = append(k.totals, keyTotal{c.key(), c.total()})

@@ -34,6 +34,7 @@ type Collector struct {
 	binder   *binder
 	editor   *editor
 	counters *Counters
+	handover *Handover
 }
 
 // Load ends the first walk at once if the store has no buckets. The walk fills the filter of the

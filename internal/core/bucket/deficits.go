@@ -33,8 +33,8 @@ import (
 // A sliding window needs no such history, because its log of calls says whether the tokens of a
 // hold have returned. It uses the type deficits only for the overflow.
 
-// deficits is the history that finds the smallest deficit of a bucket since any instant. It is
-// only in memory.
+// deficits is the history that finds the smallest deficit of a bucket since any instant. It
+// survives an eviction, but not a restart; see runstate.go.
 type deficits struct {
 	lows []deficit // ascending in both time and amount
 

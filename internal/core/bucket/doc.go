@@ -4,13 +4,13 @@
 // Each part calls only the parts above it in this list:
 //
 //	Cells       shards, dirty lists, own rows        cells.go, shard.go, rows.go, deferred.go
-//	binder      the limit of one cell; its record    binder.go, record.go, key.go
+//	binder      the limit of one cell; its record    binder.go, record.go, runstate.go, key.go
 //	editor      loads and captures a cell            edit.go, capture.go, inline.go
 //	Counters    cells that only count                counter.go
 //	Flusher     flushes, and rows for peers          flush.go, urgent.go
+//	Handover    rights when the members change       handover.go, handoverrates.go, partlyfilled.go
 //	Collector   deletion and eviction                collect.go, eviction.go
 //	Gauges      edge nodes                           gauge.go, follow.go
-//	Handover    rights when the members change       handover.go, handoverrates.go
 //	Table       decisions and their bookkeeping      all other files; begin with consume.go
 //
 // The editor is the only way to get a cell for a change. A method whose name ends in Locked needs

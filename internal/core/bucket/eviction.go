@@ -56,6 +56,7 @@ func (cl *Collector) evictFrom(sh *shard, now crdt.Instant) {
 	for looked := 1; looked <= most && sh.slab.inUse() > part; looked++ {
 		sh.hand = (sh.hand + 1) % sh.slab.next
 		if c := sh.slab.at(sh.hand); c.kind != 0 && cl.binder.evictable(c, now, crowded) {
+			cl.handover.noteEvictionLocked(c, now)
 			cl.cells.removeLocked(sh, c)
 			cl.cells.stats.evicted.Add(1)
 		}

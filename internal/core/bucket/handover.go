@@ -44,7 +44,7 @@ type Handover struct {
 	binder *binder
 	editor *editor
 
-	loadedFor uint32 // generation of the policies; see LoadPartlyFilled
+	partlyFilled partlyFilled
 }
 
 // maxBalances bounds the budgets in a handover. The node and its recipient each hold all of them in

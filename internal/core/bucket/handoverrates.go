@@ -2,7 +2,6 @@ package bucket
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -10,7 +9,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/internal/core/rights"
-	"github.com/openclaw/clawd/storage"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // When a new roster moves capacity of the refilling limits between nodes, the tokens move with it;
@@ -20,77 +19,19 @@ import (
 //
 // The invariant is therefore that a list is complete, or is not made at all. Suppose that C leaves
 // A and B with 140 of its 200 tokens, in a bucket that is only on its disk. If C's list lacked the
-// shortfall of 60, A and B would gain 100 tokens each instead of 70. So C first loads all strict
-// buckets that are not full. If that fails, or A cannot charge a listed bucket, the new capacity
-// comes empty.
-//
-// A stored checkpoint is Present if it has a level or rights.
+// shortfall of 60, A and B would gain 100 tokens each instead of 70. So C first finds all stored
+// strict buckets that are not full; see partlyfilled.go. If that fails, or A cannot charge a listed
+// bucket, the new capacity comes empty.
 
-// refillsStrictly reports whether a cell is the bucket of a strict refilling limit. Its policy is
-// bound.
-func refillsStrictly(c *cell) bool {
-	return c.policy.Strict && c.strictKind() == escrow.Refilling
+// refillsStrictly reports whether a bucket's policy is a strict refilling limit.
+func refillsStrictly(p *ratelimit.Compiled) bool {
+	return p.Strict && escrow.KindOf(p) == escrow.Refilling
 }
 
-// LoadPartlyFilled prepares Shortfalls, which looks only at memory: it loads the strict buckets
-// that are not full. Calls must not be concurrent.
-//
-// It reads the store only once for each state of the policies. That is enough because a node spends
-// rights only in memory, and binder.evictable keeps a cell there while its rights are not full. A
-// change of the policies can make further stored buckets strict, and so needs a new scan.
-//
-// It fails if more than maxBalances buckets are not full, because the list must fit into memory.
-func (ho *Handover) LoadPartlyFilled(now crdt.Instant) error {
-	set := ho.binder.policies.Load()
-	if !set.Strict || ho.loadedFor == set.Gen {
-		return nil
-	}
-	var keys []string
-	shares := ho.binder.shares.Load()
-	err := ho.node.Store.Cells(crdt.KindBucket, "", "", func(key string, rec *storage.Cell) bool {
-		if !rec.Check.Present {
-			return true
-		}
-		var c cell
-		c.begin(crdt.KindBucket, key, now)
-		c.policy = set.Of(key)
-		if refillsStrictly(&c) && !ho.storedFull(&c, &rec.Check, shares, now) {
-			keys = append(keys, key)
-		}
-		return len(keys) <= maxBalances
-	})
-	if len(keys) > maxBalances {
-		err = errTooManyBuckets
-	}
-	for i := 0; i < len(keys) && err == nil; i++ {
-		// This only loads the cell. false means that no flush has to write it.
-		err = ho.editor.edit(now, crdt.KindBucket, keys[i], lookup{}, func(*shard, *cell) bool { return false })
-	}
-	if err == nil {
-		// The visit gives each loaded cell its account under the present shares. Eviction spares
-		// only a cell that has an account.
-		ho.eachRefilling(now, func(*cell, *escrow.Account) {})
-		ho.loadedFor = set.Gen
-	}
-	return err
-}
-
-var errTooManyBuckets = fmt.Errorf("more than %d strict buckets are not full", maxBalances)
-
-// storedFull reports whether a stored record lacks nothing, so that the list can omit its bucket.
-//
-// A record of rights names their owner. A new member starts with a copy of another node's records,
-// and ignores that node's rights, so such a record is the same as none.
-func (ho *Handover) storedFull(c *cell, k *storage.Checkpoint, shares *rights.Shares, now crdt.Instant) bool {
-	owner, found := escrow.Owner(k)
-	if !found {
-		return k.Level >= c.limit().Capacity // the limit was eventual
-	}
-	if owner != ho.node.ID {
-		return true
-	}
-	s := escrow.Read(c.key(), c.policy, k, shares, ho.binder.startMono)
-	return s.Kind() == escrow.Refilling && s.Left(now.Mono) >= s.Capacity()
+// hasRefillingRights reports whether a bound cell knows more about this node's rights to a strict
+// refilling limit than an unknown bucket would.
+func (c *cell) hasRefillingRights() bool {
+	return refillsStrictly(c.policy) && (c.strict() != nil || c.present)
 }
 
 // eachRefilling brings the strict refilling buckets in memory to the present shares, and calls fn
@@ -105,7 +46,7 @@ func (ho *Handover) eachRefilling(now crdt.Instant, fn func(*cell, *escrow.Accou
 				continue
 			}
 			ho.editor.bindIfDueLocked(sh, c, now)
-			if refillsStrictly(c) && (c.strict() != nil || c.present) {
+			if c.hasRefillingRights() {
 				ho.editor.captureIfDueLocked(sh, c)
 				fn(c, ho.binder.strictOf(c, now))
 			}
@@ -115,16 +56,36 @@ func (ho *Handover) eachRefilling(now crdt.Instant, fn func(*cell, *escrow.Accou
 }
 
 // Shortfalls lists the buckets that were not full in the capacity which this node has just
-// released. The caller has called LoadPartlyFilled under the earlier shares.
+// released. The caller has called FindPartlyFilled under the earlier shares.
 func (ho *Handover) Shortfalls(tx commit.Tx) (list []rights.Shortfall, err error) {
-	if !ho.binder.policies.Load().Strict {
+	set := ho.binder.policies.Load()
+	if !set.Strict {
 		return nil, nil
 	}
+	// A bucket in memory may have a newer state than the one that was noted, so memory comes first.
+	missing := make(map[string]int64)
 	ho.eachRefilling(tx.Now, func(c *cell, s *escrow.Account) {
-		if missing := s.Shortfall(); missing > 0 {
-			list = append(list, rights.Shortfall{Bucket: []byte(c.key()), Missing: missing})
+		if n := s.Shortfall(); n > 0 || ho.partlyFilled.has(c.borrowKey()) {
+			missing[c.key()] = n
 		}
 	})
+	stored, err := ho.partlyFilled.end()
+	if err != nil {
+		return nil, err
+	}
+	for key, saved := range stored {
+		if _, wasResident := missing[key]; wasResident || ho.epochs.Deleted(key) {
+			continue
+		}
+		if p := set.Of(key); refillsStrictly(p) {
+			missing[key] = escrow.Continue(key, p, saved, ho.binder.shares.Load()).Shortfall()
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(missing)) {
+		if missing[key] > 0 {
+			list = append(list, rights.Shortfall{Bucket: []byte(key), Missing: missing[key]})
+		}
+	}
 	if len(list) > maxBalances {
 		return nil, errTooManyBuckets
 	}
@@ -160,7 +121,7 @@ func (ho *Handover) DeductShortfalls(tx commit.Tx, h *rights.Transition, list []
 			known := false
 			err := ho.editor.edit(tx.Now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {
 				ho.editor.bindIfDueLocked(sh, c, tx.Now)
-				if known = refillsStrictly(c); !known {
+				if known = refillsStrictly(c.policy); !known {
 					return false
 				}
 				if s := ho.binder.strictOf(c, tx.Now); charges {

@@ -9,7 +9,7 @@ import (
 
 // This file translates between a cell and its record in the store. A node needs that to continue
 // after a restart, and to load a cell that it has evicted. readRecord fills a cell. A flush writes
-// one with writeCheckpoint, writeStrict and writeAnnexes.
+// one with writeCheckpoint, writeStrict, writeRunState and writeAnnexes.
 //
 // A record has these parts:
 //
@@ -17,6 +17,7 @@ import (
 //   - The slots. Each has the row of one run.
 //   - The checkpoint of a bucket. For an eventual limit, which each node enforces from the rows
 //     that it knows, that is the level and its time. For a strict limit, it is this node's rights.
+//   - The run state, which serves only the process that has written it; see runstate.go.
 //
 // Suppose that A stores a level of 40 for an eventual limit of 100 that refills 1 token a second,
 // and loads the record 10 s later. The bucket continues at 50. Without the checkpoint, it would
@@ -59,7 +60,7 @@ func (bn *binder) readRecord(c *cell, rec *storage.Cell, now crdt.Instant) {
 	if rec.Check.Reset != 0 {
 		c.needExtra().reset = rec.Check.Reset
 	}
-	if bn.readStrict(c, &rec.Check, now) {
+	if bn.readRunState(c, &rec.Check, now) || bn.readStrict(c, &rec.Check, now) {
 		return
 	}
 	// Restore adds the refill since the checkpoint. If the limit has become strict meanwhile,
@@ -186,18 +187,14 @@ func (bn *binder) writeStrict(c *cell, now crdt.Instant, k *storage.Checkpoint) 
 	s.Write(k, bn.node.ID, now.Mono)
 }
 
-// readStrict continues from the rights in a record. It returns false if the record is to be read
-// as the level of an eventual limit.
+// readStrict continues from the rights in a record whose run state has none. It returns false if
+// the record is to be read as the level of an eventual limit.
 //
 // The wall clock may have jumped since the record was written, so it does not count for the refill.
 // What counts is the time for which earlier processes have stated that they ran, plus the time
 // since this process started. Suppose that a part refills 1 token a second, and the record has 20.
 // If the last process ran for 60 s more, and this one started 10 s ago, the node has 90, however
 // long it was down.
-//
-// Each load adds the whole time since the start, even to a record that this process has written.
-// That adds no tokens, because a bucket that this process has used leaves the memory only when it
-// is full.
 //
 // A record of a refilling limit that was strict and is eventual at present also gives false. Its
 // level is then the rights that this node had left.

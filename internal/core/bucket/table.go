@@ -87,7 +87,9 @@ func New(node *commit.Node, regs *register.Store, o Options, now crdt.Instant) *
 	t.editor = editor{node: node, epochs: t.Epochs, cells: &t.Cells, binder: &t.binder}
 	t.Counters = Counters{node: node, epochs: t.Epochs, cells: &t.Cells, editor: &t.editor}
 	t.Flusher = Flusher{node: node, cells: &t.Cells, binder: &t.binder, editor: &t.editor, urgentRows: make(chan struct{}, 1)}
-	t.Collector = Collector{node: node, opts: &t.opts, cells: &t.Cells, binder: &t.binder, editor: &t.editor, counters: &t.Counters}
+	t.Collector = Collector{
+		node: node, opts: &t.opts, cells: &t.Cells, binder: &t.binder, editor: &t.editor, counters: &t.Counters, handover: &t.Handover,
+	}
 	t.Gauges = Gauges{node: node, epochs: t.Epochs, cells: &t.Cells, binder: &t.binder, editor: &t.editor}
 	t.Handover = Handover{node: node, opts: &t.opts, epochs: t.Epochs, cells: &t.Cells, binder: &t.binder, editor: &t.editor}
 

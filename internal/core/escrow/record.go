@@ -127,6 +127,18 @@ func Read(key string, p *ratelimit.Compiled, k *storage.Checkpoint, shares *righ
 	return s
 }
 
+// Save returns the rights to a refilling limit in a form from which this process can continue.
+func (s *Account) Save(mono int64) rights.Saved { return s.shares.Save(&s.bucket, mono) }
+
+// Continue is the reverse of Save. The account has the refill of all the time since then.
+func Continue(key string, p *ratelimit.Compiled, saved rights.Saved, shares *rights.Shares) *Account {
+	s := empty(key, p)
+	s.kind = Refilling
+	s.shares = shares
+	s.bucket = shares.Continue(saved, &p.Limit, s.unit, s.seed)
+	return s
+}
+
 // readAllowance reads the marks that Write has added after the owner. The marks, and not the
 // present policy, decide the kind, because the policy may have changed. The result is the instant
 // of a refilling limit's level, on a clock that runs only while the node has its part.

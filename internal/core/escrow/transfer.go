@@ -197,6 +197,15 @@ func (s *Account) Begin(g *Transfer, mono int64) {
 // Busy reports whether the last transfer is still open.
 func (s *Account) Busy() bool { return s.transfer != nil }
 
+// AwaitsTokens reports whether a transfer of a refilling limit needs this very account. No record
+// has the room that a transfer has reserved, or the tokens that are kept for the call that waits.
+func (s *Account) AwaitsTokens(mono int64) bool {
+	if s.kind != Refilling {
+		return false
+	}
+	return s.Busy() || s.collecting > 0 || s.bucket.HasReservedRoom() || s.kept.at(mono) > 0
+}
+
 // RunsLow reports whether AskAhead is due. That is the case below a quarter of this node's part.
 // With far peers, the threshold rises by what calls can spend during a transfer, up to three
 // quarters. It is not due while a transfer is open, or within AheadPause of the last AskAhead.

@@ -97,6 +97,9 @@ func (b *Bucket) Reserve(now, n int64) (room int64) {
 	return room
 }
 
+// HasReservedRoom reports whether tokens of other nodes may be on their way to the bucket.
+func (b *Bucket) HasReservedRoom() bool { return b.reserved > 0 }
+
 // Receive frees reserved room, and spends need tokens. got tokens have arrived from other nodes,
 // and the bucket supplies the remainder. Receive returns false, and spends nothing, if both
 // together are too few. Tokens that have arrived and are not spent fill the room.

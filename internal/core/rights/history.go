@@ -122,13 +122,33 @@ func (s *Shares) Follow(b *Bucket, earlier *Shares, whole *ratelimit.Limit, unit
 	s.replay(b, earlier.counted, lastDivision(earlier.history), whole, unit, seed)
 }
 
-// Resume returns a bucket that had a level when this process started, and was not used since.
-func (s *Shares) Resume(start, level int64, whole *ratelimit.Limit, unit int64, seed uint64) Bucket {
+// Saved is a bucket at one instant of this process. It has no meaning in another process.
+type Saved struct {
+	Level     int64
+	At        int64  // mono ns
+	Entry     uint64 // the number of the last entry of the history that the bucket has followed
+	Shortfall int64  // under that entry
+}
+
+// Save returns the state of a bucket that has followed these shares.
+func (s *Shares) Save(b *Bucket, now int64) Saved {
+	return Saved{Level: b.Left(now), At: now, Entry: lastDivision(s.history), Shortfall: s.Shortfall(b)}
+}
+
+// Continue returns a saved bucket as it would be if it had stayed in memory.
+func (s *Shares) Continue(saved Saved, whole *ratelimit.Limit, unit int64, seed uint64) Bucket {
 	// This limit is a placeholder without refill, and is large enough not to cut the level. replay
-	// replaces it at once with the part of entry 1, the first one of this process.
-	b := NewBucket(start, level, part{amount: whole.Capacity}.limit(whole))
-	s.replay(&b, start, 1, whole, unit, seed)
+	// replaces it at once with the part of the bucket's own entry.
+	b := NewBucket(saved.At, saved.Level, part{amount: whole.Capacity}.limit(whole))
+	b.shortfall, b.releasedIn = saved.Shortfall, saved.Entry
+	s.replay(&b, saved.At, saved.Entry, whole, unit, seed)
 	return b
+}
+
+// Resume returns a bucket that had a level when this process started, and was not used since.
+// Entry 1 is the first one of this process.
+func (s *Shares) Resume(start, level int64, whole *ratelimit.Limit, unit int64, seed uint64) Bucket {
+	return s.Continue(Saved{Level: level, At: start, Entry: 1}, whole, unit, seed)
 }
 
 // replay brings a bucket up to date. The bucket has followed the history up to the instant since,

@@ -190,7 +190,7 @@ func (rk *Rights) tick(now crdt.Instant, first bool) (wait commit.Wait, err erro
 		return commit.Wait{}, nil
 	}
 	if adopts {
-		_ = rk.buckets.Handover.LoadPartlyFilled(now) // without the state lock; the adoption repeats it after an error
+		_ = rk.buckets.Handover.FindPartlyFilled(now) // without the state lock; the adoption repeats it after an error
 	}
 	tx = rk.node.Begin(now)
 	rk.divideAfterMerge(tx, m.Ready)
@@ -207,7 +207,7 @@ func (rk *Rights) tick(now crdt.Instant, first bool) (wait commit.Wait, err erro
 	if _, failed := rk.writeJSON(now, rightsKey(rosterName), next); failed != nil {
 		return wait, errors.Join(err, failed)
 	}
-	_ = rk.buckets.Handover.LoadPartlyFilled(now) // as above
+	_ = rk.buckets.Handover.FindPartlyFilled(now) // as above
 	tx = rk.node.Begin(now)
 	defer tx.End()
 	later, failed := rk.advance(tx)

@@ -30,12 +30,17 @@ func releaseKey(node uint64, page int) string {
 // adoptAndRelease adopts the newest roster, and lists the buckets that were not full in the capacity which this node loses by it. After
 // an error, their tokens are lost.
 func (rk *Rights) adoptAndRelease(tx commit.Tx) error {
+	defer func() {
+		if rk.postponed == nil {
+			rk.buckets.Handover.ForgetPartlyFilled()
+		}
+	}()
 	if rk.postponed == nil {
 		return nil
 	}
 	var err error
 	if rk.rosters.Newer(rk.postponed) {
-		err = rk.buckets.Handover.LoadPartlyFilled(tx.Now)
+		err = rk.buckets.Handover.FindPartlyFilled(tx.Now)
 	}
 	if !rk.adoptRoster(tx) || !rk.rosters.Releases() || err != nil {
 		return err
