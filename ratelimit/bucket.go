@@ -137,6 +137,22 @@ func (b *Bucket) Reset(now int64, l *Limit) {
 	}
 }
 
+// ResetAsOf is Reset for a reset that was made at an earlier instant. The bucket has been full since
+// then, so the refill that it has forfeited can pay for what peers report late of that time.
+func (b *Bucket) ResetAsOf(now, madeAt int64, l *Limit) {
+	b.Reset(now, l)
+	if madeAt >= b.last {
+		return
+	}
+	if l.Period > 0 {
+		b.carry = uint64((int64(b.carry) + l.Period - (b.last-madeAt)%l.Period) % l.Period)
+	}
+	b.last, b.born = madeAt, madeAt
+	if b.others != nil {
+		b.base.at, b.old.at = madeAt, madeAt
+	}
+}
+
 func newOthers(m mark) *others { return &others{base: m, old: m} }
 
 // withOthers allocates the state about peers. No peer can use what the bucket has forfeited while the node was alone.

@@ -104,6 +104,8 @@ func Restore(now, wallMS int64, l *Limit, v *View, ck Checkpoint) Bucket {
 			used = ck.Used
 		}
 		b.fitWindow(used, l, v)
+	case ck.Known && l.Period > 0: // It may have been a sliding window; see windowchange.go.
+		b.fit(ck.usedWithin(time.Duration(b.carry)), l, v)
 	case ck.Known:
 		b.fit(ck.Used, l, v)
 	}

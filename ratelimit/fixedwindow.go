@@ -143,6 +143,16 @@ func (b *Bucket) checkpointTime(now, wallMS int64, l *Limit) int64 {
 	return (began + period/2) / period * period
 }
 
+// WindowBegan advances, and returns the instant from which taken tokens count against the present
+// fixed or sliding window.
+func (b *Bucket) WindowBegan(now int64, l *Limit, v *View) int64 {
+	b.Advance(now, l, v)
+	if l.Span > 0 {
+		return b.last - l.Span
+	}
+	return b.last - int64(b.carry)
+}
+
 // TimeToReset is TimeToFull, but for a fixed window at least the time until its end.
 func (b *Bucket) TimeToReset(now int64, l *Limit, v *View) time.Duration {
 	b.Advance(now, l, v)

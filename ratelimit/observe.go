@@ -23,7 +23,7 @@ const maxDelta = 1 << 62
 // full, because the first one has used the prediction and the forfeited refill.
 func (b *Bucket) Observe(now int64, l *Limit, v *View, peer int, delta int64) {
 	if l.Span > 0 {
-		b.observeWindow(now, l, v, peer, delta)
+		b.observeWindow(now, l, v, delta)
 		return
 	}
 	b.advanceWithPeers(now, l, v)

@@ -1,6 +1,7 @@
 package ratelimit
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -18,10 +19,10 @@ import (
 // Take a limit of 3 in 60 s, and calls at 0, 10 and 50 s. The log is then (0, 1), (10, 1), (50, 1),
 // and the level is 0. A call at 55 s must wait until 60 s, when the first entry leaves the log.
 //
-// A peer's consumption enters the log when its row arrives. If two nodes both admit a call at 60 s,
-// each learns of a fourth token. That token is debt. It enters the log at 70 s, in the place of the
-// entry that leaves then, and so counts against the following window. If it were forgotten instead,
-// every burst on three nodes could gain two more windows.
+// A peer's consumption enters the log when its row arrives; ChargeSpread is for late rows. If two
+// nodes both admit a call at 60 s, each learns of a fourth token. That token is debt. It enters the
+// log at 70 s, in the place of the entry that leaves then, and so counts against the following
+// window. If it were forgotten instead, every burst on three nodes could gain two more windows.
 
 // windowEntries is about the number of entries in a log. A limit of up to that many tokens keeps each
 // call, and is exact. Under a larger limit, a call joins the newest entry if that entry began less
@@ -176,9 +177,13 @@ func (b *Bucket) refundWindow(n, takenAt int64, l *Limit) {
 }
 
 // RefundTakenAt is Refund for tokens that were taken at a known instant, such as the unused part of
-// a reservation. Only a sliding window needs that instant.
+// a reservation. A token bucket ignores that instant, and a fixed window takes nothing back that an
+// earlier window has given.
 func (b *Bucket) RefundTakenAt(now int64, l *Limit, v *View, n, takenAt int64) {
 	b.advanceWithPeers(now, l, v)
+	if l.Period > 0 && takenAt < b.WindowBegan(now, l, v) {
+		return
+	}
 	returned := b.returned(uint64(max(n, 0)), l)
 	if l.Span > 0 {
 		b.refundWindow(int64(returned), takenAt, l)
@@ -187,21 +192,59 @@ func (b *Bucket) RefundTakenAt(now int64, l *Limit, v *View, n, takenAt int64) {
 	b.add(returned, l)
 }
 
-// observeWindow is Observe for a sliding window, which predicts nothing for its peers. After a
-// silence of ten windows, a row has the consumption of all ten, so only a tenth of it counts.
-func (b *Bucket) observeWindow(now int64, l *Limit, v *View, peer int, delta int64) {
+// observeWindow is Observe for a sliding window, which predicts nothing for its peers.
+func (b *Bucket) observeWindow(now int64, l *Limit, v *View, delta int64) {
 	if delta < 0 {
 		b.Refund(now, l, v, -max(delta, -maxDelta))
 		return
 	}
-	heard := v.heard(peer)
-	if heard == never {
-		heard = min(b.born, now)
-	}
-	if gap := now - heard; gap > max(l.Span, int64(connectedSilence)) {
-		delta = mulDiv(delta, l.Span, gap)
-	}
 	b.Charge(now, l, v, delta)
+}
+
+// ChargeSpread is Charge for a sliding window, and for n µtok that were taken evenly between two
+// past instants. What was taken more than a window ago has returned already, and does not count.
+//
+// Suppose that a window lasts 60 s, and a node learns at 100 s of 50 tokens since 0 s. It counts
+// the 30 tokens since 40 s, and half a token returns in each second. If it dated the 30 at 100 s, a
+// caller that goes on at the same rate would seem to have taken 60 tokens at 160 s.
+func (b *Bucket) ChargeSpread(now int64, l *Limit, v *View, n, from, until int64) {
+	b.Advance(now, l, v)
+	until = min(until, b.last)
+	began := b.last - l.Span
+	if n <= 0 || until <= began {
+		return
+	}
+	if from < began {
+		n = mulDiv(n, until-began, until-from)
+		from = began
+	}
+	fits := min(n, max(b.level, 0))
+	if fits > 0 {
+		b.needLog().spread(fits, min(from, until), until, l)
+		b.level -= fits
+	}
+	b.Charge(now, l, v, n-fits)
+}
+
+// spread adds n µtok that were taken evenly between two instants, in pieces of at most 1/32 of a
+// window. Each piece has the time of its end. The entries need not be the newest ones, so spread
+// writes the log anew, and joins close entries as if they had been added in order.
+func (w *windowLog) spread(n, from, until int64, l *Limit) {
+	var space [MaxWindowEntries + windowEntries + 1]windowEntry
+	all := append(space[:0], w.entries...)
+	pieces := min((until-from)/max(l.Span/windowEntries, 1), windowEntries) + 1
+	for i := range pieces {
+		amount := mulDiv(n, i+1, pieces) - mulDiv(n, i, pieces)
+		if amount > 0 {
+			all = append(all, windowEntry{from + mulDiv(until-from, i+1, pieces), amount})
+		}
+	}
+	slices.SortFunc(all, func(a, b windowEntry) int { return cmp.Compare(a.at, b.at) })
+	*w = windowLog{entries: w.entries[:0]}
+	for _, e := range all {
+		w.add(e.at, e.amount, true, l)
+	}
+	w.newestBegan = w.entries[len(w.entries)-1].at - l.Span // its beginning is unknown, so no call joins it
 }
 
 // timeToInWindow returns the time until the level has risen by need µtok.
@@ -242,8 +285,8 @@ func (b *Bucket) usedOfWindow() uint64 {
 	return 0
 }
 
-// fitWindow is fit for a sliding window. A bucket that was another algorithm does not know when its
-// tokens were taken, so they count as taken at its present time.
+// fitWindow is fit for a sliding window. A bucket without a log does not know when its tokens were
+// taken, so they count as taken at its present time.
 func (b *Bucket) fitWindow(used uint64, l *Limit, v *View) {
 	debt := b.debt()
 	missing := int64(min(used, maxForfeited)) - debt
@@ -252,6 +295,17 @@ func (b *Bucket) fitWindow(used uint64, l *Limit, v *View) {
 	}
 	b.setAbove(0)
 	b.settleWindow(b.last, min(debt, l.floor(v)), false, l)
+}
+
+// AdoptWindow gives a sliding window the log and the debt of another one with the same limit, if
+// that one has used more. Both count the same calls. The caller must not use the other one again.
+func (b *Bucket) AdoptWindow(now int64, l *Limit, v *View, other *Bucket) {
+	b.Advance(now, l, v)
+	other.Advance(now, l, v)
+	if other.usedOfWindow() > b.usedOfWindow() {
+		b.withOthers()
+		b.window, b.level = other.window, other.level
+	}
 }
 
 // AppendWindow appends the log of a sliding window for Checkpoint.Window. Call it after Checkpoint.

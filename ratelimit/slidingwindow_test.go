@@ -160,13 +160,29 @@ func TestDebtCountsAgainstTheFollowingWindow(t *testing.T) {
 	}
 }
 
-func TestOnlyOneWindowOfAPeersLongSilenceCounts(t *testing.T) {
-	l := slidingWindow(t, 100, 60)
-	v := newView(1, 1)
-	b := NewBucket(1, &l, v)
-	b.Observe(1+10*l.Span, &l, v, 0, 500*Token)
-	if level := b.Level(1+10*l.Span, &l, v); level != 50*Token {
-		t.Errorf("the level is %d µtok, want 50 tokens", level)
+func TestLateConsumptionReturnsAWindowAfterItWasTaken(t *testing.T) {
+	l := slidingWindow(t, 100, 64)
+	for _, c := range []struct {
+		name                string
+		tokens, from, until int64
+		want                []int64 // the levels at 0, 32 and 64 s, beside a call of 10 at -16 s
+	}{
+		{"ten windows", 500, -640, 0, []int64{40, 64, 100}},
+		{"a stretch that has ended", 40, -48, -32, []int64{50, 90, 100}},
+		{"before the window", 500, -640, -64, []int64{90, 90, 100}},
+		{"one instant", 40, -8, -8, []int64{50, 50, 100}},
+		{"more than fits", 120, -8, 0, []int64{-30, -30, 70}},
+	} {
+		const now = 1000
+		b := NewBucket(0, &l, nil)
+		b.Admit((now-16)*secondNanos, &l, nil, 10*Token)
+		b.ChargeSpread(now*secondNanos, &l, nil, c.tokens*Token, (now+c.from)*secondNanos, (now+c.until)*secondNanos)
+		for i, want := range c.want {
+			// An entry may hold its tokens for 1/32 of the window longer.
+			if got := b.Level((now+32*int64(i))*secondNanos, &l, nil) / Token; got > want || got < want-2 {
+				t.Errorf("%s: the level after %d s is %d, want %d", c.name, 32*i, got, want)
+			}
+		}
 	}
 }
 

@@ -97,7 +97,7 @@ var accidents = []Mutant{
 	{
 		Name:   "futurereset",
 		Why:    "a reset that is dated in the future forgives all rows",
-		Edits:  []Edit{{"internal/core/bucket.(*cell).forgives", " || reset.WallMS() > now.Wall+crdt.MaxSkew.Milliseconds()", ""}},
+		Edits:  []Edit{{"internal/core/bucket.(*binder).forgives", " || reset.WallMS() > now.Wall+crdt.MaxSkew.Milliseconds()", ""}},
 		Breaks: []string{Failed},
 		Test:   "internal/core/bucket.TestAResetInTheFutureForgivesNothing", Seeds: 1,
 	},

@@ -63,6 +63,7 @@ func (bn *binder) bindLocked(c *cell, now crdt.Instant) {
 func (bn *binder) reassignLocked(c *cell, now crdt.Instant) {
 	c.unbind()
 	bn.rebindLocked(c, now, now.Mono)
+	bn.fillAfterWaiver(c, now)
 }
 
 // unbind makes a cell look its policy up again, although the generation of the policies stays.
@@ -104,17 +105,13 @@ func (bn *binder) rebindLocked(c *cell, now crdt.Instant, since int64) {
 	case old != nil && old.Limit != c.policy.Limit:
 		// As of the time at which the policy arrived, so that it does not matter when the bucket
 		// is used.
-		c.bucket.Resize(min(now.Mono, since), &old.Limit, c.limit(), bn.view.Load())
+		c.bucket.ResizeAsOf(min(now.Mono, since), now.Mono, now.Wall, &old.Limit, c.limit(), bn.view.Load())
 		// The policy may have changed while this node was down. The peers have then admitted calls
 		// at the higher rate, and their rows are about to be charged here. So the bucket gets the
 		// refill that it has missed: 540 tokens if the node was down for 60 s, and the rate rose
 		// from 1 to 10. The time of the change is unknown, so the whole absence counts.
 		if bn.absence.IsCatchingUp(since) {
 			c.bucket.Refund(min(now.Mono, since), c.limit(), bn.view.Load(), bn.absence.missedRefill(&old.Limit, c.limit()))
-		}
-		// Period is the length of a fixed window. Align puts its boundaries on the wall clock.
-		if old.Limit.Period != c.limit().Period {
-			c.bucket.Align(now.Mono, now.Wall, c.limit())
 		}
 	}
 }

@@ -164,6 +164,9 @@ func (c *cell) limit() *ratelimit.Limit { return &c.policy.Limit }
 // slides reports whether the cell is bound to a sliding window.
 func (c *cell) slides() bool { return c.policy.Limit.Span > 0 }
 
+// isWindow reports whether the cell is bound to a fixed or a sliding window.
+func (c *cell) isWindow() bool { return c.policy.Limit.Period > 0 || c.slides() }
+
 func (c *cell) needMore() *more {
 	if c.more == nil {
 		c.more = new(more)

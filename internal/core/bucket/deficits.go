@@ -6,6 +6,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/escrow"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // A bucket refills while a hold is open, so that a long call does not delay the next one. Tokens
@@ -30,8 +31,8 @@ import (
 // hold that the node opens or sees returning, and has only the node's own calls. Without the entry
 // for the smallest deficit, too much returns, but never more than fills the bucket.
 //
-// A sliding window needs no such history, because its log of calls says whether the tokens of a
-// hold have returned. It uses the type deficits only for the overflow.
+// A window needs no such history, because the time of a hold says whether its tokens still count;
+// see ratelimit.Bucket.RefundTakenAt. A window uses the type deficits only for the overflow.
 
 // deficits is the history that finds the smallest deficit of a bucket since any instant. It
 // survives an eviction, but not a restart; see runstate.go.
@@ -116,7 +117,7 @@ func (c *cell) refills() bool {
 
 // keepDeficits starts the history of a bucket that holds take from. Other buckets need none.
 func (c *cell) keepDeficits() {
-	if c.extra().deficits == nil && c.refills() && !c.slides() {
+	if c.extra().deficits == nil && c.refills() && !c.isWindow() {
 		c.needExtra().deficits = new(deficits)
 	}
 }
@@ -124,7 +125,7 @@ func (c *cell) keepDeficits() {
 // noteDeficitLocked notes the deficit that a bucket with a level of its own had before a call. The
 // call has already taken its n: a level of 60 of 100 after a call of 30 gives the deficit 10.
 func (t *Table) noteDeficitLocked(c *cell, now crdt.Instant, n int64) {
-	if d := c.extra().deficits; d != nil && !c.policy.CountsOnly {
+	if d := c.extra().deficits; d != nil && !c.policy.CountsOnly && !c.isWindow() {
 		d.note(now.Mono, c.limit().Capacity-c.bucket.Level(now.Mono, c.limit(), t.View())-n)
 	}
 }
@@ -139,7 +140,7 @@ func (c *cell) noteRightsDeficit(s *escrow.Account, now crdt.Instant, n int64) {
 // returnable returns how much of n a hold that was opened at an instant may add to the level of a
 // bucket.
 func (c *cell) returnable(now crdt.Instant, since, n int64) int64 {
-	if !c.refills() || c.slides() {
+	if !c.refills() || c.isWindow() {
 		return n
 	}
 	c.keepDeficits()
@@ -157,19 +158,31 @@ type Opening struct {
 }
 
 // takenAt returns the instant of the opening in mono ns, also if that was before this process
-// began. Both wall times are rounded down, so the result is up to 2 ms early.
-func (o Opening) takenAt(now crdt.Instant) int64 {
-	return now.Mono - (max(now.Wall-o.WallMS, 0)+1)*int64(time.Millisecond)
+// began. Both wall times are rounded down, so they give that instant only within a millisecond.
+//
+// A sliding window looks for the first entry from that instant on, so it gets the earliest possible
+// one. A fixed window must tell on which side of its beginning the hold lies. It gets Since if that
+// is a possible instant, because Since is exact on the node that has opened the hold.
+func (o Opening) takenAt(now crdt.Instant, l *ratelimit.Limit) int64 {
+	byWall := monoOf(now, o.WallMS)
+	earliest, latest := byWall-int64(time.Millisecond), byWall+int64(time.Millisecond)
+	switch {
+	case l.Period == 0:
+		return earliest
+	case earliest < o.Since && o.Since < latest:
+		return o.Since
+	}
+	return byWall
 }
 
 // BookHold is Book for the change of a hold. The rows get the whole difference, whatever the level
 // gets.
 func (t *Table) BookHold(now crdt.Instant, key string, diff int64, opened Opening) error {
-	return t.book(now, key, diff, opened.takenAt(now), func(c *cell) int64 {
+	return t.book(now, key, diff, func(c *cell) (gain, takenAt int64) {
 		if c.policy.CountsOnly {
-			return 0 // the rights to a strict limit return with SpendHoldRights
+			return 0, unknownInstant // the rights to a strict limit return with SpendHoldRights
 		}
-		return c.returnable(now, opened.Since, -diff)
+		return c.returnable(now, opened.Since, -diff), opened.takenAt(now, c.limit())
 	})
 }
 
@@ -210,25 +223,44 @@ func (t *Table) SpendHoldRights(now crdt.Instant, key string, diff, since int64)
 
 // ObserveHoldReturn corrects the level for a hold of which a peer has returned n. The row of the
 // peer adds all of n to the level, before or after this call. So this call takes away what the
-// refill has already replaced.
-func (t *Table) ObserveHoldReturn(now crdt.Instant, key string, n int64, opened Opening) error {
+// refill has already replaced. returnedMS is when the peer has stored the return, in unix ms.
+func (t *Table) ObserveHoldReturn(now crdt.Instant, key string, n int64, opened Opening, returnedMS int64) error {
 	return t.editor.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
 		t.editor.bindIfDueLocked(sh, c, now)
 		if c.policy.CountsOnly {
 			return false
 		}
-		if c.slides() {
-			// The refund in the peer's row names no instant, so it erases the newest entries of the
-			// window's log. Charge puts that amount back. RefundTakenAt then erases the entry of
-			// the hold, unless it has left the window.
-			c.bucket.Charge(now.Mono, c.limit(), t.View(), c.withoutOverflow(now, n))
-			c.bucket.RefundTakenAt(now.Mono, c.limit(), t.View(), n, opened.takenAt(now))
-			return false
+		if c.isWindow() {
+			t.correctWindowLocked(c, now, n, opened, returnedMS)
+			return true
 		}
 		replaced := n - c.returnable(now, opened.Since, n)
 		c.bucket.Charge(now.Mono, c.limit(), t.View(), c.withoutOverflow(now, replaced))
 		return false
 	})
+}
+
+// correctWindowLocked is ObserveHoldReturn for a window. The refund in the peer's row names no
+// instant, so it counts for the newest tokens. Charge puts that amount back. RefundTakenAt then
+// returns it as of the hold's opening, unless the window has moved past that instant.
+//
+// After a partition, this node learns at once of all holds of that time. Their refunds have not
+// raised the present window, and charging them would empty it. That is so if a hold arrives together
+// with its return, because the row then has only the used amount. It is also so if the return is
+// older than the window.
+func (t *Table) correctWindowLocked(c *cell, now crdt.Instant, n int64, opened Opening, returnedMS int64) {
+	l, view := c.limit(), t.View()
+	began := c.bucket.WindowBegan(now.Mono, l, view)
+	arrivesWithItsReturn := opened.Since >= now.Mono
+	if arrivesWithItsReturn || monoOf(now, returnedMS) < began {
+		return
+	}
+	takenAt := opened.takenAt(now, l)
+	if l.Period > 0 && takenAt >= began {
+		return // A fixed window does not order its tokens, so the row has done all.
+	}
+	c.bucket.Charge(now.Mono, l, view, c.withoutOverflow(now, n))
+	c.bucket.RefundTakenAt(now.Mono, l, view, n, takenAt)
 }
 
 // withoutOverflow returns n, less what recent refunds of peers could not add to the level. It uses
@@ -244,7 +276,7 @@ func (c *cell) withoutOverflow(now crdt.Instant, n int64) int64 {
 
 // noteOverflowLocked notes how much of a peer's refund will not fit into a bucket.
 func (t *Table) noteOverflowLocked(c *cell, now crdt.Instant, refund int64) {
-	if refund > 0 && c.slides() && c.extra().deficits == nil {
+	if refund > 0 && c.isWindow() && c.extra().deficits == nil {
 		c.needExtra().deficits = new(deficits)
 	}
 	d := c.extra().deficits

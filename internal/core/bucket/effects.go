@@ -149,7 +149,7 @@ func (t *Table) giveBackLocked(sh *shard, c *cell, now crdt.Instant, n int64) (g
 	return given
 }
 
-// unknownInstant makes a sliding window return its newest tokens.
+// unknownInstant makes a window return its newest tokens.
 const unknownInstant = math.MaxInt64
 
 // returnLocked books n µtok as given back by this node, and adds gain to the level. takenAt is
@@ -209,11 +209,11 @@ func (t *Table) apply(now crdt.Instant, effects []ratelimit.Effect, sign int64) 
 // negative diff may exceed the known consumption: other rows may be in transit, and one change
 // subtracts exactly what another has added.
 func (t *Table) Book(now crdt.Instant, key string, diff int64) error {
-	return t.book(now, key, diff, unknownInstant, func(*cell) int64 { return -diff })
+	return t.book(now, key, diff, func(*cell) (gain, takenAt int64) { return -diff, unknownInstant })
 }
 
-// book is Book. gain returns how much of a negative diff the level gets.
-func (t *Table) book(now crdt.Instant, key string, diff, takenAt int64, gain func(*cell) int64) error {
+// book is Book. returns says how much of a negative diff the level gets, and when that was taken.
+func (t *Table) book(now crdt.Instant, key string, diff int64, returns func(*cell) (gain, takenAt int64)) error {
 	if t.Epochs.Deleted(key) {
 		return nil // its agent was deleted with all consumption
 	}
@@ -225,7 +225,8 @@ func (t *Table) book(now crdt.Instant, key string, diff, takenAt int64, gain fun
 			}
 			t.bookLocked(sh, c, now, uint64(diff))
 		} else {
-			t.returnLocked(sh, c, now, uint64(-diff), gain(c), takenAt)
+			gain, takenAt := returns(c)
+			t.returnLocked(sh, c, now, uint64(-diff), gain, takenAt)
 		}
 		c.used = tickOf(now.Mono)
 		return true

@@ -52,7 +52,8 @@ func (ed *editor) shareRefundLocked(sh *shard, c *cell, now crdt.Instant, n, tak
 // catchUpLocked charges a loaded inline bucket with what its siblings have counted meanwhile.
 //
 // It converts the level of each sibling to the limit of c, and lowers c to the least of these
-// levels. It does not add them up, because each sibling already counts the consumption of all.
+// levels. It does not add them up, because each sibling already counts the consumption of all. A
+// sliding window also takes over the log of such a sibling, so that the tokens return at their time.
 // reset is the version of the last reset that has filled a bucket. A sibling with an earlier
 // version still shows consumption that the reset has forgiven, and does not count.
 func (ed *editor) catchUpLocked(sh *shard, c *cell, now crdt.Instant) error {
@@ -64,8 +65,18 @@ func (ed *editor) catchUpLocked(sh *shard, c *cell, now crdt.Instant) error {
 			c.bucket.Charge(now.Mono, l, view, over)
 		}
 	}
+	adoptLog := func(ck ratelimit.Checkpoint) {
+		b := ratelimit.Restore(now.Mono, now.Wall, l, view, ck)
+		c.bucket.AdoptWindow(now.Mono, l, view, &b)
+	}
 	ed.eachSiblingLocked(sh, c, now, func(other *cell) {
-		if other.extra().reset >= reset {
+		switch {
+		case other.extra().reset < reset:
+		case c.slides() && other.slides():
+			ck := other.bucket.Checkpoint(now.Mono, now.Wall, other.limit(), view, nil)
+			ck.Window = other.bucket.AppendWindow(nil)
+			adoptLog(ck)
+		default:
 			lower(relimited(other.bucket.Level(now.Mono, other.limit(), view), other.limit(), l))
 		}
 	})
@@ -85,7 +96,12 @@ func (ed *editor) catchUpLocked(sh *shard, c *cell, now crdt.Instant) error {
 			return true
 		}
 		ck := checkpointOf(&rec.Check)
-		if old, err := ratelimit.ParseInline(key[len(base):]); err == nil && l.CountsWith(&old) {
+		old, err := ratelimit.ParseInline(key[len(base):])
+		switch {
+		case err != nil || !l.CountsWith(&old):
+		case c.slides() && old.Span > 0:
+			adoptLog(ck)
+		default:
 			ck.Level = relimited(ck.Level, &old, l)
 			b := ratelimit.Restore(now.Mono, now.Wall, l, view, ck)
 			lower(b.Level(now.Mono, l, view))

@@ -89,7 +89,7 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 		}
 		var taken int64
 		if news = delta.Changed; news {
-			taken = t.applyRowLocked(sh, c, tx.Now, from, delta)
+			taken = t.applyRowLocked(sh, c, tx.Now, from, delta, t.binder.timeOf(tx.Now, from, &before, &joined))
 			if from.Peer >= 0 && !c.plausible(from, &before, &joined, delta) {
 				t.Cells.stats.implausible.Add(1)
 			}
@@ -113,7 +113,7 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 // applyRowLocked adds the difference that a row made to the totals and to the bucket. If the row
 // belongs to an inline limit, it counts in all inline buckets of the agent. The result is what the
 // row takes from the level.
-func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Source, d crdt.Delta) int64 {
+func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Source, d crdt.Delta, when rowTime) int64 {
 	if c.kind == crdt.KindBucket {
 		t.editor.bindIfDueLocked(sh, c, now)
 		if c.policy.Strict && c.strict() != nil {
@@ -130,7 +130,7 @@ func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Sourc
 	}
 	diff := signed(d)
 	// A row from before the bucket's last reset counts in the total, but not in the level.
-	if c.forgives(now, from.Run) {
+	if t.binder.forgives(c, now, when) {
 		diff = 0
 	}
 	if c.policy.Strict {
@@ -143,17 +143,19 @@ func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Sourc
 		return 0
 	}
 	t.noteOverflowLocked(c, now, -diff)
-	t.foldLocked(c, now.Mono, from.Peer, diff)
+	t.foldLocked(c, now.Mono, from.Peer, diff, when)
 	if c.policy.Inline {
-		t.editor.eachSiblingLocked(sh, c, now, func(other *cell) { t.foldLocked(other, now.Mono, from.Peer, diff) })
+		t.editor.eachSiblingLocked(sh, c, now, func(other *cell) { t.foldLocked(other, now.Mono, from.Peer, diff, when) })
 	}
 	return diff
 }
 
 // foldLocked applies consumption that arrived with a row to the level of a bucket.
-func (t *Table) foldLocked(c *cell, mono int64, peer int, diff int64) {
+func (t *Table) foldLocked(c *cell, mono int64, peer int, diff int64, when rowTime) {
 	view := t.View()
 	switch {
+	case c.slides() && when.isLate && diff > 0:
+		c.bucket.ChargeSpread(mono, c.limit(), view, diff, when.from, when.until)
 	case peer >= 0:
 		c.bucket.Observe(mono, t.binder.absence.limitOfRows(c, mono), view, peer, diff)
 		if a := c.adaptive(); a != nil {

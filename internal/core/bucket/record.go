@@ -57,15 +57,21 @@ func (bn *binder) readRecord(c *cell, rec *storage.Cell, now crdt.Instant) {
 		return
 	}
 	bn.bindPolicy(c, now)
-	if rec.Check.Reset != 0 {
-		c.needExtra().reset = rec.Check.Reset
+	bn.readCheckpoint(c, &rec.Check, now)
+	bn.fillAfterWaiver(c, now)
+}
+
+// readCheckpoint gives a cell with a policy its level or its rights.
+func (bn *binder) readCheckpoint(c *cell, k *storage.Checkpoint, now crdt.Instant) {
+	if k.Reset != 0 {
+		c.needExtra().reset = k.Reset
 	}
-	if bn.readRunState(c, &rec.Check, now) || bn.readStrict(c, &rec.Check, now) {
+	if bn.readRunState(c, k, now) || bn.readStrict(c, k, now) {
 		return
 	}
 	// Restore adds the refill since the checkpoint. If the limit has become strict meanwhile,
 	// bindRights gives this node at most its part of that level as rights.
-	c.bucket = ratelimit.Restore(now.Mono, now.Wall, c.limit(), bn.view.Load(), checkpointOf(&rec.Check))
+	c.bucket = ratelimit.Restore(now.Mono, now.Wall, c.limit(), bn.view.Load(), checkpointOf(k))
 	c.present = true
 	bn.bindRights(c, now)
 }

@@ -58,16 +58,24 @@ func (t *Table) fillShared(now crdt.Instant, tenant, agent string) error {
 	return nil
 }
 
-// forgives reports whether the newest row of a run was written before the last reset of the
-// bucket. Such a row counts in the totals, but is not taken from the level. forgives ignores a
-// reset that is dated in the future, which would otherwise forgive all rows until then.
-func (c *cell) forgives(now crdt.Instant, o crdt.Origin) bool {
+// forgives reports whether a row has consumption from before the last reset of the bucket. Such a
+// row counts in the totals, but is not taken from the level. forgives ignores a reset that is dated
+// in the future, which would otherwise forgive all rows until then.
+//
+// A late row may have consumption from both sides of the reset, and does not say how much. Suppose
+// that an agent takes 500 tokens at A while enforcement is off and B is down, and 1 token
+// afterwards. B forgives all 501. It may then admit one bucket too many, but it denies nobody for
+// calls that an operator has allowed.
+func (bn *binder) forgives(c *cell, now crdt.Instant, when rowTime) bool {
 	reset := c.extra().reset
+	if when.isLate { // The row may be from a waiver that has ended too long ago to fill the bucket.
+		reset = max(reset, bn.lastWaiverOf(c).Reset)
+	}
 	if reset == 0 || reset.WallMS() > now.Wall+crdt.MaxSkew.Milliseconds() {
 		return false
 	}
-	s := c.slotOf(o)
-	return s != nil && s.row.TS < reset.WallMS()
+	beganBefore := when.isLate && when.from < monoOf(now, reset.WallMS())
+	return beganBefore || when.flushedMS < reset.WallMS()
 }
 
 // sumNames names the sums of a budget's periods, given the time of its last reset. The name of a
@@ -121,7 +129,7 @@ func (c *cell) followReset(now crdt.Instant, version crdt.HLC) bool {
 		return false
 	}
 	if !c.policy.CountsOnly {
-		c.bucket.Reset(now.Mono, c.limit())
+		c.bucket.ResetAsOf(now.Mono, monoOf(now, version.WallMS()), c.limit())
 	} else if c.policy.Strict {
 		c.setWholeLeft(now.Mono, c.limit().Capacity)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -39,30 +40,55 @@ func (t *Table) waiverEnded(tx commit.Tx) {
 	t.SetPolicies(tx, set)
 }
 
-// fillAfterWaiver fills the bucket of a rate limit once after a waiver that has covered it.
+// fillAfterWaiver fills the bucket of a rate limit once after a waiver that has covered it. It
+// follows each binding of a cell, and each reading of a record.
+//
+// To do that only once, a cell keeps the version of the reset, which costs memory. So the fill ends
+// when the refill has done the same. That is never certain for strict rights: their debt has no
+// bound, and they do not refill while their node is down.
 func (bn *binder) fillAfterWaiver(c *cell, now crdt.Instant) {
 	lastEnd := bn.waivers.LastEnd()
-	if lastEnd == 0 || c.kind != crdt.KindBucket {
+	if lastEnd == 0 || !c.policy.Strict && bn.hasRefilledSince(c, now, lastEnd) {
 		return
+	}
+	ending := bn.lastWaiverOf(c)
+	if ending.Reset <= c.extra().reset {
+		return
+	}
+	s := c.strict()
+	hasStrictDebt := c.policy.Strict && s != nil && s.Left(now.Mono) < 0
+	switch {
+	case hasStrictDebt || !bn.hasRefilledSince(c, now, ending.NoticedMS):
+		c.followReset(now, ending.Reset)
+	case c.policy.Strict: // A later debt is not from the waiver.
+		c.needExtra().reset = ending.Reset
+	}
+}
+
+// hasRefilledSince reports whether the refill since a time has repaid the largest debt, called the
+// floor, and has filled the bucket. With a capacity of 10 and a floor of 25, that takes 3.5 times as
+// long as one fill.
+func (bn *binder) hasRefilledSince(c *cell, now crdt.Instant, sinceMS int64) bool {
+	limit := c.limit()
+	// The 2 stands for the fill itself, and for the remainder that the division drops.
+	fills := 2 + limit.FloorAmong(bn.view.Load().Members)/max(limit.Capacity, 1)
+	return (now.Wall-sinceMS)/fills > limit.TimeToFill().Milliseconds()
+}
+
+// lastWaiverOf returns the end of the last waiver that has covered the rate limit of a bucket.
+func (bn *binder) lastWaiverOf(c *cell) control.Ending {
+	if bn.waivers.LastEnd() == 0 || c.kind != crdt.KindBucket {
+		return control.Ending{}
 	}
 	rule := c.rule()
 	if rule == nil || rule.Budget != nil || rule.Unit == ratelimit.Concurrency {
-		return
+		return control.Ending{}
 	}
-	// Nothing is left to do once the refill alone has repaid the largest debt, called the floor,
-	// and has filled the bucket. With a capacity of 10 and a floor of 25, that takes 3.5 times as
-	// long as one fill. The 2 stands for the fill itself, and for the remainder that the division
-	// drops.
-	limit := c.limit()
-	fills := 2 + limit.FloorAmong(bn.view.Load().Members)/max(limit.Capacity, 1)
-	if (now.Wall-lastEnd)/fills > limit.TimeToFill().Milliseconds() {
-		return
+	k, err := crdt.ParseBucketKey(c.key())
+	if err != nil {
+		return control.Ending{}
 	}
-	// The end of a waiver acts as a reset, whose version all nodes derive from the waiver.
-	// followReset applies each version once. The version is 0 if no ended waiver covers the limit.
-	if k, err := crdt.ParseBucketKey(c.key()); err == nil {
-		c.followReset(now, bn.waivers.ResetOf(k.Tenant, rule))
-	}
+	return bn.waivers.EndingOf(k.Tenant, rule)
 }
 
 // rule returns the limit whose level a bucket has, or nil if the bucket only counts for its agent.

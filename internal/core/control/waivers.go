@@ -47,7 +47,8 @@ type Waiver struct {
 	Since  int64    `json:"since"`        // unix ms
 	Until  int64    `json:"until"`        // unix ms
 
-	hasEnded bool // on this node
+	hasEnded  bool  // on this node
+	noticedMS int64 // see Ending
 }
 
 // covers reports whether the waiver applies to a limit of its policy. No waiver covers a closed
@@ -78,7 +79,7 @@ type Waivers struct {
 type waiverTable struct {
 	byKey   map[waiverKey]Waiver
 	nextEnd int64 // unix ms, of the running waivers; 0 = none runs
-	lastEnd int64 // unix ms, of the ended ones
+	lastEnd int64 // unix ms, the greatest noticedMS
 }
 
 type waiverKey struct{ tenant, policy string }
@@ -116,10 +117,16 @@ func (t *Waivers) publish(tx commit.Tx, byKey map[waiverKey]Waiver) {
 			next.nextEnd = min(cmp.Or(next.nextEnd, w.Until), w.Until)
 			continue
 		}
-		anyEnds = anyEnds || !w.hasEnded
-		w.hasEnded = true
-		byKey[key] = w
-		next.lastEnd = max(next.lastEnd, w.Until)
+		if !w.hasEnded {
+			anyEnds = true
+			w.hasEnded = true
+			w.noticedMS = w.Until
+			if t.regs.Loaded() {
+				w.noticedMS = tx.Now.Wall
+			}
+			byKey[key] = w
+		}
+		next.lastEnd = max(next.lastEnd, w.noticedMS)
 	}
 	t.table.Store(next)
 	if anyEnds {
@@ -153,21 +160,31 @@ func (t *Waivers) Covers(tenant string, r *ratelimit.Rule) bool {
 	return false
 }
 
-// LastEnd returns when the latest of all ended waivers ended, in unix ms. It is 0 if none has.
+// LastEnd returns the greatest Ending.NoticedMS of all limits. It is 0 if no waiver has ended.
 func (t *Waivers) LastEnd() int64 { return t.table.Load().lastEnd }
 
-// ResetOf returns the version of the reset that the end of a waiver gives to a limit, or 0.
-// A bucket is filled once for each version. The version is a time, and follows from the waiver
-// alone, so all nodes compute the same one. It lies waiverLag after the end, when no running node
-// allows calls under the waiver any more.
-func (t *Waivers) ResetOf(tenant string, r *ratelimit.Rule) (version crdt.HLC) {
+// Ending is the end of a waiver. The zero value stands for none.
+type Ending struct {
+	// Reset is the version of the reset that the end gives to a limit. A bucket is filled once for
+	// each version. The version is a time, and follows from the waiver alone, so all nodes compute
+	// the same one. It lies waiverLag after the end, when no running node allows calls under the
+	// waiver any more.
+	Reset crdt.HLC
+	// NoticedMS is when this node has learnt of the end, in unix ms. Until then, rows from the time
+	// of the waiver could put its buckets into debt.
+	NoticedMS int64
+}
+
+// EndingOf returns the end of the last waiver that has covered a limit.
+func (t *Waivers) EndingOf(tenant string, r *ratelimit.Rule) (last Ending) {
 	byKey := t.table.Load().byKey
 	for _, policy := range [...]string{AllPolicies, r.Policy} {
 		if w, found := byKey[waiverKey{tenant, policy}]; found && w.hasEnded && w.covers(r) {
-			version = max(version, crdt.NewHLC(w.Until+waiverLag.Milliseconds(), 0))
+			last.Reset = max(last.Reset, crdt.NewHLC(w.Until+waiverLag.Milliseconds(), 0))
+			last.NoticedMS = max(last.NoticedMS, w.noticedMS)
 		}
 	}
-	return version
+	return last
 }
 
 // Running returns the waivers of a tenant that have not ended, in the order of their policies.

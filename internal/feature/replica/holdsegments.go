@@ -59,7 +59,8 @@ func (b *Holds) segmentChanged(tx commit.Tx, key crdt.RegisterKey, reg crdt.Regi
 			b.regs.NoteUnreadable()
 		}
 		for _, r := range b.table.TakeReturns() {
-			b.failIf(b.buckets.ObserveHoldReturn(tx.Now, r.Bucket, r.Amount, bucket.Opening{Since: r.Since, WallMS: r.OpenedMS}))
+			opened := bucket.Opening{Since: r.Since, WallMS: r.OpenedMS}
+			b.failIf(b.buckets.ObserveHoldReturn(tx.Now, r.Bucket, r.Amount, opened, reg.Version.WallMS()))
 		}
 		return
 	}
