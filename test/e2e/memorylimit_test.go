@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,15 +17,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/test/cluster"
 	"github.com/openclaw/clawd/test/process"
 )
 
-// Control groups cannot be created everywhere. The node therefore gets a mount namespace with the files of one, and the test
-// compares the peak of its resident memory with the limit.
-func TestAMillionAgentsFitIntoASmallControlGroup(t *testing.T) {
-	t.Parallel()
-	const limit, agents, batch = 256 << 20, 1_000_000, 1000
+// smallMemory is the lowest limit that a node supports.
+const smallMemory = 256 << 20
+
+// capMemory lets a node believe that its control group has smallMemory. Control groups cannot be
+// created everywhere. The node therefore gets a mount namespace with the files of one, and
+// wantWithinMemory compares the peak of its resident memory with the limit.
+func capMemory(t *testing.T, n *cluster.Node) {
+	t.Helper()
 	bin, err := cluster.Binary()
 	must(t, err)
 	wrapper := filepath.Join(t.TempDir(), "clawd")
@@ -32,39 +37,95 @@ func TestAMillionAgentsFitIntoASmallControlGroup(t *testing.T) {
 mount -t tmpfs none /sys/fs/cgroup
 mkdir /sys/fs/cgroup/memory
 echo %d | tee /sys/fs/cgroup/memory.max >/sys/fs/cgroup/memory/memory.limit_in_bytes
-exec %q "$@"`, limit, bin)
+exec %q "$@"`, smallMemory, bin)
 	must(t, process.WriteFile(wrapper, []byte("#!/bin/sh\nexec unshare --mount --propagation private sh -c '"+script+"' sh \"$@\"\n"), 0o700))
-	n := add(t, newCluster(t), "a")
 	n.SetBinary(wrapper)
-	must(t, n.Start(within(t, patience)))
+}
 
+func wantWithinMemory(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.Process().PID()))
+	must(t, err)
+	peak, err := strconv.Atoi(string(regexp.MustCompile(`VmHWM:\s*(\d+) kB`).FindSubmatch(status)[1]))
+	t.Logf("peak of %s: %d MiB", n.Name, peak>>10)
+	if err != nil || peak<<10 >= smallMemory {
+		t.Errorf("the peak of %s is %d MiB, %v; want less than %d", n.Name, peak>>10, err, smallMemory>>20)
+	}
+}
+
+// meetAgents makes one call for each of a number of new agents, in batches to the nodes in turn. It
+// returns how many calls were denied.
+func meetAgents(t *testing.T, prefix string, agents int, nodes ...*cluster.Node) (denied int) {
+	t.Helper()
+	const batch = 1000
 	ctx := within(t, 10*time.Minute)
 	for first := 0; first < agents; first += batch {
 		checks := make([]string, batch)
 		for i := range checks {
-			checks[i] = fmt.Sprintf(`{"agent":"agent-%d","tokens":1}`, first+i)
+			checks[i] = fmt.Sprintf(`{"agent":"%s%d","tokens":1}`, prefix, first+i)
 		}
 		body := `{"checks":[` + strings.Join(checks, ",") + "]}"
+		n := nodes[first/batch%len(nodes)]
 		must(t, cluster.Until(ctx, func(context.Context) error { // 503 asks to wait for the disk
 			resp, err := http.Post("http://"+n.HTTP+"/v1/consume", "application/json", strings.NewReader(body))
 			must(t, err)
 			defer resp.Body.Close()
-			if _, err := io.Copy(io.Discard, resp.Body); err != nil || resp.StatusCode != http.StatusOK {
+			text, err := io.ReadAll(resp.Body)
+			if err != nil || resp.StatusCode != http.StatusOK {
 				return errors.Join(err, errors.New(resp.Status))
 			}
+			denied += strings.Count(string(text), `"allowed":false`)
 			return nil
 		}))
 	}
+	return denied
+}
+
+func TestAMillionAgentsFitIntoASmallControlGroup(t *testing.T) {
+	t.Parallel()
+	n := add(t, newCluster(t), "a")
+	capMemory(t, n)
+	must(t, n.Start(within(t, patience)))
+	meetAgents(t, "agent-", 1_000_000, n)
 	for _, agent := range []string{"agent-0", "agent-999999"} {
-		if got, err := n.Consumed(ctx, agent); err != nil || got < 1 {
+		if got, err := n.Consumed(within(t, patience), agent); err != nil || got < 1 {
 			t.Errorf("%s has consumed %d, %v", agent, got, err)
 		}
 	}
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.Process().PID()))
-	must(t, err)
-	peak, err := strconv.Atoi(string(regexp.MustCompile(`VmHWM:\s*(\d+) kB`).FindSubmatch(status)[1]))
-	t.Logf("peak: %d MiB", peak>>10)
-	if err != nil || peak<<10 >= limit {
-		t.Errorf("the peak is %d MiB, %v; want less than %d", peak>>10, err, limit>>20)
+	wantWithinMemory(t, n)
+}
+
+// Each kind of limit gets more agents than a node keeps in memory, so it replaces all earlier ones.
+func TestEachKindOfLimitFitsIntoThreeSmallControlGroups(t *testing.T) {
+	t.Parallel()
+	f := newCluster(t)
+	for _, name := range []string{"a", "b", "c"} {
+		capMemory(t, add(t, f, name))
+	}
+	must(t, f.StartAll(within(t, patience)))
+	const hourly = `"capacity":30,"refill_rate":30,"interval_seconds":3600`
+	const daily = `"capacity":30,"window":{"unit":"day"}`
+	for _, kind := range []struct {
+		name, policy string
+		agents       int
+	}{
+		{"strict", hourly + `,"mode":"strict"`, 150_000},
+		{"bucket", hourly, 60_000},
+		{"fixed", hourly + `,"algorithm":"fixed-window"`, 60_000},
+		{"sliding", hourly + `,"algorithm":"sliding-window"`, 60_000},
+		{"adaptive", hourly + `,"max_rate":60`, 60_000},
+		{"budget", daily, 60_000},
+		{"strict-budget", daily + `,"mode":"strict"`, 60_000},
+	} {
+		p := client.Policy{Name: kind.name, Match: kind.name + ":*"}
+		must(t, json.Unmarshal([]byte("{"+kind.policy+"}"), &p))
+		putPolicy(t, p, f.Nodes()...)
+		t.Log(kind.name)
+		if denied := meetAgents(t, kind.name+":", kind.agents, f.Nodes()...); denied > 0 {
+			t.Errorf("%s: %d first calls were denied", kind.name, denied)
+		}
+		for _, n := range f.Nodes() {
+			wantWithinMemory(t, n)
+		}
 	}
 }
