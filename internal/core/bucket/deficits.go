@@ -232,11 +232,13 @@ func (t *Table) ObserveHoldReturn(now crdt.Instant, key string, n int64, opened 
 		}
 		if c.isWindow() {
 			t.correctWindowLocked(c, now, n, opened, returnedMS)
-			return true
+		} else {
+			replaced := n - c.returnable(now, opened.Since, n)
+			c.bucket.Charge(now.Mono, c.limit(), t.View(), c.withoutOverflow(now, replaced))
 		}
-		replaced := n - c.returnable(now, opened.Since, n)
-		c.bucket.Charge(now.Mono, c.limit(), t.View(), c.withoutOverflow(now, replaced))
-		return false
+		// The correction must reach the disk before an eviction. Usually, the peer's row has just
+		// arrived, and the flush that writes the row is early enough.
+		return c.dirty == clean
 	})
 }
 

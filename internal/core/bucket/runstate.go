@@ -24,8 +24,9 @@ const (
 	entryMark     = usedMark - 34 // rights.Saved.Entry
 	shortfallMark = usedMark - 35 // rights.Saved.Shortfall, unless it is 0
 	wholeLeftMark = usedMark - 36 // the estimate of what all nodes have left; see strictwhole.go
-	lowAtMark     = usedMark - 37 // with the next one, an entry of the history of deficits
-	lowMark       = usedMark - 38
+	deficitsMark  = usedMark - 37 // the bucket keeps a history of deficits, which may be empty
+	lowAtMark     = usedMark - 38 // with the next one, an entry of that history
+	lowMark       = usedMark - 39
 )
 
 // runState is the run state of a record.
@@ -33,18 +34,15 @@ type runState struct {
 	hasRights bool // to a strict refilling limit
 	rights    rights.Saved
 	wholeLeft int64
-	lows      []deficit
+	deficits  *deficits
 }
 
 // writeRunState appends the run state of a bucket to its checkpoint, if it has any.
 func (bn *binder) writeRunState(c *cell, now crdt.Instant, k *storage.Checkpoint) {
-	var lows []deficit
-	if d := c.extra().deficits; d != nil {
-		lows = d.lows
-	}
+	hasHistory := c.extra().deficits != nil && !c.isWindow()
 	s := c.strict()
 	hasRights := s != nil && s.Kind() == escrow.Refilling && c.policy.Strict
-	if !k.Present || !hasRights && len(lows) == 0 {
+	if !k.Present || !hasRights && !hasHistory {
 		return
 	}
 	mark := func(number crdt.NodeID, value int64) {
@@ -60,9 +58,12 @@ func (bn *binder) writeRunState(c *cell, now crdt.Instant, k *storage.Checkpoint
 		}
 		mark(wholeLeftMark, c.wholeLeft(s, now.Mono))
 	}
-	for _, low := range lows {
-		mark(lowAtMark, low.at)
-		mark(lowMark, low.amount)
+	if hasHistory {
+		mark(deficitsMark, 0)
+		for _, low := range c.more.deficits.lows {
+			mark(lowAtMark, low.at)
+			mark(lowMark, low.amount)
+		}
 	}
 }
 
@@ -86,10 +87,14 @@ func (bn *binder) runStateOf(k *storage.Checkpoint) (state runState) {
 			state.rights.Shortfall = value
 		case wholeLeftMark:
 			state.wholeLeft = value
+		case deficitsMark:
+			state.deficits = new(deficits)
 		case lowAtMark:
 			lowAt = value
 		case lowMark:
-			state.lows = append(state.lows, deficit{lowAt, value})
+			if state.deficits != nil {
+				state.deficits.note(lowAt, value)
+			}
 		}
 	}
 	return state
@@ -100,8 +105,8 @@ func (bn *binder) runStateOf(k *storage.Checkpoint) (state runState) {
 // binding turns them into a level, as for a cell that has stayed in memory.
 func (bn *binder) readRunState(c *cell, k *storage.Checkpoint, now crdt.Instant) bool {
 	state := bn.runStateOf(k)
-	if len(state.lows) > 0 {
-		c.needExtra().deficits = &deficits{lows: state.lows}
+	if state.deficits != nil {
+		c.needExtra().deficits = state.deficits
 	}
 	if !state.hasRights {
 		return false

@@ -187,6 +187,10 @@ func (t *Table) EndTransfer(now crdt.Instant, g *escrow.Transfer, results []escr
 		return
 	}
 	s := t.binder.strictOf(c, now)
+	// The reserved room may have stopped the refill, which the record does not show.
+	if g.Room > 0 {
+		t.Cells.markDirtyLocked(sh, c)
+	}
 	// Receive reports whether rights have arrived. It ignores answers that belong to an earlier
 	// division of the limit, or to another kind of limit. The rights pay a debt first, and the node
 	// asks again if some of the debt remains.

@@ -197,12 +197,9 @@ func (s *Account) Begin(g *Transfer, mono int64) {
 // Busy reports whether the last transfer is still open.
 func (s *Account) Busy() bool { return s.transfer != nil }
 
-// AwaitsTokens reports whether a transfer of a refilling limit needs this very account. No record
-// has the room that a transfer has reserved, or the tokens that are kept for the call that waits.
+// AwaitsTokens reports whether a transfer needs this very account. No record has the room that a
+// transfer has reserved, or the tokens that are kept for the call that waits.
 func (s *Account) AwaitsTokens(mono int64) bool {
-	if s.kind != Refilling {
-		return false
-	}
 	return s.Busy() || s.collecting > 0 || s.bucket.HasReservedRoom() || s.kept.at(mono) > 0
 }
 
