@@ -45,6 +45,9 @@ func newSteady(t *testing.T, algorithm string, reserves bool, residentCells int)
 		})
 	}
 	s.Nodes[0].Limit(limitOf(algorithm, 200, steadyWindow))
+	// Eviction begins once a node has had more cells than it may keep.
+	s.Nodes[0].Take("another", 1)
+	s.Nodes[0].Take("a third", 1)
 	s.Settle()
 	return s
 }

@@ -39,6 +39,39 @@ func TestSeedsThatFoundBugs(t *testing.T) {
 	}
 }
 
+// decisions runs a schedule with a bound on the cells in memory, and returns its allowed calls.
+func decisions(t *testing.T, seed uint64, hotCells int) (lines []string) {
+	var story strings.Builder
+	w := newWorld(seed, Seen{}, &story)
+	w.hotCells = hotCells
+	if err := w.run(seed); err != nil {
+		t.Fatalf("seed %d with %d cells: %v", seed, hotCells, err)
+	}
+	for line := range strings.Lines(story.String()) {
+		if strings.Contains(line, "changed policy") {
+			break
+		}
+		if strings.Contains(line, " allows ") {
+			lines = append(lines, line)
+		}
+	}
+	return append(lines, "the end")
+}
+
+// The comparison ends at the first change of a policy. A bucket sees only the policies under which
+// it is used or loaded, so after several changes, the twins may have seen different ones.
+func TestEvictionChangesNoDecision(t *testing.T) {
+	for seed := *first; seed < *first+*schedules/2; seed++ {
+		roomy, cramped := decisions(t, seed, 1000), decisions(t, seed, 1)
+		for i := range min(len(roomy), len(cramped)) {
+			if roomy[i] != cramped[i] {
+				t.Errorf("seed %d:\nin memory: %sfrom disk: %s", seed, roomy[i], cramped[i])
+				break
+			}
+		}
+	}
+}
+
 func TestSameSeedSameStory(t *testing.T) {
 	for seed := range uint64(10) {
 		var stories [2]strings.Builder

@@ -1,6 +1,7 @@
 package strict
 
 import (
+	"cmp"
 	"io"
 	"math/rand/v2"
 	"slices"
@@ -22,7 +23,7 @@ type world struct {
 
 	agents     []string // that this schedule uses
 	durability ratelimit.Durability
-	hotCells   int
+	hotCells   int // in memory; the seed decides unless it is set at the start
 	gone       []crdt.NodeID
 	calls      []*call
 	gathers    []*gather
@@ -30,8 +31,11 @@ type world struct {
 
 // Run executes the schedule of a seed, and returns an error if a limit was exceeded or unusable, or a replica failed.
 // It adds the events to seen, and describes them to story unless that is nil.
-func Run(seed uint64, seen Seen, story io.Writer) (err error) {
-	w := newWorld(seed, seen, story)
+func Run(seed uint64, seen Seen, story io.Writer) error {
+	return newWorld(seed, seen, story).run(seed)
+}
+
+func (w *world) run(seed uint64) (err error) {
 	defer func() {
 		for _, g := range w.gathers {
 			g.stop()
@@ -110,7 +114,8 @@ func (w *world) events() (list []func(*machine)) {
 
 // begin starts a cluster, and stores the policies as soon as its members have agreed on a roster.
 func (w *world) begin(leastNodes int, used ...string) {
-	w.durability, w.hotCells = pick(w, ratelimit.Async, ratelimit.Reserve, ratelimit.Sync), pick(w, 1, 1000)
+	w.durability = pick(w, ratelimit.Async, ratelimit.Reserve, ratelimit.Sync)
+	w.hotCells = cmp.Or(w.hotCells, pick(w, 1, 1000))
 	w.agents = slices.Compact(used)
 	for range max(leastNodes, pick(w, 1, 2, 2, 3, 3)) {
 		w.start(w.newMachine())
