@@ -105,27 +105,75 @@ func TestEachKindOfLimitFitsIntoThreeSmallControlGroups(t *testing.T) {
 	must(t, f.StartAll(within(t, patience)))
 	const hourly = `"capacity":30,"refill_rate":30,"interval_seconds":3600`
 	const daily = `"capacity":30,"window":{"unit":"day"}`
-	for _, kind := range []struct {
-		name, policy string
-		agents       int
-	}{
-		{"strict", hourly + `,"mode":"strict"`, 150_000},
-		{"bucket", hourly, 60_000},
-		{"fixed", hourly + `,"algorithm":"fixed-window"`, 60_000},
-		{"sliding", hourly + `,"algorithm":"sliding-window"`, 60_000},
-		{"adaptive", hourly + `,"max_rate":60`, 60_000},
-		{"budget", daily, 60_000},
-		{"strict-budget", daily + `,"mode":"strict"`, 60_000},
-	} {
+	kinds := []struct{ name, policy string }{
+		{"strict", hourly + `,"mode":"strict"`},
+		{"bucket", hourly},
+		{"fixed", hourly + `,"algorithm":"fixed-window"`},
+		{"sliding", hourly + `,"algorithm":"sliding-window"`},
+		{"adaptive", hourly + `,"max_rate":60`},
+		{"budget", daily},
+		{"strict-budget", daily + `,"mode":"strict"`},
+	}
+	if testing.Short() {
+		kinds = kinds[:1]
+	}
+	for i, kind := range kinds {
+		agents := 60_000
+		if i == 0 {
+			agents = 150_000 // they also fill the buffers and caches of the store
+		}
 		p := client.Policy{Name: kind.name, Match: kind.name + ":*"}
 		must(t, json.Unmarshal([]byte("{"+kind.policy+"}"), &p))
 		putPolicy(t, p, f.Nodes()...)
 		t.Log(kind.name)
-		if denied := meetAgents(t, kind.name+":", kind.agents, f.Nodes()...); denied > 0 {
+		if denied := meetAgents(t, kind.name+":", agents, f.Nodes()...); denied > 0 {
 			t.Errorf("%s: %d first calls were denied", kind.name, denied)
 		}
 		for _, n := range f.Nodes() {
 			wantWithinMemory(t, n)
+		}
+	}
+}
+
+// cpuTicks returns the CPU time of a node, in the kernel's unit.
+func cpuTicks(t *testing.T, n *cluster.Node) (ticks int) {
+	t.Helper()
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.Process().PID()))
+	must(t, err)
+	_, afterName, _ := strings.Cut(string(stat), ") ")
+	const userTime, systemTime = 11, 12
+	for _, field := range []int{userTime, systemTime} {
+		value, err := strconv.Atoi(strings.Fields(afterName)[field])
+		must(t, err)
+		ticks += value
+	}
+	return ticks
+}
+
+func TestTenTimesTheAgentsThatFitCostAStrictLimitAtMostTwiceTheCPUTime(t *testing.T) {
+	t.Parallel()
+	const agents, rounds = 100_000, 10
+	nodes := []*cluster.Node{add(t, newCluster(t), "roomy"), add(t, newCluster(t), "cramped", "--hot-agents", strconv.Itoa(agents/10))}
+	p := client.Policy{Name: "login", Match: "*"}
+	must(t, json.Unmarshal([]byte(`{"capacity":5,"refill_rate":5,"interval_seconds":3600,"mode":"strict"}`), &p))
+	for _, n := range nodes {
+		must(t, n.Start(within(t, patience)))
+		putPolicy(t, p, n)
+	}
+	// Each agent makes two attempts, and the second one loads its bucket. The nodes take turns, so
+	// that other load on the machine slows both down alike.
+	for attempt := range 2 {
+		for round := range rounds {
+			for _, n := range nodes {
+				if denied := meetAgents(t, fmt.Sprint(round, "-"), agents/rounds, n); denied > 0 {
+					t.Fatalf("%s has denied %d calls", n.Name, denied)
+				}
+			}
+		}
+		roomy, cramped := cpuTicks(t, nodes[0]), cpuTicks(t, nodes[1])
+		t.Logf("up to attempt %d: %d ticks in memory, %d with eviction", attempt+1, roomy, cramped)
+		if cramped > 2*roomy {
+			t.Errorf("the calls up to attempt %d cost more than twice as much with eviction", attempt+1)
 		}
 	}
 }
