@@ -28,6 +28,7 @@ type batchCall struct {
 	body   []byte
 	buf    bytes.Buffer
 	once   *Once
+	ages   string // the value of wire.HeaderUsageAge
 	checks []ratelimit.Request
 
 	blocking  Blocking
@@ -58,6 +59,7 @@ func (call *batchCall) release() {
 	call.body = nil
 	call.contentType = nil
 	call.once = nil
+	call.ages = ""
 	call.metered = 0
 	call.blocking = MayBlock
 	call.admission = Call{}
@@ -79,6 +81,9 @@ func (c *consumer) answerBatch(ctx context.Context, call *batchCall) error {
 	}
 	if mode.shared && (mode.atomic || call.once != nil) {
 		return Invalid("shared", "goes neither with atomic nor with an Idempotency-Key")
+	}
+	if err := markReports(call, mode); err != nil {
+		return err
 	}
 	if mode.shared && len(call.checks) > 0 {
 		return c.answerShared(ctx, call)
@@ -150,6 +155,7 @@ func (c *consumer) serveBatch(w http.ResponseWriter, r *http.Request) error {
 	}
 	call.caller, call.mono = callerOf(w), monoOf(w)
 	call.query, call.body, call.once = r.URL.RawQuery, call.buf.Bytes(), onceOf(r)
+	call.ages = usageAgeOf(r.Header)
 	if err := c.answerBatch(r.Context(), call); err != nil {
 		return err
 	}

@@ -161,6 +161,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/deny_status"
         - $ref: "#/components/parameters/idempotency_key"
+        - $ref: "#/components/parameters/usage_age"
         - $ref: "#/components/parameters/attempt"
       requestBody:
         required: true
@@ -1646,6 +1647,7 @@ paths:
         result has the status and the problem that it would have had alone. Answered when it is on disk.
       parameters:
         - $ref: "#/components/parameters/idempotency_key"
+        - $ref: "#/components/parameters/usage_age"
       requestBody:
         required: true
         content:
@@ -3423,6 +3425,16 @@ components:
       description: |
         See each write that a majority of the nodes has confirmed. If too few nodes answer within 5 seconds, the response is 503. Not with watch.
       schema: { type: string, enum: [majority] }
+    usage_age:
+      name: Clawd-Usage-Age
+      in: header
+      description: |
+        Marks a report of calls that have already happened, for example during an outage. The list has one item for each check or
+        event: the milliseconds since the first call, a hyphen, and the milliseconds since the last call. Budgets take the whole
+        amount, and a rate takes only what it has not refilled since. A batch with this header is never denied. It needs an
+        `Idempotency-Key`, and must not be atomic.
+      schema: { type: string, pattern: "^[0-9]+-[0-9]+( *, *[0-9]+-[0-9]+)*$" }
+      example: 60000-250
     idempotency_key:
       name: Idempotency-Key
       in: header

@@ -46,6 +46,9 @@ func (u usage) serve(w http.ResponseWriter, r *http.Request) error {
 	if err := u.permitEvents(callerOf(w), events); err != nil {
 		return err
 	}
+	if err := markDelays(events, usageAgeOf(r.Header)); err != nil {
+		return err
+	}
 	answer, err := u.answer(r.Context(), tenantOf(w), events, several)
 	if err != nil {
 		return err

@@ -5,8 +5,10 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
+	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/caller/fallback"
 )
 
 // Bill bills finished work once, and takes it from the agent's limits, even if ctx has ended.
@@ -28,9 +30,10 @@ func (u *Usage) Bill(ctx context.Context, agent string, usage HoldUsage) {
 func (u *Usage) billLater(agent string, usage *HoldUsage) {
 	event := eventOf(agent, rand.Text(), usage)
 	event.Consume = true
+	period := fallback.Instant(time.Now())
 	u.t.open.unbilled.Add(1)
 	queued := u.t.background.add(func(ctx context.Context) error {
-		_, err := u.Record(ctx, event)
+		_, err := u.Record(fallback.WithPeriod(ctx, period), event)
 		if err == nil {
 			u.t.open.unbilled.Add(-1)
 		}

@@ -24,12 +24,18 @@ type outage struct {
 	limits    fallback.Limits
 	usual     wire.Decision // describes the limits of an agent that no node has decided about
 	usualAt   time.Time
-	debts     map[debtor]int64 // tokens that no node knows of
-	nextProbe time.Time        // zero unless there is an outage
+	debts     map[debtor]debt
+	nextProbe time.Time // zero unless there is an outage
 }
 
 // debtor has a session, because a limit for each session refuses a payment without one.
 type debtor struct{ agent, session string }
+
+// debt is what a middleware has granted to a debtor, and no node knows of.
+type debt struct {
+	tokens, calls int64
+	period        fallback.Period
+}
 
 // The causes of a denial without a node.
 const (
@@ -41,7 +47,7 @@ const (
 
 func newOutage(c *Client, options *MiddlewareOptions) *outage {
 	limit := options.Limit
-	o := &outage{client: c, mode: options.OnUnavailable, limit: limit, usualAt: time.Now(), debts: make(map[debtor]int64)}
+	o := &outage{client: c, mode: options.OnUnavailable, limit: limit, usualAt: time.Now(), debts: make(map[debtor]debt)}
 	if limit == nil {
 		o.limits.UnknownCallsPerMinute = options.UnknownCallsPerMinute
 	}
@@ -124,29 +130,35 @@ func (o *outage) learn(agent string, answer *timedDecision, now time.Time) {
 		o.usualAt = now
 	}
 	o.limits.Observe(agent, &d, now)
-	for who, tokens := range o.debts {
-		o.client.t.background.add(o.payment(who, tokens))
+	for who, owed := range o.debts {
+		o.client.t.background.add(o.payment(who, owed))
 		delete(o.debts, who)
 	}
 }
 
-// payment consumes as much of a debt as the limits have left.
-func (o *outage) payment(who debtor, debt int64) report {
-	part := debt
+// payment reports a debt, with the time of its calls.
+//
+// A node of 0.10.0 ignores that time, and may deny the report or refuse it as too large. The payment
+// then consumes as many tokens as the limits have left.
+func (o *outage) payment(who debtor, owed debt) report {
+	part := owed.tokens
+	requests := min(owed.calls, wire.MaxRequests)
 	key := rand.Text()
 	return func(ctx context.Context) error {
+		ctx = fallback.WithPeriod(ctx, owed.period)
 		for part > 0 {
-			in := ConsumeRequest{Tokens: &part, Policy: o.limit, Session: who.session, Amounts: &Amounts{Requests: new(int64(0))}}
-			d, err := o.client.Agents.ConsumeAmounts(WithIdempotencyKey(ctx, key), who.agent, in)
+			check := BatchCheck{Agent: who.agent, Tokens: &part, Policy: o.limit, Session: who.session, Amounts: &Amounts{Requests: &requests}}
+			result, err := o.client.Agents.ConsumeBatch(WithIdempotencyKey(ctx, key), BatchRequest{Checks: []BatchCheck{check}})
 			switch {
-			case d.Allowed:
-				debt -= part
-				part = min(part, debt)
-			case err == nil || errors.Is(err, ErrInvalid):
-				part /= 2
-			default:
+			case result.Allowed:
+				owed.tokens -= part
+				part = min(part, owed.tokens)
+			case err != nil && !errors.Is(err, ErrInvalid):
 				return err
+			case requests == 0:
+				part /= 2
 			}
+			requests = 0
 			key = rand.Text()
 		}
 		return nil
@@ -198,8 +210,11 @@ func (o *outage) decide(who debtor, need fallback.Amounts, now time.Time) (d tim
 	}
 	if !d.Allowed {
 		d.RetryAfterMS = probePause.Milliseconds()
-	} else if o.debts[who] > 0 || len(o.debts) < fallback.MaxAgents {
-		o.debts[who] += need.Tokens
+	} else if owed, isKnown := o.debts[who]; isKnown || len(o.debts) < fallback.MaxAgents {
+		owed.tokens += need.Tokens
+		owed.calls++
+		owed.period.Add(now)
+		o.debts[who] = owed
 	}
 	return d
 }
@@ -219,8 +234,11 @@ func (o *outage) freeSlot(agent string, now time.Time) {
 func (o *outage) replaceEstimate(who debtor, tokens int64, usage *HoldUsage, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.debts[who] -= tokens
-	if o.debts[who] <= 0 {
+	owed := o.debts[who]
+	owed.tokens -= tokens
+	owed.calls = max(owed.calls-1, 0)
+	o.debts[who] = owed
+	if owed.tokens <= 0 {
 		delete(o.debts, who)
 	}
 	if o.mode == DecideLocally {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/caller/fallback"
 	"github.com/openclaw/clawd/internal/caller/wirescan"
 )
 
@@ -207,6 +208,9 @@ func (t *transport) send(ctx context.Context, c call, after position) (*http.Res
 	}
 	if key := c.idempotencyKey(ctx); key != "" {
 		req.Header.Set("Idempotency-Key", `"`+key+`"`)
+	}
+	if age := fallback.UsageAge(ctx); age != "" {
+		req.Header.Set(wire.HeaderUsageAge, age)
 	}
 	if id, found := ctx.Value(requestID{}).(string); found {
 		req.Header.Set("X-Request-Id", id)

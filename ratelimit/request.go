@@ -38,6 +38,11 @@ type Request struct {
 	Free bool
 	// Occurred selects the periods of budgets for usage that is reported late, in unix ms. 0 is now.
 	Occurred int64
+	// Age is that of usage which is reported late. It selects what a rate takes.
+	Age Age
+	// IsReport states that the call has already happened, so that nothing denies it. In a batch, all
+	// requests are reports, or none is.
+	IsReport bool
 	// Limits is memory for Decision.Limits.
 	Limits []LimitState
 	// Pending belongs to the replica: what it has requested from other nodes for this call. A caller that repeats the call

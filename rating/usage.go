@@ -1,6 +1,9 @@
 package rating
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
 // Meter is a quantity that has a price.
 type Meter string
@@ -110,6 +113,9 @@ type Event struct {
 	Model   string `json:"model"`
 	Usage
 	OccurredAt UnixMS `json:"occurred_at,omitzero"` // 0 = when it is first reported
+	// Delay is how long the event has waited in a client. A node sets it from a header, and uses it
+	// only to decide what a rate takes. It is neither stored nor part of the event's identity.
+	Delay time.Duration `json:"-"`
 	// Consume also takes the tokens, the requests and the price of the event from the limits of the agent, into debt if
 	// necessary, since the call has already happened. Session is the session of the call, for limits and statements.
 	Consume bool   `json:"consume,omitempty"`

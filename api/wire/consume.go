@@ -245,6 +245,11 @@ type SharedDecision struct {
 	Violated []string `json:"violated-policies,omitempty"`
 }
 
+// HeaderUsageAge says when reported usage has happened. It lists one item for each check of a batch,
+// or for each usage event: the milliseconds since the first and since the last call, as in
+// "60000-250". A batch with this header is never denied.
+const HeaderUsageAge = "Clawd-Usage-Age"
+
 // MaxBatchChecks bounds BatchRequest.Checks.
 const MaxBatchChecks = 10_000
 

@@ -276,7 +276,7 @@ func explain(refusal *client.Error) (*sidecar.Denial, error) {
 
 func (l *limiter) Settle(h sidecar.Hold, used sidecar.Used) {
 	l.leases.End(h.ID)
-	s := settlement{hold: h, used: used}
+	s := settlement{hold: h, used: used, ended: time.Now()}
 	s.used.Model, s.used.AnswerModel = h.Models(&used)
 	s.hold.Call = nil
 	if h.Priced { // the call belongs to the proxy

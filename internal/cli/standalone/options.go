@@ -58,6 +58,8 @@ type Options struct {
 	// Front and Transport are as in sidecar.Options.
 	Front     func(proxy http.Handler) http.Handler
 	Transport *http.Transport
+	// Network has the listeners. Default: the system's network.
+	Network network.Network
 	// Logger receives errors of upstreams and nodes. Default: silent.
 	Logger *slog.Logger
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/caller/fallback"
 	"github.com/openclaw/clawd/internal/platform/report"
 	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/rating"
@@ -34,6 +35,7 @@ type settlement struct {
 	hold    sidecar.Hold
 	used    sidecar.Used
 	eventID string // if the nodes have no hold
+	ended   time.Time
 	// provider, host and free are those of a call that a node has priced.
 	provider, host string
 	free           bool
@@ -62,7 +64,7 @@ func (s *settlement) request() *client.Settlement {
 // asEvent returns the usage as an event, for a hold that another program has settled. The event has
 // the ID of the hold, so the call is billed at most once.
 func (s *settlement) asEvent() *settlement {
-	event := &settlement{hold: s.hold, used: s.used, eventID: s.hold.ID}
+	event := &settlement{hold: s.hold, used: s.used, eventID: s.hold.ID, ended: s.ended}
 	event.hold.ID = ""
 	event.used.Model = cmp.Or(s.hold.Model, s.used.Model) // An event names no provider.
 	return event
@@ -189,7 +191,7 @@ func (r *reporter) repeat(ctx context.Context, s *settlement) error {
 func (r *reporter) send(ctx context.Context, s *settlement) (err error) {
 	switch {
 	case s.hold.ID == "":
-		_, err = r.client.Usage.Record(ctx, client.UsageEvent{
+		_, err = r.client.Usage.Record(fallback.WithPeriod(ctx, fallback.Instant(s.ended)), client.UsageEvent{
 			EventID: s.eventID, Agent: s.hold.Agent, Model: cmp.Or(s.used.Model, unknownModel), Usage: s.used.Usage, Consume: true,
 			Session: s.hold.Session, Tag: s.hold.Tag, Cost: s.used.Cost,
 		})

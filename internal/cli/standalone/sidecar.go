@@ -117,7 +117,7 @@ func (s *Sidecar) serveAdmin(ctx context.Context) error {
 // listen opens a listener with a bound on its connections, and stores its address in addr. It also returns the hosts
 // that requests may be addressed to.
 func (s *Sidecar) listen(ctx context.Context, name string, addr *string, most int) (net.Listener, *api.Hosts, error) {
-	l, err := network.Listen(ctx, network.System{}, name, *addr)
+	l, err := network.Listen(ctx, cmp.Or[network.Network](s.opts.Network, network.System{}), name, *addr)
 	if err != nil {
 		return nil, nil, err
 	}

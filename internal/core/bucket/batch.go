@@ -58,6 +58,9 @@ func (t *Table) ConsumeBatch(
 	if bad, err := t.admitBatch(now, qs); err != nil {
 		return BatchOutcome{}, &BatchError{bad, err}
 	}
+	if len(qs) > 0 && qs[0].IsReport {
+		return t.bookReports(now, qs, effects, outs)
+	}
 	if atomic {
 		return t.consumeAtomic(now, qs, effects, outs)
 	}

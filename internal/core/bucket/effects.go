@@ -30,8 +30,8 @@ import (
 // A debit without a rule belongs to an agent's own bucket that limits nothing, and only counts.
 
 // Charge takes what was consumed already: no limit denies it, and what a bucket lacks becomes
-// debt. Usage of the past counts only in the budgets of its time, since all other limits have
-// refilled since. It returns what it took of each bucket. With an error nothing was taken.
+// debt. Usage of an earlier day counts only in the budgets of its time, and late.go has the rule for
+// younger usage. It returns what it took of each bucket. With an error nothing was taken.
 func (t *Table) Charge(tx commit.Tx, q *ratelimit.Request) (taken []ratelimit.Effect, err error) {
 	return t.charge(tx, q, nil)
 }
@@ -52,10 +52,12 @@ func (t *Table) charge(tx commit.Tx, q *ratelimit.Request, spared func(*ratelimi
 		// For usage of the past, also leave out every limit that is not a budget.
 		return d.c == nil || d.idle || q.Occurred != 0 && d.rule != nil && d.rule.Budget == nil
 	})
+	debits = withoutRefilled(debits, tx.Now, q.Age)
 	view := t.View()
 	for i := range debits {
 		if d := &debits[i]; d.amount > 0 {
 			t.debitLocked(d.sh, d.c, tx.Now, d.amount, view)
+			d.backdate(q.Age)
 		} else if d.unit() == ratelimit.Money {
 			// List a bucket of money even for a price of 0, because that price may be corrected.
 			taken = append(taken, ratelimit.Effect{Bucket: d.c.key(), Unit: ratelimit.Money})

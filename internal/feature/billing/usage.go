@@ -359,6 +359,7 @@ func (b *Ledger) bill(
 ) (out Outcome, err error) {
 	book := b.Book(tenant)
 	c := claim.Event{Header: claim.Header{Node: b.node.ID, At: b.node.Clock.Now(tx.Now.Wall), Applied: true}, Event: e.Event}
+	c.Event.Delay = 0 // The claim does not store it.
 	c.Expires = c.At.WallMS() + p.life.Milliseconds()
 	if b.keepsDetails(tenant) {
 		c.Detail = claim.Detail{Kept: true, Labels: rating.Labels{Session: e.Session, Tag: e.Tag}}
@@ -374,6 +375,7 @@ func (b *Ledger) bill(
 		if at := int64(e.OccurredAt); at < tx.Now.Wall-MaxEventAge.Milliseconds() {
 			q.Occurred = at // within a day, usage counts in the current period, as on nodes of version 0.1.0
 		}
+		q.Age = ageOf(&e.Event, tx.Now.Wall)
 		if endedStint != nil {
 			c.Effects, err = b.buckets.ChargeInTeams(tx, q, endedStint.Teams)
 		} else {
@@ -398,6 +400,12 @@ func (b *Ledger) bill(
 		}
 	}
 	return out, nil
+}
+
+// ageOf returns how long ago the call of an event has happened. now is in unix ms.
+func ageOf(e *rating.Event, now int64) ratelimit.Age {
+	age := max(time.Duration(now-int64(e.OccurredAt))*time.Millisecond, e.Delay)
+	return ratelimit.Age{First: age, Last: age}
 }
 
 // requestOf is the request for what a usage event takes from the limits of its agent, under the price with a pattern.

@@ -329,7 +329,10 @@ func (h *head) field(line []byte) bool {
 		h.traced = h.traced || fold(name, "traceparent")
 	case len("Forwarded"): // also X-Real-Ip
 		h.forwarded = h.forwarded || fold(name, "forwarded") || fold(name, "x-real-ip")
-	case len("X-Forwarded-For"): // also Idempotency-Key
+	case len("X-Forwarded-For"): // also Idempotency-Key and Clawd-Usage-Age
+		if fold(name, "clawd-usage-age") {
+			return false // Only the router reads it.
+		}
 		if fold(name, "idempotency-key") {
 			return setOnce(&h.idempotencyKey, value)
 		}

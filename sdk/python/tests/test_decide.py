@@ -263,10 +263,9 @@ def test_a_report_that_is_refused_is_taken_apart() -> None:
 
     def picky(request: httpx2.Request) -> Answer:
         body = json.loads(request.content or b"{}")
-        if request.url.path == "/v1/consume":
+        checks = body.get("checks", [])
+        if len(checks) > 1 or any(one["tokens"] > 2 for one in checks):
             return answer(400, {"field": "checks[0].tokens"})
-        if body.get("tokens", 0) > 2:
-            return answer(400, {"field": "tokens"})
         node.fault = None
         result = node(request)
         node.fault = picky
@@ -414,7 +413,7 @@ def test_money_kept_in_an_outage_is_told_as_it_was_spent(back_before_it_ends: bo
     recover(here)
     assert (node.consumed["x"], node.refunds) == (12, 0)
     told = json.loads(next(r for r in reversed(here.requests) if r.url.path.endswith("/consume")).content)
-    assert told == {"tokens": 12, "amounts": {"money": "0.15"}, "session": "s"}
+    assert told == {"checks": [{"agent": "x", "tokens": 12, "amounts": {"money": "0.15"}, "session": "s"}]}
 
 
 @pytest.mark.parametrize("abandoned", [False, True])

@@ -34,9 +34,11 @@ class Bookkeeping(RuleBasedStateMachine):
 
     @rule()
     def carve(self) -> None:
+        paused = set(self.ledger._not_before)
         if (report := self.ledger.carve(self.now)) is not None:
             for key, tokens in report.parts:
-                assert 0 < tokens <= (key[1].capacity if key[1] else tokens)
+                most = key[1].capacity if key[1] and key in paused else tokens
+                assert 0 < tokens <= most
             self.out.append(report)
 
     @rule(key=keys)
@@ -61,8 +63,8 @@ class Bookkeeping(RuleBasedStateMachine):
     def denied(self, pause: int, ask: int) -> None:
         report = self.out.pop(0)
         self.ledger.closed(report)
-        for key, tokens in report.parts:
-            self.ledger.denied(key, tokens, self.now + pause, ask=ask)
+        for (key, tokens), period in zip(report.parts, report.periods, strict=True):
+            self.ledger.denied(key, tokens, period, self.now + pause, ask=ask)
 
     @precondition(lambda self: self.out)
     @rule()

@@ -10,6 +10,7 @@ import threading
 import time
 from collections.abc import Iterator
 
+import httpx2
 import pytest
 
 from openclaw_rating import (
@@ -22,7 +23,9 @@ from openclaw_rating import (
     RateLimitError,
     TokenBucket,
 )
+from openclaw_rating._models import Beside
 from openclaw_rating.testing import ClawdProcess
+from script import World, refused
 from waiting import PATIENT, eventually, eventually_async
 
 WITHIN = 0.050
@@ -296,3 +299,37 @@ def test_a_child_born_in_an_outage_recovers_by_itself(node: ClawdProcess, key: s
         assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 0
         os.close(read)
         os.close(write)
+
+
+@pytest.mark.parametrize("algorithm", ["token-bucket", "fixed-window", "sliding-window"])
+@pytest.mark.parametrize("session", [None, "s"])
+def test_a_customer_within_its_rate_is_not_denied_after_an_hour(
+    node: ClawdProcess, key: str, algorithm: str, session: str | None
+) -> None:
+    """Only the client's clock is virtual. That suffices, because a report states the age of its calls."""
+    is_down = False
+
+    def forward(request: httpx2.Request) -> httpx2.Response | Exception:
+        return refused(request) if is_down else http.send(request)
+
+    with OpenClawClient(base_url=node.url, timeout=PATIENT) as admin, httpx2.Client(trust_env=False) as http:
+        rate = {"name": "rate", "capacity": 60, "refill_rate": 60, "interval_seconds": 60, "algorithm": algorithm}
+        quota = {"name": "quota", "unit": "requests", "capacity": 10_000, "window": {"unit": "month"}}
+        http.put(f"{node.url}/v1/policies/plan", json={"match": key, "limits": [rate, quota]}).raise_for_status()
+        world = World(forward, urls=(node.url,), timeout=PATIENT)
+
+        def call() -> Decision:
+            return world.run(world.core.decide(key, 1, None, Beside.of(None, None, session, None)))
+
+        assert call()
+        is_down = True
+        for _ in range(1440):
+            world.clock.advance(2.5)
+            assert call()
+        is_down = False
+        while world.core.ledger:
+            world.clock.advance(world.run(world.core.background()) or 0)
+            assert len(world.requests) < 3000
+        after = [call() for _ in range(30)]
+        assert {(one.allowed, one.source) for one in after} == {(True, "node")}
+        assert admin.agents.get(key).raw["limits"][1]["remaining"] == 10_000 - 1 - 1440 - 30

@@ -1,6 +1,6 @@
 import { ConfigurationError, OpenClawError } from "./errors.js";
 import { type Answer, type Call, Http, mayHaveCounted, newKey, positive, sleep } from "./http.js";
-import { type Bucket, keyOf, Ledger, lineOf } from "./ledger.js";
+import { type Bucket, keyOf, Ledger, lineOf, reportOf } from "./ledger.js";
 import { whole } from "./limit.js";
 import { insert, isWindow, LocalBuckets, type Need, windowState } from "./local.js";
 import type { ClientOptions } from "./settings.js";
@@ -284,7 +284,7 @@ export class OpenClawClient {
         if (asksAgain) continue;
         const repeat = wasLost || Object.keys(amounts).length > 0;
         const report = (): boolean | undefined =>
-          repeat ? this.#ledger.report(call, [{ ...bucket, tokens }]) : undefined;
+          repeat ? this.#ledger.report(wasLost ? call : reportOf({ agent, ...body }), [{ ...bucket, tokens }]) : undefined;
         return this.decideHere(bucket, tokens, report, needOf(amounts));
       }
     }
@@ -312,7 +312,7 @@ export class OpenClawClient {
         return denied(agent, tokens, source, { cause: "fallback", limit: left, remaining, retryAfterMs });
       }
     }
-    if (!(report() ?? this.#ledger.owe(bucket, tokens))) {
+    if (!(report() ?? this.#ledger.owe(bucket, tokens, 1))) {
       this.giveBack(bucket, tokens, need);
       return denied(agent, tokens, source, outage);
     }

@@ -1,7 +1,7 @@
 import { APIConnectionError, APIStatusError } from "./errors.js";
 import { type Answer, type Call, type Http, isPostponed, newKey } from "./http.js";
 import type { Limit } from "./types.js";
-import { renamed, snake } from "./wire.js";
+import { bodyOf } from "./wire.js";
 
 /** A bucket on the nodes: an agent, and the limit that the caller brings along. */
 export interface Bucket {
@@ -22,8 +22,17 @@ export function logUnbilled(cause: unknown, bill: Call | undefined): void {
   console.error(`clawd: a call is not billed: ${cause}${bill ? lineOf(bill) : ""}`);
 }
 
-interface Debt extends Bucket {
+/** When the first and the last of some calls happened, by the client's clock. */
+interface Period {
+  first: number;
+  last: number;
+}
+
+interface Debt extends Bucket, Period {
   tokens: number;
+  calls: number;
+  /** A node has denied or refused the debt, as 0.10.0 does, so each part must fit into the bucket. */
+  inParts?: boolean;
   /** The bucket was empty: not before this instant. */
   notBefore: number;
   /** What the bucket had left when it denied the whole amount. */
@@ -33,9 +42,31 @@ interface Debt extends Bucket {
 interface Report {
   readonly call: Call;
   readonly parts: readonly (Bucket & { readonly tokens: number })[];
+  /** One for each part, or one for a call without parts. */
+  readonly periods: readonly Period[];
+}
+
+const BATCH_PATH = "/v1/consume";
+
+/** The call that reports checks which have happened. */
+export const reportOf = (...checks: object[]): Call => ({
+  method: "POST",
+  path: BATCH_PATH,
+  body: { checks },
+  key: newKey(),
+});
+
+/** The call for an attempt that begins now. It tells a node how old the usage is, where a node reads that. */
+function attemptOf({ call, periods }: Report, now: number): Call {
+  if (call.path !== BATCH_PATH && call.path !== "/v1/usage") return call;
+  const since = (instant: number): number => Math.max(0, Math.floor(now - instant));
+  const ages = periods.map(({ first, last }) => `${since(first)}-${since(last)}`);
+  return { ...call, headers: { "clawd-usage-age": ages.join() } };
 }
 
 const MAX_CHECKS = 256;
+/** The most requests that one check may state. */
+const MAX_REQUESTS = 1_000_000;
 const ROUNDS = 20;
 const LONGEST_DEBT_PAUSE = 5000;
 
@@ -93,14 +124,22 @@ export class Ledger {
   }
 
   /** Note consumption. False if there is no room, so that it must not be granted. */
-  owe(bucket: Bucket, tokens: number): boolean {
-    const key = keyOf(bucket);
-    const debt = this.#debts.get(key);
-    if (!debt && this.#debts.size >= this.maxKeys) return false;
-    if (debt) debt.tokens += tokens;
-    else this.#debts.set(key, { ...bucket, tokens, notBefore: 0 });
+  owe({ agent, limit }: Bucket, tokens: number, calls = 0, { first, last } = this.#present()): boolean {
+    const key = keyOf({ agent, limit });
+    if (!this.#debts.has(key) && this.#debts.size >= this.maxKeys) return false;
+    const debt = this.#debts.get(key) ?? { agent, limit, tokens: 0, calls: 0, notBefore: 0, first, last };
+    debt.tokens += tokens;
+    debt.calls += calls;
+    debt.first = Math.min(debt.first, first);
+    debt.last = Math.max(debt.last, last);
+    this.#debts.set(key, debt);
     this.http.wake();
     return true;
+  }
+
+  #present(): Period {
+    const now = this.http.now();
+    return { first: now, last: now };
   }
 
   /** Repeat a call until it is answered. `parts` are the tokens that it consumes. */
@@ -109,7 +148,7 @@ export class Ledger {
       if (call.isBill) this.#giveUp(call, "too many reports wait");
       return false;
     }
-    this.#calls.push({ call, parts });
+    this.#calls.push({ call, parts, periods: [this.#present()] });
     if (call.isBill) this.bills.add(call);
     this.http.wake();
     return true;
@@ -141,7 +180,7 @@ export class Ledger {
       if (!report) return;
       this.#inFlight = sum(report);
       try {
-        this.#reported(report, await this.http.execute(report.call, true, 0));
+        this.#reported(report, await this.http.execute(attemptOf(report, this.http.now()), true, 0));
         this.bills.delete(report.call);
       } catch (error) {
         this.#failed(report, error);
@@ -157,36 +196,41 @@ export class Ledger {
     const parts: Debt[] = [];
     for (const [key, debt] of this.#debts) {
       if (debt.notBefore > this.http.now()) continue;
-      const tokens = Math.min(debt.tokens, debt.ask ?? debt.tokens, debt.limit?.capacity ?? debt.tokens);
+      const most = debt.inParts ? Math.min(debt.ask ?? Infinity, debt.limit?.capacity ?? Infinity) : Infinity;
+      const tokens = Math.min(debt.tokens, most);
       parts.push({ ...debt, tokens });
       debt.tokens -= tokens;
+      debt.calls = 0;
       debt.ask = undefined;
       if (!debt.tokens) this.#debts.delete(key);
       if (parts.length === MAX_CHECKS) break;
     }
     if (!parts.length) return undefined;
-    const checks = parts.map(({ agent, tokens, limit }) => ({ agent, tokens, policy: renamed(limit, snake) }));
-    return { call: { method: "POST", path: "/v1/consume", body: { checks }, key: newKey() }, parts };
+    const checks = parts.map(({ agent, tokens, limit, calls }) => ({
+      agent,
+      ...bodyOf(tokens, limit, calls > 1 ? { requests: Math.min(calls, MAX_REQUESTS) } : {}),
+    }));
+    return { call: reportOf(...checks), parts, periods: parts };
   }
 
-  #reported({ parts }: Report, { body }: Answer): void {
+  #reported({ parts, periods }: Report, { body }: Answer): void {
     const decisions = body?.results ?? [body];
     parts.forEach((part, index) => {
       const { allowed, remaining = 0, retry_after_ms: wait = 1000 } = decisions[index] ?? {};
       if (allowed !== false) return;
       const pause = remaining ? 0 : Math.min(wait, LONGEST_DEBT_PAUSE);
-      this.#owed(part, part.tokens, this.http.now() + pause, remaining || undefined);
+      this.#owed(part, periods[index], this.http.now() + pause, remaining || undefined);
     });
   }
 
-  #owed(bucket: Bucket, tokens: number, notBefore: number, ask?: number): void {
-    if (!this.owe(bucket, tokens)) this.dropped += tokens;
-    const debt = this.#debts.get(keyOf(bucket));
-    if (debt) Object.assign(debt, { notBefore, ask });
+  #owed(part: Report["parts"][number], period: Period | undefined, notBefore: number, ask?: number): void {
+    if (!this.owe(part, part.tokens, 0, period)) this.dropped += part.tokens;
+    const debt = this.#debts.get(keyOf(part));
+    if (debt) Object.assign(debt, { notBefore, ask, inParts: true });
   }
 
   #failed(report: Report, error: unknown): void {
-    const { call, parts } = report;
+    const { call, parts, periods } = report;
     const status = error instanceof APIStatusError ? error.status : 0;
     if (!status || status >= 500 || status === 429) {
       // To count twice is safe for a limit; to refund twice is not.
@@ -201,7 +245,7 @@ export class Ledger {
     if (call.afterRefusal) this.report(call.afterRefusal());
     // More than the capacity, for example: smaller amounts may pass.
     if (status === 400 && parts.length && sum(report) > parts.length) {
-      for (const part of parts) this.#owed(part, part.tokens, 0, Math.ceil(part.tokens / 2));
+      for (const [index, part] of parts.entries()) this.#owed(part, periods[index], 0, Math.ceil(part.tokens / 2));
     } else this.dropped += sum(report);
   }
 }

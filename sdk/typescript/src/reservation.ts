@@ -2,7 +2,7 @@ import type { OpenClawClient } from "./client.js";
 import { APIStatusError, RateLimitError } from "./errors.js";
 import { type Answer, type Call, newKey } from "./http.js";
 import { Lease } from "./lease.js";
-import { type Bucket, logUnbilled } from "./ledger.js";
+import { type Bucket, logUnbilled, reportOf } from "./ledger.js";
 import { whole } from "./limit.js";
 import { insert, type Need } from "./local.js";
 import { requestSession } from "./requestsession.js";
@@ -327,12 +327,11 @@ export class Reservation {
     const { client, bucket } = this;
     const amounts = { ...this.amounts, money, classes: this.#classes(tokens) };
     if (!Object.values(amounts).some((one) => one !== undefined)) {
-      if (tokens) client.ledger.owe(bucket, tokens);
+      if (tokens) client.ledger.owe(bucket, tokens, 1);
       return;
     }
     const least = Math.max(tokens, 1);
-    const path = `/v1/agents/${segment(bucket.agent)}/consume`;
-    const call: Call = { method: "POST", path, body: bodyOf(least, bucket.limit, amounts), key: newKey() };
+    const call = reportOf({ agent: bucket.agent, ...bodyOf(least, bucket.limit, amounts) });
     client.ledger.report(call, [{ ...bucket, tokens: least }]);
   }
 

@@ -138,3 +138,38 @@ test("a reservation outlives its client", async () => {
   const { expiresAt } = await client.request<{ expiresAt: string }>("GET", `/v1/reservations/${id}`);
   assert.ok(Date.parse(expiresAt) >= began + 299_000, expiresAt);
 });
+
+// Only the client's clock is virtual. That suffices, because a report states the age of its calls.
+for (const algorithm of ["token-bucket", "fixed-window", "sliding-window"]) {
+  for (const amounts of [{}, { session: "s" }]) {
+    test(`a customer within its ${algorithm} is not denied after an hour, with ${JSON.stringify(amounts)}`, async () => {
+      let now = 0;
+      let isDown = false;
+      const client = new OpenClawClient({
+        baseUrl: node.url,
+        clock: () => now,
+        fetch: (url, init) => (isDown ? Promise.resolve(new Response("", { status: 503 })) : fetch(url, init)),
+      });
+      const rate = { name: "rate", capacity: 60, refillRate: 60, intervalSeconds: 60, algorithm };
+      const quota = { name: "quota", unit: "requests", capacity: 10_000, window: { unit: "month" } };
+      await client.request("PUT", "/v1/policies/plan", { body: { match: "c", limits: [rate, quota] } });
+      const call = () => new TokenBucket(client).tryConsume("c", 1, amounts);
+      assert.ok((await call()).allowed);
+      isDown = true;
+      for (let count = 0; count < 1440; count++) {
+        now += 2500;
+        assert.ok((await call()).allowed);
+      }
+      isDown = false;
+      await eventually(async () => {
+        if (client.degraded) now += 1000;
+        return !client.degraded && (await client.flush());
+      }, "the report");
+      for (let count = 1; count <= 30; count++) {
+        const { allowed, source, limits } = await call();
+        assert.deepEqual([allowed, source, limits?.[1]?.remaining], [true, "node", 10_000 - 1 - 1440 - count]);
+      }
+      await client.close();
+    });
+  }
+}

@@ -192,6 +192,12 @@ def consume_batch(checks: Iterable[m.Check], *, atomic: bool = False, keyed: boo
     return _post("/v1/consume", lambda r: m.BatchDecision.parse(decode(r)), body, answers=(429,), keyed=keyed)
 
 
+def report(parts: Iterable[tuple[str, int, m.InlinePolicy | None, m.Beside | None]]) -> Call[m.BatchDecision]:
+    """Report calls that have happened. Each part has an agent, tokens, a limit and the other amounts."""
+    checks = [{"agent": agent, **consume_body(tokens, policy, beside)} for agent, tokens, policy, beside in parts]
+    return _post("/v1/consume", lambda r: m.BatchDecision.parse(decode(r)), {"checks": checks}, keyed=True)
+
+
 def _check(one: m.Check) -> m.JSON:
     beside = m.Beside.of(one.money, one.requests, one.session, one.classes)
     return {"agent": name_of(one.agent), **consume_body(whole(covering(one.tokens, one.classes)), one.policy, beside)}

@@ -13,7 +13,7 @@ from contextvars import ContextVar
 from dataclasses import replace
 from fractions import Fraction
 from secrets import token_hex
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from . import _calls as calls
 from ._endpoints import Endpoint
@@ -66,7 +66,7 @@ class Core:
         self.observers = Observers()
         self.nodes = Nodes(settings, self.observers)
         self.endpoints = self.nodes.endpoints
-        self.ledger = Ledger(settings.max_local_keys)
+        self.ledger = Ledger(settings.max_local_keys, self.now)
         self.reports = Reports(self.nodes, self.ledger)
         self.fallback = Fallback(self.nodes, self.ledger)
         self.leases = Leases(self.nodes)
@@ -145,7 +145,10 @@ class Core:
         except _UNAVAILABLE:
             if not falls_back:
                 raise
-            return self.fallback.decide(key, tokens, call if was_lost or beside else None, need=need_of(beside, slots))
+            report: calls.Call[Any] | None = call if was_lost else None
+            if beside and not was_lost:
+                report = calls.report([(key[0], tokens, key[1], beside)])
+            return self.fallback.decide(key, tokens, report, need=need_of(beside, slots))
         due = self._share_due
         if due is not None and self.now() >= due:
             self.nodes.wake()

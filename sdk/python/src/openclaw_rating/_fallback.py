@@ -7,6 +7,7 @@ import re
 from dataclasses import replace
 from fractions import Fraction
 from functools import lru_cache
+from typing import Any
 
 from . import _calls as calls
 from ._ledger import Ledger
@@ -63,12 +64,12 @@ class Fallback:
         self,
         key: BucketKey,
         tokens: int,
-        call: calls.Call[Decision] | None = None,
+        call: calls.Call[Any] | None = None,
         *,
         told_later: bool = False,
         need: Need = ONE_REQUEST,
     ) -> Decision:
-        """Decide without a node. `call` is a question whose answer got lost: it is reported by asking it again.
+        """Decide without a node. `call` reports the decision if it is more than tokens, or if an answer got lost.
 
         With `told_later`, the caller reports the tokens when it knows their number.
         """
@@ -91,7 +92,7 @@ class Fallback:
                 denial = self._denial(agent, tokens, "local", limit, remaining, wait)
                 return replace(denial, cause="fallback") if verdict.has_limits else denial
         kept = told_later or (call is not None and self._ledger.add(call, [(key, tokens)]))
-        if not kept and not self._ledger.owe(key, tokens):  # what cannot be reported later must not be granted now
+        if not kept and not self._ledger.owe(key, tokens, calls=1):  # What cannot be reported later is not granted.
             self.local.give(key, tokens, now, need)
             return self._denial(agent, tokens, "local" if mode == "local" else "allow")
         self._nodes.wake()

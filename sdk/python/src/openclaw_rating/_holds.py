@@ -413,7 +413,7 @@ def _tell(core: Core, held: Held, used: int, money: str | None, usage: UsageEven
         _bill(core, replace(usage, consume=True, session=session))
     else:
         tokens = max(used, 1)
-        core.reports.add(calls.consume(agent, tokens, policy, beside=beside), [(held.key, tokens)])
+        core.reports.add(calls.report([(agent, tokens, policy, beside)]), [(held.key, tokens)])
         _bill(core, usage)
     return Settlement(used, max(0, held.tokens - used), max(0, used - held.tokens), pending=True, money=money)
 

@@ -8,19 +8,44 @@ use; bounded.
 from __future__ import annotations
 
 import threading
+import time
 from collections import deque
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 from . import _calls as calls
-from ._models import Check
+from ._models import Beside
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from ._calls import Call
     from ._local import BucketKey
 
 MAX_CHECKS = calls.MAX_KEYED_CHECKS
+MAX_REQUESTS = 1_000_000
+"""The most requests that one check may state."""
+MILLISECOND = 1_000_000
+
+
+@dataclass(frozen=True, slots=True)
+class Period:
+    """When the first and the last of some calls happened, by the client's clock, and how many they were."""
+
+    first: int
+    last: int
+    calls: int = 0
+
+    def join(self, other: Period | None) -> Period:
+        """The period of the calls of both."""
+        if other is None:
+            return self
+        return Period(min(self.first, other.first), max(self.last, other.last), self.calls + other.calls)
+
+    def age(self, now: int) -> str:
+        """An item of the header Clawd-Usage-Age."""
+        return f"{max(0, now - self.first) // MILLISECOND}-{max(0, now - self.last) // MILLISECOND}"
 
 
 @dataclass(eq=False, slots=True)
@@ -29,6 +54,24 @@ class Report:
 
     call: Call[Any]
     parts: list[tuple[BucketKey, int]] = field(default_factory=list)
+    periods: list[Period] = field(default_factory=list)
+    """One for each part, or one for a call without parts."""
+
+    @classmethod
+    def of_debts(cls, parts: list[tuple[BucketKey, int]], periods: list[Period]) -> Report:
+        """The batch that reports amounts."""
+        checks = []
+        for ((agent, policy), tokens), period in zip(parts, periods, strict=True):
+            requests = min(period.calls, tokens, MAX_REQUESTS)
+            checks.append((agent, tokens, policy, Beside(requests=requests) if requests > 1 else None))
+        return cls(calls.report(checks), parts, periods)
+
+    def attempt(self, now: int) -> Call[Any]:
+        """The call for an attempt that begins now. It tells a node how old the usage is, where a node reads that."""
+        if self.call.path not in ("/v1/consume", "/v1/usage"):
+            return self.call
+        ages = ",".join(period.age(now) for period in self.periods)
+        return replace(self.call, headers=(*self.call.headers, ("Clawd-Usage-Age", ages)))
 
 
 class Ledger:
@@ -38,12 +81,14 @@ class Ledger:
     `closed`, so nobody mistakes a report that is being made for one that was made.
     """
 
-    def __init__(self, max_keys: int) -> None:
+    def __init__(self, max_keys: int, now: Callable[[], int] = time.monotonic_ns) -> None:
+        self._now = now
         self._max_keys = max_keys
         # Reentrant, as all locks of a client are: the garbage collector settles streams that were dropped, and may run
         # in a thread that holds the lock.
         self._lock = threading.RLock()
         self._owed: dict[BucketKey, int] = {}
+        self._periods: dict[BucketKey, Period] = {}
         self._not_before: dict[BucketKey, int] = {}
         self._ask: dict[BucketKey, int] = {}
         self._calls: deque[Report] = deque()
@@ -81,13 +126,18 @@ class Ledger:
         """Whether only the bills of calls that were already granted have room."""
         return len(self._calls) >= self._max_keys
 
-    def owe(self, key: BucketKey, tokens: int) -> bool:
+    def owe(self, key: BucketKey, tokens: int, calls: int = 0) -> bool:
         """Note consumption that no node knows of. False when there is no room for another bucket."""
         with self._lock:
             if key not in self._owed and len(self._owed) >= self._max_keys:
                 return False
-            self._owed[key] = self._owed.get(key, 0) + tokens
+            now = self._now()
+            self._increase(key, tokens, Period(now, now, calls))
             return True
+
+    def _increase(self, key: BucketKey, tokens: int, period: Period) -> None:
+        self._owed[key] = self._owed.get(key, 0) + tokens
+        self._periods[key] = period.join(self._periods.get(key))
 
     def forgive(self, key: BucketKey, tokens: int) -> int:
         """Take back what was noted; returns how much of it was still here."""
@@ -114,7 +164,8 @@ class Ledger:
         with self._lock:
             if len(self._calls) >= self._max_keys * (2 if call.is_bill else 1):
                 return False
-            self._calls.append(Report(call, parts or []))
+            now = self._now()
+            self._calls.append(Report(call, parts or [], [Period(now, now)]))
             return True
 
     def next_call(self, now: int) -> Report | None:
@@ -147,34 +198,34 @@ class Ledger:
             if self._rest_until > now:
                 return None
             due = (key for key in self._owed if self._not_before.get(key, 0) <= now)
-            parts = [(key, self._carve(key)) for key in list(islice(due, MAX_CHECKS))]
-            if not parts:
-                return None
-            report = Report(calls.consume_batch(Check(agent, part, policy) for (agent, policy), part in parts), parts)
-            self._under_way.add(report)
-            return report
+            keys = list(islice(due, MAX_CHECKS))
+            return self._take_out(keys) if keys else None
 
     def carve_one(self, key: BucketKey) -> Report | None:
         """Take out what one bucket owes, as much as it can take."""
         with self._lock:
-            if key not in self._owed:
-                return None
-            part = self._carve(key)
-            report = Report(calls.consume(key[0], part, key[1]), [(key, part)])
-            self._under_way.add(report)
-            return report
+            return self._take_out([key]) if key in self._owed else None
+
+    def _take_out(self, keys: list[BucketKey]) -> Report:
+        periods = [self._periods[key] for key in keys]
+        report = Report.of_debts([(key, self._carve(key)) for key in keys], periods)
+        self._under_way.add(report)
+        return report
 
     def _carve(self, key: BucketKey) -> int:
-        owed = self._owed.get(key, 0)
-        part = min(owed, self._ask.get(key, owed), owed if key[1] is None else key[1].capacity)
+        """Take the whole debt, or a part that fits into the bucket once a node has denied it, as 0.10.0 does."""
+        part = owed = self._owed[key]
+        if key in self._not_before:
+            part = min(owed, self._ask.get(key, owed), owed if key[1] is None else key[1].capacity)
+        self._periods[key] = replace(self._periods[key], calls=0)
         self._set(key, owed - part)
         self._ask.pop(key, None)
         return part
 
-    def denied(self, key: BucketKey, tokens: int, not_before: int, *, ask: int = 0) -> None:
+    def denied(self, key: BucketKey, tokens: int, period: Period, not_before: int, *, ask: int = 0) -> None:
         """The bucket did not have so much. The amount is owed again: not sooner than stated, and `ask` at first."""
         with self._lock:
-            self._owed[key] = self._owed.get(key, 0) + tokens
+            self._increase(key, tokens, replace(period, calls=0))
             self._not_before[key] = not_before
             if ask:
                 self._ask[key] = ask
@@ -196,6 +247,7 @@ class Ledger:
             self._owed[key] = owed
         else:
             self._owed.pop(key, None)
+            self._periods.pop(key, None)
             self._not_before.pop(key, None)
             self._ask.pop(key, None)
 
@@ -203,6 +255,7 @@ class Ledger:
         """Begin anew in a child process: the parent reports what it consumed."""
         self._lock = threading.RLock()
         self._owed.clear()
+        self._periods.clear()
         self._not_before.clear()
         self._ask.clear()
         self._calls.clear()

@@ -74,11 +74,12 @@ class Reports:
 
     def _deliver(self, report: Report, endpoint: Endpoint | None) -> Flow[bool]:
         """Make a call of the ledger. False when the answer was: not now. Without an answer the call is kept, too."""
+        call = report.attempt(self._nodes.now())
         try:
             if endpoint is None:
-                result = yield from self._nodes.execute(report.call, at_once=True, max_retries=0)
+                result = yield from self._nodes.execute(call, at_once=True, max_retries=0)
             else:
-                result = yield from self._nodes.execute_at(report.call, endpoint)
+                result = yield from self._nodes.execute_at(call, endpoint)
         except APIConnectionError as exc:
             # To count twice is on the safe side of a limit; to give back twice is not.
             if exc.maybe_done and _is_refund(report.call):
@@ -104,11 +105,11 @@ class Reports:
     def _delivered(self, report: Report, result: Any) -> None:
         decisions = result.results if isinstance(result, BatchDecision) else (result,)
         now = self._nodes.now()
-        for (key, tokens), decision in zip(report.parts, decisions, strict=False):
+        for (key, tokens), period, decision in zip(report.parts, report.periods, decisions, strict=False):
             if not isinstance(decision, Decision) or decision.allowed:
                 continue
             pause = 0 if decision.remaining else min(int((decision.retry_after or 1) * SECOND), LONGEST_DEBT_PAUSE)
-            self._ledger.denied(key, tokens, now + pause, ask=decision.remaining)
+            self._ledger.denied(key, tokens, period, now + pause, ask=decision.remaining)
 
     def _refused(self, report: Report, exc: APIStatusError) -> None:
         """A report that no repetition helps: try its parts, then halves, then let it go."""
@@ -117,11 +118,11 @@ class Reports:
             if report.call.after_refusal is not None:
                 self.add(report.call.after_refusal())
         elif isinstance(exc, BadRequestError) and len(report.parts) > 1:
-            for key, tokens in report.parts:
-                self._ledger.add(calls.consume(key[0], tokens, key[1]), [(key, tokens)])
+            for part, period in zip(report.parts, report.periods, strict=True):
+                self._ledger.put_back(Report.of_debts([part], [period]), last=True)
         elif isinstance(exc, BadRequestError) and report.parts and report.parts[0][1] > 1:
             key, tokens = report.parts[0]
-            self._ledger.denied(key, tokens, self._nodes.now(), ask=tokens // 2)
+            self._ledger.denied(key, tokens, report.periods[0], self._nodes.now(), ask=tokens // 2)
         else:
             lost = sum(tokens for _, tokens in report.parts)
             self._ledger.dropped += lost

@@ -1,0 +1,47 @@
+package ratelimit
+
+import (
+	"testing"
+	"time"
+)
+
+func sixtyAMinute(algorithm string) *Limit {
+	return new(windowPolicy(60, Whole(60), algorithm).Limit())
+}
+
+func TestARateTakesOnlyWhatItHasNotRefilled(t *testing.T) {
+	const wall = 30_000 // half of a fixed window has passed
+	for _, c := range []struct {
+		name                   string
+		tokens                 int64
+		age                    Age
+		bucket, fixed, sliding int64
+	}{
+		{"an hour at 40 %", 1440, Age{time.Hour, 0}, 24, 12, 24},
+		{"an hour at 40 %, long ago", 1440, Age{2 * time.Hour, time.Hour}, 0, 0, 0},
+		{"ten minutes at 115 %", 690, Age{10 * time.Minute, 0}, 90, 90, 90},
+		{"a second ago", 1, Age{time.Second, time.Second}, 1, 1, 1},
+		{"in the previous fixed window", 50, Age{40 * time.Second, 40 * time.Second}, 50, 0, 50},
+		{"a large call that is not repaid yet", 100, Age{70 * time.Second, 70 * time.Second}, 30, 40, 40},
+	} {
+		for algorithm, want := range map[string]int64{TokenBucket: c.bucket, FixedWindow: c.fixed, SlidingWindow: c.sliding} {
+			if got := sixtyAMinute(algorithm).StillOwed(c.tokens*Token, c.age, wall); got != want*Token {
+				t.Errorf("%s, %s: takes %d µtok, want %d tokens", c.name, algorithm, got, want)
+			}
+		}
+	}
+}
+
+func TestBackdatedTokensReturnOneWindowAfterTheirCalls(t *testing.T) {
+	l := sixtyAMinute(SlidingWindow)
+	now := int64(time.Hour)
+	b := NewBucket(now, l, nil)
+	b.Admit(now, l, nil, 5*Token)
+	b.Charge(now, l, nil, 30*Token)
+	b.Backdate(30*Token, Age{First: time.Hour}, l)
+	for _, step := range []struct{ seconds, level int64 }{{0, 25}, {20, 35}, {59, 54}, {60, 60}} {
+		if got := b.Level(now+step.seconds*int64(time.Second), l, nil); got != step.level*Token {
+			t.Errorf("after %d s, the level is %d µtok, want %d tokens", step.seconds, got, step.level)
+		}
+	}
+}
