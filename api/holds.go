@@ -174,6 +174,9 @@ func readHoldRequest(q *hold.Request, body *wire.HoldRequest) (err error) {
 		return Invalid("on_expiry", "must be %s or %s", ratelimit.ExpiryEstimate, ratelimit.ExpiryCancel)
 	}
 	if body.Policy != nil {
+		if body.Policy.Independent { // A settlement can state money and usage.
+			return bypassesBudgets("a reservation")
+		}
 		if q.Inline, err = inlineLimit(body.Policy); err != nil {
 			return err
 		}

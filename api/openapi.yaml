@@ -3713,7 +3713,7 @@ components:
       additionalProperties: false
       required: [capacity, interval_seconds]
       description: |
-        A limit that the caller sends. It decides only if no stored policy matches the agent, or the policy has
+        A limit that the caller sends. Unless it is `independent`, it decides only if no stored policy matches the agent, or the policy has
         `allow_inline: true`. A token bucket needs `refill_rate`, and a window does not. Limits with the same `name` share their
         consumption, and so do all limits of an agent that have no name. A caller that changes the numbers therefore keeps its
         level. On a node, an agent has at most 8 live limits for each name, and 256 names. `RateLimit-Policy` names the limit that
@@ -3729,6 +3729,11 @@ components:
           description: |
             The limit counts only the calls that state this name, such as the name of a route. A node shows a name of more than 39
             bytes in a short form, which ends with a hash.
+        independent:
+          type: boolean
+          description: |
+            The limit applies whatever policy the agent has, and its calls count against nothing else. Stops still apply. It needs a
+            `name`, and goes neither with money, a model nor a reservation.
     Algorithm:
       type: string
       enum: [token-bucket, fixed-window, sliding-window]

@@ -35,6 +35,9 @@ func scanConsume(body []byte, q *ratelimit.Request) (seen members, err error) {
 
 // complete fills in what a request leaves out: it is one call, and takes one token unless it states amounts.
 func complete(q *ratelimit.Request, seen members) error {
+	if q.Inline.Independent && (q.Money > 0 || q.ModelName != "") {
+		return bypassesBudgets("money or a model")
+	}
 	if seen&givenTokens != 0 && seen&givenAmountsTokens != 0 {
 		return Invalid("amounts.tokens", "is given as tokens, too")
 	}
@@ -327,7 +330,7 @@ func tokensOutOfRange() error {
 
 // inline reads the policy that a caller sent along.
 func (s *scanner) inline() (ratelimit.Limit, error) {
-	const capacity, rate, interval, algorithm, limitName = 1, 2, 4, 8, 16
+	const capacity, rate, interval, algorithm, limitName, independent = 1, 2, 4, 8, 16, 32
 	seen := 0
 	first := func(member int) bool { ok := seen&member == 0; seen |= member; return ok }
 	var p wire.InlinePolicy
@@ -358,6 +361,11 @@ func (s *scanner) inline() (ratelimit.Limit, error) {
 				return twice("policy.name")
 			}
 			p.Name, err = s.text("policy.name")
+		case "independent":
+			if !first(independent) {
+				return twice("policy.independent")
+			}
+			p.Independent, err = s.boolean("policy.independent")
 		default:
 			return within("policy", unknown("", string(name), "field"))
 		}
@@ -377,11 +385,21 @@ func inlineLimit(p *wire.InlinePolicy) (ratelimit.Limit, error) {
 		return ratelimit.Limit{}, within("policy", err)
 	}
 	limit := full.Limit()
+	if p.Name == "" && p.Independent {
+		return ratelimit.Limit{}, Invalid("policy.independent", "needs a name: set policy.name")
+	}
 	if p.Name == "" {
 		return limit, nil
 	}
+	limit.Independent = p.Independent
 	limit.Name = ratelimit.InlineName(p.Name)
 	return limit, checkPrefix("policy.name", p.Name, MaxNameBytes)
+}
+
+// bypassesBudgets refuses an independent limit for a call that the agent's own limits must see.
+func bypassesBudgets(what string) error {
+	return Invalid("policy.independent", "does not go with %s, which would bypass the agent's budgets: "+
+		"consume the independent limit in a call of its own", what)
 }
 
 func twice(field string) error { return Invalid(field, "is given twice") }

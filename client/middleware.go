@@ -46,8 +46,9 @@ type MiddlewareOptions struct {
 	// Session names the session of a request with any text, such as its user, for limits with the
 	// scope "session". The handler finds it with RequestSession.
 	Session func(*http.Request) string
-	// Limit applies unless a stored policy matches the agent. Default: the policy of the node. With the
-	// default Key, a limit without a Name gets one from its numbers, such as "100/60s http:".
+	// Limit applies unless a stored policy matches the agent. An Independent limit always applies, and
+	// does not go with Reserve. Default: the policy of the node. With the default Key, a limit without
+	// a Name gets one from its numbers, such as "100/60s http:".
 	Limit *InlinePolicy
 	// ForgetIdle puts "forget-idle:" before each key, so that the nodes forget an idle agent whose
 	// bucket is full. The pattern of a stored policy must begin with that prefix, too.

@@ -34,6 +34,7 @@ type transport struct {
 	open           openHolds
 	background     background
 	sharing        sharing
+	replaced       replacedLimits
 	lockAddress    atomic.Int64 // see lockRoute
 }
 

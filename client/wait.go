@@ -15,11 +15,14 @@ func (a *Agents) ConsumeWithin(ctx context.Context, agent string, wait time.Dura
 	if err != nil {
 		return Decision{}, err
 	}
-	if ans.status == http.StatusTooManyRequests {
-		return ans.denial(c)
-	}
 	var d Decision
-	return d, ans.decode(c, &d.Decision)
+	if ans.status == http.StatusTooManyRequests {
+		d, err = ans.denial(c)
+	} else {
+		err = ans.decode(c, &d.Decision)
+	}
+	a.t.replaced.check(ctx, in.Policy, &d.Decision, timingOf(ans.header).window)
+	return d, err
 }
 
 // CreateWithin is Create for a hold that may wait for its tokens, as in Agents.ConsumeWithin.

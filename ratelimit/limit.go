@@ -20,6 +20,9 @@ type Limit struct {
 	// Name is the name of a limit that a request states. Limits with different names count apart.
 	Name       string
 	Durability Durability
+	// Independent is set if the limit of a request applies whatever policy the agent has. It is no
+	// part of the bucket's key.
+	Independent bool
 	// HoldForever keeps the predicted share of a silent peer for ever.
 	HoldForever bool
 	// DefaultFloor is set if the policy states no floor. D then grows with the cluster; see FloorAmong.

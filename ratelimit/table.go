@@ -183,6 +183,11 @@ func (t *Table) lookupName(agent string) (c *Compiled, source string) {
 	return t.def, SourceDefault
 }
 
+// InlineApplies reports whether a request has a limit of its own that decides it.
+func (t *Table) InlineApplies(q *Request) bool {
+	return q.Inline.Capacity > 0 && (q.Inline.Independent || t.InlineAllowed(q.Agent))
+}
+
 // InlineAllowed reports whether a limit that a caller sends with its request replaces the agent's policy. It replaces the default
 // policy unless AllowInline is false, and a stored policy only if AllowInline is true.
 func (t *Table) InlineAllowed(agent string) bool {

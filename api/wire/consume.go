@@ -73,6 +73,9 @@ type InlinePolicy struct {
 	// Name makes the limit count only the calls that state this name. All limits of an agent that have
 	// no name count each other's calls.
 	Name string `json:"name,omitempty"`
+	// Independent makes the limit apply whatever policy the agent has. Its calls count against nothing
+	// else. It needs a Name, and goes neither with money, a model nor a reservation.
+	Independent bool `json:"independent,omitempty"`
 }
 
 // Decision is the result of one check: the 200 body of consume, an element of a batch's results, and (as part of

@@ -13,6 +13,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
+from openclaw_rating import OpenClawClient
 from openclaw_rating.testing import ClawdProcess
 from test_login import ROOT, start_service
 
@@ -104,16 +105,29 @@ def test_each_route_has_its_own_limit(project: Project, node: ClawdProcess) -> N
         assert name in explanation
 
 
+def test_a_plan_applies_beside_the_limit_on_exports(project: Project, node: ClawdProcess) -> None:
+    app = project.block("Give each route its own limit")
+    project.save("app", re.sub(r'(?m)^.*"/export".*\n', project.block("Add a plan"), app))
+    with ExitStack() as stack:
+        port = project.serve(stack, node, "raise")
+        clawd(node, *blocks("Add a plan", "sh"))
+        assert exports_of_five(port, OFFICE) == 3
+        assert {get(port, "/search", OFFICE)[0] for _ in range(30)} == {200}
+    with OpenClawClient(base_url=node.url) as client:
+        assert client.agents.get(f"http:{OFFICE}").level == 10_000 - 3 - 30
+
+
 def test_a_caller_is_exempted_and_another_is_blocked(project: Project, node: ClawdProcess) -> None:
     exempt, block, undo = blocks("Exempt or block a caller", "sh")
     with ExitStack() as stack:
         port = project.serve(stack, node, "raise")
         clawd(node, exempt + block)
-        assert [exports_of_five(port, address) for address in (OFFICE, SCRAPER, OTHER)] == [5, 0, 3]
+        assert [exports_of_five(port, address) for address in (OFFICE, SCRAPER, OTHER)] == [3, 0, 3]
         assert {get(port, "/search", OFFICE)[0] for _ in range(1100)} == {200}  # more than the shadow limit
         assert get(port, "/search", SCRAPER)[0] == 429
         clawd(node, undo)
-        assert [exports_of_five(port, address) for address in (OFFICE, SCRAPER)] == [3, 3]
+        assert [exports_of_five(port, address) for address in (OFFICE, SCRAPER)] == [0, 3]
+        assert 429 in [get(port, "/search", OFFICE)[0] for _ in range(40)]
 
 
 @pytest.mark.parametrize(("mode", "passes"), [("allow", 5), ("deny", 0), ("local", 1)])

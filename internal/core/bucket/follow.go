@@ -25,7 +25,7 @@ import (
 // notices that it has reached one.
 func (gs *Gauges) Eventual(q *ratelimit.Request) (plan *ratelimit.Plan, ok bool) {
 	table := gs.binder.policies.Load().Table(q.Tenant)
-	if q.Inline.Capacity > 0 && table.InlineAllowed(q.Agent) {
+	if table.InlineApplies(q) {
 		return nil, fitsGauge(&q.Inline)
 	}
 	c, _ := table.Lookup(q.Agent)

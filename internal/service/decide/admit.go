@@ -89,6 +89,9 @@ func anyRequest(c *api.Call, test func(*ratelimit.Request) bool) bool {
 // finds out only after it has taken tokens, or has asked other nodes for them.
 func (s *Decider) mayNeedDiskOrPeers(c *api.Call) bool {
 	return anyRequest(c, func(q *ratelimit.Request) bool {
+		if q.Inline.Independent {
+			return false
+		}
 		policy := s.policyOf(q)
 		needsDisk := policy.Policy.Durability == ratelimit.Reserve || policy.Policy.Durability == ratelimit.Sync
 		isStrict := slices.ContainsFunc(policy.Plan.Rules, func(r *ratelimit.Rule) bool { return r.Strict })

@@ -148,7 +148,7 @@ func (s *Decider) needOf(q *ratelimit.Request, d *api.HoldDecision) *waiting.Nee
 // inlineKey returns waiting.Limit.Inline for a request. All limits without a name have one key,
 // because each of them counts the calls of the others.
 func (s *Decider) inlineKey(q *ratelimit.Request) string {
-	if q.Inline.Capacity == 0 || !s.InlineAllowed(q.Tenant, q.Agent) {
+	if !s.replica.Buckets.Policies().Table(q.Tenant).InlineApplies(q) {
 		return ""
 	}
 	return "/" + q.Inline.Name

@@ -39,6 +39,8 @@ const DEFAULT_SHARE = 0.5;
 const REFRESH_SHARE = 300_000;
 /** A background round that shows no sign of life for so long was ended by the platform. */
 const ROUND_LOST = 15_000;
+/** After warnings about so many replaced limits, a client logs no more. */
+const MAX_REPLACED = 1000;
 const DRAIN_STEP = 10;
 /** After its deadline, `close` goes on until no call has succeeded for so long. */
 const LEAST_PATIENCE = 500;
@@ -60,6 +62,8 @@ export class OpenClawClient {
   readonly #stopped = new Map<string, string>();
   /** Agents whose calls met a strict limit. Only calls in a session meet the limits of sessions, so they have their own entry. */
   readonly #strict = new Map<string, true>();
+  /** The names of the limits that a stored policy has replaced. */
+  readonly #replaced = new Set<string>();
   readonly #waitUntil: ((work: Promise<unknown>) => void) | undefined;
   readonly #closeWaitMs: number;
   /** @internal The holds that are renewed. */
@@ -284,7 +288,9 @@ export class OpenClawClient {
         if (asksAgain) continue;
         const repeat = wasLost || Object.keys(amounts).length > 0;
         const report = (): boolean | undefined =>
-          repeat ? this.#ledger.report(wasLost ? call : reportOf({ agent, ...body }), [{ ...bucket, tokens }]) : undefined;
+          repeat
+            ? this.#ledger.report(wasLost ? call : reportOf({ agent, ...body }), [{ ...bucket, tokens }])
+            : undefined;
         return this.decideHere(bucket, tokens, report, needOf(amounts));
       }
     }
@@ -297,7 +303,8 @@ export class OpenClawClient {
     const reason = this.#stopped.get(name);
     if (reason !== undefined) return denied(agent, tokens, "local", { reason, retryAfterMs: this.#untilProbe() });
     const outage = { cause: "unavailable", retryAfterMs: this.#untilProbe() };
-    if (this.#strict.has(name) || this.#strict.has(name + IN_SESSION)) {
+    const isStrict = this.#strict.has(name) || this.#strict.has(name + IN_SESSION);
+    if (isStrict && !limit?.independent) {
       return denied(agent, tokens, "local", { ...outage, strict: true });
     }
     if (this.mode === "deny") return denied(agent, tokens, "deny", outage);
@@ -364,6 +371,19 @@ export class OpenClawClient {
     if (this.#shareDue !== undefined && this.#shareDue <= at) this.#wake();
   }
 
+  /** Warn once if a node's decision is not about a named limit. The limit that has decided fills in `seconds`. */
+  #warnIfReplaced({ agent, limit }: Bucket, decision: Decision, seconds: number | undefined): void {
+    if (!limit?.name || decision.reason !== undefined || !decision.limit) return;
+    if (this.#replaced.has(limit.name) || this.#replaced.size >= MAX_REPLACED) return;
+    const own = (limit.capacity * limit.intervalSeconds) / limit.refillRate;
+    const hasOtherWindow = seconds && Math.abs(seconds - own) > 1 + own / 100;
+    if (!decision.limits && decision.limit === limit.capacity && !hasOtherWindow) return;
+    this.#replaced.add(limit.name);
+    console.warn(
+      `clawd: a stored policy of ${agent} has replaced the limit "${limit.name}": to apply both, make the limit independent`,
+    );
+  }
+
   /** @internal A decision as a node states it. A stop and a strict limit last here until a node says otherwise. */
   heard(bucket: Bucket, tokens: number, body: Answer["body"], { session }: Amounts, timing: Timing = {}): Decision {
     const { agent } = bucket;
@@ -371,12 +391,14 @@ export class OpenClawClient {
     // Programs compare and log decisions, so the timing is not among the listed members.
     Object.defineProperty(decision, "timing", { value: { ...timing, algorithm: bucket.limit?.algorithm } });
     this.#noteLevel(bucket, decision, timing.window);
+    this.#warnIfReplaced(bucket, decision, timing.window);
     const name = keyOf({ agent, limit: undefined });
     this.#stopped.delete(name);
     if (body.reason !== undefined) insert(this.#stopped, name, body.reason, this.#ledger.maxKeys);
     const entry = session ? name + IN_SESSION : name;
     if (decision.strict) insert(this.#strict, entry, true, this.#ledger.maxKeys);
-    else if (decision.allowed) this.#strict.delete(entry); // a denial need not list the limits
+    // A denial need not list the limits, and an independent limit says nothing about the agent's policy.
+    else if (decision.allowed && !bucket.limit?.independent) this.#strict.delete(entry);
     return decision.allowed ? decision : withReached(decision);
   }
 

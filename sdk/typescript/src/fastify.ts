@@ -59,7 +59,7 @@ const resultOf = (count: Count | undefined): Result => ({
 export function fastifyStore(
   client: OpenClawClient,
   prefix = "http:",
-  { algorithm }: StoreOptions = {},
+  { algorithm, independent }: StoreOptions = {},
 ): new (
   options?: object,
 ) => FastifyStore {
@@ -120,7 +120,7 @@ export function fastifyStore(
 
     #newHits(timeWindow: number, max: number): Hits {
       if (!max) return new WindowHits(client, timeWindow, `#${this.#legacyNames.identity}`);
-      const limit = { capacity: max, intervalSeconds: timeWindow / 1000, algorithm };
+      const limit = { capacity: max, intervalSeconds: timeWindow / 1000, algorithm, independent };
       const quota = new Quota(client, limit, termsOf(this.#options, prefix));
       return new BucketHits(quota, max, timeWindow);
     }

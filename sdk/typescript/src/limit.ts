@@ -3,7 +3,7 @@ import { ConfigurationError } from "./errors.js";
 import type { Limit } from "./types.js";
 
 /** A limit as a caller writes it. */
-export interface LimitOptions extends Pick<Limit, "algorithm" | "name"> {
+export interface LimitOptions extends Pick<Limit, "algorithm" | "name" | "independent"> {
   readonly capacity: number;
   /** Default: the capacity. A window takes no other value. */
   readonly refillRate?: number | undefined;
@@ -13,7 +13,7 @@ export interface LimitOptions extends Pick<Limit, "algorithm" | "name"> {
 
 /** Check a limit and fill in its defaults. */
 export function limitOf(options: LimitOptions): Limit {
-  const { capacity, refillRate = capacity, algorithm, name } = options;
+  const { capacity, refillRate = capacity, algorithm, name, independent } = options;
   const intervalSeconds = seconds("intervalSeconds", options.intervalSeconds ?? 1);
   whole("capacity", capacity);
   for (const [field, value] of Object.entries({ capacity, refillRate, intervalSeconds })) {
@@ -21,7 +21,8 @@ export function limitOf(options: LimitOptions): Limit {
       throw new ConfigurationError(`${field} must be between 0.000001 and 9007199254, not ${value}`);
     }
   }
-  return { capacity, refillRate, intervalSeconds, ...(algorithm && { algorithm }), ...(name && { name }) };
+  const stated = { ...(algorithm && { algorithm }), ...(name && { name }), ...(independent && { independent }) };
+  return { capacity, refillRate, intervalSeconds, ...stated };
 }
 
 /** Check a number of tokens. */

@@ -12,6 +12,8 @@ const MAX_REQUESTS = 1_000_000;
 export interface StoreOptions {
   /** How the calls return. Default: `token-bucket`, which refills steadily. */
   readonly algorithm?: Algorithm | undefined;
+  /** The limit applies whatever policy the agent has, and its calls count against nothing else. */
+  readonly independent?: boolean | undefined;
 }
 
 /** What an agent has used of a limit. */
@@ -58,7 +60,7 @@ export class Quota {
   async peek(agent: string): Promise<Use> {
     const { limit } = await this.#bucket();
     const state = await stateOf(this.client, agent);
-    if (!limit || hasStoredLimit(state)) {
+    if (!limit || (hasStoredLimit(state) && !limit.independent)) {
       return { used: Math.max(0, state.limit - state.level), limit: state.limit, resetMs: state.resetMs };
     }
     const { capacity, refillRate, intervalSeconds } = limit;

@@ -74,7 +74,7 @@ export function bill({ ledger }: OpenClawClient, bucket: Bucket, usage: TokenUsa
   if (limit && totalOf(usage)) ledger.owe(bucket, totalOf(usage)); // An event consumes only under a stored policy.
   ledger.report(
     usageCall(
-      { eventId: newKey(), agent, consume: !limit, session: requestSession.current?.() },
+      { eventId: newKey(), agent, consume: !limit || limit.independent, session: requestSession.current?.() },
       { ...options, ...usage },
     ),
   );

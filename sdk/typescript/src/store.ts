@@ -34,9 +34,9 @@ export class ClawdStore {
   init(options: { readonly windowMs: number; readonly limit: unknown; readonly skipFailedRequests?: boolean }): void {
     const { windowMs, limit } = options;
     const { client, prefix } = this;
-    const { algorithm } = this.storeOptions;
+    const { algorithm, independent } = this.storeOptions;
     if (typeof limit === "number" && limit !== 0) {
-      const own = { capacity: limit, intervalSeconds: windowMs / 1000, algorithm };
+      const own = { capacity: limit, intervalSeconds: windowMs / 1000, algorithm, independent };
       noteLimiter(prefix, `${limit}/${windowMs}`);
       const quota = new Quota(client, own, { prefix });
       this.#hits = new BucketHits(quota, limit, windowMs, options.skipFailedRequests);

@@ -18,6 +18,11 @@ export interface Limit {
   readonly algorithm?: Algorithm | undefined;
   /** The limit counts only the calls that state this name. An agent's limits without a name count each other's calls. */
   readonly name?: string | undefined;
+  /**
+   * The limit applies whatever policy the agent has, and its calls count against nothing else. It needs a name, and
+   * serves neither reservations nor money.
+   */
+  readonly independent?: boolean | undefined;
 }
 
 /** Parts of a call's tokens, for limits that distinguish them. The call takes at least input and output together. */

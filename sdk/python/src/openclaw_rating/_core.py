@@ -156,7 +156,7 @@ class Core:
 
     def _decision(self, response: Answer, key: BucketKey, beside: Beside | None) -> Decision:
         decision = Decision.parse(calls.decode(response), response.headers.get("ratelimit", ""))
-        self.fallback.remember(decision, key[0], beside)
+        self.fallback.remember(decision, key, beside)
         self.fallback.note_level(decision, key, response.headers.get("ratelimit-policy", ""))
         return decision
 

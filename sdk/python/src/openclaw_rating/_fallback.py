@@ -14,6 +14,7 @@ from ._ledger import Ledger
 from ._local import ONE_REQUEST, SECOND, BucketKey, Listed, LocalBuckets, Need, Seen, nanos, per_second
 from ._models import Beside, Decision, InlinePolicy, Source
 from ._nodes import Nodes
+from ._replaced import ReplacedLimits
 from ._settings import DEFAULT_SHARE
 
 _QUOTA = re.compile(r";q=(\d+);w=(\d+)")
@@ -30,20 +31,25 @@ class Fallback:
         self.local = LocalBuckets(share, settings.max_local_keys, settings.unknown_calls_per_minute)
         # What a token of each model has last cost in a hold, as the money and the tokens of that hold.
         self.prices: dict[str, tuple[str, int]] = {}
+        self._replaced = ReplacedLimits()
         self._stopped: dict[str, str] = {}  # agents, with the reason that the nodes last gave
 
-    def remember(self, decision: Decision, agent: str, beside: Beside | None) -> Decision:
+    def remember(self, decision: Decision, key: BucketKey, beside: Beside | None) -> Decision:
         """Remember a node's decision for an outage. A stop and a strict limit last until a node says otherwise."""
+        agent = key[0]
         if decision.reason and len(self._stopped) < self._nodes.settings.max_local_keys:
             self._stopped[agent] = decision.reason
         elif not decision.reason and self._stopped:
             self._stopped.pop(agent, None)
-        if decision.strict or decision.allowed:  # a denial need not list the limits
+        tells_mode = decision.strict or decision.allowed  # a denial need not list the limits
+        if tells_mode and not _is_independent(key):
             self.local.note_mode(agent, in_session=bool(beside and beside.session), strict=decision.strict)
         return decision
 
     def note_level(self, decision: Decision, key: BucketKey, quota: str) -> None:
         """Remember for an outage what a bucket has left. `quota` is the field RateLimit-Policy of the answer."""
+        if key[1] is not None and key[1].name:
+            self._replaced.check(decision, key[1], 0 if '"holds"' in quota else int(_window_of(quota, None)))
         if decision.limits and "unit" in decision.limits[0]:
             self.local.observe(key, Listed(decision.limits, self._nodes.now()))
             return
@@ -76,7 +82,7 @@ class Fallback:
         agent, mode = key[0], self._nodes.settings.on_unavailable
         if reason := self._stopped.get(agent):
             return replace(self._denial(agent, tokens, "local"), reason=reason, cause="")
-        if self.local.is_strict(agent):
+        if self.local.is_strict(agent) and not _is_independent(key):
             return replace(self._denial(agent, tokens, "local"), strict=True)
         if mode == "deny":
             return self._denial(agent, tokens, "deny")
@@ -104,6 +110,11 @@ class Fallback:
         if wait is None and (probe := self._nodes.endpoints.next_probe()) is not None:
             wait = max(0.0, (probe - self._nodes.now()) / SECOND)
         return Decision(False, agent, tokens, limit, remaining, wait, None, source, cause="unavailable")
+
+
+def _is_independent(key: BucketKey) -> bool:
+    """Whether the calls of a bucket meet no policy of its agent, and so no strict limit."""
+    return key[1] is not None and key[1].independent
 
 
 def need_of(beside: Beside | None, slots: int = 0) -> Need:

@@ -227,7 +227,7 @@ def _reserve_at_node(
         if core.settings.on_unavailable == "raise":
             raise
         return _reserve_here(core, key, max(tokens, 1), beside, estimate) if _told_later(beside, estimate) else None
-    decision = core.fallback.remember(answer.decision, agent, beside)
+    decision = core.fallback.remember(answer.decision, key, beside)
     core.fallback.note_level(decision, key, answer.quota)
     core.note_decision(decision, started)
     if not decision.allowed:
@@ -393,11 +393,12 @@ def _bill(core: Core, usage: UsageEvent | None) -> None:
 
 def charge(core: Core, key: BucketKey, tokens: int, usage: UsageEvent | None) -> None:
     """Report a call for which nothing was kept. Only a stored policy has limits of money, which its usage consumes."""
-    if usage is not None and key[1] is None:
-        _bill(core, replace(usage, consume=True))
-    else:
+    policy = key[1]
+    if usage is None or policy is not None:
         core.reports.owe(key, tokens)
-        _bill(core, usage)
+    if usage is not None and (policy is None or policy.independent):  # Usage must not bypass the agent's budgets.
+        usage = replace(usage, consume=True)
+    _bill(core, usage)
 
 
 def _tell(core: Core, held: Held, used: int, money: str | None, usage: UsageEvent | None) -> Settlement:

@@ -343,6 +343,8 @@ class InlinePolicy:
         algorithm: how the tokens return. Default: `token-bucket`.
         name: the limit counts only the calls that state this name. An agent's limits without a name count each
             other's calls.
+        independent: the limit applies whatever policy the agent has, and its calls count against nothing else. It
+            needs a name.
     """
 
     capacity: int
@@ -350,8 +352,11 @@ class InlinePolicy:
     interval_seconds: float
     algorithm: Algorithm | None = None
     name: str = ""
+    independent: bool = False
 
     def __post_init__(self) -> None:
+        if self.independent and not self.name:
+            raise ValueError("an independent limit needs a name")
         if self.algorithm not in (None, "token-bucket", *WINDOWS):
             raise ValueError(f"algorithm must be token-bucket, fixed-window or sliding-window, not {self.algorithm!r}")
         object.__setattr__(self, "capacity", number("capacity", self.capacity, whole=True))
@@ -380,6 +385,8 @@ class InlinePolicy:
             body["algorithm"] = self.algorithm
         if self.name:
             body["name"] = self.name
+        if self.independent:
+            body["independent"] = True
         return body
 
 

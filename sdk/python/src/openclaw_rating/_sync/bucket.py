@@ -46,6 +46,8 @@ class TokenBucket:
             of the clock, and a `sliding-window` in any span of that length. A window needs no `refill_rate`.
         name: the limit counts only the calls that state this name. An agent's limits without a name count each
             other's calls.
+        independent: the limit applies whatever policy the agent has, and its calls count against nothing else. It
+            needs a name, and serves neither reservations nor money.
     """
 
     def __init__(
@@ -57,17 +59,18 @@ class TokenBucket:
         *,
         algorithm: Algorithm | None = None,
         name: str = "",
+        independent: bool = False,
     ) -> None:
         self.client = client
         self.policy: InlinePolicy | None = None
         if capacity is not None:
             interval = seconds("interval_seconds", interval_seconds)
             rate = capacity if refill_rate is None else refill_rate
-            self.policy = InlinePolicy(capacity, rate, interval, algorithm, name)
+            self.policy = InlinePolicy(capacity, rate, interval, algorithm, name, independent)
         elif refill_rate is not None:
             raise ValueError("refill_rate needs a capacity")
-        elif algorithm or name:
-            raise ValueError("algorithm and name need a capacity; without one, the stored policies decide")
+        elif algorithm or name or independent:
+            raise ValueError("independent, algorithm and name need a capacity; without one, the stored policies decide")
         self._core = client._core
         self._run = client._driver.run
 

@@ -58,24 +58,25 @@ def limit_name(limit: int, expiry: float) -> str:
     return f"{limit}/{decimal(expiry)}s"
 
 
-def _refunds(agent: Agent) -> list[tuple[int, InlinePolicy | None]]:
+def _refunds(agent: Agent, independent: bool) -> list[tuple[int, InlinePolicy | None]]:
     """The refunds that fill the buckets of a key. Only an administrator may reset a bucket."""
-    if _has_stored_limit(agent):
+    if _has_stored_limit(agent) and not independent:
         return [(agent.limit - agent.level, None)] if agent.level < agent.limit else []
     refunds: dict[str, tuple[int, InlinePolicy | None]] = {}
     for bucket in agent.raw.get("buckets", ()):
         if bucket["source"] == "inline" and bucket["level"] < bucket["limit"]:
             terms, name = bucket["policy"], bucket.get("name", "")
             rate = terms.get("refill_rate", terms["capacity"])
-            policy = InlinePolicy(terms["capacity"], rate, terms["interval_seconds"], terms.get("algorithm"), name)
+            interval, algorithm = terms["interval_seconds"], terms.get("algorithm")
+            policy = InlinePolicy(terms["capacity"], rate, interval, algorithm, name, independent and bool(name))
             refunds.setdefault(name, (bucket["limit"] - bucket["level"], policy))  # Equal names share their count.
     return list(refunds.values())
 
 
-def _window(agent: Agent, limit: int, expiry: int) -> tuple[float, int]:
+def _window(agent: Agent, limit: int, expiry: int, independent: bool) -> tuple[float, int]:
     """The time of the oldest call in the window, and the number of calls in it."""
     now = time.time()
-    if _has_stored_limit(agent):
+    if _has_stored_limit(agent) and not independent:
         return now - expiry + agent.raw["reset_ms"] / 1000, min(limit, max(0, limit - agent.raw["level"]))
     for bucket in agent.raw.get("buckets", ()):
         used = min(limit, limit - int(bucket["level"]))
@@ -87,15 +88,25 @@ def _window(agent: Agent, limit: int, expiry: int) -> tuple[float, int]:
 
 
 class ClawdStorage(Storage, MovingWindowSupport):
-    """Asks clawd for every call. It takes `forget_idle` like the middleware, and the options of `OpenClawClient`."""
+    """Asks clawd for every call. It takes `forget_idle` like the middleware, and the options of `OpenClawClient`.
+
+    With `independent`, a moving window applies whatever policy its key has. A fixed window always does.
+    """
 
     STORAGE_SCHEME = ["clawd", "clawds"]  # noqa: RUF012 - as the base class declares it
 
     def __init__(
-        self, uri: str | None = None, wrap_exceptions: bool = False, *, forget_idle: bool = False, **options: Any
+        self,
+        uri: str | None = None,
+        wrap_exceptions: bool = False,
+        *,
+        forget_idle: bool = False,
+        independent: bool = False,
+        **options: Any,
     ) -> None:
         super().__init__(uri, wrap_exceptions)
         self._forget_idle = forget_idle
+        self._independent = independent
         self._client = OpenClawClient(base_url=_address(uri), **options)
 
     @property
@@ -106,18 +117,20 @@ class ClawdStorage(Storage, MovingWindowSupport):
         if amount > limit:
             return False
         name = limit_name(limit, expiry)
-        window = TokenBucket(self._client, limit, limit, expiry, algorithm="sliding-window", name=name)
+        window = TokenBucket(
+            self._client, limit, limit, expiry, algorithm="sliding-window", name=name, independent=self._independent
+        )
         return window.consume(self._name(key), amount)
 
     def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
-        return _window(self._client.agents.get(self._name(key)), limit, expiry)
+        return _window(self._client.agents.get(self._name(key)), limit, expiry, self._independent)
 
     def close(self) -> None:
         """Report what was consumed during an outage, and close the connections. `limits` never does."""
         self._client.close()
 
     def clear(self, key: str) -> None:
-        for tokens, policy in _refunds(self._client.agents.get(self._name(key))):
+        for tokens, policy in _refunds(self._client.agents.get(self._name(key)), self._independent):
             self._refund(self._name(key), tokens, policy)
         with suppress(NotFoundError, PermissionDeniedError):  # Only a fixed window has a counter.
             self._client.kv.delete(_counter(key))
@@ -156,10 +169,17 @@ class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
     STORAGE_SCHEME = ["async+clawd", "async+clawds"]  # noqa: RUF012 - as the base class declares it
 
     def __init__(
-        self, uri: str | None = None, wrap_exceptions: bool = False, *, forget_idle: bool = False, **options: Any
+        self,
+        uri: str | None = None,
+        wrap_exceptions: bool = False,
+        *,
+        forget_idle: bool = False,
+        independent: bool = False,
+        **options: Any,
     ) -> None:
         super().__init__(uri, wrap_exceptions)
         self._forget_idle = forget_idle
+        self._independent = independent
         self._client = AsyncOpenClawClient(base_url=_address(uri), **options)
 
     @property
@@ -170,18 +190,20 @@ class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
         if amount > limit:
             return False
         name = limit_name(limit, expiry)
-        window = AsyncTokenBucket(self._client, limit, limit, expiry, algorithm="sliding-window", name=name)
+        window = AsyncTokenBucket(
+            self._client, limit, limit, expiry, algorithm="sliding-window", name=name, independent=self._independent
+        )
         return await window.consume(self._name(key), amount)
 
     async def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
-        return _window(await self._client.agents.get(self._name(key)), limit, expiry)
+        return _window(await self._client.agents.get(self._name(key)), limit, expiry, self._independent)
 
     async def close(self) -> None:
         """Report what was consumed during an outage, and close the connections. `limits` never does."""
         await self._client.close()
 
     async def clear(self, key: str) -> None:
-        for tokens, policy in _refunds(await self._client.agents.get(self._name(key))):
+        for tokens, policy in _refunds(await self._client.agents.get(self._name(key)), self._independent):
             await self._refund(self._name(key), tokens, policy)
         with suppress(NotFoundError, PermissionDeniedError):  # Only a fixed window has a counter.
             await self._client.kv.delete(_counter(key))

@@ -1,0 +1,51 @@
+import assert from "node:assert/strict";
+import { afterEach, beforeEach, test } from "node:test";
+import { OpenClawClient, TokenBucket } from "../src/index.js";
+import { ClawdStore } from "../src/store.js";
+import { ClawdNode, eventually } from "./support.js";
+
+let node: ClawdNode;
+let client: OpenClawClient;
+
+beforeEach(async () => {
+  node = await ClawdNode.start();
+  client = new OpenClawClient({ baseUrl: node.url, timeoutMs: 20_000 });
+  const body = { match: "c*", capacity: 10, refillRate: 1, intervalSeconds: 600, mode: "strict" };
+  await client.request("PUT", "/v1/policies/plan", { body });
+});
+afterEach(async () => {
+  await client.close();
+  await node.remove();
+});
+
+test("a replaced limit causes one warning", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const exports = new TokenBucket(client, { capacity: 10, intervalSeconds: "1h", name: "export" });
+  for (const [agent, warnings] of Object.entries({ other: 0, c1: 1, c2: 1 })) {
+    assert.ok(await exports.consume(agent));
+    assert.equal(warn.mock.callCount(), warnings);
+  }
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /replaced the limit "export"/);
+});
+
+test("in an outage, an independent limit ignores a strict plan, and does not lift it", async () => {
+  const plan = new TokenBucket(client);
+  const searches = new TokenBucket(client, { capacity: 100, intervalSeconds: "30d", name: "s", independent: true });
+  assert.ok(await plan.consume("c"));
+  assert.ok(await searches.consume("c"));
+  await node.stop();
+  assert.ok(await searches.consume("c", 10));
+  assert.ok((await plan.tryConsume("c")).strict);
+  await node.start();
+  await eventually(() => !client.degraded && client.unreported === 0, "the report");
+  assert.equal((await searches.tryConsume("c")).remaining, 88);
+});
+
+test("a store's independent limit applies beside a plan", async () => {
+  const store = new ClawdStore(client, "c:", { independent: true });
+  store.init({ windowMs: 3_600_000, limit: 3 });
+  for (const hits of [1, 2, 3, 4]) assert.equal((await store.increment("a")).totalHits, hits);
+  assert.equal((await new TokenBucket(client).tryConsume("c:a")).remaining, 9);
+  await store.resetKey("a");
+  assert.equal((await store.increment("a")).totalHits, 1);
+});
