@@ -64,6 +64,9 @@ type OnceKeeper interface {
 	KeepOnce(ctx context.Context, o *Once, answer []byte) error
 }
 
+var errNoAnswerKept = fmt.Errorf("%w: this node has no answer for the idempotency key: omit %s to make the call",
+	ErrNotFound, wire.HeaderReplayOnly)
+
 type onceKey struct{}
 
 // onceOf is the Once of a request, nil for one without a key.
@@ -102,6 +105,9 @@ func once(keeper OnceKeeper, maxBody int64, h handler) handler {
 			return replay(w, was)
 		}
 		defer keeper.EndOnce(o)
+		if r.Header.Get(wire.HeaderReplayOnly) == "true" {
+			return errNoAnswerKept
+		}
 		return keep(w, r, keeper, o, h)
 	}
 }

@@ -1363,6 +1363,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/wait_ms"
         - $ref: "#/components/parameters/idempotency_key"
+        - $ref: "#/components/parameters/replay_only"
       requestBody:
         required: true
         content:
@@ -1380,6 +1381,7 @@ paths:
             application/json:
               schema: { $ref: "#/components/schemas/HoldGranted" }
         "400": { $ref: "#/components/responses/Invalid" }
+        "404": { $ref: "#/components/responses/NotFound" }
         "409": { $ref: "#/components/responses/Conflict" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "415": { $ref: "#/components/responses/Unsupported" }
@@ -3425,6 +3427,13 @@ components:
       description: |
         See each write that a majority of the nodes has confirmed. If too few nodes answer within 5 seconds, the response is 503. Not with watch.
       schema: { type: string, enum: [majority] }
+    replay_only:
+      name: Clawd-Replay-Only
+      in: header
+      description: |
+        Asks only for the stored answer to the `Idempotency-Key`, for example to cancel a reservation whose answer was lost. If the
+        node has no such answer, it responds with 404 and does nothing.
+      schema: { type: string, enum: ["true"] }
     usage_age:
       name: Clawd-Usage-Age
       in: header

@@ -213,6 +213,9 @@ func (t *transport) send(ctx context.Context, c call, after position) (*http.Res
 	if age := fallback.UsageAge(ctx); age != "" {
 		req.Header.Set(wire.HeaderUsageAge, age)
 	}
+	if fallback.IsReplayOnly(ctx) {
+		req.Header.Set(wire.HeaderReplayOnly, "true")
+	}
 	if id, found := ctx.Value(requestID{}).(string); found {
 		req.Header.Set("X-Request-Id", id)
 	}

@@ -253,6 +253,10 @@ type SharedDecision struct {
 // "60000-250". A batch with this header is never denied.
 const HeaderUsageAge = "Clawd-Usage-Age"
 
+// HeaderReplayOnly, with the value "true", asks only for the stored answer to an idempotency key. If
+// the node has none, it answers 404 and does nothing.
+const HeaderReplayOnly = "Clawd-Replay-Only"
+
 // MaxBatchChecks bounds BatchRequest.Checks.
 const MaxBatchChecks = 10_000
 

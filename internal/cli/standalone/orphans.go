@@ -2,11 +2,13 @@ package standalone
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"sync"
 	"time"
 
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/caller/fallback"
 	"github.com/openclaw/clawd/internal/platform/task"
 )
 
@@ -33,6 +35,9 @@ const (
 
 // orphans cancels holds whose answer was lost, which would otherwise cost all that they hold. Repeating the request with its key
 // returns the ID of such a hold.
+//
+// A search must not open a hold itself, because a cancelled hold still counts as a request. An outage
+// of an hour leaves 720 unanswered attempts, whose searches would use up a limit of requests.
 type orphans struct {
 	client *client.Client
 	queue  chan orphan
@@ -49,8 +54,9 @@ type attempt struct {
 
 type orphan struct {
 	opening
-	used string // the hold that the call has used, if any
-	due  time.Time
+	used         string // the hold that the call has used, if any
+	due          time.Time
+	isLastSearch bool
 }
 
 func startOrphans(c *client.Client, group *task.Group) *orphans {
@@ -79,9 +85,12 @@ func (o *orphans) take(id string) *attempt {
 	return new(first)
 }
 
-func (o *orphans) add(lost opening, used string) {
+func (o *orphans) add(lost opening, used string) { o.searchSoon(orphan{opening: lost, used: used}) }
+
+func (o *orphans) searchSoon(lost orphan) {
+	lost.due = time.Now().Add(orphanDelay)
 	select {
-	case o.queue <- orphan{lost, used, time.Now().Add(orphanDelay)}:
+	case o.queue <- lost:
 	default:
 	}
 }
@@ -101,7 +110,11 @@ func (o *orphans) run(ctx context.Context) error {
 }
 
 func (o *orphans) cancel(ctx context.Context, lost *orphan) error {
-	d, err := lost.send(ctx, o.client, 0)
+	d, err := lost.send(fallback.WithReplayOnly(ctx), o.client, 0)
+	if errors.Is(err, client.ErrNotFound) && !lost.isLastSearch {
+		// A node that has just recovered may not have read the first attempt yet.
+		o.searchSoon(orphan{opening: lost.opening, used: lost.used, isLastSearch: true})
+	}
 	if err == nil && d.Allowed && d.ID != lost.used {
 		_, err = o.client.Holds.Cancel(ctx, d.ID)
 	}

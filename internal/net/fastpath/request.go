@@ -337,6 +337,10 @@ func (h *head) field(line []byte) bool {
 			return setOnce(&h.idempotencyKey, value)
 		}
 		h.forwarded = h.forwarded || fold(name, "x-forwarded-for")
+	case len("Clawd-Replay-Only"):
+		if fold(name, "clawd-replay-only") {
+			return false // Only the router reads it.
+		}
 	case len("Connection"): // also Keep-Alive
 		if fold(name, "connection") {
 			return fold(value, "keep-alive")
