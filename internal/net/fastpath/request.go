@@ -329,18 +329,11 @@ func (h *head) field(line []byte) bool {
 		h.traced = h.traced || fold(name, "traceparent")
 	case len("Forwarded"): // also X-Real-Ip
 		h.forwarded = h.forwarded || fold(name, "forwarded") || fold(name, "x-real-ip")
-	case len("X-Forwarded-For"): // also Idempotency-Key and Clawd-Usage-Age
-		if fold(name, "clawd-usage-age") {
-			return false // Only the router reads it.
-		}
+	case len("X-Forwarded-For"): // also Idempotency-Key
 		if fold(name, "idempotency-key") {
 			return setOnce(&h.idempotencyKey, value)
 		}
 		h.forwarded = h.forwarded || fold(name, "x-forwarded-for")
-	case len("Clawd-Replay-Only"):
-		if fold(name, "clawd-replay-only") {
-			return false // Only the router reads it.
-		}
 	case len("Connection"): // also Keep-Alive
 		if fold(name, "connection") {
 			return fold(value, "keep-alive")
@@ -383,10 +376,12 @@ func special(name []byte) bool {
 		return fold(name, "expect")
 	case 7:
 		return fold(name, "upgrade") || fold(name, "trailer")
+	case 15:
+		return fold(name, "clawd-usage-age")
 	case 16:
 		return fold(name, "content-encoding") || fold(name, "proxy-connection")
 	case 17:
-		return fold(name, "transfer-encoding")
+		return fold(name, "transfer-encoding") || fold(name, "clawd-replay-only")
 	}
 	return false
 }
