@@ -161,6 +161,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/deny_status"
         - $ref: "#/components/parameters/idempotency_key"
+        - $ref: "#/components/parameters/usage_age"
         - $ref: "#/components/parameters/attempt"
       requestBody:
         required: true
@@ -1362,6 +1363,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/wait_ms"
         - $ref: "#/components/parameters/idempotency_key"
+        - $ref: "#/components/parameters/replay_only"
       requestBody:
         required: true
         content:
@@ -1379,6 +1381,7 @@ paths:
             application/json:
               schema: { $ref: "#/components/schemas/HoldGranted" }
         "400": { $ref: "#/components/responses/Invalid" }
+        "404": { $ref: "#/components/responses/NotFound" }
         "409": { $ref: "#/components/responses/Conflict" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "415": { $ref: "#/components/responses/Unsupported" }
@@ -1646,6 +1649,7 @@ paths:
         result has the status and the problem that it would have had alone. Answered when it is on disk.
       parameters:
         - $ref: "#/components/parameters/idempotency_key"
+        - $ref: "#/components/parameters/usage_age"
       requestBody:
         required: true
         content:
@@ -3423,6 +3427,23 @@ components:
       description: |
         See each write that a majority of the nodes has confirmed. If too few nodes answer within 5 seconds, the response is 503. Not with watch.
       schema: { type: string, enum: [majority] }
+    replay_only:
+      name: Clawd-Replay-Only
+      in: header
+      description: |
+        Asks only for the stored answer to the `Idempotency-Key`, for example to cancel a reservation whose answer was lost. If the
+        node has no such answer, it responds with 404 and does nothing.
+      schema: { type: string, enum: ["true"] }
+    usage_age:
+      name: Clawd-Usage-Age
+      in: header
+      description: |
+        Marks a report of calls that have already happened, for example during an outage. The list has one item for each check or
+        event: the milliseconds since the first call, a hyphen, and the milliseconds since the last call. Budgets take the whole
+        amount, and a rate takes only what it has not refilled since. A batch with this header is never denied. It needs an
+        `Idempotency-Key`, and must not be atomic.
+      schema: { type: string, pattern: "^[0-9]+-[0-9]+( *, *[0-9]+-[0-9]+)*$" }
+      example: 60000-250
     idempotency_key:
       name: Idempotency-Key
       in: header
@@ -3701,7 +3722,7 @@ components:
       additionalProperties: false
       required: [capacity, interval_seconds]
       description: |
-        A limit that the caller sends. It decides only if no stored policy matches the agent, or the policy has
+        A limit that the caller sends. Unless it is `independent`, it decides only if no stored policy matches the agent, or the policy has
         `allow_inline: true`. A token bucket needs `refill_rate`, and a window does not. Limits with the same `name` share their
         consumption, and so do all limits of an agent that have no name. A caller that changes the numbers therefore keeps its
         level. On a node, an agent has at most 8 live limits for each name, and 256 names. `RateLimit-Policy` names the limit that
@@ -3717,6 +3738,11 @@ components:
           description: |
             The limit counts only the calls that state this name, such as the name of a route. A node shows a name of more than 39
             bytes in a short form, which ends with a hash.
+        independent:
+          type: boolean
+          description: |
+            The limit applies whatever policy the agent has, and its calls count against nothing else. Stops still apply. It needs a
+            `name`, and goes neither with money, a model nor a reservation.
     Algorithm:
       type: string
       enum: [token-bucket, fixed-window, sliding-window]

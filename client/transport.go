@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/caller/fallback"
 	"github.com/openclaw/clawd/internal/caller/wirescan"
 )
 
@@ -33,6 +34,7 @@ type transport struct {
 	open           openHolds
 	background     background
 	sharing        sharing
+	replaced       replacedLimits
 	lockAddress    atomic.Int64 // see lockRoute
 }
 
@@ -207,6 +209,12 @@ func (t *transport) send(ctx context.Context, c call, after position) (*http.Res
 	}
 	if key := c.idempotencyKey(ctx); key != "" {
 		req.Header.Set("Idempotency-Key", `"`+key+`"`)
+	}
+	if age := fallback.UsageAge(ctx); age != "" {
+		req.Header.Set(wire.HeaderUsageAge, age)
+	}
+	if fallback.IsReplayOnly(ctx) {
+		req.Header.Set(wire.HeaderReplayOnly, "true")
 	}
 	if id, found := ctx.Value(requestID{}).(string); found {
 		req.Header.Set("X-Request-Id", id)

@@ -73,6 +73,9 @@ type InlinePolicy struct {
 	// Name makes the limit count only the calls that state this name. All limits of an agent that have
 	// no name count each other's calls.
 	Name string `json:"name,omitempty"`
+	// Independent makes the limit apply whatever policy the agent has. Its calls count against nothing
+	// else. It needs a Name, and goes neither with money, a model nor a reservation.
+	Independent bool `json:"independent,omitempty"`
 }
 
 // Decision is the result of one check: the 200 body of consume, an element of a batch's results, and (as part of
@@ -244,6 +247,15 @@ type SharedDecision struct {
 	// Violated names the policies that denied.
 	Violated []string `json:"violated-policies,omitempty"`
 }
+
+// HeaderUsageAge says when reported usage has happened. It lists one item for each check of a batch,
+// or for each usage event: the milliseconds since the first and since the last call, as in
+// "60000-250". A batch with this header is never denied.
+const HeaderUsageAge = "Clawd-Usage-Age"
+
+// HeaderReplayOnly, with the value "true", asks only for the stored answer to an idempotency key. If
+// the node has none, it answers 404 and does nothing.
+const HeaderReplayOnly = "Clawd-Replay-Only"
 
 // MaxBatchChecks bounds BatchRequest.Checks.
 const MaxBatchChecks = 10_000

@@ -376,10 +376,12 @@ func special(name []byte) bool {
 		return fold(name, "expect")
 	case 7:
 		return fold(name, "upgrade") || fold(name, "trailer")
+	case 15:
+		return fold(name, "clawd-usage-age")
 	case 16:
 		return fold(name, "content-encoding") || fold(name, "proxy-connection")
 	case 17:
-		return fold(name, "transfer-encoding")
+		return fold(name, "transfer-encoding") || fold(name, "clawd-replay-only")
 	}
 	return false
 }
