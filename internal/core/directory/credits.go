@@ -32,7 +32,8 @@ func (d *Directory) Credits(tenant, agent string) (credits []Credit) {
 		}
 		isGroup := k.Limit.Scope == crdt.ScopeGroup
 		_, isPresent := d.listed(key, "") // and not of an agent that was deleted since
-		if isGroup && agent == "" || isPresent && (agent == "" || agent == k.Agent) {
+		isWanted := agent == "" || !isGroup && agent == k.Agent
+		if isWanted && (isGroup || isPresent) {
 			credits = append(credits, Credit{Owner: k.Agent, Limit: k.Limit.Name, isGroup: isGroup, bucket: key})
 		}
 	}

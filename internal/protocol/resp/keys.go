@@ -234,7 +234,8 @@ func (c *conn) set(key string, value []byte, s *setting) (done bool, err error) 
 	overwrites := c.running.overwrites(key) && c.server.Store.Clustered()
 	var old api.Record
 	var found bool
-	if s.nx || s.xx || s.replies || first || overwrites || s.expiry == "KEEPTTL" {
+	optionNeedsOld := s.nx || s.xx || s.replies || s.expiry == "KEEPTTL"
+	if optionNeedsOld || first || overwrites {
 		if old, found, err = c.tx.Get(key); err != nil {
 			return false, err
 		}
