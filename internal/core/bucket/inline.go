@@ -174,7 +174,6 @@ const (
 	maxInlineNames = 256
 )
 
-
 // InlineLimits returns the limits that the callers of an agent have sent with their requests, at any node.
 func (t *Table) InlineLimits(tenant, agent string) (limits []ratelimit.Limit, err error) {
 	keys, err := t.bucketsOf(tenant, agent)
