@@ -37,6 +37,32 @@ type Need struct {
 type Position struct {
 	Ahead []Need // of the earlier calls
 	Last  bool   // the call cannot wait any longer, because its line is full or the process stops
+
+	lines  *Lines
+	line   Line
+	waiter *waiter
+}
+
+// AmountAhead returns how much the earlier calls will still take from a limit, at least. Call it after
+// reading what the limit has left, so that no amount counts twice.
+//
+// Ahead cannot serve for that. Suppose that a limit has 2 tokens left, and that two calls for 1 take
+// their steps together. If the first takes its token during the second's step, the second finds 1 token
+// left and 1 ahead, although it can pass. So the sum omits the calls that have left the line since, and
+// those that are in a step, because they may have taken their amount already.
+func (p Position) AmountAhead(limit Limit) (amount int64) {
+	if p.waiter == nil {
+		return 0
+	}
+	p.lines.mu.Lock()
+	defer p.lines.mu.Unlock()
+	waiters := p.lines.waiters[p.line]
+	for _, other := range waiters[:slices.Index(waiters, p.waiter)] {
+		if other.need != nil && other.need.Limit == limit && !other.isInStep {
+			amount += other.need.Amount
+		}
+	}
+	return amount
 }
 
 // IsBehind reports whether an earlier call waits for a limit.
@@ -64,8 +90,9 @@ type Lines struct {
 }
 
 type waiter struct {
-	need *Need // nil until the first step has ended
-	news chan struct{}
+	need     *Need // nil until the first step has ended
+	isInStep bool
+	news     chan struct{}
 }
 
 // Wait puts a call at the end of its line, and repeats step until the call has its answer. It returns
@@ -78,12 +105,12 @@ func (l *Lines) Wait(abandoned <-chan struct{}, line Line, step Step) (isAnswere
 	}
 	defer l.leave(line, w)
 	for {
-		position := l.positionOf(line, w)
+		position := l.beginStep(line, w)
 		need, pause := step(position)
 		if need == nil || position.Last {
 			return true
 		}
-		l.setNeed(line, w, need, position.IsBehind(need.Limit))
+		l.endStep(line, w, need, position.IsBehind(need.Limit))
 		if !w.sleep(abandoned, pause) {
 			return false
 		}
@@ -122,16 +149,16 @@ func firstFor(waiters []*waiter, limit Limit) *waiter {
 	return nil
 }
 
-// setNeed records what a call lacks. wasBehind is what its step has assumed. If the line has changed
+// endStep records what a call lacks. wasBehind is what its step has assumed. If the line has changed
 // in that respect during the step, the call takes another one at once.
-func (l *Lines) setNeed(line Line, w *waiter, need *Need, wasBehind bool) {
+func (l *Lines) endStep(line Line, w *waiter, need *Need, wasBehind bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	waiters := l.waiters[line]
 	if w.need != nil && w.need.Limit != need.Limit {
 		w.giveWay(waiters)
 	}
-	w.need = need
+	w.need, w.isInStep = need, false
 	if isBehind := firstFor(waiters, need.Limit) != w; isBehind != wasBehind {
 		w.wake()
 	}
@@ -210,11 +237,13 @@ func (l *Lines) leave(line Line, w *waiter) {
 	l.waiters[line] = others
 }
 
-func (l *Lines) positionOf(line Line, w *waiter) Position {
+// beginStep returns the position from which a call takes its next step.
+func (l *Lines) beginStep(line Line, w *waiter) Position {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	waiters := l.waiters[line]
-	position := Position{Last: l.ended}
+	w.isInStep = true
+	position := Position{Last: l.ended, lines: l, line: line, waiter: w}
 	for _, other := range waiters[:slices.Index(waiters, w)] {
 		if other.need != nil {
 			position.Ahead = append(position.Ahead, *other.need)

@@ -3,6 +3,7 @@ package waiting
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -75,5 +76,38 @@ func TestACallNoticesThatTheCallAheadHasLeftDuringItsStep(t *testing.T) {
 		if took := time.Since(began); took > 0 {
 			t.Errorf("the call has slept for %v", took)
 		}
+	})
+}
+
+// Three calls wait. During a step of the last one, the first passes, and the second begins a step in
+// which it may take its amount at any moment.
+func TestAnAmountThatMayHaveBeenTakenIsNoLongerAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l Lines
+		var isOpen atomic.Bool
+		secondMayEnd := make(chan struct{})
+		for _, amount := range []int64{1, 10, 100} {
+			go l.Wait(nil, Line{}, func(Position) (*Need, time.Duration) {
+				if !isOpen.Load() {
+					return &Need{Amount: amount}, time.Hour
+				}
+				if amount == 10 {
+					<-secondMayEnd
+				}
+				return nil, 0
+			})
+			synctest.Wait()
+		}
+		l.Wait(nil, Line{}, func(p Position) (*Need, time.Duration) {
+			before := p.AmountAhead(Limit{})
+			isOpen.Store(true)
+			l.Wake(Line{})
+			synctest.Wait()
+			if after := p.AmountAhead(Limit{}); before != 111 || after != 100 {
+				t.Errorf("%d are ahead at first and %d later, want 111 and 100", before, after)
+			}
+			return nil, 0
+		})
+		close(secondMayEnd)
 	})
 }

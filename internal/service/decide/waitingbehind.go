@@ -33,13 +33,7 @@ func (w *waitingCall) needBehindOthers(position waiting.Position, left time.Dura
 	need = new(position.Ahead[at])
 	state := stateOf(&w.call.Answer.Decision, need.Name)
 	need.Amount = state.Amount
-	var ahead int64
-	for _, other := range position.Ahead {
-		if other.Limit == need.Limit {
-			ahead += other.Amount
-		}
-	}
-	return need, max(w.call.Answer.RetryAfter, w.untilAvailable(q, need, &state, ahead))
+	return need, max(w.call.Answer.RetryAfter, w.untilAvailable(q, need, &state, position.AmountAhead(need.Limit)))
 }
 
 // preview puts the standing of a call's limits into its answer, and returns the request that it has
