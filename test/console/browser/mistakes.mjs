@@ -31,7 +31,14 @@ await run(async () => {
     await see(page, 'Enforcement is off');
     await see(page, '(<b>wrong</b> limit)');
     check(await consume('customer:0') === 200, 'a call is denied');
+    // A chart learns its new width only after the event resize. It must not widen the page until then.
+    await page.evaluate(() => {
+      const { documentElement: root } = document;
+      window.overflowAtResize = new Promise((resolve) => { addEventListener('resize', () => resolve(root.scrollWidth - root.clientWidth)); });
+    });
     await page.setViewportSize({ width: 390, height: 800 });
+    const overflow = await page.evaluate(() => window.overflowAtResize);
+    check(overflow <= 0, `the page is ${overflow} pixels wider than the window until its chart is drawn again`);
     await fits(page, 'the notice', false);
     await picture(page, 'enforcement-off');
   });
