@@ -1,6 +1,7 @@
 package ratelimit
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -70,6 +71,12 @@ func (l *Limit) StillOwed(n int64, age Age, wall int64) int64 {
 	return max(age.recentPart(n, l.memory(wall)), excess/Token*Token)
 }
 
+// WithinAverageRate returns how much of n µtok of late usage a caller can have taken since its first
+// call, at the average rate of a sliding window. The result is n, or else whole tokens.
+func (l *Limit) WithinAverageRate(n int64, age Age) int64 {
+	return min(n, mulDiv(l.Capacity, min(int64(age.First), l.Span), l.Span)/Token*Token)
+}
+
 // Backdate moves the newest n µtok of a sliding window to the time of their calls, so that they
 // return one window after those calls. Other algorithms keep no times.
 func (b *Bucket) Backdate(n int64, age Age, l *Limit) {
@@ -88,23 +95,33 @@ func (b *Bucket) Backdate(n int64, age Age, l *Limit) {
 	for i := range parts {
 		// Each part gets the time of its last call, because no token may return early.
 		amount := mulDiv(n, i+1, parts) - mulDiv(n, i, parts)
-		w.insert(last-mulDiv(length, parts-1-i, parts), amount, l)
+		w.insert(last-mulDiv(length, parts-1-i, parts), amount)
 	}
-	w.newestBegan = min(w.newestBegan, w.entries[len(w.entries)-1].at)
+	if len(w.entries) > windowEntries+1 {
+		w.coarsen(max(l.Span/windowEntries, 1), b.last)
+	}
+	w.newestBegan = w.entries[len(w.entries)-1].at - l.Span // its beginning is unknown, so no call joins it
 }
 
-// insert adds tokens of the past. They join the next entry if that is close, or if the log is full.
-func (w *windowLog) insert(at, amount int64, l *Limit) {
-	next := slices.IndexFunc(w.entries, func(e windowEntry) bool { return e.at >= at })
-	if next < 0 {
-		w.add(at, amount, true, l)
-		return
-	}
+// insert adds tokens of the past, in any order.
+func (w *windowLog) insert(at, amount int64) {
 	w.sum += amount
-	isClose := w.entries[next].at-at < l.Span/windowEntries
-	if isClose || len(w.entries) >= MaxWindowEntries-1 {
+	next, found := slices.BinarySearchFunc(w.entries, at, func(e windowEntry, at int64) int { return cmp.Compare(e.at, at) })
+	if found {
 		w.entries[next].amount += amount
 		return
 	}
 	w.entries = slices.Insert(w.entries, next, windowEntry{at, amount})
+}
+
+// coarsen makes room in the log. It rounds each time up to a multiple of step, but not beyond now, and
+// joins the entries that then have the same time. A second rounding changes nothing, so tokens return
+// at most one step late, however many calls are reported one by one.
+func (w *windowLog) coarsen(step, now int64) {
+	fine := w.entries
+	w.entries, w.sum = fine[:0], 0
+	for _, e := range fine {
+		untilMultiple := (step - e.at%step) % step
+		w.insert(min(e.at+untilMultiple, now), e.amount)
+	}
 }

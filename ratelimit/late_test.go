@@ -45,3 +45,28 @@ func TestBackdatedTokensReturnOneWindowAfterTheirCalls(t *testing.T) {
 		}
 	}
 }
+
+func TestCallsThatAreReportedOneByOneKeepTheirTimes(t *testing.T) {
+	const calls = 600 // of a tenth of a token each, one in every 100 ms of the last minute
+	orders := map[string]func(int) int{
+		"oldest first": func(i int) int { return calls - 1 - i },
+		"newest first": func(i int) int { return i },
+		"mixed":        func(i int) int { return i * 7 % calls },
+	}
+	for name, position := range orders {
+		l := sixtyAMinute(SlidingWindow)
+		now := int64(time.Hour)
+		b := NewBucket(now, l, nil)
+		for i := range calls {
+			age := time.Duration(position(i))*100*time.Millisecond + time.Millisecond
+			b.Charge(now, l, nil, Token/10)
+			b.Backdate(Token/10, Age{age, age}, l)
+		}
+		for seconds := range int64(61) {
+			// One token is due each second. It may return 1/32 of the window late, which is about 2 seconds.
+			if got := b.Level(now+seconds*int64(time.Second), l, nil); got > seconds*Token || got < (seconds-2)*Token {
+				t.Fatalf("%s: after %d s, the level is %d µtok", name, seconds, got)
+			}
+		}
+	}
+}

@@ -40,8 +40,8 @@ type Request struct {
 	Occurred int64
 	// Age is that of usage which is reported late. It selects what a rate takes.
 	Age Age
-	// IsReport states that the call has already happened, so that nothing denies it. In a batch, all
-	// requests are reports, or none is.
+	// IsReport states that a client has granted the call during an outage, so that nothing denies it. In
+	// a batch, all requests are reports, or none is.
 	IsReport bool
 	// Limits is memory for Decision.Limits.
 	Limits []LimitState

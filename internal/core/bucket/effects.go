@@ -56,8 +56,7 @@ func (t *Table) charge(tx commit.Tx, q *ratelimit.Request, spared func(*ratelimi
 	view := t.View()
 	for i := range debits {
 		if d := &debits[i]; d.amount > 0 {
-			t.debitLocked(d.sh, d.c, tx.Now, d.amount, view)
-			d.backdate(q.Age)
+			t.chargeLateLocked(d, tx.Now, q, view)
 		} else if d.unit() == ratelimit.Money {
 			// List a bucket of money even for a price of 0, because that price may be corrected.
 			taken = append(taken, ratelimit.Effect{Bucket: d.c.key(), Unit: ratelimit.Money})

@@ -9,7 +9,7 @@ import (
 )
 
 // This file books usage that reaches the node late. A budget takes all of it. A rate takes only
-// what it has not refilled since; see ratelimit.Age. The rate's row gets that same amount, because
+// what it has not refilled since; see ratelimit.Age. The rate's row gets at most that amount, because
 // peers charge whatever a row gains as new usage.
 
 // hasRate reports whether the limit of a debit refills.
@@ -33,11 +33,44 @@ func withoutRefilled(debits []debit, now crdt.Instant, age ratelimit.Age) []debi
 	})
 }
 
-// backdate gives a debit that was just taken the time of its usage.
-func (d *debit) backdate(age ratelimit.Age) {
-	if age.First > 0 && !d.c.policy.CountsOnly {
-		d.c.bucket.Backdate(d.amount, age, d.c.limit())
+// chargeLateLocked takes a debit of usage that has already happened. Afterwards, d.amount is what the
+// row has gained.
+func (t *Table) chargeLateLocked(d *debit, now crdt.Instant, q *ratelimit.Request, view *ratelimit.View) {
+	whole := d.amount
+	if q.IsReport && len(view.Peers) > 0 {
+		d.amount -= t.chargeWithoutRowLocked(d, now, q.Age, view)
 	}
+	if d.amount > 0 {
+		t.debitLocked(d.sh, d.c, now, d.amount, view)
+	}
+	if q.Age.First > 0 && !d.c.policy.CountsOnly {
+		d.c.bucket.Backdate(whole, q.Age, d.c.limit())
+	}
+}
+
+// chargeWithoutRowLocked takes the part of a report that the peers must not hear of, and returns it.
+//
+// A peer's sliding window would keep the reported calls for a whole window from now. Suppose that a
+// customer has used 70 % of its limit during an outage, and goes on at that pace. The peer would count
+// 100 % before half a window has passed, and deny it. So only this node, which knows the time of the
+// calls, counts those that have stayed within the limit's average rate. The row gets any calls beyond
+// that rate, and all calls if the window lacks room for them. The peers thus miss at most one limit of
+// each node, and for at most one window.
+func (t *Table) chargeWithoutRowLocked(d *debit, now crdt.Instant, age ratelimit.Age, view *ratelimit.View) int64 {
+	c := d.c
+	if c.policy.CountsOnly || !c.slides() {
+		return 0
+	}
+	n := c.limit().WithinAverageRate(d.amount, age)
+	if n == 0 || !c.bucket.Admit(now.Mono, c.limit(), view, n) {
+		return 0
+	}
+	if c.policy.Inline {
+		t.editor.shareLocked(d.sh, c, now, n)
+	}
+	t.noteChangeLocked(d.sh, c, now, true)
+	t.Cells.markDirtyLocked(d.sh, c)
+	return n
 }
 
 // bookReports is ConsumeBatch for calls that a client has granted without a node. Those calls have

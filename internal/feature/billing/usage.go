@@ -376,6 +376,7 @@ func (b *Ledger) bill(
 			q.Occurred = at // within a day, usage counts in the current period, as on nodes of version 0.1.0
 		}
 		q.Age = ageOf(&e.Event, tx.Now.Wall)
+		q.IsReport = e.Delay > longestUsualDelay
 		if endedStint != nil {
 			c.Effects, err = b.buckets.ChargeInTeams(tx, q, endedStint.Teams)
 		} else {
@@ -401,6 +402,10 @@ func (b *Ledger) bill(
 	}
 	return out, nil
 }
+
+// longestUsualDelay is how long an event may wait in a client that reaches its node. An event that
+// has waited longer belongs to the report of an outage.
+const longestUsualDelay = 3 * time.Second
 
 // ageOf returns how long ago the call of an event has happened. now is in unix ms.
 func ageOf(e *rating.Event, now int64) ratelimit.Age {

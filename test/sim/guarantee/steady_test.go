@@ -3,13 +3,16 @@ package guarantee
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
+	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/rating"
 	. "github.com/openclaw/clawd/test/replicatest"
 )
 
@@ -108,6 +111,24 @@ func (s *steady) must(err error) {
 	if err != nil {
 		s.T.Fatal(err)
 	}
+}
+
+// pause lets time pass in which the nodes reach each other, but get no calls.
+func (s *steady) pause(seconds int) {
+	for range seconds {
+		s.exchange()
+		s.Pass(time.Second)
+	}
+	s.exchange()
+}
+
+// report gives the first node the tokens that a client has granted during an outage.
+func (s *steady) report(tokens int64, age ratelimit.Age) {
+	_, err := s.Nodes[0].Buckets.Charge(commit.Tx{Now: s.Now}, &ratelimit.Request{
+		Tenant: "default", Agent: "customer", Tokens: tokens * Token, Age: age, IsReport: true,
+	})
+	s.must(err)
+	s.exchange()
 }
 
 func (s *steady) stopLast() {
@@ -216,6 +237,28 @@ func absences(seconds int) map[string]func(*steady) {
 			s.use(seconds)
 			s.startLast()
 		},
+		"outage that a client reports": func(s *steady) {
+			s.pause(seconds)
+			s.report(7*int64(seconds), ratelimit.Age{First: time.Duration(seconds) * time.Second, Last: time.Second})
+		},
+		"outage that eight workers report": func(s *steady) {
+			s.pause(seconds)
+			for worker := range min(8, seconds) {
+				calls := int64(seconds-worker+7) / 8
+				first := time.Duration(seconds-worker) * time.Second
+				s.report(7*calls, ratelimit.Age{First: first, Last: first - time.Duration(calls-1)*8*time.Second})
+			}
+		},
+		"outage whose calls arrive as events": func(s *steady) {
+			s.pause(seconds)
+			for age := seconds; age > 0; age-- {
+				s.Nodes[0].Bill(rating.Event{
+					EventID: strconv.Itoa(age), Agent: "customer", Model: "m", Usage: rating.Usage{InputTokens: 7},
+					Consume: true, Delay: time.Duration(age) * time.Second,
+				})
+			}
+			s.exchange()
+		},
 		"partition": func(s *steady) {
 			s.away = s.Nodes[2]
 			s.use(seconds)
@@ -268,6 +311,34 @@ func TestASteadyCallerWithinItsLimitIsNeverDenied(t *testing.T) {
 					s.use(2*steadyWindow + 5)
 				})
 			}
+		}
+	}
+}
+
+func TestPeersCountAReportThatExceedsTheAverageRateOfASlidingWindow(t *testing.T) {
+	// The limit is 200 tokens in 20 seconds. Each report covers the last 10 seconds.
+	cases := map[string]struct {
+		reports      []int64
+		here, atPeer int64 // the tokens left
+	}{
+		"within the rate":                     {[]int64{100}, 100, 200},
+		"beyond the rate":                     {[]int64{150}, 50, 150},
+		"workers that exceed the limit twice": {[]int64{100, 100, 100, 100}, -200, 0},
+	}
+	for name, c := range cases {
+		for _, residentCells := range []int{1, 1000} {
+			t.Run(fmt.Sprint(name, "/", residentCells), func(t *testing.T) {
+				s := newSteady(t, ratelimit.SlidingWindow, false, residentCells)
+				for _, tokens := range c.reports {
+					s.report(tokens, ratelimit.Age{First: 10 * time.Second, Last: time.Second})
+				}
+				s.pause(4)
+				s.Nodes[0].Crash()
+				here, atPeer := s.Nodes[0].Level("customer")/Token, s.Nodes[1].Level("customer")/Token
+				if here != c.here || atPeer != c.atPeer {
+					t.Errorf("%d tokens are left at the node of the report and %d at its peer, want %d and %d", here, atPeer, c.here, c.atPeer)
+				}
+			})
 		}
 	}
 }
