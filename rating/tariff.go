@@ -185,13 +185,13 @@ func (t *Tariff) check(u *Usage) error {
 }
 
 func (t *Tariff) errUnpriced() error {
-	var cause string
+	advice := ": if the model is new, run clawd price update; otherwise set a price with"
 	if len(t.unpublished) > 0 && t.Unpublished() == nil {
-		cause = fmt.Sprintf(" in %s (the included price is in %s)", t.currency, t.unpublished[0].Currency)
+		advice = fmt.Sprintf(" in %s (the included price is in %s): set one with", t.currency, t.unpublished[0].Currency)
 	}
-	return fmt.Errorf("%w for model %q%s: set one with %s "+
+	return fmt.Errorf("%w for model %q%s %s "+
 		"--cached-input-per-million AMOUNT --cache-write-per-million AMOUNT",
-		ErrNoPrice, t.Model, cause, shell.Command("clawd price set --input-per-million AMOUNT --output-per-million AMOUNT", t.Model))
+		ErrNoPrice, t.Model, advice, shell.Command("clawd price set --input-per-million AMOUNT --output-per-million AMOUNT", t.Model))
 }
 
 // Bound returns the highest cost of any call whose quantities are at most those of most. The parts of most may overlap. All input

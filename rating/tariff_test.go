@@ -129,7 +129,7 @@ func TestUnknownCostIsAnError(t *testing.T) {
 		usage *Usage
 		want  string // a part of the error
 	}{
-		{"new", tokens(Units{}), `no price for model "new": set one with clawd price set new --input-per-million`},
+		{"new", tokens(Units{}), `no price for model "new": if the model is new, run clawd price update; otherwise set a price with clawd price set new `},
 		{"it's", tokens(Units{}), `clawd price set 'it'\''s' `},
 		{"chat", tokens(Units{Searches: 1}), "clawd price set 'chat#search' --per-request"},
 		{"chat", &Usage{Classes: Classes{Units: Units{Characters: 5}}}, "no price for characters"},

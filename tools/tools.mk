@@ -39,13 +39,17 @@ reference: ## Write docs/reference from the commands, the contract and the metri
 	@$(GO) test ./cmd/clawd ./internal/service/console/reference -count=1 -run TestTheReference -update
 	@$(MAKE) observe-test OBSERVEARGS=-write
 
-# To update the prices, raise these versions and run make prices.
-LITELLM_VERSION := 1.114.2
-GENAI_PRICES_VERSION := 0.4.0
+# make newest-prices raises these versions.
+LITELLM_VERSION := 1.116.0
+GENAI_PRICES_VERSION := 0.4.2
 PRICE_LISTS = $$(tools/pytool.sh prices $(LITELLM_VERSION)-$(GENAI_PRICES_VERSION) litellm==$(LITELLM_VERSION) genai-prices==$(GENAI_PRICES_VERSION))
 prices: ## Generate the table of included prices from the lists of LiteLLM and genai-prices
 	@venv=$(PRICE_LISTS); "$$venv/bin/python" -B internal/catalog/tools/generate.py internal/catalog/prices.tsv && \
 		"$$venv/bin/python" -B internal/catalog/tools/factors.py internal/catalog/factors.tsv
+
+newest-prices: ## Raise the versions of both price lists to the newest ones, and generate the table again
+	@tools/newest-prices.sh
+	@$(MAKE) --no-print-directory prices
 
 pictures: build ## Take the pictures of the console again, and record Claude Code under clawd run for the README (root)
 	@$(NEED_BROWSER)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -42,7 +44,7 @@ clawd downloads the list only for this command. It honours HTTPS_PROXY.`,
 			if err != nil {
 				return err
 			}
-			updates, err := priceUpdates(ctx, cl, name, list)
+			updates, err := c.priceUpdates(ctx, cl, name, list)
 			if err != nil {
 				return err
 			}
@@ -102,7 +104,7 @@ func (c *cli) readPriceList(ctx context.Context, path, url string) (list []byte,
 }
 
 // priceUpdates compares a list with the prices that a node would bill.
-func priceUpdates(ctx context.Context, cl *client.Client, name string, list []byte) ([]rating.Listing, error) {
+func (c *cli) priceUpdates(ctx context.Context, cl *client.Client, name string, list []byte) ([]rating.Listing, error) {
 	file, err := importers.ReadPrices(name, list)
 	if err != nil {
 		return nil, err
@@ -122,6 +124,9 @@ func priceUpdates(ctx context.Context, cl *client.Client, name string, list []by
 	updates, err := catalog.Included.Updates(list, amounts, book, time.Now())
 	if err != nil {
 		return nil, withHint(fmt.Errorf("%s: %w", name, err), "publish other files with clawd price apply")
+	}
+	if fields := slices.DeleteFunc(file.OmittedFields, catalog.AppliesField); len(fields) > 0 {
+		fmt.Fprintf(c.stderr, "note: these price fields of the list are not imported: %s\n", printable(strings.Join(fields, ", ")))
 	}
 	return updates, nil
 }

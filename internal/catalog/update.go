@@ -26,6 +26,9 @@ type listEntry struct {
 	Factors   map[string]any  `json:"provider_specific_entry"`
 }
 
+// AppliesField reports whether Updates applies a price field that an import of the list omits.
+func AppliesField(name string) bool { return name == "provider_specific_entry" }
+
 // sameProvider has the names under which LiteLLM lists further interfaces of a provider.
 var sameProvider = map[string]string{
 	"bedrock_converse": "bedrock", "cohere_chat": "cohere", "azure_text": "azure", "text-completion-openai": "openai",

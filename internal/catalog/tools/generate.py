@@ -76,6 +76,35 @@ KINDS = {
 }
 LITELLM_TIERS = {"batch": "_batches", "flex": "_flex", "priority": "_priority", "ultrafast": "_ultrafast", "balanced": "_balanced"}
 
+# OpenAI keeps a long cache write for 12 hours, and Anthropic for one. No model has both, so clawd has one class for them.
+TWELVE_HOURS, ONE_HOUR = "_above_12hr", "_above_1hr"
+
+# The price keys that the table has beside KINDS, and those that it omits on purpose. Any other price key stops the generator, so that
+# somebody decides about it. docs/reference/prices.md tells users what is omitted.
+OTHER_KEYS = {
+    *("input_cost_per_request", "search_context_cost_per_query", "tiered_pricing", "scheduled_pricing"),
+    *("output_cost_per_image", "input_cost_per_image", "ocr_cost_per_page", "annotation_cost_per_page", "input_cost_per_character"),
+    *("output_cost_per_video_per_second", "input_cost_per_second", "output_cost_per_second"),
+    *("requests_kcount", "web_searches_kcount", "audio_hours", "input_audio_hours", "input_mchars"),
+}
+OMITTED_KEYS = {
+    # They repeat another key, or state it in a provider's own unit.
+    *("input_cost_per_token_cache_hit", "cost_per_second", "input_dbu_cost_per_token", "output_dbu_cost_per_token"),
+    *("input_document_kpages", "input_annotated_document_kpages"),
+    # factors.py reads them.
+    *("fedramp_uplift_multiplier", "regional_endpoint_uplift_multiplier", "off_peak_pricing"),
+    *("regional_processing_uplift_multiplier_eu", "regional_processing_uplift_multiplier_us"),
+    # A usage event has no such quantity.
+    *("cache_read_input_audio_token_cost", "cache_read_input_image_token_cost", "cache_creation_input_audio_token_cost"),
+    *("cache_audio_read_mtok", "cache_image_read_mtok", "input_video_mtok", "output_video_mtok", "output_citation_mtok"),
+    *("input_cost_per_video_token", "output_cost_per_video_token", "input_cost_per_video_per_second", "input_cost_per_audio_per_second"),
+    *("input_cost_per_query", "input_cost_per_pixel", "input_cost_per_text_message", "input_text_messages_kcount"),
+    *("output_cost_per_character", "citation_cost_per_token", "guardrail_cost_per_unit", "code_interpreter_cost_per_session"),
+    *("google_maps_grounding_cost_per_query", "storage_searches_kcount", "explicit_cache_read_input_token_cost"),
+}
+# What may follow a key: a length, a service tier, the interface for decisions, or a resolution.
+KEY_VARIANT = rf"(_above_\d+(k?_tokens|s_interval))?({'|'.join(LITELLM_TIERS.values())}|_decisions|_\d+[pkK])?$"
+
 Amounts = dict[str, Decimal]  # by kind, per million tokens
 Call = tuple[str, int]  # a service tier or "", and the input tokens above which the amounts apply
 ORDINARY: Call = ("", 0)
@@ -216,6 +245,18 @@ def announced(model: Any, today: date) -> dict[date, Prices]:
     return {day: genai_prices(model, day) for day in sorted(days) if day > today}
 
 
+def refuse_unknown_keys(source: str, keys: set[str]) -> None:
+    known = {key for pair in KINDS.values() for key in pair} | OTHER_KEYS | OMITTED_KEYS
+    if unknown := sorted(key for key in keys if re.sub(KEY_VARIANT, "", key) not in known):
+        sys.exit(f"{source} has price keys that generate.py does not know: {', '.join(unknown)}. Bill them, or add them to OMITTED_KEYS.")
+
+
+def genai_keys() -> set[str]:
+    models = [model for provider in genai.providers if provider.id in PROVIDERS.values() for model in provider.models]
+    versions = [version for model in models for version in (model.prices if isinstance(model.prices, list) else [model])]
+    return {key for version in versions for key, value in vars(version.prices).items() if value is not None}
+
+
 def literals(clause: Any) -> Iterator[str]:
     """Yields the complete names in a rule of genai-prices."""
     if hasattr(clause, "equals"):
@@ -224,10 +265,17 @@ def literals(clause: Any) -> Iterator[str]:
         yield from literals(part)
 
 
+def with_one_long_write(members: list[tuple[str, Any]]) -> dict[str, Any]:
+    renamed = {key.replace(TWELVE_HOURS, ONE_HOUR): value for key, value in members}
+    if len(renamed) < len(dict(members)):
+        sys.exit("a model of litellm has prices for cache writes of both 1 and 12 hours, and clawd has only one class for them")
+    return renamed
+
+
 def litellm_entries() -> dict[str, dict[str, Any]]:
     """Returns the entries of the providers by PROVIDER/MODEL."""
     path = metadata.distribution("litellm").locate_file("litellm/model_prices_and_context_window_backup.json")
-    listed = json.loads(Path(str(path)).read_text(encoding="utf-8"))
+    listed = json.loads(Path(str(path)).read_text(encoding="utf-8"), object_pairs_hook=with_one_long_write)
     entries = {}
     for name in sorted(listed, key=lambda name: ("/" in name, name)):  # a name with its provider replaces a bare one
         entry = listed.get(listed[name].get("alias_of"), listed[name])
@@ -242,7 +290,10 @@ def listings(today: date) -> dict[str, Listing]:
     others = {provider.id: provider for provider in genai.providers}
     table = {}
     outputs: dict[int, int] = {}  # the largest output by the identity of a model of genai-prices, which has no such limit
-    for key, entry in litellm_entries().items():
+    entries = litellm_entries()
+    refuse_unknown_keys("litellm", {key for entry in entries.values() for key in entry if re.search("cost|pric|multiplier", key) and entry[key]})
+    refuse_unknown_keys("genai-prices", genai_keys())
+    for key, entry in entries.items():
         provider, name = key.split("/", 1)
         listing = Listing("l", litellm_prices(entry), int(entry.get("max_input_tokens") or 0), int(entry.get("max_output_tokens") or 0))
         for change in entry.get("scheduled_pricing", []):

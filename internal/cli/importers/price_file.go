@@ -23,6 +23,8 @@ import (
 type PriceFile struct {
 	Prices []FiledPrice
 	Notes  []string
+	// OmittedFields are the price fields of a list of LiteLLM that have no counterpart. Notes names them, too.
+	OmittedFields []string
 }
 
 // FiledPrice is a price and its position in the file.

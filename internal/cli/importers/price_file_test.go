@@ -169,3 +169,17 @@ func optional(amount *client.Money) string {
 	}
 	return amount.String()
 }
+
+func TestAnImportNamesEachPriceFieldThatItOmits(t *testing.T) {
+	f, err := pricesOf(`{"m":{"litellm_provider":"x","input_cost_per_token":2e-06,"cache_creation_input_token_cost_above_12hr":5e-06,
+		"a_cost":1,"b_cost":1,"c_cost":1,"d_cost":1,"e_price":1,"f_multiplier":1.1,"provider_specific_entry":{"fast":6}}}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := amountsText(f), "m USD 2 - 0 - 0; m#cache-write-1h USD 5 - 0 - 0"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	if len(f.Notes) != 7 || f.Notes[5] != "f_multiplier of 1 models is not imported" {
+		t.Errorf("%q", f.Notes)
+	}
+}

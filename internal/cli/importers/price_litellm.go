@@ -1,6 +1,7 @@
 package importers
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -34,6 +35,7 @@ var liteLLMKeys = []struct {
 	{amountKey{"input_cost_per_query", 1, setRequest}, ""},
 	{amountKey{"cache_creation_input_token_cost", 1_000_000, setInput}, rating.CacheWrite},
 	{amountKey{"cache_creation_input_token_cost_above_1hr", 1_000_000, setInput}, rating.CacheWriteHour},
+	{amountKey{"cache_creation_input_token_cost_above_12hr", 1_000_000, setInput}, rating.CacheWriteHour}, // OpenAI's long cache write
 	{amountKey{"input_cost_per_image_token", 1_000_000, setInput}, rating.ImageTokens},
 	{amountKey{"output_cost_per_image_token", 1_000_000, setOutput}, rating.ImageTokens},
 	{amountKey{"input_cost_per_audio_token", 1_000_000, setInput}, rating.Audio},
@@ -47,7 +49,7 @@ var liteLLMKeys = []struct {
 }
 
 // liteLLMVariant is the context and the service tier behind a key.
-var liteLLMVariant = regexp.MustCompile(`^(?:_above_([0-9]{1,6})k_tokens)?(?:_(batches|priority|flex))?$`)
+var liteLLMVariant = regexp.MustCompile(`^(?:_above_([0-9]{1,6})k_tokens)?(?:_(batches|priority|flex|ultrafast|balanced))?$`)
 
 // liteLLMAmount finds the amount that a member is, and the suffixes of the model that it is for.
 func liteLLMAmount(name string) (k amountKey, call, class string, ok bool) {
@@ -55,7 +57,7 @@ func liteLLMAmount(name string) (k amountKey, call, class string, ok bool) {
 		rest, begins := strings.CutPrefix(name, k.name)
 		if m := liteLLMVariant.FindStringSubmatch(rest); begins && m != nil {
 			if m[2] != "" {
-				call = "#" + strings.TrimSuffix(m[2], "es") // batches, priority, flex
+				call = "#" + strings.TrimSuffix(m[2], "es") // The tier batches is called batch.
 			}
 			if m[1] != "" {
 				call += rating.AboveSuffix + m[1] + "000"
@@ -85,12 +87,12 @@ func isLiteLLM(v *document.Value) bool {
 type liteLLMList struct {
 	file             *document.File
 	without, rounded int
-	left, nested     map[string]int // amounts and structures that have no counterpart, by name
+	left             map[string]int // the models with each price field that has no counterpart
 }
 
 func liteLLMPrices(f *document.File) (*PriceFile, error) {
 	out := &PriceFile{}
-	l := liteLLMList{file: f, left: make(map[string]int), nested: make(map[string]int)}
+	l := liteLLMList{file: f, left: make(map[string]int)}
 	for model, entry := range f.Documents[0].Members {
 		if model == "sample_spec" {
 			continue
@@ -110,7 +112,7 @@ func liteLLMPrices(f *document.File) (*PriceFile, error) {
 			out.Prices = append(out.Prices, FiledPrice{p, fmt.Sprintf("%s:%d", f.Name, entry.Line)})
 		}
 	}
-	out.Notes = l.notes()
+	out.Notes, out.OmittedFields = l.notes(), slices.Sorted(maps.Keys(l.left))
 	return out, nil
 }
 
@@ -126,8 +128,8 @@ func (l *liteLLMList) readEntry(m *modelPrices, entry *document.Value) error {
 			err = l.add(m, amountKey{name, 1, setUnit}, "", rating.Search, medium)
 		case name == "tiered_pricing":
 			err = l.readRanges(m, v)
-		case strings.Contains(name, "cost") || strings.Contains(name, "pricing"):
-			l.nested[name]++
+		case isPriceField(name):
+			l.left[name]++
 		}
 		if err != nil {
 			return err
@@ -141,7 +143,7 @@ func (l *liteLLMList) readRanges(m *modelPrices, ranges *document.Value) error {
 	for i := range ranges.Items {
 		bounds := ranges.Items[i].Member("range")
 		if bounds == nil || len(bounds.Items) != 2 {
-			l.nested["tiered_pricing"]++
+			l.left["tiered_pricing"]++
 			return nil
 		}
 		start, err := strconv.ParseFloat(bounds.Items[0].Text, 64)
@@ -162,7 +164,7 @@ func (l *liteLLMList) readRanges(m *modelPrices, ranges *document.Value) error {
 // readAmounts reads the members that are amounts. length is the suffix of their range.
 func (l *liteLLMList) readAmounts(m *modelPrices, entry *document.Value, length string) error {
 	for name, v := range entry.Members {
-		if v.Kind != document.Scalar || !strings.Contains(name, "cost") {
+		if v.Kind != document.Scalar || !isPriceField(name) {
 			continue
 		}
 		k, call, class, ok := liteLLMAmount(name)
@@ -202,23 +204,16 @@ func (l *liteLLMList) notes() (notes []string) {
 		notes = append(notes, fmt.Sprintf("%d models have no price per token, request or unit and are left out", l.without))
 	}
 	notes = append(notes, roundingNotes(l.rounded)...)
-	for _, name := range slices.Sorted(maps.Keys(l.nested)) {
-		notes = append(notes, fmt.Sprintf("%s of %d models is not imported", name, l.nested[name]))
-	}
-	left := l.left
-	names := slices.Collect(maps.Keys(left))
-	slices.SortFunc(names, func(a, b string) int {
-		if left[a] != left[b] {
-			return left[b] - left[a]
-		}
-		return strings.Compare(a, b)
-	})
-	const most = 5
-	for _, name := range names[:min(len(names), most)] {
-		notes = append(notes, fmt.Sprintf("%s of %d models is not imported", name, left[name]))
-	}
-	if more := len(names) - most; more > 0 {
-		notes = append(notes, fmt.Sprintf("%d other kinds of prices are not imported", more))
+	names := slices.SortedFunc(maps.Keys(l.left), func(a, b string) int { return cmp.Or(l.left[b]-l.left[a], strings.Compare(a, b)) })
+	for _, name := range names {
+		notes = append(notes, fmt.Sprintf("%s of %d models is not imported", name, l.left[name]))
 	}
 	return notes
+}
+
+// isPriceField reports whether a member of an entry affects the price. The member provider_specific_entry
+// has factors, such as that of Anthropic's fast mode.
+func isPriceField(name string) bool {
+	words := []string{"cost", "pric", "multiplier", "discount", "provider_specific_entry"}
+	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(name, word) })
 }
