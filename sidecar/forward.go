@@ -174,7 +174,7 @@ func (s *Server) unanswered(w http.ResponseWriter, r *http.Request, err error) {
 			c.settle()
 			message, _ := s.gateway.Explain(r.Context(), cause)
 			w.Header().Set("X-Should-Retry", "false")
-			refuse(w, api.HTTPStatus(cause), "clawd: "+message, 0)
+			refuse(w, r, api.HTTPStatus(cause), "clawd: "+message, 0)
 			return
 		}
 		panic(http.ErrAbortHandler) // a program that has only closed its half must not get an empty 200
@@ -184,5 +184,5 @@ func (s *Server) unanswered(w http.ResponseWriter, r *http.Request, err error) {
 	c.to.metrics.recent.add(s.gateway.Now(), noAnswer)
 	s.lines.Log(s.opts.API.Logger, slog.LevelWarn, s.gateway.Now(), "an upstream of the sidecar did not answer",
 		"upstream", c.to.name, "error", err)
-	refuse(w, http.StatusBadGateway, "clawd: the upstream "+c.to.name+" did not answer: the log of the sidecar has the cause", 0)
+	refuse(w, r, http.StatusBadGateway, "clawd: the upstream "+c.to.name+" did not answer: the log of the sidecar has the cause", 0)
 }

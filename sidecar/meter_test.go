@@ -90,7 +90,20 @@ func TestOllamaGetsARefusalAsText(t *testing.T) {
 		w := httptest.NewRecorder()
 		r := httptest.NewRequest(http.MethodPost, path, nil)
 		r.Header.Set("User-Agent", "ollama/0.24.0 (amd64 linux) Go/go1.26")
-		refuseCall(w, r, http.StatusTooManyRequests, "busy", 0)
+		refuse(w, r, http.StatusTooManyRequests, "busy", 0)
+		if !strings.Contains(w.Body.String(), want) {
+			t.Errorf("%s answers %s", path, w.Body)
+		}
+	}
+}
+
+func TestGeminiGetsARefusalInGooglesFormat(t *testing.T) {
+	for path, want := range map[string]string{
+		"/gemini/v1beta/models/m:streamGenerateContent": `"message":"spent","code":402,"status":"RESOURCE_EXHAUSTED"}`,
+		"/gemini/v1beta/openai/chat/completions":        `"message":"spent","code":"budget_exceeded"}`,
+	} {
+		w := httptest.NewRecorder()
+		refuse(w, httptest.NewRequest(http.MethodPost, path, nil), http.StatusPaymentRequired, "spent", 0)
 		if !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%s answers %s", path, w.Body)
 		}

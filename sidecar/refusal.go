@@ -22,7 +22,7 @@ const clientTimeout, agentTimeout = time.Minute, 5 * time.Minute
 func (s *Server) deny(w http.ResponseWriter, r *http.Request, d *Denial) {
 	s.gateway.Count(api.GatewayDenied, 1)
 	if d.Unavailable {
-		refuseCall(w, r, http.StatusServiceUnavailable, d.Message, d.Wait)
+		refuse(w, r, http.StatusServiceUnavailable, d.Message, d.Wait)
 		return
 	}
 	soon := d.Wait > 0 && d.Wait <= clientTimeout && d.Cause != wire.CauseStopped
@@ -31,10 +31,10 @@ func (s *Server) deny(w http.ResponseWriter, r *http.Request, d *Denial) {
 	}
 	refills := (d.Cause.Passing() || d.Cause == "") && d.Wait <= agentTimeout
 	if s.opts.BudgetStatus == http.StatusPaymentRequired && !soon && !refills {
-		refuseCall(w, r, http.StatusPaymentRequired, d.Message+s.advice(r), 0)
+		refuse(w, r, http.StatusPaymentRequired, d.Message+s.advice(r), 0)
 		return
 	}
-	refuseCall(w, r, http.StatusTooManyRequests, d.Message+s.advice(r), d.Wait)
+	refuse(w, r, http.StatusTooManyRequests, d.Message+s.advice(r), d.Wait)
 }
 
 func (s *Server) advice(r *http.Request) string {
@@ -59,28 +59,43 @@ func (s *Server) reject(w http.ResponseWriter, r *http.Request, err error) {
 	if api.HTTPStatus(err) == http.StatusForbidden {
 		message += s.advice(r)
 	}
-	refuseCall(w, r, api.HTTPStatus(err), "clawd: "+message, wait)
+	refuse(w, r, api.HTTPStatus(err), "clawd: "+message, wait)
 }
 
-// refuseCall is refuse, except for Ollama's own clients, which need the error as a text.
-func refuseCall(w http.ResponseWriter, r *http.Request, status int, message string, wait time.Duration) {
-	if !strings.HasPrefix(r.UserAgent(), "ollama") || !strings.Contains(r.URL.Path, "/api/") {
-		refuse(w, status, message, wait)
-		return
-	}
-	beginRefusal(w, status, wait)
-	_ = json.NewEncoder(w).Encode(map[string]string{"error": message}) // the program may have disconnected
+// refusalBody is a format for errors that the clients of OpenAI, Anthropic, Gemini and Bedrock read.
+type refusalBody struct {
+	Type    string        `json:"type"`
+	Error   refusalDetail `json:"error"`
+	Message string        `json:"message"`
 }
 
-// refuse answers in a format that the clients of OpenAI, Anthropic, Gemini and Bedrock read.
-func refuse(w http.ResponseWriter, status int, message string, wait time.Duration) {
+type refusalDetail struct {
+	Type    string `json:"type"`
+	Message string `json:"message"`
+	Code    any    `json:"code,omitempty"`   // a text, or for Gemini the HTTP status
+	Status  string `json:"status,omitempty"` // only for Gemini
+}
+
+// refuse answers a call with an error, in the format that its client reads.
+func refuse(w http.ResponseWriter, r *http.Request, status int, message string, wait time.Duration) {
 	beginRefusal(w, status, wait)
-	type detail struct {
-		Type    string `json:"type"`
-		Message string `json:"message"`
-		Code    string `json:"code,omitempty"`
+	var body any
+	switch {
+	case strings.HasPrefix(r.UserAgent(), "ollama") && strings.Contains(r.URL.Path, "/api/"):
+		body = map[string]string{"error": message}
+	case geminiMethod.MatchString(r.URL.Path):
+		// The AI SDK shows the message only if the error has a number as its code, and a status.
+		detail := detailOf(status, message)
+		detail.Code, detail.Status = status, googleStatus(status)
+		body = refusalBody{"error", detail, message}
+	default:
+		body = refusalBody{"error", detailOf(status, message), message}
 	}
-	d := detail{Type: "invalid_request_error", Message: message}
+	_ = json.NewEncoder(w).Encode(body) // the program may have disconnected
+}
+
+func detailOf(status int, message string) refusalDetail {
+	d := refusalDetail{Type: "invalid_request_error", Message: message}
 	switch {
 	case status == http.StatusUnauthorized:
 		d.Type = "authentication_error"
@@ -93,11 +108,24 @@ func refuse(w http.ResponseWriter, status int, message string, wait time.Duratio
 	case status >= http.StatusInternalServerError:
 		d.Type = "api_error"
 	}
-	_ = json.NewEncoder(w).Encode(struct { // the program may have disconnected
-		Type    string `json:"type"`
-		Error   detail `json:"error"`
-		Message string `json:"message"`
-	}{"error", d, message})
+	return d
+}
+
+// googleStatus returns the name that Google's APIs give to the error of an HTTP status.
+func googleStatus(status int) string {
+	switch {
+	case status == http.StatusUnauthorized:
+		return "UNAUTHENTICATED"
+	case status == http.StatusForbidden:
+		return "PERMISSION_DENIED"
+	case status == http.StatusNotFound:
+		return "NOT_FOUND"
+	case status == http.StatusPaymentRequired, status == http.StatusTooManyRequests:
+		return "RESOURCE_EXHAUSTED"
+	case status >= http.StatusInternalServerError:
+		return "UNAVAILABLE"
+	}
+	return "INVALID_ARGUMENT"
 }
 
 func beginRefusal(w http.ResponseWriter, status int, wait time.Duration) {
