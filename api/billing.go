@@ -72,8 +72,10 @@ type StatementQuery struct {
 	GroupBy       string         // one dimension, or two with a comma
 	// Team selects the usage that occurred in a team or in one below it, and Provider that of a provider's models.
 	Team, Provider string
-	After          string
-	Limit          int
+	// Session selects the usage of one session, such as a run of an agent.
+	Session string
+	After   string
+	Limit   int
 	// Items is the page of a statement that is not grouped by agent.
 	Items ItemPage
 	// MaxAgents, unless it is 0, bounds the agents that a summary reads; see ErrManyAgents.

@@ -1609,6 +1609,7 @@ paths:
               "tag,day", "tag,team", "tag,provider", "tag,parent", "tag,session"]
         - $ref: "#/components/parameters/of_team"
         - $ref: "#/components/parameters/of_provider"
+        - $ref: "#/components/parameters/of_session"
         - name: zone
           in: query
           description: Time zone of the days, such as Asia/Tokyo. UTC when absent.
@@ -1915,6 +1916,7 @@ paths:
               "tag,session"]
         - $ref: "#/components/parameters/of_team"
         - $ref: "#/components/parameters/of_provider"
+        - $ref: "#/components/parameters/of_session"
         - name: zone
           in: query
           description: Time zone of the days, such as Asia/Tokyo. UTC when absent.
@@ -3364,6 +3366,11 @@ components:
       in: query
       description: Only the usage that occurred in this team, or in one below it.
       schema: { $ref: "#/components/schemas/NamePrefix" }
+    of_session:
+      name: session
+      in: query
+      description: Only the usage of this session, such as one run of an agent. Usage whose details are off or have expired has no session.
+      schema: { type: string, maxLength: 64 }
     of_provider:
       name: provider
       in: query
@@ -4370,6 +4377,11 @@ components:
         prepaid:
           type: boolean
           description: Makes the limit a balance without a window or a refill. It begins with `capacity`, and top-ups add to it.
+        per_run:
+          type: boolean
+          description: |
+            Makes the limit a budget that each run of an agent gets once. A run is a session of up to 24 hours. The node adds the scope
+            `session` and a daily window. The limit cannot be strict.
         models:
           type: array
           maxItems: 16
@@ -4467,7 +4479,7 @@ components:
         fixed: { type: boolean, description: "The limit refills at once: after `reset_ms`, and then after each window." }
         next_token_ms: { $ref: "#/components/schemas/NextTokenMS" }
         currency: { type: string, description: "Of a limit of money." }
-        period: { type: string, description: "Of a budget: `hour`, `day`, `week`, `month`, or `none` if it is prepaid. Only views of agents and warnings have it." }
+        period: { type: string, description: "Of a budget: `hour`, `day`, `week`, `month`, `run`, or `none` if it is prepaid. Only views of agents and warnings have it." }
         topped_up: { $ref: "#/components/schemas/BudgetAmount" }
         models: { type: array, items: { type: string }, description: "The limit counts only calls of these models." }
         exhausted_at:

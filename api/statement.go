@@ -147,11 +147,15 @@ func (u usage) summary(w http.ResponseWriter, r *http.Request) error {
 
 // query reads the parameters of a statement. groups are the valid dimensions, the default first.
 func (u usage) query(w http.ResponseWriter, r *http.Request, groups ...string) (ask StatementQuery, err error) {
-	q, err := query(r, "from", "to", "period_start", "period_end", "zone", "team", "provider", "group_by", "after", "limit")
+	q, err := query(r, "from", "to", "period_start", "period_end", "zone", "team", "provider", "session", "group_by", "after", "limit")
 	if err != nil {
 		return ask, err
 	}
 	if ask, err = u.period(w, q); err != nil {
+		return ask, err
+	}
+	ask.Session = q.Get("session")
+	if err := checkPrefix("session", ask.Session, maxSessionBytes); err != nil {
 		return ask, err
 	}
 	ask.GroupBy = cmp.Or(q.Get("group_by"), groups[0])

@@ -98,6 +98,8 @@ type StatementOptions struct {
 	Zone     string // such as Asia/Tokyo; default: UTC
 	// Team and Provider select the usage of one team, with the teams below it, and of one provider.
 	Team, Provider string
+	// Session selects the usage of one session, such as a run of an agent.
+	Session string
 	// PeriodStart and PeriodEnd replace From and To with the bounds of a budget's period. The end is
 	// excluded, so adjacent periods have no day in common. Both must be midnights in Zone.
 	PeriodStart, PeriodEnd time.Time
@@ -115,7 +117,9 @@ func (u *Usage) read(ctx context.Context, path string, o *StatementOptions, out 
 			q.Set(name, day.Format(time.DateOnly))
 		}
 	}
-	for name, value := range map[string]string{"group_by": o.GroupBy, "after": o.After, "zone": o.Zone, "team": o.Team, "provider": o.Provider} {
+	for name, value := range map[string]string{
+		"group_by": o.GroupBy, "after": o.After, "zone": o.Zone, "team": o.Team, "provider": o.Provider, "session": o.Session,
+	} {
 		if value != "" {
 			q.Set(name, value)
 		}

@@ -16,6 +16,7 @@ const MaxCarry = 3
 type Budget struct {
 	calendar  Calendar
 	prepaid   bool
+	perRun    bool
 	continued Continued
 	rollover  int64 // µ
 	since     int64 // periods before it carry nothing over
@@ -34,6 +35,8 @@ type Period struct {
 	Carry  int // how many of Before there are
 	// Ended are the earlier periods whose top-ups may outlast them, the oldest first; see Shortened.
 	Ended []EndedPeriod
+
+	isOfRun bool // Before has the previous day, which counts, too
 }
 
 // The period of prepaid balances, in unix ms. Its sum has the key of a month that begins in the first second of 1970.
@@ -53,6 +56,9 @@ func (p *Period) Wait(wallMS int64) time.Duration {
 	if p.Endless() {
 		return prepaidPause
 	}
+	if p.isOfRun {
+		return runPause
+	}
 	return time.Duration(max(p.End-wallMS, 1)) * time.Millisecond
 }
 
@@ -66,7 +72,7 @@ func newBudget(s *LimitSpec) *Budget {
 		zone = time.UTC // the node that stored the policy knew the zone; if this machine does not, UTC is better than no limit
 	}
 	b := &Budget{calendar: s.Window.Calendar(zone), continued: s.Continued, rollover: s.Unit.Amount(s.Rollover)}
-	b.past, b.unit = s.Past, s.Unit
+	b.past, b.unit, b.perRun = s.Past, s.Unit, s.PerRun
 	if s.Shortened != nil {
 		b.shortened = new(*s)
 	}
@@ -144,6 +150,10 @@ func (b *Budget) newPeriod(wallMS int64) *Period {
 	if b.shortened != nil {
 		p.Ended = b.shortened.endedBefore(p.Start)
 	}
+	if b.perRun {
+		p.Before[0], _ = b.bounds(p.Start - 1)
+		p.Carry, p.isOfRun = 1, true
+	}
 	if !b.Rolls() {
 		return p
 	}
@@ -193,8 +203,11 @@ func (b *Budget) bounds(wallMS int64) (start, end int64) {
 }
 
 // Left is the remainder of the limit after spent was consumed in the period, and before[i] in the period that began at Before[i]. Each
-// of those carries its remainder over to the next, up to the rollover.
+// of those carries its remainder over to the next, up to the rollover. A run instead lacks what it has spent on the previous day.
 func (b *Budget) Left(limit int64, p *Period, spent int64, before *[MaxCarry]int64) int64 {
+	if b.perRun {
+		return limit - before[0] - spent
+	}
 	return limit + b.carry(limit, p, before) - spent
 }
 

@@ -67,7 +67,7 @@ func numbered(name string, n int) string {
 
 // withOwnBudget returns a copy of the limits, followed by the capacity of the policy if that is a budget.
 func (p *Policy) withOwnBudget() []LimitSpec {
-	all := slices.Clone(p.Limits)
+	all := slices.Clone(p.WithRunWindows().Limits)
 	if p.Window != nil {
 		all = append(all, LimitSpec{Name: CapacityName, Capacity: WholeQuantity(p.Capacity), Terms: p.Terms})
 	}
@@ -117,7 +117,7 @@ var unitOrder = []CalendarUnit{Hourly, Daily, Weekly, Monthly}
 // continuePeriod returns how the running sum of the earlier limit goes on. It lasts until the period of the new window ends. Unless
 // that window has a shorter unit, it also lasts as long as it would have: moving the anchor to the next minute must not end it.
 func continuePeriod(s, earlier *LimitSpec, now time.Time) Continued {
-	if s.Window == nil || earlier.Window == nil {
+	if s.Window == nil || earlier.Window == nil || s.PerRun {
 		return Continued{}
 	}
 	c, wall, old := earlier.Continued, now.UnixMilli(), newBudget(earlier)

@@ -58,6 +58,9 @@ func (p *Policy) simulates(s *LimitSpec) bool {
 // Prepaid reports whether the rule is a prepaid balance.
 func (r *Rule) Prepaid() bool { return r.Budget != nil && r.Budget.prepaid }
 
+// Renews reports whether the rule is a budget that begins anew with each period.
+func (r *Rule) Renews() bool { return r.Budget != nil && !r.Budget.prepaid && !r.Budget.perRun }
+
 // SyncsCredit reports whether the rule is a strict prepaid balance of which a crash must take nothing.
 func (r *Rule) SyncsCredit() bool {
 	return r.Strict && r.Prepaid() && r.Compiled.Limit.Durability == Sync
@@ -103,7 +106,7 @@ type Plan struct {
 	// than MaxChain, which happens when policies are stored at two nodes at once.
 	Missing string
 	Cut     bool
-	// Sessions reports whether some rule needs to know the session.
+	// Sessions reports whether some rule counts each session separately.
 	Sessions bool
 	// Models reports whether some rule is for certain models only.
 	Models bool
@@ -144,7 +147,7 @@ func compileRules(p *Policy) rules {
 		c.above = append(c.above, newRule(p, &own, ScopeGroup))
 	}
 	for i := range p.Limits {
-		s := &p.Limits[i]
+		s := new(p.Limits[i].withRunWindow())
 		if isZeroCapacity(*s) {
 			continue
 		}

@@ -156,7 +156,7 @@ func (p Policy) Validate() error {
 	if p.ZeroCapacity() {
 		p = p.smallest()
 	}
-	p = p.WithWindowRefills()
+	p = p.WithWindowRefills().WithRunWindows()
 	if err := p.validateAlgorithms(); err != nil {
 		return err
 	}

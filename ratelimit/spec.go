@@ -1,6 +1,7 @@
 package ratelimit
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -128,6 +129,8 @@ type LimitSpec struct {
 	UnknownCost string `json:"unknown_cost,omitempty"`
 	// Prepaid makes the limit a balance, which has no period and no refill. It begins with Capacity, and top-ups add to it.
 	Prepaid bool `json:"prepaid,omitempty"`
+	// PerRun makes the limit a budget that each run of an agent gets once. A run is a session of up to 24 hours.
+	PerRun bool `json:"per_run,omitempty"`
 	// Models are patterns of model names. With them, the limit applies only to calls of these models.
 	Models []string `json:"models,omitempty"`
 	Terms
@@ -196,7 +199,7 @@ func (s *LimitSpec) validate() error {
 }
 
 // isBudget reports whether the limit is a sum that nothing refills.
-func (s *LimitSpec) isBudget() bool { return s.Window != nil || s.Prepaid }
+func (s *LimitSpec) isBudget() bool { return s.Window != nil || s.Prepaid || s.PerRun }
 
 func (s *LimitSpec) wholeText() string {
 	if s.Unit == Money {
@@ -305,7 +308,7 @@ func (p *Policy) validateLimits() error {
 		return fieldError("limits", "has more than %d elements", MaxLimits)
 	}
 	for i := range p.Limits {
-		if err := p.Limits[i].validate(); err != nil {
+		if err := cmp.Or(p.validatePerRun(&p.Limits[i]), p.Limits[i].validate()); err != nil {
 			return inLimit(i, err)
 		}
 		for j := range i {

@@ -10,6 +10,9 @@ import (
 // PeriodNone is the period of a prepaid balance.
 const PeriodNone = "none"
 
+// PeriodRun is the period of a budget that each run of an agent gets once.
+const PeriodRun = "run"
+
 // Budget is the state of one budget of an agent or a team on this node. Amounts are decimal strings in the unit of the budget.
 type Budget struct {
 	// Owner is the agent, or with the scope "group" the team: the policy whose agents share the budget.

@@ -262,6 +262,8 @@ func limitTable(limits []client.LimitState) *table {
 		}
 		if l.Period == wire.PeriodNone {
 			full = "prepaid"
+		} else if l.Period == wire.PeriodRun {
+			full = "per run"
 		}
 		t.add(text(l.Policy+"/"+l.Name), text(l.Scope), text(l.Unit.String()), num(left), num(size), num(full), text(note))
 	}

@@ -279,9 +279,9 @@ func located(f *document.File, item *document.Value, err error) error {
 }
 
 // validPolicy checks what the node would reject, so that no policy of a file is stored if one is invalid.
-// It also gives windows the form that the node returns, so that an unchanged policy compares as equal.
+// It also gives windows and limits per run the form that the node returns, so that an unchanged policy compares as equal.
 func validPolicy(p *client.Policy) error {
-	*p = p.WithoutWindowRefills()
+	*p = p.WithoutWindowRefills().WithRunWindows()
 	return cmp.Or(validName(p.Name), p.Validate())
 }
 

@@ -169,7 +169,7 @@ before it lifts a limit.`,
 	f.BoolVar(&countUsage, "count-usage", false, countUsageHelp)
 	f.StringVar(&refill, "refill", "",
 		"`tokens` that refill per interval, such as 100k/1h; also sets the capacity, unless --capacity is given")
-	f.StringArrayVar(&limits, "limit", nil, "additional `limit`, such as requests=60/1m or money=25/month; can be repeated")
+	f.StringArrayVar(&limits, "limit", nil, "additional `limit`, such as requests=60/1m, money=25/month or money=0.50/run; can be repeated")
 	for i, x := range policyFlags {
 		f.StringVar(&values[i], policyFlagName(x.member), "", x.about)
 		if x.isSwitch {
@@ -194,7 +194,7 @@ func (c *cli) noteSecondBudgets(p *client.Policy, given map[string]bool) {
 		for k := range p.Limits {
 			added, kept := &p.Limits[i], &p.Limits[k]
 			addedBesideKept := given[added.Name] && !given[kept.Name]
-			bothAreBudgets := added.Window != nil && kept.Window != nil
+			bothAreBudgets := added.Window != nil && kept.Window != nil && added.PerRun == kept.PerRun
 			if !addedBesideKept || !bothAreBudgets {
 				continue
 			}
@@ -240,6 +240,9 @@ func (f fields) setRefill(text string) error {
 	}
 	if err := f.setRate(text); err != nil {
 		return err
+	}
+	if _, isPerRun := f["per_run"]; isPerRun {
+		return fmt.Errorf("cannot be per run: use --limit tokens=%s", text)
 	}
 	if _, budget := f["window"]; independent && !budget {
 		f["capacity"] = capacity
@@ -312,11 +315,16 @@ func limitPeriod(limit fields) string {
 }
 
 // defaultLimitName returns the name of a limit that states none.
+// A limit per run must not replace the limit of the same unit for the whole agent.
 func defaultLimitName(limit fields) string {
-	if models := limit["models"].Items; len(models) > 0 {
-		return nameForModels(limit["unit"].Text, models[0].Text)
+	name := limit["unit"].Text
+	if _, isPerRun := limit["per_run"]; isPerRun {
+		name += "-run"
 	}
-	return limit["unit"].Text
+	if models := limit["models"].Items; len(models) > 0 {
+		return nameForModels(name, models[0].Text)
+	}
+	return name
 }
 
 // setLimit adds a limit to those of the policy, or puts it in the place of the one with the same name.
@@ -407,6 +415,7 @@ func limitFields(text string) (fields, error) {
 		}
 	}
 	if !more {
+		given["name"] = textField(defaultLimitName(given))
 		return given, nil
 	}
 	for part := range strings.SplitSeq(rest, ",") {

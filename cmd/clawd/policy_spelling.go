@@ -44,12 +44,17 @@ func windowOf(text string) document.Value {
 
 // setRate reads an amount per time. 1000/1h sets the refill and, if it is a whole number, the capacity; a caller that gives a fraction
 // must set the capacity as well. A month has no fixed length, so 25/month is a budget, and so is a period with a time zone: 5/day@UTC.
+// 0.50/run is a budget for each run.
 func (f fields) setRate(s string) error {
 	amount, period, found := strings.Cut(s, "/")
 	if !found {
 		amount, period, found = strings.Cut(s, " per ")
 	}
 	amount, period = plainAmount(amount), strings.TrimSpace(period)
+	if _, isPerRun := literal.Word(period, "run"); isPerRun {
+		f["capacity"], f["per_run"] = textField(amount), textField("true")
+		return nil
+	}
 	if _, monthly := literal.Word(period, "month", "1month", "1 month", "mo", "1mo"); monthly {
 		period = "month@"
 	}

@@ -99,6 +99,8 @@ func limitName(l *ratelimit.LimitSpec) string {
 	switch {
 	case l.Prepaid:
 		return l.Name + " prepaid"
+	case l.PerRun:
+		return fmt.Sprintf("%s %v/run", l.Name, l.Capacity)
 	case l.Window != nil:
 		return fmt.Sprintf("%s %v/%s", l.Name, l.Capacity, l.Window.Unit)
 	}

@@ -25,6 +25,7 @@ func (c *cli) usageCommand() *cobra.Command {
 		Short: "Show the model usage of an agent, a team or a whole tenant, and its cost",
 		Example: `  clawd usage bot
   clawd usage bot --from 2026-01-01 --to 2026-01-31 --group-by model
+  clawd usage bot --session run-17 --group-by tag
   clawd usage --group-by tag --zone Asia/Tokyo
   clawd usage --group-by team,provider -o csv
   clawd usage --team research --group-by provider`,
@@ -45,6 +46,9 @@ func (c *cli) usageCommand() *cobra.Command {
 					return usagef("--%s is %q: %w", day.flag, day.text, err)
 				}
 				*day.to = t
+			}
+			if o.Session != "" && o.From.IsZero() && o.PeriodStart.IsZero() { // A run can span the end of a month.
+				o.From = cmp.Or(o.To, time.Now().UTC()).AddDate(0, 0, -sessionDays)
 			}
 			by = strings.ReplaceAll(by, " ", "")
 			o.GroupBy = by
@@ -79,10 +83,14 @@ func (c *cli) usageCommand() *cobra.Command {
 		"team, provider, model, day, session, tag, or without AGENT also agent; or two, as in day,model")
 	cmd.Flags().StringVar(&o.Team, "team", "", "show only the usage that occurred in this `team`, or in one below it")
 	cmd.Flags().StringVar(&o.Provider, "provider", "", "show only the models of this `provider`, such as openai")
+	cmd.Flags().StringVar(&o.Session, "session", "", "show only the usage of this `session`, such as one run (default range: the last 31 days)")
 	cmd.Flags().StringVar(&o.Zone, "zone", "", "time zone of the days, such as Europe/Berlin (default: UTC, or the zone of a budget of clawd run)")
 	cmd.AddCommand(c.usageImportCommand(), c.usageVoidCommand(), c.usageAmendCommand(), c.usageClosingCommand(), c.usageDetailsCommand())
 	return cmd
 }
+
+// sessionDays is how far the statement of a session reaches back by default.
+const sessionDays = 31
 
 func instantInto(t *time.Time) func(string) error {
 	return func(text string) (err error) {
@@ -142,6 +150,9 @@ func (f statementFormat) Set(s string) error {
 
 // showStatement prints a statement, and what its total lacks. document is its JSON form.
 func (c *cli) showStatement(document any, s *client.Statement, o client.StatementOptions, whose string) error {
+	if o.Session != "" {
+		whose = "session " + printable(o.Session) + " of " + whose
+	}
 	by := o.GroupBy
 	dimensions := strings.Split(by, ",")
 	if len(dimensions) == 2 { // pages of agents are sorted one by one
@@ -167,7 +178,7 @@ func (c *cli) showStatement(document any, s *client.Statement, o client.Statemen
 	return c.show(document, func(w io.Writer) error {
 		if c.format == formatCSV {
 			fmt.Fprint(c.stderr, lacks)
-			if o.Team == "" && o.Provider == "" {
+			if o.Team == "" && o.Provider == "" && o.Session == "" {
 				return s.WriteCSV(w, by)
 			}
 			if by == "" {

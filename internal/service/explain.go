@@ -222,6 +222,8 @@ func limitsVerdict(a *wire.Agent, call string) string {
 		return denies + " But " + l.Remedy + "."
 	case l.Period == wire.PeriodNone && l.Reason == "":
 		return denies + " The call can pass after a top-up."
+	case l.Period == wire.PeriodRun && l.Reason == "":
+		return denies + " The call can pass in a new run."
 	case l.Limit == 0:
 		return fmt.Sprintf("Limit %q is 0, so it denies every call until it is raised.", a.Binding)
 	case l.Unit == ratelimit.Concurrency:
@@ -312,8 +314,10 @@ func denialText(x *wire.Explanation, seen *telemetry.Denial, currency string) st
 		return text + " It can pass when an open reservation ends."
 	case seen.Cause == ratelimit.CauseRights:
 		return text + " This node lacked the rights to it."
-	case slices.ContainsFunc(x.State.Limits, func(l wire.LimitState) bool { return labelOf(&l) == d.Policy && l.Period == wire.PeriodNone }):
+	case hasPeriod(x.State.Limits, d.Policy, wire.PeriodNone):
 		return text + " It needs a top-up."
+	case hasPeriod(x.State.Limits, d.Policy, wire.PeriodRun):
+		return text + " It can pass in a new run."
 	case *d.PassesInMS >= millisUp(ratelimit.Never):
 		return text + " The same call can never pass."
 	}

@@ -3,6 +3,7 @@ package service
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,6 +38,11 @@ func leftText(s *wire.LimitState) string {
 	return text + forecastText(s.ExhaustedAt)
 }
 
+// hasPeriod reports whether the limit with a label has a period.
+func hasPeriod(limits []wire.LimitState, label, period string) bool {
+	return slices.ContainsFunc(limits, func(l wire.LimitState) bool { return labelOf(&l) == label && l.Period == period })
+}
+
 // labelOf is the name of a limit, as in Binding.
 func labelOf(l *wire.LimitState) string {
 	if l.Name == ratelimit.CapacityName {
@@ -57,6 +63,8 @@ func renewalText(l *wire.LimitState) string {
 	switch {
 	case l.Period == wire.PeriodNone:
 		return " It is prepaid, so only a top-up adds to it."
+	case l.Period == wire.PeriodRun:
+		return " A run gets this amount only once."
 	case l.ResetMS == 0 || l.Unit == ratelimit.Concurrency:
 		return ""
 	case l.Period != "":

@@ -102,6 +102,8 @@ func (s *Service) storeWarning(
 	ttl := max(l.Reset, warningLife)
 	if l.Rule.Prepaid() {
 		ttl = balanceWarningLife
+	} else if l.Rule.PerRun() {
+		ttl = runWarningLife
 	} else if l.Rule.Budget != nil {
 		ttl = max(l.Reset, time.Second)
 	}
@@ -117,6 +119,9 @@ func (s *Service) storeWarning(
 	})
 	return err
 }
+
+// runWarningLife is the longest time for which the spending of a run counts.
+const runWarningLife = 48 * time.Hour
 
 var errKnownWarning = errors.New("the warning is stored already")
 
@@ -145,7 +150,7 @@ func warningOf(q *ratelimit.Request, s *ratelimit.LimitState, wall int64, node s
 	if s.Rule.Scope == ratelimit.ScopeSession {
 		w.Session = q.Session
 	}
-	if s.Rule.Budget != nil && !s.Rule.Prepaid() {
+	if s.Rule.Renews() {
 		w.ResetsAt = wire.Time(s.Rule.Budget.Period(wall).End)
 	}
 	return w

@@ -141,7 +141,7 @@ func (t *Table) stateOf(d *debit, now crdt.Instant, tenant string, isDenied bool
 		RetryAfter: d.wait, WouldAllow: d.verdict == fits || d.verdict == throttled || d.verdict == flagged,
 		Currency: t.currencyOf(tenant, d.rule),
 	}
-	if d.rule.Unit != ratelimit.Concurrency && !d.rule.Prepaid() {
+	if d.rule.Unit != ratelimit.Concurrency && !d.rule.Prepaid() && !d.rule.PerRun() {
 		s.Window = windowOf(d)
 		s.Fixed = d.isFixed()
 		s.Next = d.timeToNext()
@@ -172,7 +172,7 @@ func (t *Table) stateOf(d *debit, now crdt.Instant, tenant string, isDenied bool
 // resetOf is the time until all of a limit is available again.
 func (t *Table) resetOf(d *debit, now crdt.Instant) time.Duration {
 	switch {
-	case d.rule.Prepaid():
+	case d.rule.Prepaid(), d.rule.PerRun():
 		return 0 // no amount returns
 	case d.period != nil:
 		return time.Duration(max(d.period.End-now.Wall, 0)) * time.Millisecond
@@ -184,12 +184,12 @@ func (t *Table) resetOf(d *debit, now crdt.Instant) time.Duration {
 	return d.c.bucket.TimeToReset(now.Mono, d.c.limit(), t.View())
 }
 
-// windowOf is the time in which a whole limit refills. Two kinds of limit have no such time, and
-// show a fixed one: a prepaid balance shows the pause of a stopped agent, and a limit on the number
-// of open holds shows a second.
+// windowOf is the time in which a whole limit refills. Some limits have no such time, and show a
+// fixed one. A prepaid balance and the budget of a run show the pause of a stopped agent, and a limit
+// on the number of open holds shows a second.
 func windowOf(d *debit) time.Duration {
 	switch {
-	case d.rule.Prepaid():
+	case d.rule.Prepaid(), d.rule.PerRun():
 		return control.StopPause
 	case d.period != nil:
 		return time.Duration(d.period.End-d.period.Start) * time.Millisecond

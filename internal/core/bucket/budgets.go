@@ -27,6 +27,8 @@ func (d *debit) measureBudget() (most int64) {
 	d.size = d.left + spent
 	if rule.Prepaid() {
 		d.size = max(d.size-min(d.c.extra().topUps.Spent(), spent), 0)
+	} else if rule.PerRun() {
+		d.size += d.before[0] // what the run has spent yesterday is a part of the same amount
 	}
 	return rule.Budget.Most(rule.Size + added)
 }

@@ -119,7 +119,7 @@ func (t *Table) checkThrottle(d *debit, now crdt.Instant) error {
 	name.Limit.Excess = true
 	key := name.Append([]byte{byte(crdt.KindBucket)})
 	_, hash := t.Cells.locate(key)
-	c, err := t.limitCell(d.sh, hash, key, now, d.rule)
+	c, err := t.limitCell(d.sh, hash, key, now)
 	if err != nil {
 		return err
 	}

@@ -38,6 +38,20 @@ import (
 // ErrSession reports that a limit counts each session separately, and the request names none.
 var ErrSession = errors.New("is required: a limit counts each session separately")
 
+// refuseWithoutSession returns ErrSession if a limit needs the session of a request.
+func refuseWithoutSession(plan *ratelimit.Plan, q *ratelimit.Request) error {
+	for _, rule := range plan.Rules {
+		switch {
+		case !rule.NeedsSession(q):
+		case rule.PerRun():
+			return fmt.Errorf("%w; limit %s is per run, so give all calls of one run the same session", ErrSession, rule.Label)
+		default:
+			return ErrSession
+		}
+	}
+	return nil
+}
+
 // LimitError refuses a request for more than a limit ever allows.
 type LimitError struct {
 	Rule     *ratelimit.Rule
@@ -259,7 +273,9 @@ func (t *Table) appendDebits(
 ) ([]debit, error) {
 	plan := own.policy.Plan
 	if plan.Sessions && q.Session == "" && m&allLimits == 0 {
-		return nil, ErrSession
+		if err := refuseWithoutSession(plan, q); err != nil {
+			return nil, err
+		}
 	}
 	counted := false // the own bucket counts what the agent consumes, even if it limits nothing
 	var space [keySpace]byte
@@ -322,12 +338,18 @@ func (t *Table) findBucket(d *debit, hash uint64, owner []byte, now crdt.Instant
 	if rule.Scope == ratelimit.ScopeSession {
 		hash = sessionHash(hash, key.Session)
 	}
-	if d.c, err = t.cellOf(d, hash, key.Append(owner), now); err != nil || rule.Budget == nil {
+	ownKey := key.Append(owner)
+	if rule.Scope == ratelimit.ScopeSession && !d.peeks && d.sh.find(hash, ownKey) == nil {
+		if err := t.admitSession(d.sh, rule, string(ownKey[1:]), now); err != nil {
+			return err
+		}
+	}
+	if d.c, err = t.cellOf(d, hash, ownKey, now); err != nil || rule.Budget == nil {
 		return err
 	}
 	// A budget with rollover gets what the earlier periods have left, so it needs what they have
-	// spent. d.before[0] is for the latest of them. A period that ended before the last reset is
-	// forgiven: its entry stays 0, so it counts as unused.
+	// spent, and so does the budget of a run. d.before[0] is for the latest of them. A period that
+	// ended before the last reset is forgiven: its entry stays 0, so it counts as unused.
 	for i := range d.period.Carry {
 		if key.Start = sums.before(d.period, i); key.Start == forgiven {
 			continue
@@ -352,7 +374,7 @@ func (t *Table) findBucket(d *debit, hash uint64, owner []byte, now crdt.Instant
 // which the functions that take a string do not expect.
 func (t *Table) cellOf(d *debit, hash uint64, key []byte, now crdt.Instant) (*cell, error) {
 	if !d.peeks {
-		return t.limitCell(d.sh, hash, key, now, d.rule)
+		return t.limitCell(d.sh, hash, key, now)
 	}
 	if c := d.sh.find(hash, key); c != nil {
 		return c, nil
@@ -361,12 +383,7 @@ func (t *Table) cellOf(d *debit, hash uint64, key []byte, now crdt.Instant) (*ce
 }
 
 // limitCell is bucketLocked for the bucket of a limit.
-func (t *Table) limitCell(sh *shard, hash uint64, key []byte, now crdt.Instant, rule *ratelimit.Rule) (*cell, error) {
-	if rule.Scope == ratelimit.ScopeSession && sh.find(hash, key) == nil {
-		if err := t.admitSession(sh, string(key[1:]), now); err != nil {
-			return nil, err
-		}
-	}
+func (t *Table) limitCell(sh *shard, hash uint64, key []byte, now crdt.Instant) (*cell, error) {
 	c, err := t.editor.cellLocked(sh, hash, key, now, lookup{create: true, needsRoom: true})
 	if err != nil {
 		return nil, err

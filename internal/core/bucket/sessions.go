@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/zeebo/xxh3"
@@ -16,8 +17,12 @@ import (
 // bounds.
 //
 // A limit with the scope session has a bucket for each session of an agent. Two numbers bound them
-// for each agent and limit: active sessions, whose buckets are not full, and sessions of the last
-// day, whose rows are kept for that long.
+// for each agent and limit: active sessions, whose buckets are not full, and sessions whose rows are
+// kept. Under a rate, those are the sessions of the last day.
+//
+// A budget keeps the sums of its sessions for weeks, but only those of the present period count. On
+// disk, they lie among all earlier ones, so a node counts them as they arrive instead of reading them
+// there. After a restart, that count begins anew.
 const (
 	maxSessions    = 4096
 	maxSessionRows = 16384
@@ -32,7 +37,7 @@ type TooManySessionsError struct {
 }
 
 func (e *TooManySessionsError) Error() string {
-	return fmt.Sprintf("too many sessions of this agent: at most %d; use one again, or wait until the limits of others have refilled", e.Most)
+	return fmt.Sprintf("too many sessions of this agent: at most %d; use one again, or wait until the limits of others have begun anew", e.Most)
 }
 
 // Unwrap returns the kind.
@@ -49,12 +54,15 @@ type sessionCount struct {
 	// until is when a full count is computed again, mono ns: a refusal must not cost a scan.
 	until int64
 	most  int // the bound that was reached
+
+	scanned int64 // mono ns
+	period  int64 // the start of a budget's period that the count is about, unix ms
 }
 
 // admitSession returns an error if an agent has as many sessions as allowed. It runs only before a
 // new bucket is created, with the shard locked. A session whose bucket is on disk is not new, and
 // always passes. The counts are kept in the cell of the agent's own bucket.
-func (t *Table) admitSession(sh *shard, key string, now crdt.Instant) error {
+func (t *Table) admitSession(sh *shard, rule *ratelimit.Rule, key string, now crdt.Instant) error {
 	if found, err := t.node.Store.Cell(crdt.KindBucket, key, &sh.scratch); err != nil || found {
 		return err
 	}
@@ -72,9 +80,15 @@ func (t *Table) admitSession(sh *shard, key string, now crdt.Instant) error {
 		c.needExtra().sessions = make(map[string]*sessionCount)
 	}
 	n := c.more.sessions[k.Limit.Name]
-	// Between two scans the count only grows, although sessions become inactive.
-	if n == nil || n.fresh >= sessionSweep || n.full() && now.Mono >= n.until {
-		if n, err = t.countSessions(sh, hash, own, k.Limit.Name, now); err != nil {
+	var period int64
+	if rule.Budget != nil {
+		period = rule.Budget.Period(now.Wall).Start
+	}
+	if n == nil || n.period != period {
+		n = &sessionCount{period: period, fresh: sessionSweep}
+	}
+	if n.needsScan(now) {
+		if n, err = t.countSessions(sh, hash, own, rule, n, now); err != nil {
 			return err
 		}
 		c.more.sessions[k.Limit.Name] = n
@@ -90,39 +104,55 @@ func (t *Table) admitSession(sh *shard, key string, now crdt.Instant) error {
 
 func (n *sessionCount) full() bool { return n.used >= maxSessions || n.rows >= maxSessionRows }
 
-// countSessions scans the sessions of an agent, in memory and on disk. It evicts those whose bucket
-// is full again. A session that is only on disk counts for maxSessionRows, but not as active.
-func (t *Table) countSessions(sh *shard, hash uint64, own []byte, limit string, now crdt.Instant) (*sessionCount, error) {
-	n := &sessionCount{}
+// needsScan reports whether the count may be too high. Between two scans it only grows, although
+// sessions become inactive, and those whose first call was denied never were active.
+func (n *sessionCount) needsScan(now crdt.Instant) bool {
+	mayHaveRoom := now.Mono >= n.until || n.fresh > 0 && now.Mono >= n.scanned+time.Second.Nanoseconds()
+	return n.fresh >= sessionSweep || n.full() && mayHaveRoom
+}
+
+// countSessions returns the count that follows an earlier one. It evicts the sessions whose bucket is
+// full again. A session that is only on disk counts for maxSessionRows, but not as active.
+func (t *Table) countSessions(
+	sh *shard, hash uint64, own []byte, rule *ratelimit.Rule, earlier *sessionCount, now crdt.Instant,
+) (n *sessionCount, err error) {
+	n = &sessionCount{period: earlier.period, scanned: now.Mono}
 	soonest := time.Hour
 	view := t.View()
 	var idle []*cell
-	seen := map[string]bool{}
+	neverUsed := 0
+	inMemory := map[string]bool{}
 	sh.eachSession(hash, own[:len(ownerOf(own))], func(c *cell) {
 		key := c.key()
 		k, err := crdt.ParseBucketKey(key)
-		if err != nil || k.Limit.Name != limit || seen[key] {
+		if err != nil || k.Limit.Name != rule.Key || inMemory[key] {
 			return
 		}
-		seen[key] = true
-		n.rows++
+		inMemory[key] = true
 		t.editor.bindIfDueLocked(sh, c, now)
-		wait := t.sessionWait(c, &k.Limit, view, now)
-		if wait > 0 {
+		isCurrent := k.Limit.Start*1000 >= n.period
+		if isCurrent {
+			n.rows++
+		}
+		if wait := t.sessionWait(c, &k.Limit, view, now); wait > 0 {
 			n.used++
 			soonest = min(soonest, wait)
 		} else if t.binder.evictable(c, now, false) {
 			idle = append(idle, c)
+			if isCurrent && c.rows() == 0 {
+				neverUsed++
+			}
 		}
 	})
 	for _, c := range idle {
 		t.Cells.removeLocked(sh, c)
 	}
-	keys, err := t.Cells.storedKeys(crdt.KindBucket, string(own[1:]))
-	for _, key := range keys {
-		if k, err := crdt.ParseBucketKey(key); err == nil && k.Limit.Scope == crdt.ScopeSession && k.Limit.Name == limit && !seen[key] {
-			n.rows++
-		}
+	if rule.Budget != nil {
+		n.rows = max(n.rows, earlier.rows) - neverUsed
+	} else {
+		var stored []string
+		stored, err = t.Cells.storedKeys(crdt.KindBucket, sessionsPrefix(own, rule))
+		n.rows += len(slices.DeleteFunc(stored, func(key string) bool { return inMemory[key] }))
 	}
 	n.most = maxSessions
 	if n.rows >= maxSessionRows {
@@ -130,6 +160,12 @@ func (t *Table) countSessions(sh *shard, hash uint64, own []byte, limit string, 
 	}
 	n.until = now.Mono + max(soonest, time.Second).Nanoseconds()
 	return n, err
+}
+
+// sessionsPrefix returns how the keys of an agent's sessions under a limit begin. own is the key of the
+// agent's own cell.
+func sessionsPrefix(own []byte, rule *ratelimit.Rule) string {
+	return string(crdt.LimitKey{Scope: crdt.ScopeSession, Name: rule.Key}.Append(slices.Clone(own[1:])))
 }
 
 // sessionWait is the time until the bucket of a session is full, and 0 if the session is not

@@ -129,7 +129,7 @@ func (t *Table) rightsOf(d *debit, now crdt.Instant, q *ratelimit.Request) (c *c
 	if c = d.c; c == nil {
 		key := t.binder.placesKey(q.Tenant, q.Agent, d.rule)
 		sh, hash := t.Cells.locate(key)
-		if c, err = t.limitCell(sh, hash, key, now, d.rule); err != nil {
+		if c, err = t.limitCell(sh, hash, key, now); err != nil {
 			return nil, nil, err
 		}
 	}

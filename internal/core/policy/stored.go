@@ -36,7 +36,7 @@ type Stored struct {
 func Store(p ratelimit.Policy) Stored {
 	// Release 0.9.0 ignores the algorithm, and would drop a policy without refill rates. With them, it
 	// applies a window as a token bucket of the same rate after a rollback.
-	p = p.WithWindowRefills()
+	p = p.WithWindowRefills().WithRunWindows()
 	continued := make(map[string]ratelimit.Continued)
 	eachContinued(&p, func(name string, c *ratelimit.Continued) {
 		if *c != (ratelimit.Continued{}) {

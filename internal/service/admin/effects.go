@@ -477,6 +477,8 @@ func (sp *spending) describe(rule *ratelimit.Rule) string {
 	switch {
 	case rule.Prepaid():
 		text += " prepaid"
+	case rule.PerRun():
+		text += " per run"
 	case rule.Budget != nil:
 		text += " per " + string(rule.Budget.Every())
 	case rule.Compiled != nil && rule.Unit != ratelimit.Concurrency && rule.Size > 0:

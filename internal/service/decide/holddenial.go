@@ -117,6 +117,8 @@ func (s *Decider) denialText(q *hold.Request, cause ratelimit.Cause, l *ratelimi
 			text(need), r.Label, shell.Command("clawd explain", q.Agent))
 	case cause == ratelimit.CauseBudget && r.Prepaid():
 		return fmt.Sprintf("%s has used up its prepaid balance: %s; it needs a top-up", payer, state)
+	case cause == ratelimit.CauseBudget && r.PerRun():
+		return fmt.Sprintf("the run %s of %s has used up its budget: %s; a run gets its budget only once", q.Session, q.Agent, state)
 	case cause == ratelimit.CauseBudget:
 		again := time.UnixMilli(r.Budget.Period(l.Reading.At).End).In(r.Budget.Zone()).Format("2006-01-02 15:04 MST")
 		return fmt.Sprintf("%s has used up its budget: %s; the budget starts again at %s, when its %s limit resets",

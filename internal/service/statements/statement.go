@@ -26,7 +26,7 @@ func (s *Statements) Statement(ctx context.Context, q api.StatementQuery) (wire.
 		return wire.Statement{}, err
 	}
 	take := s.turns.take
-	if !b.by.session && !b.by.tag { // Other statements of one agent usually have a few lines per day.
+	if !b.days.Sessions && !b.days.Tags { // Other statements of one agent usually have a few lines per day.
 		take = s.turns.takeShort
 	}
 	end, err := take(ctx, q.Tenant)
@@ -150,10 +150,11 @@ func (s *Statements) newBill(q api.StatementQuery) (*bill, error) {
 	return b, nil
 }
 
-// selects reports whether a usage event belongs to the agent, the team and the provider of a statement.
+// selects reports whether a usage event belongs to the agent, the session, the team and the provider of a statement.
 func (b *bill) selects(e *rating.Event) bool {
 	q := &b.query
-	return (q.Agent == "" || q.Agent == e.Agent) && (q.Provider == "" || q.Provider == modelname.ProviderOfModel(e.Model)) &&
+	return (q.Agent == "" || q.Agent == e.Agent) && (q.Session == "" || q.Session == e.Session) &&
+		(q.Provider == "" || q.Provider == modelname.ProviderOfModel(e.Model)) &&
 		(q.Team == "" || slices.Contains(b.timeline.Stints(e.Agent).At(int64(e.OccurredAt)).Teams, q.Team))
 }
 
@@ -177,7 +178,10 @@ func (s *Statements) addAgent(b *bill, agent string) error {
 		if b.by.provider {
 			g.provider = modelname.ProviderOfModel(r.Model)
 		}
-		g.Labels = r.Labels
+		g.Tag = r.Tag
+		if b.by.session {
+			g.Session = r.Session
+		}
 		if b.by.day {
 			g.day = r.Day
 		}
@@ -249,7 +253,7 @@ func (s *Statements) eachLine(b *bill, agent string, fn func(*rating.Rated, *pol
 			return nil
 		}
 		w.Approximate = w.Approximate || r.Approximate // also next to the range: some of it may belong there
-		if r.Day < days.From || r.Day > days.To {
+		if r.Day < days.From || r.Day > days.To || q.Session != "" && q.Session != r.Session {
 			return nil
 		}
 		w.Total.Add(r.Charge.Total)
@@ -269,7 +273,7 @@ func statementDays(q api.StatementQuery, wall int64) (days billing.StatementRang
 	by := dimensionsOf(&q)
 	days.AllAgents = q.Agent == ""
 	days.MaxDetails = memlimit.Count(detailBytes, 10, billing.MaxDayDetails)
-	days.Breakdown = rating.Breakdown{Zone: cmp.Or(q.Zone, time.UTC), Sessions: by.session, Tags: by.tag}
+	days.Breakdown = rating.Breakdown{Zone: cmp.Or(q.Zone, time.UTC), Sessions: by.session || q.Session != "", Tags: by.tag}
 	days.To = rating.DayIn(wall, days.Zone)
 	if !q.To.IsZero() {
 		days.To = rating.DayOf(q.To.UnixMilli())

@@ -21,7 +21,7 @@ const forecastHorizon = 366 * 24 * time.Hour
 
 // ExhaustedAt forecasts when a budget is exhausted. It is 0 for other limits, and if the budget lasts until its period ends.
 func ExhaustedAt(l *ratelimit.LimitState) wire.Time {
-	if l.Rule.Budget == nil || l.Earlier.At == 0 || l.Left <= 0 {
+	if l.Rule.Budget == nil || l.Rule.PerRun() || l.Earlier.At == 0 || l.Left <= 0 {
 		return 0
 	}
 	end := min(l.Rule.Budget.Period(l.Reading.At).End, l.Reading.At+forecastHorizon.Milliseconds())

@@ -30,6 +30,8 @@ func Period(rule *ratelimit.Rule) string {
 		return ""
 	case rule.Prepaid():
 		return wire.PeriodNone
+	case rule.PerRun():
+		return wire.PeriodRun
 	}
 	return string(rule.Budget.Every())
 }

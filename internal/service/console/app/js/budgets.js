@@ -120,7 +120,7 @@ export function Budgets({ agent, policy, version }) {
     <${BudgetTable} budgets=${load.data.budgets} changed=${load.reload} /><//>`;
 }
 
-const isBudget = (l) => Boolean(l?.window || l?.prepaid);
+const isBudget = (l) => Boolean(l?.window || l?.prepaid || l?.per_run);
 const limitsOf = (p) => (Array.isArray(p.limits) ? p.limits : []);
 
 function budgetFaults(l, all) {
@@ -147,9 +147,13 @@ const Choice = ({ label, value, set, may, options, help }) => html`<${Field} lab
     ${options.map(([v, name]) => html`<option value=${v} selected=${value === v}>${name}</option>`)}</select>`}<//>`;
 
 // periodOf returns the members of a budget with another period. An anchor belongs to one unit.
-const periodOf = (unit, l) => (unit === 'none'
-  ? { prepaid: true, window: undefined, rollover: undefined, since: undefined }
-  : { prepaid: undefined, window: { unit, zone: l.window?.zone } });
+function periodOf(unit, l) {
+  const withoutRun = { per_run: undefined, scope: l.per_run ? undefined : l.scope };
+  const withoutWindow = { window: undefined, rollover: undefined, since: undefined };
+  if (unit === 'run') return { ...withoutWindow, prepaid: undefined, per_run: true, scope: 'session' };
+  if (unit === 'none') return { ...withoutWindow, ...withoutRun, prepaid: true };
+  return { ...withoutRun, prepaid: undefined, window: { unit, zone: l.window?.zone } };
+}
 
 function BudgetRow({ l, all, change, remove, may }) {
   const fault = budgetFaults(l, all);
@@ -163,8 +167,8 @@ function BudgetRow({ l, all, change, remove, may }) {
     <${Typed} label="Amount" value=${l.capacity} set=${setAmount} fault=${fault.capacity} may=${may} help=${l.prepaid && 'The balance before any top-up.'} />
     <${Choice} label="Unit" value=${unit} set=${(u) => change({ unit: u, weights: undefined, unknown_cost: undefined })} may=${may}
       options=${['money', 'tokens', 'input_tokens', 'cached_tokens', 'output_tokens', 'requests'].map((u) => [u, units[u]])} />
-    <${Choice} label="Period" value=${l.window?.unit || 'none'} set=${(u) => change(periodOf(u, l))} may=${may}
-      options=${[['month', 'month'], ['week', 'week'], ['day', 'day'], ['hour', 'hour'], ['none', 'none: a prepaid balance']]} />
+    <${Choice} label="Period" value=${l.per_run ? 'run' : l.window?.unit || 'none'} set=${(u) => change(periodOf(u, l))} may=${may}
+      options=${[['month', 'month'], ['week', 'week'], ['day', 'day'], ['hour', 'hour'], ['run', 'run of an agent'], ['none', 'none: a prepaid balance']]} />
     <${Choice} label="For" value=${l.scope || ''} set=${(s) => change({ scope: s || undefined })} may=${may}
       options=${[['', 'each agent; as a parent, the team'], ['agent', 'each agent'], ['group', 'all agents together'], ['session', 'each session']]} />
     <${Typed} label="Warnings" placeholder="80%, 100%" help="100% also reports the first denial." fault=${fault.warn_at} may=${may} value=${l.warn_at?.map?.((w) => `${Number((w * 100).toFixed(4))}%`).join(', ')}
@@ -190,5 +194,5 @@ export function BudgetFields({ draft, set, may }) {
   return html`${all.map((l, i) => isBudget(l) && html`<${BudgetRow} key=${i} l=${l} all=${all} may=${may}
       change=${(members) => store(all.with(i, { ...l, ...members }))} remove=${() => store(all.toSpliced(i, 1))} />`)}
     ${may && html`<div class="row"><button type="button" class="button" onClick=${add}><${Icon} name="plus" />Add budget</button>
-      <span class="hint">Money or tokens per month, week, day or hour, or a prepaid balance. An edit keeps what was spent.</span></div>`}`;
+      <span class="hint">Money or tokens per month, week, day, hour or run, or a prepaid balance. An edit keeps what was spent.</span></div>`}`;
 }

@@ -31,6 +31,7 @@ export function bucketOf(l, currency, policy = l) {
   if (l.prepaid) return Number(l.capacity) ? `prepaid, from ${amount(l.unit, l.capacity, currency)}` : 'prepaid';
   if (Number(l.capacity) === 0) return '0: denies every call';
   const much = l.unit === 'money' ? money(String(l.capacity), currency) : exact(Number(l.capacity));
+  if (l.per_run) return `${much} per run`;
   if (l.window) return `${much} per ${l.window.unit}${l.window.zone ? ` (${l.window.zone})` : ''}`;
   if (l.unit === 'concurrency') return `${much} parallel calls`;
   const algorithm = l.algorithm || policy.algorithm;
@@ -70,7 +71,7 @@ export function Standing({ a }) {
       { name: 'Unit', hide: true, cell: (l) => html`<span class="soft">${units[l.unit] || l.unit} for ${scopes[l.scope] || l.scope}${modelsOf(l)}</span>` },
       { name: 'Remaining', cell: (l) => html`<${Meter} label=${`Remaining of ${l.policy}/${l.name}`} part=${Number(l.limit) ? Number(l.remaining) / Number(l.limit) : 0}
         said=${html`${amount(l.unit, l.remaining, l.currency)} <span class="soft">/ ${amount(l.unit, l.limit, l.currency)}</span>`} />` },
-      { name: 'Full in', num: true, hide: true, cell: (l) => (l.period === 'none' ? 'prepaid' : l.reset_ms ? span(l.reset_ms) : 'now') },
+      { name: 'Full in', num: true, hide: true, cell: (l) => (l.period === 'none' ? 'prepaid' : l.period === 'run' ? 'per run' : l.reset_ms ? span(l.reset_ms) : 'now') },
       { name: 'Result', cell: (l) => html`<${Says} l=${l} a=${a} />` }]} />`;
 }
 
