@@ -278,8 +278,11 @@ func holders(r *ratelimit.Rule, nodes []ratelimit.Holder) (list []wire.RightsHol
 	for _, h := range nodes {
 		x := wire.RightsHolder{Node: fmt.Sprintf("%016x", h.Node)}
 		if h.Forgotten {
-			x.Remedy = "its part of the budget is unusable until the period ends; " +
-				"'clawd members forget " + shell.Quote(x.Node) + " --accept-risk' divides the rest again"
+			loss := "its part of the budget is unusable until the period ends; "
+			if r.Prepaid() {
+				loss = "its part of the prepaid credit stays locked, also that of later top-ups; "
+			}
+			x.Remedy = loss + "'clawd members forget " + shell.Quote(x.Node) + " --accept-risk' divides the rest again"
 		}
 		if h.Left >= 0 {
 			left := shown(r.Unit, h.Left)

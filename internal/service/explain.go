@@ -220,6 +220,8 @@ func limitsVerdict(a *wire.Agent, call string) string {
 	switch {
 	case l.Remedy != "":
 		return denies + " But " + l.Remedy + "."
+	case forgottenHolder(l) != nil:
+		return denies + " A lost node has rights to it: " + forgottenHolder(l).Remedy + "."
 	case l.Period == wire.PeriodNone && l.Reason == "":
 		return denies + " The call can pass after a top-up."
 	case l.Period == wire.PeriodRun && l.Reason == "":

@@ -38,6 +38,16 @@ func leftText(s *wire.LimitState) string {
 	return text + forecastText(s.ExhaustedAt)
 }
 
+// forgottenHolder returns a forgotten node whose rights a denied call needs, or nil. Such a call does
+// not pass by waiting.
+func forgottenHolder(l *wire.LimitState) *wire.RightsHolder {
+	at := slices.IndexFunc(l.Elsewhere, func(h wire.RightsHolder) bool { return h.Remedy != "" })
+	if at < 0 {
+		return nil
+	}
+	return &l.Elsewhere[at]
+}
+
 // hasPeriod reports whether the limit with a label has a period.
 func hasPeriod(limits []wire.LimitState, label, period string) bool {
 	return slices.ContainsFunc(limits, func(l wire.LimitState) bool { return labelOf(&l) == label && l.Period == period })

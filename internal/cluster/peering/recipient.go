@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/antientropy"
@@ -34,7 +35,7 @@ func (x *Exchange) AwaitRecipient(ctx context.Context, patience time.Duration) e
 			return nil
 		}
 		for _, m := range staying {
-			if x.Replica.Peers.CanInherit(m.Node, version) && x.canStore(ctx, m) {
+			if x.hasStored(ctx, m, version) && x.canStore(ctx, m) {
 				return nil
 			}
 			heard = time.Now()
@@ -44,6 +45,18 @@ func (x *Exchange) AwaitRecipient(ctx context.Context, patience time.Duration) e
 		}
 	}
 	return fmt.Errorf("no other member with free disk space has stored all its data within %v", patience)
+}
+
+// hasStored reports whether a member has all that this node must not take with it. It asks the member
+// only if its acknowledgements do not show that.
+func (x *Exchange) hasStored(ctx context.Context, m membership.Member, version crdt.VersionVector) bool {
+	if x.Replica.Peers.CanInherit(m.Node, version, nil) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, peerDialTimeout+proofTimeout)
+	defer cancel()
+	history, err := x.HistoryOf(ctx, m, x.Replica.Node.ID)
+	return err == nil && x.Replica.Peers.CanInherit(m.Node, version, history)
 }
 
 // canStore asks a member about its disk. An acknowledgement does not show that the member will also

@@ -117,7 +117,8 @@ func (k *Keeper) reportRights(before map[uint64]int64) (stopped map[uint64]int64
 		}
 		if part := shares.Lost(now.Wall); part > 0 {
 			lost = fmt.Sprintf("forgotten nodes had %.0f %% of the running strict budgets, and what they had not spent is "+
-				"unusable until each period ends; 'clawd members forget NAME --accept-risk' divides the rest again", 100*part)
+				"unusable until each period ends. Prepaid credit has no period, so that part of it stays locked, also of later top-ups; "+
+				"'clawd members forget NAME --accept-risk' divides the rest again", 100*part)
 		}
 		lost = cmp.Or(lost, k.describeLocked(), k.describeGathering(now))
 		unusable = k.describeStoppedDeciders()

@@ -271,13 +271,18 @@ func heardWithin(maxSilence time.Duration) func(*MemberInfo) bool {
 // members have a member in common, or are on the same side of a partition, where a push delivers
 // the revocation.
 //
-// If fewer than minVoters members count, a majority of all members that have had a vote is enough,
-// too. Otherwise, a cluster whose members all abstain after a simultaneous stop would never have a
-// majority again. The argument above does not hold between the two kinds of majority.
+// Fewer than minVoters members can be left after several have abstained at once. The others must still
+// be able to form a majority when they return, and any two such groups must have a member in common. So
+// a group then needs two members that count. Or else it needs a majority of all members that have had a
+// vote, and may lack only one of those that count. Suppose that A, B and C abstain, and that D and E
+// revoke a key. When the three return, they are most of five, but wait until they reach D or E.
 func (c Census) ReachesMajority(maxSilence time.Duration) bool {
 	voters := c.poll(guardsKeys, heardWithin(maxSilence))
 	all := c.poll(func(m *MemberInfo) bool { return !m.Newcomer }, heardWithin(maxSilence))
-	return voters.Majority() || voters.members < minVoters && all.Majority()
+	if voters.members >= minVoters || voters.members == all.members {
+		return voters.Majority()
+	}
+	return voters.reached == minVoters-1 || all.Majority() && voters.members-voters.reached <= 1
 }
 
 // mayAbstain reports whether revocation can do without this node: at least minVoters other members

@@ -293,15 +293,19 @@ func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
 // CanInherit reports whether a member has stored all changes of a version that the cluster could
 // lose when this node leaves. These are the changes of this node, and the changes of failed and
 // former members, which this node may be the last to have.
-func (s *State) CanInherit(member crdt.NodeID, version crdt.VersionVector) bool {
+//
+// A member acknowledges nothing of a run of which it has a broken transfer. If the writer has failed,
+// that may last. So history, unless it is nil, also says what the member has on its disk.
+func (s *State) CanInherit(member crdt.NodeID, version crdt.VersionVector, history *antientropy.History) bool {
 	tx := s.node.Read()
 	defer tx.End()
-	// acknowledged lists the runs on this node's disk, except the collected ones, and those that it
-	// has only in part. writer is nil for the runs of this node.
-	for run := range s.acknowledged(tx) {
-		writer := s.peers[s.runs.of(run).Node]
+	for run, seq := range version {
+		writer := s.peers[s.runs.of(run).Node] // nil for the runs of this node
 		isWithItsWriter := writer != nil && writer.state == PeerAlive
-		if !isWithItsWriter && !s.Acknowledged(tx, member, run, version[run]) {
+		isStored := history != nil && slices.ContainsFunc(history.Runs, func(r antientropy.RunHistory) bool {
+			return r.Origin == run && r.Seq >= seq
+		})
+		if !isWithItsWriter && !isStored && !s.Acknowledged(tx, member, run, seq) {
 			return false
 		}
 	}

@@ -56,9 +56,40 @@ func TestReachesMajority(t *testing.T) {
 		{"who stopped in order does not count", replication.Census{self, near, far, stopped, stopped, stopped}, true},
 		{"nor after its return", replication.Census{returned, returnedToo, returnedToo, returnedToo, dead, far, near}, false},
 		{"all stopped at once", replication.Census{returned, returnedToo, stopped}, true},
+		{"two were left, and may have revoked a key", replication.Census{returned, returnedToo, returnedToo, dead, far}, false},
+		{"one of those two is reached", replication.Census{returned, returnedToo, returnedToo, dead, near}, true},
+		{"those two go on", replication.Census{self, near, stopped, stopped, stopped}, true},
 	} {
 		if got := c.list.ReachesMajority(3 * time.Second); got != c.want {
 			t.Errorf("%s: %v", c.why, got)
+		}
+	}
+}
+
+// The bits of a number select the members that abstain, or those on one side of a partition.
+func TestAtMostOneSideOfAPartitionHasTheMajorityForRevocation(t *testing.T) {
+	for members := 2; members <= 7; members++ {
+		everybody := 1<<members - 1
+		for abstaining := range everybody + 1 {
+			hasMajority := func(side int) bool {
+				var c replication.Census
+				for i := range members {
+					m := replication.MemberInfo{Node: crdt.NodeID(i + 1), State: replication.PeerFailed, Abstains: abstaining>>i&1 == 1}
+					if side>>i&1 == 1 {
+						m.State = replication.PeerAlive
+					}
+					c = append(c, m)
+				}
+				return c.ReachesMajority(time.Second)
+			}
+			if !hasMajority(everybody) {
+				t.Fatalf("%d connected members have no majority if %b abstain", members, abstaining)
+			}
+			for side := 1; side < everybody; side++ {
+				if hasMajority(side) && hasMajority(everybody^side) {
+					t.Fatalf("of %d members, %b abstain, and both %b and the others have a majority", members, abstaining, side)
+				}
+			}
 		}
 	}
 }
