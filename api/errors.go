@@ -36,6 +36,8 @@ var (
 	ErrPostponed = errkind.Postponed
 	// ErrAboveLimit is an ErrInvalid for a call that needs more than a limit ever allows.
 	ErrAboveLimit = errkind.New(ErrInvalid, "above the whole limit")
+	// ErrTakesCredit is an ErrConflict for a change that takes or hides bought credit; see MayTakeCredit.
+	ErrTakesCredit = errkind.New(ErrConflict, "nothing was changed")
 )
 
 // statuses maps each kind to a status. The first match counts.
@@ -75,6 +77,7 @@ var codes = map[string]error{
 	wire.CodeOutcomeUnknown: ErrOutcomeUnknown,
 	wire.CodePostponed:      ErrPostponed,
 	wire.CodeAboveLimit:     ErrAboveLimit,
+	wire.CodeTakesCredit:    ErrTakesCredit,
 }
 
 func codeOf(err error) string {

@@ -119,7 +119,7 @@ func (s *server) wrap(rt route) http.Handler {
 		if rt.audited() {
 			s.name(rec) // the audit log contains the request ID
 			rec.journal = new(journal)
-			r = r.WithContext(context.WithValue(r.Context(), journalKey{}, rec.journal))
+			r = r.WithContext(context.WithValue(withConfirmation(r), journalKey{}, rec.journal))
 		}
 		if s.tracing() {
 			if rec.trace = s.traceparent(r.Header); rec.trace.known {

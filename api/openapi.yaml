@@ -843,6 +843,7 @@ paths:
         changes.
       parameters:
         - $ref: "#/components/parameters/dry_run"
+        - $ref: "#/components/parameters/confirm"
         - $ref: "#/components/parameters/if_match"
         - $ref: "#/components/parameters/if_none_match"
       requestBody:
@@ -875,6 +876,7 @@ paths:
       summary: Delete a team that has no members. Its past usage stays in statements.
       parameters:
         - $ref: "#/components/parameters/dry_run"
+        - $ref: "#/components/parameters/confirm"
       responses:
         "200":
           description: The effects of the change.
@@ -907,6 +909,7 @@ paths:
         None-Match: *` only adds a new member, and `If-Match: *` only moves or changes one.
       parameters:
         - $ref: "#/components/parameters/dry_run"
+        - $ref: "#/components/parameters/confirm"
         - $ref: "#/components/parameters/if_match"
         - $ref: "#/components/parameters/if_none_match"
       requestBody:
@@ -939,6 +942,7 @@ paths:
       summary: Remove a member, and revoke its keys. Its past usage stays with its teams.
       parameters:
         - $ref: "#/components/parameters/dry_run"
+        - $ref: "#/components/parameters/confirm"
       responses:
         "200":
           description: The effects of the change.
@@ -963,6 +967,7 @@ paths:
         may create keys.
       parameters:
         - $ref: "#/components/parameters/dry_run"
+        - $ref: "#/components/parameters/confirm"
       requestBody:
         required: true
         content:
@@ -993,6 +998,8 @@ paths:
       description: |
         The answer says what the change does in money. A change that would free a live API key from its budget gets 409, as it
         does on every other route.
+      parameters:
+        - $ref: "#/components/parameters/confirm"
       requestBody:
         required: true
         content:
@@ -1110,6 +1117,7 @@ paths:
         - $ref: "#/components/parameters/if_match"
         - $ref: "#/components/parameters/if_none_match"
         - $ref: "#/components/parameters/prefer"
+        - $ref: "#/components/parameters/confirm"
       requestBody:
         required: true
         content:
@@ -1152,6 +1160,7 @@ paths:
         - $ref: "#/components/parameters/if_match"
         - $ref: "#/components/parameters/if_none_match"
         - $ref: "#/components/parameters/prefer"
+        - $ref: "#/components/parameters/confirm"
       responses:
         "204":
           description: "Deleted."
@@ -2820,6 +2829,8 @@ paths:
         The first key must be of role admin, without an end, and is made on the node's own machine by the user that runs the
         node; others get 403. Nobody makes a key that may do more than their own. At the maximum number of keys, the answer is
         409.
+      parameters:
+        - $ref: "#/components/parameters/confirm"
       requestBody:
         required: true
         content:
@@ -3118,6 +3129,7 @@ paths:
       parameters:
         - { name: request, in: path, required: true, description: The `request_id` of the entries., schema: { type: string }, example: 5c1f0a9e77b2 }
         - { name: dry_run, in: query, description: Only say what would change., schema: { type: boolean } }
+        - $ref: "#/components/parameters/confirm"
       responses:
         "200":
           description: What the undo changes, and what stays.
@@ -3341,6 +3353,11 @@ components:
       description: Name of a team, percent-encoded.
       example: science
       schema: { $ref: "#/components/schemas/Name" }
+    confirm:
+      name: Clawd-Confirm
+      in: header
+      description: With `credit`, the change may take or hide prepaid credit that customers have bought. Otherwise, such a change gets 409.
+      schema: { type: string }
     prefer:
       name: Prefer
       in: header
@@ -3714,6 +3731,7 @@ components:
           description: |
             The cause, for programs: `event_too_old`, `event_in_future`, or `outcome_unknown` for a write that may take effect despite the error.
             `postponed` marks a 503 about one request, from a healthy node. `above_limit` marks a 400 for more than a limit ever allows.
+            `takes_credit` marks a 409 for a change that needs the header `Clawd-Confirm`.
             Most problems have none, and later versions add values.
             The text of `detail` can change with any version.
         field:
@@ -4093,7 +4111,7 @@ components:
           description: |
             `leaves_team`, `limit_ends`, `limit_changes`, `more_models`, `usage_ignored`, `usage_counted`, `forgets`, `revokes_keys`,
             `no_key`, `bill_rises`, `bill_falls`, `bill_stays`, `stops`, `no_effect`, `no_budget`, `key_stays`,
-            `destroys_credit`, `not_shown`, `not_undone`, `moves_agents`, `other_limit`, `denies` or `replaces_inline`.
+            `destroys_credit`, `takes_credit`, `causes_debt`, `not_shown`, `not_undone`, `moves_agents`, `other_limit`, `denies` or `replaces_inline`.
             Later versions may add others.
         owner: { type: string, description: "The agent, the policy, the team or the model that the effect is about." }
         team: { type: string, description: "The team that it leaves, or whose spending a reset forgets." }
@@ -5917,6 +5935,10 @@ components:
           type: array
           items: { type: string }
           description: The limits in the agent's requests that the assignment switches off, in words, unless they are independent.
+        effects:
+          type: array
+          items: { $ref: "#/components/schemas/Effect" }
+          description: The bought credit that the assignment hides or takes (`takes_credit`), and the debts that it causes (`causes_debt`).
     AssignmentList:
       type: object
       required: [assignments]

@@ -216,6 +216,9 @@ func (t *transport) send(ctx context.Context, c call, after position) (*http.Res
 	if fallback.IsReplayOnly(ctx) {
 		req.Header.Set(wire.HeaderReplayOnly, "true")
 	}
+	if ctx.Value(creditTaken{}) != nil {
+		req.Header.Set(wire.HeaderConfirm, wire.ConfirmCredit)
+	}
 	if id, found := ctx.Value(requestID{}).(string); found {
 		req.Header.Set("X-Request-Id", id)
 	}

@@ -31,6 +31,25 @@ func (k KeptCredit) Of(key string) Kept {
 	return Kept{}
 }
 
+// For returns the credit that counts for a prepaid rule, in the rule's amounts. Credit is parked, and
+// does not count, while the agent's policy lacks its limit. Credit in another unit, such as tokens for a
+// limit of money, does not count either.
+func (k KeptCredit) For(rule *Rule) int64 {
+	kept := k.Of(rule.Key)
+	if kept.IsParked || kept.Unit != rule.Unit {
+		return 0
+	}
+	return kept.Unit.Amount(kept.Amount)
+}
+
+// Credit returns what TakeCredit would remove. a may be nil.
+func (a *Assignment) Credit() KeptCredit {
+	if a == nil {
+		return nil
+	}
+	return a.clone().TakeCredit()
+}
+
 // eachSum calls fn with all sums of the assignment, and stores its changes.
 func (a *Assignment) eachSum(fn func(sum *Sum, isParked bool)) {
 	for name, sum := range a.Sums {
@@ -79,7 +98,7 @@ func (a *Assignment) replacesCredit(s *LimitSpec, replaced *Assignment) bool {
 // Credit that was kept once stays, also the unspent credit that release 0.9.0 has kept.
 func (ch *Change) keptCredit(earlier *LimitSpec, next Quantity) Override {
 	var amount Quantity
-	if had := ch.Replaced.clone().TakeCredit().Of(earlier.key()); had.Unit == earlier.Unit {
+	if had := ch.Replaced.Credit().Of(earlier.key()); had.Unit == earlier.Unit {
 		amount = had.Amount
 	}
 	if earlier.Capacity > max(amount, next) {

@@ -60,6 +60,8 @@ type Assigned struct {
 	PeriodEnded bool `json:"period_ended,omitempty"`
 	// ReplacedLimits are the limits in the agent's requests that the assignment switches off, in words.
 	ReplacedLimits []string `json:"replaced_limits,omitempty"`
+	// Effects name the bought credit that the assignment hides or takes, and the debts that it causes.
+	Effects []Effect `json:"effects,omitempty"`
 }
 
 // ReplacedLimitsText says that a change switches off some limits in the requests for some agents.

@@ -28,6 +28,8 @@ const (
 	CodePostponed = "postponed"
 	// CodeAboveLimit marks a 400 for a call that needs more than a limit ever allows.
 	CodeAboveLimit = "above_limit"
+	// CodeTakesCredit marks a 409 for a change that succeeds if it is repeated with ConfirmCredit.
+	CodeTakesCredit = "takes_credit"
 )
 
 // Problem is an RFC 9457 problem document, the body of every error response.

@@ -24,6 +24,12 @@ type Change struct {
 // HeaderEffects is the response header in which routes whose body has no room for effects state them, as a JSON array.
 const HeaderEffects = "Clawd-Effects"
 
+// HeaderConfirm with the value ConfirmCredit lets a change of policies take or hide credit that customers have bought.
+const (
+	HeaderConfirm = "Clawd-Confirm"
+	ConfirmCredit = "credit"
+)
+
 // PreferNoEffects is the value of the request header Prefer (RFC 7240) with which a client does without HeaderEffects, and so does not
 // wait while the node finds the effects.
 const PreferNoEffects = "effects=none"
@@ -62,6 +68,8 @@ const (
 	EffectNoBudget       = "no_budget"
 	EffectKeyStays       = "key_stays"
 	EffectDestroysCredit = "destroys_credit"
+	EffectTakesCredit    = "takes_credit" // bought credit is lost or hidden; a change of policies then needs ConfirmCredit
+	EffectCausesDebt     = "causes_debt"
 	EffectNotShown       = "not_shown" // in HeaderEffects, or with PreferBriefEffects: the change has further effects, or may have
 )
 

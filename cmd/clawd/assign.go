@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
@@ -52,11 +51,7 @@ month began earlier, it ends on that date, and the agent begins a full month.`,
 			if dryRun {
 				return c.previewAssignment(ctx, cl, to)
 			}
-			done, err := cl.Agents.Assign(ctx, to)
-			if err == nil && changesOwnAmounts(&done) {
-				c.warnOfDebt(ctx, cl, done.Agent)
-			}
-			return c.showAssigned(done, err)
+			return c.showAssigned(cl.Agents.Assign(ctx, to))
 		}),
 	})
 	cmd.Flags().StringArrayVar(&limits, "limit", nil, "the agent's own amount of a limit, as `NAME=AMOUNT`; can be repeated")
@@ -72,7 +67,7 @@ func (c *cli) previewAssignment(ctx context.Context, cl *client.Client, to clien
 	if err != nil {
 		return err
 	}
-	c.warnOfReplacedLimits(results)
+	c.warnOfEffects(results)
 	for i := range results {
 		fmt.Fprintln(c.stderr, printable("without --dry-run: "+results[i].String()))
 	}
@@ -99,26 +94,12 @@ func (c *cli) warnOfReplacedLimits(results []client.Assigned) {
 	fmt.Fprintln(c.stderr, harmless(wire.ReplacedLimitsText(who, slices.Compact(limits))))
 }
 
-func changesOwnAmounts(done *client.Assigned) bool {
-	var before map[string]ratelimit.Quantity
-	if done.Previous != nil {
-		before = done.Previous.Limits
-	}
-	return !maps.Equal(before, done.Limits)
-}
-
-// warnOfDebt names the prepaid balances of an agent that are below zero. An own amount replaces all
-// earlier starting credit, so a small one puts a customer into debt for what its trial has covered.
-func (c *cli) warnOfDebt(ctx context.Context, cl *client.Client, agent string) {
-	list, err := cl.Budgets.List(ctx, client.BudgetOptions{Agent: agent})
-	if err != nil {
-		fmt.Fprintf(c.stderr, "warning: the assignment is stored, but the balances of %s could not be checked: %v\n", printable(agent), err)
-		return
-	}
-	for _, b := range list.Budgets {
-		if debt, isNegative := strings.CutPrefix(b.Left, "-"); isNegative && b.Owner == agent && b.Period == wire.PeriodNone {
-			fmt.Fprintf(c.stderr, "warning: %s now owes %s in the limit %q. An own amount replaces all starting credit, also the part "+
-				"that is spent; to give credit, use clawd budget top-up\n", printable(agent), b.Text(debt), b.Name)
+// warnOfEffects names what some assignments do beyond changing a policy.
+func (c *cli) warnOfEffects(results []client.Assigned) {
+	c.warnOfReplacedLimits(results)
+	for i := range results {
+		for _, e := range results[i].Effects {
+			fmt.Fprintln(c.stderr, "warning:", harmless(e.Text))
 		}
 	}
 }
@@ -144,7 +125,7 @@ func (c *cli) showAssigned(done client.Assigned, err error) error {
 	if err != nil {
 		return err
 	}
-	c.warnOfReplacedLimits([]client.Assigned{done})
+	c.warnOfEffects([]client.Assigned{done})
 	return c.show(done, func(io.Writer) error {
 		c.printf("%s", printable(done.String()))
 		return nil
@@ -235,7 +216,7 @@ func (c *cli) importAssignments(ctx context.Context, cl *client.Client, rows []i
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	c.warnOfReplacedLimits(plan.Replacing)
+	c.warnOfEffects(plan.WithEffects)
 	changed, verb := len(plan.Changes), "dry run: would change"
 	if !dryRun {
 		verb = "changed"

@@ -27,12 +27,13 @@ type cli struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
 
-	addr      string
-	keyFile   string
-	memberKey string // of a loaded key file, see chooseGateway
-	tls       tlsFlags
-	timeout   time.Duration
-	format    format
+	addr        string
+	keyFile     string
+	memberKey   string // of a loaded key file, see chooseGateway
+	tls         tlsFlags
+	timeout     time.Duration
+	takesCredit bool // --take-credit
+	format      format
 
 	readsLong, wantsAllEffects bool // see prepareLongRead
 
@@ -157,6 +158,9 @@ func (c *cli) nodeCommand(cmd *cobra.Command) *cobra.Command {
 	c.tls.register(f)
 	c.registerKeyFile(f)
 	f.DurationVar(&c.timeout, "timeout", client.DefaultTimeout, "time limit for the response of the node")
+	// Many commands can change a policy, and few users ever need this flag. The node's refusal names it.
+	f.BoolVar(&c.takesCredit, "take-credit", false, "let a change of policies take or hide credit that customers have bought")
+	must(f.MarkHidden("take-credit"))
 	return c.withOutput(cmd)
 }
 
@@ -284,6 +288,9 @@ func (c *cli) withClient(verb func(ctx context.Context, cl *client.Client, args 
 		ctx := cmd.Context()
 		if cmd.Name() != "sidecar" { // The sidecar makes the calls of others.
 			ctx = withOneRequestID(ctx)
+		}
+		if c.takesCredit {
+			ctx = client.WithCreditTaken(ctx)
 		}
 		if c.addr == runAddr {
 			return withRunState(cmd.Context(), func(cl *client.Client) error { return verb(ctx, cl, args) })

@@ -55,11 +55,11 @@ func TestDeletingAPolicyAndThenItsCustomerNamesTheCreditEachTime(t *testing.T) {
 		const deletion = `{"reset":{"owner":"c:1","scope":"agent","deletes":true}}`
 		u.topUp("1", 50, "50")
 		u.use(20)
-		want(`{"delete":["free"]}`, "A balance of 30 tokens with top-ups is left in it")
+		want(`{"delete":["free"]}`, "The change hides 30 tokens that 1 customer has bought")
 		u.send(201, "POST budgets/top-ups", `{"id":"2","owner":"c:2","amount":7}`)
-		want(`{"delete":["free"]}`, "2 balances with top-ups are left in it, 37 tokens in all")
+		want(`{"delete":["free"]}`, "The change hides 37 tokens that 2 customers have bought")
 
-		u.send(204, "DELETE policies/free", "")
+		u.confirm(204, "DELETE policies/free", "")
 		want(deletion, `c:1 loses its prepaid balance in the limit "credit", which its policy no longer has`)
 		u.send(204, "DELETE agents/c:1", "")
 		want(deletion, "[]")

@@ -17,8 +17,8 @@ type AssignmentImport struct {
 	Unchanged int
 	// Examples describe the first changes.
 	Examples []string
-	// Replacing are the changes that switch off limits in requests.
-	Replacing []wire.Assigned
+	// WithEffects are the changes that switch off limits in requests, or that cost a customer credit.
+	WithEffects []wire.Assigned
 
 	client *client.Client
 	lines  []int // of Changes
@@ -74,8 +74,8 @@ func (plan *AssignmentImport) check(ctx context.Context) error {
 		}
 		plan.Changes = append(plan.Changes, change)
 		plan.lines = append(plan.lines, lines[i])
-		if hasResult && len(results[i].ReplacedLimits) > 0 {
-			plan.Replacing = append(plan.Replacing, results[i])
+		if hasResult && len(results[i].ReplacedLimits)+len(results[i].Effects) > 0 {
+			plan.WithEffects = append(plan.WithEffects, results[i])
 		}
 		if hasResult && len(plan.Examples) < maxExamples {
 			plan.Examples = append(plan.Examples, results[i].String())

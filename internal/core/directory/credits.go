@@ -2,6 +2,7 @@ package directory
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/ratelimit"
@@ -15,6 +16,9 @@ type Credit struct {
 	bucket  string
 }
 
+// IsShared reports whether the owner is a group.
+func (c Credit) IsShared() bool { return c.isGroup }
+
 // IsOf reports whether the balance is the one that a limit has for the owner.
 func (c Credit) IsOf(rule *ratelimit.Rule) bool {
 	isOfGroup := rule.Scope == ratelimit.ScopeGroup
@@ -23,20 +27,20 @@ func (c Credit) IsOf(rule *ratelimit.Rule) bool {
 
 // Credits returns the balances of one agent, or of all agents and groups if agent is "". It reads no disk.
 func (d *Directory) Credits(tenant, agent string) (credits []Credit) {
-	keys := d.buckets.TopUps.Buckets(tenant)
-	slices.Sort(keys)
-	for _, key := range keys {
+	for _, key := range d.buckets.TopUps.Buckets(tenant) {
 		k, err := crdt.ParseBucketKey(key)
 		if isPrepaid := d.buckets.TopUps.Of(key).End() < 0; err != nil || !isPrepaid {
 			continue
 		}
 		isGroup := k.Limit.Scope == crdt.ScopeGroup
-		_, isPresent := d.listed(key, "") // and not of an agent that was deleted since
-		isWanted := agent == "" || !isGroup && agent == k.Agent
-		if isWanted && (isGroup || isPresent) {
+		if isWanted := agent == "" || !isGroup && agent == k.Agent; !isWanted {
+			continue
+		}
+		if _, isPresent := d.listed(key, ""); isGroup || isPresent { // and not of an agent that was deleted since
 			credits = append(credits, Credit{Owner: k.Agent, Limit: k.Limit.Name, isGroup: isGroup, bucket: key})
 		}
 	}
+	slices.SortFunc(credits, func(a, b Credit) int { return strings.Compare(a.bucket, b.bucket) })
 	return credits
 }
 

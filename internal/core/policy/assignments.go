@@ -156,13 +156,7 @@ func (s *Set) KeptCredit(key string, rule *ratelimit.Rule) int64 {
 	if err != nil || k.Limit.Scope != crdt.ScopeAgent {
 		return 0
 	}
-	kept := s.Assignments(k.Tenant).CreditOf(k.Agent).Of(k.Limit.Name)
-	// A credit is parked, and does not count, while the agent's present policy lacks its limit. A
-	// credit in another unit, such as tokens for a limit of money, does not count either.
-	if kept.IsParked || kept.Unit != rule.Unit {
-		return 0
-	}
-	return kept.Unit.Amount(kept.Amount)
+	return s.Assignments(k.Tenant).CreditOf(k.Agent).For(rule)
 }
 
 // Follow applies the register of an agent, which stores its assignment. An unreadable register

@@ -130,8 +130,12 @@ func (s *Admin) assign(
 	if err := s.node.Durably(ctx, wait, nil); err != nil {
 		return nil, nil, err
 	}
+	sp := s.spendingOf(tenant)
 	for i := range done {
 		agent := requests[i].Agent
+		if results[i].Changed {
+			results[i].Effects = sp.creditAfterAssignment(agent, done[i].Before, done[i].After)
+		}
 		if !table.InlineAllowedWith(agent, done[i].Before) || table.InlineAllowedWith(agent, done[i].After) {
 			continue
 		}

@@ -81,6 +81,9 @@ func (s *Admin) change(ctx context.Context, c api.ChangeCall, in wire.Change, fr
 	if c.DryRun {
 		return out, nil
 	}
+	if err := refuseTakenCredit(ctx, out.Effects); err != nil {
+		return wire.Changed{}, err
+	}
 	if err := s.prepareAllStrict(ctx, in.Put); err != nil {
 		return wire.Changed{}, err
 	}

@@ -70,7 +70,9 @@ func (s *Admin) compare(ctx context.Context, d *replica.Draft, readsBills bool) 
 		c.findHiddenRaise(was, is)
 	}
 	c.findWithoutBudget()
-	return c, nil
+	taken, err := c.takenCredit(ctx, d)
+	c.effects = append(c.effects, taken...)
+	return c, err
 }
 
 func (c *comparison) add(e wire.Effect, format string, args ...any) {
@@ -207,7 +209,9 @@ func (c *comparison) leavesTeam(name, team string, joinsAnother bool) error {
 // compareRule adds the effect on a limit. is is nil if the limit ends, and agent is "" for a pattern.
 func (c *comparison) compareRule(name, agent string, was, is *ratelimit.Rule) error {
 	if is == nil && was.Prepaid() {
-		return c.endsPrepaid(name, was)
+		c.add(wire.Effect{Kind: wire.EffectLimitEnds, Owner: name, Lifts: true},
+			"%s loses the prepaid limit %q, which starts with %s.", name, was.Name, c.text(was, was.Size))
+		return nil
 	}
 	e := wire.Effect{Kind: wire.EffectLimitEnds, Owner: name, Lifts: true}
 	if is != nil && is.Enforced() {
@@ -235,6 +239,9 @@ func (c *comparison) compareRule(name, agent string, was, is *ratelimit.Rule) er
 		c.add(e, "%s loses the limit of %s%s.", name, c.describe(was), spent)
 	case !is.Enforced():
 		c.add(e, "%s is no longer denied by the limit of %s%s.", name, c.describe(was), spent)
+	case was.Prepaid() && is.Prepaid() && is.Size < was.Size:
+		c.add(e, "%s gets a limit of %s instead of %s%s. A customer repays from its top-ups what it has spent beyond the new amount.",
+			name, c.describe(is), c.describe(was), spent)
 	default:
 		c.add(e, "%s gets a limit of %s instead of %s%s.", name, c.describe(is), c.describe(was), spent)
 	}

@@ -1,61 +1,14 @@
 package admin
 
 import (
-	"fmt"
-	"math"
 	"slices"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file finds what a change does to prepaid balances. The size of a prepaid limit is only the
-// credit with which each agent starts, and is often 0. What customers have paid for is in top-ups.
-
-// endsPrepaid adds the effect of removing a prepaid limit from the policy with a name.
-func (c *comparison) endsPrepaid(name string, was *ratelimit.Rule) error {
-	holders, sum, err := c.balancesUnder(was)
-	if err != nil {
-		return err
-	}
-	held := ""
-	switch {
-	case holders == 1:
-		held = fmt.Sprintf(" A balance of %s with top-ups is left in it, which returns only with the limit.", c.text(was, sum))
-	case holders > 1:
-		held = fmt.Sprintf(" %d balances with top-ups are left in it, %s in all, which return only with the limit.", holders, c.text(was, sum))
-	}
-	e := wire.Effect{Kind: wire.EffectLimitEnds, Owner: name, Lifts: true}
-	if holders > 0 {
-		e.Amount = moneyOf(was, sum)
-	}
-	c.add(e, "%s loses the prepaid limit %q, which starts with %s.%s", name, was.Name, c.text(was, was.Size), held)
-	return nil
-}
-
-// balancesUnder adds up the positive balances that a prepaid limit has before the change: that of its
-// group, or those of the agents that have received a top-up.
-func (c *comparison) balancesUnder(limit *ratelimit.Rule) (holders int, sum int64, err error) {
-	for _, credit := range c.replica.Directory.Credits(c.Tenant, "") {
-		rule := limit
-		if limit.Scope != ratelimit.ScopeGroup {
-			applied, _ := c.before.Lookup(credit.Owner)
-			rule = successorOf(limit, applied.Plan.Rules) // with the agent's own amount
-		}
-		if rule == nil || rule.Policy != limit.Policy || !credit.IsOf(rule) {
-			continue
-		}
-		_, left, err := c.measure(credit.Owner, rule)
-		if err != nil {
-			return 0, 0, err
-		}
-		if left > 0 {
-			holders++
-			sum += min(left, math.MaxInt64-sum)
-		}
-	}
-	return holders, sum, nil
-}
+// This file finds what the deletion of an agent does to its prepaid balances. boughtcredit.go does so
+// for changes of policies and assignments.
 
 // destroyedCredit names the prepaid balances that are smaller after the deletion of an agent. These
 // include the balances of earlier plans, which the agent would have found on its return.

@@ -47,12 +47,16 @@ func (s *Admin) DeletePolicy(ctx context.Context, tenant, name string, cond api.
 // editPolicy applies an edit of one policy, under a condition about that policy.
 func (s *Admin) editPolicy(ctx context.Context, tenant, name string, e replica.Edit, cond api.Condition) (*replica.Draft, error) {
 	keys := s.liveKeys(tenant)
-	d, wait, err := s.editPolicies(ctx, tenant, e, func(d *replica.Draft) error {
+	check := func(d *replica.Draft) error {
 		if err := s.policyCondition(cond, tenant, name).OnPolicy(name)(d); err != nil {
 			return err
 		}
 		return s.checkDraft(d, keys)
-	})
+	}
+	if err := s.keepsBoughtCredit(ctx, tenant, e, check); err != nil {
+		return nil, translate.Error(err)
+	}
+	d, wait, err := s.editPolicies(ctx, tenant, e, check)
 	return d, s.node.Durably(ctx, wait, err)
 }
 

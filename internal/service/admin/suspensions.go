@@ -176,7 +176,8 @@ func (s *Admin) RemoveSuspended(ctx context.Context) {
 			continue
 		}
 		call := api.ChangeCall{Tenant: tenant, By: &access.Caller{Role: access.Admin}}
-		if _, err := s.change(ctx, call, removal, derivation{basis: set}); err != nil {
+		// A member's balance must not keep its keys valid. It returns if the member is added again.
+		if _, err := s.change(api.WithCreditTaken(ctx), call, removal, derivation{basis: set}); err != nil {
 			s.node.Logger.Warn("cannot remove suspended people", "tenant", tenant, "error", err)
 			continue
 		}

@@ -56,6 +56,9 @@ func (u *undo) planPolicies(ctx context.Context, objects []wire.AuditObject) err
 	}
 	u.putsPolicies = len(change.Put) > 0
 	found, err := u.change(ctx, u.dryRun(), change, from)
+	if err == nil && !u.call.DryRun { // before any other part of the undo is written
+		err = refuseTakenCredit(ctx, found.Effects)
+	}
 	if err != nil {
 		return err
 	}

@@ -49,4 +49,40 @@ await run(async () => {
     await page.getByText('Enforcement is off', { exact: true }).waitFor({ state: 'detached' });
     check(await consume('customer:0') === 429, 'a call passes');
   });
+
+  await step('a change takes bought credit only after a question', page, async () => {
+    clawd('policy', 'set', 'welcome', '--match', 'buyer:*', '--limit', 'money=10,prepaid');
+    clawd('consume', 'buyer:1', '--money', '10');
+    clawd('budget', 'top-up', 'buyer:1', '20');
+    const balance = async () => (await (await fetch(`${node}/v1/budgets?agent=buyer:1`)).json()).budgets[0].left;
+    const question = page.getByRole('dialog', { name: 'Take credit from customers?' });
+    const save = async () => {
+      await page.getByRole('button', { name: 'Review and save' }).click();
+      await page.getByRole('button', { name: 'Save changes' }).click();
+      await question.getByText('The change takes $10.00 that 1 customer has bought').waitFor();
+    };
+    page.expected.push(/409/);
+    await page.goto(`${node}/ui/#/policies/welcome`);
+    await page.getByLabel('Amount', { exact: true }).fill('0');
+    await save();
+    await fits(page, 'the question', false);
+    await picture(page, 'taken-credit');
+    await question.getByRole('button', { name: 'Keep their credit' }).click();
+    await see(page, 'the customers keep their credit');
+    check(Number(await balance()) === 20, 'the credit was taken without consent');
+    await save();
+    await question.getByRole('button', { name: 'Take the credit' }).click();
+    await see(page, 'Policy welcome saved');
+    check(Number(await balance()) === 10, 'the change has no effect');
+  });
+
+  await step('a budget can be for each run', page, async () => {
+    await page.goto(`${node}/ui/#/policies/free`);
+    await page.getByRole('group', { name: 'Budget allowance' }).getByLabel('Period').selectOption('run');
+    await page.getByRole('button', { name: 'Review and save' }).click();
+    await page.getByRole('button', { name: 'Save changes' }).click();
+    await see(page, 'Policy free saved');
+    await page.goto(`${node}/ui/#/policies`);
+    await see(page, '1 per run');
+  });
 });

@@ -41,6 +41,11 @@ export async function failure(response) {
   return new ApiError(response.status, problem, response.headers);
 }
 
+let confirmLoss = async () => false;
+
+// onTakenCredit sets the function that asks the user whether a change may take credit that customers have bought.
+export function onTakenCredit(f) { confirmLoss = f; }
+
 // call sends one request and returns the JSON (or bytes) of the response, its headers and status.
 export async function call(method, path, { body, headers: more, signal, raw } = {}) {
   const h = headers(more);
@@ -56,7 +61,12 @@ export async function call(method, path, { body, headers: more, signal, raw } = 
     if (err.name === 'AbortError') throw err;
     throw new ApiError(0, { detail: 'The node is not reachable.' });
   }
-  if (!response.ok) throw await failure(response);
+  if (!response.ok) {
+    const error = await failure(response);
+    if (error.problem.code !== 'takes_credit') throw error;
+    if (!await confirmLoss(error)) throw new ApiError(error.status, { detail: 'Nothing was changed, so the customers keep their credit.' });
+    return call(method, path, { body, headers: { ...h, 'Clawd-Confirm': 'credit' }, signal, raw });
+  }
   let data = null;
   if (response.status !== 204) data = raw ? new Uint8Array(await response.arrayBuffer()) : await response.json().catch(() => null);
   return { data, status: response.status, headers: response.headers, etag: response.headers.get('ETag') };

@@ -58,8 +58,9 @@ export function Assign({ agent, assignment, close, done }) {
       month_start: hasMonth ? parsed(day) : undefined,
     };
     try {
-      await (name ? call('PUT', address, { body }) : call('DELETE', address));
+      const { data } = await (name ? call('PUT', address, { body }) : call('DELETE', address));
       tell(name ? `${agent} has the policy ${name}.` : `${agent} has no assignment.`);
+      data.effects?.forEach((e) => { tell(e.text, 'bad'); });
       done();
       close();
     } catch (err) {

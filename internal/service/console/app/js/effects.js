@@ -6,7 +6,7 @@ import { Dialog, Notice, tell } from './parts.js';
 
 const lifts = (effects) => effects.some((e) => e.lifts);
 
-const destroysCredit = (effects) => effects.some((e) => e.kind === 'destroys_credit');
+const destroysCredit = (effects) => effects.some((e) => e.kind === 'destroys_credit' || e.kind === 'takes_credit');
 
 function warningOf(effects) {
   if (destroysCredit(effects)) return 'This change destroys credit';

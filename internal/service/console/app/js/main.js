@@ -4,6 +4,7 @@ import { can, scoped, session, signIn, signOut } from './session.js';
 import { live } from './live.js';
 import { EnforcementOff } from './refusals.js';
 import { Dialog, Empty, Fault, Field, Icon, Loading, Notice, Toasts } from './parts.js';
+import { TakenCreditQuestion } from './takencredit.js';
 import { key } from './api.js';
 
 // pages lists the pages by the first segment of their address. A page is loaded on its first use.
@@ -64,7 +65,7 @@ function App() {
       ? html`<${Fault} error=${s.error} retry=${() => signIn()} />` : html`<${Loading} />`}</div></section></div>`;
   }
   const page = where.page || firstPage(s.who);
-  return html`<${Shell} s=${s} where=${{ ...where, page }} /><${Toasts} />`;
+  return html`<${Shell} s=${s} where=${{ ...where, page }} /><${TakenCreditQuestion} /><${Toasts} />`;
 }
 
 // useRetry reconnects while the node is not reachable.

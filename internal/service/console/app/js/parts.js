@@ -171,16 +171,16 @@ export function Search({ label, placeholder, value, search, wait = 180 }) {
     <input type="search" data-search aria-label=${label} placeholder=${placeholder} value=${text} onInput=${typed} spellcheck="false" autocomplete="off" autocapitalize="off" /></div>`;
 }
 
-// Dialog is modal. Escape and the backdrop close it.
-export function Dialog({ title, wide, close, children, footer, form }) {
+// Dialog is modal. Escape and the backdrop close it. A dialog above another one needs its own titleId.
+export function Dialog({ title, titleId = 'dialog-title', wide, close, children, footer, form }) {
   const ref = useRef(null);
   useEffect(() => {
     const d = ref.current;
     d.showModal();
     return () => d.close();
   }, []);
-  const inside = html`<header><h2 id="dialog-title">${title}</h2></header><div class="body">${children}</div><footer>${footer}</footer>`;
-  return html`<dialog ref=${ref} class=${wide ? 'wide' : ''} aria-labelledby="dialog-title" onCancel=${(e) => { e.preventDefault(); close(); }}
+  const inside = html`<header><h2 id=${titleId}>${title}</h2></header><div class="body">${children}</div><footer>${footer}</footer>`;
+  return html`<dialog ref=${ref} class=${wide ? 'wide' : ''} aria-labelledby=${titleId} onCancel=${(e) => { e.preventDefault(); close(); }}
     onMouseDown=${(e) => { if (e.target === ref.current) close(); }}>
     ${form ? html`<form onSubmit=${(e) => { e.preventDefault(); form(); }} novalidate>${inside}</form>` : inside}
   </dialog>`;
