@@ -19,6 +19,8 @@ const (
 
 // background owns the goroutines of a client. They exist only while they have work.
 type background struct {
+	indebted sync.Map // has each *outage with debts as a key
+
 	ctx     context.Context //nolint:containedctx // the lifetime of the goroutines
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -110,13 +112,15 @@ func (b *background) finish(r report, again bool) {
 	}
 }
 
-// Close waits until the nodes have answered all settlements that the client still repeats, or until
-// ctx ends. Open holds get the rest of their five minutes, and are no longer renewed. The error says
+// Close waits until the nodes have answered all settlements that the client still repeats, and the
+// reports of the calls that its middlewares have granted in an outage, or until ctx ends.
+// Open holds get the rest of their five minutes, and are no longer renewed. The error says
 // how many reports are lost.
 func (c *Client) Close(ctx context.Context) error {
 	if err := c.Holds.handOver(ctx); err != nil {
 		slog.WarnContext(ctx, "clawd cannot hand over its holds", "error", err)
 	}
+	c.reportDebts()
 	b := &c.t.background
 	b.mu.Lock()
 	drained := b.drained

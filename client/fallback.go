@@ -130,9 +130,28 @@ func (o *outage) learn(agent string, answer *timedDecision, now time.Time) {
 		o.usualAt = now
 	}
 	o.limits.Observe(agent, &d, now)
+	o.reportDebtsLocked()
+}
+
+func (o *outage) reportDebtsLocked() {
+	if len(o.debts) == 0 {
+		return
+	}
 	for who, owed := range o.debts {
 		o.client.t.background.add(o.payment(who, owed))
-		delete(o.debts, who)
+	}
+	clear(o.debts)
+	o.client.t.background.indebted.Delete(o)
+}
+
+// reportDebts starts the reports of all middlewares that have had no answer since an outage.
+func (c *Client) reportDebts() {
+	for key := range c.t.background.indebted.Range {
+		if o, isOutage := key.(*outage); isOutage {
+			o.mu.Lock()
+			o.reportDebtsLocked()
+			o.mu.Unlock()
+		}
 	}
 }
 
@@ -211,6 +230,9 @@ func (o *outage) decide(who debtor, need fallback.Amounts, now time.Time) (d tim
 	if !d.Allowed {
 		d.RetryAfterMS = probePause.Milliseconds()
 	} else if owed, isKnown := o.debts[who]; isKnown || len(o.debts) < fallback.MaxAgents {
+		if len(o.debts) == 0 {
+			o.client.t.background.indebted.Store(o, nil)
+		}
 		owed.tokens += need.Tokens
 		owed.calls++
 		owed.period.Add(now)

@@ -64,7 +64,7 @@ func TestAnOutageGrantsItsShareOfAWindow(t *testing.T) {
 		Steps           [][2]int64
 	}](t, "outages") {
 		limit := &InlinePolicy{Capacity: 10, IntervalSeconds: ratelimit.Whole(60), Algorithm: c.Algorithm}
-		o := newOutage(nil, &MiddlewareOptions{Limit: limit})
+		o := newOutage(&Client{t: new(transport)}, &MiddlewareOptions{Limit: limit})
 		start := time.Now()
 		if c.Answer != nil {
 			o.learn("a", &timedDecision{HoldDecision{Decision: *c.Answer}, timing{window: 60}}, start)
