@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, test } from "node:test";
+import rateLimitPlugin from "@fastify/rate-limit";
+import fastify from "fastify";
 import { OpenClawClient, TokenBucket } from "../src/index.js";
-import { ClawdStore } from "../src/store.js";
+import { ClawdStore, fastifyStore } from "../src/store.js";
 import { ClawdNode, eventually } from "./support.js";
 
 let node: ClawdNode;
@@ -48,4 +50,15 @@ test("a store's independent limit applies beside a plan", async () => {
   assert.equal((await new TokenBucket(client).tryConsume("c:a")).remaining, 9);
   await store.resetKey("a");
   assert.equal((await store.increment("a")).totalHits, 1);
+});
+
+test("Fastify's independent limit applies beside a plan", async () => {
+  const app = fastify();
+  const store = fastifyStore(client, "c:", { independent: true });
+  await app.register(rateLimitPlugin, { max: 3, timeWindow: "1 hour", store, keyGenerator: () => "a" });
+  app.get("/", async () => "");
+  const statuses = [];
+  for (let i = 0; i < 4; i++) statuses.push((await app.inject("/")).statusCode);
+  assert.deepEqual(statuses, [200, 200, 200, 429]);
+  assert.equal((await new TokenBucket(client).tryConsume("c:a")).remaining, 9);
 });

@@ -61,6 +61,7 @@ type world struct {
 	fate   func(e *edgeNode, to *fullNode) fate
 
 	maxBuckets, maxNotices int
+	residentCells          int // of each full node; 0 is the default
 	// By agent.
 	admitted, decisions, forwarded, rows map[string]int64
 }
@@ -79,6 +80,7 @@ func newWorld(t *testing.T, seed uint64, def ratelimit.Policy, tune ...func(*wor
 		h.Configure(func(o *replica.Options) {
 			f.home = edge.NewHome(w.maxNotices)
 			o.Features, o.Shards = []func(*replica.Replica){f.home.Attach}, 2
+			o.ResidentCells = w.residentCells
 		})
 		w.full = append(w.full, f)
 	}
