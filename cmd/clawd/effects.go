@@ -56,11 +56,11 @@ func (c *cli) showEffect(e client.Effect) {
 
 // confirmEffects prints effects, and asks in a terminal if one of them lifts a limit, raises a bill, or is unknown.
 func (c *cli) confirmEffects(effects []client.Effect, flags changeFlags, remedy remedyFunc) error {
-	takesCredit := slices.ContainsFunc(effects, func(e client.Effect) bool { return e.Kind == wire.EffectTakesCredit })
-	if takesCredit && !c.takesCredit && !flags.dryRun {
-		return nil // The node refuses the change, and says why.
-	}
 	c.showEffects(effects, remedy)
+	takesCredit := slices.ContainsFunc(effects, func(e client.Effect) bool { return e.Kind == wire.EffectTakesCredit })
+	if takesCredit && !c.takesCredit && !flags.dryRun { // The node would refuse it, perhaps after other parts of the command.
+		return withHint(errDeclined, "if you intend the loss of credit, add --take-credit")
+	}
 	if !c.asks(flags) || !slices.ContainsFunc(effects, needsConsent) {
 		return nil
 	}

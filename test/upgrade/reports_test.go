@@ -26,7 +26,8 @@ func TestTheLastReleaseCountsTheCallsThatThisClientReportsAfterAnOutage(t *testi
 	handler := limit(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	call := func() {
 		w := httptest.NewRecorder()
-		if handler.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)); w.Code != http.StatusOK {
+		handler.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil))
+		if w.Code != http.StatusOK {
 			t.Fatalf("a call has the status %d", w.Code)
 		}
 	}
