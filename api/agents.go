@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -242,6 +243,13 @@ func (a agents) delete(w http.ResponseWriter, r *http.Request) error {
 	agent, err := nameAlone(w, r, "agent")
 	if err != nil {
 		return err
+	}
+	// The record of a deletion keeps the name for ever. Only earlier releases could make such an agent.
+	if refusal := checkNoSecret("agent", agent); refusal != nil {
+		listed, _, err := a.ListAgents(r.Context(), Page{Tenant: tenantOf(w), Prefix: agent, Limit: 1})
+		if err != nil || len(listed) == 0 {
+			return cmp.Or(err, refusal)
+		}
 	}
 	// The audit log must name destroyed credit, so neither the client nor the tenant's allowance of
 	// time can skip these effects. They need no bills. The budgets of the agent's teams stay.

@@ -65,6 +65,9 @@ func (s *statedAssignment) read() (out wire.Assignment, err error) {
 	if err := checkName("agent", s.Agent, MaxNameBytes); err != nil {
 		return out, err
 	}
+	if err := checkNoSecret("agent", s.Agent); err != nil {
+		return out, err
+	}
 	switch {
 	case s.Policy == nil:
 		return out, Invalid("policy", "is missing")

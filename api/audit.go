@@ -84,11 +84,14 @@ func auditPrefixDeletion(w http.ResponseWriter, prefix string, deleted int) {
 	}
 	rec.target = prefix
 	rec.deletedKeys = deleted
-	keys := "keys"
-	if deleted == 1 {
-		keys = "key"
+	auditChanges(w, deletedText(deleted)+" with the prefix "+prefix)
+}
+
+func deletedText(keys int) string {
+	if keys == 1 {
+		return "deleted 1 key"
 	}
-	auditChanges(w, fmt.Sprintf("deleted %d %s with the prefix %s", deleted, keys, prefix))
+	return fmt.Sprintf("deleted %d keys", keys)
 }
 
 // auditDryRun keeps a call out of the log unless it fails, because a preview would look like a second change.
@@ -120,13 +123,7 @@ func (s *server) audit(rec *recorder, r *http.Request, rt *route) {
 	if e.Target == "" {
 		e.Target = plainText(pathTarget(r, rt.template))
 	}
-	if c := rec.caller; c != nil {
-		e.Role, e.Tenant = string(c.Role), c.Tenant.Name()
-		if c.Key != "" {
-			e.Key = access.PrefixOf(c.Key)
-			e.KeyName = plainText(c.Name)
-		}
-	}
+	noteCaller(&e, rec.caller)
 	switch {
 	case rec.status >= 500:
 		e.Result = wire.AuditFailed
@@ -135,6 +132,17 @@ func (s *server) audit(rec *recorder, r *http.Request, rt *route) {
 	}
 	for _, part := range rec.auditEntries(e) {
 		s.Audit(part)
+	}
+}
+
+// noteCaller names a caller in an entry. c may be nil.
+func noteCaller(e *wire.AuditEntry, c *access.Caller) {
+	if c == nil {
+		return
+	}
+	e.Role, e.Tenant = string(c.Role), c.Tenant.Name()
+	if c.Key != "" {
+		e.Key, e.KeyName = access.PrefixOf(c.Key), plainText(c.Name)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/format/textfile"
 )
 
@@ -32,9 +33,20 @@ func releaseBuffer(b *bytes.Buffer) {
 	}
 }
 
-// readBody reads a JSON body into buf, at most limit bytes. Files that were saved on Windows may begin with a byte order mark
-// or have UTF-16, and are converted.
+// readBody is readText for a body that may be stored. It masks each API key, so that no field keeps one
+// unless its route reads the body in another way. A text with a masked key is accepted, because a bill or
+// a stop must not be lost. A name with one is refused; see checkNoSecret.
 func readBody(w http.ResponseWriter, r *http.Request, limit int64, buf *bytes.Buffer) error {
+	if err := readText(w, r, limit, buf); err != nil {
+		return err
+	}
+	buf.Truncate(copy(buf.Bytes(), access.MaskBytes(buf.Bytes()))) // Masking never makes a text longer.
+	return nil
+}
+
+// readText reads a JSON body into buf, at most limit bytes. Files that were saved on Windows may begin with a byte order mark
+// or have UTF-16, and are converted.
+func readText(w http.ResponseWriter, r *http.Request, limit int64, buf *bytes.Buffer) error {
 	if err := readBytes(w, r, limit, buf); err != nil {
 		return err
 	}
@@ -159,9 +171,20 @@ func wantJSON(h http.Header) error {
 
 // readJSON reads and decodes a body of at most limit bytes. If it is optional and empty, v does not change.
 func readJSON(w http.ResponseWriter, r *http.Request, limit int64, v any, optional bool) error {
+	return readJSONWith(readBody, w, r, limit, v, optional)
+}
+
+// readValues is readJSON for the values of the store. They stay as they are, even if they contain an API key.
+func readValues(w http.ResponseWriter, r *http.Request, v any) error {
+	return readJSONWith(readText, w, r, wire.MaxKVBatchBytes, v, false)
+}
+
+type bodyReader func(w http.ResponseWriter, r *http.Request, limit int64, buf *bytes.Buffer) error
+
+func readJSONWith(read bodyReader, w http.ResponseWriter, r *http.Request, limit int64, v any, optional bool) error {
 	buf := buffers.Get().(*bytes.Buffer)
 	defer releaseBuffer(buf)
-	if err := readBody(w, r, limit, buf); err != nil {
+	if err := read(w, r, limit, buf); err != nil {
 		return err
 	}
 	if buf.Len() == 0 {
@@ -185,7 +208,8 @@ func readRequest[T any](w http.ResponseWriter, r *http.Request, limit int64) (bo
 	return body, err
 }
 
-// readObject reads a JSON object. Unlike readJSON, it rejects null.
+// readObject reads a JSON object. Unlike readJSON, it rejects null. Such an object consists of names, patterns
+// and numbers, so it also rejects an API key in any field.
 func readObject[T any](w http.ResponseWriter, r *http.Request) (v T, err error) {
 	var raw json.RawMessage
 	if err := readJSON(w, r, maxJSONBody, &raw, false); err != nil {
@@ -196,6 +220,9 @@ func readObject[T any](w http.ResponseWriter, r *http.Request) (v T, err error) 
 	}
 	if !bytes.HasPrefix(raw, []byte("{")) {
 		return v, Invalid("body", "must be a JSON object")
+	}
+	if err := checkNoSecret("body", string(raw)); err != nil {
+		return v, err
 	}
 	if p, ok := any(&v).(*wire.Policy); ok {
 		err = readCapacities(raw, p)

@@ -82,7 +82,7 @@ func (a agents) topUp(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	auditAs(w, in.Owner, "amount "+in.Amount.String())
-	if err := checkName("owner", in.Owner, MaxNameBytes); err != nil {
+	if err := cmp.Or(checkName("owner", in.Owner, MaxNameBytes), checkNoSecret("owner", in.Owner)); err != nil {
 		return err
 	}
 	if in.Scope != "" && in.Scope != ratelimit.ScopeAgent && in.Scope != ratelimit.ScopeGroup {

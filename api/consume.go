@@ -73,7 +73,7 @@ func (c *consumer) answer(ctx context.Context, call *consumeCall) error {
 	if err := PermitAgent(call.caller, call.agent); err != nil {
 		return err
 	}
-	query, wait, err := cutWait(call.query)
+	query, wait, err := cutWait(access.Mask(call.query))
 	if err != nil {
 		return err
 	}

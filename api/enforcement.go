@@ -44,6 +44,9 @@ func (e enforcement) refusals(w http.ResponseWriter, r *http.Request) error {
 	}
 	caller := callerOf(w)
 	out, err := e.RecentRefusals(r.Context(), tenantOf(w), caller == nil || caller.Role.ClusterWide())
+	if caller != nil && !caller.May(access.Issue) { // as for GET /v1/keys
+		out.EndedKeys = []wire.EndedKey{}
+	}
 	return respond(w, http.StatusOK, out, err)
 }
 

@@ -122,6 +122,9 @@ func (f *FastPath) route(ctx context.Context, req *fastpath.Request, out []byte)
 	if path, ok := bytes.CutPrefix(req.Path, []byte(fastpath.KeyPath)); ok {
 		return f.answerKey(ctx, req, path, out)
 	}
+	if access.ContainsSecret(text(req.Body)) {
+		return out, false // the general path masks it
+	}
 	const agents = "/v1/agents/"
 	switch string(req.Path) {
 	case batchTemplate:

@@ -22,6 +22,8 @@ type Gateway struct {
 	now        func() time.Time
 	correction func() time.Duration
 	results    [gatewayResults]prometheus.Counter
+	audit      func(wire.AuditEntry) // may be nil
+	requestID  func() string
 }
 
 // GatewayResult is how a request through a gateway ended.
@@ -48,6 +50,7 @@ func NewGateway(name string, o Options) (*Gateway, error) {
 		return nil, err
 	}
 	g := &Gateway{gate: o.Gate, loaded: o.Loaded, log: o.Logger.With("gateway", name), now: o.Now, correction: o.ClockCorrection}
+	g.audit, g.requestID = o.Audit, o.RequestID
 	for i, result := range gatewayResultNames {
 		g.results[i] = requests.WithLabelValues(name, result)
 	}
@@ -59,6 +62,19 @@ func (g *Gateway) Now() time.Time { return g.now() }
 
 // Date returns the time for expiries. It does not suit intervals.
 func (g *Gateway) Date() time.Time { return corrected(g.now(), g.correction) }
+
+// AuditDeletion logs a command that has deleted many keys of the store. target says which ones.
+func (g *Gateway) AuditDeletion(by *access.Caller, remote, command, target string, deleted int) {
+	if g.audit == nil || deleted == 0 {
+		return
+	}
+	e := wire.AuditEntry{
+		At: g.Date().UTC().Format(time.RFC3339Nano), Remote: remote, Action: command, Target: plainText(target), Status: http.StatusOK,
+		Result: wire.AuditDone, RequestID: g.requestID(), DeletedKeys: deleted, Changes: plainText(deletedText(deleted) + " of " + target),
+	}
+	noteCaller(&e, by)
+	g.audit(e)
+}
 
 // Identify authenticates the sender of a request by its API key. local reports that it is on this machine.
 func (g *Gateway) Identify(key []byte, local bool, now time.Time) (*access.Caller, error) {

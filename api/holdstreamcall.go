@@ -60,7 +60,7 @@ func (s *holdStream) admit(now time.Time) (caller *access.Caller, err error) {
 func (s *holdStream) dispatch(r *reader, c streamCall, line *holdstream.Call, caller *access.Caller) error {
 	call := newHoldCall()
 	defer call.release()
-	call.buf.Write(line.Body) // the next reader reuses the memory of the line
+	call.buf.Write(access.MaskBytes(line.Body)) // the next reader reuses the memory of the line
 	call.caller, call.tenant, call.name, call.body = caller, tenantName(caller), line.Name, call.buf.Bytes()
 	key, once := strings.CutPrefix(line.Operation, holdstream.OpenOnce)
 	switch {

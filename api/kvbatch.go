@@ -20,7 +20,7 @@ func (k keys) serveBatch(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	var body wire.KVBatchRequest
-	if err := readJSON(w, r, wire.MaxKVBatchBytes, &body, false); err != nil {
+	if err := readValues(w, r, &body); err != nil {
 		return err
 	}
 	if n := len(body.Operations); n == 0 || n > wire.MaxBatchOperations {

@@ -40,7 +40,7 @@ func readMembers(w http.ResponseWriter, r *http.Request) (key string, body wire.
 	if key, err = writtenKey(w, r); err != nil {
 		return "", body, err
 	}
-	if err := readJSON(w, r, wire.MaxKVBatchBytes, &body, false); err != nil {
+	if err := readValues(w, r, &body); err != nil {
 		return "", body, err
 	}
 	if body.Members == nil {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -109,8 +110,8 @@ func (s *server) wrap(rt route) http.Handler {
 				panic(http.ErrAbortHandler)
 			}
 		}()
-		if v := r.Header["X-Request-Id"]; len(v) > 0 && plainID(v[0]) {
-			rec.id = v[0]
+		if id := cmp.Or(r.Header.Get(wire.HeaderRequestID), r.Header.Get("X-Request-Id")); plainID(id) {
+			rec.id = id
 			w.Header()["X-Request-Id"] = []string{rec.id}
 		}
 		if rt.method == http.MethodGet {

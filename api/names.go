@@ -32,8 +32,9 @@ func checkNewName(field, name string, maxBytes int) error {
 }
 
 // checkNoSecret rejects an API key in the place of a name, which listings, warnings and metrics would publish.
+// readBody has masked such a key, and the masked name would be nobody's.
 func checkNoSecret(field, name string) error {
-	if access.ContainsSecret(name) {
+	if access.HadSecret(name) {
 		return Invalid(field, "contains an API key: send the key in the Authorization header, and a name here")
 	}
 	return nil

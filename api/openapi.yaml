@@ -3123,7 +3123,8 @@ paths:
       tags: [access]
       summary: Reverse the changes of policies, pools, prices, teams and assignments that have one request ID.
       description: |
-        The node reads the entries of the caller's tenant from all nodes. Requests that have sent the same `X-Request-Id` are reversed together.
+        The node reads the entries of the caller's tenant from all nodes. Requests that have sent the same `Clawd-Request-Id`,
+        or else the same `X-Request-Id`, are reversed together.
         If an object has changed since, or if nothing can be reversed, the answer is 409 and nothing changes. An object that has its earlier value
         already is skipped, so the call can be repeated.
       parameters:

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/format/literal"
 )
 
@@ -25,6 +26,9 @@ func query(r *http.Request, known ...string) (url.Values, error) {
 		}
 		if len(values) > 1 {
 			return nil, Invalid(name, "is given %d times", len(values))
+		}
+		if r.Method != http.MethodGet && r.Method != http.MethodDelete { // The value may be stored.
+			values[0] = access.Mask(values[0])
 		}
 	}
 	return q, nil

@@ -320,13 +320,13 @@ func readChange(raw []byte) (in wire.Change, err error) {
 	}
 	for i := range in.Put {
 		p := &in.Put[i]
-		err := cmp.Or(checkName("name", p.Name, MaxNameBytes), readCapacities(texts.Put[i], p))
+		err := cmp.Or(checkName("name", p.Name, MaxNameBytes), checkNoSecret("policy", string(texts.Put[i])), readCapacities(texts.Put[i], p))
 		if err = cmp.Or(err, p.Validate()); err != nil {
 			return in, within(fmt.Sprintf("put[%d]", i), err)
 		}
 	}
 	for from, to := range in.Rename {
-		if err := cmp.Or(checkName("rename", from, MaxNameBytes), checkName("rename", to, MaxNameBytes)); err != nil {
+		if err := cmp.Or(checkName("rename", from, MaxNameBytes), checkName("rename", to, MaxNameBytes), checkNoSecret("rename", to)); err != nil {
 			return in, err
 		}
 	}
@@ -347,7 +347,7 @@ func checkReset(in *wire.Change) error {
 	case in.Reset.Deletes && (scope != ratelimit.ScopeAgent || in.Reset.Teams):
 		return Invalid("reset.deletes", "needs the scope agent, and does not go with teams")
 	}
-	return checkName("reset.owner", in.Reset.Owner, MaxNameBytes)
+	return cmp.Or(checkName("reset.owner", in.Reset.Owner, MaxNameBytes), checkNoSecret("reset.owner", in.Reset.Owner))
 }
 
 func changesPrices(in *wire.Change) bool { return len(in.Prices)+len(in.CorrectedPrices) > 0 }

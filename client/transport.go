@@ -220,7 +220,8 @@ func (t *transport) send(ctx context.Context, c call, after position) (*http.Res
 		req.Header.Set(wire.HeaderConfirm, wire.ConfirmCredit)
 	}
 	if id, found := ctx.Value(requestID{}).(string); found {
-		req.Header.Set("X-Request-Id", id)
+		req.Header.Set(wire.HeaderRequestID, id)
+		req.Header.Set("X-Request-Id", id) // for nodes of 0.10.0
 	}
 	if len(after) > 0 {
 		req.Header.Set(wire.HeaderAfter, after.String())

@@ -114,7 +114,10 @@ func (n *Node) gatewayBounds() connlimit.Bounds {
 
 // gatewayOptions are what admits and counts the requests of a gateway.
 func (n *Node) gatewayOptions() api.Options {
-	return api.Options{Gate: n.guard, Loaded: n.up, Logger: n.log, Registerer: n.registry, Now: n.options.Now, ClockCorrection: n.clock.Correction}
+	return api.Options{
+		Gate: n.guard, Loaded: n.up, Logger: n.log, Registerer: n.registry, Now: n.options.Now, ClockCorrection: n.clock.Correction,
+		Audit: n.auditor.Record,
+	}
 }
 
 func (n *Node) serveCheck(l net.Listener) (stop func(context.Context) error, err error) {

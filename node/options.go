@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/openclaw/clawd/internal/cluster/episode"
 	"github.com/openclaw/clawd/internal/net/listener"
 	"github.com/openclaw/clawd/internal/net/network"
 	"github.com/openclaw/clawd/internal/service/webhook"
@@ -26,6 +27,7 @@ const (
 	DefaultFlushInterval = 100 * time.Millisecond
 	DefaultPullInterval  = 2 * time.Second
 	DefaultAuditInterval = time.Hour
+	DefaultDenialsAge    = episode.Retention
 	DefaultDrainTimeout  = 10 * time.Second
 
 	DefaultGossipProbeInterval = time.Second
@@ -180,6 +182,11 @@ type Options struct {
 	// AuditInterval is how often a consistency check compares all totals with a peer. Default
 	// 1 h.
 	AuditInterval time.Duration
+	// AuditLogAge is the age at which the node deletes the entries of its audit log. With 0, they stay
+	// until newer ones displace them.
+	AuditLogAge time.Duration
+	// DenialsAge is how long the node remembers a denial. The default is also the maximum: 7 days.
+	DenialsAge time.Duration
 	// GossipProbeInterval is how often gossip probes a member, which must answer within half of it. A member counts as failed after
 	// about five intervals. Default DefaultGossipProbeInterval.
 	GossipProbeInterval time.Duration
@@ -283,6 +290,7 @@ func (o Options) WithDefaults() Options {
 	orDefault(&o.FlushInterval, DefaultFlushInterval)
 	orDefault(&o.PullInterval, DefaultPullInterval)
 	orDefault(&o.AuditInterval, DefaultAuditInterval)
+	orDefault(&o.DenialsAge, DefaultDenialsAge)
 	orDefault(&o.DrainTimeout, DefaultDrainTimeout)
 	orDefault(&o.SyncWait, DefaultSyncWait)
 	orDefault(&o.Edge.Grace, DefaultEdgeGrace)

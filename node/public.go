@@ -68,7 +68,7 @@ func (n *Node) newProcess() *service.Process {
 		Now: n.now, Wait: n.wait, Guard: n.guard, Telemetry: n.telemetry, Shadows: shadows, Logger: n.log, Name: n.Name,
 		AuditLog: func() *auditlog.Log { return n.auditor.File },
 		Audit:    func(e wire.AuditEntry) { n.auditor.Record(e) }, AskAuditLog: n.client.AuditLog,
-		AskRefusals: n.client.Refusals, Refusals: n.refused, LogsDenials: n.options.AccessLog > 0,
+		AskRefusals: n.client.Refusals, Refusals: n.refused, LogsDenials: n.options.AccessLog > 0, DenialsAge: n.options.DenialsAge,
 		Notify: n.webhook.Send, Degraded: n.health.Details, FlushFails: func() bool { return n.health.IsDegraded(health.ReasonFlush) },
 		WritesAreSlow: func() bool { return n.health.IsDegraded(health.ReasonSlow) },
 		StrictAuth:    n.options.StrictAuth, Solitary: n.options.Solitary, BecameReady: n.health.Ready(),

@@ -95,6 +95,10 @@ func (o Options) validateIntervals(c *complaints) {
 	c.between("flush interval", o.FlushInterval, time.Millisecond, 10*time.Second)
 	c.between("pull interval", o.PullInterval, 10*time.Millisecond, 10*time.Minute)
 	c.between("audit interval", o.AuditInterval, time.Second, 30*24*time.Hour)
+	c.between("denials age", o.DenialsAge, time.Minute, DefaultDenialsAge)
+	if o.AuditLogAge != 0 && o.AuditLogAge < time.Hour {
+		c.add("audit log age is %v, want at least 1h, or 0 to keep entries until newer ones displace them", o.AuditLogAge)
+	}
 	c.between("gossip probe interval", o.GossipProbeInterval, 100*time.Millisecond, 30*time.Second)
 	if o.Solitary && len(o.Join) > 0 {
 		c.add("a solitary node cannot join a cluster")

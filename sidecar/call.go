@@ -244,7 +244,7 @@ func (s *Server) readPayer(c *call, h http.Header) error {
 	usual := c.caller.DefaultAgent(cmp.Or(c.caller.Name, s.opts.Agent))
 	c.hold = Hold{
 		Tenant: c.caller.Tenant.Name(), Agent: cmp.Or(c.route.agent, agent, usual),
-		Session: cmp.Or(c.route.session, session, s.opts.Session), Tag: cmp.Or(c.route.tag, tag),
+		Session: access.Mask(cmp.Or(c.route.session, session, s.opts.Session)), Tag: access.Mask(cmp.Or(c.route.tag, tag)),
 	}
 	if s.opts.FixedAgent {
 		if c.hold.Agent != usual {

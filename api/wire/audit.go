@@ -27,13 +27,17 @@ type AuditEntry struct {
 	// Objects has what the call has changed; see ChangedObjects. It is nil for calls about other things,
 	// and in the entries of release 0.9.0. It is a pointer so that entries stay comparable.
 	Objects *[]AuditObject `json:"objects,omitempty"`
-	// ObjectsOmitted is the number of objects of a call that exceeds MaxUndoBytes.
+	// ObjectsOmitted is the number of objects of a call that exceeds MaxUndoBytes, or that newer entries have displaced.
 	ObjectsOmitted int `json:"objects_omitted,omitempty"`
 	// ChangesKeys reports that a change of teams has also issued or revoked API keys.
 	ChangesKeys bool `json:"changes_keys,omitempty"`
 	// DeletedKeys is the number of keys that a deletion by prefix has removed from the store.
 	DeletedKeys int `json:"deleted_keys,omitempty"`
 }
+
+// HeaderRequestID names a request in the audit log, and takes precedence over X-Request-Id. Proxies such
+// as Envoy replace that header, so the requests of one command would no longer belong together.
+const HeaderRequestID = "Clawd-Request-Id"
 
 // Results of an AuditEntry.
 const (

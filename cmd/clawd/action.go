@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +15,7 @@ type action struct {
 	use, short string
 	member     string // JSON member with the name of the object
 	done       string // JSON member and word for the result
+	note       string // says what the command has not done
 	do         func(cl *client.Client) func(ctx context.Context, name string) error
 }
 
@@ -25,6 +27,9 @@ func (c *cli) actionCommand(a action) *cobra.Command {
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
 			if err := a.do(cl)(ctx, args[0]); err != nil {
 				return err
+			}
+			if a.note != "" {
+				fmt.Fprintln(c.stderr, "note:", a.note)
 			}
 			name := access.Mask(args[0])
 			return c.showResult(map[string]any{a.member: name, a.done: true}, "%s  %s", a.done, printable(name))

@@ -64,7 +64,7 @@ func (c *cli) showExplanation(x client.Explanation) error {
 		}
 	}
 	if len(x.Episodes) > 0 {
-		c.printf("\nDenials and expired reservations of the last seven days, on all nodes")
+		c.printf("\nDenials and expired reservations of up to seven days, on all nodes")
 		if err := c.showTable(episodeTable(x.Episodes)); err != nil {
 			return err
 		}

@@ -45,6 +45,7 @@ type settings struct {
 	logLevel, logFormat, otlp                 string
 	accessLog                                 float64
 	flush, pull, audit, drain, wait           time.Duration
+	auditLogAge, denialsAge                   time.Duration
 	probe                                     time.Duration
 	topAgents, hotAgents                      int
 	peerRows                                  int
@@ -124,6 +125,8 @@ func (s *settings) register(f *pflag.FlagSet) {
 	f.DurationVar(&s.probe, "gossip-probe-interval", d.GossipProbeInterval,
 		"interval of the probes that detect failed members")
 	f.DurationVar(&s.audit, "audit-interval", d.AuditInterval, "interval of the consistency check with a peer")
+	f.DurationVar(&s.auditLogAge, "audit-log-age", 0, "age at which entries of the audit log are deleted; 0 keeps them until newer ones displace them")
+	f.DurationVar(&s.denialsAge, "denials-age", d.DenialsAge, "time for which past denials are kept, at most 7 days")
 	f.DurationVar(&s.drain, "drain-timeout", d.DrainTimeout, "time limit for a graceful stop; a second signal stops at once")
 	f.DurationVar(&s.wait, "sync-wait", d.SyncWait, "time to wait for an answer of known peers before the node becomes ready without them")
 
@@ -194,6 +197,8 @@ func (s *settings) options() (node.Options, error) {
 		FlushInterval:   s.flush,
 		PullInterval:    s.pull,
 		AuditInterval:   s.audit,
+		AuditLogAge:     s.auditLogAge,
+		DenialsAge:      s.denialsAge,
 
 		GossipProbeInterval: s.probe,
 

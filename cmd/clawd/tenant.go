@@ -77,6 +77,10 @@ func (c *cli) tenantSetCommand() *cobra.Command {
 func (c *cli) tenantDeleteCommand() *cobra.Command {
 	return c.actionCommand(action{
 		use: "delete NAME", short: "Delete the quotas of a tenant; revoke its keys first", member: "tenant", done: "deleted",
+		note: `only the quotas are deleted. The tenant's values, policies, pools, prices, agents, bills and audit log stay,
+and a later key for this name can read them. So never give the name to somebody else. To remove what can be
+removed, make a key with clawd key create --role tenant-admin --tenant NAME, and use it for clawd kv del --prefix,
+clawd agents delete, clawd policy delete and clawd pool delete. Bills and the audit log end only with their age.`,
 		do: func(cl *client.Client) func(context.Context, string) error { return cl.Tenants.Delete },
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"unsafe"
 )
 
 const (
@@ -95,10 +96,13 @@ func ParseFingerprint(text string) (f Fingerprint, err error) {
 	return f, nil
 }
 
+// publicPart matches the beginning of an API key or of a pass, which is no secret.
+const publicPart = `(ock(?:_|%5[Ff])[0-9a-fA-F]{16}|` + passPrefix + `[0-9]{10})`
+
 // secrets finds API keys and passes of an owner, also if they are cut off or their underscores are percent-encoded. The group is
 // the public part.
 var secrets = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(ock(?:_|%5[Ff])[0-9a-fA-F]{16}|` + passPrefix + `[0-9]{10})(?:_|%5[Ff])(?:[A-Za-z0-9_-]|%5[Ff]|%2[Dd]){8,}`)
+	return regexp.MustCompile(publicPart + `(?:_|%5[Ff])(?:[A-Za-z0-9_-]|%5[Ff]|%2[Dd]){8,}`)
 })
 
 func mayContainSecret(text string) bool {
@@ -114,7 +118,25 @@ func Mask(text string) string {
 	if !mayContainSecret(text) {
 		return text
 	}
-	return secrets().ReplaceAllString(text, "${1}_…")
+	return secrets().ReplaceAllString(text, "${1}"+maskedSecret)
+}
+
+// MaskBytes is Mask for a body. It returns the body itself unless that has a secret.
+func MaskBytes(body []byte) []byte {
+	if !mayContainSecret(unsafe.String(unsafe.SliceData(body), len(body))) { //nolint:gosec // only read, and not kept
+		return body
+	}
+	return secrets().ReplaceAll(body, []byte("${1}"+maskedSecret))
+}
+
+// maskedSecret takes the place of a secret.
+const maskedSecret = "_…"
+
+var maskedKeys = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(publicPart + maskedSecret) })
+
+// HadSecret reports whether text contains a secret, or did so before it was masked.
+func HadSecret(text string) bool {
+	return mayContainSecret(text) && (secrets().MatchString(text) || maskedKeys().MatchString(text))
 }
 
 // PrefixOf returns the start of the key with the ID.

@@ -30,7 +30,7 @@ func (p *Process) WriteAuditArchive(ctx context.Context, w io.Writer) error {
 		}
 	}
 	sources[p.Name()] = func(before uint64) auditlog.Part {
-		part, err := p.readAudit(wholeAudit(before))
+		part, err := p.AuditLog().Search(wholeAudit(before))
 		if err != nil {
 			return p.auditGap(p.Name())
 		}
@@ -39,8 +39,8 @@ func (p *Process) WriteAuditArchive(ctx context.Context, w io.Writer) error {
 	return auditlog.WriteArchive(w, sources)
 }
 
-func wholeAudit(before uint64) auditQuery {
-	return auditQuery{AllTenants: true, Before: before, Limit: maxAuditEntries}
+func wholeAudit(before uint64) auditlog.Query {
+	return auditlog.Query{AllTenants: true, Before: before, Limit: maxAuditEntries}
 }
 
 func (p *Process) wholeAuditOf(ctx context.Context, m membership.Member, before uint64) auditlog.Part {

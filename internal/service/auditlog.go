@@ -27,43 +27,24 @@ const (
 	maxAuditBytes   = 512 << 10
 )
 
-// auditQuery selects a page of the audit log of one node.
-type auditQuery struct {
-	AllTenants bool   `json:"all_tenants,omitempty"`
-	Tenant     string `json:"tenant"`
-	Before     uint64 `json:"before,omitempty"`
-	Limit      int    `json:"limit"`
-	wire.AuditFilter
-}
-
-func auditQueryOf(by *access.Caller, f wire.AuditFilter, before uint64, limit int) auditQuery {
-	return auditQuery{by.Role.ClusterWide(), by.Tenant.Name(), before, limit, f}
-}
-
-func (p *Process) readAudit(q auditQuery) (part auditlog.Part, err error) {
-	part.Entries, part.More, err = p.AuditLog().Search(q.AuditFilter, q.Before, q.Limit, func(e *wire.AuditEntry) bool {
-		return q.AllTenants || e.Tenant == q.Tenant
-	})
-	if n := len(part.Entries); n > 0 {
-		part.Cut = p.AuditLog().BeginsAfterGap(part.Entries[n-1].Seq)
-	}
-	return part, err
+func auditQueryOf(by *access.Caller, f wire.AuditFilter, before uint64, limit int) auditlog.Query {
+	return auditlog.Query{AllTenants: by.Role.ClusterWide(), Tenant: by.Tenant.Name(), Before: before, Limit: limit, AuditFilter: f}
 }
 
 // AuditEntries implements api.AccessControl.
 func (p *Process) AuditEntries(_ context.Context, by *access.Caller, f wire.AuditFilter, before uint64, limit int) (wire.AuditPage, bool, error) {
-	part, err := p.readAudit(auditQueryOf(by, f, before, limit))
+	part, err := p.AuditLog().Search(auditQueryOf(by, f, before, limit))
 	return wire.AuditPage{Node: p.Name(), Entries: part.Entries}, part.More, err
 }
 
 // AnswerAudit writes the page that a peer asks for.
 func (p *Process) AnswerAudit(query []byte, w io.Writer) error {
-	var q auditQuery
+	var q auditlog.Query
 	if err := json.Unmarshal(query, &q); err != nil {
 		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	q.Limit = min(max(q.Limit, 1), maxAuditEntries)
-	part, err := p.readAudit(q)
+	part, err := p.AuditLog().Search(q)
 	if err != nil {
 		return err
 	}
@@ -84,7 +65,7 @@ func (p *Process) clusterAudit(
 	if err != nil {
 		return page, false, api.Invalid("cursor", "must be %s, or next of the page before", wire.AuditNewest)
 	}
-	own, err := p.readAudit(auditQueryOf(by, f, cursor[p.Name()], limit))
+	own, err := p.AuditLog().Search(auditQueryOf(by, f, cursor[p.Name()], limit))
 	if err != nil {
 		return page, false, err
 	}
@@ -134,7 +115,7 @@ func (p *Process) recordedMembers() []replication.MemberInfo {
 }
 
 // askAudit returns nil if a peer gives no answer.
-func (p *Process) askAudit(ctx context.Context, m membership.Member, q auditQuery) *auditlog.Part {
+func (p *Process) askAudit(ctx context.Context, m membership.Member, q auditlog.Query) *auditlog.Part {
 	query, _ := json.Marshal(q) // a query has a JSON form
 	part := new(auditlog.Part)
 	answer, err := p.AskAuditLog(ctx, m, query)

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/episode"
@@ -21,8 +22,25 @@ import (
 // maxEpisodes bounds the episodes of one agent in an explanation. One limit can cause 672 in seven days.
 const maxEpisodes = 1000
 
-// PruneEpisodes deletes old episodes, and those of deleted agents.
-func (s *Service) PruneEpisodes() { s.Telemetry.Episodes.Prune(s.Now().Proven(), s.LastDeletion) }
+// shortestMemory is how long the episodes of an agent stay in any case. The store knows nothing of an
+// agent whose first call was denied, and learns of others only with a flush.
+const shortestMemory = 10 * time.Minute
+
+// PruneEpisodes deletes old episodes, and those of agents that were deleted, or forgotten because they were idle.
+func (s *Service) PruneEpisodes() {
+	now := s.Now().Proven()
+	quietSince := now - shortestMemory.Milliseconds()
+	isForgotten := make(map[episode.Agent]bool)
+	for _, a := range s.Telemetry.Episodes.QuietAgents(quietSince) { // It reads the disk, so the table must not be locked.
+		isForgotten[a] = s.replica.Buckets.Collector.HasForgotten(a.Tenant, a.Name)
+	}
+	s.Telemetry.Episodes.Prune(now-s.denialsAge().Milliseconds(), func(e *episode.Episode) bool {
+		wasForgotten := e.Last < quietSince && isForgotten[episode.Agent{Tenant: e.Tenant, Name: e.Agent}]
+		return wasForgotten || s.LastDeletion(e.Tenant, e.Agent) > e.Deleted
+	})
+}
+
+func (s *Service) denialsAge() time.Duration { return cmp.Or(s.DenialsAge, episode.Retention) }
 
 // keptEpisodes selects episodes of this node, without those of deleted agents that wait for PruneEpisodes.
 func (s *Service) keptEpisodes(tenant, agent string, since int64) []episode.Episode {
@@ -42,7 +60,7 @@ type agentEpisode struct {
 }
 
 func (s *Service) episodesOf(tenant, agent string) (list []agentEpisode) {
-	for _, e := range s.keptEpisodes(tenant, agent, s.Now().Wall-episode.Retention.Milliseconds()) {
+	for _, e := range s.keptEpisodes(tenant, agent, s.Now().Wall-s.denialsAge().Milliseconds()) {
 		list = append(list, agentEpisode{limitCause{e.Limit, e.Cause}, e.First, e.Last, e.Count, e.Tokens, e.Money})
 	}
 	return latestEpisodes(list)

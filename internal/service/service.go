@@ -53,6 +53,7 @@ type Options struct {
 	// AskRefusals calls AnswerRefusals of a peer. Default: only the refusals of this node are shown.
 	AskRefusals func(ctx context.Context, m membership.Member, query []byte) ([]byte, error)
 	LogsDenials bool                // writes a line for each denial, as a part of the access log
+	DenialsAge  time.Duration       // for which past denials are kept; default episode.Retention
 	Refusals    *telemetry.Refusals // default: refused calls are not counted by cause
 
 	StrictAuth bool // reject API keys while the node does not reach a majority

@@ -3,6 +3,7 @@ package episode
 import (
 	"hash/maphash"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -13,7 +14,7 @@ import (
 const (
 	// Capacity is the number of episodes that a node keeps.
 	Capacity = 1 << 15
-	// Retention is how long an episode is kept after its last denial.
+	// Retention is the longest time for which an episode is kept after its last denial.
 	Retention = 7 * 24 * time.Hour
 	// Gap is the time without a denial that ends an episode.
 	Gap = 15 * time.Minute
@@ -195,16 +196,30 @@ func (p *part) unlink(e *entry) {
 	}
 }
 
-// Prune deletes the episodes that are older than Retention at a time in unix ms, and those of agents
-// that were deleted. lastDeletion returns the version of an agent's last deletion.
-func (t *Table) Prune(now int64, lastDeletion func(tenant, agent string) crdt.HLC) {
+// Agent names an agent.
+type Agent struct{ Tenant, Name string }
+
+// QuietAgents returns the agents that have an episode, but none that lasts until a time in unix ms.
+func (t *Table) QuietAgents(since int64) (agents []Agent) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	oldest := now - Retention.Milliseconds()
+	isRecent := make(map[Agent]bool)
+	for _, e := range t.latest {
+		a := Agent{e.Tenant, e.Agent}
+		isRecent[a] = isRecent[a] || e.Last >= since
+	}
+	maps.DeleteFunc(isRecent, func(_ Agent, recent bool) bool { return recent })
+	return slices.Collect(maps.Keys(isRecent))
+}
+
+// Prune deletes the episodes that have ended before a time in unix ms, and those for which isGone returns true.
+func (t *Table) Prune(oldest int64, isGone func(*Episode) bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, of := range t.tenants {
 		for _, p := range of.parts {
 			for e := p.oldest; e != nil; e = e.next { // remove leaves the links of e as they are
-				if e.Last < oldest || lastDeletion(e.Tenant, e.Agent) > e.Deleted {
+				if e.Last < oldest || isGone(&e.Episode) {
 					t.remove(e)
 					t.changes++
 				}

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/openclaw/clawd/crdt"
 )
 
 func deny(t *Table, tenant, policy, agent string, at time.Duration) {
@@ -19,7 +17,7 @@ func deny(t *Table, tenant, policy, agent string, at time.Duration) {
 	t.Add(&Episode{Key: key, First: at.Milliseconds(), Last: at.Milliseconds(), Count: 1})
 }
 
-func noDeletions(_, _ string) crdt.HLC { return 0 }
+func noDeletions(*Episode) bool { return false }
 
 func TestALongGapBeginsANewEpisode(t *testing.T) {
 	table := NewTable(10)
@@ -69,9 +67,7 @@ func TestPruningDeletesOldEpisodesAndThoseOfDeletedAgents(t *testing.T) {
 	deny(table, "t", "p", "old", 0)
 	deny(table, "t", "p", "deleted", time.Hour)
 	deny(table, "t", "p", "kept", time.Hour)
-	table.Prune((Retention + time.Minute).Milliseconds(), func(_, agent string) crdt.HLC {
-		return map[string]crdt.HLC{"deleted": 1}[agent]
-	})
+	table.Prune(time.Minute.Milliseconds(), func(e *Episode) bool { return e.Agent == "deleted" })
 	if got := table.Select("t", "", 0); len(got) != 1 || got[0].Agent != "kept" {
 		t.Errorf("the episodes are %+v", got)
 	}

@@ -164,6 +164,20 @@ func (cl *Collector) forgetsIdle(k *crdt.BucketKey) bool {
 	return c.Policy.ForgetIdle || strings.HasPrefix(k.Agent, ratelimit.ForgetIdlePrefix)
 }
 
+// HasForgotten reports whether an agent is one that the nodes forget when it is idle, and the disk has
+// no bucket of it. After an error, it returns false.
+func (cl *Collector) HasForgotten(tenant, agent string) bool {
+	if !cl.forgetsIdle(&crdt.BucketKey{Tenant: tenant, Agent: agent}) {
+		return false
+	}
+	isStored := false
+	err := cl.node.Store.Cells(crdt.KindBucket, crdt.AgentPrefix(tenant, agent), "", func(string, *storage.Cell) bool {
+		isStored = true
+		return false
+	})
+	return err == nil && !isStored
+}
+
 // forgettable reports whether a bucket without rows may be deleted:
 //
 //   - A budget, whose key has a unit of time, may go when its period is closed. The time is Proven,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/protocol/envoy/descriptor"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -211,7 +212,7 @@ func (p *parser) entry(key, value []byte, it *item) {
 		}
 		it.ttl = time.Duration(seconds) * time.Second
 	case "session":
-		if it.session = string(value); api.CheckSession("", it.session) != nil { // an error would let the request pass
+		if it.session = access.Mask(string(value)); api.CheckSession("", it.session) != nil { // an error would let the request pass
 			it.session = descriptor.Shorten(it.session, "*", api.MaxNameBytes)
 		}
 	case "model": // these three values come from the agent or the provider, and an error would let the request pass

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -159,11 +160,18 @@ func (c *conn) flush() error {
 	}
 	// A deletion applies to one key, and this node cannot delete a key that it has not heard of.
 	c.server.Store.FetchFromPeers(c.server.ctx)
-	return c.walk(l, c.deletePage)
+	deleted := 0
+	err = c.walk(l, func(_, names []string) error {
+		deleted += len(names) // After an error, the page may be deleted, too.
+		return c.deletePage(names)
+	})
+	target := "Redis database " + cmp.Or(strings.TrimPrefix(c.database, markDatabase), "0")
+	c.server.Gateway.AuditDeletion(c.caller, c.RemoteAddr().String(), "FLUSHDB", target, deleted)
+	return err
 }
 
 // deletePage waits for the disk, so that a large database does not fill the node's write buffer.
-func (c *conn) deletePage(_, names []string) error {
+func (c *conn) deletePage(names []string) error {
 	if len(names) == 0 {
 		return nil
 	}

@@ -74,7 +74,8 @@ func checkComplete(e *wire.AuditEntry) error {
 	isMasked := func(o wire.AuditObject) bool { return o.Masked }
 	switch {
 	case e.ObjectsOmitted > 0:
-		return fmt.Errorf("%w: the change was larger than the %d MiB that the audit log keeps: %s", api.ErrConflict, wire.MaxUndoBytes>>20, byHand)
+		return fmt.Errorf("%w: the change was larger than the %d MiB that the audit log keeps, or newer entries have displaced it: %s",
+			api.ErrConflict, wire.MaxUndoBytes>>20, byHand)
 	case slices.ContainsFunc(e.ChangedObjects(), isMasked):
 		return fmt.Errorf("%w: an object of the change contained an API key, which the audit log does not keep: %s", api.ErrConflict, byHand)
 	case e.Objects == nil && e.Result == wire.AuditDone && changesObjects(e):

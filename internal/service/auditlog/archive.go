@@ -57,9 +57,9 @@ func identityOf(e *wire.AuditEntry) identity { return identity{e.At, e.RequestID
 // It reads only as many bytes as the log has room for, so that no later entry is pushed out.
 func (l *Log) Restore(archive io.Reader, keep func(*wire.AuditEntry) bool) error {
 	has := make(map[identity]bool)
-	_, _, err := l.Page(0, 1, func(e *wire.AuditEntry) bool {
-		has[identityOf(e)] = true
-		return false
+	err := l.each(math.MaxUint64, sieve(wire.AuditFilter{}), func(e *entry, _ []byte, _ bool) bool {
+		has[identityOf(&e.AuditEntry)] = true
+		return true
 	})
 	if err != nil {
 		return err

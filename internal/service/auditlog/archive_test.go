@@ -36,7 +36,8 @@ func FuzzArchiveRestoresEachEntryOnceAndInOrder(f *testing.F) {
 		sources := make(map[string]Source)
 		for i, l := range logs {
 			sources[strconv.Itoa(i)] = func(before uint64) Part {
-				entries, more, _ := l.Page(before, 2, anyEntry)
+				part := l.page(t, before, 2)
+				entries, more := part.Entries, part.More
 				return Part{Entries: entries, More: more}
 			}
 		}
@@ -47,7 +48,7 @@ func FuzzArchiveRestoresEachEntryOnceAndInOrder(f *testing.F) {
 		if err := logs[0].Restore(bytes.NewReader(archive.Bytes()), anyEntry); err != nil {
 			t.Fatal(err)
 		}
-		if inPlace, _, _ := logs[0].Page(0, len(writers)+1, anyEntry); len(inPlace) != len(writers) {
+		if inPlace := logs[0].page(t, 0, len(writers)+1).Entries; len(inPlace) != len(writers) {
 			t.Errorf("a restore in place has %d entries, want %d", len(inPlace), len(writers))
 		}
 		restored := emptyLog(t)
@@ -56,7 +57,7 @@ func FuzzArchiveRestoresEachEntryOnceAndInOrder(f *testing.F) {
 				t.Fatal(err)
 			}
 		}
-		entries, _, _ := restored.Page(0, len(writers)+1, anyEntry)
+		entries := restored.page(t, 0, len(writers)+1).Entries
 		if len(entries) != len(writers) {
 			t.Fatalf("%d entries, want %d", len(entries), len(writers))
 		}

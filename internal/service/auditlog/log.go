@@ -21,7 +21,7 @@ import (
 type Options struct {
 	// FileBytes is the size at which the next file starts. A line is never split. Default 4 MiB.
 	FileBytes int64
-	// Files is the maximum number of files. Default 16.
+	// Files is the number of files that the entries of one tenant may fill. Default 16.
 	Files int
 }
 
@@ -37,6 +37,8 @@ type Log struct {
 	next  uint64 // seq
 	dirty bool
 	err   error // why the last line is incomplete
+
+	usage map[uint64]fileUsage // of the full files that trim has read, by their first seq
 
 	tenants map[string]uint64 // the number of the last entry of each, see entry
 }
@@ -63,6 +65,7 @@ const maxTenants = 4096
 // Open opens the log in a directory, and creates the directory if necessary.
 func Open(dir string, o Options) (*Log, error) {
 	l := &Log{dir: dir, opts: Options{cmp.Or(o.FileBytes, 4<<20), cmp.Or(o.Files, 16)}, next: 1, tenants: make(map[string]uint64)}
+	l.usage = make(map[uint64]fileUsage)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("audit log: %w", err)
 	}
@@ -94,7 +97,7 @@ func (l *Log) find() error {
 	}
 	slices.Sort(l.first)
 	if len(l.first) == 0 {
-		return l.begin()
+		return l.startFile()
 	}
 	last := l.first[len(l.first)-1]
 	content, err := os.ReadFile(l.path(last))
@@ -104,9 +107,10 @@ func (l *Log) find() error {
 	whole := int64(bytes.LastIndexByte(content, '\n') + 1)
 	l.next = last
 	for line := range bytes.Lines(content[:whole]) {
-		var e wire.AuditEntry
+		var e entry
 		if json.Unmarshal(line, &e) == nil && e.Seq >= l.next {
 			l.next = e.Seq + 1
+			l.tenants[e.Tenant] = e.TenantSeq // The clock may have been set back since.
 		}
 	}
 	if l.file, err = os.OpenFile(l.path(last), os.O_WRONLY|os.O_APPEND, 0o600); err != nil {
@@ -116,8 +120,8 @@ func (l *Log) find() error {
 	return l.file.Truncate(whole)
 }
 
-// begin starts a file and deletes the oldest ones beyond the maximum.
-func (l *Log) begin() error {
+// startFile makes a new file the last one.
+func (l *Log) startFile() error {
 	f, err := os.OpenFile(l.path(l.next), os.O_WRONLY|os.O_CREATE|os.O_APPEND|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
@@ -127,12 +131,6 @@ func (l *Log) begin() error {
 	}
 	l.file, l.size = f, 0
 	l.first = append(l.first, l.next)
-	for len(l.first) > l.opts.Files {
-		if e := os.Remove(l.path(l.first[0])); e != nil && !errors.Is(e, fs.ErrNotExist) {
-			return errors.Join(err, e)
-		}
-		l.first = l.first[1:]
-	}
 	return err
 }
 
@@ -151,10 +149,12 @@ func (l *Log) Append(what wire.AuditEntry) (uint64, error) {
 		return 0, err
 	}
 	line = append(line, '\n')
+	var errTrim error
 	if l.size > 0 && l.size+int64(len(line)) > l.opts.FileBytes {
-		if err := l.begin(); err != nil {
+		if err := l.startFile(); err != nil {
 			return 0, fmt.Errorf("audit log: %w", err)
 		}
+		errTrim = l.trim() // On a full disk, the new entry still has a chance.
 	}
 	if l.err != nil { // an incomplete line must not become part of this one
 		if l.err = l.file.Truncate(l.size); l.err != nil {
@@ -167,7 +167,7 @@ func (l *Log) Append(what wire.AuditEntry) (uint64, error) {
 	l.size += int64(len(line))
 	l.next++
 	l.dirty = true
-	return e.Seq, nil
+	return e.Seq, errTrim
 }
 
 // Sync makes the entries durable.
@@ -191,73 +191,4 @@ func (l *Log) Close() error {
 	err := errors.Join(l.file.Sync(), l.file.Close())
 	l.file = nil
 	return err
-}
-
-// Page returns up to limit entries with a lower seq for which keep returns true, newest first; seq 0 = all. more reports
-// whether older ones exist.
-func (l *Log) Page(before uint64, limit int, keep func(*wire.AuditEntry) bool) (entries []wire.AuditEntry, more bool, err error) {
-	return l.Search(wire.AuditFilter{}, before, limit, keep)
-}
-
-// Search is Page for the entries that a filter selects.
-func (l *Log) Search(f wire.AuditFilter, before uint64, limit int, keep func(*wire.AuditEntry) bool) ([]wire.AuditEntry, bool, error) {
-	return l.page(limit, func(first uint64) bool { return before != 0 && first >= before }, sieve(f), func(e *entry) bool {
-		return (before == 0 || e.Seq < before) && Matches(f, &e.AuditEntry) && keep(&e.AuditEntry)
-	})
-}
-
-// BeginsAfterGap reports whether an entry is the oldest that the log has, and earlier ones were deleted.
-func (l *Log) BeginsAfterGap(seq uint64) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return seq > 1 && seq == l.first[0]
-}
-
-// PageOf is Page for the entries of one tenant, with their numbers for that tenant.
-func (l *Log) PageOf(tenant string, before uint64, limit int) (entries []wire.AuditEntry, more bool, err error) {
-	return l.page(limit, func(uint64) bool { return false }, sieve(wire.AuditFilter{}), func(e *entry) bool {
-		if e.Seq = e.TenantSeq; e.Seq == 0 {
-			e.Seq = microseconds(&e.AuditEntry)
-		}
-		return e.Tenant == tenant && (before == 0 || e.Seq < before)
-	})
-}
-
-// maxPageBytes ends a page early, because one entry can have many objects.
-const maxPageBytes = 4 << 20
-
-// page returns up to limit entries for which keep returns true, newest first. skip reports that the file with the first seq
-// has none, and mayKeep returns false for lines that need no decoding.
-func (l *Log) page(
-	limit int, skip func(first uint64) bool, mayKeep func(line []byte) bool, keep func(*entry) bool,
-) (entries []wire.AuditEntry, more bool, err error) {
-	size := 0
-	l.mu.Lock()
-	files := slices.Clone(l.first)
-	l.mu.Unlock()
-	for _, first := range slices.Backward(files) {
-		if skip(first) {
-			continue
-		}
-		content, err := os.ReadFile(l.path(first))
-		if errors.Is(err, fs.ErrNotExist) {
-			break // the oldest file was deleted meanwhile
-		}
-		if err != nil {
-			return nil, false, fmt.Errorf("audit log: %w", err)
-		}
-		lines := slices.Collect(bytes.Lines(content))
-		for _, line := range slices.Backward(lines) {
-			var e entry
-			if !mayKeep(line) || json.Unmarshal(line, &e) != nil || !keep(&e) {
-				continue
-			}
-			if len(entries) == limit || size > maxPageBytes {
-				return entries, true, nil
-			}
-			size += len(line)
-			entries = append(entries, e.AuditEntry)
-		}
-	}
-	return entries, false, nil
 }

@@ -1,7 +1,6 @@
 package auditlog
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"sync"
@@ -10,8 +9,6 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 )
-
-func everything(*wire.AuditEntry) bool { return true }
 
 func reopen(t *testing.T, dir string, o Options) *Log {
 	t.Helper()
@@ -32,17 +29,24 @@ func (l *Log) add(t *testing.T, tenant string) uint64 {
 	return seq
 }
 
-// seqs are those of a page.
-func (l *Log) seqs(t *testing.T, before uint64, limit int, keep func(*wire.AuditEntry) bool) (seqs []uint64, more bool) {
+// page returns a page of the entries of all tenants.
+func (l *Log) page(t *testing.T, before uint64, limit int) Part {
 	t.Helper()
-	entries, more, err := l.Page(before, limit, keep)
+	part, err := l.Search(Query{AllTenants: true, Before: before, Limit: limit})
 	if err != nil {
-		t.Fatal(err)
+		t.Error(err)
 	}
-	for _, e := range entries {
+	return part
+}
+
+// seqs are those of a page.
+func (l *Log) seqs(t *testing.T, before uint64, limit int) (seqs []uint64, more bool) {
+	t.Helper()
+	part := l.page(t, before, limit)
+	for _, e := range part.Entries {
 		seqs = append(seqs, e.Seq)
 	}
-	return seqs, more
+	return seqs, part.More
 }
 
 // The log stays within its bound and keeps the newest entries, also across restarts. Its pages together contain all of
@@ -52,7 +56,7 @@ func TestTheLogIsBoundedAndKeepsTheNewest(t *testing.T) {
 	o := Options{FileBytes: 1000, Files: 4}
 	l := reopen(t, dir, o)
 	for i := range 200 {
-		if seq := l.add(t, []string{"acme", "other"}[i%2]); seq != uint64(i+1) {
+		if seq := l.add(t, "acme"); seq != uint64(i+1) {
 			t.Fatalf("entry %d has seq %d", i, seq)
 		}
 		if i%37 == 0 {
@@ -78,7 +82,7 @@ func TestTheLogIsBoundedAndKeepsTheNewest(t *testing.T) {
 	var all []uint64
 	for before, more := uint64(0), true; more; {
 		var page []uint64
-		page, more = l.seqs(t, before, 7, everything)
+		page, more = l.seqs(t, before, 7)
 		all = append(all, page...)
 		before = page[len(page)-1]
 	}
@@ -90,11 +94,7 @@ func TestTheLogIsBoundedAndKeepsTheNewest(t *testing.T) {
 	if len(all) < 15 {
 		t.Errorf("only %d are kept", len(all))
 	}
-	acme, more := l.seqs(t, 200, 3, func(e *wire.AuditEntry) bool { return e.Tenant == "acme" })
-	if fmt.Sprint(acme, more) != "[199 197 195] true" {
-		t.Errorf("acme's: %v %v", acme, more)
-	}
-	if got, more := l.seqs(t, 1, 3, everything); len(got) > 0 || more {
+	if got, more := l.seqs(t, 1, 3); len(got) > 0 || more {
 		t.Errorf("before the first: %v %v", got, more)
 	}
 }
@@ -122,11 +122,11 @@ func TestATornLineIsCutOff(t *testing.T) {
 			t.Fatal(err)
 		}
 		back := reopen(t, torn, Options{})
-		before, _ := back.seqs(t, 0, 10, everything)
+		before, _ := back.seqs(t, 0, 10)
 		if seq := back.add(t, "b"); seq != uint64(len(before)+1) {
 			t.Fatalf("cut at %d: %v, then %d", cut, before, seq)
 		}
-		if after, _ := back.seqs(t, 0, 10, everything); len(after) != len(before)+1 {
+		if after, _ := back.seqs(t, 0, 10); len(after) != len(before)+1 {
 			t.Fatalf("cut at %d: %v", cut, after)
 		}
 	}
@@ -145,10 +145,7 @@ func TestManyWritersAndReaders(t *testing.T) {
 		})
 		wg.Go(func() {
 			for range 20 {
-				entries, _, err := l.Page(0, 10, everything)
-				if err != nil {
-					t.Error(err)
-				}
+				entries := l.page(t, 0, 10).Entries
 				for i := 1; i < len(entries); i++ {
 					if entries[i].Seq+1 != entries[i-1].Seq {
 						t.Errorf("%d after %d", entries[i].Seq, entries[i-1].Seq)
@@ -188,11 +185,12 @@ func TestNumbersOfATenant(t *testing.T) {
 	}
 	var numbers []uint64
 	for before, more := uint64(0), true; more; {
-		var page []wire.AuditEntry
-		if page, more, err = l.PageOf("quiet", before, 3); err != nil || len(page) == 0 {
-			t.Fatalf("%d entries, %v", len(page), err)
+		page, err := l.Search(Query{Tenant: "quiet", Before: before, Limit: 3})
+		if err != nil || len(page.Entries) == 0 {
+			t.Fatalf("%d entries, %v", len(page.Entries), err)
 		}
-		for _, e := range page {
+		more = page.More
+		for _, e := range page.Entries {
 			if e.Tenant != "quiet" {
 				t.Errorf("%+v", e)
 			}

@@ -24,10 +24,7 @@ func TestRefusalsAreWrittenAtABoundedRate(t *testing.T) {
 	a.Record(wire.AuditEntry{Tenant: "noisy", Result: wire.AuditDone})
 	now += refusalInterval
 	a.Record(wire.AuditEntry{Tenant: "noisy", Result: wire.AuditRefused})
-	entries, _, err := file.Page(0, 1000, func(*wire.AuditEntry) bool { return true })
-	if err != nil {
-		t.Fatal(err)
-	}
+	entries := file.page(t, 0, 1000).Entries
 	if len(entries) != rateBurst+3 || entries[0].Suppressed != 1000-rateBurst || entries[2].Tenant != "quiet" {
 		t.Errorf("%d entries, the last %+v", len(entries), entries[0])
 	}
@@ -46,11 +43,11 @@ func TestSmallDeletionsAreWrittenAtABoundedRate(t *testing.T) {
 	}
 	a.Record(wire.AuditEntry{Key: "program", Result: wire.AuditDone, DeletedKeys: largeDeletion})
 	a.Record(wire.AuditEntry{Key: "operator", Result: wire.AuditDone, DeletedKeys: 2, Target: "<Ärger>"})
-	all := func(*wire.AuditEntry) bool { return true }
-	if entries, _, err := file.Page(0, 1000, all); err != nil || len(entries) != rateBurst+2 {
-		t.Errorf("the log has %d entries: %v", len(entries), err)
+	if entries := file.page(t, 0, 1000).Entries; len(entries) != rateBurst+2 {
+		t.Errorf("the log has %d entries", len(entries))
 	}
-	if found, _, err := file.Search(wire.AuditFilter{Search: "<äRG"}, 0, 1000, all); err != nil || len(found) != 1 {
-		t.Errorf("a search has found %d entries: %v", len(found), err)
+	search := Query{AllTenants: true, Limit: 1000, AuditFilter: wire.AuditFilter{Search: "<äRG"}}
+	if found, err := file.Search(search); err != nil || len(found.Entries) != 1 {
+		t.Errorf("a search has found %d entries: %v", len(found.Entries), err)
 	}
 }

@@ -44,7 +44,7 @@ export function Refused() {
 // Episodes shows the denials of an agent in the last seven days.
 export function Episodes({ x }) {
   if (!x.episodes) return null;
-  return html`<${Card} title="Past denials" hint="of the last seven days, on all nodes">
+  return html`<${Card} title="Past denials" hint="of up to seven days, on all nodes">
     <${Table} caption="Past denials" rows=${x.episodes} rowKey=${(e) => `${e.limit} ${e.cause} ${e.first}`} columns=${[
       { name: 'From', cell: (e) => lately(e.first) },
       { name: 'Until', hide: true, cell: (e) => lately(e.last) },
