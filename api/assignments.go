@@ -133,6 +133,12 @@ func (a assignments) delete(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	// The tombstone would keep the name. Only earlier releases could assign such an agent.
+	if refusal := checkNoSecret("agent", agent); refusal != nil {
+		if _, err := a.Assignment(r.Context(), tenantOf(w), agent); errors.Is(err, ErrNotFound) {
+			return refusal
+		}
+	}
 	return a.assignOne(w, r, wire.Assignment{Agent: agent})
 }
 

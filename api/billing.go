@@ -53,6 +53,11 @@ type Billing interface {
 	UsageClosing(ctx context.Context, tenant string) (wire.UsageClosing, error)
 	// SetUsageClosing changes it on all nodes. Errors: ErrInvalid, ErrUnavailable.
 	SetUsageClosing(ctx context.Context, tenant string, c wire.UsageClosing) error
+	// UsageAges returns for how long the cluster keeps usage.
+	UsageAges(ctx context.Context) wire.UsageAges
+	// SetUsageAges changes that on all nodes, unless it is a dry run. Errors: ErrInvalid, ErrConflict (a member is not
+	// upgraded, or the deletion is not accepted), ErrUnavailable.
+	SetUsageAges(ctx context.Context, in wire.UsageAgesRequest, dryRun bool) (wire.ChangedUsageAges, error)
 }
 
 // UsageOutcome is the result of one usage event. Err is of the kinds ErrUnprocessable (too old, or in the future),
@@ -74,8 +79,10 @@ type StatementQuery struct {
 	Team, Provider string
 	// Session selects the usage of one session, such as a run of an agent.
 	Session string
-	After   string
-	Limit   int
+	// Afresh omits what an agent has used up to and including the day of its last deletion.
+	Afresh bool
+	After  string
+	Limit  int
 	// Items is the page of a statement that is not grouped by agent.
 	Items ItemPage
 	// MaxAgents, unless it is 0, bounds the agents that a summary reads; see ErrManyAgents.

@@ -22,6 +22,26 @@ func (d *double) SetUsageClosing(_ context.Context, _ string, _ wire.UsageClosin
 	return err
 }
 
+// UsageAges are always the defaults.
+func (d *double) UsageAges(context.Context) wire.UsageAges {
+	return wire.UsageAges{BillDays: 400, DetailDays: 100}
+}
+
+// SetUsageAges accepts everything.
+func (d *double) SetUsageAges(_ context.Context, in wire.UsageAgesRequest, _ bool) (wire.ChangedUsageAges, error) {
+	leave, err := d.enter(true)
+	defer leave()
+	return wire.ChangedUsageAges{UsageAges: in.UsageAges, Deletes: []string{}}, err
+}
+
+func TestAges(t *testing.T) {
+	newBench(t, api.Options{}).run([]exchange{
+		{"GET /v1/usage/ages", "", nil, 200, `{"bill_days":400,"detail_days":100}`},
+		{"PUT /v1/usage/ages", `{"bill_days":90,"detail_days":30}`, nil, 200, `{"bill_days":90,"detail_days":30,"deletes":[]}`},
+		{"PUT /v1/usage/ages", `{}`, nil, 400, `{"type":"about:blank","title":"Bad Request","status":400,"detail":"body must have bill_days or detail_days",…`},
+	})
+}
+
 func TestClosing(t *testing.T) {
 	newBench(t, api.Options{}).run([]exchange{
 		{"GET /v1/usage/closing", "", nil, 200, `{"days":1}`},

@@ -1866,6 +1866,54 @@ paths:
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/usage/ages:
+    get:
+      operationId: getUsageAges
+      tags: [rating]
+      summary: For how many days the cluster keeps bills and their details.
+      responses:
+        "200":
+          description: The ages.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/UsageAges" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+    put:
+      operationId: putUsageAges
+      tags: [rating]
+      summary: Set those ages for all tenants, on all nodes.
+      description: |
+        If the ages delete any usage at once, the answer is 409 unless `accept_deletion` is set. Shorter ages than the defaults also get
+        409 while a member runs an earlier release. A longer age does not bring deleted usage back.
+      parameters:
+        - $ref: "#/components/parameters/dry_run"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/UsageAgesRequest" }
+            examples:
+              quarter: { value: { bill_days: 120, detail_days: 30 } }
+      responses:
+        "200":
+          description: The ages, and what they delete.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/UsageAges" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /v1/usage/conflicts:
     get:
       operationId: listUsageConflicts
@@ -5045,6 +5093,24 @@ components:
           readOnly: true
           items: { $ref: "#/components/schemas/PriceCorrection" }
           description: Former amounts, the oldest first.
+    UsageAges:
+      type: object
+      required: [bill_days, detail_days]
+      properties:
+        bill_days: { type: integer, format: int64, description: "The age of the daily sums of each agent and model." }
+        detail_days: { type: integer, format: int64, description: "The age of their division by time of day, session and tag." }
+        deletes:
+          type: array
+          items: { type: string }
+          description: In the answer to a change, what it deletes at once, in sentences.
+    UsageAgesRequest:
+      type: object
+      additionalProperties: false
+      description: An absent age stays as it is.
+      properties:
+        bill_days: { type: integer, format: int64, minimum: 62, maximum: 400 }
+        detail_days: { type: integer, format: int64, minimum: 2, maximum: 100 }
+        accept_deletion: { type: boolean, description: "Must be true if the ages delete any usage at once." }
     UsageClosing:
       type: object
       additionalProperties: false
@@ -5572,6 +5638,7 @@ components:
         unpriced: { type: boolean, description: "Some items have no amount, since their model has no price." }
         zone: { type: string, description: "Of the days, if the request names one." }
         approximate: { type: boolean, description: "Some usage has no details: it counts on its UTC day, without session and tag." }
+        kept_from: { type: string, format: date, description: "The first day whose usage the nodes still have. It is set only if `from` is earlier." }
         excessive: { type: boolean, description: "An amount is above 10^9. Sums stop there, and a line that is above it on its own has no amount." }
         estimated: { $ref: "#/components/schemas/Money", description: "The part of the amount that rests on estimated usage or on an assumed price." }
         corrections:
@@ -5594,6 +5661,7 @@ components:
         unpriced: { type: boolean, description: "Some items have no amount, since their model has no price." }
         zone: { type: string, description: "Of the days, if the request names one." }
         approximate: { type: boolean, description: "Some usage has no details: it counts on its UTC day, without session and tag." }
+        kept_from: { type: string, format: date, description: "The first day whose usage the nodes still have. It is set only if `from` is earlier." }
         excessive: { type: boolean, description: "An amount is above 10^9. Sums stop there, and a line that is above it on its own has no amount." }
         estimated: { $ref: "#/components/schemas/Money", description: "The part of the amount that rests on estimated usage or on an assumed price." }
         corrections:

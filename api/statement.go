@@ -181,6 +181,8 @@ func (u usage) query(w http.ResponseWriter, r *http.Request, groups ...string) (
 // period reads the parameters that select the usage of a statement: its days, its team and its provider.
 func (u usage) period(w http.ResponseWriter, q url.Values) (ask StatementQuery, err error) {
 	ask.Tenant = tenantOf(w)
+	// The holder of a key with a scope may be the next person with an agent's name. A lead sees what the team has spent.
+	ask.Afresh = callerOf(w).Scoped() && !callerOf(w).IsLead()
 	ask.Team, ask.Provider = q.Get("team"), q.Get("provider")
 	if err := cmp.Or(checkPrefix("team", ask.Team, MaxNameBytes), checkPrefix("provider", ask.Provider, MaxNameBytes)); err != nil {
 		return ask, err

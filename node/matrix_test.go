@@ -123,6 +123,8 @@ var matrix = map[string]attempt{
 		"/v1/usage/corrections", `{"event_id":"shared","reason":"mine","void":true}`, managers, wholeTenant,
 	},
 	"GET /v1/usage/closing":               {"/v1/usage/closing", "", readers, wholeTenant},
+	"GET /v1/usage/ages":                  {"/v1/usage/ages", "", readers, wholeTenant},
+	"PUT /v1/usage/ages":                  {"/v1/usage/ages", `{"bill_days":400}`, admins, wholeTenant},
 	"PUT /v1/usage/closing":               {"/v1/usage/closing", `{"days":3}`, managers, wholeTenant},
 	"POST /v1/prices/{model}/corrections": {"/v1/prices/shared/corrections", `{"reason":"mine","currency":"USD"}`, managers, wholeTenant},
 	"GET /v1/agents/{agent}/usage":        {"/v1/agents/shared/usage", "", selfReaders, named},

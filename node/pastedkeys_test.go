@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -10,6 +11,8 @@ import (
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/test/virtual"
 )
+
+var pathParameter = regexp.MustCompile(`\{\w+\}`)
 
 func TestNoStoredTextKeepsAnAPIKey(t *testing.T) {
 	const rate, usage = `"capacity":5,"refill_rate":5,"interval_seconds":60`, `"model":"m","input_tokens":1`
@@ -24,12 +27,12 @@ func TestNoStoredTextKeepsAnAPIKey(t *testing.T) {
 		`PUT /v1/pools/one {"upstream":"KEY"}`,
 		`POST /v1/consume {"checks":[{"agent":"KEY"}]}`,
 		`POST /v1/usage {"event_id":"0","agent":"KEY",` + usage + `}`,
-		`POST /v1/kv-batch {"operations":[{"op":"put","key":"KEY","value":"1"}]}`,
+		`PUT /v1/kv/KEY 1`,
 		`DELETE /v1/agents/KEY`,
+		`DELETE /v1/agents/KEY/policy`,
 	}
 	accepted := []string{
 		`POST /v1/agents/bot/consume {"session":"KEY"}`,
-		`POST /v1/agents/bot/consume?session=KEY`,
 		`POST /v1/consume {"checks":[{"agent":"bot","session":"KEY"}]}`,
 		`POST /v1/agents/bot/reservations {"tokens":1,"session":"KEY"}`,
 		`POST /v1/usage {"event_id":"1","agent":"bot","tag":"KEY","session":"KEY",` + usage + `}`,
@@ -39,7 +42,6 @@ func TestNoStoredTextKeepsAnAPIKey(t *testing.T) {
 		`PUT /v1/prices/m?source=KEY {"currency":"USD","input_per_million":"1"}`,
 		`POST /v1/agents/other/stop {"reason":"has found KEY"}`,
 		`POST /v1/enforcement/off {"for_seconds":600,"reason":"replacing KEY"}`,
-		`DELETE /v1/agents/KEY/policy`,
 	}
 	virtual.Test(t, func(t *testing.T) {
 		g := newGated(t)
@@ -58,12 +60,18 @@ func TestNoStoredTextKeepsAnAPIKey(t *testing.T) {
 				t.Errorf("%s: %d %s", request, status, answer)
 			}
 		}
+		for route, a := range matrix { // The key takes the place of each name in a path.
+			method, pattern, _ := strings.Cut(route, " ")
+			if path := pathParameter.ReplaceAllString(pattern, pasted); path != pattern {
+				user.send(g.node.HTTPAddr(), method+" "+path+" "+a.body)
+			}
+		}
 		settle(t, g.node)
 		if places := placesWith(t, g.node, pasted[len(pasted)-20:]); len(places) > 0 {
 			t.Errorf("the secret is in %v", places)
 		}
 
-		user.want(http.StatusOK, g.node, `POST /v1/kv-batch {"operations":[{"op":"put","key":"secret","value":"`+pasted+`"}]}`)
+		user.want(http.StatusOK, g.node, `POST /v1/kv {"operations":[{"op":"put","key":"secret","value":"`+pasted+`"}]}`)
 		if value := user.want(http.StatusOK, g.node, "GET /v1/kv/secret"); !strings.Contains(value, pasted) {
 			t.Errorf("the store has changed a value to %s", value)
 		}

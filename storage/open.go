@@ -197,7 +197,8 @@ func (e *pebbleEngine) pebbleOptions(o Options) *pebble.Options {
 		CompactionConcurrencyRange: e.compactions,
 		EventListener:              e.events.listener(o.Logger, e.failure, e.flushEnded, e.dir),
 		FS: &failStopFS{
-			FS: yieldingFS{vfs.OnDiskFull(thriftyFS{o.FS, e.dir}, onFull), runtime.Gosched}, dir: e.dir, failure: e.failure, events: e.events,
+			FS:  yieldingFS{vfs.OnDiskFull(thriftyFS{o.FS, e.dir, &e.scrubbing}, onFull), runtime.Gosched},
+			dir: e.dir, failure: e.failure, events: e.events,
 		},
 		FormatMajorVersion:          formatVersion,
 		L0CompactionThreshold:       l0Compact,

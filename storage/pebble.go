@@ -26,6 +26,7 @@ type pebbleEngine struct {
 	applyMu   sync.Mutex  // one batch at a time, for the filter
 	flushed   atomic.Bool // Pebble has flushed since the filter was trimmed
 	retaining atomic.Bool // idle iterators may retain memtables that Pebble has flushed
+	scrubbing atomic.Bool // see thriftyFS
 	closed    atomic.Bool
 }
 

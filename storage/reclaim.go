@@ -99,11 +99,14 @@ func (e *pebbleEngine) compressMovedClaims(ctx context.Context, lower, upper []b
 	return nil
 }
 
+// keptLogs is the number of flushes after which Pebble has replaced all logs that it keeps for reuse.
+const keptLogs = memTablesStop + 2
+
 // shrinkLogs frees the logs that Pebble keeps for reuse, if the disk has little space. Each flush
 // makes thriftyFS replace the oldest log by an empty file.
 func (e *pebbleEngine) shrinkLogs() error {
-	const keptLogs, negligibleBytes = memTablesStop + 2, 1 << 20
-	if !(thriftyFS{e.fs, e.dir}).lacksRoomFor(memTableBytes) {
+	const negligibleBytes = 1 << 20
+	if (thriftyFS{e.fs, e.dir, &e.scrubbing}).reusesLogs() {
 		return nil
 	}
 	for range keptLogs {
@@ -112,6 +115,41 @@ func (e *pebbleEngine) shrinkLogs() error {
 		}
 		if logs := e.db.Metrics().WAL; logs.PhysicalSize+logs.ObsoletePhysicalSize < negligibleBytes {
 			return nil
+		}
+		if err := e.db.Flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Scrub removes the content of deleted and replaced records from the files of the store. It may rewrite
+// all tables. It does not overwrite the blocks that the file system gets back.
+func (s *Store) Scrub(ctx context.Context) error {
+	r, ok := s.engine.(reclaimer)
+	if !ok {
+		return nil
+	}
+	if err := s.Reclaim(ctx); err != nil {
+		return err
+	}
+	return r.replaceLogs()
+}
+
+func (e *bufferedEngine) replaceLogs() error {
+	if r, ok := e.engine.(reclaimer); ok {
+		return r.replaceLogs()
+	}
+	return nil
+}
+
+// replaceLogs replaces the current log, and those that Pebble keeps for reuse, by new files.
+func (e *pebbleEngine) replaceLogs() error {
+	e.scrubbing.Store(true)
+	defer e.scrubbing.Store(false)
+	for range keptLogs {
+		if err := e.usable(); err != nil {
+			return err
 		}
 		if err := e.db.Flush(); err != nil {
 			return err

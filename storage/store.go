@@ -169,6 +169,7 @@ func (s *Store) Reclaim(ctx context.Context) error {
 // reclaimer is an engine that frees disk space only when it compacts.
 type reclaimer interface {
 	reclaim(ctx context.Context, lower, upper []byte) error
+	replaceLogs() error
 	compactSlowRange(ctx context.Context) error
 	compressMovedClaims(ctx context.Context, lower, upper []byte) error
 	// diskBytes estimates what the tables of a range take. It is 0 if that is unknown.

@@ -1,6 +1,10 @@
 package storage
 
-import "github.com/cockroachdb/pebble/v2/vfs"
+import (
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
 
 // thriftyFS neither preallocates space nor reuses logs on a disk that has little space. Each manual
 // compaction begins a new log, and Pebble keeps several logs of the size of a memtable. So the
@@ -8,6 +12,8 @@ import "github.com/cockroachdb/pebble/v2/vfs"
 type thriftyFS struct {
 	vfs.FS
 	dir string
+	// scrubbing also ends the reuse of logs, since a reused log keeps the end of its old content.
+	scrubbing *atomic.Bool
 }
 
 // preallocationShare is how many times a preallocation must fit into the free space.
@@ -24,9 +30,11 @@ func (fs thriftyFS) lacksRoomFor(bytes uint64) bool {
 	return err == nil && free/preallocationShare < bytes
 }
 
+func (fs thriftyFS) reusesLogs() bool { return !fs.scrubbing.Load() && !fs.lacksRoomFor(memTableBytes) }
+
 // ReuseForWrite implements vfs.FS, whose contract allows a new file in place of the old file.
 func (fs thriftyFS) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if !fs.lacksRoomFor(memTableBytes) {
+	if fs.reusesLogs() {
 		return fs.wrap(fs.FS.ReuseForWrite(old, name, category))
 	}
 	if err := fs.Remove(old); err != nil {

@@ -108,6 +108,8 @@ type Statement struct {
 	Next string `json:"next,omitempty"`
 	// Estimated is the part of Total that rests on estimated usage or on an assumed price.
 	Estimated Money `json:"estimated,omitempty"`
+	// KeptFrom is the first day whose usage the nodes still have. It is set only if From is earlier.
+	KeptFrom string `json:"kept_from,omitempty"`
 }
 
 // TenantStatement answers GET /v1/usage: the usage of the agents of a tenant. Grouped by agent, alone or with a second dimension,
@@ -130,6 +132,8 @@ type TenantStatement struct {
 	Excessive bool `json:"excessive,omitempty"`
 	// Estimated is the part of Total that rests on estimated usage or on an assumed price.
 	Estimated Money `json:"estimated,omitempty"`
+	// KeptFrom is as in Statement.
+	KeptFrom string `json:"kept_from,omitempty"`
 }
 
 // StatementItem is the usage with one value of each dimension by which the statement is grouped.

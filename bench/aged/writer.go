@@ -117,7 +117,7 @@ func (w *writer) pass(d time.Duration) {
 // writeDay lets 24 hours pass that begin some days before the end.
 func (w *writer) writeDay(age int) error {
 	switch {
-	case w.withoutCalls || age > int(billing.DetailDays):
+	case w.withoutCalls || age > billing.MaxDetailDays:
 		return w.countCalls(day, false)
 	case age > int(claim.EventLife/day)+1:
 		return w.countSlots()

@@ -15,7 +15,8 @@ const longReadTimeout = 10 * time.Minute
 
 // longReads are the commands that may do so without a flag.
 var longReads = []string{
-	"clawd usage", "clawd budget list", "clawd budget recount", "clawd price update", "clawd team list", "clawd team show",
+	"clawd usage", "clawd usage ages", "clawd budget list", "clawd budget recount", "clawd price update",
+	"clawd team list", "clawd team show",
 }
 
 // prepareLongRead gives a command the time to read all bills, if it needs them.

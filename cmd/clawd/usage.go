@@ -85,7 +85,8 @@ func (c *cli) usageCommand() *cobra.Command {
 	cmd.Flags().StringVar(&o.Provider, "provider", "", "show only the models of this `provider`, such as openai")
 	cmd.Flags().StringVar(&o.Session, "session", "", "show only the usage of this `session`, such as one run (default range: the last 31 days)")
 	cmd.Flags().StringVar(&o.Zone, "zone", "", "time zone of the days, such as Europe/Berlin (default: UTC, or the zone of a budget of clawd run)")
-	cmd.AddCommand(c.usageImportCommand(), c.usageVoidCommand(), c.usageAmendCommand(), c.usageClosingCommand(), c.usageDetailsCommand())
+	cmd.AddCommand(c.usageImportCommand(), c.usageVoidCommand(), c.usageAmendCommand(), c.usageClosingCommand(), c.usageDetailsCommand(),
+		c.usageAgesCommand())
 	return cmd
 }
 
@@ -128,7 +129,7 @@ func (c *cli) showTenantStatement(ctx context.Context, cl *client.Client, o clie
 	o.GroupBy = cmp.Or(o.GroupBy, "agent")
 	return c.showStatement(s, &client.Statement{
 		From: s.From, To: s.To, Currency: s.Currency, Total: s.Total, Items: s.Items,
-		Unpriced: s.Unpriced, Approximate: s.Approximate, Excessive: s.Excessive, Estimated: s.Estimated,
+		Unpriced: s.Unpriced, Approximate: s.Approximate, Excessive: s.Excessive, Estimated: s.Estimated, KeptFrom: s.KeptFrom,
 	}, o, whose)
 }
 
@@ -171,6 +172,9 @@ func (c *cli) showStatement(document any, s *client.Statement, o client.Statemen
 	}
 	if s.Excessive {
 		lacks += "an amount is above 1,000,000,000, so a report must be wrong: the row says \"excessive\", and clawd usage void takes an event back\n"
+	}
+	if s.KeptFrom != "" {
+		lacks += "the total lacks any usage before " + s.KeptFrom + ", which is deleted: see clawd usage ages\n"
 	}
 	if s.Approximate {
 		lacks += "some usage has no details: it counts on its UTC day, without session and tag\n"

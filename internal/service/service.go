@@ -151,7 +151,7 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 		Logger: p.Logger, LogsDenials: p.LogsDenials, Edge: p.Edge,
 		Lines: p.lines, Report: s.report, CoverReplay: s.Store.CoverReplay,
 	}, r, f)
-	s.Statements = statements.New(statements.Node{Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger}, r)
+	s.Statements = statements.New(statements.Node{NotUpgraded: p.membersWithoutAges, Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger}, r)
 	s.Admin = admin.New(admin.Node{
 		ID: node, Name: p.Name, Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger, Random: p.Random,
 		Audit:      func(e wire.AuditEntry) { p.Audit(e) },

@@ -104,7 +104,7 @@ var accidents = []Mutant{
 	{
 		Name:   "deletebywall",
 		Why:    "bills are deleted by a clock that has just jumped",
-		Edits:  []Edit{{"internal/feature/billing.Obsolete", "now.Proven()", "now.Wall"}},
+		Edits:  []Edit{{"internal/feature/billing.Ages.Obsolete", "now.Proven()", "now.Wall"}},
 		Breaks: []string{Failed},
 		Test:   "internal/feature/replica.TestAnUnprovenJumpDeletesNothing", Seeds: 1,
 	},

@@ -82,7 +82,7 @@ func (w *world) checkStatements() {
 func (w *world) checkDetails(m *machine) {
 	now := w.instant(m.proc)
 	today := rating.DayOf(now.Wall)
-	in := billing.StatementRange{From: today - billing.DetailDays + 1, To: today + 1, Breakdown: rating.Breakdown{Zone: time.UTC, Tags: true}}
+	in := billing.StatementRange{From: today - billing.MaxDetailDays + 1, To: today + 1, Breakdown: rating.Breakdown{Zone: time.UTC, Tags: true}}
 	w.failed(m.proc, "details", m.proc.rep.Billing.EachLine(now, tenant, payer, in, func(l *rating.Rated) error {
 		if l.Approximate && !w.lostDurable { // of a lost node, only some rows may have arrived
 			w.fail("X7", "all is quiet; the bill at %s: expected details of all usage, got none of %+v", m.name, l.Line)

@@ -64,6 +64,7 @@ func (d *Disk) Run(ctx context.Context, store *storage.Store) error {
 	var nextRange int64 // when to compact a slow range again, mono ns
 	nextClaims := d.Now().Mono + compressPause.Nanoseconds()
 	var attempted, reclaimed, deletions int64
+	scrubs := scrubSchedule{next: d.Now().Mono + firstScrub.Nanoseconds()}
 	return task.Every(ctx, d.Interval, func() {
 		d.check(store)
 		if d.Now().Mono >= nextRange && !store.Low() {
@@ -71,6 +72,11 @@ func (d *Disk) Run(ctx context.Context, store *storage.Store) error {
 		}
 		if d.Now().Mono >= nextClaims && !store.Full() {
 			nextClaims = d.compressClaims(ctx, store)
+		}
+		if !store.Full() && scrubs.isDue(d.Now().Mono, store.Metrics) {
+			if err := store.Scrub(ctx); err != nil && ctx.Err() == nil {
+				d.Log.Warn("the store could not remove deleted data from its files", "error", err)
+			}
 		}
 		flushed := d.flushed.Load()
 		isDue := (store.Full() || worthReclaiming(flushed-reclaimed, store)) && d.Now().Mono >= next

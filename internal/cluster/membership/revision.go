@@ -38,6 +38,9 @@ const (
 // also increments a key.
 const RevisionCountingLocks = 7
 
+// RevisionAges is the first revision that deletes usage at the ages which an operator has set.
+const RevisionAges = 7
+
 // ErrOutdated reports a running node of a release that this one cannot work beside.
 var ErrOutdated = errors.New("this version works only beside release " + oldestRelease + " or later")
 

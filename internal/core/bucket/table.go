@@ -103,7 +103,7 @@ func New(node *commit.Node, regs *register.Store, o Options, now crdt.Instant) *
 // that assign, delete, reset and stop agents.
 func (t *Table) Spaces() []register.Space {
 	return []register.Space{
-		{ID: crdt.SpaceAssignment, Load: true, Changed: t.assignmentChanged}, // before any bucket is loaded
+		{ID: crdt.SpaceAssignment, Load: true, Changed: t.assignmentChanged, Collect: register.Tombstones}, // before any bucket is loaded
 		t.TopUps.Space(), // before the resets, which load buckets
 		{ID: crdt.SpaceAgent, Load: true, Changed: t.agentChanged},
 		{ID: crdt.SpaceReset, Load: true, Changed: t.agentChanged},

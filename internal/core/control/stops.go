@@ -66,7 +66,7 @@ func NewStops(regs *register.Store, policies *atomic.Pointer[policy.Set]) *Stops
 
 // Space returns the space of the registers from which the stops are loaded.
 func (t *Stops) Space() register.Space {
-	return register.Space{ID: crdt.SpaceStop, Load: true, Changed: t.changed}
+	return register.Space{ID: crdt.SpaceStop, Load: true, Changed: t.changed, Collect: register.Tombstones}
 }
 
 // stopTable has the stops of all tenants that have any. It is immutable.

@@ -83,6 +83,9 @@ type Space struct {
 	Forgotten func(tx commit.Tx, key crdt.RegisterKey, reg crdt.Register) bool
 }
 
+// Tombstones is the Space.Collect of a space whose tombstones only say that something has ended.
+func Tombstones(_ commit.Tx, _ crdt.RegisterKey, reg crdt.Register) bool { return reg.Deleted }
+
 // Ending lets the owner of a space delete tombstones before Options.Tombstones has passed.
 type Ending interface {
 	// Due reports whether a tombstone may be deleted once every member has it. crowded reports

@@ -105,8 +105,12 @@ func (b *Ledger) longestLife() time.Duration {
 	return longest
 }
 
-// closingChanged follows a change of a tenant's closing period.
+// closingChanged follows a change of a tenant's closing period, or of the ages of usage.
 func (b *Ledger) closingChanged(_ commit.Tx, k crdt.RegisterKey, reg crdt.Register) {
+	if k == agesKey {
+		b.agesChanged(reg)
+		return
+	}
 	next := maps.Clone(*b.closing.Load())
 	var c closingRecord
 	if !reg.Deleted && json.Unmarshal(reg.Value, &c) != nil {

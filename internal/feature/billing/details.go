@@ -14,9 +14,6 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// DetailDays is the age up to which statements use detail rows. Older ones may be deleted on some nodes and not yet on others.
-const DetailDays = uint32(UsageLife/(24*time.Hour)) - claim.DetailShift
-
 // StatementRange selects the lines of a statement: the dates in the zone of its breakdown, both included.
 type StatementRange struct {
 	From, To uint32
@@ -27,6 +24,9 @@ type StatementRange struct {
 	Stints policy.Stints
 	// MaxDetails replaces MaxDayDetails on a node with little memory, unless it is 0.
 	MaxDetails int
+	// Afresh omits the usage up to and including the UTC day on which the agent was last deleted. It may be
+	// that of somebody else, who has had the same name.
+	Afresh bool
 }
 
 // EachLine calls fn with the priced and divided lines of an agent, for all UTC days that overlap the range: the caller skips those
@@ -54,6 +54,7 @@ func (b *Ledger) EachLine(now crdt.Instant, tenant, agent string, in StatementRa
 	if err != nil {
 		return err
 	}
+	from = max(from, b.FirstDayOf(now, tenant, agent, in.Afresh))
 	var details, moves dayDetails
 	var detailed uint32 // the day of the details and the moves
 	return b.Book(tenant).EachRated(reader.lines, func(line *rating.Rated) (err error) {
@@ -81,6 +82,17 @@ func (b *Ledger) EachLine(now crdt.Instant, tenant, agent string, in StatementRa
 		delete(details, id) // A day has each line once. Its details are garbage as soon as EachPart has sorted them.
 		return in.EachPart(line, parts, fn)
 	})
+}
+
+// FirstDayOf returns the earliest UTC day of an agent's lines. Older rows may be deleted on some nodes, and not yet on others.
+func (b *Ledger) FirstDayOf(now crdt.Instant, tenant, agent string, afresh bool) uint32 {
+	first, _ := b.Ages().FirstKept(now.Wall)
+	if afresh && b.buckets.Epochs.Any() {
+		if deleted := b.buckets.Epochs.Of(tenant, agent).Deleted; deleted != 0 {
+			first = max(first, rating.DayOf(deleted.WallMS())+1)
+		}
+	}
+	return first
 }
 
 // lineReaders lets the statement of a tenant read all agents into the same memory.
@@ -143,7 +155,8 @@ const MaxDayDetails = 300_000
 
 // detailsOf reads the detail rows of a day. It adds up those that differ only in labels which the statement does not show.
 func (b *Ledger) detailsOf(now crdt.Instant, tenant, agent string, day uint32, by *StatementRange) (dayDetails, error) {
-	if day <= claim.DetailShift || day+DetailDays <= rating.DayOf(now.Wall) {
+	// A node whose clock is ahead may have deleted the details of the first kept day already.
+	if _, first := b.Ages().FirstKept(now.Wall); day <= claim.DetailShift || day <= first {
 		return nil, nil
 	}
 	prefix := crdt.UsagePrefix(tenant, agent, day-claim.DetailShift)

@@ -48,7 +48,7 @@ func TestDetailsFollowTheEventThatCounts(t *testing.T) {
 			t.Errorf("n%d: %s", h.ID, got)
 		}
 	}
-	w.Pass(time.Duration(billing.DetailDays) * 24 * time.Hour)
+	w.Pass(time.Duration(billing.MaxDetailDays) * 24 * time.Hour)
 	if got := tagged(b, day); got != "map[:25]" {
 		t.Errorf("after the life of details: %s", got)
 	}

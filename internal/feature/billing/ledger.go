@@ -22,7 +22,8 @@ type Ledger struct {
 
 	prices   atomic.Pointer[map[string]*tenantPrices] // by tenant
 	closing  atomic.Pointer[map[string]closingRecord] // by tenant
-	unpriced atomic.Bool                              // own claims may lack a price; the walk of rerating finds out
+	ages     atomic.Pointer[Ages]
+	unpriced atomic.Bool // own claims may lack a price; the walk of rerating finds out
 	stats    struct{ events, unpriced, duplicates, conflicts, corrected atomic.Uint64 }
 	lines    lineCache
 	history  history
@@ -39,6 +40,7 @@ func New(node *commit.Node, regs *register.Store, buckets *bucket.Table, peers *
 	b.unpriced.Store(true)
 	b.prices.Store(&map[string]*tenantPrices{})
 	b.closing.Store(&map[string]closingRecord{})
+	b.ages.Store(new(Ages))
 
 	events := claims.Space(crdt.SpaceClaim, b.longestLife, b.resolveEvent)
 	events.SortedByTime = claim.SortedByTime
@@ -54,7 +56,8 @@ func New(node *commit.Node, regs *register.Store, buckets *bucket.Table, peers *
 		register.Space{ID: crdt.SpaceClosing, Load: true, Changed: b.closingChanged},
 		register.Space{ID: crdt.SpaceCorrection, Load: true, Changed: b.correctionChanged, Round: b.reviewCorrections},
 	)
-	buckets.Counters.Add(bucket.CounterOwner{Kind: crdt.KindUsage, Obsolete: Obsolete, Merged: b.lines.merged})
+	isObsolete := func(now crdt.Instant, key string) bool { return b.Ages().Obsolete(now, key) }
+	buckets.Counters.Add(bucket.CounterOwner{Kind: crdt.KindUsage, Obsolete: isObsolete, Merged: b.lines.merged})
 	peers.Add(replication.Hooks{AfterPage: b.resolveDueCorrections, Tick: b.reviewCorrections})
 	return b
 }

@@ -13,14 +13,8 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// UsageLife is how long the usage sums of a day are kept. Statements reach back as far.
-const UsageLife = 400 * 24 * time.Hour
-
-// Obsolete reports whether a usage sum is older than UsageLife.
-func Obsolete(now crdt.Instant, key string) bool {
-	k, err := crdt.ParseUsageKey(key)
-	return err == nil && now.Proven()-rating.DayStart(k.Day+1) >= UsageLife.Milliseconds()
-}
+// UsageLife is the longest time for which the usage sums of a day are kept; see Ages.
+const UsageLife = MaxBillDays * 24 * time.Hour
 
 // countEvent adds the quantities of an event to the usage rows of this node, or subtracts them again.
 func (b *Ledger) countEvent(tx commit.Tx, tenant string, c *claim.Event, count bool) error {

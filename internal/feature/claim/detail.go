@@ -138,5 +138,13 @@ func DetailOf(k *crdt.UsageKey) (line LineID, d rating.Detail, ok bool) {
 	return LineID(k.From >> 8), d, k.Meter&crdt.MeterTables == detailMeters
 }
 
+// DayOfRow returns the day on which the usage of a row has occurred. The key of a detail row has an earlier day.
+func DayOfRow(k *crdt.UsageKey) (day uint32, isDetail bool) {
+	if k.Meter&crdt.MeterTables == detailMeters {
+		return k.Day + DetailShift, true
+	}
+	return k.Day, false
+}
+
 // IsDayMeter reports whether a meter belongs to the rows of whole days, which decide what is billed.
 func IsDayMeter(meter byte) bool { return meter&crdt.MeterTables == 0 }

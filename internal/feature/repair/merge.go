@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/feature/billing"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
 	"github.com/openclaw/clawd/storage"
 )
@@ -47,6 +48,7 @@ func Merge(now crdt.Instant, s Stores) (loss string, err error) {
 type merger struct {
 	Stores
 	own, donor *indexed
+	ages       billing.Ages // of the merged store
 	batch      storage.Batch
 	err        error
 }

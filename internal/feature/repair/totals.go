@@ -20,6 +20,9 @@ var kindNames = map[crdt.Kind]string{crdt.KindBucket: "budgets", crdt.KindCounte
 // checkTotals describes the totals that are lower in the merged store than in the old one.
 func (m *merger) checkTotals(now crdt.Instant) (loss string, err error) {
 	tomorrow := crdt.Instant{Wall: now.Wall + idleRows} // allows for the donor's clock
+	if m.ages, err = billing.ReadAges(m.Loaded.Queries); err != nil {
+		return "", err
+	}
 	var parts []string
 	var theirs storage.Cell
 	for _, kind := range crdt.RowKinds {
@@ -62,7 +65,7 @@ func (m *merger) hasMissedDeletions() bool {
 func (m *merger) lasts(now crdt.Instant, kind crdt.Kind, key string) bool {
 	switch kind {
 	case crdt.KindUsage:
-		return !billing.Obsolete(now, key)
+		return !m.ages.Obsolete(now, key)
 	case crdt.KindCounter:
 		deleted, err := keyvalue.IsDeleted(m.Loaded.Queries, key)
 		return m.goesOn(err) && !deleted

@@ -39,7 +39,8 @@ func newConfig(r *Replica, o *Options) *Config {
 	cfg.ledger = func() *billing.Ledger { return r.Billing }
 	cfg.pools.Store(&map[poolID]versionedPool{})
 	cfg.regs.Add(
-		register.Space{ID: crdt.SpacePolicy, Changed: cfg.policyChanged, Joining: cfg.policyJoining}, // loadPolicies loads them all at once
+		// loadPolicies loads the policies all at once.
+		register.Space{ID: crdt.SpacePolicy, Changed: cfg.policyChanged, Joining: cfg.policyJoining, Collect: lacksLineage},
 		register.Space{ID: crdt.SpaceShare, Load: true, Changed: cfg.refillChanged},
 		register.Space{ID: crdt.SpaceLedger, Load: true, Changed: cfg.refillChanged},
 		register.Space{ID: crdt.SpaceRates, Changed: cfg.refillChanged},

@@ -107,6 +107,12 @@ func (cfg *Config) loadPolicies(tx commit.Tx) error {
 	return err
 }
 
+// lacksLineage selects the tombstones of policies that can be collected. A lineage still decides how
+// teams and members merge, and which keys are revoked.
+func lacksLineage(_ commit.Tx, _ crdt.RegisterKey, reg crdt.Register) bool {
+	return reg.Deleted && reg.Meta == ""
+}
+
 func (cfg *Config) policyChanged(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register) {
 	if !cfg.writing {
 		cfg.arrivals.policies = append(cfg.arrivals.policies, policy.Change{Key: k, Register: reg})

@@ -84,10 +84,12 @@ const maxStatementCorrections = 1000
 
 // corrections returns the corrections of what a statement contains, the oldest first.
 func (s *Statements) corrections(b *bill) ([]wire.Correction, error) {
-	q, days, list := &b.query, &b.days, b.corrected.list
+	q, days, list, now := &b.query, &b.days, b.corrected.list, s.node.Now()
 	err := s.replica.Billing.Corrections(q.Tenant, func(c *claim.Correction) {
-		day := rating.DayIn(int64(c.Base.Event.OccurredAt), days.Zone)
-		if day >= days.From && day <= days.To && b.selects(&c.Base.Event) {
+		e := &c.Base.Event
+		day := rating.DayIn(int64(e.OccurredAt), days.Zone)
+		isShown := rating.DayOf(int64(e.OccurredAt)) >= s.replica.Billing.FirstDayOf(now, q.Tenant, e.Agent, q.Afresh)
+		if day >= days.From && day <= days.To && isShown && b.selects(e) {
 			list = append(list, s.eventCorrection(q.Tenant, c))
 		}
 	})

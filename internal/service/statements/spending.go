@@ -72,6 +72,7 @@ func (sp *Spending) listAgents(ended func() error) error {
 // eachLine calls fn with the lines of some days that count in a rule. owner is an agent, or the policy of a group.
 func (sp *Spending) eachLine(owner string, rule *ratelimit.Rule, days billing.StatementRange, ended func() error, fn func(*rating.Rated)) error {
 	agents := []billedAgent{{name: owner}}
+	days.Afresh = rule.Scope != ratelimit.ScopeGroup // A team has spent the money, whoever has had the name.
 	if rule.Scope == ratelimit.ScopeGroup {
 		if err := sp.listAgents(ended); err != nil {
 			return err

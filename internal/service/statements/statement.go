@@ -65,7 +65,7 @@ func (s *Statements) TenantStatement(ctx context.Context, q api.StatementQuery) 
 	return wire.TenantStatement{
 		Tenant: q.Tenant, From: w.From, To: w.To, Zone: w.Zone, Currency: w.Currency, Total: w.Total, Items: w.Items,
 		Unpriced: w.Unpriced, Approximate: w.Approximate, Excessive: w.Excessive, Estimated: w.Estimated,
-		Next: next, Corrections: corrected,
+		Next: next, Corrections: corrected, KeptFrom: w.KeptFrom,
 	}, translate.Error(err)
 }
 
@@ -140,6 +140,9 @@ func (s *Statements) newBill(q api.StatementQuery) (*bill, error) {
 		Agent: q.Agent, From: dayText(days.From), To: dayText(days.To), Currency: s.replica.Billing.Currency(q.Tenant),
 		Items: []wire.StatementItem{},
 	}}
+	if first, _ := s.replica.Billing.Ages().FirstKept(s.node.Now().Wall); days.From < first {
+		b.whole.KeptFrom = dayText(first)
+	}
 	if q.Zone != nil {
 		b.whole.Zone = q.Zone.String()
 	}
@@ -271,7 +274,7 @@ const detailBytes = 400
 
 func statementDays(q api.StatementQuery, wall int64) (days billing.StatementRange) {
 	by := dimensionsOf(&q)
-	days.AllAgents = q.Agent == ""
+	days.AllAgents, days.Afresh = q.Agent == "", q.Afresh
 	days.MaxDetails = memlimit.Count(detailBytes, 10, billing.MaxDayDetails)
 	days.Breakdown = rating.Breakdown{Zone: cmp.Or(q.Zone, time.UTC), Sessions: by.session || q.Session != "", Tags: by.tag}
 	days.To = rating.DayIn(wall, days.Zone)
