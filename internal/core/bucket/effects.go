@@ -145,7 +145,7 @@ func (t *Table) Refund(now crdt.Instant, q *ratelimit.Request, effects *[]rateli
 func (t *Table) giveBackLocked(sh *shard, c *cell, now crdt.Instant, n int64) (given int64) {
 	given = int64(min(uint64(n), c.refundable()))
 	if given > 0 {
-		t.refundRights(now, c, given)
+		t.refundRights(sh, c, now, given)
 		t.returnLocked(sh, c, now, uint64(given), given, unknownInstant)
 	}
 	return given

@@ -35,6 +35,7 @@ type strictTable struct {
 	used     atomic.Bool // see TakeRightsUsed
 	answers  escrow.Answers
 	suspects suspects
+	owing    owingBudgets
 	withheld atomic.Int64 // see WithholdRests
 
 	deniedElsewhere, deniedNoRights atomic.Uint64

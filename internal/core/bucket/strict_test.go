@@ -23,6 +23,8 @@ type strictWorld struct {
 	*World
 	cut   map[crdt.NodeID]bool
 	asked int // questions to other nodes
+	// afterAnswer may change or lose an answer. It may be nil.
+	afterAnswer func(*escrow.Question)
 }
 
 func newStrictWorld(t *testing.T, n int, policies ...ratelimit.Policy) *strictWorld {
@@ -88,6 +90,9 @@ func (w *strictWorld) dispatch(h *Host) {
 					p.Flush()
 				}
 				q.Answered = true
+				if w.afterAnswer != nil {
+					w.afterAnswer(q)
+				}
 			}
 		})
 		h.Buckets.EndTransfer(w.Now, g, results)

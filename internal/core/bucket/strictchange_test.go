@@ -153,8 +153,7 @@ func TestStrictBudgetsKeepConsumptionOverChangesOfPolicies(t *testing.T) {
 			t.Fatal(err)
 		}
 		refunder.Flush()
-		w.dispatch(refunder)
-		w.Settle()
+		w.passRefunds()
 		w.wantRights(90, 90)
 	})
 	t.Run("strict again, and smaller than what was consumed at first", func(t *testing.T) {

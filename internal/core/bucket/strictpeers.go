@@ -86,10 +86,17 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 				return false
 			}
 		}
+		var nextRefund uint64
+		if ask.Numbered != nil && s.Kind() == escrow.Periodic {
+			nextRefund = s.AcceptNumbered(now.Mono, uint64(to), *ask.Numbered)
+		}
+		t.noteOwing(c, s)
 		a = s.Give(now, t.node.ID, to, ask)
+		a.NextRefund = nextRefund
 		// Total is all that this node has ever given the peer of a budget. The peer credits it even
-		// if this answer adds nothing, so an answer with a total must wait for the disk, too.
-		if a.Given == 0 && a.Total == 0 {
+		// if this answer adds nothing, so an answer with a total must wait for the disk, too. So
+		// must one that confirms a refund.
+		if a.Given == 0 && a.Total == 0 && a.NextRefund <= 1 {
 			return false
 		}
 		c.noteRightsDeficit(s, now, a.Given)

@@ -176,6 +176,9 @@ func TestStrictRefundsReturnOnceOnAnyNode(t *testing.T) {
 			}
 			w.dispatch(h)
 		}
+		for _, h := range w.Nodes[1:] { // The refund of a budget follows the question about the spending.
+			w.dispatch(h)
+		}
 		w.Settle()
 		w.wantRights(90, 90)
 	}

@@ -194,10 +194,16 @@ func (t *Table) EndTransfer(now crdt.Instant, g *escrow.Transfer, results []escr
 	// Receive reports whether rights have arrived. It ignores answers that belong to an earlier
 	// division of the limit, or to another kind of limit. The rights pay a debt first, and the node
 	// asks again if some of the debt remains.
-	if s.Receive(now, g, results) {
+	hasChanged := s.Receive(now, g, results)
+	hasNewRefund := s.AddressOwed(now.Mono, g, results)
+	if hasChanged {
 		t.Cells.markDirtyLocked(sh, c)
 		t.collectDebt(c, now)
 	}
+	if hasNewRefund {
+		t.forwardOwed(sh, c, s)
+	}
+	t.noteOwing(c, s)
 	// The answers have just told what the other nodes have left. observeRights checks whether the
 	// rights of all nodes still add up to the remainder of a budget.
 	if s.AnsweredAt(now.Mono) {

@@ -33,6 +33,8 @@ type budgetRights struct {
 	eventual bool  // a limit that is not strict has counted here since, so no hold has returned its rest
 
 	carryFlush uint64 // the flush that has the last move of rights from the period before
+
+	owed owedRefunds
 }
 
 // OpenPaused returns the account of a budget that is not strict on this node at present, and of
@@ -66,6 +68,8 @@ func (s *Account) Pause(t Terms) {
 	}
 	if s.kind == Periodic && hasLimit && !s.eventual {
 		s.eventual = true
+		// A node that has paused before it knew of a refund adds its part of that refund in resume.
+		s.owed.forgive()
 		// Suppose that the limit was deleted at a consumption of 300, and that a hold of 90 was
 		// cancelled while it was dormant. The 90 have returned to the rights, and the rows show
 		// 210. If pausedAt stayed 300, resume would return the 90 again.
@@ -126,6 +130,7 @@ func (s *Account) FollowDivision(t Terms, shares *rights.Shares) {
 	if number, ok := shares.Division(); ok && number > s.roster {
 		s.roster = number
 		s.allowance = rights.Allowance{}
+		s.owed = owedRefunds{} // The rows already have these refunds.
 		s.before = t.Spent
 		// The new parts already lack what was consumed in a pause, so resume must not charge that
 		// again.

@@ -43,8 +43,8 @@ import (
 //   - onCredit is set if the transfer has reserved no room, because asking is slow and the peers
 //     probably have all that it needs. What arrives is for this request alone.
 //   - purpose is forRequests if a call waits, forDebt if the node has spent more than its rights,
-//     forSurvey if it only wants to know what the peers have, and forRefund if it passes a refund
-//     on to the nodes that have spent the tokens.
+//     forSurvey if it only wants to know what the peers have, and forRefund or forOwedRefunds
+//     if it passes a refund on to the nodes that have spent the tokens.
 
 // Result is what another node has answered.
 type Result struct {
@@ -56,8 +56,8 @@ type Result struct {
 // Collect asks other nodes until they have given enough, or have nothing left. ask sends a
 // question to each node in the list, at the same time, and stores the answers in it.
 //
-// The result has an entry for each node, in which Given is the sum of all rounds. It is nil for a
-// refund.
+// The result has an entry for each node, in which Given is the sum of all rounds. It is nil for the
+// refund of a rate.
 func (g *Transfer) Collect(nodes []crdt.NodeID, ask func([]Question)) []Result {
 	results := make([]Result, len(nodes))
 	for i, node := range nodes {
@@ -66,6 +66,10 @@ func (g *Transfer) Collect(nodes []crdt.NodeID, ask func([]Question)) []Result {
 	if g.purpose == forRefund {
 		g.forwardRefund(results, ask)
 		return nil
+	}
+	if g.purpose == forOwedRefunds {
+		g.deliverOwed(results, ask)
+		return results
 	}
 	if g.call > 0 {
 		g.collectCall(results, ask)

@@ -34,6 +34,8 @@ const usedMark = ^crdt.NodeID(0)
 //   - A budget that is not strict at present has strictPaused, the consumption when that pause
 //     began. strictDormant is set if its limit has been deleted for the whole pause, and
 //     strictEventual if a limit that is not strict has counted in it; see paused.go.
+//   - A budget with refunds for other nodes has strictOwed, and four marks for each node with which
+//     it has exchanged numbered refunds; see owed.go.
 //
 // The invariant is that a record gives a node no rights that it has spent or given away. A budget's
 // record does not contain the node's part, which follows from the list of nodes, but only what has
@@ -53,6 +55,11 @@ const (
 	strictUnit     = usedMark - 12 // of a budget of money, which may lose its policy
 	strictDormant  = usedMark - 13
 	strictEventual = usedMark - 14
+	strictOwed     = usedMark - 15
+	strictPeer     = usedMark - 16 // the node to which the next three marks belong
+	strictAccepted = usedMark - 17
+	strictNumber   = usedMark - 18
+	strictSending  = usedMark - 19
 )
 
 func isStrictMark(m storage.Mark) bool { return m.Node == strictMark }
@@ -103,10 +110,29 @@ func (s *Account) Write(k *storage.Checkpoint, self crdt.NodeID, mono int64) {
 		if s.allowance.Carried != 0 {
 			mark(strictCarried, s.allowance.Carried)
 		}
+		s.owed.write(mark)
 	}
 	for _, x := range s.allowance.Transfers {
 		mark(crdt.NodeID(x.Node), x.Given)
 		mark(crdt.NodeID(x.Node), x.Received)
+	}
+}
+
+// write omits a refund without a number, because a restart must not repeat it.
+func (o *owedRefunds) write(mark func(number crdt.NodeID, value int64)) {
+	if o.amount != 0 {
+		mark(strictOwed, o.amount)
+	}
+	for _, p := range o.peers {
+		if p.sending.Number == 0 {
+			p.sending.Amount = 0
+		}
+		if p.accepted != 0 || p.sending.Amount != 0 {
+			mark(strictPeer, int64(p.node))
+			mark(strictAccepted, int64(p.accepted))
+			mark(strictNumber, int64(p.sending.Number))
+			mark(strictSending, p.sending.Amount)
+		}
 	}
 }
 
@@ -164,6 +190,12 @@ func (s *Account) readAllowance(marks []storage.Mark) (stored rights.Uptime) {
 			s.eventual = true
 		case number == strictCarried:
 			s.allowance.Carried = value
+		case number == strictOwed:
+			s.owed.amount = value
+		case number == strictPeer && len(marks) > 3:
+			sending := rights.NumberedRefund{Number: marks[2].Mark, Amount: int64(marks[3].Mark)}
+			s.owed.peers = append(s.owed.peers, refundPeer{node: uint64(value), accepted: marks[1].Mark, sending: sending})
+			marks = marks[3:]
 		case number == strictRoster:
 			s.kind, s.roster = Concurrent, uint64(value)
 		case number == strictUpRoster:

@@ -50,7 +50,8 @@ func (s *Account) Refund(mono, n, ownUse int64) (rest int64) {
 	return max(n-here, 0)
 }
 
-// ForwardRefund returns the transfer that brings the rest of a refund to the other nodes.
+// ForwardRefund returns the transfer that brings the rest of a refund to the other nodes. It is for
+// a rate, whose refill makes up for a lost message. A budget owes the rest instead; see owed.go.
 func (s *Account) ForwardRefund(key string, n int64) *Transfer {
 	return s.newTransfer(key, forRefund, n)
 }
@@ -68,7 +69,7 @@ type refundTarget struct {
 	roster uint64
 }
 
-// Add adds a result of ForwardRefund.
+// Add adds a result of ForwardRefund or ForwardOwed.
 func (w *Refunds) Add(g *Transfer) {
 	target := refundTarget{g.Bucket, g.roster}
 	if earlier := w.byBucket[target]; earlier != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/rights"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -59,6 +60,8 @@ type Transfer struct {
 	owner   *Account  // has reserved the room
 	late    *Transfer // takes over the room that is still free when this one ends
 
+	refunds map[uint64]rights.NumberedRefund // by their receivers; see owed.go
+
 	pressing      bool // see rights.Ask.Pressing
 	onCredit      bool // it reserves no room, because the others probably have all that it needs
 	started, done bool
@@ -89,7 +92,8 @@ const (
 	forDebt                               // as much of it as there is
 	forSurvey                             // nothing
 	forLateAnswers                        // it was asked before
-	forRefund                             // nothing: the others take back what they have spent
+	forRefund                             // nothing: the others take back what they have spent of a rate
+	forOwedRefunds                        // nothing: the others take back what they have spent of a budget
 )
 
 // Credit returns the tokens that have arrived for this request alone.
@@ -250,6 +254,9 @@ func (s *Account) AskForDebt(key string, debt int64) *Transfer {
 // End detaches a transfer from its account. Receive or Abandon follows, if the bucket still exists.
 func (g *Transfer) End() {
 	g.done = true
+	if g.purpose == forOwedRefunds {
+		g.owner.owed.isForwarding = false
+	}
 	if g.call > 0 {
 		g.owner.collecting--
 	}
@@ -281,6 +288,11 @@ func (s *Account) Receive(now crdt.Instant, g *Transfer, results []Result) bool 
 	if g.purpose == forRefund {
 		s.endBackoff()
 		return false
+	}
+	if g.purpose == forOwedRefunds {
+		s.endBackoff()
+		s.receive(now, g, results)
+		return true // AddressOwed changes the record.
 	}
 	return s.receive(now, g, results)
 }
@@ -331,7 +343,7 @@ func (s *Account) receive(now crdt.Instant, g *Transfer, results []Result) bool 
 		if g.RoundTrip >= farRoundTrip {
 			s.roundTrip = g.RoundTrip
 		}
-		if g.purpose != forSurvey {
+		if g.purpose != forSurvey && g.purpose != forOwedRefunds {
 			s.backOff(now, g, got, others)
 		}
 	}

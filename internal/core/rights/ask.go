@@ -18,6 +18,15 @@ type Ask struct {
 	Pressing bool `json:"pressing,omitempty"`
 	// Refund, instead of Need and Wish, asks the node to take back rights that it has spent.
 	Refund int64 `json:"refund,omitempty"`
+	// Numbered is a Refund of a budget that the asking node may repeat. With the amount 0, it only
+	// asks for Answer.NextRefund.
+	Numbered *NumberedRefund `json:"numbered_refund,omitempty"`
+}
+
+// NumberedRefund is a refund that its receiver takes once; see internal/core/escrow/owed.go.
+type NumberedRefund struct {
+	Number uint64 `json:"number"`
+	Amount int64  `json:"amount"`
 }
 
 // Answer is the answer to an Ask.
@@ -34,4 +43,6 @@ type Answer struct {
 	Left   int64 `json:"left"`  // what the node has after that
 	// Spent is what a refund can return to the node.
 	Spent int64 `json:"spent,omitempty"`
+	// NextRefund answers Ask.Numbered with the number that the node takes next from the asking node.
+	NextRefund uint64 `json:"next_refund,omitempty"`
 }

@@ -1,0 +1,155 @@
+package escrow
+
+import (
+	"slices"
+
+	"github.com/openclaw/clawd/internal/core/rights"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// A budget does not refill, so a refund that never reaches the node that has spent the rights is
+// missing for the whole period, and of a prepaid balance for ever. Suppose that B has spent 40, and
+// is down when A books their refund. A then owes the 40, stores that in its record, and asks again
+// until it finds nodes that have spent them.
+//
+// The invariant is that each owed token returns at most once, and is dropped only if no node has
+// spent any. A moves an amount from what it owes into a numbered refund for one node, and stores
+// that before the message leaves. The receiver takes each number once, and stores that before it
+// answers. So A can repeat the message after a lost answer, or after a crash of either node. If the
+// receiver has spent less than the amount by then, it owes the remainder itself.
+//
+// A node of 0.10.0 states no number in its answers. It gets each refund once, as for a rate.
+
+// owedRefunds is the part of an account that has the refunds for other nodes.
+type owedRefunds struct {
+	amount       int64 // that has no receiver yet
+	peers        []refundPeer
+	isForwarding bool // a result of ForwardOwed has not ended
+}
+
+// refundPeer has the numbered refunds between this node and another one.
+type refundPeer struct {
+	node     uint64
+	accepted uint64                // the number of the last refund from that node
+	sending  rights.NumberedRefund // which that node has not confirmed
+}
+
+func (o *owedRefunds) peer(node uint64) *refundPeer {
+	i := slices.IndexFunc(o.peers, func(p refundPeer) bool { return p.node == node })
+	if i < 0 {
+		i = len(o.peers)
+		o.peers = append(o.peers, refundPeer{node: node})
+	}
+	return &o.peers[i]
+}
+
+func (o *owedRefunds) isSending() bool {
+	return slices.ContainsFunc(o.peers, func(p refundPeer) bool { return p.sending.Amount > 0 })
+}
+
+// forgive drops what this node owes, and keeps the numbers that it has accepted.
+func (o *owedRefunds) forgive() {
+	o.amount = 0
+	for i := range o.peers {
+		o.peers[i].sending = rights.NumberedRefund{}
+	}
+}
+
+// Owe adds the rest of a refund to what this node must return to the other nodes.
+func (s *Account) Owe(n int64) { s.owed.amount += n }
+
+// Owes reports whether some refund has not reached its node yet.
+func (s *Account) Owes() bool { return s.owed.amount > 0 || s.owed.isSending() }
+
+// OffsetOwed pays up to n of a charge with refunds that have no receiver yet, and returns the
+// remainder of the charge.
+func (s *Account) OffsetOwed(n int64) (rest int64) {
+	offset := min(n, s.owed.amount)
+	s.owed.amount -= offset
+	return n - offset
+}
+
+// ForwardOwed returns a transfer that delivers the numbered refunds, and asks all nodes what they
+// have spent. It returns nil if this node owes nothing, or must wait. The account must be on the
+// disk before the transfer begins.
+func (s *Account) ForwardOwed(key string) *Transfer {
+	if !s.Owes() || s.owed.isForwarding || s.Closed() {
+		return nil
+	}
+	s.owed.isForwarding = true
+	g := s.newTransfer(key, forOwedRefunds, s.owed.amount)
+	g.refunds = make(map[uint64]rights.NumberedRefund)
+	for i := range s.owed.peers {
+		p := &s.owed.peers[i]
+		g.refunds[p.node] = p.sending
+		if p.sending.Number == 0 {
+			p.sending = rights.NumberedRefund{}
+		}
+	}
+	return g
+}
+
+// deliverOwed is Collect for a result of ForwardOwed.
+func (g *Transfer) deliverOwed(results []Result, ask func([]Question)) {
+	g.round(results, func(list []Question) {
+		for i := range list {
+			q := &list[i]
+			if refund := g.refunds[uint64(q.Node)]; refund.Number == 0 && refund.Amount > 0 {
+				q.Ask.Refund = refund.Amount
+			} else {
+				q.Ask.Numbered = &refund
+			}
+		}
+		ask(list)
+	}, func(*Result) (need, wish int64) { return 0, 0 })
+}
+
+// AcceptNumbered takes the refund of a peer, unless it has taken it before. It returns the number
+// that the peer's next refund must have. The account must be on the disk before a number above 1
+// leaves.
+func (s *Account) AcceptNumbered(mono int64, from uint64, refund rights.NumberedRefund) (next uint64) {
+	p := s.owed.peer(from)
+	if refund.Amount > 0 && refund.Number == p.accepted+1 {
+		p.accepted = refund.Number
+		s.Owe(s.Refund(mono, refund.Amount, 0))
+	}
+	return p.accepted + 1
+}
+
+// AddressOwed takes the answers to a result of ForwardOwed, after Receive. It divides what this node
+// owes among the nodes that have spent something, and reports whether one has a new refund to get.
+// It does nothing for any other transfer.
+func (s *Account) AddressOwed(mono int64, g *Transfer, results []Result) (hasNewRefund bool) {
+	if g.purpose != forOwedRefunds || s.kind != Periodic || s.roster != g.roster {
+		return false
+	}
+	o := &s.owed
+	o.isForwarding = false
+	// This node may have taken over the spending of a node that has left.
+	o.amount = s.Refund(mono, o.amount, 0)
+	for i := range results {
+		a := &results[i]
+		if a.Silent || !a.Strict {
+			continue
+		}
+		p := o.peer(uint64(a.Node))
+		if p.sending.Amount > 0 && p.sending.Number == a.NextRefund {
+			continue // The refund has not arrived.
+		}
+		p.sending = rights.NumberedRefund{Number: a.NextRefund, Amount: max(min(a.Spent, o.amount), 0)}
+		o.amount -= p.sending.Amount
+		hasNewRefund = hasNewRefund || p.sending.Amount > 0
+	}
+	// Two nodes may have booked the same refund. What was owed when the questions left is dropped if
+	// all members have answered, and none has anything left to take back.
+	isAwaited := func(h ratelimit.Holder) bool { return h.Left == unknownLeft && !h.Forgotten }
+	isNumberless := func(r rights.NumberedRefund) bool { return r.Number == 0 && r.Amount > 0 }
+	hasAllAnswers := !slices.ContainsFunc(s.elsewhere, isAwaited)
+	for _, refund := range g.refunds {
+		hasAllAnswers = hasAllAnswers && !isNumberless(refund) // The answer to it lacks Spent.
+	}
+	if hasAllAnswers && !o.isSending() {
+		o.amount = max(o.amount-g.Need, 0)
+	}
+	return hasNewRefund
+}
