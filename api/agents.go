@@ -14,6 +14,7 @@ import (
 // Agents reads and changes the state of agents, as this node knows it.
 type Agents interface {
 	Budgets
+	Balances
 
 	// Explain returns a full, unused bucket for an unknown agent. With Tokens > 0, WouldAllow and RetryAfterMS answer
 	// whether that many could be consumed now. It consumes nothing.
@@ -59,6 +60,8 @@ func (a agents) routes(k OnceKeeper) []route {
 		{http.MethodDelete, "/v1/agents/{agent}", needs(access.Manage).scoped(agentInPath), synced, a.delete},
 		{http.MethodGet, "/v1/budgets", needs(access.Read).scoped(byHandler).atGateway(), synced, a.listBudgets},
 		{http.MethodPost, "/v1/budgets/top-ups", needs(access.Manage).scoped(byHandler), synced, a.topUp},
+		{http.MethodGet, "/v1/budgets/balance", needs(access.Read).scoped(byHandler), forwarded, a.balance},
+		{http.MethodPost, "/v1/budgets/returns", needs(access.Manage).scoped(byHandler), forwarded, a.returnExpired},
 		{http.MethodPost, "/v1/budgets/redivide", needs(access.Operate), forwarded, a.redivide},
 	}
 }

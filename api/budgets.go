@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -82,21 +83,9 @@ func (a agents) topUp(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	auditAs(w, in.Owner, "amount "+in.Amount.String())
-	if err := checkName("owner", in.Owner, MaxNameBytes); err != nil {
-		return err
-	}
-	if in.Scope != "" && in.Scope != ratelimit.ScopeAgent && in.Scope != ratelimit.ScopeGroup {
-		return Invalid("scope", "must be agent or group")
-	}
 	c := callerOf(w)
-	if c.Scoped() {
-		if in.Scope == ratelimit.ScopeGroup {
-			return errUnscoped
-		}
-		if err := PermitAgent(c, in.Owner); err != nil {
-			return err
-		}
-		in.Scope = ratelimit.ScopeAgent
+	if in.Scope, err = permitOwner(c, in.Owner, in.Scope); err != nil {
+		return err
 	}
 	key, _, err := idempotencyKey(r.Header)
 	if err != nil {
@@ -116,6 +105,23 @@ func (a agents) topUp(w http.ResponseWriter, r *http.Request) error {
 		auditChanges(w, describeTopUp(&done))
 	}
 	return respond(w, http.StatusCreated, done, err)
+}
+
+// permitOwner checks the owner of a budget that a caller names, and returns the scope in which to
+// look for it. A key with a scope reaches only the budgets of its agents.
+func permitOwner(c *access.Caller, owner, scope string) (string, error) {
+	if err := checkName("owner", owner, MaxNameBytes); err != nil {
+		return "", err
+	}
+	switch {
+	case scope != "" && scope != ratelimit.ScopeAgent && scope != ratelimit.ScopeGroup:
+		return "", Invalid("scope", "must be agent or group")
+	case !c.Scoped():
+		return scope, nil
+	case scope == ratelimit.ScopeGroup:
+		return "", errUnscoped
+	}
+	return ratelimit.ScopeAgent, PermitAgent(c, owner)
 }
 
 // describeTopUp returns a top-up for the audit log.

@@ -35,6 +35,11 @@ func TestBudgets(t *testing.T) {
 		{topUps, `{"id":"a","owner":"research","amount":"50"}`, nil, 201, `{"id":"a","amount":"50",…`},
 		{"POST /v1/budgets/redivide", `{"accept_risk":true}`, nil, 200, `{"pending":false}`},
 		{"POST /v1/budgets/redivide", `{}`, nil, 400, bad + `"accept_risk must be true…`},
+		{"GET /v1/budgets/balance?owner=ada", "", nil, 200, `{"owner":"ada","scope":"agent",…`},
+		{"GET /v1/budgets/balance", "", nil, 400, bad + `"owner …`},
+		{"GET /v1/budgets/balance?owner=ada&scope=session", "", nil, 400, bad + `"scope must be agent or group",…`},
+		{"POST /v1/budgets/returns", `{"agent":"ada","reservation":"r"}`, nil, 200, `{"agent":"ada","reservation":"r",…`},
+		{"POST /v1/budgets/returns", `{"agent":"ada"}`, nil, 400, bad + `"reservation …`},
 		{topUps, `{"id":"again","owner":"research","amount":50}`, nil, 200, `{"id":"again",…`},
 		{topUps, `{"owner":"research","amount":"50"}`, nil, 400, bad + `"id is missing…`},
 		{topUps, `{"id":"a","amount":"50"}`, nil, 400, bad + `"owner …`},
@@ -43,3 +48,15 @@ func TestBudgets(t *testing.T) {
 }
 
 func (*double) Redivide(context.Context) (wire.Redivided, error) { return wire.Redivided{}, nil }
+
+func (*double) Balance(_ context.Context, q *api.BalanceQuery) (wire.Balance, error) {
+	return wire.Balance{
+		Owner: q.Owner, Scope: "agent", Policy: "credit", Name: "money", Unit: ratelimit.Money, Currency: "USD",
+		StartingCredit: "0", ToppedUp: "10", Used: "1", Reserved: "0", Expired: "0", Left: "9",
+	}, nil
+}
+
+func (*double) ReturnExpired(_ context.Context, _ string, in wire.ReturnRequest) (wire.Returned, error) {
+	amount := wire.ReturnedAmount{Owner: in.Agent, Unit: ratelimit.Money, Currency: "USD", Amount: "9"}
+	return wire.Returned{Agent: in.Agent, Reservation: in.Reservation, At: 1, Amounts: []wire.ReturnedAmount{amount}}, nil
+}

@@ -765,6 +765,77 @@ paths:
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/budgets/balance:
+    get:
+      operationId: getBalance
+      tags: [limiter]
+      summary: Show the lines that add up to a prepaid balance, with its top-ups and its expired reservations.
+      description: |
+        `left` is `starting_credit` plus `topped_up`, less `used`, `reserved` and `expired`. The node reads all top-ups of the tenant
+        for this answer, so use `GET /v1/budgets` if you need only the balance. A key with a scope can read only its agents.
+      parameters:
+        - name: owner
+          in: query
+          required: true
+          description: The agent or the team.
+          schema: { $ref: "#/components/schemas/Name" }
+          example: payer
+        - name: name
+          in: query
+          description: The name of the limit, if the owner has several prepaid balances.
+          schema: { $ref: "#/components/schemas/NamePrefix" }
+        - name: scope
+          in: query
+          description: Needed only if an agent has the name of a team.
+          schema: { type: string, enum: ["", agent, group] }
+        - name: after
+          in: query
+          description: The `next` of the previous page of entries.
+          schema: { type: string, maxLength: 256 }
+        - $ref: "#/components/parameters/limit"
+      responses:
+        "200":
+          description: The balance, as this node knows it.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Balance" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/budgets/returns:
+    post:
+      operationId: returnExpiredReservation
+      tags: [limiter]
+      summary: Give back what an expired reservation has cost its prepaid balances.
+      description: |
+        The amount returns once, however often and at however many nodes this is sent. Usage that was reported before the expiry
+        still counts. If the call is settled later, it costs its real usage. A key with a scope can name only its agents.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/ReturnRequest" }
+            examples:
+              crashed: { value: { agent: payer, reservation: EXPIRED_ID } }
+      responses:
+        "200":
+          description: The amounts were returned, by this call or an earlier one.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Returned" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /v1/budgets/redivide:
     post:
       operationId: redivideBudgets
@@ -4085,7 +4156,7 @@ components:
           type: string
           description: |
             `leaves_team`, `limit_ends`, `limit_changes`, `more_models`, `usage_ignored`, `usage_counted`, `forgets`, `revokes_keys`,
-            `no_key`, `bill_rises`, `bill_falls`, `bill_stays`, `stops`, `no_effect`, `no_budget`, `key_stays`,
+            `no_key`, `bill_rises`, `bill_falls`, `bill_stays`, `stops`, `no_effect`, `no_budget`, `key_stays`, `expiry_costs`,
             `destroys_credit`, `not_shown`, `not_undone`, `moves_agents`, `other_limit`, `denies` or `replaces_inline`.
             Later versions may add others.
         owner: { type: string, description: "The agent, the policy, the team or the model that the effect is about." }
@@ -5179,7 +5250,7 @@ components:
         on_expiry: { type: string, enum: [estimate, cancel] }
         estimate: { $ref: "#/components/schemas/HoldEstimate" }
         call: { $ref: "#/components/schemas/HeldCall" }
-        lease_seconds: { type: integer, format: int64, description: "The hold takes a slot of concurrency, so the node has shortened it to this time. Renew it after each fifth of that time." }
+        lease_seconds: { type: integer, format: int64, description: "The lifetime of a hold that takes a slot of concurrency, or that cancels on expiry. Renew it after each fifth of that time." }
     ModelCall:
       type: object
       additionalProperties: false
@@ -5813,6 +5884,58 @@ components:
       required: [pending]
       properties:
         pending: { type: boolean, description: "The members have not agreed on the new division yet." }
+    Balance:
+      type: object
+      required: [owner, scope, policy, name, unit, starting_credit, topped_up, used, reserved, expired, left, entries]
+      properties:
+        owner: { type: string }
+        scope: { type: string, enum: [agent, group] }
+        policy: { type: string }
+        name: { type: string, description: "The name of the limit." }
+        unit: { $ref: "#/components/schemas/Unit" }
+        currency: { type: string }
+        starting_credit: { $ref: "#/components/schemas/BudgetAmount", description: "The plan's starting credit, or what the owner keeps of an earlier plan if that is more." }
+        topped_up: { $ref: "#/components/schemas/BudgetAmount" }
+        used: { $ref: "#/components/schemas/BudgetAmount", description: "What calls have consumed or reported, less refunds and voids." }
+        reserved: { $ref: "#/components/schemas/BudgetAmount", description: "What the open reservations hold." }
+        expired: { $ref: "#/components/schemas/BudgetAmount", description: "What the expired reservations among the entries cost, unless they were returned." }
+        left: { $ref: "#/components/schemas/BudgetAmount" }
+        entries: { type: array, items: { $ref: "#/components/schemas/BalanceEntry" }, description: "One page, the newest entry first." }
+        next: { type: string, description: "The `after` of the next page. The last page has none." }
+    BalanceEntry:
+      type: object
+      required: [kind, at, amount]
+      properties:
+        kind: { type: string, enum: [top_up, expired_reservation] }
+        id: { type: string, description: "The ID of the top-up or the reservation. A top-up of release 0.10.0 or earlier has none." }
+        at: { type: string, format: date-time }
+        amount: { $ref: "#/components/schemas/BudgetAmount", description: "What a top-up has added, or what a reservation has cost beyond its reported usage." }
+        agent: { type: string, description: "The agent that has made the reservation." }
+        returned_at: { type: string, format: date-time, description: "Present if an operator has returned the amount." }
+    ReturnRequest:
+      type: object
+      additionalProperties: false
+      required: [agent, reservation]
+      properties:
+        agent: { $ref: "#/components/schemas/Name" }
+        reservation: { type: string, description: "The ID of the expired reservation." }
+    Returned:
+      type: object
+      required: [agent, reservation, at, repeated, amounts]
+      properties:
+        agent: { type: string }
+        reservation: { type: string }
+        at: { type: string, format: date-time }
+        repeated: { type: boolean, description: "An earlier call has returned the amounts." }
+        amounts: { type: array, items: { $ref: "#/components/schemas/ReturnedAmount" }, description: "One item for each prepaid balance." }
+    ReturnedAmount:
+      type: object
+      required: [owner, unit, amount]
+      properties:
+        owner: { type: string }
+        unit: { $ref: "#/components/schemas/Unit" }
+        currency: { type: string }
+        amount: { $ref: "#/components/schemas/BudgetAmount" }
     TopUpRequest:
       type: object
       additionalProperties: false

@@ -13,6 +13,9 @@ import (
 
 // The types of package wire, under the names that callers use.
 type (
+	Balance      = wire.Balance
+	BalanceEntry = wire.BalanceEntry
+	Returned     = wire.Returned
 	Budget       = wire.Budget
 	BudgetList   = wire.BudgetList
 	Redivided    = wire.Redivided
@@ -93,4 +96,36 @@ func (b *Budgets) TopUp(ctx context.Context, in TopUpRequest) (TopUp, error) {
 func (b *Budgets) Redivide(ctx context.Context) (Redivided, error) {
 	var out Redivided
 	return out, b.t.json(ctx, call{method: http.MethodPost, path: "/v1/budgets/redivide"}, wire.RedivideRequest{AcceptRisk: true}, &out)
+}
+
+// BalanceOptions choose among several prepaid balances of one owner, and select a page of entries.
+type BalanceOptions struct {
+	// Scope is "agent" or "group", and Name is that of the limit.
+	Scope, Name string
+	// After is the Next of the previous page, and Limit the size of a page.
+	After string
+	Limit int
+}
+
+// Balance returns the lines that add up to the prepaid balance of an agent or a team.
+func (b *Budgets) Balance(ctx context.Context, owner string, o BalanceOptions) (Balance, error) {
+	query := url.Values{"owner": {owner}}
+	for name, value := range map[string]string{"scope": o.Scope, "name": o.Name, "after": o.After} {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	if o.Limit > 0 {
+		query.Set("limit", strconv.Itoa(o.Limit))
+	}
+	var out Balance
+	return out, b.t.json(ctx, call{method: http.MethodGet, path: "/v1/budgets/balance", query: query}, nil, &out)
+}
+
+// Return gives back what an expired reservation has cost its prepaid balances. Repeating it changes
+// nothing.
+func (b *Budgets) Return(ctx context.Context, agent, reservation string) (Returned, error) {
+	c := call{method: http.MethodPost, path: "/v1/budgets/returns", idempotent: true}
+	var out Returned
+	return out, b.t.json(ctx, c, wire.ReturnRequest{Agent: agent, Reservation: reservation}, &out)
 }

@@ -156,6 +156,9 @@ const (
 	SpaceWill       byte = 'w' // strict budgets that a node hands over: node, dot, term; for a page also slash, number
 	SpaceAssignment byte = 'z' // the policy that is assigned to an agent: the agent's composed name
 	SpaceWaiver     byte = '0' // times without enforcement: slash, policy; without a policy for the whole tenant
+
+	SpaceReplacement byte = '1' // the hold that stands for a cancelled duplicate: the ID of the duplicate
+	SpaceExpiredHold byte = '2' // expired holds that have cost prepaid credit: agent, slash, ID
 )
 
 // GroupResetName is the name of the register that resets the group limits of a policy. It is longer

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/access"
@@ -33,6 +34,11 @@ func TestExamplesOfTheReference(t *testing.T) {
 		if hold == nil {
 			t.Fatalf("the hold that an example names: %s", opened)
 		}
+		g.expect(http.StatusCreated, "PUT", "/v1/policies/payer", `{"limits":[{"name":"credit","capacity":100,"prepaid":true}]}`, admin, nil)
+		var expired struct{ ID string }
+		g.expect(http.StatusCreated, "POST", "/v1/agents/payer/reservations", `{"tokens":9,"ttl_seconds":1}`, admin, &expired)
+		<-time.After(2 * time.Second)
+		placeholders := strings.NewReplacer("HOLD_ID", hold[1], "EXPIRED_ID", expired.ID)
 		const mistake = `PUT /v1/policies/mistaken {"capacity":1,"refill_rate":1,"interval_seconds":1}`
 		if status, text := (edgeCaller{t: t, key: admin}).send(g.node.HTTPAddr(), mistake, "X-Request-Id", "5c1f0a9e77b2"); status != http.StatusCreated {
 			t.Fatalf("the change that an example undoes: %d %s", status, text)
@@ -55,7 +61,7 @@ func TestExamplesOfTheReference(t *testing.T) {
 			if path == "/v1/stream/stats" {
 				path += "?once=1"
 			}
-			status, text := g.callAs(e.Method, path, e.Type, strings.ReplaceAll(e.Body, "HOLD_ID", hold[1]), admin)
+			status, text := g.callAs(e.Method, path, e.Type, placeholders.Replace(e.Body), admin)
 			invented := strings.Contains(path, "HOLD_ID") || strings.Contains(path, "0123456789abcdef") || strings.Contains(e.Body, "node-b")
 			switch {
 			case status < http.StatusMultipleChoices:

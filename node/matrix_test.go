@@ -89,6 +89,8 @@ var matrix = map[string]attempt{
 	"GET /v1/assignments":               {"/v1/assignments", "", readers, wholeTenant},
 	"POST /v1/assignments":              {"/v1/assignments", `{"assignments":[{"agent":"planned","policy":""}]}`, managers, wholeTenant},
 	"GET /v1/budgets":                   {"/v1/budgets", "", selfReaders, filtered},
+	"GET /v1/budgets/balance":           {"/v1/budgets/balance?owner=shared", "", selfReaders, named},
+	"POST /v1/budgets/returns":          {"/v1/budgets/returns", `{"agent":"shared","reservation":"SHAREDHOLD"}`, managers, named},
 	"POST /v1/budgets/redivide":         {"/v1/budgets/redivide", `{}`, operators, wholeTenant},
 	"POST /v1/budgets/top-ups":          {"/v1/budgets/top-ups", `{"id":"mine","owner":"shared","amount":1}`, managers, named},
 	"GET /v1/policies":                  {"/v1/policies", "", readers, wholeTenant},

@@ -137,14 +137,17 @@ func (l *sidecarLimiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.De
 	}
 	h.Grant(d.ID, d.Tokens, d.Call)
 	if d.Lease > 0 {
-		l.keepSlot(h.Tenant, d.ID, d.Lease)
+		l.keepOpen(h.Tenant, d.ID, d.Lease)
 	}
 	return nil, nil
 }
 
-// keepSlot renews a lease until its settlement. If this node dies, its peers soon free the slot.
-func (l *sidecarLimiter) keepSlot(tenant, id string, lifetime time.Duration) {
-	l.leases.Keep(id, lifetime, sidecar.HoldTTL, func(ctx context.Context) (bool, error) {
+// longestCall ends the renewals of a call that is never settled.
+const longestCall = 24 * time.Hour
+
+// keepOpen renews a lease until its settlement. If this node dies, its peers soon free the slot.
+func (l *sidecarLimiter) keepOpen(tenant, id string, lifetime time.Duration) {
+	l.leases.Keep(id, lifetime, longestCall, func(ctx context.Context) (bool, error) {
 		_, err := l.n.service.SettleHold(ctx, id, &hold.Settlement{Tenant: tenant, AsHeld: true, TTL: lifetime}, true)
 		return !errors.Is(err, hold.ErrClosed), err
 	})

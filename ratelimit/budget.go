@@ -48,6 +48,9 @@ const prepaidPause = 30 * time.Second
 // Endless reports whether the period is that of a prepaid balance.
 func (p *Period) Endless() bool { return p.End == prepaidEnd }
 
+// IsPrepaidStart reports whether the start of a sum, in unix ms, is that of a prepaid balance.
+func IsPrepaidStart(startMS int64) bool { return startMS == prepaidStart }
+
 // Wait is the time after which an exhausted budget may allow a call again.
 func (p *Period) Wait(wallMS int64) time.Duration {
 	if p.Endless() {

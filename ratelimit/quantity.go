@@ -176,7 +176,22 @@ func (u Unit) Text(n int64, currency string) string {
 	}
 	rounded := (uint64(n) + grain/2) / grain * grain
 	fraction := fmt.Sprintf("%09d", rounded%quantityOne)
-	amount := fmt.Sprintf("%d.%s%s", rounded/quantityOne, fraction[:2], strings.TrimRight(fraction[2:places], "0"))
+	return withCurrency(fmt.Sprintf("%d.%s%s", rounded/quantityOne, fraction[:2], strings.TrimRight(fraction[2:places], "0")), currency)
+}
+
+// ExactText is Text with all digits of money, for amounts that must add up: "$24.50", "$1.000125".
+func (u Unit) ExactText(n int64, currency string) string {
+	switch {
+	case n < 0:
+		return "-" + u.ExactText(-max(n, -math.MaxInt64), currency)
+	case u != Money:
+		return u.Text(n, currency)
+	}
+	fraction := fmt.Sprintf("%09d", n%quantityOne)
+	return withCurrency(fmt.Sprintf("%d.%s%s", n/quantityOne, fraction[:2], strings.TrimRight(fraction[2:], "0")), currency)
+}
+
+func withCurrency(amount, currency string) string {
 	if currency == "" || currency == DefaultCurrency {
 		return "$" + amount
 	}

@@ -37,8 +37,9 @@ type HoldRequest struct {
 	Sidecar bool `json:"sidecar,omitempty"`
 	// TTLSeconds is the time until the hold expires; DefaultHoldSeconds if absent.
 	TTLSeconds *int64 `json:"ttl_seconds,omitempty"`
-	// Lease states that the caller can renew the hold. The node then shortens a hold that takes a
-	// slot of concurrency, unless an early end would do harm.
+	// Lease states that the caller can renew the hold. The node then asks for renewals of a hold that
+	// cancels on expiry. It also shortens a hold that takes a slot of concurrency, unless an early end
+	// would do harm.
 	Lease bool `json:"lease,omitempty"`
 	// OnExpiry is "estimate" (the tokens count as used) or "cancel" (they are returned); by default as the policy says.
 	OnExpiry string `json:"on_expiry,omitempty"`

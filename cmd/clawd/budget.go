@@ -24,7 +24,8 @@ func (c *cli) budgetCommand() *cobra.Command {
 		Use:     "budget",
 		Aliases: []string{"budgets"},
 		Short:   "List, top up and reset the budgets of agents and teams",
-	}, c.budgetListCommand(), c.budgetTopUpCommand(), c.budgetResetCommand(), c.budgetRecountCommand(), c.budgetRedivideCommand())
+	}, c.budgetListCommand(), c.budgetBalanceCommand(), c.budgetTopUpCommand(), c.budgetReturnCommand(),
+		c.budgetResetCommand(), c.budgetRecountCommand(), c.budgetRedivideCommand())
 }
 
 func (c *cli) budgetListCommand() *cobra.Command {

@@ -70,6 +70,7 @@ func TestScript(t *testing.T) {
 			"answers":    answers,
 			"json":       jsonHas,
 			"savekey":    saveKey,
+			"saveid":     saveID,
 			"fakenode":   fakeNode,
 			"startnode":  startNode,
 			"stopnode":   stopNode,
@@ -104,6 +105,13 @@ func saveKey(ts *testscript.TestScript, _ bool, _ []string) {
 	var made struct{ Key string }
 	ts.Check(json.Unmarshal([]byte(ts.ReadFile("stdout")), &made))
 	ts.Setenv("OPENCLAW_API_KEY", made.Key)
+}
+
+// saveID sets the variable ID to the id that the last command has printed as JSON.
+func saveID(ts *testscript.TestScript, _ bool, _ []string) {
+	var made struct{ ID string }
+	ts.Check(json.Unmarshal([]byte(ts.ReadFile("stdout")), &made))
+	ts.Setenv("ID", made.ID)
 }
 
 // jsonHas finds values by a dotted path: members[0].name is members.0.name.

@@ -12,6 +12,8 @@ func TestTheConsoleSparesANodeWithManyCustomers(t *testing.T) { walkOnOneNode(t,
 
 func TestTheConsoleShowsAnOperatorsMistakes(t *testing.T) { walkOnOneNode(t, "mistakes.mjs") }
 
+func TestTheConsoleReconcilesAPrepaidBalance(t *testing.T) { walkOnOneNode(t, "credit.mjs") }
+
 // walkOnOneNode runs a script of the browser against a new node.
 func walkOnOneNode(t *testing.T, script string) {
 	t.Helper()

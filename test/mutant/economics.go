@@ -68,7 +68,7 @@ var economics = []Mutant{
 	{
 		Name:   "keepboth",
 		Why:    "if two nodes execute a call with one idempotency key, neither reverses its effects",
-		Edits:  []Edit{{"internal/feature/replica.(*Calls).resolveCall", "own == nil || own.Applied == wins", "own == nil || own.Applied == wins || !wins"}},
+		Edits:  []Edit{{"internal/feature/replica.(*Calls).resolveCall", "own.Applied == wins {", "own.Applied == wins || !wins {"}},
 		Breaks: []string{"X4"},
 	},
 	{

@@ -37,7 +37,7 @@ func firstRule(h *Host) *ratelimit.Rule {
 }
 
 func topUp(h *Host, id string, tokens int64) (added bool, err error) {
-	_, added, _, err = h.Buckets.TopUp(h.World.Now, agent, firstRule(h), id, tokens*Token)
+	_, added, _, err = h.Buckets.TopUp(h.World.Now, agent, firstRule(h), control.TopUpID{Name: id}, tokens*Token)
 	h.Flush()
 	return added, err
 }
@@ -458,5 +458,27 @@ func TestACrashTakesNoStrictCredit(t *testing.T) {
 	c, _ := ratelimit.NewTable([]ratelimit.Policy{p}, ratelimit.DefaultPolicy()).Lookup("a")
 	if got := c.Plan.Rules[0].Compiled.Limit.Durability; got != ratelimit.Reserve {
 		t.Errorf("a policy that states reserve has %s", got)
+	}
+}
+
+// What a month inherits of shortened ones is computed from their top-ups, long after their end.
+func TestTheAmountOfATopUpOutlastsItsID(t *testing.T) {
+	w := newStrictWorld(t, 1, policyOf(ratelimit.ModeEventual, budgetOf("monthly", 100, month)))
+	h := w.Nodes[0]
+	w.mustTopUp(h, "pack", 50)
+	first := h.Buckets.TopUps.Buckets("default")[0]
+	amountAfter := func(days time.Duration) int64 {
+		w.Pass(days * 24 * time.Hour)
+		for range 2 { // The first round may list the register under the present run.
+			if _, err := h.Collect(w.Now, 1000); err != nil {
+				t.Fatal(err)
+			}
+			h.Flush()
+		}
+		h.Start()
+		return h.Buckets.TopUps.Of(first).Amount() / Token
+	}
+	if kept, collected := amountAfter(100), amountAfter(100); kept != 50 || collected != 0 {
+		t.Errorf("the top-up has %d tokens after 100 days and %d after 200, expected 50 and 0", kept, collected)
 	}
 }

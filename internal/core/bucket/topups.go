@@ -55,7 +55,7 @@ func (c *cell) toppedUpStep() uint64 {
 // returns the top-up that has the ID, and whether this call has added it. The caller must not
 // confirm the top-up before the returned wait is over.
 func (t *Table) TopUp(
-	now crdt.Instant, q *ratelimit.Request, rule *ratelimit.Rule, id string, amount int64,
+	now crdt.Instant, q *ratelimit.Request, rule *ratelimit.Rule, id control.TopUpID, amount int64,
 ) (u control.TopUp, added bool, wait commit.Wait, err error) {
 	if err := t.regs.Admit(now, q.Tenant); err != nil {
 		return u, false, wait, err
@@ -76,6 +76,27 @@ func (t *Table) TopUp(
 		return u, false, wait, err
 	}
 	return u, added, t.node.RequestFlush(), nil
+}
+
+// Balance has the sums of a prepaid balance. Left is Starting + ToppedUp − Spent.
+type Balance struct {
+	Bucket, Currency         string
+	Starting, ToppedUp, Left int64
+	Spent                    int64 // including Held
+	Held                     int64 // by the open holds
+}
+
+// Balance reads the prepaid balance that a rule gives to q's agent or to a group.
+func (t *Table) Balance(now crdt.Instant, q *ratelimit.Request, rule *ratelimit.Rule) (b Balance, err error) {
+	tx := t.node.Begin(now)
+	defer tx.End()
+	t.opts.Holds.Expire(tx)
+	err = t.withLimit(now, q, &debit{rule: rule, peeks: true}, func(d *debit) {
+		b = Balance{Bucket: d.c.key(), Currency: t.currencyOf(q.Tenant, rule), ToppedUp: d.c.toppedUp(), Left: d.left, Spent: d.c.spent()}
+		b.Starting = rule.Size + d.c.addedTo(rule) - b.ToppedUp
+		b.Held = t.opts.Holds.Amount(b.Bucket)
+	})
+	return b, err
 }
 
 // topUpsChanged gives a bucket its new sum of top-ups.

@@ -1,7 +1,9 @@
 package control
 
 import (
+	"bytes"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -35,10 +37,21 @@ type TopUp struct {
 	Amount int64  `json:"amount"` // in the smallest amounts of the unit; negative to take an earlier top-up back
 	Spent  int64  `json:"spent"`  // of the bucket at that time
 	At     int64  `json:"at"`     // unix ms
+	// ID is absent in the top-ups of release 0.10.0 and earlier.
+	ID string `json:"id,omitempty"`
 }
 
-// topUpLife is the time for which the top-up of a period is kept after the end of that period.
+// topUpLife is the time for which the ID of a top-up counts after the end of its period.
 const topUpLife = 35 * 24 * time.Hour
+
+// topUpAfterlife is how much longer its amount is kept. Assignments can end several months early in
+// a row, and what the running month inherits is computed from the top-ups of all of them; see
+// bucket/outlasting.go. Both times together are as long as the nodes keep the spending of a month.
+const topUpAfterlife = 130 * 24 * time.Hour
+
+func isObsolete(expires, wall int64) bool {
+	return expires != 0 && expires+topUpAfterlife.Milliseconds() < wall
+}
 
 // maxTopUps bounds the sum of the top-ups of a bucket, so that it fits into an int64 beside the
 // largest budget and its rollover.
@@ -105,7 +118,9 @@ func NewTopUps(regs *register.Store, changed func(tx commit.Tx, bucket string)) 
 func (t *TopUps) Space() register.Space {
 	return register.Space{
 		ID: crdt.SpaceTopUp, Load: true, Round: t.prune,
-		Collect: func(commit.Tx, crdt.RegisterKey, crdt.Register) bool { return true },
+		Collect: func(tx commit.Tx, _ crdt.RegisterKey, reg crdt.Register) bool {
+			return reg.Deleted || isObsolete(reg.ExpiresAt, tx.Now.Proven())
+		},
 		// Changed counts only the stored registers at the start. Later writes count in Replacing,
 		// which also gets the register that they replace.
 		Changed: func(tx commit.Tx, _ crdt.RegisterKey, reg crdt.Register) {
@@ -159,7 +174,7 @@ func (t *TopUps) prune(tx commit.Tx) {
 	defer t.mu.Unlock()
 	if wall-t.pruned >= time.Hour.Milliseconds() {
 		t.pruned = wall
-		maps.DeleteFunc(t.sums, func(_ string, s *TopUpSum) bool { return s.expires != 0 && s.expires < wall })
+		maps.DeleteFunc(t.sums, func(_ string, s *TopUpSum) bool { return isObsolete(s.expires, wall) })
 	}
 }
 
@@ -185,6 +200,26 @@ func (t *TopUps) Buckets(tenant string) (keys []string) {
 	return keys
 }
 
+// Each calls fn with each top-up of a bucket, and with a name that only this top-up has. The
+// registers are named after their IDs, so it reads all top-ups of the tenant.
+func (t *TopUps) Each(tenant, bucket string, fn func(name string, u *TopUp)) error {
+	if t.Of(bucket) == nil {
+		return nil
+	}
+	prefix := crdt.RegisterKey{Space: crdt.SpaceTopUp, Tenant: tenant}.Encode()
+	// Comparing the bytes first saves decoding the top-ups of all other buckets.
+	encodedBucket := base64.StdEncoding.AppendEncode(nil, []byte(bucket))
+	return t.regs.Scan(prefix, func(key string, reg *crdt.Register) {
+		if !bytes.Contains(reg.Value, encodedBucket) {
+			return
+		}
+		var u TopUp
+		if json.Unmarshal(reg.Value, &u) == nil && string(u.Bucket) == bucket {
+			fn(key[len(prefix):], &u)
+		}
+	})
+}
+
 // Budget describes the budget that a top-up raises.
 type Budget struct {
 	Tenant   string
@@ -195,16 +230,20 @@ type Budget struct {
 	Outlasting int64
 }
 
+// TopUpID identifies a top-up. Space separates the IDs of callers whose keys have different scopes.
+type TopUpID struct{ Space, Name string }
+
 // Put stores a top-up once for each ID. It returns the top-up that has the ID, and whether this
 // call has added it.
-func (t *TopUps) Put(tx commit.Tx, b Budget, id string, u TopUp) (stored TopUp, added bool, err error) {
-	hash := sha256.Sum256([]byte(id))
+func (t *TopUps) Put(tx commit.Tx, b Budget, id TopUpID, u TopUp) (stored TopUp, added bool, err error) {
+	u.ID = id.Name
+	hash := sha256.Sum256([]byte(id.Space + id.Name))
 	key := crdt.RegisterKey{Space: crdt.SpaceTopUp, Tenant: b.Tenant, Name: hex.EncodeToString(hash[:16])}.Encode()
 	have, found, err := t.regs.Get(key)
 	if err != nil {
 		return u, false, err
 	}
-	if found {
+	if found && have.Visible(tx.Now.Proven()) {
 		if json.Unmarshal(have.Value, &stored) != nil || !stored.repeatedBy(&u) {
 			return u, false, ErrTopUpReused
 		}

@@ -219,11 +219,12 @@ func (t *Table) trackCharges(mono int64, h *Hold) {
 	// stays 1,200 and 500. The total then falls to 1,300, so the split becomes 1,200 and 100. The
 	// rights to the weighted bucket regain 400 × 4 = 1,600.
 	//
-	// If the reported totals have reached the held ones, the expiry does not lower them, and the
-	// split stays. The rights then keep paying for the unused output, so they admit less.
-	charge := h.targetCharge(math.MinInt64)
-	if h.charged.below(charge) {
-		charge = h.targetCharge(math.MaxInt64)
+	// If the reported totals have reached the held ones, as with 1,400 and 100, the expiry lowers
+	// only the split. The parts have then booked the return if they have exactly that lower split.
+	charge, afterExpiry := h.targetCharge(math.MinInt64), h.targetCharge(math.MaxInt64)
+	isReturnBooked := h.booked() == afterExpiry && (!t.loaded || mono >= h.due)
+	if h.charged.below(charge) || isReturnBooked {
+		charge = afterExpiry
 	}
 	// The first rule overrides that choice. It matters while Postpone delays the booking of a
 	// settlement. After B's settlement with 1,000 and 200, charge already has that split. But the

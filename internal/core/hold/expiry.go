@@ -2,6 +2,7 @@ package hold
 
 import (
 	"container/heap"
+	"maps"
 	"slices"
 	"time"
 
@@ -176,8 +177,11 @@ func (t *Table) FinishLoading(forgotten int64, saved bool) {
 }
 
 func (t *Table) dropForgotten() {
+	// A remnant of a settled hold looks expired, and must not count as such.
+	isDropped := func(id ID, h *Hold) bool { return h.expires() <= t.forgotten || t.Evicted(id) }
+	maps.DeleteFunc(t.expiries, isDropped)
 	for id, h := range t.byID {
-		if h.expires() <= t.forgotten || t.Evicted(id) {
+		if isDropped(id, h) {
 			// A settled hold can look open if the disk has only its opener's part. remove takes
 			// only ended holds, so end it first, which books nothing. The time 0 does not matter,
 			// because the hold goes at once.

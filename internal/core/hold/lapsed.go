@@ -2,6 +2,7 @@ package hold
 
 import (
 	"math"
+	"slices"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/ratelimit"
@@ -36,8 +37,9 @@ func (t *Table) keepLapsed(mono int64, h *Hold) {
 }
 
 // ReturnCharge refunds what a cancelled or expired hold still takes from its buckets, and lists
-// the changes. It does not record that in the hold, so the caller must not repeat the call.
-func (t *Table) ReturnCharge(now crdt.Instant, rows Rows, s *Settlement) (effects []ratelimit.Effect, err error) {
+// the changes. It does not record that in the hold, so the caller must not repeat the call. It
+// leaves out the buckets of recorded, for which the caller has a record; see expiredcredit.go.
+func (t *Table) ReturnCharge(now crdt.Instant, rows Rows, s *Settlement, recorded []Cost) (effects []ratelimit.Effect, err error) {
 	h := t.Get(now, s.Tenant, s.ID)
 	if h == nil {
 		h = t.lapsed[s.ID]
@@ -50,17 +52,18 @@ func (t *Table) ReturnCharge(now crdt.Instant, rows Rows, s *Settlement) (effect
 	// counts for in the end: the reported usage if it was cancelled or cancels on expiry, and
 	// otherwise at least the held amount.
 	diff := Amount{}.minus(h.targetCharge(math.MaxInt64))
-	if !s.MoneyGiven {
-		diff.Money = 0 // Without a cost, the held money counts.
+	if !s.States(ratelimit.Money) {
+		diff.Money = 0
 	}
-	// The caller has reported no number of tokens, so the held tokens go on counting.
-	if s.AsHeld {
+	if !s.States(ratelimit.Tokens) {
 		diff = Amount{Money: diff.Money}
 	}
 	h.eachBucket(diff, func(key string, n int64) {
-		if n != 0 {
+		isRecorded := slices.ContainsFunc(recorded, func(c Cost) bool { return string(c.Bucket) == key })
+		if n != 0 && !isRecorded && err == nil {
 			effects = append(effects, ratelimit.Effect{Bucket: key, Tokens: n})
+			err = rows.Book(now, key, n, h.since(), h.ID.Opened())
 		}
 	})
-	return effects, h.book(now, rows, diff)
+	return effects, err
 }

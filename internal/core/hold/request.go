@@ -23,8 +23,9 @@ type Request struct {
 	Call *ratelimit.ModelCall
 	// Marks state how the hold was opened, and become part of its ID.
 	Marks Marks
-	// Lease states that the caller renews the hold if the node shortens it to LeaseTTL. The hold of
-	// a caller that has died then ends soon.
+	// Lease states that the caller renews the hold if the node asks for that. The node can then
+	// shorten it to LeaseTTL, so that the slot of a caller that has died is soon free. And a hold that
+	// cancels on expiry then lasts as long as its call.
 	Lease bool
 }
 
@@ -70,4 +71,13 @@ func ProviderOf(name string, free bool) string {
 // to compare. A sidecar sends one for a call that has not taken place, and means a cancellation.
 func (s *Settlement) IsEmpty() bool {
 	return s.Used == 0 && s.Usage == nil && !s.MoneyGiven && s.Agent == ""
+}
+
+// States reports whether a settlement says how much of a unit the call has used. If it does not,
+// the held amount goes on counting.
+func (s *Settlement) States(unit ratelimit.Unit) bool {
+	if unit == ratelimit.Money {
+		return s.MoneyGiven
+	}
+	return !s.AsHeld
 }

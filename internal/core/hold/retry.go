@@ -17,8 +17,8 @@ import (
 // The invariant is that at most one unused hold stays open for a key. Suppose that A opens a hold
 // of 100 tokens, and a partition hides both its answer and its segment. The client repeats the
 // request at B, which opens another one. When the segments meet, every node takes the earlier ID
-// for the original, and B cancels its own hold. Without that, the second hold would take a slot of
-// concurrency, and count as 100 used tokens when it expires.
+// for the original, and one of the two holds ends; see duplicates.go. Without that, the second hold
+// would take a slot of concurrency, and count as 100 used tokens when it expires.
 //
 // A key that no hold carries has a claim instead, which is a register of its own; see package
 // claim. Such a claim wins against a carried key, because its node may not look for duplicates
@@ -179,20 +179,13 @@ func (t *Table) Withdraw(now crdt.Instant, rows Rows, key RetryKey, id ID) error
 // IsUnused reports whether a hold is open, and nobody has reported any usage for it.
 func (h *Hold) IsUnused(mono int64) bool { return h.State(mono) == Open && h.Used() == Amount{} }
 
-// duplicate is a hold whose key also has an earlier hold or a claim.
-type duplicate struct {
-	id     ID
-	opener crdt.NodeID
-}
-
 // noteRetry takes the key of a hold into the index, and notes a duplicate that concerns this node.
 //
 // An ID begins with the time of its opening, so all nodes order two holds of a key in the same way,
 // whichever arrives first. Suppose that A opens a hold at 10:00, and B opens one with the same key:
 //
 //   - At 10:03, which is within RetryLife, both holds are for one call. The index keeps A's hold,
-//     and B's hold is the duplicate. B notes that in order to cancel it, and A in case B leaves the
-//     cluster; see CancelDuplicates. Other nodes note nothing.
+//     and B's hold is the duplicate. A and B note the pair, and other nodes note nothing.
 //   - At 10:12, the key has been used again for a new call. The index keeps B's hold, and neither
 //     hold is a duplicate.
 func (t *Table) noteRetry(now crdt.Instant, r *Retry, in carrier) {
@@ -201,6 +194,9 @@ func (t *Table) noteRetry(now crdt.Instant, r *Retry, in carrier) {
 	// already has adds anything.
 	if found && have.id == in.id && len(r.Answer) == 0 {
 		t.retries.remove(r.Key)
+	}
+	if len(r.Answer) == 0 {
+		t.pairs.forgetDuplicate(in.id)
 	}
 	if found && have.id == in.id || len(r.Answer) == 0 {
 		return
@@ -212,7 +208,7 @@ func (t *Table) noteRetry(now crdt.Instant, r *Retry, in carrier) {
 		}
 		isOneCall := later.id.Opened() < earlier.retryEnd() // else the key was used again after its time
 		if isOneCall && (earlier.opener == t.Node || later.opener == t.Node) {
-			t.duplicates = append(t.duplicates, duplicate{later.id, later.opener})
+			t.NotePair(Pair{Original: earlier.id, Duplicate: later.id})
 		}
 		// The hold that answers for the key is the earlier one of a single call, and the later one
 		// of two calls.
@@ -244,35 +240,10 @@ func (t *Table) HasRetries() bool { return t.retries.count > 0 }
 
 // NoteClaim states that another node has opened a hold under a claim of a key. If a hold of this
 // node carries the key, that hold is the duplicate, even if it is the earlier one.
-func (t *Table) NoteClaim(wall int64, key RetryKey) {
+func (t *Table) NoteClaim(wall int64, key RetryKey, claimed ID) {
 	if c, found := t.retries.get(key); found && c.opener == t.Node && wall < c.retryEnd() {
-		t.duplicates = append(t.duplicates, duplicate{c.id, c.opener})
+		t.NotePair(Pair{Original: claimed, Duplicate: c.id})
 	}
-}
-
-// CancelDuplicates cancels the unused duplicates that this node has opened, and returns their
-// number. The opener of the original also cancels those of a former member, which cannot do so any
-// more. Call it only after the start, when the table has all parts of its holds.
-//
-// A duplicate with reported usage stays, because a call is using it. The entry for another member's
-// unused duplicate remains in the list until that hold ends or is used, or until its opener is a
-// former member.
-func (t *Table) CancelDuplicates(now crdt.Instant, rows Rows, isFormerMember func(crdt.NodeID) bool) (cancelled int) {
-	t.duplicates = slices.DeleteFunc(t.duplicates, func(d duplicate) bool {
-		h := t.byID[d.id]
-		if h == nil || !h.IsUnused(now.Mono) {
-			return true
-		}
-		if d.opener != t.Node && !isFormerMember(d.opener) {
-			return false
-		}
-		if err := t.Cancel(now, rows, h); err != nil {
-			rows.Fail(err) // otherwise both holds would count
-		}
-		cancelled++
-		return true
-	})
-	return cancelled
 }
 
 // FindRetry returns what the hold of a key carries, or nil. read returns the value of a segment,

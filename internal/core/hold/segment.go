@@ -22,7 +22,9 @@ import (
 // ignores the part of an unknown hold in three cases:
 //
 //   - The part is outdated: it expired more than Times.Cut ago, the longest partition after which
-//     nodes still correct a hold.
+//     nodes still correct a hold. Peers may have deleted its other parts by then. That does not
+//     apply to the start of a node without peers, which must still end the holds that were open
+//     when it stopped.
 //   - The hold is forgotten: it expired no later than t.forgotten. That does not apply while a
 //     start reads the segments from the disk. FinishLoading then drops the forgotten holds with all
 //     their parts, and sets t.loaded.
@@ -187,7 +189,8 @@ func (t *Table) joinPart(now crdt.Instant, id ID, terms *Terms, p *Part) {
 		// A hold expires with its latest part, and forgetting it raises t.forgotten to that time.
 		// So the test covers every part that this node had. If A's part expires at 12:00 and B's at
 		// 12:10, t.forgotten is at least 12:10, and neither part returns.
-		if t.outdated(now, p) || t.loaded && p.Expires <= t.forgotten || t.Evicted(id) {
+		isOutdated := t.outdated(now, p) && (t.loaded || !t.HasAllParts)
+		if isOutdated || t.loaded && p.Expires <= t.forgotten || t.Evicted(id) {
 			return
 		}
 		// The hold begins among the open ones, and updateState ends it at once if the part says so.

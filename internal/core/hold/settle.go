@@ -118,6 +118,9 @@ func (t *Table) Settle(now crdt.Instant, rows Rows, h *Hold, s *Settlement, pric
 	return err
 }
 
+// MayEnd reports whether a hold can still be settled or cancelled, unless that has happened.
+func (t *Table) MayEnd(mono int64, h *Hold) bool { return !h.tooLate(mono, t.Times.Late) }
+
 // Cancel ends a hold without further usage. Repeating it changes nothing. After an error nothing
 // has changed.
 func (t *Table) Cancel(now crdt.Instant, rows Rows, h *Hold) error {

@@ -56,6 +56,9 @@ type Config struct {
 	// OnExpiry gets each hold that this node has opened, when it expires without a settlement. It
 	// may be nil.
 	OnExpiry func(tenant string, v *View)
+	// HasAllParts states that no other node can have a part of the holds on this node's disk. It
+	// matters only while they are loaded.
+	HasAllParts bool
 }
 
 // Table has the holds that one node knows: all open ones, and those that ended lately.
@@ -77,9 +80,10 @@ type Table struct {
 	evicted    map[evictedKey]*evictedPage
 	moved      map[ID]bool  // see Moved
 	lapsed     map[ID]*Hold // see keepLapsed
+	expiries   map[ID]*Hold // see noteExpiry
 
-	retries    retryIndex
-	duplicates []duplicate
+	retries retryIndex
+	pairs   pairList
 
 	dirty       []*Hold
 	corrections []*Hold // the holds whose booked amounts differ from the target charge
@@ -125,7 +129,8 @@ func NewTable(c Config) Table {
 	c.MaxEnded = cmp.Or(c.MaxEnded, c.Max)
 	return Table{
 		evicted: make(map[evictedKey]*evictedPage), moved: make(map[ID]bool), lapsed: make(map[ID]*Hold),
-		Config: c, byID: make(map[ID]*Hold), agents: make(map[string]*agentHolds), groups: make(map[string]group),
+		expiries: make(map[ID]*Hold),
+		Config:   c, byID: make(map[ID]*Hold), agents: make(map[string]*agentHolds), groups: make(map[string]group),
 		tenants: make(map[string]int), held: make(map[string]int64), changed: make(chan struct{}),
 	}
 }
@@ -313,7 +318,7 @@ func (t *Table) update(now crdt.Instant, h *Hold) {
 // whether it needs a correction. Parts of other nodes may arrive before that of the opener, or
 // after the hold was forgotten.
 func (t *Table) updateState(mono int64, h *Hold) {
-	open := h.State(mono) == Open
+	open, hadEnded := h.State(mono) == Open, h.ended
 	// h.ended says where the table lists the hold, and open says where it belongs. h.at is the time
 	// under which it is listed: its expiry, or the time from which an ended hold may be forgotten.
 	switch {
@@ -343,6 +348,7 @@ func (t *Table) updateState(mono int64, h *Hold) {
 	// have settled the hold.
 	t.trackCharges(mono, h)
 	t.keepLapsed(mono, h)
+	t.noteExpiry(mono, h, hadEnded)
 }
 
 // markDirty notes that the own part changed.

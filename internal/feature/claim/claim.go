@@ -105,9 +105,9 @@ func Unexpired[C Claim](wall int64, claims []C) (found []C) {
 	return found
 }
 
-// overlaps reports whether one of two claims was made before the other expired. If not, they are about two calls or events
+// Overlaps reports whether one of two claims was made before the other expired. If not, they are about two calls or events
 // that used the same ID.
-func (h *Header) overlaps(o *Header) bool {
+func (h *Header) Overlaps(o *Header) bool {
 	return h.At.WallMS() < o.Expires && o.At.WallMS() < h.Expires
 }
 
@@ -139,6 +139,6 @@ func Own[C Claim](node crdt.NodeID, wall int64, claims []C, gone func(crdt.NodeI
 		return own, false
 	}
 	own = claims[i]
-	competitors := slices.DeleteFunc(slices.Clone(claims), func(c C) bool { return c != own && !c.header().overlaps(own.header()) })
+	competitors := slices.DeleteFunc(slices.Clone(claims), func(c C) bool { return c != own && !c.header().Overlaps(own.header()) })
 	return own, Winner(competitors, gone) == own
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/internal/core/register"
 	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/internal/feature/claim"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
@@ -37,9 +39,10 @@ func newCalls(r *Replica) *Calls {
 		resolveClaim(tx, key, reg)
 		ic.compareWithCarried(tx, key, &reg)
 	}
-	r.Registers.Add(calls)
+	r.Registers.Add(calls, register.Space{ID: crdt.SpaceExpiredHold, Changed: ic.expiryArrived, Collect: collectAlways})
 	r.Peers.Add(replication.Hooks{Tick: ic.attachArrived})
-	r.Peers.Add(replication.Hooks{AfterPage: ic.cancelDuplicates, Tick: ic.cancelDuplicates})
+	r.Peers.Add(replication.Hooks{AfterPage: ic.resolveNewPairs, Tick: ic.resolvePairs})
+	r.Peers.Add(replication.Hooks{Tick: ic.recordExpiries})
 	return ic
 }
 
@@ -256,8 +259,11 @@ func (ic *Calls) Withdraw(now crdt.Instant, once *Once) error {
 		return nil
 	}
 	if own.Applied {
-		if err := ic.applyCall(tx, id, own, false); err != nil {
+		if err := ic.buckets.Revert(now, own.Effects); err != nil {
 			return err
+		}
+		if h := ic.holds.table.Get(now, id.Tenant, own.Hold); h != nil && h.IsUnused(now.Mono) {
+			ic.holds.failIf(ic.holds.table.Cancel(now, holdRows{ic.holds}, h)) // Nothing of the call may count.
 		}
 	}
 	return ic.claims.Write(tx, id, nil, claim.Detail{}, now.Wall) // expired, so that no node reads it
@@ -270,33 +276,42 @@ func (ic *Calls) resolveCall(tx commit.Tx, id claim.ID) error {
 		return err
 	}
 	own, wins := claim.Own(ic.node.ID, tx.Now.Wall, claims, ic.claims.Gone(tx))
-	if own == nil || own.Applied == wins {
+	if own == nil {
+		return nil
+	}
+	if own.Hold != (hold.ID{}) {
+		ic.notePairs(tx, own, wins, claims)
+	}
+	if own.Applied == wins {
 		return nil
 	}
 	own.Applied = wins
-	if err := ic.applyCall(tx, id, own, wins); err != nil {
+	apply := ic.buckets.Revert
+	if wins {
+		apply = ic.buckets.Apply
+	}
+	if err := apply(tx.Now, own.Effects); err != nil {
 		return err
 	}
 	ic.stats.corrected.Add(1)
 	return ic.writeCall(tx, id, own)
 }
 
-// applyCall applies the effects of a call, or reverses them. A hold that was cancelled cannot be opened again.
-func (ic *Calls) applyCall(tx commit.Tx, id claim.ID, c *claim.Call, apply bool) error {
-	if apply {
-		return ic.buckets.Apply(tx.Now, c.Effects)
+// notePairs ends a needless hold among those that the claims of one key have opened. The loser does
+// that only when it learns of its loss, because a node of 0.10.0 may have cancelled the hold before.
+// A hold that was cancelled cannot be opened again.
+func (ic *Calls) notePairs(tx commit.Tx, own *claim.Call, wins bool, claims []*claim.Call) {
+	table := &ic.holds.table
+	rivals := slices.DeleteFunc(slices.Clone(claims), func(c *claim.Call) bool { return c == own || !c.Overlaps(&own.Header) })
+	switch {
+	case wins:
+		for _, loser := range rivals {
+			table.NotePair(hold.Pair{Original: own.Hold, Duplicate: loser.Hold})
+		}
+	case own.Applied:
+		table.NotePair(hold.Pair{Original: claim.Winner(rivals, ic.claims.Gone(tx)).Hold, Duplicate: own.Hold})
 	}
-	if err := ic.buckets.Revert(tx.Now, c.Effects); err != nil {
-		return err
-	}
-	h := ic.holds.table.Get(tx.Now, id.Tenant, c.Hold)
-	if h == nil || !h.IsUnused(tx.Now.Mono) {
-		return nil // it is in use, or has ended
-	}
-	if err := ic.holds.table.Cancel(tx.Now, holdRows{ic.holds}, h); err != nil {
-		ic.node.Store.Fail(err) // the claim states that nothing of the call counts
-	}
-	return nil
+	table.ResolveNewPairs(tx.Now, holdRows{ic.holds}, replacements{ic.holds, tx})
 }
 
 func (ic *Calls) writeCall(tx commit.Tx, id claim.ID, c *claim.Call) error {

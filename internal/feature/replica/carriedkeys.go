@@ -26,7 +26,7 @@ func (ic *Calls) carry(now crdt.Instant, once *Once, call *claim.Call) bool {
 	ic.holds.table.Carry(now, call.Hold, retry)
 	once.carrier = call.Hold
 	ic.stats.kept.Add(1)
-	ic.cancelDuplicates(tx) // The hold of another node may have arrived during the decision.
+	ic.resolveNewPairs(tx) // The hold of another node may have arrived during the decision.
 	return true
 }
 
@@ -57,12 +57,21 @@ func (ic *Calls) recallCarried(tx commit.Tx, once *Once) (answer []byte, found b
 // compareWithCarried notes that the claim of a peer makes a hold of this node a duplicate.
 func (ic *Calls) compareWithCarried(tx commit.Tx, key crdt.RegisterKey, reg *crdt.Register) {
 	id, node, ok := claim.ParseKey(key)
-	if ok && node != ic.node.ID && len(reg.Value) > 0 && reg.Visible(tx.Now.Wall) && ic.holds.table.HasRetries() {
-		ic.holds.table.NoteClaim(tx.Now.Wall, retryKeyOf(id))
+	isOfPeer := ok && node != ic.node.ID
+	if !isOfPeer || !reg.Visible(tx.Now.Wall) || !ic.holds.table.HasRetries() {
+		return
+	}
+	if call, isReadable := claim.DecodeCall(node, reg); isReadable {
+		ic.holds.table.NoteClaim(tx.Now.Wall, retryKeyOf(id), call.Hold)
 	}
 }
 
-func (ic *Calls) cancelDuplicates(tx commit.Tx) {
-	cancelled := ic.holds.table.CancelDuplicates(tx.Now, holdRows{ic.holds}, ic.claims.Gone(tx))
+func (ic *Calls) resolveNewPairs(tx commit.Tx) {
+	cancelled := ic.holds.table.ResolveNewPairs(tx.Now, holdRows{ic.holds}, replacements{ic.holds, tx})
+	ic.stats.corrected.Add(uint64(cancelled))
+}
+
+func (ic *Calls) resolvePairs(tx commit.Tx) {
+	cancelled := ic.holds.table.ResolvePairs(tx.Now, holdRows{ic.holds}, replacements{ic.holds, tx})
 	ic.stats.corrected.Add(uint64(cancelled))
 }

@@ -90,22 +90,53 @@ func detach(s *hold.Settlement, id claim.ID, out *SettleOutcome) *detached {
 
 // chargeDetached takes a settlement from the limits of its agent, and returns what it has taken.
 func (ic *Calls) chargeDetached(tx commit.Tx, d *detached, s *hold.Settlement) (*claim.Charge, error) {
+	var err error
+	if d.settlement.ID, err = ic.holds.standIn(tx, s.Tenant, s.ID); err != nil {
+		return nil, err
+	}
 	q := d.consumption
 	taken, err := ic.buckets.Charge(tx, &q)
 	if err != nil {
 		return nil, err
 	}
 	call := claim.Call{Header: claim.Header{Node: ic.node.ID, At: ic.node.Clock.Now(tx.Now.Wall), Applied: true}}
+	var isReplaced bool
 	if !ic.canSettle(tx, d) {
-		call.Effects, err = ic.holds.table.ReturnCharge(tx.Now, holdRows{ic.holds}, &d.settlement)
+		call.Effects, isReplaced, err = ic.returnCharge(tx, &d.settlement)
 	}
-	if len(call.Effects) == 0 && len(ic.awaited) < maxAwaited {
+	if !isReplaced && len(ic.awaited) < maxAwaited {
 		ic.awaited = append(ic.awaited, d)
 	}
 	call.Effects = append(call.Effects, taken...)
 	err = errors.Join(err, ic.writeCall(tx, d.claim, &call))
 	ic.holds.failIf(err) // The rows have changed without their claim.
 	return &claim.Charge{Stated: s.MoneyGiven, Effects: taken}, err
+}
+
+// returnCharge refunds what the cancelled or expired hold of a settlement still takes, in the rows
+// and in the rights. isReplaced is false if nothing is known of such a charge.
+func (ic *Calls) returnCharge(tx commit.Tx, s *hold.Settlement) (effects []ratelimit.Effect, isReplaced bool, err error) {
+	expiry, err := ic.findExpiry(tx, s.Tenant, s.Agent, s.ID)
+	if err != nil {
+		return nil, false, err
+	}
+	var recorded []hold.Cost
+	if expiry != nil {
+		recorded = expiry.Costs
+	}
+	if effects, err = ic.holds.table.ReturnCharge(tx.Now, holdRows{ic.holds}, s, recorded); err != nil {
+		return nil, false, err
+	}
+	for _, e := range effects {
+		if err := ic.buckets.RefundBudgetRights(tx.Now, e.Bucket, -e.Tokens); err != nil {
+			return nil, false, err
+		}
+	}
+	if expiry == nil {
+		return effects, len(effects) > 0, nil
+	}
+	reported, err := ic.settleExpired(tx, s, expiry)
+	return append(effects, reported...), true, err
 }
 
 // canSettle reports whether the hold has arrived since Holds.Settle looked for it.

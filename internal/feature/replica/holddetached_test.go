@@ -120,7 +120,7 @@ func TestAnotherAgentNeitherEndsAHoldNorDisplacesItsBill(t *testing.T) {
 	expectOneCall(t, w, true)
 }
 
-func TestOnlyASlotThatMayEndEarlyIsLeased(t *testing.T) {
+func TestOnlyASlotThatMayEndEarlyIsShortened(t *testing.T) {
 	slots := ratelimit.LimitSpec{Name: "slots", Unit: ratelimit.Concurrency, Capacity: ratelimit.WholeQuantity(2)}
 	for name, c := range map[string]struct {
 		limit ratelimit.LimitSpec
@@ -137,8 +137,12 @@ func TestOnlyASlotThatMayEndEarlyIsLeased(t *testing.T) {
 		h := w.Nodes[0]
 		h.Limit(ratelimit.Policy{Name: "p", Match: "bot", Limits: []ratelimit.LimitSpec{c.limit}})
 		c.q.Request = ratelimit.Request{Tenant: "default", Agent: "bot", Tokens: Token}
+		var lease time.Duration
+		if c.want == hold.LeaseTTL || c.q.OnExpiry == ratelimit.ExpiryCancel {
+			lease = c.want
+		}
 		out, err := h.Holds.Open(w.Now, &c.q)
-		if err != nil || out.Hold.Expires-w.Now.Wall != c.want.Milliseconds() || (out.Lease > 0) != (c.want == hold.LeaseTTL) {
+		if err != nil || out.Hold.Expires-w.Now.Wall != c.want.Milliseconds() || out.Lease != lease {
 			t.Errorf("%s: %+v, %v", name, out, err)
 		}
 	}

@@ -129,9 +129,10 @@ func (b *Holds) PlaceOf(now crdt.Instant, tenant string, id hold.ID) (p Place, o
 	if !b.buckets.Policies().Strict {
 		return p, false
 	}
-	defer b.node.Begin(now).End()
-	h := b.table.Get(now, tenant, id)
-	if h == nil || !b.hasPlaces(h.Tenant, h.Agent) {
+	tx := b.node.Begin(now)
+	defer tx.End()
+	h, err := b.findStandIn(tx, tenant, id)
+	if err != nil || !b.hasPlaces(h.Tenant, h.Agent) {
 		return p, false
 	}
 	p.State = h.State(now.Mono)
@@ -146,10 +147,14 @@ var ErrPlaceFreed = errkind.New(errkind.Gone, "the hold has expired, and another
 
 // KeepPlace extends a hold of this node for another node that was asked to. The answer may leave after the wait.
 func (b *Holds) KeepPlace(now crdt.Instant, q *peerqueue.HoldQuestion) (commit.Wait, error) {
-	defer b.node.Begin(now).End()
+	tx := b.node.Begin(now)
+	defer tx.End()
 	id, err := hold.ParseID(q.ID)
-	h := b.table.Get(now, q.Tenant, id)
-	if err != nil || h == nil || h.State(now.Mono) != hold.Open {
+	if err != nil {
+		return commit.Wait{}, ErrPlaceFreed
+	}
+	h, err := b.findStandIn(tx, q.Tenant, id)
+	if err != nil || h.State(now.Mono) != hold.Open {
 		return commit.Wait{}, ErrPlaceFreed
 	}
 	err = b.table.Settle(now, holdRows{b}, h, &hold.Settlement{Tenant: q.Tenant, ID: id, AsHeld: true, TTL: q.TTL}, 0, false)

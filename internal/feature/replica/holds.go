@@ -50,7 +50,7 @@ func (b *Holds) init(r *Replica, o *Options, now crdt.Instant) {
 	b.regs.Add(register.Space{
 		ID: crdt.SpaceHold, Load: true, ShortLived: true,
 		Changed: b.segmentChanged, Round: b.forget, Examine: b.examineSegment, Forgotten: b.segmentForgotten,
-	})
+	}, replacementSpace())
 	b.peers.Add(replication.Hooks{BeforeFlush: b.seal, Pending: func(commit.Tx) bool { return b.table.Dirty() }, Tick: b.tick})
 }
 
@@ -118,7 +118,13 @@ func (b *Holds) Open(now crdt.Instant, q *hold.Request) (out HoldOutcome, err er
 	}
 
 	terms := termsOf(q, &held, owner)
-	if q.Lease && q.TTL > hold.LeaseTTL && !terms.Cancels && leasesSlots(held.Policy.Plan) {
+	switch {
+	case !q.Lease:
+	case terms.Cancels:
+		// An expiry would return the amount while the call goes on using it. The hold keeps its whole
+		// lifetime, because a shorter one would make that more likely.
+		out.Lease = min(max(q.TTL, hold.MinTTL), hold.MaxTTL)
+	case q.TTL > hold.LeaseTTL && leasesSlots(held.Policy.Plan):
 		out.Lease = hold.LeaseTTL
 	}
 	out.Hold = b.table.Open(now, terms, held.Bucket, cmp.Or(out.Lease, q.TTL), held.Policy.Single).View(now.Mono)
@@ -201,7 +207,7 @@ func (b *Holds) Settle(now crdt.Instant, s *hold.Settlement) (out SettleOutcome,
 	}
 	tx := b.node.Begin(now)
 	defer tx.End()
-	h, err := b.find(tx, s.Tenant, s.ID)
+	h, err := b.findStandIn(tx, s.Tenant, s.ID)
 	if err != nil {
 		return out, commit.Wait{}, err
 	}
@@ -234,7 +240,7 @@ func (b *Holds) Settle(now crdt.Instant, s *hold.Settlement) (out SettleOutcome,
 	if err := b.ledger.Remember(tx, &prepared, charge); err != nil {
 		return out, commit.Wait{}, err
 	}
-	out.Hold = h.View(now.Mono)
+	out.Hold = viewAs(s.ID, h, now.Mono)
 	out.EventID = event.EventID
 	if h.Durable {
 		wait = b.node.WaitForNext()
@@ -305,7 +311,7 @@ func (b *Holds) usageOfHold(now crdt.Instant, s *hold.Settlement) (e rating.Even
 func (b *Holds) Cancel(now crdt.Instant, tenant string, id hold.ID) (v hold.View, wait commit.Wait, err error) {
 	tx := b.node.Begin(now)
 	defer tx.End()
-	h, err := b.find(tx, tenant, id)
+	h, err := b.findStandIn(tx, tenant, id)
 	if err != nil {
 		return v, commit.Wait{}, err
 	}
@@ -315,7 +321,7 @@ func (b *Holds) Cancel(now crdt.Instant, tenant string, id hold.ID) (v hold.View
 	if h.Durable {
 		wait = b.node.RequestFlush()
 	}
-	return h.View(now.Mono), wait, nil
+	return viewAs(id, h, now.Mono), wait, nil
 }
 
 // find returns a hold, hold.ErrEvicted or errkind.NotFound.
@@ -334,10 +340,13 @@ func (b *Holds) Get(now crdt.Instant, tenant string, id hold.ID) (hold.View, err
 	tx := b.node.Begin(now)
 	defer tx.End()
 	h, err := b.find(tx, tenant, id)
+	if err != nil { // A caller may go on renewing a replaced duplicate after the table has forgotten it.
+		h, err = b.findStandIn(tx, tenant, id)
+	}
 	if err != nil {
 		return hold.View{}, err
 	}
-	return h.View(now.Mono), nil
+	return viewAs(id, h, now.Mono), nil
 }
 
 // List returns up to limit open holds of an agent, in the order of their IDs, after the given one. more reports that

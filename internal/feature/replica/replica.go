@@ -101,6 +101,7 @@ func (r *Replica) load(now crdt.Instant) error {
 	if err := r.Config.loadPolicies(tx); err != nil {
 		return err
 	}
+	r.Holds.table.HasAllParts = len(r.Peers.Peers(tx)) == 0
 	if err := r.Registers.Load(tx); err != nil {
 		return err
 	}
@@ -116,6 +117,7 @@ func (r *Replica) Tick(now crdt.Instant) {
 	r.Billing.Rerate(now)
 	r.Config.EndBreaks(now)
 	r.Buckets.ReviewLocks(now)
+	r.Buckets.RepeatRefunds(now)
 	r.Peers.Tick(now)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/waiting"
+	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -246,7 +247,7 @@ func (s *Admin) TeamBudgets(tenant, name string) (list []wire.Budget, err error)
 
 // TopUp implements api.Budgets.
 func (s *Admin) TopUp(ctx context.Context, tenant, space string, in wire.TopUpRequest) (out wire.TopUp, err error) {
-	rule, err := s.chooseBudget(tenant, &in)
+	rule, err := s.chooseBudget(tenant, &in, allBudgets)
 	if err != nil {
 		return out, err
 	}
@@ -261,7 +262,7 @@ func (s *Admin) TopUp(ctx context.Context, tenant, space string, in wire.TopUpRe
 	if rule.Scope == ratelimit.ScopeAgent {
 		q.Agent = s.node.Spelling(tenant, in.Owner)
 	}
-	done, added, wait, err := s.replica.Buckets.TopUp(s.node.Now(), &q, rule, space+in.ID, amount)
+	done, added, wait, err := s.replica.Buckets.TopUp(s.node.Now(), &q, rule, control.TopUpID{Space: space, Name: in.ID}, amount)
 	if err := s.node.Durably(ctx, wait, err); err != nil {
 		return out, err
 	}
@@ -275,14 +276,28 @@ func (s *Admin) TopUp(ctx context.Context, tenant, space string, in wire.TopUpRe
 	return out, err
 }
 
-// chooseBudget returns the one budget that a top-up names.
-func (s *Admin) chooseBudget(tenant string, in *wire.TopUpRequest) (*ratelimit.Rule, error) {
+// budgetKind is the kind of budget that a request is about.
+type budgetKind struct {
+	noun, verb string
+	has        func(*ratelimit.Rule) bool
+	remedy     string // for an owner without such a budget
+}
+
+var (
+	allBudgets = budgetKind{
+		"budget", "top up", func(r *ratelimit.Rule) bool { return r.Budget != nil }, "give its policy a limit with a window, or a prepaid one",
+	}
+	prepaidBalances = budgetKind{"prepaid balance", "name", (*ratelimit.Rule).Prepaid, "'clawd budget list' shows the budgets that it has"}
+)
+
+// chooseBudget returns the one budget that the owner, the scope and the name of a request select.
+func (s *Admin) chooseBudget(tenant string, in *wire.TopUpRequest, kind budgetKind) (*ratelimit.Rule, error) {
 	table := s.replica.Buckets.Policies().Table(tenant)
 	c, _ := table.Lookup(in.Owner)
 	var fitting []*ratelimit.Rule
 	add := func(rules []*ratelimit.Rule, scope string) {
 		for _, r := range rules {
-			if r.Budget != nil && r.Scope == scope && cmp.Or(in.Scope, scope) == scope && cmp.Or(in.Name, r.Name) == r.Name {
+			if kind.has(r) && r.Scope == scope && cmp.Or(in.Scope, scope) == scope && cmp.Or(in.Name, r.Name) == r.Name {
 				fitting = append(fitting, r)
 			}
 		}
@@ -307,12 +322,12 @@ func (s *Admin) chooseBudget(tenant string, in *wire.TopUpRequest) (*ratelimit.R
 		}
 		return nil, api.Invalid("name", "is missing: %q has the budgets %s", in.Owner, strings.Join(names, ", "))
 	case in.Name != "":
-		return nil, fmt.Errorf("%w: %q has no budget %q of its own", api.ErrNotFound, in.Owner, in.Name)
+		return nil, fmt.Errorf("%w: %q has no %s %q of its own", api.ErrNotFound, in.Owner, kind.noun, in.Name)
 	}
-	remedy := "give its policy a limit with a window, or a prepaid one"
+	remedy := kind.remedy
 	if at := slices.IndexFunc(c.Plan.Rules,
-		func(r *ratelimit.Rule) bool { return r.Budget != nil && r.Scope == ratelimit.ScopeGroup }); at >= 0 {
-		remedy = fmt.Sprintf("top up its team %q", c.Plan.Rules[at].Policy)
+		func(r *ratelimit.Rule) bool { return kind.has(r) && r.Scope == ratelimit.ScopeGroup }); at >= 0 {
+		remedy = fmt.Sprintf("%s its team %q", kind.verb, c.Plan.Rules[at].Policy)
 	}
-	return nil, fmt.Errorf("%w: %q has no budget of its own: %s", api.ErrNotFound, in.Owner, remedy)
+	return nil, fmt.Errorf("%w: %q has no %s of its own: %s", api.ErrNotFound, in.Owner, kind.noun, remedy)
 }

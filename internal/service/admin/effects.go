@@ -68,6 +68,7 @@ func (s *Admin) compare(ctx context.Context, d *replica.Draft, readsBills bool) 
 		c.findNetworkPattern(was, is)
 		c.findPatternInName(was, is)
 		c.findHiddenRaise(was, is)
+		c.findCostlyExpiry(is)
 	}
 	c.findWithoutBudget()
 	return c, nil

@@ -4,6 +4,7 @@ import { can, scoped, session } from './session.js';
 import { useLoad } from './load.js';
 import { call, get, query } from './api.js';
 import { Age, Badge, Card, Dialog, Field, Icon, Level, Meter, Notice, Table, tell } from './parts.js';
+import { Balance } from './balance.js';
 import { parsed } from './checks.js';
 import { count, date, decimal, money, nanos } from './format.js';
 
@@ -112,12 +113,16 @@ function TopUp({ b, close, done }) {
 }
 
 // Budgets is the card with the budgets of an agent or of a policy, those nearest to their end first. It is absent without any.
+// The page of an agent or a team also gets the lines of each prepaid balance that it owns.
 export function Budgets({ agent, policy, version }) {
   const load = useLoad((signal) => get(`/v1/budgets${query({ agent, policy, sort: 'nearest', limit: 20 })}`, { signal }), [agent, policy, version], { every: agent ? 2000 : 10000, scans: !agent });
   if (load.error && !load.data) return html`<${Notice} tone="warn" title="The budgets cannot be loaded">${load.error.message}<//>`;
   if (!load.data?.budgets.length) return null;
+  // A key with a scope may not read the entries of a team.
+  const balances = load.data.budgets.filter((b) => b.period === 'none' && b.owner === agent && (b.scope === 'agent' || !scoped(session.get().who)));
   return html`<${Card} flush title="Budgets" hint=${load.data.next && 'the 20 that are nearest to their end'} actions=${html`<${Age} of=${load} />`}>
-    <${BudgetTable} budgets=${load.data.budgets} changed=${load.reload} /><//>`;
+    <${BudgetTable} budgets=${load.data.budgets} changed=${load.reload} /><//>
+    ${balances.map((b) => html`<${Balance} key=${`${b.scope}/${b.name}/${b.owner}`} budget=${b} done=${load.reload} />`)}`;
 }
 
 const isBudget = (l) => Boolean(l?.window || l?.prepaid);

@@ -1,0 +1,88 @@
+package replica_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/internal/feature/replica"
+	. "github.com/openclaw/clawd/test/replicatest"
+)
+
+// Two nodes open a hold for one key. The caller has either of them, and ends it before or after the
+// nodes have heard of each other. In the end, only the call counts, and no hold is open.
+func TestACallWithTwoHoldsCostsOne(t *testing.T) {
+	worlds := map[string]func(*testing.T) *World{
+		"claims":       func(t *testing.T) *World { return NewWorld(t, 3, PerHour(1000)) },
+		"carried keys": func(t *testing.T) *World { return compactWorld(t, 3, func(*replica.Options) {}) },
+	}
+	endings := map[string]func(*Host, hold.ID) (used int64, err error){
+		"settlement": func(h *Host, id hold.ID) (int64, error) { return 30, settleAs(h, "bot", id, true) },
+		"settlement without the agent": func(h *Host, id hold.ID) (int64, error) {
+			_, _, err := h.Holds.Settle(h.World.Now, &hold.Settlement{Tenant: "default", ID: id, Used: 30 * Token, Final: true})
+			return 30, err
+		},
+		"cancellation": func(h *Host, id hold.ID) (int64, error) {
+			_, _, err := h.Holds.Cancel(h.World.Now, "default", id)
+			return 0, err
+		},
+	}
+	for keys, newWorld := range worlds {
+		for ending, end := range endings {
+			for variant := range 4 {
+				opener, isHeardFirst := variant%2, variant >= 2
+				t.Run(fmt.Sprintf("%s, %s of hold %d, heard first %v", keys, ending, opener, isHeardFirst), func(t *testing.T) {
+					w := newWorld(t)
+					ids := openTwice(w)
+					at := w.Nodes[opener]
+					if isHeardFirst {
+						w.Agree()
+						at = w.Nodes[2]
+					}
+					used, err := end(at, ids[opener])
+					if err != nil {
+						t.Fatal(err)
+					}
+					w.Agree()
+					for i, h := range w.Nodes {
+						if open := h.Holds.Count(w.Now, "default", "bot"); open != 0 || int64(net(h)) != used*Token {
+							t.Errorf("node %d has %d open holds, and counts %d tokens instead of %d", i, open, net(h)/Token, used)
+						}
+					}
+				})
+			}
+		}
+	}
+}
+
+// openTwice opens a hold for the same key at the first two nodes, which do not hear of each other.
+func openTwice(w *World) (ids [2]hold.ID) {
+	for i := range ids {
+		ids[i], _, _ = reserveOnce(w.Nodes[i], "bot", retryKey)
+		w.Nodes[i].Flush()
+		w.Pass(time.Second)
+	}
+	return ids
+}
+
+func TestRenewalsOfAReplacedDuplicateKeepTheOriginalOpen(t *testing.T) {
+	w := compactWorld(t, 3, func(*replica.Options) {})
+	ids := openTwice(w)
+	w.Agree()
+	for range 30 { // The nodes forget the duplicate meanwhile.
+		renewal := hold.Settlement{Tenant: "default", ID: ids[1], AsHeld: true, TTL: 2 * time.Minute}
+		out, _, err := w.Nodes[2].Holds.Settle(w.Now, &renewal)
+		if err != nil || out.Hold.ID != ids[1] {
+			t.Fatalf("the renewal answers %+v, %v", out.Hold, err)
+		}
+		w.Agree()
+		w.Pass(time.Minute)
+		if _, err := w.Nodes[2].Collect(w.Now, 1000); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if known, state := len(w.Nodes[2].Holds.Parts(ids[1])), stateOfHold(w.Nodes[0], ids[0]); known != 0 || state != hold.Open {
+		t.Errorf("the original is %v, and the duplicate has %d parts", state, known)
+	}
+}
