@@ -117,6 +117,7 @@ func (c *Client) Close(ctx context.Context) error {
 	if err := c.Holds.handOver(ctx); err != nil {
 		slog.WarnContext(ctx, "clawd cannot hand over its holds", "error", err)
 	}
+	c.t.orphans.Close(ctx)
 	b := &c.t.background
 	b.mu.Lock()
 	drained := b.drained

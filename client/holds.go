@@ -53,8 +53,12 @@ type HoldDecision struct {
 // Create opens a hold. A denial is not an error: read HoldDecision.Allowed.
 //
 // Without TTLSeconds, a hold that takes a slot of concurrency is a lease, so the slot of a dead
-// program is soon free. The client renews the lease until the hold is settled or cancelled: for five
-// minutes in any case, and up to an hour while ctx has not ended.
+// program is soon free. So is a hold that cancels on expiry, which must last as long as its call. The
+// client renews a lease until the hold is settled or cancelled: for five minutes in any case, and up
+// to an hour while ctx has not ended.
+//
+// If the answer of a node is lost, or ctx ends first, the client cancels in the background what the
+// node may have reserved.
 func (h *Holds) Create(ctx context.Context, agent string, in HoldRequest) (HoldDecision, error) {
 	return h.open(ctx, agent, in, func(ctx context.Context, path string, in any) (call, response, error) {
 		c, err := decisionCall(path, in)

@@ -35,7 +35,7 @@ type openHold struct {
 	agent   string
 	session string // if the hold was opened in the session of a request
 	used    int64  // reported so far
-	// usualEnd is when a lease would end with the default lifetime. It is zero for other holds.
+	// usualEnd is when a shortened lease would end with the default lifetime. It is zero for other holds.
 	usualEnd   time.Time
 	isUnbilled bool // its last final settlement has failed
 }
@@ -99,8 +99,10 @@ func (o *openHolds) remove(id string) {
 func (h *Holds) open(
 	ctx context.Context, agent string, in HoldRequest, send func(context.Context, string, any) (call, response, error),
 ) (d HoldDecision, err error) {
-	if key, _ := ctx.Value(idempotencyKey{}).(string); key == "" && h.t.opts.MaxRetries > 0 {
-		ctx = withRetryKey(ctx)
+	// A key of the program is never searched for, because the program may repeat its call.
+	var isInDoubt atomic.Bool
+	if key, _ := ctx.Value(idempotencyKey{}).(string); key == "" && h.t.opts.MaxRetries > 0 && ctx.Err() == nil {
+		ctx = context.WithValue(withRetryKey(ctx), doubtKey{}, &isInDoubt)
 	}
 	joinRequest(ctx, agent, &in)
 	in.Lease = in.Lease || in.TTLSeconds == nil
@@ -109,12 +111,15 @@ func (h *Holds) open(
 		d, err = ans.holdDecision(c)
 		h.t.replaced.check(ctx, in.Policy, &d.Decision.Decision, 0) // The window may be that of the open holds.
 	}
+	if !d.Allowed && isInDoubt.Load() {
+		h.searchOrphan(c, c.idempotencyKey(ctx))
+	}
 	if err == nil && d.Allowed && !in.Sidecar {
 		own := openHold{agent: agent}
 		if RequestSession(ctx) != "" {
 			own.session = in.Session
 		}
-		if d.LeaseSeconds > 0 {
+		if d.LeaseSeconds > 0 && d.LeaseSeconds < wire.DefaultHoldSeconds {
 			own.usualEnd = time.Now().Add(wire.DefaultHoldSeconds * time.Second)
 		}
 		h.t.open.add(d.ID, own)
@@ -125,8 +130,9 @@ func (h *Holds) open(
 
 // keep renews a lease. Beyond the default lifetime of a hold, the work of the caller must go on.
 func (h *Holds) keep(work context.Context, id string, lifetime time.Duration) {
-	covered := time.Now().Add(lifetime)
-	least := time.Now().Add(wire.DefaultHoldSeconds * time.Second)
+	opened := time.Now()
+	covered := opened.Add(lifetime)
+	least := opened.Add(wire.DefaultHoldSeconds * time.Second)
 	h.t.open.leases.Keep(id, lifetime, longestLease, func(ctx context.Context) (bool, error) {
 		if work.Err() != nil && !covered.Before(least) {
 			return false, nil

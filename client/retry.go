@@ -52,6 +52,7 @@ func tryEachNode[T any](ctx context.Context, t *transport, c call, once bool, at
 		}
 		v, err := attempt(ctx, c)
 		t.noteAttempt(ctx, c.base, err)
+		noteDoubt(ctx, err)
 		isLast := len(tried)+1 == len(t.addresses.urls) || ctx.Err() != nil
 		if isLast || !isUnanswered(err) {
 			return v, err

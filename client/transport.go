@@ -18,6 +18,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/caller/fallback"
+	"github.com/openclaw/clawd/internal/caller/orphan"
 	"github.com/openclaw/clawd/internal/caller/wirescan"
 )
 
@@ -33,6 +34,7 @@ type transport struct {
 	session        session
 	open           openHolds
 	background     background
+	orphans        orphan.List
 	sharing        sharing
 	replaced       replacedLimits
 	lockAddress    atomic.Int64 // see lockRoute

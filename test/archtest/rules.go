@@ -84,7 +84,7 @@ var packages = []packageRule{
 		"api", "api/wire", "crdt", "internal/access", "internal/catalog", "internal/cluster/membership", "internal/core/commit",
 		"internal/core/control", "internal/core/policy", "internal/core/replication", "internal/feature/billing", "internal/feature/replica",
 		"internal/format/glob", "internal/llm/modelname", "internal/service/statements", "internal/service/translate", "internal/platform/task",
-		"internal/cluster/waiting", "ratelimit", "rating", "internal/format/jsondiff", "internal/core/directory",
+		"internal/cluster/waiting", "ratelimit", "rating", "internal/format/jsondiff", "internal/core/directory", "internal/core/hold",
 	}},
 	{path: "internal/service/translate", job: "converts between the terms of the replica and those of the API", imports: []string{
 		"api", "api/wire", "crdt", "internal/access", "internal/core/bucket", "internal/core/hold", "internal/feature/billing",
@@ -304,13 +304,14 @@ var packages = []packageRule{
 	},
 	{path: "api/wire", job: "the JSON types that server and Go client share", imports: []string{"ratelimit", "rating"}, stdlib: true},
 	{path: "client", job: "the Go client, for the command line and for programs", imports: []string{
-		"api/wire", "ratelimit", "internal/caller/fallback", "internal/caller/lease", "internal/caller/wirescan",
+		"api/wire", "ratelimit", "internal/caller/fallback", "internal/caller/lease", "internal/caller/orphan", "internal/caller/wirescan",
 	}, stdlib: true},
 	{path: "internal/caller/wirescan", job: "reads the most frequent responses without reflection", imports: []string{
 		"api/wire", "internal/format/jsonlex", "ratelimit", "rating",
 	}, pure: true, stdlib: true},
 	{path: "internal/caller/fallback", job: "decides calls while no node answers", imports: []string{"api/wire", "ratelimit"}, stdlib: true},
-	{path: "internal/caller/lease", job: "renews the holds that take a slot of concurrency", stdlib: true},
+	{path: "internal/caller/lease", job: "renews holds while their calls run", stdlib: true},
+	{path: "internal/caller/orphan", job: "searches for reservations whose answer was lost", stdlib: true},
 	{
 		path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd",
 		imports: []string{
@@ -321,6 +322,7 @@ var packages = []packageRule{
 	{path: "internal/cli/standalone", job: "runs the sidecar as a process of its own, which reaches the nodes through the API", imports: []string{
 		"internal/access", "api", "internal/net/holdstream", "api/wire", "client", "ratelimit", "rating", "sidecar", "internal/net/connlimit", "internal/net/listener",
 		"internal/net/network", "internal/platform/report", "internal/platform/task", "internal/caller/fallback", "internal/caller/lease",
+		"internal/caller/orphan",
 	}},
 	{path: "internal/cli/launch", job: "runs a program under a budget of money, for `clawd run`", imports: []string{
 		"api/wire", "client", "internal/cluster/waiting", "internal/cli/launch/adapter", "internal/cli/launch/environ", "internal/cli/launch/plaintext",

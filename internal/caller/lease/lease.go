@@ -1,4 +1,5 @@
-// Package lease renews the holds that a node has shortened because they take a slot of concurrency.
+// Package lease renews the holds for which a node asks that: those that it has shortened because they
+// take a slot of concurrency, and those that would return their amount by expiring.
 //
 // A Set is safe for concurrent use. It has a goroutine only during a renewal.
 package lease

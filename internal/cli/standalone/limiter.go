@@ -67,7 +67,7 @@ func (l *limiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, e
 	if l.available() {
 		d, err := l.holdAfterSettlements(ctx, h)
 		if err == nil {
-			l.keepSlot(h.ID, h.Lease)
+			l.keepOpen(h.ID, h.Lease)
 			return d, nil
 		}
 		if refusal := refusalOf(err); refusal != nil {
@@ -118,9 +118,12 @@ func amountsOf(h *sidecar.Hold) fallback.Amounts {
 	return need
 }
 
-// keepSlot renews a hold that is a lease, until its settlement.
-func (l *limiter) keepSlot(id string, lifetime time.Duration) {
-	l.leases.Keep(id, lifetime, sidecar.HoldTTL, func(ctx context.Context) (bool, error) {
+// longestCall ends the renewals of a call that is never settled.
+const longestCall = 24 * time.Hour
+
+// keepOpen renews a hold that is a lease, until its settlement.
+func (l *limiter) keepOpen(id string, lifetime time.Duration) {
+	l.leases.Keep(id, lifetime, longestCall, func(ctx context.Context) (bool, error) {
 		return l.client.Holds.Renew(ctx, id, 0, lifetime)
 	})
 }

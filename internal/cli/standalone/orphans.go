@@ -9,6 +9,7 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/caller/fallback"
+	"github.com/openclaw/clawd/internal/caller/orphan"
 	"github.com/openclaw/clawd/internal/platform/task"
 )
 
@@ -26,21 +27,14 @@ func (o *opening) send(ctx context.Context, c *client.Client, wait time.Duration
 	return c.Holds.Create(ctx, o.agent, o.body)
 }
 
-const (
-	// maxOrphans bounds the openings that wait for a search. Further holds expire.
-	maxOrphans = 10_000
-	// orphanDelay is the time in which all nodes learn of an idempotency key.
-	orphanDelay = time.Second
-)
-
 // orphans cancels holds whose answer was lost, which would otherwise cost all that they hold. Repeating the request with its key
 // returns the ID of such a hold.
 //
 // A search must not open a hold itself, because a cancelled hold still counts as a request. An outage
 // of an hour leaves 720 unanswered attempts, whose searches would use up a limit of requests.
 type orphans struct {
-	client *client.Client
-	queue  chan orphan
+	client   *client.Client
+	searches orphan.List
 
 	mu      sync.Mutex
 	watched map[string]attempt // by the ID of the hold that a request has got
@@ -52,15 +46,8 @@ type attempt struct {
 	lost bool
 }
 
-type orphan struct {
-	opening
-	used         string // the hold that the call has used, if any
-	due          time.Time
-	isLastSearch bool
-}
-
 func startOrphans(c *client.Client, group *task.Group) *orphans {
-	o := &orphans{client: c, queue: make(chan orphan, maxOrphans), watched: make(map[string]attempt)}
+	o := &orphans{client: c, watched: make(map[string]attempt)}
 	group.Go("orphaned holds", o.run)
 	return o
 }
@@ -85,40 +72,30 @@ func (o *orphans) take(id string) *attempt {
 	return new(first)
 }
 
-func (o *orphans) add(lost opening, used string) { o.searchSoon(orphan{opening: lost, used: used}) }
-
-func (o *orphans) searchSoon(lost orphan) {
-	lost.due = time.Now().Add(orphanDelay)
-	select {
-	case o.queue <- lost:
-	default:
-	}
+// add begins a search. used is the hold that the call has used, if any.
+func (o *orphans) add(lost opening, used string) {
+	o.searches.Add(func(ctx context.Context) orphan.Result { return o.cancel(ctx, &lost, used) })
 }
 
+// run ends the searches with the sidecar. Its shutdown does not wait for a node, so ctx has ended.
 func (o *orphans) run(ctx context.Context) error {
-	for {
-		select {
-		case next := <-o.queue:
-			task.Sleep(ctx, time.Until(next.due))
-			for pause := firstPause; mayRepeat(ctx, o.cancel(ctx, &next)); pause = nextPause(pause) {
-				task.Sleep(ctx, pause)
-			}
-		case <-ctx.Done():
-			return nil
-		}
-	}
+	<-ctx.Done()
+	o.searches.Close(ctx)
+	return nil
 }
 
-func (o *orphans) cancel(ctx context.Context, lost *orphan) error {
+func (o *orphans) cancel(ctx context.Context, lost *opening, used string) orphan.Result {
 	d, err := lost.send(fallback.WithReplayOnly(ctx), o.client, 0)
-	if errors.Is(err, client.ErrNotFound) && !lost.isLastSearch {
-		// A node that has just recovered may not have read the first attempt yet.
-		o.searchSoon(orphan{opening: lost.opening, used: lost.used, isLastSearch: true})
+	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrConflict) { // The first attempt may be in progress.
+		return orphan.Unknown
 	}
-	if err == nil && d.Allowed && d.ID != lost.used {
+	if err == nil && d.Allowed && d.ID != used {
 		_, err = o.client.Holds.Cancel(ctx, d.ID)
 	}
-	return err
+	if mayRepeat(ctx, err) || ctx.Err() != nil {
+		return orphan.Unanswered
+	}
+	return orphan.Done
 }
 
 // mayRepeat reports whether a request has failed for a cause that passes.

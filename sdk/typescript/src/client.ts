@@ -3,6 +3,7 @@ import { type Answer, type Call, Http, mayHaveCounted, newKey, positive, sleep }
 import { type Bucket, keyOf, Ledger, lineOf, reportOf } from "./ledger.js";
 import { whole } from "./limit.js";
 import { insert, isWindow, LocalBuckets, type Need, windowState } from "./local.js";
+import { Orphans } from "./orphans.js";
 import type { ClientOptions } from "./settings.js";
 import { Sharing } from "./sharing.js";
 import { wholeStatement } from "./statement.js";
@@ -68,6 +69,8 @@ export class OpenClawClient {
   readonly #closeWaitMs: number;
   /** @internal The holds that are renewed. */
   readonly leases = new Set<{ handOver(): Promise<void> }>();
+  /** @internal */
+  readonly orphans: Orphans;
   #shareDue: number | undefined;
   #roundAt = -Infinity;
   #interrupt = (): void => {};
@@ -90,6 +93,7 @@ export class OpenClawClient {
     const unknownCalls = whole("unknownCallsPerMinute", options.unknownCallsPerMinute ?? 0, 0);
     this.#local = new LocalBuckets(share === "auto" ? DEFAULT_SHARE : share, maxKeys, unknownCalls);
     this.#ledger = new Ledger(this.#http, maxKeys);
+    this.orphans = new Orphans(this.#http);
     this.#sharing = new Sharing(this.#http);
     this.mode = mode;
     this.#exactlyOnce = options.exactlyOnce;
@@ -249,6 +253,7 @@ export class OpenClawClient {
       await sleep(DRAIN_STEP);
     }
     for (const lease of this.leases) await lease.handOver();
+    await this.orphans.finish();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

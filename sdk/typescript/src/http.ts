@@ -24,6 +24,8 @@ export interface Call {
   readonly key?: string | undefined;
   /** How long the call may wait for tokens on a node. Its answer may take so much longer. */
   readonly waitMs?: number | undefined;
+  /** Set once an attempt has ended without a node's answer, although it may have taken effect. */
+  isInDoubt?: boolean;
   /** Sends the request and reads its answer, if they are not plain JSON. */
   readonly exchange?: (send: Send, init: RequestInit) => Promise<Answer>;
 }
@@ -222,6 +224,7 @@ export class Http {
         }
         if (cause.maybeDone && !repeatable) throw cause;
         if (cause.maybeDone) doubt = cause;
+        call.isInDoubt ||= cause.maybeDone;
         error = cause;
         spare = false;
         continue;
@@ -236,6 +239,7 @@ export class Http {
       const wait = retryAfterMs(headers);
       const detail = body?.detail ?? body?.title ?? String(body).slice(0, 200);
       error = new APIStatusError(`${call.method} ${call.path}: ${status}: ${detail}`, status, Object(body), wait);
+      call.isInDoubt ||= mayHaveCounted(error);
       const next = remedy(answer, repeatable);
       const postponed = isPostponed(error);
       if (spare && status >= 500 && next && !postponed) {

@@ -9,7 +9,10 @@ const USUAL_MS = 300_000;
 /** After so long, the program has probably forgotten its reservation. */
 const LONGEST_MS = 3_600_000;
 
-/** Renews a hold that a node has shortened because it takes a slot of concurrency. A failed renewal ends no call. */
+/**
+ * Renews a hold that a node has shortened because it takes a slot of concurrency, or whose expiry would return its
+ * amount while its call runs. A failed renewal ends no call.
+ */
 export class Lease {
   /** The tokens that the nodes know to be used. */
   reported = 0;
@@ -29,6 +32,11 @@ export class Lease {
     this.#schedule();
   }
 
+  /** Whether the hold has had its usual lifetime from the start. */
+  get #isWhole(): boolean {
+    return this.seconds * 1000 >= USUAL_MS;
+  }
+
   end(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
@@ -42,6 +50,7 @@ export class Lease {
 
   /** Give the hold its usual lifetime, because another program may settle it. */
   async handOver(): Promise<void> {
+    if (this.#isWhole) return this.end();
     const left = Math.ceil((this.#opened + USUAL_MS - this.client.http.now()) / 1000);
     if (await this.#extend(Math.max(this.seconds, left))) this.end();
   }
@@ -49,7 +58,8 @@ export class Lease {
   async #renew(): Promise<void> {
     const { client } = this;
     const isDropped = this.#owner && !this.#owner.deref();
-    if (client.closed || client.http.now() - this.#opened > (isDropped ? USUAL_MS : LONGEST_MS)) return this.end();
+    const isOver = client.http.now() - this.#opened > (isDropped ? USUAL_MS : LONGEST_MS);
+    if (client.closed || isOver || (isDropped && this.#isWhole)) return this.end();
     const isExtended = await this.#extend(this.seconds);
     if (this.#timer !== undefined) this.#schedule(isExtended ? undefined : RETRY_MS);
   }

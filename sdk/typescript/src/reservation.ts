@@ -13,7 +13,7 @@ import { bodyOf, denied, needOf, renamed, segment, snake, timingOf, tooMuch, una
 export interface ReserveOptions extends Amounts {
   /** Wait so long for the tokens, like `acquire`. Default: 0. */
   readonly waitMs?: number;
-  /** The reservation ends after so long. Default: 300, but the client renews one that takes a slot of concurrency. */
+  /** The reservation ends after so long. Default: 300, but the client renews one that takes a slot or cancels on expiry. */
   readonly ttlSeconds?: number;
   /** What becomes of tokens that are never settled. Default: as the policy says. */
   readonly onExpiry?: "estimate" | "cancel";
@@ -105,7 +105,7 @@ export async function reserve(
   const lease = ttlSeconds === undefined || undefined; // A lifetime that the program states stays.
   const body: Answer["body"] = { ...plain, ...request, lease, model_requests: replacing && modelRequests };
   const path = `/v1/agents/${segment(agent)}/reservations`;
-  const call = {
+  const call: Call = {
     method: "POST",
     path,
     body,
@@ -131,6 +131,8 @@ export async function reserve(
     // Nothing is reported before the actual cost is known.
     need = { ...needOfHold(most, amounts, body.call), modelRequests };
     decision = client.decideHere(bucket, Math.max(most, 1), () => !client.ledger.full, need);
+  } finally {
+    if (call.isInDoubt && !granted?.id) client.orphans.add(call);
   }
   if (!decision.allowed) throw new RateLimitError(decision);
   return new Reservation(client, bucket, decision, granted?.id, amounts, granted?.call, granted?.lease_seconds, need);

@@ -39,6 +39,7 @@ class Call(Generic[T]):
         frequent: the call may take the light connections.
         is_bill: closing the client waits for the answer, and the call counts as unbilled until a node accepts it.
         after_refusal: the call that ends the hold if a node refuses this settlement.
+        is_in_doubt: an attempt has ended without a node's answer, although it may have taken effect.
     """
 
     method: str
@@ -56,6 +57,7 @@ class Call(Generic[T]):
     frequent: bool = False
     is_bill: bool = False
     after_refusal: Callable[[], Call[Any]] | None = None
+    is_in_doubt: bool = False
 
     def text(self) -> str:
         """The request for a log, from which an operator can repeat it."""

@@ -67,6 +67,7 @@ def _deliver(core: Core, deadline: Deadline) -> Flow[None]:
     if core.ledger and not core.ledger.bills:
         yield from core.flush(deadline.patience())
     yield from core.leases.hand_over(deadline.patience())
+    yield from core.orphans.search(is_last=True)
 
 
 def _log_losses(core: Core) -> None:

@@ -33,6 +33,7 @@ from ._local import SECOND, BucketKey
 from ._models import Beside, Decision, InlinePolicy, Source
 from ._nodes import Nodes
 from ._observe import ModelCall, Observers, log
+from ._orphans import Orphans
 from ._reports import Reports
 from ._settings import DEFAULT_SHARE, Settings
 from ._turns import Pools
@@ -70,6 +71,7 @@ class Core:
         self.reports = Reports(self.nodes, self.ledger)
         self.fallback = Fallback(self.nodes, self.ledger)
         self.leases = Leases(self.nodes)
+        self.orphans = Orphans(self.nodes)
         self.pools = Pools(self.nodes)
         self.feedback = Feedback()
         self._no_feedback_until = 0
@@ -171,6 +173,7 @@ class Core:
             if due is not None and due <= self.now():
                 with suppress(APIConnectionError):
                     yield from self.reports.send_due(None)
+            yield from self.orphans.search()
             due = self.feedback.due()
             if due is not None and due <= self.now():
                 yield from self.report_feedback()
@@ -182,7 +185,7 @@ class Core:
         now = self.now()
         times = [self.endpoints.next_probe()]
         if self.endpoints.usable():
-            times += [self.ledger.next_due(), self.feedback.due()]
+            times += [self.ledger.next_due(), self.feedback.due(), self.orphans.next_due()]
         due = min((one for one in times if one is not None), default=None)
         return None if due is None else max(0.005, (due - now) / SECOND)
 
@@ -244,6 +247,7 @@ class Core:
         self.fallback.local.after_fork()
         self.ledger.after_fork()
         self.leases.after_fork()
+        self.orphans.after_fork()
         self.feedback.after_fork()
         self.nodes.session.after_fork()
         self.waiting_places = threading.Semaphore(MAX_WAITING)

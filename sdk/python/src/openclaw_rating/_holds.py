@@ -22,6 +22,7 @@ from ._errors import (
     APIStatusError,
     InternalServerError,
     NotFoundError,
+    OpenClawError,
     RateLimitError,
 )
 from ._fallback import need_of
@@ -202,6 +203,22 @@ def _reserve_here(
     return Held(key, tokens, decision, "untold", beside=beside, need=need)
 
 
+def _ask_for_hold(core: Core, call: calls.Call[calls.Reserved]) -> Flow[calls.Reserved]:
+    """Make the call. If it brings no hold, whatever a node may have reserved for it is cancelled later."""
+    answer = None
+    try:
+        answer = yield from core.nodes.execute(call, at_once=core.settings.on_unavailable != "raise")
+    except OpenClawError:
+        raise
+    except BaseException:  # The task was cancelled, perhaps while the request was on its way.
+        call.is_in_doubt = True
+        raise
+    finally:
+        if call.is_in_doubt and (answer is None or answer.id is None):
+            core.orphans.add(call)
+    return answer
+
+
 def _reserve_at_node(
     core: Core,
     key: BucketKey,
@@ -218,12 +235,12 @@ def _reserve_at_node(
     call.wait_ms = wait_ms
     started = core.now()
     try:
-        answer = yield from core.nodes.execute(call, at_once=core.settings.on_unavailable != "raise")
+        answer = yield from _ask_for_hold(core, call)
     except AboveLimitError as exc:
         never_allowed(exc, agent, tokens)
         raise
     except (APIConnectionError, InternalServerError):
-        # A hold whose answer got lost ends by itself; what is granted instead is decided without a node.
+        # What is granted instead of a hold is decided without a node.
         if core.settings.on_unavailable == "raise":
             raise
         return _reserve_here(core, key, max(tokens, 1), beside, estimate) if _told_later(beside, estimate) else None

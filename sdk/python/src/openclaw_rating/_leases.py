@@ -1,4 +1,7 @@
-"""Renews the holds that a node has shortened because they take a slot of concurrency.
+"""Renews the holds for which a node asks that.
+
+The node has shortened such a hold because it takes a slot of concurrency, or its expiry would return its amount while
+its call runs.
 
 A thread renews them, also for the asynchronous client: a call that blocks its event loop must keep its slot. The thread
 exists only while there are leases. A failed renewal never ends a call.
@@ -107,6 +110,8 @@ class Leases:
                 break
             yield Pause(WAIT_STEP)
         for hold_id, lease in leases.items():
+            if lease.seconds >= USUAL_SECONDS:
+                continue
             seconds = max(lease.seconds, USUAL_SECONDS - (self._nodes.now() - lease.opened) // SECOND)
             try:
                 yield from self._nodes.execute(calls.renew(hold_id, lease.used, seconds), at_once=True, max_retries=0)

@@ -136,6 +136,7 @@ class Nodes:
                 lost = connection_error(endpoint, exc) if second_chance else self.note_failure(endpoint, exc)
                 if lost.maybe_done:
                     unknown_outcome = lost
+                    call.is_in_doubt = True
                     call = again() if again else call
                     if not call.repeatable and call.key is None:
                         raise lost from exc
@@ -148,6 +149,7 @@ class Nodes:
                 return self.messages.read(call, endpoint, response)
             response = self.messages.whole(call, endpoint, response)
             error = status_error(call, response)
+            call.is_in_doubt |= error.maybe_done
             if again and error.maybe_done:
                 call = again()
             is_safe = call.repeatable or not error.maybe_done
