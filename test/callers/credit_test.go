@@ -7,7 +7,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -27,9 +29,12 @@ const (
 	cent        = rating.Unit / 100
 )
 
-// A prepaid balance equals its top-ups, less what calls have used or reserved, and all of it can be
-// spent. That holds after kills and new divisions under traffic. With -earlier, the cluster begins
-// with that release, and is upgraded under traffic.
+var isOlder = flag.Bool("older", false, "the callers or the nodes are those of release 0.10.0, which leave unused reservations behind")
+
+// A prepaid balance equals its top-ups, less what calls have used, and all of it can be spent. That
+// use equals the bills, and no reservation stays without its call. That holds after kills, pauses
+// and new divisions under traffic. With -earlier, the cluster begins with that release, and is
+// upgraded under traffic.
 func TestCreditFollowsItsLaw(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()
 	if *earlier != "" {
@@ -53,6 +58,7 @@ func TestCreditFollowsItsLaw(t *testing.T) {
 				t.Errorf("after %s: %v", event, err)
 			}
 		})
+		w.expectBills(workers, payers, "")
 	}
 	during("a rolling restart", func() { w.restartAll(*nodeBinary) })
 	for _, victim := range w.Nodes()[:shortly(3, 1)] {
@@ -62,6 +68,15 @@ func TestCreditFollowsItsLaw(t *testing.T) {
 			w.must(victim.Start(ctx))
 			w.must(w.Assembled(ctx, w.Nodes()...))
 		})
+		if !*isOlder {
+			during("a pause of "+victim.Name, func() {
+				w.must(victim.Pause())
+				task.Sleep(ctx, 5*time.Second) // The callers give up their reservations meanwhile.
+				w.must(victim.Resume())
+				w.must(w.Assembled(ctx, w.Nodes()...))
+			})
+			during("mistakes while "+victim.Name+" is down", func() { w.undoMistakes(victim, workers[0].customer(payers)) })
+		}
 		during("a new division by "+victim.Name, func() {
 			w.must(w.until(func(ctx context.Context) error {
 				_, err := victim.Client.Budgets.Redivide(ctx)
@@ -69,6 +84,45 @@ func TestCreditFollowsItsLaw(t *testing.T) {
 			}))
 		})
 	}
+}
+
+// undoMistakes lets a node admit two calls that never run: one is billed, and the other expires.
+// While that node is down, an operator voids the bill and returns the reservation.
+func (w *world) undoMistakes(spender *cluster.Node, customer string) {
+	ctx := w.t.Context()
+	reserve := func(seconds int64) (id string) {
+		in := client.HoldRequest{Amounts: &wire.Amounts{Money: new(ratelimit.WholeQuantity(9))}, TTLSeconds: &seconds}
+		w.must(w.until(func(ctx context.Context) error {
+			d, err := spender.Client.Holds.Create(ctx, customer, in)
+			id = d.ID
+			return cmp.Or(err, d.Err())
+		}))
+		return id
+	}
+	billed, expired := reserve(300), reserve(1)
+	usage := &client.HoldUsage{Model: "acme-1"}
+	usage.OutputTokens = 700
+	_, err := spender.Client.Holds.SettleWith(ctx, billed, client.Settlement{Usage: usage})
+	w.must(err)
+	operator := w.Nodes()[(slices.Index(w.Nodes(), spender)+1)%len(w.Nodes())].Client
+	w.must(w.until(func(ctx context.Context) error {
+		b, err := operator.Budgets.Balance(ctx, customer, client.BalanceOptions{})
+		h, errHold := operator.Holds.Get(ctx, billed)
+		if b.Expired != "9" || h.State != "settled" {
+			return errors.Join(err, errHold, fmt.Errorf("%s lists %q as expired, and the other reservation is %s", customer, b.Expired, h.State))
+		}
+		return nil
+	}))
+	w.must(spender.Kill())
+	w.must(w.until(func(ctx context.Context) error {
+		_, err := operator.Usage.Void(ctx, billed, "it never ran")
+		return err
+	}))
+	_, err = operator.Budgets.Return(ctx, customer, expired)
+	w.must(err)
+	task.Sleep(ctx, 2*time.Second)
+	w.must(spender.Start(ctx))
+	w.must(w.Assembled(ctx, w.Nodes()...))
 }
 
 // restartAll stops each node in order, and starts it with a binary.
@@ -115,6 +169,9 @@ func (w *world) checkCredit(ctx context.Context, customer string) error {
 			return errors.Join(err, errHeld, fmt.Errorf("%s has not used %v, but %s shows %s left and %q reserved", customer, unused, n.Name, b.Left, b.Held))
 		}
 	}
+	if err := w.checkLines(ctx, customer); err != nil {
+		return err
+	}
 	holds := w.Nodes()[1].Client.Holds
 	d, err := holds.Create(ctx, customer, client.HoldRequest{Amounts: &wire.Amounts{Money: new(ratelimit.Money.Quantity(left))}})
 	if err = cmp.Or(err, d.Err()); err != nil {
@@ -122,4 +179,19 @@ func (w *world) checkCredit(ctx context.Context, customer string) error {
 	}
 	_, err = holds.Cancel(ctx, d.ID)
 	return err
+}
+
+// checkLines expects that the calls of a customer have ended, and that only they have cost something.
+func (w *world) checkLines(ctx context.Context, customer string) error {
+	if *isOlder {
+		return nil
+	}
+	used := ratelimit.Money.Decimal(int64(rating.Nano(w.model.used(customer).output) * cent))
+	for _, n := range w.Nodes() {
+		b, err := n.Client.Budgets.Balance(ctx, customer, client.BalanceOptions{})
+		if b.Used != used || b.Reserved != "0" || b.Expired != "0" {
+			return errors.Join(err, fmt.Errorf("%s has used %s, but %s shows %+v", customer, used, n.Name, b))
+		}
+	}
+	return nil
 }

@@ -16,5 +16,7 @@
 // Two further tests are about customers, on three nodes that restart in turn. One compares an
 // assigned customer with one whose pattern has the same terms. The other compares a year of
 // subscriptions with a plain ledger. In that year, webhooks arrive late and in any order, and nodes
-// crash or divide the budgets again while calls run.
+// crash or divide the budgets again while calls run. Answers are lost, reservations expire or are
+// settled late, bills are voided, and plans are edited. After each step, every line of the prepaid
+// balance must equal the ledger.
 package admin

@@ -132,8 +132,10 @@ func (s *shop) subscribe(at int, a wire.Assignment) {
 
 func (s *shop) newID() string {
 	s.ids++
-	return fmt.Sprint("id-", s.ids)
+	return s.lastID()
 }
+
+func (s *shop) lastID() string { return fmt.Sprint("id-", s.ids) }
 
 func (s *shop) topUp(at int, owner, budget string, amount int64) error {
 	s.Logf("%v: top up %s of %s by %d", s.now(), budget, owner, amount)

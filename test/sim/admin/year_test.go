@@ -22,14 +22,16 @@ import (
 func TestNoScheduleDeniesWhatACustomerHasPaidFor(t *testing.T) {
 	seen := Seen{}
 	isComplete := eachSeed(t, 25, func(seed uint64, story io.Writer) {
-		y := &year{shop: openShop(seed, seen, story), plans: make(map[string]offer)}
+		y := newYear(openShop(seed, seen, story))
+		y.hasMishaps = true
 		y.run()
 	})
 	t.Log(seen)
 	for _, event := range []string{
 		"new billing day", "rollover", "late usage", "rolling restart", "all credit spent", "all allowance spent", "crash", "new division",
 		"late webhook", "stale webhook", "return", "pack that outlasts its period", "starting credit kept", "credit kept by 0.9.0",
-		"own amount kept",
+		"own amount kept", "lost answer", "expiry", "late settlement", "returned reservation",
+		"void while a node is down", "edited plan",
 	} {
 		if isComplete && seen[event] == 0 {
 			t.Errorf("never seen: %s", event)
@@ -46,8 +48,7 @@ func TestYearsThatHaveFoundAFault(t *testing.T) {
 		var err error
 		func() {
 			defer rig.Catch(seed, &err)
-			y := &year{shop: openShop(seed, Seen{}, nil), plans: make(map[string]offer)}
-			y.run()
+			newYear(openShop(seed, Seen{}, nil)).run()
 		}()
 		if err != nil {
 			t.Errorf("%s: %v", story, err)
@@ -88,6 +89,10 @@ type year struct {
 	zone   *time.Location
 	opened time.Time // when the plans were stored
 	plans  map[string]offer
+	// policies has the plans as they were stored.
+	policies map[string]wire.Policy
+	// hasMishaps adds the steps of mishaps_test.go. They would change the story of an earlier seed.
+	hasMishaps bool
 	// mixesModes is set if a budget may be strict under only some plans.
 	mixesModes bool
 
@@ -99,6 +104,12 @@ type year struct {
 	months   []*month
 	credit   credit
 	sales    []sale
+}
+
+func newYear(s *shop) *year {
+	y := &year{shop: s, plans: make(map[string]offer), policies: make(map[string]wire.Policy)}
+	y.credit.topUps, y.credit.expired = make(map[string]int64), make(map[string]int64)
+	return y
 }
 
 func (y *year) run() {
@@ -114,12 +125,16 @@ func (y *year) run() {
 	y.months = []*month{{offer: y.plans[freePlan], start: start, end: y.renewalAfter(start)}}
 	y.Must(y.node(0).Statements.SetUsageClosing(context.Background(), tenant, wire.UsageClosing{Days: 3}))
 	y.wait(2 * day) // A period that ends before its plan exists would carry nothing over.
+	steps := []func(){y.changePlan, y.changePlan, y.chat, y.chat, y.draw, y.buy, y.buyPack, y.reportLate, y.disturbCalls}
+	if y.hasMishaps {
+		steps = append(steps, y.mishap, y.mishap, y.editPlan)
+	}
 	for end := now.AddDate(1, 0, 0); y.now().Before(end); {
 		// Each step begins early in an hour, so that no period ends during it.
 		hours := time.Duration(1+y.Rand.IntN(pick(y.world, 2, 48, 600))) * time.Hour
 		y.wait(y.now().Truncate(time.Hour).Add(hours + time.Minute).Sub(y.now()))
 		y.renew()
-		pick(y.world, y.changePlan, y.changePlan, y.chat, y.chat, y.draw, y.buy, y.buyPack, y.reportLate, y.disturbCalls)()
+		pick(y.world, steps...)()
 		if y.OneIn(30) {
 			y.restartAll()
 		}
@@ -156,7 +171,7 @@ func (y *year) putPlans() {
 		if name == freePlan {
 			p.Match = "customer:*"
 		}
-		y.plans[name] = o
+		y.plans[name], y.policies[name] = o, p
 		y.edit(y.anyNode(), wire.Change{Put: []wire.Policy{p}})
 	}
 }
@@ -321,9 +336,15 @@ func (y *year) checkBudgets() {
 	if text(got) != text(want) {
 		y.fail("ledger", "at %v, the customer has %v, and the ledger has %v", y.now(), got, want)
 	}
+	if m.hasCredit {
+		y.checkBalance()
+	}
 }
 
 func (y *year) checkBills() {
+	if y.hasMishaps {
+		y.checkBilledCredit()
+	}
 	var missing int64
 	for _, m := range y.months {
 		from, to, err := literal.DaysOfPeriod(m.start, m.end, y.zone)

@@ -1,0 +1,214 @@
+package admin
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// This file has what goes wrong between a caller and its node: lost answers, calls that outlive
+// their reservations, and bills that must be voided. It also has the edits of plans.
+
+// mishap lets one call go wrong, and then reserves the whole balance.
+func (y *year) mishap() {
+	if !y.running().hasCredit {
+		return
+	}
+	y.buy()
+	if dollars := y.creditLeft() / 4; dollars > 0 {
+		pick(y.world, y.loseAnswer, y.loseAnswer, y.outliveReservation, y.outliveReservation, y.voidCall)(dollars)
+	}
+	y.agree(3)
+	y.checkWholeCredit()
+}
+
+// mayCrash reports whether a crash keeps the ledger exact. A strict monthly limit has the
+// durability reserve, and loses up to 1 % in a crash.
+func (y *year) mayCrash() bool { return !y.hasStrictMonth }
+
+func (y *year) restart(m *machine) {
+	y.start(m)
+	m.Buckets.Requests.Enable()
+	y.agree(8)
+}
+
+// reserveOnce asks one node for a reservation with an idempotency key, and lets no peer hear of it.
+func (y *year) reserveOnce(m *machine, once api.Once, dollars int64) (call reservation, isGranted bool) {
+	once.Held = func(d *api.HoldDecision) []byte { return []byte(d.ID) }
+	q := hold.Request{Request: requestFor("image", dollars), TTL: 2 * time.Minute}
+	d, err := y.services[m].OpenHold(context.Background(), &q, &once)
+	y.Must(err)
+	y.Flush(m)
+	y.Logf("%v: %v reserves %d with the key %s: %v", y.now(), m, dollars, once.Key, d.Allowed)
+	return reservation{d.ID, dollars}, d.Allowed
+}
+
+// loseAnswer lets a node store a reservation whose answer never arrives. The caller repeats its
+// request at another node. Only the call may cost something, whenever the nodes hear of each other.
+func (y *year) loseAnswer(dollars int64) {
+	at := y.anyNode()
+	first, next := y.Machines[at], y.Machines[(at+1)%len(y.Machines)]
+	once := api.Once{Tenant: tenant, Key: y.newID(), ForRetries: !y.OneIn(4)}
+	if _, isGranted := y.reserveOnce(first, once, dollars); !isGranted {
+		return
+	}
+	y.credit.reserved += dollars
+	y.Now += stepMS
+	call, isGranted := y.reserveOnce(next, once, dollars)
+	if !isGranted { // That node lacks the rights. It soon knows the key, and repeats the answer.
+		y.agree(2)
+		answer, err := y.services[next].BeginOnce(context.Background(), new(once))
+		y.Must(err)
+		call.id = string(answer)
+	}
+	y.Seen["lost answer"]++
+	crashes := y.mayCrash() && y.OneIn(2)
+	if crashes {
+		y.Crash(first)
+	}
+	if y.OneIn(2) { // The nodes compare the two reservations while the call runs.
+		if crashes {
+			y.restart(first)
+			crashes = false
+		}
+		y.agree(2)
+		y.renewCall(call)
+	}
+	if y.OneIn(4) {
+		y.Must(second(y.services[next].CancelHold(context.Background(), tenant, call.id)))
+		y.credit.reserved -= dollars
+	} else {
+		y.settleCall(next, call)
+	}
+	if crashes {
+		y.agree(2)
+		y.restart(first)
+	}
+	y.agree(2)
+}
+
+// renewCall lets a call run for longer than the first lifetime of its reservation, at times.
+func (y *year) renewCall(call reservation) {
+	if y.OneIn(2) {
+		return
+	}
+	y.Seen["renewal after a lost answer"]++
+	s := hold.Settlement{Tenant: tenant, AsHeld: true, TTL: 10 * time.Minute}
+	y.Must(second(y.node(y.anyNode()).SettleHold(context.Background(), call.id, &s, false)))
+	y.agree(1)
+	y.wait(3 * time.Minute)
+	y.checkBudgets()
+}
+
+// outliveReservation lets a reservation expire. Its caller has crashed, or settles it late.
+func (y *year) outliveReservation(dollars int64) {
+	onExpiry := pick(y.world, "", ratelimit.ExpiryCancel)
+	call := y.reserveWith(hold.Request{TTL: time.Minute, OnExpiry: onExpiry}, dollars)
+	y.agree(1)
+	y.credit.reserved -= dollars
+	if onExpiry == "" {
+		y.credit.expired[call.id] = dollars
+	}
+	y.Seen["expiry"]++
+	if m := y.Machines[y.anyNode()]; y.mayCrash() && y.OneIn(3) {
+		y.Crash(m)
+		y.wait(pick(y.world, 2*time.Minute, 15*time.Minute))
+		y.restart(m)
+	}
+	y.wait(pick(y.world, 2*time.Minute, 15*time.Minute))
+	y.collect()
+	if y.OneIn(4) {
+		y.restartAll()
+	}
+	y.agree(2)
+	y.checkBudgets()
+	if y.OneIn(3) {
+		y.returnExpired()
+	}
+	if y.OneIn(2) {
+		y.Seen["late settlement"]++
+		delete(y.credit.expired, call.id)
+		y.credit.reserved += dollars
+		y.settleCall(y.Machines[y.anyNode()], call)
+	}
+}
+
+// collect lets the nodes forget the reservations that have ended long enough ago.
+func (y *year) collect() {
+	for _, m := range y.Machines {
+		y.Must(second(m.Collect(y.Instant(m), 0)))
+	}
+}
+
+// returnExpired lets an operator return what an expired reservation has cost.
+// It may be an old one. A second operator repeats that at another node, at the same moment.
+func (y *year) returnExpired() {
+	if len(y.credit.expired) == 0 {
+		return
+	}
+	y.Seen["returned reservation"]++
+	id := pick(y.world, slices.Sorted(maps.Keys(y.credit.expired))...)
+	for range 1 + y.Rand.IntN(2) {
+		at := y.anyNode()
+		y.Logf("%v: node %d returns %d", y.now(), at, y.credit.expired[id])
+		y.Must(second(y.node(at).Admin.ReturnExpired(context.Background(), tenant, wire.ReturnRequest{Agent: payer, Reservation: id})))
+	}
+	delete(y.credit.expired, id)
+	y.agree(3)
+}
+
+// voidCall bills a call by mistake, and voids it. A node may be down meanwhile.
+func (y *year) voidCall(dollars int64) {
+	call := y.reserve(dollars)
+	y.agree(1)
+	used := y.settleCall(y.Machines[y.anyNode()], call)
+	y.agree(2)
+	if used == 0 {
+		return
+	}
+	var down *machine
+	if y.mayCrash() && y.OneIn(2) {
+		down = y.Machines[y.anyNode()]
+		y.Seen["void while a node is down"]++
+		y.Crash(down)
+		y.agree(2)
+	}
+	m := pick(y.world, y.Running()...)
+	y.Logf("%v: %v voids %d", y.now(), m, used)
+	y.Must(second(y.services[m].Statements.CorrectUsage(context.Background(), tenant, api.UsageCorrection{EventID: call.id, Reason: "mistake"})))
+	y.credit.used -= used
+	y.sales = y.sales[:len(y.sales)-1]
+	y.agree(2)
+	if down == nil {
+		return
+	}
+	if y.OneIn(3) {
+		y.Crash(m)
+		y.restart(m)
+	}
+	y.restart(down)
+}
+
+// editPlan changes the starting credit of a plan. The customers of that plan get the new amount,
+// whatever they have spent.
+func (y *year) editPlan() {
+	o := y.plans[pick(y.world, freePlan, "pro", "max")]
+	if !o.hasCredit {
+		return
+	}
+	y.Seen["edited plan"]++
+	o.welcome = pick[int64](y.world, 0, 5, 8, 100)
+	p := y.policies[o.name]
+	p.Limits[1].Capacity = ratelimit.WholeQuantity(o.welcome)
+	y.edit(y.anyNode(), wire.Change{Put: []wire.Policy{p}})
+	y.plans[o.name] = o
+	if m := y.running(); m.name == o.name {
+		m.welcome = o.welcome
+	}
+}
