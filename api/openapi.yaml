@@ -914,6 +914,7 @@ paths:
         changes.
       parameters:
         - $ref: "#/components/parameters/dry_run"
+        - $ref: "#/components/parameters/confirm"
         - $ref: "#/components/parameters/if_match"
         - $ref: "#/components/parameters/if_none_match"
       requestBody:
@@ -946,6 +947,7 @@ paths:
       summary: Delete a team that has no members. Its past usage stays in statements.
       parameters:
         - $ref: "#/components/parameters/dry_run"
+        - $ref: "#/components/parameters/confirm"
       responses:
         "200":
           description: The effects of the change.
@@ -978,6 +980,7 @@ paths:
         None-Match: *` only adds a new member, and `If-Match: *` only moves or changes one.
       parameters:
         - $ref: "#/components/parameters/dry_run"
+        - $ref: "#/components/parameters/confirm"
         - $ref: "#/components/parameters/if_match"
         - $ref: "#/components/parameters/if_none_match"
       requestBody:
@@ -1010,6 +1013,7 @@ paths:
       summary: Remove a member, and revoke its keys. Its past usage stays with its teams.
       parameters:
         - $ref: "#/components/parameters/dry_run"
+        - $ref: "#/components/parameters/confirm"
       responses:
         "200":
           description: The effects of the change.
@@ -1034,6 +1038,7 @@ paths:
         may create keys.
       parameters:
         - $ref: "#/components/parameters/dry_run"
+        - $ref: "#/components/parameters/confirm"
       requestBody:
         required: true
         content:
@@ -1064,6 +1069,8 @@ paths:
       description: |
         The answer says what the change does in money. A change that would free a live API key from its budget gets 409, as it
         does on every other route.
+      parameters:
+        - $ref: "#/components/parameters/confirm"
       requestBody:
         required: true
         content:
@@ -1181,6 +1188,7 @@ paths:
         - $ref: "#/components/parameters/if_match"
         - $ref: "#/components/parameters/if_none_match"
         - $ref: "#/components/parameters/prefer"
+        - $ref: "#/components/parameters/confirm"
       requestBody:
         required: true
         content:
@@ -1223,6 +1231,7 @@ paths:
         - $ref: "#/components/parameters/if_match"
         - $ref: "#/components/parameters/if_none_match"
         - $ref: "#/components/parameters/prefer"
+        - $ref: "#/components/parameters/confirm"
       responses:
         "204":
           description: "Deleted."
@@ -1680,6 +1689,7 @@ paths:
               "tag,day", "tag,team", "tag,provider", "tag,parent", "tag,session"]
         - $ref: "#/components/parameters/of_team"
         - $ref: "#/components/parameters/of_provider"
+        - $ref: "#/components/parameters/of_session"
         - name: zone
           in: query
           description: Time zone of the days, such as Asia/Tokyo. UTC when absent.
@@ -1986,6 +1996,7 @@ paths:
               "tag,session"]
         - $ref: "#/components/parameters/of_team"
         - $ref: "#/components/parameters/of_provider"
+        - $ref: "#/components/parameters/of_session"
         - name: zone
           in: query
           description: Time zone of the days, such as Asia/Tokyo. UTC when absent.
@@ -2889,6 +2900,8 @@ paths:
         The first key must be of role admin, without an end, and is made on the node's own machine by the user that runs the
         node; others get 403. Nobody makes a key that may do more than their own. At the maximum number of keys, the answer is
         409.
+      parameters:
+        - $ref: "#/components/parameters/confirm"
       requestBody:
         required: true
         content:
@@ -3187,6 +3200,7 @@ paths:
       parameters:
         - { name: request, in: path, required: true, description: The `request_id` of the entries., schema: { type: string }, example: 5c1f0a9e77b2 }
         - { name: dry_run, in: query, description: Only say what would change., schema: { type: boolean } }
+        - $ref: "#/components/parameters/confirm"
       responses:
         "200":
           description: What the undo changes, and what stays.
@@ -3410,6 +3424,11 @@ components:
       description: Name of a team, percent-encoded.
       example: science
       schema: { $ref: "#/components/schemas/Name" }
+    confirm:
+      name: Clawd-Confirm
+      in: header
+      description: With `credit`, the change may take or hide prepaid credit that customers have bought. Otherwise, such a change gets 409.
+      schema: { type: string }
     prefer:
       name: Prefer
       in: header
@@ -3435,6 +3454,11 @@ components:
       in: query
       description: Only the usage that occurred in this team, or in one below it.
       schema: { $ref: "#/components/schemas/NamePrefix" }
+    of_session:
+      name: session
+      in: query
+      description: Only the usage of this session, such as one run of an agent. Usage whose details are off or have expired has no session.
+      schema: { type: string, maxLength: 64 }
     of_provider:
       name: provider
       in: query
@@ -3778,6 +3802,7 @@ components:
           description: |
             The cause, for programs: `event_too_old`, `event_in_future`, or `outcome_unknown` for a write that may take effect despite the error.
             `postponed` marks a 503 about one request, from a healthy node. `above_limit` marks a 400 for more than a limit ever allows.
+            `takes_credit` marks a 409 for a change that needs the header `Clawd-Confirm`.
             Most problems have none, and later versions add values.
             The text of `detail` can change with any version.
         field:
@@ -4157,7 +4182,7 @@ components:
           description: |
             `leaves_team`, `limit_ends`, `limit_changes`, `more_models`, `usage_ignored`, `usage_counted`, `forgets`, `revokes_keys`,
             `no_key`, `bill_rises`, `bill_falls`, `bill_stays`, `stops`, `no_effect`, `no_budget`, `key_stays`, `expiry_costs`,
-            `destroys_credit`, `not_shown`, `not_undone`, `moves_agents`, `other_limit`, `denies` or `replaces_inline`.
+            `destroys_credit`, `takes_credit`, `causes_debt`, `not_shown`, `not_undone`, `moves_agents`, `other_limit`, `denies` or `replaces_inline`.
             Later versions may add others.
         owner: { type: string, description: "The agent, the policy, the team or the model that the effect is about." }
         team: { type: string, description: "The team that it leaves, or whose spending a reset forgets." }
@@ -4441,6 +4466,11 @@ components:
         prepaid:
           type: boolean
           description: Makes the limit a balance without a window or a refill. It begins with `capacity`, and top-ups add to it.
+        per_run:
+          type: boolean
+          description: |
+            Makes the limit a budget that each run of an agent gets once. A run is a session of up to 24 hours. The node adds the scope
+            `session` and a daily window. The limit cannot be strict.
         models:
           type: array
           maxItems: 16
@@ -4538,7 +4568,7 @@ components:
         fixed: { type: boolean, description: "The limit refills at once: after `reset_ms`, and then after each window." }
         next_token_ms: { $ref: "#/components/schemas/NextTokenMS" }
         currency: { type: string, description: "Of a limit of money." }
-        period: { type: string, description: "Of a budget: `hour`, `day`, `week`, `month`, or `none` if it is prepaid. Only views of agents and warnings have it." }
+        period: { type: string, description: "Of a budget: `hour`, `day`, `week`, `month`, `run`, or `none` if it is prepaid. Only views of agents and warnings have it." }
         topped_up: { $ref: "#/components/schemas/BudgetAmount" }
         models: { type: array, items: { type: string }, description: "The limit counts only calls of these models." }
         exhausted_at:
@@ -6028,6 +6058,10 @@ components:
           type: array
           items: { type: string }
           description: The limits in the agent's requests that the assignment switches off, in words, unless they are independent.
+        effects:
+          type: array
+          items: { $ref: "#/components/schemas/Effect" }
+          description: The bought credit that the assignment hides or takes (`takes_credit`), and the debts that it causes (`causes_debt`).
     AssignmentList:
       type: object
       required: [assignments]
