@@ -118,7 +118,7 @@ func (t *Table) Refund(now crdt.Instant, q *ratelimit.Request, effects *[]rateli
 		if d.rule != nil && d.rule.Scope == ratelimit.ScopeGroup {
 			d.amount = min(d.amount, own.Amount(d.rule.Unit, d.rule.Factors))
 		}
-		back := t.giveBackLocked(d.sh, d.c, now, d.amount)
+		back := t.giveBackLocked(d.sh, d.c, now, d.amount, effects != nil)
 		if back > 0 {
 			out.Wait = out.Wait.Join(t.waitOf(d.c))
 			if effects != nil {
@@ -141,10 +141,10 @@ func (t *Table) Refund(now crdt.Instant, q *ratelimit.Request, effects *[]rateli
 // giveBackLocked books up to n µtok as given back by this node: at most what was consumed. Under a
 // strict limit, refundRights returns the rights only to nodes that have spent them, so two nodes
 // that book the same refund create none.
-func (t *Table) giveBackLocked(sh *shard, c *cell, now crdt.Instant, n int64) (given int64) {
+func (t *Table) giveBackLocked(sh *shard, c *cell, now crdt.Instant, n int64, isClaimed bool) (given int64) {
 	given = int64(min(uint64(n), c.refundable()))
 	if given > 0 {
-		t.refundRights(sh, c, now, given)
+		t.refundRights(sh, c, now, given, isClaimed)
 		t.returnLocked(sh, c, now, uint64(given), given, unknownInstant)
 	}
 	return given

@@ -52,7 +52,7 @@ func (t *Table) fillShared(now crdt.Instant, tenant, agent string) error {
 	for i := range debits {
 		d := &debits[i]
 		if d.rule != nil && d.rule.Scope == ratelimit.ScopeGroup && d.c != nil && !d.c.policy.CountsOnly {
-			t.giveBackLocked(d.sh, d.c, now, d.c.limit().Capacity-d.c.bucket.Level(now.Mono, d.c.limit(), t.View()))
+			t.giveBackLocked(d.sh, d.c, now, d.c.limit().Capacity-d.c.bucket.Level(now.Mono, d.c.limit(), t.View()), false)
 		}
 	}
 	return nil

@@ -89,6 +89,8 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 		var nextRefund uint64
 		if ask.Numbered != nil && s.Kind() == escrow.Periodic {
 			nextRefund = s.AcceptNumbered(now.Mono, uint64(to), *ask.Numbered)
+		} else {
+			s.RetryOwed()
 		}
 		t.noteOwing(c, s)
 		a = s.Give(now, t.node.ID, to, ask)

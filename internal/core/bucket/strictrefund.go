@@ -19,11 +19,16 @@ import (
 // created 40 tokens.
 
 // refundRights gives n back to the rights of this node, as far as this node has spent them, and
-// forwards the remainder to the other nodes.
-func (t *Table) refundRights(sh *shard, c *cell, now crdt.Instant, n int64) {
+// forwards the remainder to the other nodes. isClaimed states that the nodes undo a duplicate of the
+// refund.
+func (t *Table) refundRights(sh *shard, c *cell, now crdt.Instant, n int64, isClaimed bool) {
+	var claimed int64
+	if isClaimed {
+		claimed = n
+	}
 	// The agent's present plan lacks the budget. The refund returns when the budget does.
 	if s := c.strict(); s != nil && s.Dormant() && !c.policy.Strict {
-		s.Owe(n)
+		s.Owe(n, claimed)
 		return
 	}
 	if c.policy == nil || !c.policy.Strict {
@@ -41,7 +46,7 @@ func (t *Table) refundRights(sh *shard, c *cell, now crdt.Instant, n int64) {
 	rest := s.Refund(now.Mono, n, c.ownNet())
 	if s.Kind() == escrow.Periodic {
 		if rest > 0 && t.Requests.Enabled() {
-			s.Owe(rest)
+			s.Owe(rest, claimed)
 			t.forwardOwed(sh, c, s)
 		}
 		return
@@ -72,7 +77,7 @@ func (t *Table) correctRights(now crdt.Instant, key string, diff int64) error {
 	return t.editor.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
 		t.editor.bindIfDueLocked(sh, c, now)
 		if diff < 0 {
-			t.refundRights(sh, c, now, -diff)
+			t.refundRights(sh, c, now, -diff, true)
 		} else if s := c.strict(); s != nil {
 			t.adjustRights(now, c, s.OffsetOwed(diff))
 		} else {

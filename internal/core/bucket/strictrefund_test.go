@@ -1,6 +1,7 @@
 package bucket_test
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -121,6 +122,35 @@ func TestSimultaneousRefundsFindAllNodesThatHaveSpent(t *testing.T) {
 	w.passRefunds()
 	if got := w.sumOfRights(); got != 80 {
 		t.Errorf("the nodes have rights to %d tokens, expected 80", got)
+	}
+}
+
+// Two nodes void the same call, and either undoes its void, before or after the other has searched
+// for a node that has spent the rights.
+func TestAVoidThatTwoNodesBookReturnsOnce(t *testing.T) {
+	for variant := range 6 {
+		w := newStrictWorld(t, 3, exactCredit())
+		w.spend(w.Nodes[0], 30)
+		w.Settle()
+		b, err := w.Nodes[0].Buckets.Balance(w.Now, agent, firstRule(w.Nodes[0]))
+		void := []ratelimit.Effect{{Bucket: b.Bucket, Tokens: -30 * Token}}
+		voiders := w.Nodes[variant%2:][:2]
+		for _, h := range voiders {
+			err = errors.Join(err, h.Buckets.Apply(w.Now, void))
+		}
+		for range []int{0, 1, 5}[variant/2] {
+			w.passRefunds()
+		}
+		for i, loser := range voiders {
+			if i == variant/2%2 {
+				err = errors.Join(err, loser.Buckets.Revert(w.Now, void))
+			}
+		}
+		w.sumOfRights() // A question about the budget resumes a search that has ended.
+		w.passRefunds()
+		if got := w.sumOfRights(); err != nil || got != 90 {
+			t.Errorf("variant %d: the nodes have rights to %d tokens, expected 90: %v", variant, got, err)
+		}
 	}
 }
 

@@ -12,17 +12,24 @@ import (
 // is down when A books their refund. A then owes the 40, stores that in its record, and asks again
 // until it finds nodes that have spent them.
 //
-// The invariant is that each owed token returns at most once, and is dropped only if no node has
-// spent any. A moves an amount from what it owes into a numbered refund for one node, and stores
-// that before the message leaves. The receiver takes each number once, and stores that before it
-// answers. So A can repeat the message after a lost answer, or after a crash of either node. If the
-// receiver has spent less than the amount by then, it owes the remainder itself.
+// The invariant is that each owed token returns at most once. A moves an amount from what it owes
+// into a numbered refund for one node, and stores that before the message leaves. The receiver takes
+// each number once, and stores that before it answers. So A can repeat the message after a lost
+// answer, or after a crash of either node. If the receiver has spent less than the amount by then,
+// it owes the remainder itself.
+//
+// If no node has spent anything, two nodes have booked the same refund. A plain refund is then
+// dropped. A claimed refund, such as a void, stays owed, because one of the two nodes will undo its
+// own. Suppose that A and C both void the 40. B takes back C's refund, and A finds no receiver. If C
+// then undoes its void, it pays 40 from its rights, and A's refund must make up for those.
 //
 // A node of 0.10.0 states no number in its answers. It gets each refund once, as for a rate.
 
 // owedRefunds is the part of an account that has the refunds for other nodes.
 type owedRefunds struct {
 	amount       int64 // that has no receiver yet
+	claimed      int64 // the part of amount that is never dropped
+	fruitless    int   // surveys in a row in which all members have answered, and none had spent anything
 	peers        []refundPeer
 	isForwarding bool // a result of ForwardOwed has not ended
 }
@@ -47,25 +54,47 @@ func (o *owedRefunds) isSending() bool {
 	return slices.ContainsFunc(o.peers, func(p refundPeer) bool { return p.sending.Amount > 0 })
 }
 
+// reduce takes n from the amount, first from its plain part. It returns the claimed part of n.
+func (o *owedRefunds) reduce(n int64) (claimed int64) {
+	o.amount -= n
+	claimed = max(o.claimed-o.amount, 0)
+	o.claimed -= claimed
+	return claimed
+}
+
 // forgive drops what this node owes, and keeps the numbers that it has accepted.
 func (o *owedRefunds) forgive() {
-	o.amount = 0
+	o.reduce(o.amount)
 	for i := range o.peers {
 		o.peers[i].sending = rights.NumberedRefund{}
 	}
 }
 
-// Owe adds the rest of a refund to what this node must return to the other nodes.
-func (s *Account) Owe(n int64) { s.owed.amount += n }
+// Owe adds the rest of a refund to what this node must return to the other nodes. claimed is the
+// part of n whose duplicates the nodes undo.
+func (s *Account) Owe(n, claimed int64) {
+	s.owed.amount += n
+	s.owed.claimed += min(max(claimed, 0), n)
+	s.RetryOwed()
+}
 
-// Owes reports whether some refund has not reached its node yet.
-func (s *Account) Owes() bool { return s.owed.amount > 0 || s.owed.isSending() }
+// maxFruitless is the number of surveys after which the nodes have undone any duplicate refund.
+const maxFruitless = 10
+
+// Owes reports whether some refund has not reached its node, and another attempt is useful.
+func (s *Account) Owes() bool {
+	return s.owed.amount > 0 && s.owed.fruitless < maxFruitless || s.owed.isSending()
+}
+
+// RetryOwed notes that some node may have spent rights since the last survey.
+func (s *Account) RetryOwed() { s.owed.fruitless = 0 }
 
 // OffsetOwed pays up to n of a charge with refunds that have no receiver yet, and returns the
 // remainder of the charge.
 func (s *Account) OffsetOwed(n int64) (rest int64) {
 	offset := min(n, s.owed.amount)
 	s.owed.amount -= offset
+	s.owed.claimed = max(s.owed.claimed-offset, 0) // The charge undoes a claimed refund.
 	return n - offset
 }
 
@@ -77,7 +106,7 @@ func (s *Account) ForwardOwed(key string) *Transfer {
 		return nil
 	}
 	s.owed.isForwarding = true
-	g := s.newTransfer(key, forOwedRefunds, s.owed.amount)
+	g := s.newTransfer(key, forOwedRefunds, s.owed.amount-s.owed.claimed)
 	g.refunds = make(map[uint64]rights.NumberedRefund)
 	for i := range s.owed.peers {
 		p := &s.owed.peers[i]
@@ -111,22 +140,25 @@ func (s *Account) AcceptNumbered(mono int64, from uint64, refund rights.Numbered
 	p := s.owed.peer(from)
 	if refund.Amount > 0 && refund.Number == p.accepted+1 {
 		p.accepted = refund.Number
-		s.Owe(s.Refund(mono, refund.Amount, 0))
+		s.Owe(s.Refund(mono, refund.Amount, 0), refund.Claimed)
 	}
 	return p.accepted + 1
 }
 
 // AddressOwed takes the answers to a result of ForwardOwed, after Receive. It divides what this node
 // owes among the nodes that have spent something, and reports whether one has a new refund to get.
-// It does nothing for any other transfer.
+// Any other transfer gets no new refund.
 func (s *Account) AddressOwed(mono int64, g *Transfer, results []Result) (hasNewRefund bool) {
+	if g.purpose == forRequests {
+		s.RetryOwed()
+	}
 	if g.purpose != forOwedRefunds || s.kind != Periodic || s.roster != g.roster {
 		return false
 	}
 	o := &s.owed
 	o.isForwarding = false
 	// This node may have taken over the spending of a node that has left.
-	o.amount = s.Refund(mono, o.amount, 0)
+	o.reduce(o.amount - s.Refund(mono, o.amount, 0))
 	for i := range results {
 		a := &results[i]
 		if a.Silent || !a.Strict {
@@ -137,11 +169,11 @@ func (s *Account) AddressOwed(mono int64, g *Transfer, results []Result) (hasNew
 			continue // The refund has not arrived.
 		}
 		p.sending = rights.NumberedRefund{Number: a.NextRefund, Amount: max(min(a.Spent, o.amount), 0)}
-		o.amount -= p.sending.Amount
+		p.sending.Claimed = o.reduce(p.sending.Amount)
 		hasNewRefund = hasNewRefund || p.sending.Amount > 0
 	}
-	// Two nodes may have booked the same refund. What was owed when the questions left is dropped if
-	// all members have answered, and none has anything left to take back.
+	// The plain refunds that were owed when the questions left are dropped if all members have
+	// answered, and none has anything left to take back.
 	isAwaited := func(h ratelimit.Holder) bool { return h.Left == unknownLeft && !h.Forgotten }
 	isNumberless := func(r rights.NumberedRefund) bool { return r.Number == 0 && r.Amount > 0 }
 	hasAllAnswers := !slices.ContainsFunc(s.elsewhere, isAwaited)
@@ -149,7 +181,8 @@ func (s *Account) AddressOwed(mono int64, g *Transfer, results []Result) (hasNew
 		hasAllAnswers = hasAllAnswers && !isNumberless(refund) // The answer to it lacks Spent.
 	}
 	if hasAllAnswers && !o.isSending() {
-		o.amount = max(o.amount-g.Need, 0)
+		o.reduce(min(o.amount-o.claimed, g.Need))
+		o.fruitless++
 	}
 	return hasNewRefund
 }

@@ -34,8 +34,8 @@ const usedMark = ^crdt.NodeID(0)
 //   - A budget that is not strict at present has strictPaused, the consumption when that pause
 //     began. strictDormant is set if its limit has been deleted for the whole pause, and
 //     strictEventual if a limit that is not strict has counted in it; see paused.go.
-//   - A budget with refunds for other nodes has strictOwed, and four marks for each node with which
-//     it has exchanged numbered refunds; see owed.go.
+//   - A budget with refunds for other nodes has strictOwed and strictOwedClaimed, and five marks
+//     for each node with which it has exchanged numbered refunds; see owed.go.
 //
 // The invariant is that a record gives a node no rights that it has spent or given away. A budget's
 // record does not contain the node's part, which follows from the list of nodes, but only what has
@@ -43,23 +43,25 @@ const usedMark = ^crdt.NodeID(0)
 // received 10 from B. Its marks are (strictMark, A), (strictUsed, 120), (B, 50) and (B, 10). After
 // a restart, A has 300 − 120 − 50 + 10 = 140 again.
 const (
-	strictMark     = usedMark - 3
-	strictUsed     = usedMark - 4 // of every budget
-	strictBefore   = usedMark - 5
-	strictPaused   = usedMark - 6
-	strictCarried  = usedMark - 7
-	strictRoster   = usedMark - 8 // of every limit of concurrency
-	strictUpRoster = usedMark - 9 // with the next one, the rights.Uptime of the level
-	strictUpAge    = usedMark - 10
-	strictDivision = usedMark - 11
-	strictUnit     = usedMark - 12 // of a budget of money, which may lose its policy
-	strictDormant  = usedMark - 13
-	strictEventual = usedMark - 14
-	strictOwed     = usedMark - 15
-	strictPeer     = usedMark - 16 // the node to which the next three marks belong
-	strictAccepted = usedMark - 17
-	strictNumber   = usedMark - 18
-	strictSending  = usedMark - 19
+	strictMark           = usedMark - 3
+	strictUsed           = usedMark - 4 // of every budget
+	strictBefore         = usedMark - 5
+	strictPaused         = usedMark - 6
+	strictCarried        = usedMark - 7
+	strictRoster         = usedMark - 8 // of every limit of concurrency
+	strictUpRoster       = usedMark - 9 // with the next one, the rights.Uptime of the level
+	strictUpAge          = usedMark - 10
+	strictDivision       = usedMark - 11
+	strictUnit           = usedMark - 12 // of a budget of money, which may lose its policy
+	strictDormant        = usedMark - 13
+	strictEventual       = usedMark - 14
+	strictOwed           = usedMark - 15
+	strictPeer           = usedMark - 16 // the node to which the next four marks belong
+	strictAccepted       = usedMark - 17
+	strictNumber         = usedMark - 18
+	strictSending        = usedMark - 19
+	strictSendingClaimed = usedMark - 20
+	strictOwedClaimed    = usedMark - 21
 )
 
 func isStrictMark(m storage.Mark) bool { return m.Node == strictMark }
@@ -122,16 +124,18 @@ func (s *Account) Write(k *storage.Checkpoint, self crdt.NodeID, mono int64) {
 func (o *owedRefunds) write(mark func(number crdt.NodeID, value int64)) {
 	if o.amount != 0 {
 		mark(strictOwed, o.amount)
+		mark(strictOwedClaimed, o.claimed)
 	}
 	for _, p := range o.peers {
 		if p.sending.Number == 0 {
-			p.sending.Amount = 0
+			p.sending = rights.NumberedRefund{}
 		}
 		if p.accepted != 0 || p.sending.Amount != 0 {
 			mark(strictPeer, int64(p.node))
 			mark(strictAccepted, int64(p.accepted))
 			mark(strictNumber, int64(p.sending.Number))
 			mark(strictSending, p.sending.Amount)
+			mark(strictSendingClaimed, p.sending.Claimed)
 		}
 	}
 }
@@ -192,10 +196,12 @@ func (s *Account) readAllowance(marks []storage.Mark) (stored rights.Uptime) {
 			s.allowance.Carried = value
 		case number == strictOwed:
 			s.owed.amount = value
-		case number == strictPeer && len(marks) > 3:
-			sending := rights.NumberedRefund{Number: marks[2].Mark, Amount: int64(marks[3].Mark)}
+		case number == strictOwedClaimed:
+			s.owed.claimed = value
+		case number == strictPeer && len(marks) > 4:
+			sending := rights.NumberedRefund{Number: marks[2].Mark, Amount: int64(marks[3].Mark), Claimed: int64(marks[4].Mark)}
 			s.owed.peers = append(s.owed.peers, refundPeer{node: uint64(value), accepted: marks[1].Mark, sending: sending})
-			marks = marks[3:]
+			marks = marks[4:]
 		case number == strictRoster:
 			s.kind, s.roster = Concurrent, uint64(value)
 		case number == strictUpRoster:

@@ -27,6 +27,8 @@ type Ask struct {
 type NumberedRefund struct {
 	Number uint64 `json:"number"`
 	Amount int64  `json:"amount"`
+	// Claimed is the part of Amount that must not be dropped if no node has spent it.
+	Claimed int64 `json:"claimed,omitempty"`
 }
 
 // Answer is the answer to an Ask.

@@ -17,16 +17,16 @@ await run(async () => {
       clawd('hold', 'create', customer, '1', '--money', '2');
       clawd('hold', 'create', customer, '1', '--money', '9', '--ttl', '1s');
       await page.goto(`${node}/ui/#/agents/${encodeURIComponent(customer)}`);
-      await line('Expired reservations', '$9.000');
-      await line('Used by calls', '$1.005');
-      await line('= Left', '$12.995');
+      await line('Expired reservations', '$9.0000');
+      await line('Used by calls', '$1.0050');
+      await line('= Left', '$12.9950');
       await see(page, 'pi_3QxLm2Kd8sTzW1aB0c9dEfGh');
       await accessible(page, 'a balance');
       await fits(page, 'a balance');
       await picture(page, `balance-${width}`);
       await page.getByRole('button', { name: /^Return reservation/ }).click();
       await page.getByRole('button', { name: 'Return amount' }).click();
-      await line('= Left', '$21.995');
+      await line('= Left', '$21.9950');
       await page.getByRole('row', { name: /^Expired reservation .*returned/ }).waitFor();
     });
   }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -196,7 +197,8 @@ func (y *year) voidCall(dollars int64) {
 }
 
 // editPlan changes the starting credit of a plan. The customers of that plan get the new amount,
-// whatever they have spent.
+// whatever they have spent. If that takes credit which the customer has bought, the node must ask
+// for a confirmation.
 func (y *year) editPlan() {
 	o := y.plans[pick(y.world, freePlan, "pro", "max")]
 	if !o.hasCredit {
@@ -206,9 +208,22 @@ func (y *year) editPlan() {
 	o.welcome = pick[int64](y.world, 0, 5, 8, 100)
 	p := y.policies[o.name]
 	p.Limits[1].Capacity = ratelimit.WholeQuantity(o.welcome)
-	y.edit(y.anyNode(), wire.Change{Put: []wire.Policy{p}})
 	y.plans[o.name] = o
+	boughtLeft := func() int64 { return max(min(y.creditLeft(), y.credit.bought), 0) }
+	before := boughtLeft()
 	if m := y.running(); m.name == o.name {
 		m.welcome = o.welcome
 	}
+	change, operator := wire.Change{Put: []wire.Policy{p}}, y.node(y.anyNode()).Admin
+	y.Logf("%v: change %s", y.now(), text(change))
+	_, err := operator.Change(context.Background(), api.ChangeCall{Tenant: tenant}, change)
+	switch {
+	case errors.Is(err, api.ErrTakesCredit):
+		y.Seen["edit that takes bought credit"]++
+		_, err = operator.Change(api.WithCreditTaken(context.Background()), api.ChangeCall{Tenant: tenant}, change)
+	case boughtLeft() < before:
+		y.fail("paid", "at %v, an edit has lowered the bought credit from %d to %d without a confirmation", y.now(), before, boughtLeft())
+	}
+	y.Must(err)
+	y.agree(1)
 }

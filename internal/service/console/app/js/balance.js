@@ -15,12 +15,13 @@ const lines = [
 
 // exactly returns a function that writes amounts with all their digits, because rounded lines would not add up.
 function exactly(b, amounts) {
-  const places = Math.max(2, ...amounts.map((a) => (a.split('.')[1] || '').length));
+  const digits = Math.max(2, ...amounts.map((a) => (a.split('.')[1] || '').length));
+  const places = digits === 3 ? 4 : digits; // $20.000 would look like thousands.
   return (a) => (b.unit === 'money' ? money(a, b.currency, places) : count(Number(a)));
 }
 
-// Balance is the card of one prepaid budget. It loads again whenever that budget changes, but at most once in 10 seconds
-// for a change of its use, because the node reads all top-ups of the tenant for it.
+// Balance is the card of one prepaid budget. It loads again after a top-up, and otherwise only every 10 seconds, because
+// the node reads all top-ups of the tenant for it.
 export function Balance({ budget, done }) {
   const [after, setAfter] = useState('');
   const [chosen, choose] = useState(null);
@@ -61,7 +62,7 @@ function Entries({ b, choose }) {
   };
   return html`<${Table} caption="Top-ups and expired reservations" rows=${b.entries} rowKey=${(e) => `${e.kind}/${e.at}/${e.id}`} columns=${[
     { name: 'Entry', cell: (e) => html`${isExpired(e) ? 'Expired reservation' : 'Top-up'}${b.scope === 'group' && e.agent && ` of ${e.agent}`}<br />
-      <span class="soft name">${e.id}</span>` },
+      <span class="soft name anywhere">${e.id}</span>` },
     { name: 'Time', hide: true, cell: (e) => date(e.at) },
     { name: 'Amount', num: true, cell: (e) => write(isExpired(e) ? `-${e.amount}` : e.amount) },
     b.entries.some(isExpired) && { name: html`<span class="hidden-visually">Actions</span>`, num: true, cell: action },
