@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -222,6 +223,16 @@ func (ic *Calls) ReturnExpired(now crdt.Instant, tenant, agent string, id hold.I
 	case e == nil || e.IsSettled:
 		return nil, false, wait, ErrNoExpiry
 	}
+	e.Costs = slices.DeleteFunc(e.Costs, func(c hold.Cost) bool { return ic.buckets.Epochs.Deleted(string(c.Bucket)) })
+	if len(e.Costs) == 0 { // The balance has gone with its agent.
+		return nil, false, wait, ErrNoExpiry
+	}
+	if e.IsSettled, err = ic.isSettledWithoutOutcome(tx, tenant, e); err != nil {
+		return nil, false, wait, err
+	}
+	if e.IsSettled {
+		return nil, false, wait, cmp.Or(ic.putExpiry(tx, tenant, e), ErrNoExpiry)
+	}
 	// While the hold can be settled, only its parts may change its charge.
 	if h := ic.holds.table.Get(now, tenant, id); h != nil && ic.holds.table.MayEnd(now.Mono, h) {
 		err = ic.holds.table.Cancel(now, holdRows{ic.holds}, h)
@@ -235,6 +246,14 @@ func (ic *Calls) ReturnExpired(now crdt.Instant, tenant, agent string, id hold.I
 	err = ic.putExpiry(tx, tenant, e)
 	ic.holds.failIf(err) // The cost could return a second time.
 	return e, false, ic.node.RequestFlush(), err
+}
+
+// isSettledWithoutOutcome reports whether the claim of a late settlement has returned the costs. A
+// node of 0.10.0 does that without writing an outcome.
+func (ic *Calls) isSettledWithoutOutcome(tx commit.Tx, tenant string, e *Expiry) (bool, error) {
+	claims, _, err := claim.Find(tx, ic.claims, detachedClaim(tenant, e.Agent, e.ID), claim.DecodeCall)
+	isRefund := func(effect ratelimit.Effect) bool { return effect.Tokens < 0 && effect.Bucket == string(e.Costs[0].Bucket) }
+	return slices.ContainsFunc(claims, func(c *claim.Call) bool { return slices.ContainsFunc(c.Effects, isRefund) }), err
 }
 
 // settleExpired takes back what an expired hold costs its prepaid balances, because its late

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/internal/feature/claim"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/ratelimit"
 	. "github.com/openclaw/clawd/test/replicatest"
@@ -165,4 +166,26 @@ func TestALoneNodeEndsItsHoldsAfterAWeekend(t *testing.T) {
 		}
 		expectCredit(w, 130, 100)
 	}
+}
+
+func TestAHoldThatRelease0100HasSettledLateDoesNotReturnAgain(t *testing.T) {
+	w := prepaidWorld(t, 1)
+	h := w.Nodes[0]
+	id := openHold(h, "bot", 100, time.Minute).ID
+	w.Pass(10 * time.Minute)
+	expectCredit(w, 100, 100)
+	// That release books the usage and the refund under one claim, and knows no outcome.
+	c, _ := h.Buckets.Policies().Table("default").Lookup("bot")
+	b, err := h.Buckets.Balance(w.Now, &ratelimit.Request{Tenant: "default", Agent: "bot"}, c.Plan.Rules[0])
+	call := claim.Call{Effects: []ratelimit.Effect{{Bucket: b.Bucket, Tokens: -100 * Token}, {Bucket: b.Bucket, Tokens: 30 * Token}}}
+	call.Header = claim.Header{Node: h.ID, At: h.Node.Clock.Now(w.Now.Wall), Applied: true}
+	err = errors.Join(err, h.Buckets.Apply(w.Now, call.Effects))
+	tx := h.Node.Begin(w.Now)
+	settled := claim.ForCall("default", "\x00settled "+id.String()+"bot")
+	err = errors.Join(err, h.Claims.Write(tx, settled, call.Encode(), claim.Detail{}, call.ForgetAt()))
+	tx.End()
+	if returned := returnExpired(h, id); err != nil || !errors.Is(returned, replica.ErrNoExpiry) {
+		t.Errorf("the return ends with %v: %v", returned, err)
+	}
+	expectCredit(w, 30, 0)
 }

@@ -50,8 +50,7 @@ func (ic *Calls) SettleDetached(now crdt.Instant, s *hold.Settlement) (out Settl
 	}
 	tx := ic.node.Begin(now)
 	defer tx.End()
-	// No key of a caller has a control character.
-	id := claim.ForCall(s.Tenant, "\x00settled "+s.ID.String()+s.Agent)
+	id := detachedClaim(s.Tenant, s.Agent, s.ID)
 	earlier, _, err := claim.Find(tx, ic.claims, id, claim.DecodeCall)
 	if err != nil {
 		return out, wait, err
@@ -73,6 +72,11 @@ func (ic *Calls) SettleDetached(now crdt.Instant, s *hold.Settlement) (out Settl
 		charge, err = ic.chargeDetached(tx, detach(s, id, &out), s)
 	}
 	return out, ic.node.RequestFlush(), errors.Join(err, ic.holds.ledger.Remember(tx, &prepared, charge))
+}
+
+// detachedClaim names the claim of a detached settlement. No key of a caller has a control character.
+func detachedClaim(tenant, agent string, id hold.ID) claim.ID {
+	return claim.ForCall(tenant, "\x00settled "+id.String()+agent)
 }
 
 // detach copies what the arrival of the hold needs. The caller may reuse the memory of its strings.

@@ -40,7 +40,7 @@ def deaf(clawd: ClawdProcess) -> Iterator[OpenClawClient]:
     with httpx2.HTTPTransport() as direct:
 
         def lose(request: httpx2.Request) -> httpx2.Response:
-            response = direct.handle_request(request)
+            response: httpx2.Response = direct.handle_request(request)
             response.read()
             if is_first_attempt(request):
                 raise httpx2.ReadTimeout("the answer is lost")
@@ -67,7 +67,7 @@ def test_the_reservation_of_a_cancelled_task_ends(clawd: ClawdProcess, client: O
         async with httpx2.AsyncHTTPTransport() as direct:
 
             async def hang(request: httpx2.Request) -> httpx2.Response:
-                response = await direct.handle_async_request(request)
+                response: httpx2.Response = await direct.handle_async_request(request)
                 await response.aread()
                 if is_first_attempt(request):
                     has_arrived.set()

@@ -3,10 +3,10 @@ import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
 const LIMIT = 10_000;
-// The whole client, with its leases, its fallback and its transport for Node.js.
-const CLIENT = 15_589;
+// The whole client, with its leases, its search for lost reservations, its fallback and its transport for Node.js.
+const CLIENT = 15_929;
 // The client with the store, its lock and its watch.
-const KV = 16_054;
+const KV = 16_377;
 // The limit is for code that programs bundle. Only the gateway loads the plugin, from disk. It consists of the entry
 // points `index` and `fetch`, and of 5000 bytes of its own.
 const PLUGIN = CLIENT + LIMIT + 5000;

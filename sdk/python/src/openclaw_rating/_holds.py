@@ -205,17 +205,15 @@ def _reserve_here(
 
 def _ask_for_hold(core: Core, call: calls.Call[calls.Reserved]) -> Flow[calls.Reserved]:
     """Make the call. If it brings no hold, whatever a node may have reserved for it is cancelled later."""
-    answer = None
     try:
         answer = yield from core.nodes.execute(call, at_once=core.settings.on_unavailable != "raise")
-    except OpenClawError:
-        raise
-    except BaseException:  # The task was cancelled, perhaps while the request was on its way.
-        call.is_in_doubt = True
-        raise
-    finally:
-        if call.is_in_doubt and (answer is None or answer.id is None):
+    except BaseException as error:
+        is_interrupted = not isinstance(error, OpenClawError)  # as when a task is cancelled during the request
+        if call.is_in_doubt or is_interrupted:
             core.orphans.add(call)
+        raise
+    if call.is_in_doubt and answer.id is None:
+        core.orphans.add(call)
     return answer
 
 
