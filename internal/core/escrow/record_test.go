@@ -20,8 +20,13 @@ func TestStrictRecordFormat(t *testing.T) {
 		t.Errorf("a budget is read as %+v", budget)
 	}
 	budget.readAllowance([]storage.Mark{
-		{Node: last - 15, Mark: 5}, {Node: last - 16, Mark: 9}, {Node: last - 17, Mark: 6}, {Node: last - 18, Mark: 7}, {Node: last - 19, Mark: 8},
-		{Node: last - 20, Mark: 2}, {Node: last - 21, Mark: 3},
+		{Node: last - 15, Mark: 5},
+		{Node: last - 16, Mark: 9},
+		{Node: last - 17, Mark: 6},
+		{Node: last - 18, Mark: 7},
+		{Node: last - 19, Mark: 8},
+		{Node: last - 20, Mark: 2},
+		{Node: last - 21, Mark: 3},
 	})
 	owed := owedRefunds{amount: 5, claimed: 3, peers: []refundPeer{{node: 9, accepted: 6, sending: rights.NumberedRefund{Number: 7, Amount: 8, Claimed: 2}}}}
 	if !reflect.DeepEqual(budget.owed, owed) {

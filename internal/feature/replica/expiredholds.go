@@ -252,7 +252,9 @@ func (ic *Calls) ReturnExpired(now crdt.Instant, tenant, agent string, id hold.I
 // node of 0.10.0 does that without writing an outcome.
 func (ic *Calls) isSettledWithoutOutcome(tx commit.Tx, tenant string, e *Expiry) (bool, error) {
 	claims, _, err := claim.Find(tx, ic.claims, detachedClaim(tenant, e.Agent, e.ID), claim.DecodeCall)
-	isRefund := func(effect ratelimit.Effect) bool { return effect.Tokens < 0 && effect.Bucket == string(e.Costs[0].Bucket) }
+	isRefund := func(effect ratelimit.Effect) bool {
+		return effect.Tokens < 0 && effect.Bucket == string(e.Costs[0].Bucket)
+	}
 	return slices.ContainsFunc(claims, func(c *claim.Call) bool { return slices.ContainsFunc(c.Effects, isRefund) }), err
 }
 
