@@ -121,6 +121,7 @@ func (c *Client) Close(ctx context.Context) error {
 		slog.WarnContext(ctx, "clawd cannot hand over its holds", "error", err)
 	}
 	c.reportDebts()
+	c.t.orphans.Close(ctx)
 	b := &c.t.background
 	b.mu.Lock()
 	drained := b.drained
