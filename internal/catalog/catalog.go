@@ -144,7 +144,12 @@ var makers = []string{
 // keyOf returns the key of a model whose provider is unknown, or "".
 func (x *index) keyOf(model string) string {
 	if prefix, rest, found := strings.Cut(model, "/"); found {
-		if key := x.keyAt(modelname.Provider(prefix), rest); key != "" {
+		provider := modelname.Provider(prefix)
+		key := x.keyAt(provider, rest)
+		if key == "" && provider == "anthropic" { // Vercel's gateway writes claude-sonnet-4.6 for claude-sonnet-4-6.
+			key = x.keyAt(provider, strings.ReplaceAll(rest, ".", "-"))
+		}
+		if key != "" {
 			return key
 		}
 	}

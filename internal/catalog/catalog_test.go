@@ -45,6 +45,14 @@ func TestFind(t *testing.T) {
 	}
 }
 
+func TestAGatewaysNameOfClaudeGetsAnthropicsPrice(t *testing.T) {
+	table := New(small + "anthropic/claude-x-4-6\tl\t0\t0\t=3,15\n")
+	listing, found := table.Find("vercel_ai_gateway", "anthropic/claude-x-4.6")
+	if !found || listing.Name != "anthropic/claude-x-4.6" || listing.Prices[0].InputPerMillion != 3*rating.Unit {
+		t.Errorf("found: %v, listing: %+v", found, listing)
+	}
+}
+
 func TestAnnouncedPriceBeginsAtItsDate(t *testing.T) {
 	table, names := New(small), rating.ModelNames{Requested: "g"}
 	change := time.Date(2026, 2, 1, 0, 0, 0, 0, time.UTC).UnixMilli()

@@ -13,6 +13,7 @@ const PLUGIN = CLIENT + LIMIT + 5000;
 const entries = {
   index: CLIENT,
   fetch: LIMIT,
+  sidecar: LIMIT,
   ai: LIMIT,
   store: LIMIT,
   middleware: LIMIT,

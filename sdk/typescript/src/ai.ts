@@ -5,22 +5,23 @@ import type {
   LanguageModelV4StreamPart,
   LanguageModelV4Usage,
 } from "@ai-sdk/provider";
+import { nativeTool, Searches } from "./aitools.js";
 import { usageOf } from "./answer.js";
 import type { TokenBucket } from "./bucket.js";
 import { type CallOptions, type Labels, ModelCall } from "./call.js";
 import { totalOf } from "./usage.js";
 import { renamed, snake } from "./wire.js";
 
-export interface MiddlewareOptions extends CallOptions, Labels<LanguageModelV4CallOptions> {
-  /** Whose tokens a call costs. */
-  readonly agent: string;
-}
+export interface MiddlewareOptions extends CallOptions, Labels<LanguageModelV4CallOptions> {}
+
+/** The name under which clawd knows the provider that the AI SDK calls `gateway`. */
+const GATEWAY = "vercel_ai_gateway";
 
 /**
  * Middleware for `wrapLanguageModel` of the AI SDK, which holds the price of each call and bills its usage. A denied call
  * throws a `RateLimitError`, which the AI SDK does not retry.
  */
-export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOptions): LanguageModelV4Middleware {
+export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOptions = {}): LanguageModelV4Middleware {
   const reserve = async (
     params: LanguageModelV4CallOptions,
     model: LanguageModelV4,
@@ -28,19 +29,24 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
   ): Promise<ModelCall> => {
     const { prompt, tools, maxOutputTokens, responseFormat, providerOptions } = params;
     const [provider = ""] = model.provider.split(".");
+    const isGateway = provider === "gateway";
+    const [maker = ""] = isGateway ? model.modelId.split("/") : [provider];
     // The options of the provider have members of its request, such as the tier or the previous response.
-    const own = renamed(providerOptions?.[provider], snake) as object | undefined;
+    const own = renamed({ ...providerOptions?.[maker], ...providerOptions?.[provider] }, snake) as object;
     const request = {
       model: model.modelId,
       messages: prompt,
-      tools,
+      tools: tools?.map(nativeTool),
       max_tokens: maxOutputTokens,
       responseFormat,
       ...own,
     };
-    const call = new ModelCall(request, "", { ...options, provider: options.provider ?? provider });
-    call.label(options, params);
-    await call.reserve(bucket, options.agent, stream, params.abortSignal);
+    const call = new ModelCall(request, "", {
+      ...options,
+      provider: options.provider ?? (isGateway ? GATEWAY : provider),
+    });
+    const agent = call.label(options, params);
+    await call.reserve(bucket, agent, stream, params.abortSignal);
     return call;
   };
   return {
@@ -51,7 +57,10 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
         const result = await doGenerate();
         call.turn?.answered(200, result.response?.headers);
         call.add({ model: result.response?.modelId });
-        addUsage(call, result.usage);
+        const searches = new Searches(params.tools);
+        for (const part of result.content) searches.addPart(part);
+        searches.addMetadata(result.providerMetadata);
+        addUsage(call, result.usage, searches.count);
         call.settle(true);
         return result;
       } catch (error) {
@@ -66,10 +75,14 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
         call.turn?.answered(200, rest.response?.headers);
         call.reservation?.keepAlive();
         const settle = (): Promise<void> => call.settle(false);
+        const searches = new Searches(params.tools);
         const metered = new TransformStream<LanguageModelV4StreamPart, LanguageModelV4StreamPart>({
           transform(part, controller) {
-            if (part.type === "finish") addUsage(call, part.usage);
-            else call.add(part.type === "response-metadata" ? { model: part.modelId } : part);
+            searches.addPart(part);
+            if (part.type === "finish") {
+              searches.addMetadata(part.providerMetadata);
+              addUsage(call, part.usage, searches.count);
+            } else call.add(part.type === "response-metadata" ? { model: part.modelId } : part);
             controller.enqueue(part);
           },
           flush: settle,
@@ -93,7 +106,7 @@ function fail(call: ModelCall, error: unknown): void {
 }
 
 /** Add the usage as the provider has stated it, which has its cost and its models, or else as the AI SDK has read it. */
-function addUsage(call: ModelCall, usage: LanguageModelV4Usage | undefined): void {
+function addUsage(call: ModelCall, usage: LanguageModelV4Usage | undefined, searches: number): void {
   const { total: input, cacheRead, cacheWrite } = usage?.inputTokens ?? {};
   const read = usageOf({
     usage: {
@@ -104,6 +117,8 @@ function addUsage(call: ModelCall, usage: LanguageModelV4Usage | undefined): voi
     },
   });
   const stated = usageOf({ usage: usage?.raw });
-  if (stated && totalOf(stated) >= totalOf(read)) call.add({ usage: usage?.raw });
-  else call.state(read);
+  const isWhole = stated && totalOf(stated) >= totalOf(read);
+  if (isWhole) call.add({ usage: usage?.raw });
+  const counted = isWhole ? stated : read;
+  call.state(counted && searches ? { ...counted, searches } : counted);
 }

@@ -202,8 +202,8 @@ export class RequestReader {
         if (kind.startsWith("web_search")) bound.searches = uses + (dated ? (bound.searches ?? 0) : 0);
         if (dated) this.#reruns += uses;
         else shared = uses;
-      } else if (/advisor/.test(tool.id ?? kind)) {
-        reached.push(tool.args ?? tool.parameters ?? tool); // the AI SDK, OpenRouter, Anthropic
+      } else if (/advisor/.test(kind)) {
+        reached.push(tool.parameters ?? tool); // OpenRouter, Anthropic
         this.#reruns += this.#count(tool.max_uses, "max_uses");
         bound.unbounded = "the maximum does not apply to an advisor: remove the tool";
       } else {

@@ -5,6 +5,7 @@ import type { OpenClawClient } from "./client.js";
 import { RateLimitError } from "./errors.js";
 import { sleep } from "./http.js";
 import { insert } from "./local.js";
+import { requestSession } from "./requestsession.js";
 import type { Reservation } from "./reservation.js";
 import { Turn } from "./turn.js";
 import type { TokenUsage } from "./types.js";
@@ -34,9 +35,11 @@ type Label<Request> = string | ((request: Request) => string | undefined) | unde
 
 /** Each label is a text, or a function of the call. */
 export interface Labels<Request> {
-  /** For limits with `scope: session`. Default: the session that `limitRequests` has found for the running request. */
+  /** Whose tokens a call costs. Default: the agent of the `metered` block. */
+  readonly agent?: Label<Request>;
+  /** For limits with `scope: session`. Default: the session of the `metered` block, or of the request in `limitRequests`. */
   readonly session?: Label<Request>;
-  /** A name by which statements can group the usage, of at most 64 bytes. */
+  /** A name by which statements can group the usage, of at most 64 bytes. Default: the tag of the `metered` block. */
   readonly tag?: Label<Request>;
 }
 
@@ -93,14 +96,19 @@ export class ModelCall {
     this.#input = Math.max(1, bound.inputTokens);
   }
 
-  /** Set the session and the tag, before the reservation. */
-  label<Request>({ session, tag }: Labels<Request>, request: Request): void {
-    this.#session = typeof session === "string" ? session : session?.(request);
-    this.#tag = typeof tag === "string" ? tag : tag?.(request);
+  /** Set the session and the tag, and return the agent. The options take precedence over the `metered` block. */
+  label<Request>({ agent, session, tag }: Labels<Request>, request: Request): string {
+    const block = requestSession.labels?.();
+    const text = (label: Label<Request>): string | undefined => (typeof label === "string" ? label : label?.(request));
+    const payer = text(agent ?? block?.agent);
+    this.#session = text(session);
+    this.#tag = text(tag) ?? block?.tag;
+    if (!payer) throw new RangeError("a call has no agent: use metered() or the option agent");
     // A node sees a tag only after the call, and would then refuse the whole bill.
     if (this.#tag && (size(this.#tag) > MAX_TAG_BYTES || /\p{Cc}/u.test(this.#tag))) {
       throw new RangeError("a tag must be text of at most 64 bytes");
     }
+    return payer;
   }
 
   /**

@@ -32,7 +32,6 @@ import {
   timingOf,
   tooMuch,
   unavailable,
-  withReached,
 } from "./wire.js";
 
 const DEFAULT_SHARE = 0.5;
@@ -399,7 +398,7 @@ export class OpenClawClient {
     if (decision.strict) insert(this.#strict, entry, true, this.#ledger.maxKeys);
     // A denial need not list the limits, and an independent limit says nothing about the agent's policy.
     else if (decision.allowed && !bucket.limit?.independent) this.#strict.delete(entry);
-    return decision.allowed ? decision : withReached(decision);
+    return decision;
   }
 
   /** @internal Let work go on after the caller has its answer. */

@@ -117,6 +117,5 @@ function fieldOf(raw: Uint8Array[], name: string): string | null {
 /** The parts are buffers of Node.js, whose text is their content as UTF-8. `fetch` drops a byte-order mark, too. */
 function textOf(parts: Uint8Array[]): string {
   const { Buffer } = globalThis as unknown as { Buffer: { concat(parts: Uint8Array[]): unknown } };
-  const text = String(parts.length === 1 ? parts[0] : Buffer.concat(parts));
-  return text[0] === "\ufeff" ? text.slice(1) : text;
+  return String(parts.length === 1 ? parts[0] : Buffer.concat(parts)).replace(/^\ufeff/, "");
 }

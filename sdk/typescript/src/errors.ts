@@ -51,21 +51,40 @@ export const OUTAGE_CAUSES: Readonly<Record<string, string>> = {
   fallback: "rate limiter is unavailable, so a stricter limit applies",
 };
 
+/** The units above a second, each with its seconds. */
+const UNITS = [
+  [86_400, "days"],
+  [3600, "h"],
+  [60, "min"],
+] as const;
+
+/** A duration in the largest unit of which it has more than two, rounded up to a tenth: 1.5 s, 20 min, 3.1 h, 30 days. */
+function durationText(ms: number): string {
+  const [length, unit] = UNITS.find(([length]) => ms > 2000 * length) ?? [1, "s"];
+  return `${Math.ceil(ms / 100 / length) / 10} ${unit}`;
+}
+
 /** A limit denied the call, or the client did in an outage. */
 export class RateLimitError extends APIStatusError {
   override name = "RateLimitError";
   /** Frameworks that retry errors by this property must not retry a denial. */
   readonly isRetryable = false;
   constructor(readonly decision: Decision) {
-    const wait = decision.retryAfterMs;
-    const remedy = wait === undefined ? "" : `; try again in ${Math.ceil(wait / 100) / 10} s`;
-    const { rightsElsewhere, strict, source } = decision;
+    const { agent, tokens, limits, binding, reason, retryAfterMs, rightsElsewhere, strict, source } = decision;
+    const remedy = retryAfterMs === undefined ? "" : `; try again in ${durationText(retryAfterMs)}`;
     const outage = OUTAGE_CAUSES[decision.cause ?? ""];
     let cause = outage ? `: the ${outage}` : "";
     if (strict && source !== "node") cause = ": its limit is strict, and no node can be reached";
     if (rightsElsewhere) cause = `: the rest of its strict limit is on other nodes (${rightsElsewhere.join(", ")})`;
-    const what = decision.reached ?? `may not take ${decision.tokens} tokens now`;
-    const denial = `${decision.agent} ${what}${cause}${remedy}`;
-    super(decision.reason === undefined ? denial : `${decision.agent} is stopped: ${decision.reason}`, 429, {}, wait);
+    const unit = limits?.find((one) => `${one.policy}/${one.name}` === binding)?.unit;
+    let what = `may not take ${tokens} token${tokens === 1 ? "" : "s"} now`;
+    // Fewer tokens would not have helped against these limits.
+    if (unit === "concurrency" || unit === "requests") what = `has reached its ${unit} limit ${binding}`;
+    super(
+      reason === undefined ? `${agent} ${what}${cause}${remedy}` : `${agent} is stopped: ${reason}`,
+      429,
+      {},
+      retryAfterMs,
+    );
   }
 }

@@ -7,8 +7,6 @@ import { encoder } from "./usage.js";
 export { usageOf } from "./answer.js";
 
 export interface MeteredFetchOptions extends CallOptions, Labels<MeteredRequest> {
-  /** Whose tokens a request costs: a key, or a function of the request. */
-  readonly agent: string | ((request: MeteredRequest) => string);
   /** Makes the requests. Default: the global `fetch`. */
   readonly fetch?: typeof fetch;
   /** Makes the response to a denied request. Default, also if it returns nothing: status 429 in the provider's format. */
@@ -45,7 +43,7 @@ const LAST_EVENT = /^(message_stop|response\.(completed|incomplete|failed))$/;
  * tokens and the price of a request, and bills the usage that the model reports. A denial is a response with status
  * 429 in the provider's format, which the clients do not retry.
  */
-export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions): typeof fetch {
+export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions = {}): typeof fetch {
   const send = options.fetch ?? ((input, init) => fetch(input, init));
   return async (input, init) => {
     const text = init?.body;
@@ -62,11 +60,10 @@ export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions):
     const headers = new Headers((request ?? init)?.headers);
     const content = request ? await request.arrayBuffer() : (text as string);
     const body = await bodyOf(content, headers.get("content-type") ?? "");
-    const agent = typeof options.agent === "string" ? options.agent : options.agent({ url, headers, body });
     const provider = options.provider ?? new URL(url).hostname;
     const recording = body.file instanceof Blob ? options.recordingLength?.(await body.file.arrayBuffer()) : undefined;
     const call = new ModelCall(body, path, { ...options, provider }, recording);
-    call.label(options, { url, headers, body });
+    const agent = call.label(options, { url, headers, body });
 
     // A stream of completions reports its usage only on request. Mistral's models reject the option, also on Azure, and so
     // do Azure's data sources.

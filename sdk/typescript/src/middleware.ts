@@ -1,11 +1,12 @@
 /** A middleware that applies stored policies, for Express, Connect and `node:http`. */
 import type { TokenBucket } from "./bucket.js";
-import { ConfigurationError, OUTAGE_CAUSES, RateLimitError } from "./errors.js";
+import { OUTAGE_CAUSES, RateLimitError } from "./errors.js";
 import { rateLimitHeaders, secondsAbove } from "./headers.js";
 import { sleep } from "./http.js";
+import { currentLabels, trackLabels } from "./labels.js";
 import { fitName } from "./names.js";
-import { requestSession } from "./requestsession.js";
 import { enclosing, type Reservation } from "./reservation.js";
+import { newStorage, type Storage } from "./storage.js";
 import type { Amounts, Decision, OnUnavailable } from "./types.js";
 import { type RequestTurn, Upstream } from "./upstream.js";
 import { denied } from "./wire.js";
@@ -63,11 +64,6 @@ interface Slot {
   estimated?: boolean;
 }
 
-interface Storage<T> {
-  getStore(): T | undefined;
-  run(value: T, work: () => void): void;
-}
-
 const MAX_SESSION_BYTES = 64;
 /** A handler whose caller has left may never answer, so it keeps its turn only for so long. */
 const ABANDONED_MS = 8000;
@@ -75,21 +71,6 @@ const ABANDONED_MS = 8000;
 const POLL_MS = 100;
 
 let running: Storage<readonly Slot[]> | undefined;
-let sessions: Storage<string> | undefined;
-
-/** The package imports no module of Node.js, so that it can be bundled for other platforms. */
-function newStorage<T>(option: string): Storage<T> {
-  type Process = { getBuiltinModule?(name: string): { AsyncLocalStorage: new () => Storage<T> } };
-  const hooks = (globalThis as { process?: Process }).process?.getBuiltinModule?.("node:async_hooks");
-  if (!hooks) throw new ConfigurationError(`the option ${option} needs Node.js 20.16 or later`);
-  return new hooks.AsyncLocalStorage();
-}
-
-function trackSessions(): Storage<string> {
-  const storage = newStorage<string>("session");
-  requestSession.current = () => storage.getStore();
-  return storage;
-}
 
 /** Replace a session that a node would refuse with its hash. */
 async function fitSession(key: string | undefined): Promise<string | undefined> {
@@ -102,7 +83,7 @@ async function fitSession(key: string | undefined): Promise<string | undefined> 
 }
 
 function trackRequests(): Storage<readonly Slot[]> {
-  const storage = newStorage<readonly Slot[]>("reserve");
+  const storage = newStorage<readonly Slot[]>("the option reserve");
   enclosing.replace = (agent) => {
     const slot = storage.getStore()?.find((one) => one.reservation.bucket.agent === agent && !one.finished);
     return slot && release(slot, 0);
@@ -212,7 +193,7 @@ export function limitRequests<Request, Response extends NodeResponse = NodeRespo
   { key, tokens = 1, headers, reserve, session: sessionOf, upstream }: MiddlewareOptions<Request, Response>,
 ): (request: Request, response: Response, next: (error?: unknown) => void) => void {
   if (reserve) running ??= trackRequests();
-  if (sessionOf) sessions ??= trackSessions();
+  const blocks = sessionOf && trackLabels("the option session");
   const queue = upstream ? new Upstream(bucket.client, upstream) : undefined;
 
   async function decide(agent: string, cost: number, amounts: Amounts): Promise<Admission> {
@@ -254,7 +235,7 @@ export function limitRequests<Request, Response extends NodeResponse = NodeRespo
       if (turn?.skipped) queue?.warn(turn.skipped); // A stopped agent gets no turn either, but it is denied.
       const proceed = (): void => {
         if (turn?.end) endWithHandler(response, turn.end);
-        if (session) sessions?.run(session, next);
+        if (session) blocks?.run({ ...currentLabels(), session }, next);
         else next();
       };
       if (!reservation) return proceed();

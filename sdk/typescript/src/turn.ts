@@ -2,7 +2,7 @@ import type { OpenClawClient } from "./client.js";
 import { RateLimitError } from "./errors.js";
 import type { TokenUsage } from "./types.js";
 import type { Json } from "./usage.js";
-import { decisionOf, segment } from "./wire.js";
+import { denied, segment } from "./wire.js";
 
 /** A node expects the state of a call again after this time. */
 export const RENEWAL_MS = 2000;
@@ -44,7 +44,8 @@ export class Turn {
       signal?.throwIfAborted();
     } while (answer.state === "waiting");
     if (answer.state !== "busy") return answer.state === "running";
-    const error = new RateLimitError(decisionOf(this.#agent, this.#state.input_tokens, { ...answer, allowed: false }));
+    const retryAfterMs = answer.retry_after_ms;
+    const error = new RateLimitError(denied(this.#agent, this.#state.input_tokens, "node", { retryAfterMs }));
     error.message = answer.detail;
     throw error;
   }

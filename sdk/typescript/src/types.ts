@@ -80,8 +80,6 @@ export interface Decision {
   readonly limits?: readonly LimitState[];
   /** The limit with the longest wait, as `policy/name`. */
   readonly binding?: string;
-  /** @internal The words for a denial by a limit that counts no tokens. */
-  readonly reached?: string;
   /** Why an operator stopped the agent. */
   readonly reason?: string;
   /** The agent has a strict limit, whose tokens only a node can grant. */

@@ -56,21 +56,12 @@ export function decisionOf(agent: string, tokens: number, body: Answer["body"]):
   if (binding) decision.binding = binding;
   if (reason !== undefined) decision.reason = reason;
   if (cause) Object.assign(decision, { cause, detail });
+  const nodes = new Set<string>();
   for (const { mode, elsewhere } of decision.limits ?? []) {
     if (mode === "strict") decision.strict = true;
-    if (!elsewhere?.length) continue;
-    decision.rightsElsewhere = [
-      ...new Set([...(decision.rightsElsewhere ?? []), ...elsewhere.map(({ node }) => node)]),
-    ];
+    for (const { node } of elsewhere ?? []) nodes.add(node);
   }
-  return decision;
-}
-
-/** Name the limit of a denial, if fewer tokens would not have helped. */
-export function withReached(decision: Decision): Decision {
-  const { unit } = decision.limits?.find((one) => `${one.policy}/${one.name}` === decision.binding) ?? {};
-  const countsCalls = unit === "concurrency" || unit === "requests";
-  if (countsCalls) Object.assign(decision, { reached: `has reached its ${unit} limit ${decision.binding}` });
+  if (nodes.size) decision.rightsElsewhere = [...nodes];
   return decision;
 }
 

@@ -34,6 +34,7 @@ from ._errors import (
     UnprocessableEntityError,
     UpstreamError,
 )
+from ._labels import Labels, current_labels, metered
 from ._lock import KVLock
 from ._models import (
     Agent,
@@ -69,6 +70,7 @@ from ._models import (
     UsageReport,
 )
 from ._observe import ModelCall, Observer
+from ._sidecar import sidecar_env, use_sidecar
 from ._sync.bucket import Reservation, TokenBucket
 from ._sync.client import OpenClawClient
 from ._usage import usage_of
@@ -106,6 +108,7 @@ __all__ = [
     "InternalServerError",
     "KVLock",
     "KVResult",
+    "Labels",
     "LimitState",
     "LimitWarning",
     "LockBusyError",
@@ -135,5 +138,9 @@ __all__ = [
     "UsageEvent",
     "UsageReport",
     "__version__",
+    "current_labels",
+    "metered",
+    "sidecar_env",
     "usage_of",
+    "use_sidecar",
 ]

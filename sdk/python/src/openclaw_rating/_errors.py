@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from ._literal import duration_text
+
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
@@ -173,7 +175,7 @@ class RateLimitError(APIStatusError, RuntimeError):
     @classmethod
     def of(cls, decision: Decision) -> RateLimitError:
         """Create the error for a denied decision."""
-        wait = "" if decision.retry_after is None else f"; try again in {decision.retry_after:.3g} s"
+        wait = "" if decision.retry_after is None else f"; try again in {duration_text(decision.retry_after)}"
         cause = ""
         if decision.rights_elsewhere:
             cause = f": the rest of its strict limit is on other nodes ({', '.join(decision.rights_elsewhere)})"
@@ -183,7 +185,8 @@ class RateLimitError(APIStatusError, RuntimeError):
             cause = f": {_OUTAGE_CAUSES[decision.cause]}"
         elif decision.cause not in ("", "rate"):
             cause, wait = f": {decision.detail}", ""
-        denial = f"{decision.agent} may not take {decision.tokens} tokens now{cause}{wait}"
+        tokens = "1 token" if decision.tokens == 1 else f"{decision.tokens} tokens"
+        denial = f"{decision.agent} may not take {tokens} now{cause}{wait}"
         units = {f"{one.get('policy')}/{one.get('name')}": one.get("unit") for one in decision.limits}
         if (unit := units.get(decision.binding)) in ("concurrency", "requests"):
             denial = f"{decision.agent} has reached its {unit} limit {decision.binding}{cause}{wait}"

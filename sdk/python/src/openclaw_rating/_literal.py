@@ -1,7 +1,8 @@
-"""Numbers and durations that come as text, such as from the environment, in the forms that the command line accepts."""
+"""Numbers and durations as text, such as from the environment, in the forms that the command line accepts."""
 
 from __future__ import annotations
 
+import math
 import re
 from contextlib import suppress
 from fractions import Fraction
@@ -54,3 +55,10 @@ def seconds(name: str, value: Any) -> Any:
         if parts and all(unit != "M" and unit.lower() in _UNITS for _, unit in parts):
             return float(sum(Fraction(amount) * _UNITS[unit.lower()] for amount, unit in parts))
     raise TypeError(f"{name} must be a number of seconds or a duration such as 30s, 12h or 7d, not {value!r}")
+
+
+def duration_text(duration: float) -> str:
+    """Seconds in the largest unit of which they have more than two, rounded up to a tenth: 1.5 s, 20 min, 30 days."""
+    unit = next((name for name in ("days", "h", "min") if duration > 2 * _UNITS[name]), "s")
+    tenths = math.ceil(round(duration * 10 / _UNITS[unit], 6))  # The rounding removes the error of the float.
+    return f"{tenths / 10:.1f}".removesuffix(".0") + f" {unit}"

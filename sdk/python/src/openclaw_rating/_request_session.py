@@ -1,27 +1,10 @@
-"""The session that a web middleware has found for the running request."""
+"""The session of the running code, which a web middleware or a `metered` block has stated."""
 
 from __future__ import annotations
 
-from contextlib import contextmanager
-from contextvars import ContextVar
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-_current: ContextVar[str | None] = ContextVar("openclaw_request_session", default=None)
+from ._labels import current_labels
 
 
 def request_session() -> str | None:
-    """Return the session of the innermost middleware that has found one."""
-    return _current.get()
-
-
-@contextmanager
-def in_session(session: str | None) -> Iterator[None]:
-    """Make the calls in a block belong to a session. None keeps the session of an outer middleware."""
-    token = _current.set(session or _current.get())
-    try:
-        yield
-    finally:
-        _current.reset(token)
+    """Return the session of the innermost middleware or block that has one."""
+    return current_labels().session

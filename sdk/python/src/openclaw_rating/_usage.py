@@ -12,8 +12,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, fields, replace
 from typing import Any
 
+from ._labels import current_labels
 from ._models import JSON, PricedCall, TokenUsage, UsageEvent
-from ._request_session import request_session
 from ._turns import Turn
 
 _SPECIAL_TIER = re.compile(r"(?!(default|standard|standard_only|on_demand|auto)$)[a-z0-9_-]{1,32}")
@@ -158,8 +158,9 @@ class Progress:
     """
 
     def __init__(self, request: PricedCall, *, streams: bool = False) -> None:
-        self.session = request_session()
-        self.tag = ""
+        labels = current_labels()
+        self.session = labels.session
+        self.tag = labels.tag or ""
         self._request = request
         self.streams = streams
         self.timeout: object = None

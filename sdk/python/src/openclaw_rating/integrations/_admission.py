@@ -10,9 +10,9 @@ from .. import _holds as holds
 from .._calls import name_of, whole
 from .._errors import RateLimitError
 from .._models import Beside, Decision
-from .._request_session import in_session
+from .._labels import Block, Labels
 from .._slots import Slot
-from ._names import fit_name
+from .._names import fit_name
 from ._upstream import RequestTurn, Upstream
 
 if TYPE_CHECKING:
@@ -95,7 +95,7 @@ class Admission:
     @contextmanager
     def active(self) -> Iterator[None]:
         """Make the calls in a block belong to the request."""
-        with in_session(self.session), self.slot.active() if self.slot else nullcontext():
+        with Block(Labels(session=self.session)), self.slot.active() if self.slot else nullcontext():
             yield
 
     def finish(self) -> Flow[None]:

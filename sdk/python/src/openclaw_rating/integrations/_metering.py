@@ -7,11 +7,13 @@ from typing import TYPE_CHECKING, Any
 
 from .._bound import priced
 from .._calls import name_of
+from .._errors import ConfigurationError
 from .._feedback import status_of
+from .._labels import current_labels
 from .._local import SECOND
 from .._observe import ModelCall
 from .._usage import Progress
-from ._names import fit_name
+from .._names import checked_tag
 
 if TYPE_CHECKING:
     from .._async.bucket import AsyncTokenBucket
@@ -22,19 +24,9 @@ Agent = str | Callable[[Mapping[str, Any]], str]
 Label = str | Callable[[Mapping[str, Any]], str | None] | None
 
 
-_MAX_TAG_BYTES = 64
-
-
 def _text_of(label: Label, arguments: Mapping[str, Any]) -> str:
     text = label(arguments) if callable(label) else label
     return "" if text is None else name_of(text)
-
-
-def _checked_tag(tag: str) -> str:
-    """A node sees a tag only after the call, and would then refuse the whole bill."""
-    if tag and (fit_name(tag) != tag or len(tag.encode()) > _MAX_TAG_BYTES):
-        raise ValueError(f"a tag must have at most {_MAX_TAG_BYTES} bytes, and no control character or API key")
-    return tag
 
 
 class Meter:
@@ -43,7 +35,7 @@ class Meter:
     def __init__(
         self,
         bucket: TokenBucket | AsyncTokenBucket,
-        agent: Agent,
+        agent: Agent | None,
         default_output: int,
         provider: str = "",
         *,
@@ -63,6 +55,12 @@ class Meter:
         """A call that is about to be made. `path` is its route without a version, and `host` the server, if known."""
         if agent is None:
             agent = self._agent(arguments) if callable(self._agent) else self._agent
+        if agent is None and self._agent is None:
+            agent = current_labels().agent
+        if agent is None:
+            raise ConfigurationError(
+                "the call has no agent: make it inside `with metered(agent=…)`, or pass agent= when you wrap the client"
+            )
         call = MeteredCall(
             self,
             agent,
@@ -73,7 +71,7 @@ class Meter:
         )
         call.progress.timeout = arguments.get("timeout")
         call.progress.session = _text_of(self._session, arguments) or call.progress.session
-        call.progress.tag = _checked_tag(_text_of(self._tag, arguments))
+        call.progress.tag = checked_tag(_text_of(self._tag, arguments)) or call.progress.tag
         return call
 
 

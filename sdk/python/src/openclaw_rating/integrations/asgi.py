@@ -15,7 +15,7 @@ from .._http import MAX_CONNECTIONS
 from .._sync.bucket import TokenBucket
 from ._admission import Admission
 from ._http import BodyLength, denial, rate_limit_headers
-from ._names import fit_name
+from .._names import fit_name
 from ._upstream import RequestTurn, Upstream
 
 if TYPE_CHECKING:

@@ -26,7 +26,7 @@ from .._errors import NotFoundError, OpenClawError, PermissionDeniedError
 from .._models import Agent, Entry, InlinePolicy, decimal
 from .._sync.bucket import TokenBucket
 from .._sync.client import OpenClawClient
-from ._names import fit_name
+from .._names import fit_name
 
 __all__ = ["AsyncClawdStorage", "ClawdStorage"]
 

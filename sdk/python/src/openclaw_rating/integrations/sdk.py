@@ -28,7 +28,7 @@ ClientT = TypeVar("ClientT")
 def wrap_openai(
     client: ClientT,
     bucket: TokenBucket | AsyncTokenBucket,
-    agent: Agent,
+    agent: Agent | None = None,
     *,
     default_output: int = 512,
     provider: str = "",
@@ -44,12 +44,13 @@ def wrap_openai(
     Args:
         client: the client to meter.
         bucket: the bucket to take tokens from.
-        agent: the agent's name, or a function of the call's arguments.
+        agent: the agent's name, or a function of the call's arguments. Default: the agent of the `metered` block.
         default_output: the output tokens to reserve for a call that sets no maximum.
         provider: whose prices apply, such as `azure`, or `free` for a local model; by default, the host of the client.
-        session: a text or a function like `agent`, for limits with `scope: session`. Default: the session that a
-            middleware has found for the running request.
-        tag: a text or a function like `agent`, by which statements can group the usage.
+        session: a text or a function like `agent`, for limits with `scope: session`. Default: the session of the
+            `metered` block, or the session that a middleware has found for the running request.
+        tag: a text or a function like `agent`, by which statements can group the usage. Default: the tag of the
+            `metered` block.
     """
     return _wrap(client, Meter(bucket, agent, default_output, provider, session=session, tag=tag))
 
@@ -57,7 +58,7 @@ def wrap_openai(
 def wrap_anthropic(
     client: ClientT,
     bucket: TokenBucket | AsyncTokenBucket,
-    agent: Agent,
+    agent: Agent | None = None,
     *,
     default_output: int = 512,
     provider: str = "",

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from ._admission import Admission
 from ._http import BodyLength, denial, rate_limit_headers
-from ._names import fit_name
+from .._names import fit_name
 from ._upstream import Upstream
 
 if TYPE_CHECKING:

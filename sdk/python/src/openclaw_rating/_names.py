@@ -1,13 +1,14 @@
-"""Turns any key of a web application into the name of an agent."""
+"""The names that a node accepts for agents and tags."""
 
 from __future__ import annotations
 
 import hashlib
 import re
 
-from .._calls import name_of
+from ._calls import name_of
 
 _MAX_NAME_BYTES = 128
+_MAX_TAG_BYTES = 64
 # No name may contain a control character, half a character, or an API key.
 _FORBIDDEN = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]|ock_[0-9a-f]{16}_")
 
@@ -20,3 +21,10 @@ def fit_name(key: str, forget_idle: bool = False) -> str:
         return name
     beginning = re.split(r"[^ -~]", _FORBIDDEN.split(name)[0])[0]
     return f"{beginning[:90]}~{hashlib.sha256(encoded).hexdigest()[:32]}"
+
+
+def checked_tag(tag: str) -> str:
+    """A node sees a tag only after the call, and would then refuse the whole bill."""
+    if tag and (fit_name(tag) != tag or len(tag.encode()) > _MAX_TAG_BYTES):
+        raise ValueError(f"a tag must have at most {_MAX_TAG_BYTES} bytes, and no control character or API key")
+    return tag
