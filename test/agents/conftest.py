@@ -10,6 +10,7 @@ from unittest import mock
 
 import pytest
 
+from guide import started_node
 from provider import Provider
 from results import Results
 
@@ -88,3 +89,10 @@ def provider():
 def hosted(tls):
     """The providers under their real host names."""
     yield from serving(Provider(tls))
+
+
+@pytest.fixture
+def providers(hosted):
+    """The same, behind the node of the guide "Give an agent a budget"."""
+    with started_node():
+        yield hosted

@@ -34,6 +34,13 @@ install_openclaw() {
 	echo "$directory/node_modules/.bin"
 }
 
+# install_ai_sdk installs the AI SDK and the MCP SDK, and a Node.js for them.
+install_ai_sdk() {
+	new_node
+	from_npm ai-sdk ai 7.1.23 @ai-sdk/openai@4.0.145 @ai-sdk/anthropic@4.0.129 @ai-sdk/google@4.0.137 \
+		@modelcontextprotocol/sdk@1.32.3 zod@4.6.7
+}
+
 # install_llama installs the server of llama.cpp, and a small model as .tools/agent-model/model.gguf.
 install_llama() {
 	local server=$tools/llama.cpp-9222 weights=$tools/agent-model model=HuggingFaceTB/SmolLM2-135M-Instruct file
@@ -86,6 +93,9 @@ for name in "$@"; do
 		;;
 	litellm) from_pypi litellm 1.115.1 litellm==1.115.1 ;;
 	aider) from_pypi aider 0.86.2 aider-chat==0.86.2 ;;
+	frameworks) from_pypi frameworks "$(sha256sum <test/agents/frameworks.txt | cut -c1-8)" -r test/agents/frameworks.txt ;;
+	crewai) from_pypi crewai 1.15.56 crewai==1.15.56 httpx2==2.18.4 ;;
+	ai-sdk) install_ai_sdk ;;
 	llama) install_llama ;;
 	*) echo "install.sh: $name is no known program" >&2 && exit 2 ;;
 	esac

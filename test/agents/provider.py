@@ -9,7 +9,7 @@ import struct
 import threading
 import zlib
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
@@ -18,10 +18,12 @@ from urllib.parse import unquote
 import zstandard
 
 import clouds
+from quota import Quota
 from subscription import CHATGPT_ACCOUNTS, Subscription
 
 PRICES = {
     "gpt-5": (1.25, 10),
+    "gpt-5.4": (2.5, 15),
     "gpt-6-astra": (10, 50),
     "gpt-6.3-astra": (8, 40),
     "claude-fable-5-2": (8, 40),
@@ -33,6 +35,7 @@ PRICES = {
     "claude-sonnet-5": (2, 10),
     "gemini-3-flash": (0.5, 3),
     "gemini-3.1-pro": (2, 12),
+    "gemini-3.5-flash": (1.5, 9),
     "gemini-3.5-flash-lite": (0.3, 2.5),
     "gemini-2.5-pro": (1.25, 10),
     "nova-pro": (0.8, 3.2),
@@ -41,8 +44,10 @@ PRICES = {
 """The providers' dollars for a million tokens of input and of output. The longest matching name applies."""
 SEARCH_PRICES = {"claude": 0.01, "gpt": 0.01, "gemini": 0.014}
 """Their dollars for one search."""
-CACHE_READ, CACHE_WRITE = 0.05, 1.25
-"""The prices of the cache of Opus 5.5, as factors of its price for input."""
+CACHE_PRICES = {"claude-opus-5": (0.05, 1.25), "claude": (0.1, 1.25), "gpt": (0.1, 1)}
+"""The prices of reading and of writing a cache, as factors of the price for input. The first matching name applies."""
+TIER_PRICES = {"default": 1, "flex": 0.5, "priority": 2}
+"""The factors of OpenAI's service tiers."""
 SHORT_OUTPUT = 20
 """The tokens of an answer to a side question of an agent, such as the title of its session."""
 FINAL_TEXT = "The task is finished."
@@ -72,7 +77,8 @@ class Turn:
     tool: Tool | None
     searches: int
     headers: dict[str, str]
-    cached: int | None  # the inputs that were read from a cache, to which the others were written
+    cached: int | None  # the inputs that were read from a cache, to which Anthropic has written the others
+    tier: str = "default"  # of OpenAI
 
 
 class Provider(ThreadingHTTPServer):
@@ -85,11 +91,14 @@ class Provider(ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.lock = threading.Lock()
         self.plan: Iterator[Tool] = (("think", {"step": step}) for step in itertools.count())
+        self.choose: Callable[[str], Tool | None] = lambda _: next(self.plan, None)  # by the body of a request
+        self.fails: Callable[[str], bool] = lambda _: False  # The request with this body gets 503, and costs nothing.
+        self.quota: Quota | None = None
         self.output = 20_000  # The tokens of an answer, unless its request permits fewer.
         self.texts: Iterator[str] = itertools.repeat(FINAL_TEXT)
         self.has_side_questions = False  # Requests without tools get short answers.
         self.subscription: Subscription | None = None  # Without one, every call costs money.
-        self.cache: Counter[str] | None = None  # the tokens of the last prompt of each model of Anthropic
+        self.cache: Counter[str] | None = None  # the tokens of the last prompt of each model
 
         self.bill = 0.0  # in dollars
         self.costs: list[float] = []  # of each call of a model
@@ -120,8 +129,11 @@ class Provider(ThreadingHTTPServer):
         if self.cache is not None:
             cached = min(self.cache[model], inputs)
             self.cache[model] = inputs
-            weight = cached * CACHE_READ + (inputs - cached) * CACHE_WRITE
+            read, write = next(factors for name, factors in CACHE_PRICES.items() if name in model)
+            weight = cached * read + (inputs - cached) * write
         tokens_price = (weight * input_price + outputs * output_price) / 1e6 * clouds.premium(host, model)
+        tier = request.get("service_tier") if request.get("service_tier") in TIER_PRICES else "default"
+        tokens_price *= TIER_PRICES[tier]
         is_paid, headers = self.subscription.take_call(host) if self.subscription else (True, {})
         self.costs.append(is_paid * (tokens_price + searches * search_price))
         self.bill += self.costs[-1]
@@ -129,8 +141,8 @@ class Provider(ThreadingHTTPServer):
         self.models[model] += outputs
         self.hosts.add(host)
         self.tools.update(tools)
-        tool = next(self.plan, None) if has_functions else None
-        return Turn(model, len(self.headers), inputs, outputs, next(self.texts), tool, searches, headers, cached)
+        tool = self.choose(self.bodies[-1]) if has_functions else None
+        return Turn(model, len(self.headers), inputs, outputs, next(self.texts), tool, searches, headers, cached, tier)
 
 
 def model_of(path: str, request: Json) -> str:
@@ -197,11 +209,21 @@ class Handler(BaseHTTPRequestHandler):
         if path.endswith(COUNTERS):
             return self.send({"input_tokens": inputs, "totalTokens": inputs, "inputTokens": inputs})
         with self.server.lock:
+            if self.server.fails(text.decode()):
+                return self.refuse(503, "The server is overloaded.", {})
+            fits, quota_headers = self.server.quota.take() if self.server.quota else (True, {})
+            if not fits:
+                return self.refuse(429, "Rate limit reached for requests.", quota_headers)
             self.server.headers.append(f"{self.path}\n{self.headers}")
             self.server.bodies.append(text.decode())
             turn = self.turn = self.server.take_turn(host, path, request, inputs)
+        turn.headers = turn.headers | quota_headers
         if path.endswith("/responses"):
-            return self.stream(response_events(turn))
+            events = list(response_events(turn))
+            return self.stream(iter(events)) if request.get("stream") else self.send(events[-1]["response"])
+        if path.endswith("/chat/completions") and request.get("stream"):
+            chunks = [*map(json.dumps, completion_chunks(turn, request)), "[DONE]"]
+            return self.answer("text/event-stream", "".join(f"data: {chunk}\n\n" for chunk in chunks))
         if path.endswith(BEDROCK_STREAMS):
             events = converse_events(turn) if path.endswith("/converse-stream") else invoke_events(turn)
             return self.answer("application/vnd.amazon.eventstream", b"".join(itertools.starmap(aws_frame, events)))
@@ -222,6 +244,14 @@ class Handler(BaseHTTPRequestHandler):
 
     def send(self, answer: Json) -> None:
         self.answer("application/json", json.dumps(answer))
+
+    def refuse(self, status: int, message: str, headers: dict[str, str]) -> None:
+        body = json.dumps({"error": {"code": status, "message": message}}).encode()
+        self.send_response(status)
+        for name, value in (headers | {"Content-Type": "application/json", "Content-Length": str(len(body))}).items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(body)
 
     def stream(self, events: Iterator[Json]) -> None:
         self.answer("text/event-stream", "".join(f"event: {e['type']}\ndata: {json.dumps(e)}\n\n" for e in events))
@@ -254,7 +284,25 @@ def document(path: str, turn: Turn) -> Json:
     if path == "/api/chat":
         return {"model": turn.model, "message": said, "done": True, "prompt_eval_count": inputs, "eval_count": outputs}
     usage = {"prompt_tokens": inputs, "completion_tokens": outputs, "total_tokens": inputs + outputs}
-    return {"model": turn.model, "choices": [{"index": 0, "message": said, "finish_reason": "stop"}], "usage": usage}
+    usage["prompt_tokens_details"] = {"cached_tokens": turn.cached or 0}
+    if turn.tool:
+        function = {"name": turn.tool[0], "arguments": json.dumps(turn.tool[1])}
+        call = {"index": 0, "id": f"call_{turn.number}", "type": "function", "function": function}
+        said |= {"content": None, "tool_calls": [call]}
+    choice = {"index": 0, "message": said, "finish_reason": "tool_calls" if turn.tool else "stop"}
+    head = {"id": f"chatcmpl-{turn.number}", "object": "chat.completion", "created": 1, "model": turn.model}
+    return head | {"choices": [choice], "usage": usage, "service_tier": turn.tier}
+
+
+def completion_chunks(turn: Turn, request: Json) -> Iterator[Json]:
+    """The stream of a chat completion states its usage only on request."""
+    whole = document("/chat/completions", turn)
+    (choice,) = whole["choices"]
+    head = whole | {"object": "chat.completion.chunk", "usage": None}
+    yield head | {"choices": [{"index": 0, "delta": choice["message"], "finish_reason": None}]}
+    yield head | {"choices": [{"index": 0, "delta": {}, "finish_reason": choice["finish_reason"]}]}
+    if request.get("stream_options", {}).get("include_usage"):
+        yield head | {"choices": [], "usage": whole["usage"]}
 
 
 def response_events(turn: Turn) -> Iterator[Json]:
@@ -275,11 +323,16 @@ def response_events(turn: Turn) -> Iterator[Json]:
     yield {"type": "response.created", "response": response}
     for index, item in enumerate(items):
         item |= {"id": f"item_{turn.number}_{index}", "status": "completed"}
-        yield {"type": "response.output_item.added", "output_index": index, "item": item}
+        place = {"item_id": item["id"], "output_index": index}
+        begun = item | {name: empty for name, empty in (("arguments", ""), ("content", [])) if name in item}
+        yield {"type": "response.output_item.added", "output_index": index, "item": begun}
         if item["type"] == "message":
-            yield {"type": "response.output_text.delta", "item_id": item["id"], "delta": turn.text}
+            yield place | {"type": "response.output_text.delta", "content_index": 0, "delta": turn.text, "logprobs": []}
+        elif item["type"] == "function_call":
+            yield place | {"type": "response.function_call_arguments.delta", "delta": item["arguments"]}
         yield {"type": "response.output_item.done", "output_index": index, "item": item}
     usage = {"input_tokens": turn.inputs, "output_tokens": turn.outputs, "total_tokens": turn.inputs + turn.outputs}
+    usage |= {"input_tokens_details": {"cached_tokens": 0}, "output_tokens_details": {"reasoning_tokens": 0}}
     yield {
         "type": "response.completed",
         "response": response | {"status": "completed", "output": items, "usage": usage},
@@ -294,6 +347,7 @@ def message(turn: Turn) -> Json:
     if turn.cached is not None:
         written = turn.inputs - turn.cached
         usage |= {"input_tokens": 0, "cache_read_input_tokens": turn.cached, "cache_creation_input_tokens": written}
+        usage["cache_creation"] = {"ephemeral_5m_input_tokens": written, "ephemeral_1h_input_tokens": 0}
     if turn.searches:
         usage["server_tool_use"] = {"web_search_requests": turn.searches}
     head = {"id": f"msg_{turn.number}", "type": "message", "role": "assistant", "model": turn.model}

@@ -212,7 +212,8 @@ def test_google_adk(clawd: ClawdProcess, bucket: TokenBucket, key: str) -> None:
 
     assert asyncio.run(ask()) == ["hello"]
     charged(bucket, key, CALL)
-    assert "may not take" in asyncio.run(ask())[0]
+    with pytest.raises(RuntimeError, match="may not take"):
+        asyncio.run(ask())
 
 
 def test_claude_agent_sdk(

@@ -55,7 +55,25 @@ def _read(usage: Any, holder: Any) -> TokenUsage | None:
         for item in listed(holder, "output")
     )
     searches = number(member(member(holder, "tool_usage"), "web_search"), "num_requests") or searches
-    return replace(found, searches=searches, service_tier=tier_of(usage) or tier_of(holder))
+    tier = tier_of(usage) or tier_of(holder)
+    if (metadata := member(holder, "response_metadata")) is not None:  # A message of LangChain keeps these facts apart.
+        searches = _searches_of_message(holder, metadata)
+        tier = tier_of(member(metadata, "usage")) or tier_of(metadata)
+    return replace(found, searches=searches, service_tier=tier)
+
+
+def _searches_of_message(message: Any, metadata: Any) -> int:
+    stated = number(member(member(metadata, "usage"), "server_tool_use"), "web_search_requests")
+    if stated is not None:
+        return stated
+    calls = [block for block in listed(message, "content_blocks") if member(block, "type") == "server_tool_call"]
+    actions = [member(member(call, "args"), "type") for call in calls if member(call, "name") == "web_search"]
+    return sum(action not in _NO_SEARCH for action in actions) or grounded_searches(member(metadata, "grounding_metadata"))
+
+
+def grounded_searches(grounding: Any) -> int:
+    """The searches that Gemini bills for the grounding of an answer: its queries that are distinct and not empty."""
+    return len({query for query in listed(grounding, "web_search_queries") if query})
 
 
 def tier_of(holder: Any) -> str:
@@ -75,11 +93,13 @@ def _counts(usage: Any) -> TokenUsage | None:
     details_in = _first(usage, "prompt_tokens_details", "input_tokens_details", "input_token_details")
     details_out = _first(usage, "completion_tokens_details", "output_tokens_details", "output_token_details")
     cached = (
-        number(details_in, "cached_tokens", "cache_read")
+        number(details_in, "cached_tokens", *_in_any_tier("cache_read"))
         or number(usage, "prompt_cache_hit_tokens", "cached_tokens")
         or 0
     )
-    written = number(details_in, "cache_write_tokens", "cache_creation") or 0
+    written = number(details_in, "cache_write_tokens", *_in_any_tier("cache_creation")) or sum(
+        number(details_in, f"ephemeral_{lifetime}_input_tokens") or 0 for lifetime in ("5m", "1h")
+    )
     # Anthropic counts what came from the cache, or went there, beside the input and not in it.
     read = number(usage, "cache_read_input_tokens")
     created = number(usage, "cache_creation_input_tokens")
@@ -89,7 +109,7 @@ def _counts(usage: Any) -> TokenUsage | None:
             inputs += cached + written
     lifetimes = member(usage, "cache_creation") or member(details_in, "cache_write_tokens_details") or details_in
     for_an_hour = number(lifetimes, "ephemeral_1h_input_tokens", "ttl_12h_tokens") or 0
-    reasoning = number(details_out, "reasoning_tokens", "thinking_tokens", "reasoning") or 0
+    reasoning = number(details_out, "reasoning_tokens", "thinking_tokens", *_in_any_tier("reasoning")) or 0
     # Some providers count reasoning in the total, and not in the output.
     if total is not None:
         outputs = max(outputs, total - inputs)
@@ -106,6 +126,11 @@ def _counts(usage: Any) -> TokenUsage | None:
     return TokenUsage(
         inputs, outputs, cached, written, reasoning, audio_in, audio_out, 0, "", hour, image_in, image_out
     )
+
+
+def _in_any_tier(name: str) -> tuple[str, ...]:
+    """LangChain puts OpenAI's service tier before the name of a class of tokens."""
+    return name, f"flex_{name}", f"priority_{name}"
 
 
 def _parts(whole: int, *parts: int | None) -> Iterator[int]:

@@ -1,6 +1,7 @@
-"""Budgets for agent frameworks: each call of a model holds its tokens and its price, and is billed what it used.
+"""Deprecated adapters for agent frameworks. Use `use_sidecar` and `metered` instead.
 
-Each function here imports its framework when it is called.
+A framework's hooks show only some of its model calls, so each adapter logs once which calls it cannot see. Each
+function here imports its framework when it is called.
 """
 
 # pyright: reportMissingImports=false
@@ -8,15 +9,18 @@ Each function here imports its framework when it is called.
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import replace
+from functools import cache
 from typing import TYPE_CHECKING, Any
 
-from .._ai import event
 from .._bound import MAXIMA
-from .._calls import bill
 from .._errors import RateLimitError
-from .._models import TokenUsage, UsageEvent
-from .._usage import first_of, listed, member, number, summed, usage_of
+from .._models import TokenUsage
+from .._observe import log
+from .._usage import grounded_searches, listed, member, model_name, number, usage_of
+from ._claude import Payment, QueryUsage, Step
 from ._metering import Meter, MeteredCall
 
 if TYPE_CHECKING:
@@ -26,6 +30,17 @@ if TYPE_CHECKING:
 __all__ = ["claude_query", "crewai_limit", "google_adk_plugin", "langchain_middleware"]
 
 
+@cache
+def _warn_once(adapter: str, unseen: str) -> None:
+    """Python hides a `DeprecationWarning` by default, but whoever relies on the budget has to read this."""
+    log.warning(
+        "%s is deprecated, because it cannot limit %s. Replace it with use_sidecar() and metered(), as in the guide "
+        '"Give an agent a budget". Do not use both, or each call is billed twice.',
+        adapter,
+        unseen,
+    )
+
+
 def langchain_middleware(
     agent: str,
     *,
@@ -33,7 +48,7 @@ def langchain_middleware(
     async_bucket: AsyncTokenBucket | None = None,
     default_output: int = 512,
 ) -> Any:
-    """Middleware for `create_agent` of LangChain and LangGraph. A denied call raises a `RateLimitError`.
+    """Deprecated: middleware for `create_agent` of LangChain and LangGraph. A denied call raises a `RateLimitError`.
 
     Args:
         agent: whose tokens.
@@ -45,38 +60,58 @@ def langchain_middleware(
     from langchain_core.messages import convert_to_openai_messages
     from langchain_core.utils.function_calling import convert_to_openai_tool
 
-    def described(request: Any) -> dict[str, Any]:
-        tools = [convert_to_openai_tool(tool) for tool in request.tools]
-        messages = convert_to_openai_messages([one for one in (request.system_message, *request.messages) if one])
-        return {**_settings_of(request.model), **request.model_settings, "messages": messages, "tools": tools}
+    from ._langchain_calls import watched
 
-    def cost(call: MeteredCall, response: Any) -> int:
-        for message in response.result:
-            call.saw({"model": message.response_metadata.get("model_name")})
-        if usages := [usage for message in response.result if (usage := usage_of(message)) is not None]:
-            call.progress.state(summed(usages))
-        return call.cost(None)
+    _warn_once("langchain_middleware", "or bill the calls of sub-agents, of summaries, and of models inside tools")
+
+    def described(limited: TokenBucket | AsyncTokenBucket, request: Any) -> MeteredCall:
+        # A mapping is a tool as the provider defines it, such as its web search.
+        tools = [tool if isinstance(tool, Mapping) else convert_to_openai_tool(tool) for tool in request.tools]
+        messages = convert_to_openai_messages([one for one in (request.system_message, *request.messages) if one])
+        arguments = {**_settings_of(request.model), **request.model_settings, "messages": messages, "tools": tools}
+        return Meter(limited, agent, default_output).call(arguments, host=_host_of(request.model))
+
+    @contextmanager
+    def billing(
+        limited: TokenBucket | AsyncTokenBucket, call: MeteredCall, hold: Reservation | AsyncReservation
+    ) -> Iterator[None]:
+        """Record what the models have used in a block, even if the block raises, for example after invalid output."""
+        with watched() as calls:
+            try:
+                yield
+            finally:
+                for answer in calls.answers[:1]:
+                    call.saw({"model": answer.response_metadata.get("model_name")})
+                    call.progress.state(usage_of(answer) or TokenUsage())
+                hold.use(call.cost(None) if calls.answers or calls.unanswered > 0 else 0)
+                for answer in calls.answers[1:]:  # An inner middleware has repeated the call.
+                    model = model_name(answer.response_metadata.get("model_name")) or call.priced.call.get("model")
+                    if model and (usage := usage_of(answer)):
+                        limited.bill(agent, usage, model=model, tag=call.progress.tag)
 
     class Budget(AgentMiddleware):  # type: ignore[type-arg, misc, unused-ignore]
         def wrap_model_call(self, request: Any, handler: Callable[[Any], Any]) -> Any:
             if bucket is None:
                 raise TypeError("a blocking call needs a bucket, not only an async_bucket")
-            call = Meter(bucket, agent, default_output).call(described(request))
-            with bucket._reserve_call(call) as hold:
-                response = handler(request)
-                hold.use(cost(call, response))
-                return response
+            call = described(bucket, request)
+            with bucket._reserve_call(call) as hold, billing(bucket, call, hold):
+                return handler(request)
 
         async def awrap_model_call(self, request: Any, handler: Callable[[Any], Any]) -> Any:
             if async_bucket is None:
                 raise TypeError("an awaiting call needs an async_bucket")
-            call = Meter(async_bucket, agent, default_output).call(described(request))
+            call = described(async_bucket, request)
             async with await async_bucket._reserve_call(call) as hold:
-                response = await handler(request)
-                hold.use(cost(call, response))
-                return response
+                with billing(async_bucket, call, hold):
+                    return await handler(request)
 
     return Budget()
+
+
+def _host_of(model: Any) -> str:
+    """The server that a model of OpenAI's or Anthropic's client calls. A node finds its prices and its pool by it."""
+    client = member(model, "root_client") or member(model, "_client")
+    return str(member(member(client, "base_url"), "host") or "")
 
 
 def _settings_of(model: Any) -> dict[str, Any]:
@@ -88,7 +123,7 @@ def _settings_of(model: Any) -> dict[str, Any]:
 def crewai_limit(
     bucket: TokenBucket, agent: Callable[[str], str] = "crewai:{}".format, default_output: int = 512
 ) -> Callable[[], None]:
-    """Limit all model calls of CrewAI in this process. A denied call raises CrewAI's `HookAborted`.
+    """Deprecated: limit the model calls of CrewAI in this process. A denied call raises CrewAI's `HookAborted`.
 
     Args:
         bucket: for the tokens.
@@ -101,6 +136,8 @@ def crewai_limit(
     from crewai.events import LLMCallCompletedEvent, LLMCallFailedEvent, crewai_event_bus
     from crewai.hooks import register_before_llm_call_hook, unregister_before_llm_call_hook
     from crewai.hooks.dispatch import HookAborted
+
+    _warn_once("crewai_limit", "or bill the calls that bypass CrewAI's hooks, such as embeddings and models inside tools")
 
     # CrewAI does not say which call an event belongs to: those of one agent are settled in their order.
     open_calls: defaultdict[str, deque[tuple[MeteredCall, Reservation]]] = defaultdict(deque)
@@ -144,16 +181,18 @@ def crewai_limit(
 def google_adk_plugin(
     bucket: AsyncTokenBucket, agent: Callable[[str], str] = "adk:{}".format, default_output: int = 512
 ) -> Any:
-    """A plugin for an `App` of Google's ADK. A denied call answers with the reason, and no model is called.
+    """Deprecated: a plugin for an `App` of Google's ADK.
+
+    A denied call ends the run. ADK raises a `RuntimeError` with the reason, whose `__cause__` is the `RateLimitError`.
 
     Args:
         bucket: for the tokens.
         agent: whose tokens a call costs, from the name of ADK's agent.
         default_output: tokens that an answer is expected to have at most.
     """
-    from google.adk.models import LlmResponse
     from google.adk.plugins.base_plugin import BasePlugin
-    from google.genai import types
+
+    _warn_once("google_adk_plugin", "or bill the calls that compact a conversation, and the calls of models inside tools")
 
     open_calls: dict[tuple[str, str], tuple[MeteredCall, AsyncReservation]] = {}
 
@@ -172,12 +211,8 @@ def google_adk_plugin(
                 "n": member(config, "candidate_count"),
             }
             call = Meter(bucket, agent(callback_context.agent_name), default_output).call(request)
-            try:
-                hold = await bucket._reserve_call(call)
-            except RateLimitError as denied:
-                text = types.Part(text=str(denied))
-                return LlmResponse(content=types.Content(role="model", parts=[text]), error_code="RESOURCE_EXHAUSTED")
-            open_calls[key(callback_context)] = call, hold
+            # A denial must be raised. ADK would take an answer for the model's, and go on with its loop.
+            open_calls[key(callback_context)] = call, await bucket._reserve_call(call)
             return None
 
         async def after_model_callback(self, *, callback_context: Any, llm_response: Any) -> Any:
@@ -190,7 +225,8 @@ def google_adk_plugin(
                     prompt = (usage.prompt_token_count or 0) + (usage.tool_use_prompt_token_count or 0)
                     prompt = prompt or min(total, call.priced.call.get("input_tokens", 1))
                     cached, thoughts = usage.cached_content_token_count or 0, usage.thoughts_token_count or 0
-                    call.progress.state(TokenUsage(prompt, total - prompt, cached, reasoning_tokens=thoughts))
+                    counts = TokenUsage(prompt, total - prompt, cached, reasoning_tokens=thoughts)
+                    call.progress.state(replace(counts, searches=grounded_searches(llm_response.grounding_metadata)))
                 await hold._settle_or_end(call.cost(None))
             return None
 
@@ -205,9 +241,10 @@ def google_adk_plugin(
 async def claude_query(
     bucket: AsyncTokenBucket, agent: str, *, estimate: int, money: str | None = None, **query: Any
 ) -> AsyncIterator[Any]:
-    """`query` of the Claude Agent SDK within a budget. Its messages pass through.
+    """Deprecated: `query` of the Claude Agent SDK within a budget. Its messages pass through.
 
-    The SDK reports the usage of each step. The query ends when the budget does not suffice for what it has used.
+    Each step is billed when it has ended. The query ends when a limit of tokens or money does not suffice for what it
+    has used, so it can exceed the limit by the last step and by the step that is under way.
 
     Args:
         bucket: for the tokens.
@@ -219,33 +256,42 @@ async def claude_query(
     Raises:
         RateLimitError: the budget is used up.
     """
-    from claude_agent_sdk import AssistantMessage, ResultMessage
+    from claude_agent_sdk import AssistantMessage, ClaudeAgentOptions, ResultMessage, StreamEvent
     from claude_agent_sdk import query as run
 
-    hold = await bucket.reserve(agent, estimate, money=money)
-    steps: dict[str, int] = {}
-    bills: dict[str, UsageEvent] = {}
-    beyond = 0
-    messages = run(**query)
+    _warn_once(
+        "claude_query",
+        "a call before it is made, and cannot bill the output of sub-agents in a query that is stopped or resumed",
+    )
+    options = query.pop("options", None) or ClaudeAgentOptions()
+    # The totals of a resumed conversation include its earlier queries.
+    has_own_totals = not (options.resume or options.continue_conversation)
+    usage, earlier_cost = QueryUsage(), 0.0
+    payment = Payment(bucket, await bucket.reserve(agent, estimate, money=money), money)
+    messages = run(**query, options=replace(options, include_partial_messages=True))
     try:
         async for message in messages:
+            steps: Iterable[Step] = ()
+            if isinstance(message, StreamEvent):
+                steps = usage.of_event(message.event, message.parent_tool_use_id)
+            elif isinstance(message, AssistantMessage):
+                steps = usage.of_message(message)
+            elif isinstance(message, ResultMessage) and has_own_totals:
+                steps = [*usage.unfinished(), *usage.of_totals(message.model_usage or {})]
+            for step in steps:
+                await payment.pay(step)
+                if step.continues and payment.is_settled:  # The query has gone on after a result.
+                    payment = Payment(bucket, await bucket.reserve(agent, estimate, money=money), money)
             if isinstance(message, ResultMessage):
-                total = usage_of(message)
-                cost = message.total_cost_usd
-                used = sum(steps.values()) if total is None else total.total
-                spent = None if cost is None else f"{cost:.9f}"
-                hold.classify(total and first_of(total, used - beyond))
-                await hold._settle_or_end(max(0, used - beyond), money=spent)
-            elif isinstance(message, AssistantMessage) and (usage := usage_of(message)) is not None:
-                step = message.message_id or str(len(steps))
-                steps[step], bills[step] = usage.total, event(agent, message.model, usage)
-                missing = sum(steps.values()) - hold.tokens - beyond
-                if missing > 0:
-                    await bucket.acquire(agent, missing, wait=False)
-                    beyond += missing
-            yield message
+                cost = message.total_cost_usd if has_own_totals else None
+                await payment.settle(None if cost is None else cost - earlier_cost)
+                earlier_cost = cost or earlier_cost
+            if options.include_partial_messages or not isinstance(message, StreamEvent):
+                yield message
     finally:
-        hold.abandon(min(sum(steps.values()), hold.tokens))
-        for usage_event in bills.values():
-            bucket.client._core.reports.add(bill(usage_event))
-        await messages.aclose()  # type: ignore[attr-defined]
+        try:
+            await messages.aclose()  # type: ignore[attr-defined]
+        finally:
+            for step in usage.unfinished():
+                await payment.pay(step)
+            await payment.settle()

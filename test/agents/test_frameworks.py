@@ -1,0 +1,333 @@
+"""Runs each recipe of the guide "Give an agent a budget" with the real framework, against the providers' own bill."""
+
+import json
+import re
+from collections import Counter
+
+import pytest
+
+from guide import ROOT, billed, blocks, commands, run_program, statement, type_command
+from provider import FINAL_TEXT, Provider, Tool
+from quota import Quota
+
+RECIPES = {
+    "LangChain and LangGraph": "frameworks",
+    "OpenAI Agents SDK": "frameworks",
+    "Pydantic AI": "frameworks",
+    "Claude Agent SDK": "frameworks",
+    "Google ADK": "frameworks",
+    "CrewAI": "crewai",
+    "AI SDK": "ai-sdk",
+}
+"""The heading of each recipe, and the environment that has its framework."""
+LANGCHAIN = "LangChain and LangGraph"
+RUN_BUDGET, SMALL_BUDGET = 0.50, 0.45
+
+# Each driver starts all RUNS at once, and writes the error with which each has ended, or null.
+PYTHON_DRIVER = """
+import asyncio, json, pathlib
+
+async def ending(function, user, question):
+    try:
+        await globals()[function](user, question)
+    except Exception as error:
+        return str(error)
+
+async def main():
+    endings = await asyncio.gather(*(ending(*run) for run in RUNS))
+    pathlib.Path("result.json").write_text(json.dumps(endings))
+
+asyncio.run(main())
+"""
+NODE_DRIVER = """
+import { writeFileSync } from "node:fs";
+
+const ending = ([name, user, question]) => eval(name)(user, question).then(() => null, (error) => error.message);
+writeFileSync("result.json", JSON.stringify(await Promise.all(RUNS.map(ending))));
+"""
+
+Run = tuple[str, str, str]
+"""The function of the recipe, the user, and the name of the run."""
+
+
+class Assistant:
+    """A model that asks its sub-agent once, and then answers. In a run whose name begins with "loop", it never stops."""
+
+    def __init__(self, provider: Provider, recipe: str) -> None:
+        self.provider, self.recipe = provider, recipe
+        self.steps: Counter[str] = Counter()
+        self.failed: set[str] = set()
+        provider.choose, provider.fails = self.choose, self.fails
+        provider.output = 6000
+
+    def choose(self, body: str) -> Tool | None:
+        question = re.search(r"Question of <(\S+?)>", body)
+        if question is None:  # of a sub-agent
+            return None
+        run = question[1]
+        self.steps[run] += 1
+        if self.steps[run] > 1 and not run.startswith("loop"):
+            return None
+        topic = f"Topic {self.steps[run]} of <{run}>"
+        if self.recipe == "Claude Agent SDK":
+            task = {"description": "Research", "subagent_type": "general-purpose", "run_in_background": False}
+            return "Agent", task | {"prompt": topic}
+        return "research", {"request" if self.recipe == "Google ADK" else "topic": topic}
+
+    def fails(self, body: str) -> bool:
+        """The first call of the run "retry" fails."""
+        is_first = "<retry>" in body and not self.failed
+        if is_first:
+            self.failed.add(body)
+        return is_first
+
+    def costs(self, run: str) -> list[float]:
+        calls = zip(self.provider.bodies, self.provider.costs, strict=True)
+        return [cost for body, cost in calls if f" of <{run}>" in body]
+
+
+def recipe_of(heading: str) -> str:
+    (text,) = blocks(heading, "(?:python|js)")
+    return text
+
+
+def without_agent(recipe: str) -> str:
+    """A copy of the recipe's function that forgets to name the user."""
+    function = re.search(r"(?ms)^(async def|export function) answer\(.*", recipe)[0]
+    forgetful, changes = re.subn(r"agent(=f|: )[\"`]user:\$?\{user\}[\"`], ", "", function)
+    assert changes == 1
+    return forgetful.replace(" answer(", " forgetful(")
+
+
+def endings_of(environment: str, program: str, runs: list[Run]) -> tuple[dict[str, str | None], str]:
+    """Returns the error of each run, and the program's output."""
+    calls = json.dumps([(function, user, f"Question of <{name}>") for function, user, name in runs])
+    driver = NODE_DRIVER if environment == "ai-sdk" else PYTHON_DRIVER
+    endings, output = run_program(environment, f"{program}\n{driver.replace('RUNS', calls)}")
+    return dict(zip((name for *_, name in runs), endings, strict=True)), output
+
+
+@pytest.mark.parametrize("recipe", RECIPES)
+def test_recipe(providers: Provider, recipe: str) -> None:
+    model = Assistant(providers, recipe)
+    limits = f"--limit money={SMALL_BUDGET},window=day,mode=strict --limit money={RUN_BUDGET}/run"
+    type_command(f"clawd policy set small --match user:poor {limits}")
+    users = {"ada": ["plain", "loop"], "zoë": ["retry"], "poor": ["loop-1", "loop-2"]}
+    runs = [("answer", user, name) for user, names in users.items() for name in names]
+    text = recipe_of(recipe)
+
+    endings, output = endings_of(RECIPES[recipe], text + without_agent(text), [*runs, ("forgetful", "ada", "lost")])
+
+    assert (endings["plain"], endings["retry"]) == (None, None)
+    assert FINAL_TEXT in output
+    assert model.failed
+    assert any(re.search(r'"stream": ?true', body) for body in providers.bodies) or any(
+        "streamGenerateContent" in head for head in providers.headers
+    )
+    assert re.search(r"user:ada.* \$0\.50", endings["loop"])
+    assert re.search(r"\brun\b", endings["loop"])
+    assert RUN_BUDGET / 2 < sum(model.costs("loop")) <= RUN_BUDGET + max(model.costs("loop"))
+    for name in users["poor"]:
+        assert "user:poor" in endings[name]
+        assert f"of ${SMALL_BUDGET} left" in endings[name]
+    assert 0 < sum(model.costs("loop-1") + model.costs("loop-2")) <= SMALL_BUDGET
+    assert "make the call inside a block of metered()" in endings["lost"]
+    assert not model.costs("lost")
+
+    bills = {user: sum(sum(model.costs(name)) for name in names) for user, names in users.items()}
+    assert {user: billed(f"user:{user}", bill) for user, bill in bills.items()} == pytest.approx(bills)
+    assert sum(bills.values()) == pytest.approx(providers.bill)
+    by_run = sorted(float(item["amount"]) for item in statement("user:ada", "session"))
+    assert by_run == pytest.approx([sum(model.costs("plain")), sum(model.costs("loop"))])
+    first, sub_agent, last = model.costs("retry")
+    tags = {"": first + sub_agent + last} if recipe == "Claude Agent SDK" else {"": first + last, "research": sub_agent}
+    assert {item.get("tag", ""): float(item["amount"]) for item in statement("user:zoë", "tag")} == pytest.approx(tags)
+    assert not any("ock_" in head or "x-clawd" in head.lower() for head in providers.headers)
+
+
+def test_the_readme_shows_a_recipe_of_the_guide() -> None:
+    readme = (ROOT / "README.md").read_text()
+    assert recipe_of("OpenAI Agents SDK") in readme
+    assert commands("Start the node")[2] in readme
+
+
+def test_a_deep_agent_pays_for_its_built_in_sub_agent(providers: Provider) -> None:
+    task = {"description": "Topic of <deep>", "subagent_type": "general-purpose"}
+    providers.plan, providers.output = iter([("task", task)]), 1000
+    deep = "from deepagents import create_deep_agent\nassistant = create_deep_agent('google_genai:gemini-3.5-flash')\n"
+
+    endings, _ = endings_of("frameworks", recipe_of(LANGCHAIN) + deep, [("answer", "ada", "deep")])
+
+    assert endings == {"deep": None}
+    assert len(providers.costs) == 3
+    assert billed("user:ada", providers.bill) == pytest.approx(providers.bill)
+
+
+LOSING_LABELS = """
+from concurrent.futures import ThreadPoolExecutor
+
+async def in_plain_thread(user, question):
+    with metered(agent=f"user:{user}", session=uuid4()), ThreadPoolExecutor() as pool:
+        pool.submit(researcher.invoke, {"messages": [question]}).result()
+
+async def in_thread(user, question):
+    with metered(agent=f"user:{user}", session=uuid4()), ThreadPoolExecutor() as pool:
+        submit(pool, researcher.invoke, {"messages": [question]}).result()
+
+async def after_block(user, question):
+    with metered(agent=f"user:{user}", session=uuid4()):
+        stream = assistant.astream({"messages": [question]})
+    [chunk async for chunk in stream]
+
+async def in_generator(user, question):
+    [text async for text in stream_answer(user, question)]
+"""
+
+
+def test_lost_labels_are_refused_and_the_remedies_keep_them(providers: Provider) -> None:
+    Assistant(providers, LANGCHAIN)
+    program = "\n".join([recipe_of(LANGCHAIN), *blocks("Keep the labels", "python"), LOSING_LABELS])
+    names = ["in_plain_thread", "after_block", "in_thread", "in_generator"]
+
+    endings, _ = endings_of("frameworks", program, [(name, "ada", name) for name in names])
+
+    assert ["inside a block of metered()" in endings[name] for name in names[:2]] == [True, True]
+    assert [endings[name] for name in names[2:]] == [None, None]
+    assert billed("user:ada", providers.bill) == pytest.approx(providers.bill)
+
+
+GIVE_TOOL = {
+    LANGCHAIN: 'assistant = create_agent("anthropic:claude-sonnet-4-6", [send_email])',
+    "OpenAI Agents SDK": "assistant.tools.append(function_tool(send_email))",
+    "Pydantic AI": "assistant.tool_plain(send_email)",
+    "Google ADK": "runner.agent.tools.append(send_email)",
+    "CrewAI": "research = tool(send_email)",
+}
+
+
+@pytest.mark.parametrize("recipe", GIVE_TOOL)
+def test_the_model_reads_the_denial_of_a_tool(providers: Provider, recipe: str) -> None:
+    providers.plan = iter([("send_email", {"to": "bob", "text": f"Hello {number}"}) for number in range(4)])
+    providers.output = 100
+    program = "\n".join([recipe_of(recipe), *blocks("Limit a tool", "python"), GIVE_TOOL[recipe]])
+
+    endings, output = endings_of(RECIPES[recipe], program, [("answer", "ada", "mails")])
+
+    assert endings == {"mails": None}
+    assert re.findall(r"To bob: Hello (\d)", output) == ["0", "1", "2"]
+    (shown,) = blocks("Limit a tool", "text")
+    assert re.search(re.escape(shown.strip()).replace("60", r"[\d.]+"), providers.bodies[-1])
+
+
+MCP_CLIENTS = """
+import asyncio, json, pathlib, socket
+import uvicorn
+from fastmcp import Client, FastMCP
+from fastmcp.server.auth import StaticTokenVerifier
+
+server = FastMCP(auth=StaticTokenVerifier({name: {"client_id": name, "scopes": []} for name in ("one", "two")}))
+server.add_middleware(ToolLimits())
+server.tool(lambda: "done", name="search")
+server.tool(lambda: "done", name="send")
+
+async def call(url, token, tool, times):
+    async with Client(url, auth=token) as caller:
+        await caller.list_tools()
+        results = await asyncio.gather(*(caller.call_tool(tool, raise_on_error=False) for _ in range(times)))
+    return sorted([result.is_error, result.content[0].text] for result in results)
+
+async def main():
+    listener = socket.create_server(("127.0.0.1", 0))
+    url = f"http://127.0.0.1:{listener.getsockname()[1]}/mcp"
+    http = uvicorn.Server(uvicorn.Config(server.http_app()))
+    serving = asyncio.create_task(http.serve([listener]))
+    calls = ("one", "search", 11), ("one", "send", 1), ("two", "search", 1)
+    pathlib.Path("result.json").write_text(json.dumps([await call(url, *each) for each in calls]))
+    http.should_exit = True
+    await serving
+
+asyncio.run(main())
+"""
+MCP = "Limit the tools of an MCP server"
+DONE = [False, "done"]
+
+
+@pytest.mark.usefixtures("providers")
+def test_an_mcp_server_limits_each_client_and_tool() -> None:
+    (flood, other_tool, other_client), _ = run_program("frameworks", blocks(MCP, "python")[0] + MCP_CLIENTS)
+
+    *allowed, (is_error, text) = flood
+    assert (allowed, other_tool, other_client) == ([DONE] * 10, [DONE], [DONE])
+    assert is_error
+    assert re.fullmatch(r"The tool search was not run, .* may not take 1 token now; try again in [\d.]+ s\.", text)
+
+
+OFFICIAL_MCP_SERVERS = {
+    "frameworks": """
+import asyncio, json, pathlib
+from mcp import Client
+from mcp.server.mcpserver import MCPServer
+from mcp.server.mcpserver.exceptions import ToolError
+from openclaw_rating import OpenClawClient, RateLimitError, TokenBucket
+
+server = MCPServer("test")
+calls = TokenBucket(OpenClawClient(), 1, interval_seconds="1h", name="tools", independent=True)
+
+@server.tool()
+def search() -> str:
+    try:
+        calls.acquire("mcp:one:search", wait=False)
+    except RateLimitError as denied:
+        raise ToolError(str(denied)) from denied
+    return "done"
+
+async def main():
+    async with Client(server) as caller:
+        results = [await caller.call_tool("search") for _ in range(2)]
+    pathlib.Path("result.json").write_text(json.dumps([[one.is_error, one.content[0].text] for one in results]))
+
+asyncio.run(main())
+""",
+    "ai-sdk": """
+import { writeFileSync } from "node:fs";
+import { Client } from "@modelcontextprotocol/sdk/client/index.js";
+import { InMemoryTransport } from "@modelcontextprotocol/sdk/inMemory.js";
+import { McpServer } from "@modelcontextprotocol/sdk/server/mcp.js";
+import { OpenClawClient, TokenBucket } from "openclaw-rating-sdk";
+
+const server = new McpServer({ name: "test", version: "1" });
+const calls = new TokenBucket(new OpenClawClient(), { capacity: 1, intervalSeconds: 3600, name: "tools", independent: true });
+server.registerTool("search", {}, async () => {
+  await calls.acquire("mcp:one:search", 1, { waitMs: 0 });
+  return { content: [{ type: "text", text: "done" }] };
+});
+const caller = new Client({ name: "test", version: "1" });
+const [near, far] = InMemoryTransport.createLinkedPair();
+await Promise.all([server.connect(far), caller.connect(near)]);
+const results = [await caller.callTool({ name: "search" }), await caller.callTool({ name: "search" })];
+writeFileSync("result.json", JSON.stringify(results.map((one) => [Boolean(one.isError), one.content[0].text])));
+""",
+}
+
+
+@pytest.mark.usefixtures("providers")
+@pytest.mark.parametrize("environment", OFFICIAL_MCP_SERVERS)
+def test_the_official_mcp_sdks_pass_a_denial_on(environment: str) -> None:
+    (allowed, (is_error, text)), _ = run_program(environment, OFFICIAL_MCP_SERVERS[environment])
+
+    assert (allowed, is_error) == (DONE, True)
+    assert re.search(r"mcp:one:search may not take 1 token now; try again in [\d.]+ min$", text)
+
+
+def test_many_workers_share_a_quota_through_a_pool(providers: Provider) -> None:
+    model = Assistant(providers, "OpenAI Agents SDK")
+    providers.output, providers.quota = 100, Quota(per_minute=300, left=10)
+    for command in commands("Share a provider's quota among many workers"):
+        type_command(command)
+    runs = [("answer", str(worker), f"worker-{worker}") for worker in range(30)]
+
+    endings, _ = endings_of("frameworks", recipe_of("OpenAI Agents SDK"), runs)
+
+    assert set(endings.values()) == {None}
+    assert len(providers.costs) == 90
+    assert billed("user:0", sum(model.costs("worker-0"))) == pytest.approx(sum(model.costs("worker-0")))
