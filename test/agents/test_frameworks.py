@@ -51,14 +51,14 @@ Run = tuple[str, str, str]
 
 
 class Assistant:
-    """A model that asks its sub-agent once, and then answers. In a run whose name begins with "loop", it never stops."""
+    """A model that asks its sub-agent once, and then answers. It never stops in a run named "loop…"."""
 
     def __init__(self, provider: Provider, recipe: str) -> None:
         self.provider, self.recipe = provider, recipe
         self.steps: Counter[str] = Counter()
         self.failed: set[str] = set()
         provider.choose, provider.fails = self.choose, self.fails
-        provider.output = 6000
+        provider.output = 3000
 
     def choose(self, body: str) -> Tool | None:
         question = re.search(r"Question of <(\S+?)>", body)
@@ -124,8 +124,7 @@ def test_recipe(providers: Provider, recipe: str) -> None:
     assert any(re.search(r'"stream": ?true', body) for body in providers.bodies) or any(
         "streamGenerateContent" in head for head in providers.headers
     )
-    assert re.search(r"user:ada.* \$0\.50", endings["loop"])
-    assert re.search(r"\brun\b", endings["loop"])
+    assert re.search(r"the run \S+ of user:ada has used up its budget: limit users/money-run ", endings["loop"])
     assert RUN_BUDGET / 2 < sum(model.costs("loop")) <= RUN_BUDGET + max(model.costs("loop"))
     for name in users["poor"]:
         assert "user:poor" in endings[name]
@@ -138,7 +137,7 @@ def test_recipe(providers: Provider, recipe: str) -> None:
     assert {user: billed(f"user:{user}", bill) for user, bill in bills.items()} == pytest.approx(bills)
     assert sum(bills.values()) == pytest.approx(providers.bill)
     by_run = sorted(float(item["amount"]) for item in statement("user:ada", "session"))
-    assert by_run == pytest.approx([sum(model.costs("plain")), sum(model.costs("loop"))])
+    assert by_run == pytest.approx(sorted(sum(model.costs(name)) for name in users["ada"]))
     first, sub_agent, last = model.costs("retry")
     tags = {"": first + sub_agent + last} if recipe == "Claude Agent SDK" else {"": first + last, "research": sub_agent}
     assert {item.get("tag", ""): float(item["amount"]) for item in statement("user:zoë", "tag")} == pytest.approx(tags)
@@ -296,7 +295,8 @@ import { McpServer } from "@modelcontextprotocol/sdk/server/mcp.js";
 import { OpenClawClient, TokenBucket } from "openclaw-rating-sdk";
 
 const server = new McpServer({ name: "test", version: "1" });
-const calls = new TokenBucket(new OpenClawClient(), { capacity: 1, intervalSeconds: 3600, name: "tools", independent: true });
+const limit = { capacity: 1, intervalSeconds: 3600, name: "tools", independent: true };
+const calls = new TokenBucket(new OpenClawClient(), limit);
 server.registerTool("search", {}, async () => {
   await calls.acquire("mcp:one:search", 1, { waitMs: 0 });
   return { content: [{ type: "text", text: "done" }] };

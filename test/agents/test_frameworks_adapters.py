@@ -1,12 +1,14 @@
 """The SDKs' adapters for frameworks meter calls without the sidecar. They must bill what the providers bill."""
 
 import itertools
+import re
 import textwrap
 from collections import Counter
 from typing import Any
 
 import pytest
 
+from commands import clawd
 from guide import billed, run_program, statement, type_command
 from provider import Provider
 
@@ -103,7 +105,9 @@ def test_langchain_bills_caches_and_tiers(providers: Provider, arguments: str) -
     "arguments",
     [
         pytest.param('ChatOpenAI(model="gpt-5.4", use_responses_api=True), [{"type": "web_search"}]', id="openai"),
-        pytest.param('"anthropic:claude-sonnet-4-6", [{"type": "web_search_20250305", "name": "web_search"}]', id="claude"),
+        pytest.param(
+            '"anthropic:claude-sonnet-4-6", [{"type": "web_search_20250305", "name": "web_search"}]', id="claude"
+        ),
         pytest.param('"google_genai:gemini-3.5-flash", [{"google_search": {}}]', id="gemini"),
     ],
 )
@@ -163,15 +167,10 @@ def test_langchain_bills_no_call_that_the_provider_rejects(providers: Provider) 
 def test_langchain_waits_in_the_providers_pool(providers: Provider) -> None:
     type_command("clawd pool set openai --upstream openai")
 
-    result, _ = run_python(
-        LANGCHAIN,
-        """
-        await create_agent("openai:gpt-5.4", middleware=[budget]).ainvoke(question)
-        return len(async_bucket.client._core.pools.kinds)
-        """,
-    )
+    result, _ = run_python(LANGCHAIN, 'await create_agent("openai:gpt-5.4", middleware=[budget]).ainvoke(question)')
 
-    assert result == 1
+    assert result is None
+    assert re.search(r"calls +1 started", clawd("pool", "get", "openai").stdout)
 
 
 def test_claude_query_stops_at_a_budget_of_money(providers: Provider) -> None:
@@ -179,12 +178,10 @@ def test_claude_query_stops_at_a_budget_of_money(providers: Provider) -> None:
 
     result, output = run_python(CLAUDE, "await ask()", budget=0.2)
 
-    assert result.startswith("RateLimitError")
+    assert result.startswith("RateLimitError: ada has reached its money limit")
     assert len(providers.costs) < 40
-    # The SDK's process goes on while the adapter asks the node, so the adapter may not hear of the last steps.
-    seen = sum(float(item["amount"]) for item in statement("ada", "model"))
-    assert 0.2 < seen <= 0.2 + 2 * max(providers.costs)
-    assert seen <= providers.bill + 1e-9
+    assert providers.bill > 0.2 - max(providers.costs)
+    assert billed("ada", providers.bill) == pytest.approx(providers.bill)
     assert "claude_query is deprecated" in output
 
 
@@ -197,6 +194,7 @@ def test_claude_query_bills_a_sub_agent_and_a_resumed_conversation_once(provider
         """
         first = await ask()
         second = await ask(resume=first[-1].session_id)
+        await async_bucket.client.flush()
         agent = await async_bucket.client.agents.get("ada")
         return [sorted({type(message).__name__ for message in first + second}), agent.limits[0].remaining]
         """,
@@ -206,6 +204,22 @@ def test_claude_query_bills_a_sub_agent_and_a_resumed_conversation_once(provider
     assert "StreamEvent" not in kinds
     assert billed("ada", providers.bill) == pytest.approx(providers.bill)
     assert 5 - float(left) == pytest.approx(providers.bill, abs=1e-5)
+
+
+def test_claude_query_counts_the_stated_cost_of_a_model_without_a_price(providers: Provider) -> None:
+    providers.plan, providers.output = iter([BASH]), 700
+
+    (stated, left), _ = run_python(
+        CLAUDE.replace("claude-sonnet-4-6", "claude-unlisted"),
+        """
+        stated = (await ask())[-1].total_cost_usd
+        await async_bucket.client.flush()
+        return [stated, (await async_bucket.client.agents.get("ada")).limits[0].remaining]
+        """,
+    )
+
+    assert stated > 0
+    assert 5 - float(left) == pytest.approx(stated, abs=1e-5)
 
 
 def test_a_denial_ends_a_loop_of_adk(providers: Provider) -> None:

@@ -20,12 +20,12 @@ from waiting import eventually
 
 @pytest.fixture
 def sidecar(clawd: ClawdProcess, upstream: FakeUpstream) -> Iterator[str]:
-    with _sidecar(clawd.url, upstream) as url:
+    with running_sidecar(clawd.url, upstream) as url:
         yield url
 
 
 @contextlib.contextmanager
-def _sidecar(node: str, upstream: FakeUpstream) -> Iterator[str]:
+def running_sidecar(node: str, upstream: FakeUpstream) -> Iterator[str]:
     url = f"http://127.0.0.1:{_free_port()}"
     models = [f"--model={name}={upstream.root}" for name in ("openai", "anthropic")]
     command = [os.environ["OPENCLAW_CLAWD_BIN"], "sidecar", f"--addr={node}", f"--listen={url[7:]}", *models]
@@ -99,7 +99,7 @@ def test_slow_failing_and_unreachable_models(
 
 
 def test_clawd_unavailable(upstream: FakeUpstream) -> None:
-    with FakeUpstream(Reply(break_after=0)) as node, _sidecar(node.root, upstream) as url:
+    with FakeUpstream(Reply(break_after=0)) as node, running_sidecar(node.root, upstream) as url:
         for ask in (_ask_openai, _ask_anthropic):
             with pytest.raises((openai.APIStatusError, anthropic.APIStatusError), match="cannot be reached") as refusal:
                 ask(url, 60)

@@ -15,8 +15,8 @@ from fastapi import FastAPI
 
 import openclaw_rating.integrations.limits  # noqa: F401 - registers the storage
 from openclaw_rating import OpenClawClient, RateLimitError, TokenBucket
-from openclaw_rating.integrations import RateLimitMiddleware, WSGIRateLimitMiddleware
 from openclaw_rating._names import fit_name
+from openclaw_rating.integrations import RateLimitMiddleware, WSGIRateLimitMiddleware
 from openclaw_rating.testing import ClawdProcess
 from script import refused
 from waiting import PATIENT

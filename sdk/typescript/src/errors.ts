@@ -70,7 +70,7 @@ export class RateLimitError extends APIStatusError {
   /** Frameworks that retry errors by this property must not retry a denial. */
   readonly isRetryable = false;
   constructor(readonly decision: Decision) {
-    const { agent, tokens, limits, binding, reason, retryAfterMs, rightsElsewhere, strict, source } = decision;
+    const { agent, tokens, limits, retryAfterMs, binding, reason, rightsElsewhere, strict, source } = decision;
     const remedy = retryAfterMs === undefined ? "" : `; try again in ${durationText(retryAfterMs)}`;
     const outage = OUTAGE_CAUSES[decision.cause ?? ""];
     let cause = outage ? `: the ${outage}` : "";
@@ -78,13 +78,10 @@ export class RateLimitError extends APIStatusError {
     if (rightsElsewhere) cause = `: the rest of its strict limit is on other nodes (${rightsElsewhere.join(", ")})`;
     const unit = limits?.find((one) => `${one.policy}/${one.name}` === binding)?.unit;
     let what = `may not take ${tokens} token${tokens === 1 ? "" : "s"} now`;
-    // Fewer tokens would not have helped against these limits.
-    if (unit === "concurrency" || unit === "requests") what = `has reached its ${unit} limit ${binding}`;
-    super(
-      reason === undefined ? `${agent} ${what}${cause}${remedy}` : `${agent} is stopped: ${reason}`,
-      429,
-      {},
-      retryAfterMs,
-    );
+    // These limits count no tokens.
+    if (/concurrency|requests|money/.test(`${unit}`)) what = `has reached its ${unit} limit ${binding}`;
+    if (reason !== undefined) what = `is stopped: ${reason}`;
+    else what += cause + remedy;
+    super(`${agent} ${what}`, 429, {}, retryAfterMs);
   }
 }

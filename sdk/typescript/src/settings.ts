@@ -65,7 +65,7 @@ function parses(url: string): boolean {
 /** All base URLs, without a slash at the end. */
 export function urls(given: string | readonly string[] | undefined): string[] {
   const text = given ?? (plain(env("OPENCLAW_URL") ?? "") || DEFAULT_URL);
-  const parts = (typeof text === "string" ? plain(text).split(",") : text).map((part) => plain(part)).filter(Boolean);
+  const parts = (typeof text === "string" ? plain(text).split(",") : text).map(plain).filter(Boolean);
   const found = new Set(parts.map((part) => part.replace(/\/+$/, "")));
   if (!found.size) throw new ConfigurationError("baseUrl names no node");
   for (const url of found) {

@@ -56,12 +56,10 @@ export function decisionOf(agent: string, tokens: number, body: Answer["body"]):
   if (binding) decision.binding = binding;
   if (reason !== undefined) decision.reason = reason;
   if (cause) Object.assign(decision, { cause, detail });
-  const nodes = new Set<string>();
   for (const { mode, elsewhere } of decision.limits ?? []) {
     if (mode === "strict") decision.strict = true;
-    for (const { node } of elsewhere ?? []) nodes.add(node);
+    for (const { node } of elsewhere ?? []) decision.rightsElsewhere = [...new Set(decision.rightsElsewhere).add(node)];
   }
-  if (nodes.size) decision.rightsElsewhere = [...nodes];
   return decision;
 }
 

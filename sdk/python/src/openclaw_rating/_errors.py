@@ -127,6 +127,12 @@ _OUTAGE_CAUSES = {
 }
 
 
+def binding_unit(decision: Decision) -> str | None:
+    """The unit of the limit that has denied a call, if the decision lists its limits."""
+    units = {f"{one.get('policy')}/{one.get('name')}": one.get("unit") for one in decision.limits}
+    return units.get(decision.binding)
+
+
 class RateLimitError(APIStatusError, RuntimeError):
     """429: a limit denied the call.
 
@@ -187,8 +193,7 @@ class RateLimitError(APIStatusError, RuntimeError):
             cause, wait = f": {decision.detail}", ""
         tokens = "1 token" if decision.tokens == 1 else f"{decision.tokens} tokens"
         denial = f"{decision.agent} may not take {tokens} now{cause}{wait}"
-        units = {f"{one.get('policy')}/{one.get('name')}": one.get("unit") for one in decision.limits}
-        if (unit := units.get(decision.binding)) in ("concurrency", "requests"):
+        if (unit := binding_unit(decision)) in ("concurrency", "requests", "money"):
             denial = f"{decision.agent} has reached its {unit} limit {decision.binding}{cause}{wait}"
         return cls(
             f"{decision.agent} is stopped: {decision.reason}" if decision.reason else denial,

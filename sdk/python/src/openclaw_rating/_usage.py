@@ -68,7 +68,9 @@ def _searches_of_message(message: Any, metadata: Any) -> int:
         return stated
     calls = [block for block in listed(message, "content_blocks") if member(block, "type") == "server_tool_call"]
     actions = [member(member(call, "args"), "type") for call in calls if member(call, "name") == "web_search"]
-    return sum(action not in _NO_SEARCH for action in actions) or grounded_searches(member(metadata, "grounding_metadata"))
+    return sum(action not in _NO_SEARCH for action in actions) or grounded_searches(
+        member(metadata, "grounding_metadata")
+    )
 
 
 def grounded_searches(grounding: Any) -> int:
@@ -161,13 +163,6 @@ def summed(usages: Sequence[TokenUsage]) -> TokenUsage:
     """The usage of several calls together."""
     sums: Any = {name: sum(getattr(one, name) for one in usages) for name in _QUANTITIES}
     return TokenUsage(**sums, service_tier=usages[-1].service_tier if usages else "")
-
-
-def first_of(usage: TokenUsage, tokens: int) -> TokenUsage:
-    """The classes of the first tokens of a usage, the expensive ones first: output, input, cached input."""
-    output = max(0, min(usage.output_tokens, tokens))
-    inputs = max(0, min(usage.input_tokens, tokens - output))
-    return TokenUsage(inputs, output, max(0, inputs - (usage.input_tokens - usage.cached_input_tokens)))
 
 
 class Progress:

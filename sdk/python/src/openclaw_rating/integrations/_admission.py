@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 from .. import _holds as holds
 from .._calls import name_of, whole
 from .._errors import RateLimitError
-from .._models import Beside, Decision
 from .._labels import Block, Labels
-from .._slots import Slot
+from .._models import Beside, Decision
 from .._names import fit_name
+from .._slots import Slot
 from ._upstream import RequestTurn, Upstream
 
 if TYPE_CHECKING:

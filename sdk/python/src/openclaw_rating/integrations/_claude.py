@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, fields, replace
+from dataclasses import dataclass, fields
 from decimal import Decimal
-from secrets import token_hex
 from typing import TYPE_CHECKING, Any
 
-from .._ai import event
-from .._calls import bill
-from .._errors import OpenClawError
+from .._calls import report
+from .._errors import RateLimitError, binding_unit
 from .._labels import current_labels
-from .._models import TokenUsage
-from .._usage import first_of, member, merged, number, summed, usage_of
+from .._models import Beside, TokenUsage
+from .._usage import member, merged, number, summed, usage_of
 
 if TYPE_CHECKING:
     from .._async.bucket import AsyncReservation, AsyncTokenBucket
@@ -109,71 +107,69 @@ def _beyond(total: TokenUsage, reported: TokenUsage) -> TokenUsage:
 
 
 class Payment:
-    """Pays for a query until its result. One reservation stays open, and usage beyond it is taken after each step."""
+    """Pays for a query. Each step settles one reservation, and a step that the query continues opens the next one.
 
-    def __init__(self, bucket: AsyncTokenBucket, hold: AsyncReservation, money: str | None) -> None:
-        self._bucket, self._hold = bucket, hold
+    Attributes:
+        denial: why the query has to end. The steps that it still makes are billed without a reservation.
+    """
+
+    def __init__(self, bucket: AsyncTokenBucket, hold: AsyncReservation) -> None:
+        self._bucket = bucket
+        self._hold: AsyncReservation | None = hold
+        self._agent, self._unused_estimate = hold.agent, hold.tokens
         self._labels = current_labels()
-        self._held_money = Decimal(money or 0)
-        self._used = TokenUsage()
-        self._spent = Decimal(0)
+        self._counted_money = Decimal(0)
         self._lacks_price = False
-        self._taken_tokens = 0
-        self._taken_money = Decimal(0)
-
-    @property
-    def is_settled(self) -> bool:
-        return self._hold.settlement is not None
+        self.denial: RateLimitError | None = None
 
     async def pay(self, step: Step) -> None:
-        """Bill a step. If the query continues, raise `RateLimitError` unless the limits cover all that it has used."""
+        """Bill a step. If the query continues, the limits must cover one more such step."""
         if not (step.usage.total or step.usage.searches):
             return
-        if self.is_settled:  # A sub-agent in the background can outlive the result.
-            self._bucket.bill(self._hold.agent, step.usage, model=step.model, tag=self._labels.tag or "")
+        self._unused_estimate -= step.usage.total
+        price = await self._bill(step)
+        if self.denial or not step.continues:
             return
-        self._used = summed([self._used, step.usage])
-        price = await self._record(step)
-        self._spent += Decimal(price or 0)
-        self._lacks_price = self._lacks_price or not price
-        if step.continues:
-            await self._take_excess()
-
-    async def _record(self, step: Step) -> str:
-        """Return the node's price of a step, or an empty text if that is unknown."""
-        usage = event(self._hold.agent, step.model, step.usage)
-        usage = replace(usage, event_id=token_hex(16), session=self._labels.session, tag=self._labels.tag or "")
-        client = self._bucket.client
+        tokens = max(step.usage.total, self._unused_estimate, 1)
         try:
-            if not client.degraded:
-                return (await client.usage.record(usage)).total
-        except OpenClawError:
-            pass  # The background repeats the event, and logs a refusal.
-        except BaseException:
-            client._core.reports.add(bill(usage))
-            raise
-        client._core.reports.add(bill(usage))
-        return ""
+            self._hold = await self._bucket.reserve(
+                self._agent, tokens, money=price, requests=0, session=self._labels.session
+            )
+        except RateLimitError as denied:
+            # Another query may have taken the slot that this one has just freed.
+            if denied.decision is None or binding_unit(denied.decision) != "concurrency":
+                self.denial = denied
 
-    async def _take_excess(self) -> None:
-        tokens = self._used.total - self._hold.tokens - self._taken_tokens
-        money = max(Decimal(0), self._spent - self._held_money - self._taken_money)
-        if tokens <= 0 and not money:
-            return
-        tokens = max(tokens, 1)  # A node takes no money without a token.
-        await self._bucket.acquire(
-            self._hold.agent, tokens, wait=False, money=f"{money:f}" if money else None, session=self._labels.session
-        )
-        self._taken_tokens += tokens
-        self._taken_money += money
+    async def stop_after_denial(self, *_: Any) -> dict[str, Any]:
+        """A hook of the SDK. If the query were only closed, its process would go on calling models for seconds."""
+        return {"continue_": False, "stopReason": str(self.denial)} if self.denial else {}
 
-    async def settle(self, stated_cost: float | None = None) -> None:
-        """End the reservation. The cost that the SDK has stated counts only if the node could not price a step."""
-        if self.is_settled:
+    async def _bill(self, step: Step) -> str | None:
+        """Return the price of the step, if a node has stated one."""
+        hold, self._hold = self._hold, None
+        tag = self._labels.tag or ""
+        if hold is None:
+            self._bucket.bill(self._agent, step.usage, model=step.model, tag=tag)
+            return None
+        settlement = await hold.settle(usage=step.usage, model=step.model, tag=tag)
+        price = settlement.charge.total if settlement.charge else ""
+        if settlement.money is not None:
+            self._counted_money += Decimal(settlement.money)
+            self._lacks_price = self._lacks_price or not price
+        return price or None
+
+    def add_unpriced(self, stated_cost: float) -> None:
+        """If a limit of money has missed a step whose model has no price, count the cost that the SDK has stated."""
+        missing = Decimal(f"{stated_cost:.9f}") - self._counted_money
+        if not self._lacks_price or missing <= 0:
             return
-        spent = self._spent
-        if self._lacks_price:
-            spent = max(spent, self._held_money if stated_cost is None else Decimal(f"{stated_cost:.9f}"))
-        tokens = max(0, self._used.total - self._taken_tokens)
-        self._hold.classify(first_of(self._used, tokens))
-        await self._hold._settle_or_end(tokens, money=f"{spent - self._taken_money:f}")
+        self._counted_money += missing
+        policy, beside = self._bucket.policy, Beside.of(f"{missing:f}", 0, self._labels.session)
+        # A node takes no money without a token.
+        self._bucket.client._core.reports.add(report([(self._agent, 1, policy, beside)]), [((self._agent, policy), 1)])
+
+    def release(self) -> None:
+        """Return the reservation of a step that has not taken place."""
+        hold, self._hold = self._hold, None
+        if hold is not None:
+            hold.abandon()

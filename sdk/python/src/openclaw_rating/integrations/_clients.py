@@ -63,8 +63,8 @@ def meter_client(client: Any, meter: Meter) -> Any:
         raise TypeError(f"{type(client).__name__} {'awaits' if awaiting else 'blocks'}: meter it with {needed}")
     if is_sidecar(member(client, "base_url")):
         raise ConfigurationError(
-            "after use_sidecar(), the sidecar meters this client, so a wrapper would bill each call twice: use the client"
-            " without the wrapper, inside `with metered(agent=…)`"
+            "after use_sidecar(), the sidecar meters this client, so a wrapper would bill each call twice: "
+            "use the client without the wrapper, inside `with metered(agent=…)`"
         )
     metered: Any = object.__new__(_kind(client.__class__))
     root = vars(client).get("_openclaw_root", client)

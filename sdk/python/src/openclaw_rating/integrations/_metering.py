@@ -11,9 +11,9 @@ from .._errors import ConfigurationError
 from .._feedback import status_of
 from .._labels import current_labels
 from .._local import SECOND
+from .._names import checked_tag
 from .._observe import ModelCall
 from .._usage import Progress
-from .._names import checked_tag
 
 if TYPE_CHECKING:
     from .._async.bucket import AsyncTokenBucket

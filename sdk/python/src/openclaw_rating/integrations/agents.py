@@ -62,7 +62,7 @@ def langchain_middleware(
 
     from ._langchain_calls import watched
 
-    _warn_once("langchain_middleware", "or bill the calls of sub-agents, of summaries, and of models inside tools")
+    _warn_once("langchain_middleware", "or bill the calls of sub-agents and summaries, or those that tools make")
 
     def described(limited: TokenBucket | AsyncTokenBucket, request: Any) -> MeteredCall:
         # A mapping is a tool as the provider defines it, such as its web search.
@@ -137,7 +137,7 @@ def crewai_limit(
     from crewai.hooks import register_before_llm_call_hook, unregister_before_llm_call_hook
     from crewai.hooks.dispatch import HookAborted
 
-    _warn_once("crewai_limit", "or bill the calls that bypass CrewAI's hooks, such as embeddings and models inside tools")
+    _warn_once("crewai_limit", "or bill embeddings, or the calls that tools make with a provider's own client")
 
     # CrewAI does not say which call an event belongs to: those of one agent are settled in their order.
     open_calls: defaultdict[str, deque[tuple[MeteredCall, Reservation]]] = defaultdict(deque)
@@ -192,7 +192,7 @@ def google_adk_plugin(
     """
     from google.adk.plugins.base_plugin import BasePlugin
 
-    _warn_once("google_adk_plugin", "or bill the calls that compact a conversation, and the calls of models inside tools")
+    _warn_once("google_adk_plugin", "or bill the calls that compact a conversation, or those that tools make")
 
     open_calls: dict[tuple[str, str], tuple[MeteredCall, AsyncReservation]] = {}
 
@@ -243,32 +243,35 @@ async def claude_query(
 ) -> AsyncIterator[Any]:
     """Deprecated: `query` of the Claude Agent SDK within a budget. Its messages pass through.
 
-    Each step is billed when it has ended. The query ends when a limit of tokens or money does not suffice for what it
-    has used, so it can exceed the limit by the last step and by the step that is under way.
+    Each step is billed when it has ended. The query ends when a limit of tokens or money does not suffice for one more
+    such step. The SDK does not wait for that decision, so a further step may take place. It is billed, too.
 
     Args:
         bucket: for the tokens.
         agent: whose tokens.
         estimate: tokens that the query may use; more are taken while it runs.
-        money: what it may cost, as a decimal string, for limits of money.
+        money: what its first step may cost, as a decimal string, for limits of money.
         query: the arguments of `claude_agent_sdk.query`.
 
     Raises:
         RateLimitError: the budget is used up.
     """
-    from claude_agent_sdk import AssistantMessage, ClaudeAgentOptions, ResultMessage, StreamEvent
+    from claude_agent_sdk import AssistantMessage, ClaudeAgentOptions, HookMatcher, ResultMessage, StreamEvent
     from claude_agent_sdk import query as run
 
     _warn_once(
         "claude_query",
-        "a call before it is made, and cannot bill the output of sub-agents in a query that is stopped or resumed",
+        "a call before it is made, and cannot bill the output of sub-agents in a query that you close early or resume",
     )
     options = query.pop("options", None) or ClaudeAgentOptions()
     # The totals of a resumed conversation include its earlier queries.
     has_own_totals = not (options.resume or options.continue_conversation)
-    usage, earlier_cost = QueryUsage(), 0.0
-    payment = Payment(bucket, await bucket.reserve(agent, estimate, money=money), money)
-    messages = run(**query, options=replace(options, include_partial_messages=True))
+    usage = QueryUsage()
+    payment = Payment(bucket, await bucket.reserve(agent, estimate, money=money))
+    hooks = dict(options.hooks or {})
+    for moment in ("PreToolUse", "PostToolUse"):
+        hooks[moment] = [*hooks.get(moment, ()), HookMatcher(hooks=[payment.stop_after_denial])]
+    messages = run(**query, options=replace(options, include_partial_messages=True, hooks=hooks))
     try:
         async for message in messages:
             steps: Iterable[Step] = ()
@@ -280,18 +283,21 @@ async def claude_query(
                 steps = [*usage.unfinished(), *usage.of_totals(message.model_usage or {})]
             for step in steps:
                 await payment.pay(step)
-                if step.continues and payment.is_settled:  # The query has gone on after a result.
-                    payment = Payment(bucket, await bucket.reserve(agent, estimate, money=money), money)
             if isinstance(message, ResultMessage):
-                cost = message.total_cost_usd if has_own_totals else None
-                await payment.settle(None if cost is None else cost - earlier_cost)
-                earlier_cost = cost or earlier_cost
-            if options.include_partial_messages or not isinstance(message, StreamEvent):
+                payment.release()
+                if has_own_totals and message.total_cost_usd:
+                    payment.add_unpriced(message.total_cost_usd)
+                if payment.denial:
+                    break
+            is_wanted = options.include_partial_messages or not isinstance(message, StreamEvent)
+            if is_wanted and not payment.denial:
                 yield message
+        if payment.denial:
+            raise payment.denial
     finally:
         try:
             await messages.aclose()  # type: ignore[attr-defined]
         finally:
             for step in usage.unfinished():
                 await payment.pay(step)
-            await payment.settle()
+            payment.release()

@@ -12,10 +12,10 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from .._http import MAX_CONNECTIONS
+from .._names import fit_name
 from .._sync.bucket import TokenBucket
 from ._admission import Admission
 from ._http import BodyLength, denial, rate_limit_headers
-from .._names import fit_name
 from ._upstream import RequestTurn, Upstream
 
 if TYPE_CHECKING:

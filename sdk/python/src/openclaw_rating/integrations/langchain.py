@@ -3,7 +3,7 @@
     ChatOpenAI(model="gpt-4", rate_limiter=LangChainRateLimiter("agent:42:tokens", bucket=bucket))
 
 It counts calls, as every limiter of that shape does: it is asked before the cost of a call is known. To charge the
-tokens that calls use, give the model a client that `wrap_openai` or `wrap_anthropic` made.
+tokens that calls use, send them through the sidecar with `use_sidecar`.
 """
 
 from __future__ import annotations

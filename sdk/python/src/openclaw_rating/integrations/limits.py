@@ -24,9 +24,9 @@ from .._async.bucket import AsyncTokenBucket
 from .._async.client import AsyncOpenClawClient
 from .._errors import NotFoundError, OpenClawError, PermissionDeniedError
 from .._models import Agent, Entry, InlinePolicy, decimal
+from .._names import fit_name
 from .._sync.bucket import TokenBucket
 from .._sync.client import OpenClawClient
-from .._names import fit_name
 
 __all__ = ["AsyncClawdStorage", "ClawdStorage"]
 

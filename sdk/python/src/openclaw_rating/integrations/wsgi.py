@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
+from .._names import fit_name
 from ._admission import Admission
 from ._http import BodyLength, denial, rate_limit_headers
-from .._names import fit_name
 from ._upstream import Upstream
 
 if TYPE_CHECKING:
