@@ -451,8 +451,8 @@ export class OpenClawClient {
           if (this.#shareDue !== undefined && this.#shareDue <= this.#http.now()) await this.#learnShare();
         }
         if (!this.#pending) this.#rest();
-        const due = [this.#http.nextProbe, this.#http.usable ? this.#ledger.nextDue : undefined];
-        const next = Math.min(...due.map((at) => at ?? Infinity));
+        const reportDue = this.#http.usable ? this.#ledger.nextDue : undefined;
+        const next = Math.min(this.#http.nextProbe ?? Infinity, reportDue ?? Infinity);
         if (this.closed || next === Infinity) return;
         const interrupted = new Promise<void>((resolve) => {
           this.#interrupt = resolve;
