@@ -31,7 +31,7 @@ def blocks(heading: str, language: str) -> list[str]:
 
 
 def commands(heading: str) -> list[str]:
-    text = "".join(blocks(heading, "console")).replace("\\\n", "")
+    text = "".join(blocks(heading, "console"))
     return re.findall(r"(?m)^\$ (.*)", text)
 
 

@@ -6,6 +6,7 @@ from collections import Counter
 
 import pytest
 
+from commands import clawd
 from guide import ROOT, billed, blocks, commands, run_program, statement, type_command
 from provider import FINAL_TEXT, Provider, Tool
 from quota import Quota
@@ -159,6 +160,29 @@ def test_a_deep_agent_pays_for_its_built_in_sub_agent(providers: Provider) -> No
 
     assert endings == {"deep": None}
     assert len(providers.costs) == 3
+    assert billed("user:ada", providers.bill) == pytest.approx(providers.bill)
+
+
+GIVE_SEARCH = {
+    LANGCHAIN: 'search = {"type": "web_search_20250305", "name": "web_search"}\n'
+    'assistant = create_agent("anthropic:claude-sonnet-4-6", [search])',
+    "OpenAI Agents SDK": "from agents import WebSearchTool; assistant.tools = [WebSearchTool()]",
+    "Google ADK": "from google.adk.tools import google_search; runner.agent.tools = [google_search]",
+}
+
+
+@pytest.mark.parametrize("is_strict", [False, True])
+@pytest.mark.parametrize("recipe", GIVE_SEARCH)
+def test_the_budgets_admit_and_bill_a_web_search(providers: Provider, recipe: str, is_strict: bool) -> None:
+    providers.output = 1000
+    if is_strict:
+        type_command(*commands("Never exceed a user's budget"))
+        limits = json.loads(clawd("policy", "get", "users", "-o", "json").stdout)["limits"]
+        assert [(limit.get("mode"), limit.get("per_run")) for limit in limits] == [("strict", None), (None, True)]
+
+    endings, _ = endings_of("frameworks", recipe_of(recipe) + GIVE_SEARCH[recipe], [("answer", "ada", "search")])
+
+    assert (endings, providers.searches) == ({"search": None}, 1)
     assert billed("user:ada", providers.bill) == pytest.approx(providers.bill)
 
 

@@ -91,7 +91,7 @@ func typePage(t *testing.T, name string, all []step) {
 			t.Fatal(err)
 		}
 	}
-	if name == teamsGuide || name == teamsReference {
+	if name == teamsGuide || name == teamsReference || name == agentsGuide {
 		serveProvider(t, s)
 	}
 	if err := s.run(t.Context(), all); err != nil {

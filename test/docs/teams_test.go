@@ -15,6 +15,7 @@ import (
 const (
 	teamsGuide     = "docs/guide/teams.md"
 	teamsReference = "docs/reference/teams.md"
+	agentsGuide    = "docs/guide/agents.md"
 )
 
 // answerCall answers a model call that has the company's key with 999 tokens, unless the call permits fewer.

@@ -14,6 +14,7 @@ type Limits struct {
 	countsMoney               bool
 	strictMoney, strictTokens bool
 	assumesBound              bool // an allowance may replace the bound
+	limitsRun                 bool // a budget of money applies to each run
 }
 
 // ReadLimits examines the rules that apply to a call. statesMoney reports that the caller has set the money of the hold.
@@ -25,6 +26,7 @@ func ReadLimits(rules []*ratelimit.Rule, call *ratelimit.ModelCall, statesMoney 
 		case r.Unit == ratelimit.Money:
 			l.countsMoney = true
 			l.strictMoney = l.strictMoney || r.Strict
+			l.limitsRun = l.limitsRun || r.PerRun()
 			asked = asked || r.Assumes
 			needsPrice = needsPrice || r.NeedsCost && !r.Assumes
 			needsBound = needsBound || r.Strict && !r.Assumes

@@ -117,7 +117,9 @@ func (q *Quote) MostOutput() int64 { return q.output.most }
 func (q *Quote) Expect(tokens int64, learned bool) {
 	c, o := &q.call, &q.output
 	o.forecast = tokens
-	if !learned && c.MaxOutputTokens == 0 {
+	// Frameworks state the model's longest answer as their maximum. That would reserve most of a run's
+	// budget for one call, and the run's parallel calls would be denied.
+	if !learned && (c.MaxOutputTokens == 0 || q.limitsRun) {
 		o.forecast = min(cmp.Or(c.DefaultOutputTokens, defaultOutput), o.most)
 	}
 	if o.guessed && o.most == ratelimit.MaxTokens {
@@ -135,7 +137,7 @@ func (q *Quote) Expect(tokens int64, learned bool) {
 	}
 }
 
-// NeedsLeft reports whether the offers depend on the money that the strict limits have left.
+// NeedsLeft reports whether the offers depend on the money that the limits have left.
 func (q *Quote) NeedsLeft() bool {
 	return q.strictMoney && (q.output.lowers && q.output.most > AmpleOutput || q.mayAssumeBound())
 }

@@ -146,15 +146,18 @@ func (s *Decider) budgetOf(q *hold.Request, r *ratelimit.Rule) ratelimit.LimitSt
 	return l
 }
 
-// moneyLeft returns the least that a strict limit of money has left for a call, if its quote depends on that.
+// moneyLeft returns the least that a strict limit of money has left for a call, if its quote depends
+// on that. The budget of a run counts, too. It is never strict, but a hold takes the same amount from
+// each limit, and a fair part of the agent's budget can exceed the whole budget of a run.
 func (s *Decider) moneyLeft(p *pricedCall) rating.Nano {
 	left := modelcall.Unlimited
 	if !p.quote.NeedsLeft() {
 		return left
 	}
 	for _, r := range p.quote.Rules {
+		sizesHold := r.Strict || r.PerRun() && !r.Shadow && !r.Flag
 		switch {
-		case r.Unit != ratelimit.Money || !r.Strict || s.replica.Buckets.Waivers.Covers(p.request.Tenant, r):
+		case r.Unit != ratelimit.Money || !sizesHold || s.replica.Buckets.Waivers.Covers(p.request.Tenant, r):
 		case r.Budget != nil:
 			left = min(left, rating.Nano(s.budgetOf(p.request, r).Remaining))
 		default:
