@@ -58,19 +58,8 @@ export function decisionOf(agent: string, tokens: number, body: Answer["body"]):
   if (cause) Object.assign(decision, { cause, detail });
   for (const { mode, elsewhere } of decision.limits ?? []) {
     if (mode === "strict") decision.strict = true;
-    if (!elsewhere?.length) continue;
-    decision.rightsElsewhere = [
-      ...new Set([...(decision.rightsElsewhere ?? []), ...elsewhere.map(({ node }) => node)]),
-    ];
+    for (const { node } of elsewhere ?? []) decision.rightsElsewhere = [...new Set(decision.rightsElsewhere).add(node)];
   }
-  return decision;
-}
-
-/** Name the limit of a denial, if fewer tokens would not have helped. */
-export function withReached(decision: Decision): Decision {
-  const { unit } = decision.limits?.find((one) => `${one.policy}/${one.name}` === decision.binding) ?? {};
-  const countsCalls = unit === "concurrency" || unit === "requests";
-  if (countsCalls) Object.assign(decision, { reached: `has reached its ${unit} limit ${decision.binding}` });
   return decision;
 }
 
