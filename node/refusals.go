@@ -108,7 +108,7 @@ func (n *Node) openEpisodes() {
 func (n *Node) episodesLoop(ctx context.Context) error {
 	var isFailing bool
 	save := func() {
-		n.service.PruneEpisodes()
+		n.service.ForgetNames()
 		err := n.episodes.Save()
 		if err != nil && !isFailing {
 			n.log.Warn("recent denials cannot be explained after a restart, because their file cannot be written", "error", err)

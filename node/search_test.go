@@ -2,7 +2,7 @@ package node
 
 import (
 	"bytes"
-	"fmt"
+	"encoding/base64"
 	"io/fs"
 	"maps"
 	"os"
@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2"
+	"github.com/openclaw/clawd/test/rawstore"
 )
 
 // placesWith returns the key spaces of a node's store, and the other files of its directory, that contain a text.
@@ -47,31 +47,27 @@ func recordsWith(t *testing.T, n *Node, text string) (keys []string) {
 	if _, err := n.replica.Node.Store.Backup(dir); err != nil {
 		t.Fatal(err)
 	}
-	db, err := pebble.Open(filepath.Join(dir, "data"), &pebble.Options{ReadOnly: true, Logger: quietPebble{}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = db.Close() }()
-	records, err := db.NewIter(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for records.First(); records.Valid(); records.Next() {
-		if bytes.Contains(records.Key(), []byte(text)) || bytes.Contains(records.Value(), []byte(text)) {
-			keys = append(keys, string(records.Key()))
+	err := rawstore.Each(filepath.Join(dir, "data"), func(key, value []byte) {
+		if contains(key, text) || contains(value, text) {
+			keys = append(keys, string(key))
 		}
-	}
-	if err := records.Close(); err != nil {
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	return keys
 }
 
-type quietPebble struct{}
-
-func (quietPebble) Infof(string, ...any)                {}
-func (quietPebble) Errorf(string, ...any)               {}
-func (quietPebble) Fatalf(format string, values ...any) { panic(fmt.Sprintf(format, values...)) }
+// contains also finds a text inside of bytes that JSON has encoded in base64, at each of the three possible offsets.
+func contains(content []byte, text string) bool {
+	for skipped := range 3 {
+		whole := text[skipped : len(text)-(len(text)-skipped)%3]
+		if bytes.Contains(content, base64.StdEncoding.AppendEncode(nil, []byte(whole))) {
+			return true
+		}
+	}
+	return bytes.Contains(content, []byte(text))
+}
 
 // filesWith returns the files of a node's directory whose bytes contain a text.
 func filesWith(t *testing.T, n *Node, text string) (paths []string) {
@@ -82,7 +78,7 @@ func filesWith(t *testing.T, n *Node, text string) (paths []string) {
 			return err
 		}
 		content, err := fs.ReadFile(dir, path)
-		if bytes.Contains(content, []byte(text)) {
+		if contains(content, text) {
 			paths = append(paths, path)
 		}
 		if os.IsNotExist(err) { // The store has just deleted it.

@@ -58,7 +58,8 @@ func TestEveryFlagHasAnEffect(t *testing.T) {
 		"--http-addr", "127.0.0.1:1", "--peer-addr", "127.0.0.1:2", "--gossip-addr", "127.0.0.1:3", "--admin-addr", "127.0.0.1:4",
 		"--advertise-http", "h:1", "--advertise-peer", "h:2", "--advertise-gossip", "10.0.0.1:3",
 		"--insecure", "--auto-rebuild", "--start-alone", "--legacy-headers", "--console=false", "--default-policy", "5/1m", "--top-agents", "0", "--refill-model", "m.tflite", "--hot-agents", "9", "--peer-rows-per-second", "8",
-		"--cache-size", "2MiB", "--flush-interval", "1s", "--pull-interval", "3s", "--audit-interval", "4s", "--drain-timeout", "5s", "--sync-wait", "6s")
+		"--cache-size", "2MiB", "--flush-interval", "1s", "--pull-interval", "3s", "--audit-interval", "4s", "--drain-timeout", "5s", "--sync-wait", "6s",
+		"--audit-log-age", "7h", "--denials-age", "8h")
 	policy := o.DefaultPolicy
 	for name, ok := range map[string]bool{
 		"name": o.Name == "n", "data-dir": o.DataDir == "d", "cluster": o.Cluster == "c",
@@ -72,6 +73,7 @@ func TestEveryFlagHasAnEffect(t *testing.T) {
 		"hot-agents":     o.HotAgents == 9, "peer-rows-per-second": o.PeerRows == 8, "cache-size": o.CacheBytes == 2<<20,
 		"flush-interval": o.FlushInterval == time.Second, "pull-interval": o.PullInterval == 3*time.Second,
 		"audit-interval": o.AuditInterval == 4*time.Second, "drain-timeout": o.DrainTimeout == 5*time.Second, "sync-wait": o.SyncWait == 6*time.Second,
+		"audit-log-age": o.AuditLogAge == 7*time.Hour, "denials-age": o.DenialsAge == 8*time.Hour,
 	} {
 		if !ok {
 			t.Errorf("--%s does not arrive", name)

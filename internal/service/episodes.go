@@ -22,27 +22,9 @@ import (
 // maxEpisodes bounds the episodes of one agent in an explanation. One limit can cause 672 in seven days.
 const maxEpisodes = 1000
 
-// shortestMemory is how long the episodes of an agent stay in any case. The store knows nothing of an
-// agent whose first call was denied, and learns of others only with a flush.
-const shortestMemory = 10 * time.Minute
-
-// PruneEpisodes deletes old episodes, and those of agents that were deleted, or forgotten because they were idle.
-func (s *Service) PruneEpisodes() {
-	now := s.Now().Proven()
-	quietSince := now - shortestMemory.Milliseconds()
-	isForgotten := make(map[episode.Agent]bool)
-	for _, a := range s.Telemetry.Episodes.QuietAgents(quietSince) { // It reads the disk, so the table must not be locked.
-		isForgotten[a] = s.replica.Buckets.Collector.HasForgotten(a.Tenant, a.Name)
-	}
-	s.Telemetry.Episodes.Prune(now-s.denialsAge().Milliseconds(), func(e *episode.Episode) bool {
-		wasForgotten := e.Last < quietSince && isForgotten[episode.Agent{Tenant: e.Tenant, Name: e.Agent}]
-		return wasForgotten || s.LastDeletion(e.Tenant, e.Agent) > e.Deleted
-	})
-}
-
 func (s *Service) denialsAge() time.Duration { return cmp.Or(s.DenialsAge, episode.Retention) }
 
-// keptEpisodes selects episodes of this node, without those of deleted agents that wait for PruneEpisodes.
+// keptEpisodes selects episodes of this node, without those of deleted agents that wait for ForgetNames.
 func (s *Service) keptEpisodes(tenant, agent string, since int64) []episode.Episode {
 	return slices.DeleteFunc(s.Telemetry.Episodes.Select(tenant, agent, since), func(e episode.Episode) bool {
 		return s.LastDeletion(tenant, e.Agent) > e.Deleted

@@ -260,8 +260,9 @@ var packages = []packageRule{
 	},
 	{path: "internal/net/connlimit", job: "limits the connections of a listener, in total and per client address", stdlib: true},
 	{
-		path: "internal/service/auditlog", job: "the log of administrative changes on one node, in files of bounded size", imports: []string{"api/wire"},
-		stdlib: true,
+		path: "internal/service/auditlog", job: "the log of administrative changes on one node, in files of bounded size",
+		imports: []string{"api/wire", "internal/platform/atomicfile"},
+		stdlib:  true,
 	},
 	{path: "internal/service/packed", job: "compresses the stored response to a reservation", stdlib: true},
 	{path: "internal/service/shadow", job: "counts the calls that shadow limits would have denied"},
@@ -465,7 +466,7 @@ type library struct {
 
 var libraries = []library{
 	// The crash tests take the disk away under the store.
-	{"github.com/cockroachdb/pebble", []string{"storage", "test/crash", "test/faults"}, "use storage.Store"},
+	{"github.com/cockroachdb/pebble", []string{"storage", "test/crash", "test/faults", "test/rawstore"}, "use storage.Store"},
 	{"github.com/yuin/gopher-lua", []string{"internal/protocol/resp/script"}, "use script.Compile, which bounds what a script can do"},
 	{"github.com/hashicorp/serf", []string{"node", "internal/cluster/membership"}, "membership belongs to node"},
 	{"github.com/hashicorp/memberlist", []string{"node", "internal/cluster/membership"}, "membership belongs to node"},

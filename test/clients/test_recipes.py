@@ -100,8 +100,8 @@ def test_each_route_has_its_own_limit(project: Project, node: ClawdProcess) -> N
         assert [get(port, "/search", OFFICE)[0] for _ in range(20)] == [200] * 20
         assert 429 in [get(port, "/search", OFFICE)[0] for _ in range(20)]
         assert [exports_of_five(port, OFFICE), exports_of_five(port, OTHER)] == [3, 3]
-    explanation = clawd(node, "clawd explain http:192.0.2.7")
-    for name in {"js": ["20/60s http:", "3/3600s http:"], "python": ["search", "export"]}[project.language]:
+    explanation = clawd(node, "clawd explain forget-idle:http:192.0.2.7")
+    for name in {"js": ["20/60s forget-idle:http:", "3/3600s forget-idle:http:"], "python": ["search", "export"]}[project.language]:
         assert name in explanation
 
 
@@ -114,7 +114,7 @@ def test_a_plan_applies_beside_the_limit_on_exports(project: Project, node: Claw
         assert exports_of_five(port, OFFICE) == 3
         assert {get(port, "/search", OFFICE)[0] for _ in range(30)} == {200}
     with OpenClawClient(base_url=node.url) as client:
-        assert client.agents.get(f"http:{OFFICE}").level == 10_000 - 3 - 30
+        assert client.agents.get(f"forget-idle:http:{OFFICE}").level == 10_000 - 3 - 30
 
 
 def test_a_caller_is_exempted_and_another_is_blocked(project: Project, node: ClawdProcess) -> None:

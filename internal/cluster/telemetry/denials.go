@@ -158,6 +158,31 @@ func (d *Denials) Last(a Agent) (Denial, bool) {
 	return s.entries[i], true
 }
 
+// DeleteFunc removes the entries for which isGone returns true. It holds no lock during those calls.
+func (d *Denials) DeleteFunc(isGone func(*Denial) bool) {
+	for i := range d.shards {
+		s := &d.shards[i]
+		s.mu.Lock()
+		seen := slices.Clone(s.entries)
+		s.mu.Unlock()
+		for k := range seen {
+			if isGone(&seen[k]) {
+				d.remove(&seen[k])
+			}
+		}
+	}
+}
+
+// remove deletes an entry, unless its agent was denied again.
+func (d *Denials) remove(seen *Denial) {
+	s, hash := d.shard(seen.Agent)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if i, known := s.find(seen.Agent, hash); known && s.entries[i].Mono == seen.Mono {
+		s.hashes, s.entries, s.referenced = slices.Delete(s.hashes, i, i+1), slices.Delete(s.entries, i, i+1), slices.Delete(s.referenced, i, i+1)
+	}
+}
+
 func (d *Denials) shard(a Agent) (s *denialShard, hash uint32) {
 	sum := maphash.Comparable(d.seed, a)
 	return &d.shards[sum%denialShards], uint32(sum >> 32)

@@ -136,10 +136,45 @@ func (s *topShard) evict() {
 	}
 	slices.Sort(s.counts)
 	s.evicted = s.counts[(len(s.counts)-1)/2]
+	s.deleteFunc(func(e *topEntry) bool { return e.count <= s.evicted })
+}
+
+// DeleteFunc removes the agents for which isGone returns true. It holds no lock during those calls.
+func (t *TopAgents) DeleteFunc(isGone func(Agent) bool) {
+	if t == nil {
+		return
+	}
+	for i := range t.shards {
+		s := &t.shards[i]
+		gone := make(map[Agent]bool)
+		for _, a := range s.agents() {
+			if isGone(a) {
+				gone[a] = true
+			}
+		}
+		if len(gone) > 0 {
+			s.mu.Lock()
+			s.deleteFunc(func(e *topEntry) bool { return gone[e.agent()] })
+			s.mu.Unlock()
+		}
+	}
+}
+
+func (s *topShard) agents() []Agent {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	agents := make([]Agent, len(s.entries))
+	for i := range s.entries {
+		agents[i] = s.entries[i].agent()
+	}
+	return agents
+}
+
+func (s *topShard) deleteFunc(leaves func(*topEntry) bool) {
 	kept := 0
 	clear(s.at)
 	for i := range s.entries {
-		if s.entries[i].count <= s.evicted {
+		if leaves(&s.entries[i]) {
 			s.total -= int64(s.entries[i].refunded)
 			continue
 		}

@@ -124,7 +124,7 @@ func (cl *Collector) Forget(now crdt.Instant, kind crdt.Kind, key string) error 
 			cl.cells.inlineOnDisk.add(hash)
 		}
 		keepsTotal := k.Limit.Scope == crdt.ScopeNone && !cl.forgetsIdle(&k)
-		if err != nil || keepsTotal {
+		if err != nil || keepsTotal && !cl.counters.superseded(kind, key) {
 			return nil
 		}
 	} else if !cl.counters.obsolete(now, kind, key) {
@@ -150,7 +150,8 @@ func (cl *Collector) forgetLocked(sh *shard, c *cell, k *crdt.LimitKey, now crdt
 	if c.kind == crdt.KindBucket {
 		cl.editor.bindIfDueLocked(sh, c, now)
 	}
-	c.void = c.kind != crdt.KindBucket || cl.forgettable(c, k, now)
+	// A reservation that ends after its agent's deletion writes the old bucket once more.
+	c.void = c.kind != crdt.KindBucket || cl.forgettable(c, k, now) || cl.counters.superseded(c.kind, c.borrowKey())
 	if c.void {
 		cl.node.Store.NoteFreed(cellOverhead + 2*len(c.borrowKey()))
 	}
