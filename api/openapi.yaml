@@ -5166,7 +5166,6 @@ components:
           description: Former amounts, the oldest first.
     UsageAges:
       type: object
-      required: [bill_days, detail_days]
       properties:
         bill_days: { type: integer, format: int64, description: "The age of the daily sums of each agent and model." }
         detail_days: { type: integer, format: int64, description: "The age of their division by time of day, session and tag." }

@@ -12,8 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/test/virtual"
 )
 
@@ -242,7 +244,11 @@ func TestUndoNamesWhatStays(t *testing.T) {
 		n.auditor.Record(wire.AuditEntry{Action: "DELETE /v1/policies/{name}", Result: wire.AuditDone, RequestID: "old"})
 		o.undo(http.StatusConflict, n, "old", "0.9.0", "clawd apply")
 
-		o.change(n, `PUT /v1/policies/leak {"match":"`+o.key+`","capacity":1,"refill_rate":1,"interval_seconds":1}`)
+		// The API refuses such a pattern, but earlier releases have stored it.
+		leak := wire.Policy{Name: "leak", Match: o.key, Capacity: 1, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(1)}
+		if _, err := n.public().PutPolicy(t.Context(), api.DefaultTenant, leak, api.Condition{}); err != nil {
+			t.Fatal(err)
+		}
 		o.undo(http.StatusConflict, n, o.change(n, "DELETE /v1/policies/leak"), "contained an API key")
 		if log := o.want(http.StatusOK, n, "GET /v1/audit"); strings.Contains(log, o.key) {
 			t.Error("the audit log has a secret")
