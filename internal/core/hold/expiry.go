@@ -135,8 +135,9 @@ func (t *Table) forgetEnded(mono, heard, acked int64) {
 		}
 		heap.Pop(&t.ended)
 		// Nobody corrects a forgotten hold, so look at this one again later. That wait, too, ends
-		// after Times.Cut, or when the table is crowded.
-		if h != nil && h.uncorrected && !crowded && mono-h.due < t.Times.Cut.Nanoseconds() {
+		// after Times.Cut, or when the table is crowded. It begins no earlier than the start of this
+		// node, which may have found the hold long after its expiry.
+		if h != nil && h.uncorrected && !crowded && mono-max(h.due, h.arrived) < t.Times.Cut.Nanoseconds() {
 			t.forgetFrom(h, mono+t.Times.Skew.Nanoseconds())
 			continue
 		}

@@ -107,7 +107,6 @@ func (b *Holds) present(tx commit.Tx, n crdt.NodeID) bool {
 // forget forgets ended holds as soon as this node knows what the other members did to them, and they know what was done here: a
 // member that does not know it would correct the rows again, and nobody would be left to reverse that.
 func (b *Holds) forget(tx commit.Tx) {
-	b.tick(tx) // A hold that expired more than a day ago would not wait for its correction.
 	members := b.peers.Others(tx)
 	heard, known := b.peers.CaughtUp(tx, members...)
 	if !known {
