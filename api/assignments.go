@@ -65,6 +65,9 @@ func (s *statedAssignment) read() (out wire.Assignment, err error) {
 	if err := checkName("agent", s.Agent, MaxNameBytes); err != nil {
 		return out, err
 	}
+	if err := checkNoSecret("agent", s.Agent); err != nil {
+		return out, err
+	}
 	switch {
 	case s.Policy == nil:
 		return out, Invalid("policy", "is missing")
@@ -129,6 +132,12 @@ func (a assignments) delete(w http.ResponseWriter, r *http.Request) error {
 	agent, err := nameAlone(w, r, "agent")
 	if err != nil {
 		return err
+	}
+	// The tombstone would keep the name. Only earlier releases could assign such an agent.
+	if refusal := checkNoSecret("agent", agent); refusal != nil {
+		if _, err := a.Assignment(r.Context(), tenantOf(w), agent); errors.Is(err, ErrNotFound) {
+			return refusal
+		}
 	}
 	return a.assignOne(w, r, wire.Assignment{Agent: agent})
 }

@@ -110,7 +110,7 @@ func (a agents) topUp(w http.ResponseWriter, r *http.Request) error {
 // permitOwner checks the owner of a budget that a caller names, and returns the scope in which to
 // look for it. A key with a scope reaches only the budgets of its agents.
 func permitOwner(c *access.Caller, owner, scope string) (string, error) {
-	if err := checkName("owner", owner, MaxNameBytes); err != nil {
+	if err := cmp.Or(checkName("owner", owner, MaxNameBytes), checkNoSecret("owner", owner)); err != nil {
 		return "", err
 	}
 	switch {

@@ -53,6 +53,7 @@ type Options struct {
 	// AskRefusals calls AnswerRefusals of a peer. Default: only the refusals of this node are shown.
 	AskRefusals func(ctx context.Context, m membership.Member, query []byte) ([]byte, error)
 	LogsDenials bool                // writes a line for each denial, as a part of the access log
+	DenialsAge  time.Duration       // for which past denials are kept; default episode.Retention
 	Refusals    *telemetry.Refusals // default: refused calls are not counted by cause
 
 	StrictAuth bool // reject API keys while the node does not reach a majority
@@ -150,7 +151,7 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 		Logger: p.Logger, LogsDenials: p.LogsDenials, Edge: p.Edge,
 		Lines: p.lines, Report: s.report, CoverReplay: s.Store.CoverReplay,
 	}, r, f)
-	s.Statements = statements.New(statements.Node{Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger}, r)
+	s.Statements = statements.New(statements.Node{NotUpgraded: p.membersWithoutAges, Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger}, r)
 	s.Admin = admin.New(admin.Node{
 		ID: node, Name: p.Name, Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger, Random: p.Random,
 		Audit:      func(e wire.AuditEntry) { p.Audit(e) },

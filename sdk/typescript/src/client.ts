@@ -33,7 +33,6 @@ import {
   timingOf,
   tooMuch,
   unavailable,
-  withReached,
 } from "./wire.js";
 
 const DEFAULT_SHARE = 0.5;
@@ -404,7 +403,7 @@ export class OpenClawClient {
     if (decision.strict) insert(this.#strict, entry, true, this.#ledger.maxKeys);
     // A denial need not list the limits, and an independent limit says nothing about the agent's policy.
     else if (decision.allowed && !bucket.limit?.independent) this.#strict.delete(entry);
-    return decision.allowed ? decision : withReached(decision);
+    return decision;
   }
 
   /** @internal Let work go on after the caller has its answer. */
@@ -457,8 +456,8 @@ export class OpenClawClient {
           if (this.#shareDue !== undefined && this.#shareDue <= this.#http.now()) await this.#learnShare();
         }
         if (!this.#pending) this.#rest();
-        const due = [this.#http.nextProbe, this.#http.usable ? this.#ledger.nextDue : undefined];
-        const next = Math.min(...due.map((at) => at ?? Infinity));
+        const reportDue = this.#http.usable ? this.#ledger.nextDue : undefined;
+        const next = Math.min(this.#http.nextProbe ?? Infinity, reportDue ?? Infinity);
         if (this.closed || next === Infinity) return;
         const interrupted = new Promise<void>((resolve) => {
           this.#interrupt = resolve;
