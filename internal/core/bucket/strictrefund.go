@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/openclaw/clawd/crdt"
@@ -113,24 +114,44 @@ type owingBudgets struct {
 	has  map[string]bool
 }
 
-// noteOwing lists a budget for RepeatRefunds if it owes a refund. The list is not stored. After a
-// restart, the first question about the budget lists it again, so a call that lacks the refunded
-// rights sets them in motion.
+// noteOwing lists a budget for RepeatRefunds if it owes a refund.
 func (t *Table) noteOwing(c *cell, s *escrow.Account) {
-	if !s.Owes() {
-		return
+	if s.Owes() {
+		t.strict.owing.add(c.key())
 	}
+}
+
+// OwingBudgets returns the smallest keys of the budgets that RepeatRefunds will look at.
+func (t *Table) OwingBudgets(most int) (keys [][]byte) {
 	l := &t.strict.owing
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.has[c.borrowKey()] || len(l.keys) >= maxOwing {
+	for _, key := range slices.Sorted(slices.Values(l.keys))[:min(most, len(l.keys))] {
+		keys = append(keys, []byte(key))
+	}
+	return keys
+}
+
+// ResumeRefunds takes a result of OwingBudgets from before the start.
+func (t *Table) ResumeRefunds(keys [][]byte) {
+	for _, key := range keys {
+		if _, err := crdt.ParseBucketKey(string(key)); err == nil {
+			t.strict.owing.add(string(key))
+		}
+	}
+}
+
+func (l *owingBudgets) add(key string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.has[key] || len(l.keys) >= maxOwing {
 		return
 	}
 	if l.has == nil {
 		l.has = make(map[string]bool)
 	}
-	l.has[c.key()] = true
-	l.keys = append(l.keys, c.key())
+	l.has[key] = true
+	l.keys = append(l.keys, key)
 }
 
 func (l *owingBudgets) take(most int) (keys []string) {
@@ -160,8 +181,12 @@ func (t *Table) RepeatRefunds(now crdt.Instant) {
 		// After an error, the next question about the budget lists it again.
 		_ = t.editor.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
 			t.editor.bindIfDueLocked(sh, c, now)
-			if c.policy.Strict && t.Requests.Enabled() {
+			switch {
+			case !c.policy.Strict:
+			case t.Requests.Enabled():
 				t.forwardOwed(sh, c, t.binder.strictOf(c, now))
+			default: // The node is still starting.
+				t.noteOwing(c, t.binder.strictOf(c, now))
 			}
 			return false
 		})

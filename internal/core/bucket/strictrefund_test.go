@@ -56,8 +56,6 @@ func TestARefundOfABudgetReachesItsNodeExactlyOnce(t *testing.T) {
 			w.cut[spender.ID] = true
 			w.passRefunds()
 			w.crash(refunder)
-			clear(w.cut)
-			w.sumOfRights() // The first question about the budget sets the refund in motion.
 		},
 		"the answers are lost": func(w *strictWorld, _, _ *Host) {
 			w.afterAnswer = loseAnswers

@@ -32,6 +32,8 @@ type Replica struct {
 	Calls   *Calls
 	Billing *billing.Ledger
 	KV      *keyvalue.Store
+
+	refunds *owedRefunds
 }
 
 // Open loads the state that earlier runs of this node have stored, and seals these runs. What they may have admitted under reserve
@@ -80,6 +82,7 @@ func assemble(o *Options, now crdt.Instant) *Replica {
 	r.Billing = billing.New(r.Node, r.Registers, r.Buckets, r.Peers, r.Claims)
 	r.Holds.init(r, o, now)
 	r.Calls = newCalls(r)
+	r.refunds = newOwedRefunds(r)
 	r.KV = keyvalue.New(r.Node, r.Registers, r.Buckets, r.Peers, keyvalue.Options{
 		Quotas: quotas, Tombstones: o.Tombstones, EndTombstones: o.EndTombstones,
 	})
@@ -117,7 +120,7 @@ func (r *Replica) Tick(now crdt.Instant) {
 	r.Billing.Rerate(now)
 	r.Config.EndBreaks(now)
 	r.Buckets.ReviewLocks(now)
-	r.Buckets.RepeatRefunds(now)
+	r.refunds.tick(now)
 	r.Peers.Tick(now)
 }
 
