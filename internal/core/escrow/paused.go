@@ -117,6 +117,7 @@ func (s *Account) Dormant() bool { return s.dormant }
 // dormant, and the rests have returned already. A lower t.Spent then adds nothing.
 func (s *Account) resume(t Terms) {
 	hasShrunk := s.eventual && t.Spent < s.pausedAt
+	isUntouched := s.dormant && t.Spent <= s.pausedAt
 	s.paused = false
 	s.dormant = false
 	s.eventual = false
@@ -139,6 +140,10 @@ func (s *Account) resume(t Terms) {
 		// If half of 600 is consumed, 400, 300 and −100 become 200, 150 and −50. The condition
 		// keeps the fraction between 0 and 1, so a debt never turns into rights.
 		s.allowance.Used -= MulDiv(-left, t.Spent-s.pausedAt, size-s.pausedAt)
+	case isUntouched && t.Policy.Rule.Prepaid():
+		// No call has counted, so the rights continue as if the balance had stayed strict. The case for
+		// s.before > size below would take rights that a later top-up does not bring back: with a size
+		// of 105 and 111 consumed before, a top-up of 25 raises the parts by only 19.
 	case left <= 0:
 		// The node has no rights to reduce. A debt stays whole here, which can only admit less.
 	case t.Spent > s.pausedAt, s.before > size:

@@ -56,6 +56,25 @@ func TestYearsThatHaveFoundAFault(t *testing.T) {
 	}
 }
 
+func TestYearsWithMishapsThatHaveFoundAFault(t *testing.T) {
+	for seed, story := range map[uint64]string{
+		181:   "two nodes return the same expired reservation, and one of them undoes its return",
+		40715: "an edit lowers a balance below what a new division has counted, and the customer leaves the plan and returns",
+		40924: "a node restarts while it owes a void, and the credit then stops being strict for a while",
+	} {
+		var err error
+		func() {
+			defer rig.Catch(seed, &err)
+			y := newYear(openShop(seed, Seen{}, nil))
+			y.hasMishaps = true
+			y.run()
+		}()
+		if err != nil {
+			t.Errorf("%s: %v", story, err)
+		}
+	}
+}
+
 // offer is a plan: tokens for the model "chat" in each month, and credit for the model "image".
 type offer struct {
 	name                string
