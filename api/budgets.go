@@ -91,7 +91,7 @@ func (a agents) topUp(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if in.ID = cmp.Or(in.ID, key); in.ID == "" {
+	if in.ID = cmp.Or(in.ID, access.Mask(key)); in.ID == "" {
 		return Invalid("id", "is missing: name the top-up, for example by the ID of its payment, so that a repeated call adds nothing")
 	}
 	if err := cmp.Or(checkName("id", in.ID, maxOnceKey), checkPrefix("name", in.Name, MaxNameBytes)); err != nil {

@@ -60,6 +60,7 @@ func TestNoStoredTextKeepsAnAPIKey(t *testing.T) {
 				t.Errorf("%s: %d %s", request, status, answer)
 			}
 		}
+		user.want(http.StatusCreated, g.node, `POST /v1/budgets/top-ups {"owner":"bot","name":"month","amount":1}`, "Idempotency-Key", "of-"+pasted)
 		for route, a := range matrix { // The key takes the place of each name in a path.
 			method, pattern, _ := strings.Cut(route, " ")
 			if path := pathParameter.ReplaceAllString(pattern, pasted); path != pattern {

@@ -56,7 +56,7 @@ var remnants = map[string]remnant{
 // namelessSpaces are the spaces of registers that keep no name of a customer beyond its deletion.
 var namelessSpaces = []byte{
 	crdt.SpaceMember, crdt.SpaceTenant, crdt.SpacePrice, crdt.SpacePool, crdt.SpaceLedger, crdt.SpaceShare, crdt.SpaceRates,
-	crdt.SpaceClosing, crdt.SpaceRights, crdt.SpaceWill, crdt.SpaceReplacement,
+	crdt.SpaceClosing, crdt.SpaceRights, crdt.SpaceWill, crdt.SpaceReplacement, crdt.SpaceOwing,
 }
 
 func TestEachKeySpaceIsKnownToTheTestOfDeletions(t *testing.T) {
