@@ -291,7 +291,8 @@ def listings(today: date) -> dict[str, Listing]:
     table = {}
     outputs: dict[int, int] = {}  # the largest output by the identity of a model of genai-prices, which has no such limit
     entries = litellm_entries()
-    refuse_unknown_keys("litellm", {key for entry in entries.values() for key in entry if re.search("cost|pric|multiplier", key) and entry[key]})
+    stated_keys = {key for entry in entries.values() for key in entry if entry[key]}
+    refuse_unknown_keys("litellm", {key for key in stated_keys if re.search("cost|pric|multiplier", key)})
     refuse_unknown_keys("genai-prices", genai_keys())
     for key, entry in entries.items():
         provider, name = key.split("/", 1)
