@@ -6837,6 +6837,7 @@ components:
         name: { type: string }
         status: { type: string, enum: [ok, degraded, failed] }
         detail: { type: string }
+        not_configured: { type: boolean, description: "The node does not use what the check is about, such as scheduled backups." }
     Role:
       type: string
       enum: [admin, operator, tenant-admin, consumer, agent, read-only, metrics]

@@ -37,7 +37,20 @@ func stateOf(p health.Phase) string {
 func (p *public) Live() error { return p.n.group.Err() }
 
 // Ready implements api.Health.
-func (p *public) Ready() []wire.HealthCheck { return p.n.health.Checks() }
+func (p *public) Ready() []wire.HealthCheck {
+	o := &p.n.options
+	isUnused := map[health.Reason]bool{
+		health.ReasonBackup:      o.Backups.To == "",
+		health.ReasonCertificate: o.TLS.Cert == "" && o.PeerTLS.Cert == "",
+		health.ReasonRedis:       o.Gateways.Redis == "",
+	}
+	checks := p.n.health.Checks()
+	for i := range checks {
+		c := &checks[i]
+		c.NotConfigured = c.Status == wire.HealthOK && c.Detail == "" && isUnused[health.Reason(c.Name)]
+	}
+	return checks
+}
 
 // Backup implements api.Cluster.
 func (p *public) Backup(ctx context.Context, directory string) (wire.BackupResponse, error) {

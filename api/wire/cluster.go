@@ -162,6 +162,8 @@ type HealthCheck struct {
 	Name   string `json:"name"`
 	Status string `json:"status"`
 	Detail string `json:"detail,omitempty"`
+	// NotConfigured reports that the node does not use what the check is about. Status is then HealthOK.
+	NotConfigured bool `json:"not_configured,omitempty"`
 }
 
 // BackupRequest is the body of POST /v1/backup.

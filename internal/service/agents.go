@@ -1,10 +1,12 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -166,20 +168,33 @@ func summaryOf(tenant string, a *directory.Summary) wire.AgentSummary {
 // to a quarter of the places are for those.
 func (s *Service) TopAgents(_ context.Context, tenant string, count int) ([]wire.AgentSummary, error) {
 	busy := s.Telemetry.TopAgents.BestOf(tenant, count)
-	listed := make(map[telemetry.Agent]bool, len(busy))
+	// The places go first to the busiest agents, then to the most denied ones, and last to further busy ones.
+	certain := min(len(busy), count-count/4)
+	ranking := slices.Clone(busy[:certain])
+	used := make(map[telemetry.Agent]uint64, len(busy))
 	for _, r := range busy {
-		listed[r.Agent] = true
+		used[r.Agent] = r.Used
 	}
-	var refused []telemetry.RankedAgent
-	for _, d := range s.Telemetry.Denials.Most(tenant, count) {
-		if !listed[d.Agent] {
-			refused = append(refused, telemetry.RankedAgent{Agent: d.Agent})
+	denied := s.Telemetry.Denials.Most(tenant, count)
+	isListed := make(map[telemetry.Agent]bool, count)
+	for _, r := range ranking {
+		isListed[r.Agent] = true
+	}
+	list := func(a telemetry.Agent) {
+		if !isListed[a] && len(ranking) < count {
+			isListed[a] = true
+			ranking = append(ranking, telemetry.RankedAgent{Agent: a, Used: used[a]})
 		}
 	}
-	refused = refused[:min(len(refused), max(count/4, count-len(busy)))]
-	busy = append(busy[:min(len(busy), count-len(refused))], refused...)
+	for i := range denied {
+		list(denied[i].Agent)
+	}
+	for _, r := range busy[certain:] {
+		list(r.Agent)
+	}
+	slices.SortStableFunc(ranking, func(a, b telemetry.RankedAgent) int { return cmp.Compare(b.Used, a.Used) })
 	out := []wire.AgentSummary{}
-	for _, r := range busy {
+	for _, r := range ranking {
 		a, err := s.ranked(r)
 		if err != nil {
 			return nil, err

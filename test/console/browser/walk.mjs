@@ -426,6 +426,7 @@ async function store(page) {
     await page.getByRole('button', { name: 'New key' }).click();
     await page.getByRole('dialog').getByLabel('Key', { exact: true }).fill('notes/one');
     await page.getByRole('dialog').getByLabel('Content').fill('first');
+    await page.getByRole('dialog').getByLabel('Expires after').fill('7200');
     await page.getByRole('dialog').getByRole('button', { name: 'Create' }).click();
     await page.locator('.snippet').filter({ hasText: 'first' }).waitFor();
     await page.locator('.events li').filter({ hasText: 'notes/one' }).first().waitFor();
@@ -435,6 +436,9 @@ async function store(page) {
     await page.getByRole('dialog').getByLabel('Content').fill('second');
     await page.getByRole('button', { name: 'Save' }).click();
     await page.locator('.snippet').filter({ hasText: 'second' }).waitFor();
+    const expires = (await fetch(`${stage.urls[0]}/v1/kv/notes%2Fone`)).headers.get('Expires');
+    const minutesLeft = (Date.parse(expires) - Date.now()) / 60_000;
+    check(minutesLeft > 110 && minutesLeft < 121, `the edited value expires at ${expires}`);
     await page.getByRole('button', { name: 'Delete', exact: true }).click();
     await page.getByRole('button', { name: 'Delete key' }).click();
     await see(page, 'notes/one deleted.');
@@ -528,8 +532,11 @@ async function trouble() {
   await step('a member that dies is seen to be silent', page, async () => {
     await go(page, 'cluster', 'Cluster');
     await see(page, 'Console');
+    await see(page, 'Scheduled backups: not configured');
+    await see(page, 'checks passed');
     await control('kill/cedar');
     await see(page, 'cedar does not respond');
+    await see(page, 'cedar is down');
     await page.getByRole('button', { name: 'Forget' }).waitFor();
     await picture(page, 'light-cluster-silent');
     await control('start/cedar');

@@ -182,13 +182,19 @@ function Unlock() {
       <${Field} label="API key" help="This browser tab stores the key until you close it.">${(a) => html`<input ...${a} type="password" autocomplete="off" value=${secret} onInput=${(e) => setSecret(e.target.value)} />`}<//><//>`}`;
 }
 
+// titleOfTrouble names the nodes that are down, if they are why this node reports a problem.
+function titleOfTrouble(detail) {
+  const names = /^members: no answer from ([^;]+);/.exec(detail)?.[1];
+  return names ? `${names} ${names.includes(', ') ? 'are' : 'is'} down` : 'This node is degraded';
+}
+
 // Troubles shows notices that concern all pages.
 function Troubles({ s }) {
   const l = useStore(live);
   const lost = s.state === 'lost' || l.state === 'lost';
   return html`<div class="notices" aria-live="polite">
     ${lost && html`<${Notice} tone="bad" title="Disconnected">The node does not respond. The page shows the last known state and reconnects automatically.<//>`}
-    ${!lost && l.last?.degraded?.map((d) => html`<${Notice} tone="warn" key=${d} title="This node is degraded">${d}<//>`)}
+    ${!lost && l.last?.degraded?.map((d) => html`<${Notice} tone="warn" key=${d} title=${titleOfTrouble(d)}>${d}<//>`)}
     ${!lost && can('read') && !scoped(s.who) && html`<${EnforcementOff} />`}
     ${!can('manage') && !can('store') && !s.who.lead && html`<${Notice}>Read-only: this key does not permit changes.<//>`}
   </div>`;

@@ -65,15 +65,33 @@ function View({ c, forget, checks }) {
       <${Tile} name="Unacknowledged" value=${count(worst((m) => m.lag_rows))} unit="rows" note="maximum of all members" />
       <${Tile} name="Clock difference" value=${others.length ? span(worst((m) => m.clock_skew_ms)) : '–'} note="maximum, to this node" />
     <//>
-    <div class="grid">
-      <${Card} wide="w5" title="Connections"><${Topology} members=${live} self=${selfOf(c)} name=${home || c.self} /><//>
-      <${Card} wide="w7" flush title="Health of this node"><${Loaded} of=${checks}>${(h) => html`
-        <${Table} caption="Checks of this node" rows=${h.checks || []} rowKey=${(x) => x.name} columns=${[
-          { name: 'Check', cell: (x) => html`${checked[x.name] || x.name.replaceAll('_', ' ')}${x.detail && x.detail !== 'ready' && html`<br /><small class="soft breaks">${x.detail}</small>`}` },
-          { name: 'State', num: true, cell: (x) => html`<${Badge} tone=${{ ok: 'good', degraded: 'warn', failed: 'bad' }[x.status]}>${x.status}<//>` }]} />`}<//><//>
-    </div>
     <${Card} flush title="Members"><${Members} c=${c} forget=${forget} /><//>
-    ${c.edges && html`<${Card} flush title="Edge nodes"><${Edges} edges=${c.edges} /><//>`}`;
+    ${c.edges && html`<${Card} flush title="Edge nodes"><${Edges} edges=${c.edges} /><//>`}
+    <div class="grid">
+      <${Card} wide="w7" flush title="Health of this node"><${Loaded} of=${checks}>${(h) => html`<${Health} checks=${h.checks || []} />`}<//><//>
+      <${Card} wide="w5" title="Connections of this node"><${Topology} members=${live} self=${selfOf(c)} name=${home || c.self} /><//>
+    </div>`;
+}
+
+const titleOf = (check) => checked[check.name] || check.name.replaceAll('_', ' ');
+
+// A check with the status ok can still have a warning, such as that of a failed backup.
+const needsAttention = (check) => check.status !== 'ok' || Boolean(check.detail && check.detail !== 'ready');
+
+// Health lists the checks that need attention, and folds the others.
+function Health({ checks }) {
+  const troubled = checks.filter(needsAttention);
+  const unused = checks.filter((x) => x.not_configured);
+  const passing = checks.filter((x) => !needsAttention(x) && !x.not_configured);
+  return html`
+    ${troubled.length > 0 && html`<${Table} caption="Checks of this node that need attention" rows=${troubled} rowKey=${(x) => x.name} columns=${[
+      { name: 'Check', cell: (x) => html`${titleOf(x)}<br /><small class="soft breaks">${x.detail}</small>` },
+      { name: 'State', num: true, cell: (x) => html`<${Badge} tone=${x.status === 'failed' ? 'bad' : 'warn'}>${x.status === 'ok' ? 'warning' : x.status}<//>` }]} />`}
+    <details class="status-line folded">
+      <summary>${plural(passing.length, 'check')} passed</summary>
+      <ul>${passing.map((x) => html`<li key=${x.name}>${titleOf(x)}</li>`)}</ul>
+    </details>
+    ${unused.map((x) => html`<p class="status-line" key=${x.name}>${titleOf(x)}: not configured</p>`)}`;
 }
 
 // checked names the checks of a node.
@@ -92,10 +110,15 @@ const checked = {
   default_policy: 'Same default policy on all nodes',
   references: 'Every member has its team, and every key its budget',
   rights: 'Rights to strict limits',
-  certificate: 'Certificates valid',
+  certificate: 'Certificates',
   udp: 'Gossip over UDP',
   backup: 'Scheduled backups',
-  redis: 'Redis clients supported',
+  redis: 'Port for Redis clients',
+  store: 'Store intact',
+  totals: 'Same totals on all nodes',
+  lockout: 'Most agents are served',
+  keys: 'No caller uses an ended API key',
+  enforcement: 'Limits are enforced',
 };
 
 // Topology draws this node and its connections to the other members.

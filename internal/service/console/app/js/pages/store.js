@@ -152,12 +152,21 @@ function Content({ e }) {
   return html`<pre class="snippet" tabindex="0">${text.slice(0, 20000) || ' '}${text.length > 20000 ? '…' : ''}</pre>`;
 }
 
+// secondsLeft returns the remaining lifetime of a key by the node's clock, or undefined if the key does not expire.
+async function secondsLeft(name) {
+  const { headers } = await call('GET', path`/v1/kv/${name}`, { raw: true });
+  if (!headers.has('Expires')) return undefined;
+  const now = Date.parse(headers.get('Date')) || Date.now();
+  return Math.max(1, Math.round((Date.parse(headers.get('Expires')) - now) / 1000));
+}
+
 function Edit({ name, entry, close, done }) {
   const [text, set] = useState(entry.text);
   const [fault, setFault] = useState('');
   const save = async () => {
     try {
-      await call('PUT', path`/v1/kv/${name}`, { body: text, headers: { 'Content-Type': entry.type, 'If-Match': entry.etag } });
+      const lifetime = query({ ttl_seconds: await secondsLeft(name) }); // A write without it would end the expiry.
+      await call('PUT', path`/v1/kv/${name}` + lifetime, { body: text, headers: { 'Content-Type': entry.type, 'If-Match': entry.etag } });
       tell('Saved.');
       done();
     } catch (err) {
@@ -166,7 +175,7 @@ function Edit({ name, entry, close, done }) {
   };
   return html`<${Dialog} wide title=${`Edit ${name}`} close=${close} form=${save} footer=${html`
       <button type="button" class="button" onClick=${close}>Cancel</button><button class="button primary" disabled=${text === entry.text}>Save</button>`}>
-    <${Field} label="Content" fault=${fault}>${(a) => html`<textarea ...${a} rows="12" spellcheck="false" value=${text} onInput=${(e) => set(e.target.value)}></textarea>`}<//><//>`;
+    <${Field} label="Content" fault=${fault} help=${entry.expires && `The value keeps its expiry: ${date(entry.expires)}.`}>${(a) => html`<textarea ...${a} rows="12" spellcheck="false" value=${text} onInput=${(e) => set(e.target.value)}></textarea>`}<//><//>`;
 }
 
 const most = Number.MAX_SAFE_INTEGER;
