@@ -48,13 +48,19 @@ BUGS = [
     (
         "consumption of an outage is not reported",
         CLIENT,
-        "(report() ?? this.#ledger.owe(bucket, tokens))",
+        "(report() ?? this.#ledger.owe(bucket, tokens, 1))",
         "true",
         "outage",
     ),
-    ("consumption of an outage is not reported", FALLBACK, "not self._ledger.owe(key, tokens)", "False", "decide"),
+    (
+        "consumption of an outage is not reported",
+        FALLBACK,
+        "not self._ledger.owe(key, tokens, calls=1)",
+        "False",
+        "decide",
+    ),
     ("an outage grants a strict limit", CLIENT, "if (decision.strict) insert", "if (!decision) insert", "vectors"),
-    ("an outage grants a strict limit", FALLBACK, "if self.local.is_strict(agent):", "if not agent:", "limits"),
+    ("an outage grants a strict limit", FALLBACK, "if self.local.is_strict(agent)", "if not agent", "limits"),
     ("a repeated call counts twice", HTTP, "if (call.key) headers", "if (!call) headers", "outage"),
     (
         "a repeated call counts twice",

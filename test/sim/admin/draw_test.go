@@ -57,7 +57,7 @@ func (d *dice) limit(name string) ratelimit.LimitSpec {
 	unit := anyOf(d, ratelimit.Money, ratelimit.Money, ratelimit.Money, ratelimit.Tokens, ratelimit.Tokens,
 		ratelimit.Requests, ratelimit.InputTokens, ratelimit.Concurrency)
 	for {
-		kind := anyOf(d, "rate", "budget", "budget", "budget", "prepaid", "slots")
+		kind := anyOf(d, "rate", "budget", "budget", "budget", "prepaid", "slots", "run")
 		s := ratelimit.LimitSpec{
 			Name: name, Unit: unit, Scope: maybe(d, ratelimit.ScopeAgent, ratelimit.ScopeSession, ratelimit.ScopeGroup),
 			Capacity: ratelimit.WholeQuantity(anyOf[int64](d, 20, 40, 60)), Prepaid: kind == "prepaid", Terms: d.terms(kind == "budget"),
@@ -69,6 +69,9 @@ func (d *dice) limit(name string) ratelimit.LimitSpec {
 			if s.Algorithm = d.algorithm(); s.Algorithm != "" {
 				s.RefillRate = 0
 			}
+		}
+		if kind == "run" {
+			s.PerRun, s.Mode = true, ratelimit.ModeEventual // Its plan may be strict.
 		}
 		if (ratelimit.Policy{Limits: []ratelimit.LimitSpec{s}}).Validate() == nil {
 			return s
