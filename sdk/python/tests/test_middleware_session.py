@@ -9,14 +9,17 @@ import httpx2
 import pytest
 from fastapi import FastAPI
 
-from openclaw_rating import OpenClawClient, TokenBucket
-from openclaw_rating._request_session import request_session
+from openclaw_rating import OpenClawClient, TokenBucket, current_labels
 from openclaw_rating.integrations import RateLimitMiddleware, WSGIRateLimitMiddleware
 
 USERS = ["u1", "u1", "u2", "x" * 65]
 ANSWERS = ["u1", 429, "u2", "9537c5fd"]
 
 pytestmark = pytest.mark.parametrize("reserve", [False, True])
+
+
+def request_session():
+    return current_labels().session
 
 
 @pytest.fixture

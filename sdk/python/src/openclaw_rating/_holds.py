@@ -28,10 +28,10 @@ from ._errors import (
 from ._fallback import need_of
 from ._flow import Pause
 from ._held import Held
+from ._labels import current_labels
 from ._local import SECOND, Need, nanos
 from ._models import Beside, PricedCall, Settlement, TokenUsage
 from ._observe import log
-from ._request_session import request_session
 from ._slots import Slot, slot_of
 from ._turns import Turn, kind_of
 
@@ -63,7 +63,7 @@ def reserve(
 ) -> Flow[Held]:
     """Keep tokens, or raise the denial."""
     key = calls.agent_of(agent), policy
-    if (session := request_session()) and not (beside and beside.session):
+    if (session := current_labels().session) and not (beside and beside.session):
         beside = replace(beside or Beside(), session=session)
     if slot := slot_of(key[0]):
         beside = yield from _join_request(core, slot, beside or Beside(), names_model=estimate is not None)
@@ -102,7 +102,7 @@ def _join_request(core: Core, slot: Slot, beside: Beside, *, names_model: bool) 
 
 def bill(core: Core, key: BucketKey, tokens: int, usage: UsageEvent) -> None:
     """Bill finished work, with the settlement of the running request if that is possible."""
-    usage = replace(usage, session=usage.session or request_session())
+    usage = replace(usage, session=usage.session or current_labels().session)
     slot = slot_of(key[0])
     if slot is None or not slot.attach(usage):
         charge(core, key, tokens, usage)
