@@ -9,7 +9,18 @@ import (
 )
 
 // dice draws policies.
-type dice struct{ rig.World }
+type dice struct {
+	rig.World
+	omitsRates bool
+}
+
+// kind draws a kind of limit.
+func (d *dice) kind(of ...string) string {
+	if kind := anyOf(d, of...); kind != "rate" || !d.omitsRates {
+		return kind
+	}
+	return "budget"
+}
 
 func anyOf[T any](d *dice, of ...T) T { return rig.Pick(&d.World, of...) }
 
@@ -23,7 +34,7 @@ func maybe[T any](d *dice, of ...T) (value T) {
 
 // plan draws a valid policy with the given limits. Its amounts divide ownAmount.
 func (d *dice) plan(parent string, limits []ratelimit.LimitSpec) ratelimit.Policy {
-	kind := anyOf(d, "none", "rate", "rate", "budget")
+	kind := d.kind("none", "rate", "rate", "budget")
 	for {
 		p := ratelimit.Policy{
 			Name: "pro", Parent: parent, Limits: limits,
@@ -57,7 +68,7 @@ func (d *dice) limit(name string) ratelimit.LimitSpec {
 	unit := anyOf(d, ratelimit.Money, ratelimit.Money, ratelimit.Money, ratelimit.Tokens, ratelimit.Tokens,
 		ratelimit.Requests, ratelimit.InputTokens, ratelimit.Concurrency)
 	for {
-		kind := anyOf(d, "rate", "budget", "budget", "budget", "prepaid", "slots", "run")
+		kind := d.kind("rate", "budget", "budget", "budget", "prepaid", "slots", "run")
 		s := ratelimit.LimitSpec{
 			Name: name, Unit: unit, Scope: maybe(d, ratelimit.ScopeAgent, ratelimit.ScopeSession, ratelimit.ScopeGroup),
 			Capacity: ratelimit.WholeQuantity(anyOf[int64](d, 20, 40, 60)), Prepaid: kind == "prepaid", Terms: d.terms(kind == "budget"),
@@ -88,6 +99,9 @@ func (d *dice) terms(isBudget bool) ratelimit.Terms {
 	t := ratelimit.Terms{
 		WarnAt: maybe(d, []ratelimit.Decimal{ratelimit.Whole(1) / 2}), Shadow: d.OneIn(8), Mode: maybe(d, ratelimit.ModeStrict),
 		OnExhaustion: maybe(d, ratelimit.ExhaustionFlag, ratelimit.ExhaustionThrottle),
+	}
+	if t.OnExhaustion == ratelimit.ExhaustionThrottle && d.omitsRates {
+		t.OnExhaustion = ""
 	}
 	if t.OnExhaustion == ratelimit.ExhaustionThrottle {
 		t.ThrottleRate = ratelimit.WholeQuantity(2)

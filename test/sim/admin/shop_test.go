@@ -57,7 +57,11 @@ func eachSeed(t *testing.T, oneIn uint64, run func(seed uint64, story io.Writer)
 
 // openShop starts the cluster. A token of each model costs a dollar.
 func openShop(seed uint64, seen Seen, story io.Writer) *shop {
-	s := &shop{world: newWorld(seed, seen, story)}
+	return openShopIn(newWorld(seed, seen, story))
+}
+
+func openShopIn(w *world) *shop {
+	s := &shop{world: w}
 	s.Send = nil
 	s.begin(3)
 	for _, m := range s.Machines {
@@ -117,7 +121,7 @@ func (s *shop) restartAll() {
 
 func (s *shop) edit(at int, c wire.Change) []wire.Effect {
 	s.Logf("%v: change %s", s.now(), text(c))
-	done, err := s.node(at).Admin.Change(context.Background(), api.ChangeCall{Tenant: tenant}, c)
+	done, err := s.node(at).Admin.Change(api.WithCreditTaken(context.Background()), api.ChangeCall{Tenant: tenant}, c)
 	s.Must(err)
 	s.agree(1)
 	return done.Effects

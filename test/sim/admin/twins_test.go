@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"reflect"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
@@ -25,7 +26,7 @@ func TestNoScheduleTellsAnAssignmentFromAPattern(t *testing.T) {
 	isDrawn := make(map[string]bool)
 	isComplete := eachSeed(t, 5, func(seed uint64, story io.Writer) {
 		w := &twins{
-			dice:     &dice{rig.World{Rand: rand.New(rand.NewPCG(seed, 0x7715))}},
+			dice:     &dice{World: rig.World{Rand: rand.New(rand.NewPCG(seed, 0x7715))}},
 			assigned: openShop(seed, Seen{}, story), matched: openShop(seed, Seen{}, nil), isDrawn: isDrawn,
 		}
 		w.run()
@@ -37,12 +38,38 @@ func TestNoScheduleTellsAnAssignmentFromAPattern(t *testing.T) {
 	}
 }
 
+// Such schedules, in which the nodes of one cluster keep a single cell in memory. They have no rates:
+// the record of a rate lacks what its cell has learnt of the peers; see TestEvictionChangesNoDecision in package sim.
+func TestNoScheduleTellsAnEvictedBudgetFromAResidentOne(t *testing.T) {
+	var evicted uint64
+	eachSeed(t, 5, func(seed uint64, story io.Writer) {
+		cramped := newWorld(seed, Seen{}, story)
+		cramped.residentCells = 1
+		w := &twins{
+			dice:     &dice{World: rig.World{Rand: rand.New(rand.NewPCG(seed, 0x7715))}, omitsRates: true},
+			assigned: openShopIn(cramped), matched: openShop(seed, Seen{}, nil), isDrawn: map[string]bool{}, ignored: onlyInMemory,
+		}
+		w.run()
+		for _, m := range cramped.Machines {
+			evicted += m.Stats(cramped.Instant(m)).Buckets.Evicted
+		}
+	})
+	if evicted == 0 {
+		t.Error("no cell has left the memory")
+	}
+}
+
+// onlyInMemory is what an answer says of the recent pace of a budget, and of the rights that other nodes had when they were
+// last asked. It explains a decision, and does not change it.
+var onlyInMemory = regexp.MustCompile(`,"(forecast|exhausted_at)":"[^"]*"|,"reason":"rights_elsewhere","elsewhere":\[[^]]*]`)
+
 const ownAmount = 120
 
 type twins struct {
 	*dice
 	assigned, matched *shop
 	isDrawn           map[string]bool
+	ignored           *regexp.Regexp // in the answers, unless it is nil
 
 	pro      ratelimit.Policy
 	stored   ratelimit.Policy // pro, with the first names of its limits in Continued.Key
@@ -117,7 +144,11 @@ func (w *twins) planOf(s *shop) ratelimit.Policy {
 // compare runs a step on the same node of both clusters.
 func (w *twins) compare(what string, step func(s *shop, at int) string) {
 	at := w.Rand.IntN(3)
-	if got, want := step(w.assigned, at), step(w.matched, at); got != want {
+	got, want := step(w.assigned, at), step(w.matched, at)
+	if w.ignored != nil {
+		got, want = w.ignored.ReplaceAllString(got, ""), w.ignored.ReplaceAllString(want, "")
+	}
+	if got != want {
 		w.Fail("%s: at %v, the assigned customer has\n%s\nand the one by pattern has\n%s", what, w.assigned.now(), got, want)
 	}
 }

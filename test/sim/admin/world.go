@@ -50,6 +50,8 @@ type world struct {
 	secrets   io.Reader
 	adminKey  string
 	rests     int
+
+	residentCells int // of each node; 0 is the default
 }
 
 var recorder = sync.OnceValue(func() *telemetry.Recorder {
@@ -156,7 +158,8 @@ func (w *world) start(m *machine) {
 	process.Guard.Load(func() {
 		w.Start(m, replica.Options{
 			Store: w.OpenDisk(m), Setting: process.LearnSetting, PageRows: pick(w, 1, 3, 100),
-			Default: ratelimit.Policy{Capacity: 1000, RefillRate: ratelimit.Whole(1000), IntervalSeconds: ratelimit.Whole(1)},
+			ResidentCells: w.residentCells,
+			Default:       ratelimit.Policy{Capacity: 1000, RefillRate: ratelimit.Whole(1000), IntervalSeconds: ratelimit.Whole(1)},
 		})
 	})
 	w.services[m] = process.Load(m.ID, m.Replica, nil)
