@@ -19,7 +19,7 @@ public class Caller {
     }
 
     var holds = new HoldsApi(client);
-    var held = holds.hold("b", new HoldRequest().tokens(50L), null, null);
+    var held = holds.hold("b", new HoldRequest().tokens(50L), null, null, null);
     System.out.println("returned " + holds.settleHold(held.getId(), new SettleRequest().tokens(20L), null).getReturned());
 
     var store = new StoreApi(client);
