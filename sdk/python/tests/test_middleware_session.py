@@ -18,7 +18,7 @@ ANSWERS = ["u1", 429, "u2", "9537c5fd"]
 pytestmark = pytest.mark.parametrize("reserve", [False, True])
 
 
-def request_session():
+def request_session() -> str | None:
     return current_labels().session
 
 
