@@ -15,6 +15,7 @@ type PublicBackend interface {
 	Billing
 	Agents
 	Enforcement
+	TrafficHistory
 	Policies
 	Assignments
 	Teams

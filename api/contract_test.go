@@ -240,6 +240,8 @@ func TestContractSchemas(t *testing.T) {
 		"Assignment": wire.Assignment{}, "Assigned": wire.Assigned{}, "AssignmentList": wire.AssignmentList{}, "AssignedList": wire.AssignedList{},
 		"ResumeResponse": wire.ResumeResponse{},
 		"Episode":        wire.Episode{}, "Refusals": wire.Refusals{}, "DenyingLimit": wire.DenyingLimit{}, "EndedKey": wire.EndedKey{},
+		"Traffic": wire.Traffic{}, "TrafficCounts": wire.TrafficCounts{}, "TrafficStep": wire.TrafficStep{}, "PolicyTraffic": wire.PolicyTraffic{},
+		"DeniedAgent": wire.DeniedAgent{}, "MissingNode": wire.MissingNode{},
 		"Enforcement": wire.Enforcement{}, "EnforcementOff": wire.EnforcementOff{},
 		"EnforcementOffRequest": wire.EnforcementOffRequest{}, "EnforcementOnRequest": wire.EnforcementOnRequest{},
 		"Amounts": wire.Amounts{}, "LimitState": wire.LimitState{}, "RightsHolder": wire.RightsHolder{},

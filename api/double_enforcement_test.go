@@ -3,6 +3,7 @@ package api_test
 import (
 	"context"
 
+	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 )
 
@@ -18,6 +19,20 @@ func (d *double) RecentRefusals(_ context.Context, _ string, withCalls bool) (wi
 		out.Calls = map[string]uint64{"rate": 7}
 	}
 	return out, err
+}
+
+// Traffic always has one entry in each list.
+func (d *double) Traffic(context.Context, *api.TrafficQuery) (wire.Traffic, error) {
+	leave, err := d.enter(false)
+	defer leave()
+	counts := wire.TrafficCounts{Allowed: 5, Denied: 2, AllowedTokens: 50, DeniedTokens: 20}
+	return wire.Traffic{
+		From: noon, To: noon + 60_000, StepSeconds: 60, Since: noon, Total: counts,
+		Steps:    []wire.TrafficStep{{At: noon, TrafficCounts: counts}},
+		Policies: []wire.PolicyTraffic{{Kind: wire.TrafficOfPolicy, Name: "free", TrafficCounts: counts}},
+		Agents:   []wire.DeniedAgent{{Agent: "a", Denied: 2, Limit: "free", Cause: "rate"}},
+		Missing:  []wire.MissingNode{{Node: "b", Reason: wire.MissingEdge}},
+	}, err
 }
 
 func (d *double) EnforcementOf(context.Context, string) (wire.Enforcement, error) {

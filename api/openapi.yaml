@@ -481,6 +481,36 @@ paths:
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/traffic:
+    get:
+      operationId: getTraffic
+      tags: [limiter]
+      summary: Show how many calls all nodes have allowed and denied, for up to 30 days.
+      description: >-
+        The node widens the time to whole steps, and cuts it to the last 30 days. The answer states the
+        resulting time. A key with a scope gets 403.
+      parameters:
+        - { name: last, in: query, schema: { type: string, default: 24h, example: 1h }, description: "The length of the time before `to`, such as `1h` or `7d`. It does not go with `from`." }
+        - { name: from, in: query, schema: { type: string, format: date-time }, description: "The start of the time. A date stands for its first instant in UTC." }
+        - { name: to, in: query, schema: { type: string, format: date-time }, description: "The end of the time. The default is now." }
+        - { name: step, in: query, schema: { type: string, example: 1h }, description: "The length of a step: whole minutes, or whole hours if the time begins more than two days ago. By default, the node chooses the shortest of `1m`, `10m`, `1h` and `4h` that gives at most about 200 steps." }
+        - { name: policy, in: query, schema: { type: string, maxLength: 128 }, description: "Only the calls under this policy or team." }
+        - { name: inline, in: query, schema: { type: string, maxLength: 128 }, description: "Only the calls that have sent a limit with this name. An empty value selects the limits without a name." }
+        - { name: pool, in: query, schema: { type: string, maxLength: 128 }, description: "Only the calls under the policies of this rate pool." }
+        - { name: policies, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 20 }, description: "The number of policies to name." }
+        - { name: agents, in: query, schema: { type: integer, minimum: 1, maximum: 100, default: 20 }, description: "The number of denied agents to name." }
+      responses:
+        "200":
+          description: The calls by time and by policy, and the agents with the most denials.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Traffic" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /v1/enforcement:
     get:
       operationId: getEnforcement
@@ -6282,6 +6312,76 @@ components:
           items: { $ref: "#/components/schemas/EndedKey" }
           description: The revoked and expired API keys of this tenant that are still in use.
         unanswered: { type: array, items: { type: string }, description: "The nodes whose refusals are missing." }
+    Traffic:
+      type: object
+      required: [from, to, step_seconds, since, total, steps, policies, agents, missing]
+      properties:
+        from: { type: string, format: date-time }
+        to: { type: string, format: date-time }
+        step_seconds: { type: integer, format: int64, minimum: 60 }
+        since: { type: string, format: date-time, description: "When the history begins. Nothing is known about earlier calls, so `steps` leaves that time out." }
+        total: { $ref: "#/components/schemas/TrafficCounts" }
+        steps: { type: array, items: { $ref: "#/components/schemas/TrafficStep" } }
+        policies:
+          type: array
+          items: { $ref: "#/components/schemas/PolicyTraffic" }
+          description: The policies with the most denials first. A last entry of the kind `other` has all that are not named.
+        agents:
+          type: array
+          items: { $ref: "#/components/schemas/DeniedAgent" }
+          description: The agents with the most denials first.
+        agents_since: { type: string, format: date-time, description: "Present if `agents` may lack denials before this time. Nodes remember denied agents for at most seven days." }
+        missing:
+          type: array
+          items: { $ref: "#/components/schemas/MissingNode" }
+          description: The nodes whose calls are not included, or only in part.
+    TrafficCounts:
+      type: object
+      required: [allowed, denied, allowed_tokens, denied_tokens, gained_tokens]
+      properties:
+        allowed: { type: integer, format: int64, minimum: 0, description: "The allowed calls." }
+        denied: { type: integer, format: int64, minimum: 0, description: "The denied calls." }
+        allowed_tokens: { type: integer, format: int64, minimum: 0, description: "The tokens of the allowed calls. A reservation counts with its real usage, when it ends." }
+        denied_tokens: { type: integer, format: int64, minimum: 0, description: "The tokens for which the denied calls have asked." }
+        gained_tokens: { type: integer, format: int64, minimum: 0, description: "An estimate of the allowed tokens that the fixed rates of adaptive policies would have denied." }
+    TrafficStep:
+      type: object
+      description: The calls from `at` until the next step. The counts are as in `TrafficCounts`.
+      required: [at, allowed, denied, allowed_tokens, denied_tokens, gained_tokens]
+      properties:
+        at: { type: string, format: date-time }
+        allowed: { type: integer, format: int64, minimum: 0 }
+        denied: { type: integer, format: int64, minimum: 0 }
+        allowed_tokens: { type: integer, format: int64, minimum: 0 }
+        denied_tokens: { type: integer, format: int64, minimum: 0 }
+        gained_tokens: { type: integer, format: int64, minimum: 0 }
+    PolicyTraffic:
+      type: object
+      description: The calls under one policy. The counts are as in `TrafficCounts`.
+      required: [kind, allowed, denied, allowed_tokens, denied_tokens, gained_tokens]
+      properties:
+        kind: { type: string, enum: [policy, inline, other], description: "`inline` is a limit that callers send with their requests." }
+        name: { type: string }
+        allowed: { type: integer, format: int64, minimum: 0 }
+        denied: { type: integer, format: int64, minimum: 0 }
+        allowed_tokens: { type: integer, format: int64, minimum: 0 }
+        denied_tokens: { type: integer, format: int64, minimum: 0 }
+        gained_tokens: { type: integer, format: int64, minimum: 0 }
+    DeniedAgent:
+      type: object
+      required: [agent, denied, cause]
+      properties:
+        agent: { type: string }
+        denied: { type: integer, format: int64, minimum: 1 }
+        estimated: { type: boolean, description: "`denied` is an estimate." }
+        limit: { type: string, description: "The limit of the agent's largest episode of denials in this time." }
+        cause: { type: string, description: "The cause of that episode, as in `LastDenial`." }
+    MissingNode:
+      type: object
+      required: [node, reason]
+      properties:
+        node: { type: string }
+        reason: { type: string, enum: [no_answer, edge, removed, incomplete] }
     DenyingLimit:
       type: object
       required: [cause, agents, example, since, last]
@@ -6611,6 +6711,7 @@ components:
         staleness_ms: { type: integer, format: int64, description: "Age of the oldest view of a peer." }
         peers_alive: { type: integer, format: int64 }
         peers_silent: { type: integer, format: int64 }
+        down: { type: array, items: { type: string }, description: "The members that do not answer." }
         degraded:
           type: array
           items: { type: string }

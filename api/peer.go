@@ -274,6 +274,11 @@ type PeerAudit interface {
 	AuditLog(ctx context.Context, r PeerRequest, w io.Writer) error
 }
 
+// PeerTraffic tells other nodes how many calls this one has decided. A [PeerBackend] may implement it.
+type PeerTraffic interface {
+	Traffic(ctx context.Context, r PeerRequest, w io.Writer) error
+}
+
 // PeerRefusals tells other nodes which calls this one has refused. A [PeerBackend] may implement it.
 type PeerRefusals interface {
 	Refusals(ctx context.Context, r PeerRequest, w io.Writer) error

@@ -75,7 +75,7 @@ func publicRoutes(o Options) ([]route, error) {
 		stops{b}.routes(), corrections{b, effects}.routes(), messageBatches{b}.routes(), closings{b}.routes(), policies{b, effects}.routes(),
 		teams{b, o.Sidecar}.routes(), pools{b}.routes(), keys{b}.routes(w, b), cluster{b}.routes(),
 		apiKeys{b}.routes(), tenants{b}.routes(), auditLog{b}.routes(), newPulse(b, o).routes(), streams.routes(),
-		assignments{b}.routes(), enforcement{b}.routes(), undoing{b}.routes())
+		assignments{b}.routes(), enforcement{b}.routes(), trafficHistory{b}.routes(), undoing{b}.routes())
 	routes = append(routes, []route{
 		{http.MethodGet, "/v1/whoami", needs(access.Known).scoped(noTenantData).atGateway(), forwarded | whileLoading, o.serveIdentity},
 		{http.MethodGet, "/openapi.yaml", needs(access.Open).atGateway(), everywhere, serveContract},
@@ -170,6 +170,9 @@ func NewPeer(o Options) (http.Handler, error) {
 	}
 	if b, ok := o.Peer.(PeerRefusals); ok {
 		table = append(table, p.post("/v1/refusals", b.Refusals))
+	}
+	if b, ok := o.Peer.(PeerTraffic); ok {
+		table = append(table, p.post("/v1/traffic", b.Traffic))
 	}
 	if b, ok := o.Peer.(PeerRights); ok {
 		table = append(table, questionRoute("/v1/rights", b.Rights))

@@ -339,6 +339,7 @@ func (n *Node) startLoops() {
 		{"tick", n.tickLoop},
 		{"refusals", n.refusalsLoop},
 		{"episodes", n.episodesLoop},
+		{"traffic", n.trafficLoop},
 		{"audit log", n.auditLogLoop},
 		{"processors", n.processorsLoop},
 		{"refill", n.newPlanner().run},

@@ -78,6 +78,7 @@ var matrix = map[string]attempt{
 	"DELETE /v1/agents/{agent}":         {"/v1/agents/shared", "", managers, named},
 	"POST /v1/agents/{agent}/stop":      {"/v1/agents/halted/stop", `{"reason":"mine"}`, managers, named},
 	"POST /v1/agents/{agent}/resume":    {"/v1/agents/halted/resume", "", managers, named},
+	"GET /v1/traffic":                   {"/v1/traffic", "", readers, wholeTenant},
 	"GET /v1/refusals":                  {"/v1/refusals", "", readers, wholeTenant},
 	"GET /v1/enforcement":               {"/v1/enforcement", "", readers, wholeTenant},
 	"POST /v1/enforcement/off":          {"/v1/enforcement/off", `{"for_seconds":1,"policies":["shared"]}`, managers, wholeTenant},

@@ -55,6 +55,7 @@ func (n *Node) exportState() error {
 	n.state = &telemetry.State{
 		Recorder: n.telemetry, Now: n.now, Replica: n.replica, Store: n.store, Refill: n.refill, Guard: n.guard, Health: n.health,
 		Latency: n.latency, OfEdges: n.home.Counts,
+		Down:  n.clusterHealth.Down,
 		Peers: func() (alive, silent int) { return n.peers.Count() }, QuotaUse: n.quotaUsed, PushedBytes: n.metrics.PushBytes,
 		PulledBytes: n.metrics.PullBytes,
 	}

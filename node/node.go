@@ -21,6 +21,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/rebuild"
 	"github.com/openclaw/clawd/internal/cluster/rightskeeper"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
+	"github.com/openclaw/clawd/internal/cluster/traffic"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/platform/report"
@@ -132,6 +133,7 @@ type Node struct {
 	telemetry     *telemetry.Recorder
 	refused       *telemetry.Refusals
 	episodes      *episode.File
+	traffic       *traffic.History
 	metrics       *metrics
 	statistics    *peering.ClusterStatistics
 	latency       *api.Latency

@@ -55,6 +55,7 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.openAuditor(); err != nil {
 		return err
 	}
+	n.openTraffic()
 	n.noteStandalone()
 	sockets, err := n.listen(ctx)
 	if err != nil {

@@ -63,6 +63,15 @@ var wayRules = []wayRule{
 		c.isDenied()
 		c.hasDenials("rate")
 	}},
+	{"the history has each call once", 0, oneADay, func(c *wayCell) {
+		c.passes()()
+		c.isDenied()
+		history := trafficAt(c.t, c.peer, "policy="+c.policy)
+		isAtEdge := c.way.usesEdge && history.Total == wire.TrafficCounts{} // which keeps no history
+		if !isAtEdge && (history.Total.Allowed != 1 || history.Total.Denied != 1) {
+			c.t.Errorf("the history has %+v", history.Total)
+		}
+	}},
 	{"a call that waits and passes is no denial", waits, `"limits":[{"name":"calls","unit":"requests","capacity":1,"refill_rate":2,"interval_seconds":1}]`, func(c *wayCell) {
 		for range 3 {
 			c.passes()()

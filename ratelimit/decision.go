@@ -28,6 +28,9 @@ type Decision struct {
 	Fixed    bool   // of a budget or a fixed window: nothing refills before Reset
 	Binding  *Rule  // nil when nothing denied
 	Limits   []LimitState
+
+	// Matched is the policy of the agent, if the node had it at hand. It saves another search.
+	Matched *Compiled
 }
 
 // LimitState is the decision of one limit about a call.

@@ -39,6 +39,23 @@ type Compiled struct {
 	Strict bool
 }
 
+// String returns the name of the policy.
+func (c *Compiled) String() string { return c.Policy.Name }
+
+// SharedPoolRule returns the capacity of the nearest parent through which the agents of a policy draw
+// from a pool. It returns nil if there is none, or if the policy is adaptive itself.
+func (c *Compiled) SharedPoolRule() *Rule {
+	if c.Adaptive || c.Plan == nil {
+		return nil
+	}
+	for _, r := range c.Plan.Rules {
+		if r.Scope == ScopeGroup && r.Compiled != nil && r.Compiled.Adaptive {
+			return r
+		}
+	}
+	return nil
+}
+
 func (pl *planner) compile(p *Policy) *Compiled {
 	c := &Compiled{Policy: *p, Limit: p.Limit(), Adaptive: p.Adaptive(), Plan: pl.plan(p), Single: !p.Several()}
 	c.CountsOnly = !slices.ContainsFunc(c.Plan.Rules, (*Rule).Own)

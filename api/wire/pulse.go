@@ -12,6 +12,7 @@ type Pulse struct {
 	PeersAlive  int         `json:"peers_alive"`
 	PeersSilent int         `json:"peers_silent"`
 	Degraded    []string    `json:"degraded,omitempty"` // reason: detail, as in /readyz?verbose
+	Down        []string    `json:"down,omitempty"`     // the members that do not answer
 	Pools       []PoolPulse `json:"pools,omitempty"`    // of the caller's tenant
 }
 

@@ -82,7 +82,7 @@ func (s *Service) addEpisodes(ctx context.Context, x *wire.Explanation) (texts [
 	if a.PolicySource == ratelimit.SourceInline {
 		query.Policies = append(query.Policies, decide.InlineParts[:]...)
 	}
-	answers, unanswered := s.askAllNodes(ctx, &query)
+	answers, unanswered := s.askForRefusals(ctx, &query)
 	var all []agentEpisode
 	for _, answer := range answers {
 		all = append(all, answer.Episodes...)

@@ -8,15 +8,12 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cluster/episode"
-	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 )
 
@@ -122,7 +119,7 @@ func withMostAgents(byLimit map[limitCause]*denyingLimit) (list []denyingLimit) 
 
 // RecentRefusals implements api.Enforcement.
 func (s *Service) RecentRefusals(ctx context.Context, tenant string, withCalls bool) (wire.Refusals, error) {
-	answers, unanswered := s.askAllNodes(ctx, &refusalsQuery{Tenant: tenant})
+	answers, unanswered := s.askForRefusals(ctx, &refusalsQuery{Tenant: tenant})
 	out := wire.Refusals{Limits: mergeDenyingLimits(answers), EndedKeys: mergeEndedKeys(answers), Unanswered: unanswered}
 	if withCalls {
 		out.Calls = make(map[string]uint64)
@@ -172,52 +169,13 @@ func mergeEndedKeys(answers []*nodeRefusals) []wire.EndedKey {
 	return list
 }
 
-// askAllNodes returns the answers of this node and of the others, and the names of those that gave
+// askForRefusals returns the answers of this node and of the others, and the names of those that gave
 // none. An edge node never answers, because it accepts no connections from its peers.
-func (s *Service) askAllNodes(ctx context.Context, q *refusalsQuery) (answers []*nodeRefusals, unanswered []string) {
-	answers = []*nodeRefusals{s.ownRefusals(q)}
-	if s.AskRefusals == nil {
-		return answers, nil
-	}
+func (s *Service) askForRefusals(ctx context.Context, q *refusalsQuery) (answers []*nodeRefusals, unanswered []string) {
 	ctx, cancel := context.WithTimeout(ctx, refusalsTimeout)
 	defer cancel()
-	others := slices.DeleteFunc(s.Others(), func(m membership.Member) bool { return m.Presence != membership.Alive })
-	ofOthers := make([]*nodeRefusals, len(others))
-	var asking sync.WaitGroup
-	for i, m := range others {
-		asking.Go(func() { ofOthers[i] = s.askRefusals(ctx, m, q) })
-	}
-	asking.Wait()
-	hasAnswered := make(map[crdt.NodeID]bool)
-	for i, m := range others {
-		if ofOthers[i] != nil {
-			hasAnswered[m.Node] = true
-			answers = append(answers, ofOthers[i])
-		}
-	}
-	for _, m := range s.recordedMembers() {
-		if !m.Self && m.Gone == "" && !hasAnswered[m.Node] {
-			unanswered = append(unanswered, cmp.Or(m.Name, m.Node.String()))
-		}
-	}
-	for _, e := range s.Edges() {
-		unanswered = append(unanswered, e.Name)
-	}
+	answers, unanswered = askOthers[nodeRefusals](ctx, s, s.AskRefusals, q)
+	unanswered = append(unanswered, s.edgeNames()...)
 	slices.Sort(unanswered)
-	return answers, slices.Compact(unanswered)
-}
-
-// askRefusals returns nil if a peer gives no answer.
-func (s *Service) askRefusals(ctx context.Context, m membership.Member, q *refusalsQuery) *nodeRefusals {
-	query, _ := json.Marshal(q) // a query has a JSON form
-	answer := new(nodeRefusals)
-	body, err := s.AskRefusals(ctx, m, query)
-	if err == nil {
-		err = json.Unmarshal(body, answer)
-	}
-	if err != nil {
-		s.Logger.Debug("cannot read the refusals of a peer", "peer", m.Name, "error", err)
-		return nil
-	}
-	return answer
+	return slices.Insert(answers, 0, s.ownRefusals(q)), slices.Compact(unanswered)
 }

@@ -48,10 +48,11 @@ type Options struct {
 
 	// Audit logs a change that no caller has made. AskAuditLog calls AnswerAudit of a peer.
 	Audit       func(wire.AuditEntry)
-	AskAuditLog func(ctx context.Context, m membership.Member, query []byte) ([]byte, error)
+	AskAuditLog AskPeer
 
 	// AskRefusals calls AnswerRefusals of a peer. Default: only the refusals of this node are shown.
-	AskRefusals func(ctx context.Context, m membership.Member, query []byte) ([]byte, error)
+	AskRefusals AskPeer
+	AskTraffic  AskPeer             // calls AnswerTraffic of a peer; default: only the calls of this node are shown
 	LogsDenials bool                // writes a line for each denial, as a part of the access log
 	DenialsAge  time.Duration       // for which past denials are kept; default episode.Retention
 	Refusals    *telemetry.Refusals // default: refused calls are not counted by cause

@@ -38,6 +38,7 @@ var packages = []packageRule{
 	{path: "node", job: "the process: it assembles, starts and stops the parts of a node", imports: []string{
 		"api", "api/wire", "crdt", "internal/access", "internal/platform/atomicfile", "internal/cluster/clock", "internal/cluster/collector",
 		"internal/cluster/deciding", "internal/cluster/discovery", "internal/cluster/edge", "internal/cluster/edge/tunnel",
+		"internal/cluster/traffic",
 		"internal/cluster/episode", "internal/cluster/flush", "internal/cluster/health", "internal/cluster/membership", "internal/cluster/peering",
 		"internal/cluster/poolqueue", "internal/cluster/rebuild", "internal/cluster/rightskeeper", "internal/cluster/telemetry",
 		"internal/net/connlimit", "internal/core/antientropy", "internal/core/bucket", "internal/core/commit", "internal/core/hold",
@@ -55,6 +56,7 @@ var packages = []packageRule{
 	{path: "node/webhook", job: "the released name of the type of `node.Options.Webhook`", imports: []string{"internal/service/webhook"}},
 	{path: "internal/service", job: "implements the interfaces of `api` for agents and pools, and assembles the packages with the others", imports: []string{
 		"api", "api/wire", "crdt", "internal/access", "internal/cluster/deciding", "internal/cluster/denial", "internal/cluster/edge",
+		"internal/cluster/traffic",
 		"internal/cluster/episode", "internal/cluster/health", "internal/cluster/membership", "internal/cluster/poolqueue",
 		"internal/cluster/telemetry", "internal/cluster/waiting", "internal/core/bucket", "internal/core/commit", "internal/core/control",
 		"internal/core/directory", "internal/core/hold", "internal/core/refill", "internal/core/replication", "internal/feature/billing",
@@ -65,6 +67,7 @@ var packages = []packageRule{
 	}},
 	{path: "internal/service/decide", job: "takes each call from its admission to its settlement, whichever way it has come", imports: []string{
 		"api", "api/wire", "crdt", "internal/access", "internal/catalog", "internal/cluster/denial", "internal/cluster/edge",
+		"internal/cluster/traffic",
 		"internal/cluster/episode", "internal/cluster/poolqueue", "internal/cluster/telemetry", "internal/cluster/waiting",
 		"internal/core/bucket", "internal/core/commit", "internal/core/control", "internal/core/hold", "internal/core/peerqueue",
 		"internal/core/refill", "internal/feature/modelcall", "internal/feature/replica", "internal/format/shell", "internal/platform/errkind",
@@ -167,7 +170,7 @@ var packages = []packageRule{
 	{path: "internal/cluster/waiting", job: "the order in which waiting calls pass a limit or a pool", imports: []string{"internal/access", "api/wire", "mlrefill", "ratelimit"}, stdlib: true},
 	{path: "internal/platform/task", job: "goroutines with an owner, and waiting", stdlib: true},
 	{path: "internal/cluster/telemetry", job: "records what a node does: metrics, activity samples, busiest agents, denials, traces", imports: []string{
-		"internal/cluster/denial", "internal/cluster/episode",
+		"internal/cluster/denial", "internal/cluster/episode", "internal/cluster/traffic",
 		"internal/access", "api", "api/wire", "crdt", "internal/buildinfo", "internal/cluster/health", "internal/core/refill", "internal/core/replication", "internal/feature/replica", "ratelimit", "rating", "storage",
 	}},
 	{
@@ -220,6 +223,9 @@ var packages = []packageRule{
 		"crdt", "ratelimit", "storage", "internal/core/bucket",
 	}},
 	{path: "internal/cluster/episode", job: "remembers the denials of one node for seven days", imports: []string{
+		"crdt", "internal/platform/atomicfile",
+	}},
+	{path: "internal/cluster/traffic", job: "keeps the counts of one node's calls for 30 days", imports: []string{
 		"crdt", "internal/platform/atomicfile",
 	}},
 	{path: "internal/cluster/denial", job: "the table of the causes of denials", pure: true, imports: []string{

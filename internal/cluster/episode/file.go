@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/platform/atomicfile"
@@ -32,6 +33,7 @@ type line struct {
 	Count   uint64   `json:"count,omitempty"`
 	Tokens  int64    `json:"tokens,omitempty"`
 	Money   int64    `json:"money,omitempty"`
+	Spans   []span   `json:"spans,omitempty"`
 }
 
 // File keeps a table on the disk. Only one goroutine may use it at a time.
@@ -73,7 +75,7 @@ func (t *Table) read(in io.Reader) error {
 		}
 		t.Add(&Episode{
 			Key:   Key{Tenant: header.Tenant, Policy: header.Policy, Agent: string(l.Agent), Limit: l.Limit, Cause: l.Cause, Deleted: l.Deleted},
-			First: l.First, Last: l.Last, Count: l.Count, Tokens: l.Tokens, Money: l.Money,
+			First: l.First, Last: l.Last, Count: l.Count, Tokens: l.Tokens, Money: l.Money, spans: l.Spans,
 		})
 	}
 	return lines.Err()
@@ -122,7 +124,7 @@ func (t *Table) linesAfter(known uint64) (lines []line, changes uint64) {
 			for e := p.oldest; e != nil; e = e.next {
 				lines = append(lines, line{
 					Agent: []byte(e.Agent), Limit: e.Limit, Cause: e.Cause, Deleted: e.Deleted,
-					First: e.First, Last: e.Last, Count: e.Count, Tokens: e.Tokens, Money: e.Money,
+					First: e.First, Last: e.Last, Count: e.Count, Tokens: e.Tokens, Money: e.Money, Spans: slices.Clone(e.spans),
 				})
 			}
 		}

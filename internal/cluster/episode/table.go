@@ -41,6 +41,8 @@ type Episode struct {
 	Count       uint64
 	// Tokens (µtok) and Money (10⁻⁹ of the currency) are what the expired reservations were charged.
 	Tokens, Money int64
+
+	spans []span // nil while all denials are in one minute, and in files that have none
 }
 
 // Table has the episodes of one node.
@@ -94,6 +96,7 @@ func (t *Table) Add(e *Episode) {
 		t.begin(e, hash)
 		return
 	}
+	have.addToSpans(e)
 	have.Last = max(have.Last, e.Last)
 	have.Count += e.Count
 	have.Tokens += e.Tokens
@@ -242,6 +245,7 @@ func (t *Table) Select(tenantName, agent string, since int64) (list []Episode) {
 			for e := p.newest; e != nil; e = e.prev {
 				if e.Last >= since && (agent == "" || e.Agent == agent) {
 					list = append(list, e.Episode)
+					list[len(list)-1].spans = slices.Clone(e.spans)
 				}
 			}
 		}
@@ -250,10 +254,14 @@ func (t *Table) Select(tenantName, agent string, since int64) (list []Episode) {
 }
 
 // LostUntil returns the time in unix ms up to which episodes of some policies were displaced, or 0.
+// Without policies, it considers all.
 func (t *Table) LostUntil(tenantName string, policies []string) (until int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if of := t.tenants[tenantName]; of != nil {
+		if policies == nil {
+			policies = slices.Collect(maps.Keys(of.parts))
+		}
 		for _, policy := range policies {
 			if p := of.parts[policy]; p != nil {
 				until = max(until, p.lostUntil)

@@ -139,6 +139,11 @@ func (c *Client) Refusals(ctx context.Context, m membership.Member, query []byte
 	return c.ask(ctx, m, "/v1/refusals", query)
 }
 
+// Traffic asks a peer for a part of its history of calls.
+func (c *Client) Traffic(ctx context.Context, m membership.Member, query []byte) ([]byte, error) {
+	return c.ask(ctx, m, "/v1/traffic", query)
+}
+
 // ask sends a request whose answer is one message.
 func (c *Client) ask(ctx context.Context, m membership.Member, path string, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, PullSilence)

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -47,6 +48,8 @@ type ClusterHealth struct {
 	Interval     time.Duration // between two looks
 	ProbeTimeout time.Duration
 	Defaults     string // DefaultsHash of this node
+
+	down atomic.Pointer[[]string]
 
 	lateSince map[crdt.Origin]time.Time // only Run uses it
 
@@ -160,6 +163,7 @@ func (h *ClusterHealth) describeFailed(infos replication.Census) string {
 			failed = append(failed, m.Name)
 		}
 	}
+	h.down.Store(&failed)
 	var parts []string
 	if len(failed) > 0 {
 		parts = append(parts, fmt.Sprintf("no answer from %s; a node that is lost for good must be removed with 'clawd members forget'",
@@ -264,4 +268,12 @@ func DefaultsHash(p ratelimit.Policy) string {
 	}
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:4])
+}
+
+// Down names the members that did not answer at the last look.
+func (h *ClusterHealth) Down() []string {
+	if names := h.down.Load(); names != nil {
+		return *names
+	}
+	return nil
 }

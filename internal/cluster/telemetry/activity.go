@@ -115,7 +115,7 @@ func (s *State) sample(last, now *totals) wire.Pulse {
 	bound, debt := s.overshoot(now.at)
 	p := wire.Pulse{
 		AtMS: now.at.Wall, StalenessMS: now.replica.Buckets.Staleness.Milliseconds(), Degraded: s.Health.Details(),
-		Pools: s.samplePools(now.at),
+		Down: s.Down(), Pools: s.samplePools(now.at),
 		Limiter: &wire.LimiterPulse{
 			Allowed: rate(last.allowed, now.allowed), Denied: rate(last.denied, now.denied),
 			AllowedTokens: rate(last.allowedTokens, now.allowedTokens), DeniedTokens: rate(last.deniedTokens, now.deniedTokens),

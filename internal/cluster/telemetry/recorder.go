@@ -8,6 +8,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/cluster/denial"
 	"github.com/openclaw/clawd/internal/cluster/episode"
+	"github.com/openclaw/clawd/internal/cluster/traffic"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -30,6 +31,7 @@ type Recorder struct {
 	TopAgents    *TopAgents
 	Denials      *Denials
 	Episodes     *episode.Table
+	Traffic      *traffic.History // nil on a node without a disk
 	Lockout      *Lockout
 	Activity     *Activity
 	TenantTokens *Sums // admitted µtok, by tenant

@@ -30,6 +30,7 @@ type State struct {
 	Health   *health.Status
 	Latency  *api.Latency               // for the Sampler alone
 	Peers    func() (alive, silent int) // other members
+	Down     func() []string            // the members that do not answer
 	Sidecar  func() *wire.SidecarPulse  // nil without a sidecar
 	OfEdges  func() [4]uint64           // as Recorder.Decisions, of the edge nodes of this node; nil = none
 	QuotaUse func(*access.Tenant, access.QuotaName) int64

@@ -220,7 +220,23 @@ func askPools(debits []debit, now crdt.Instant, view *ratelimit.View) (denier *d
 // Adaptive returns the adaptive state of an agent's configured bucket, nil if its policy is not
 // adaptive or the bucket is not resident.
 func (t *Table) Adaptive(tenant, agent string) *refill.Agent {
-	key := t.binder.appendBucketCellKey(nil, tenant, agent)
+	var space [keySpace]byte
+	return t.adaptiveAt(t.binder.appendBucketCellKey(space[:0], tenant, agent))
+}
+
+// AdaptiveUnder is Adaptive for an agent with a known policy. If the agent draws from a pool only
+// through a parent, it returns the state of that parent's bucket.
+func (t *Table) AdaptiveUnder(tenant, agent string, c *ratelimit.Compiled) *refill.Agent {
+	if c.Adaptive {
+		return t.Adaptive(tenant, agent)
+	}
+	if shared := c.SharedPoolRule(); shared != nil {
+		return t.adaptiveAt(t.binder.placesKey(tenant, agent, shared))
+	}
+	return nil
+}
+
+func (t *Table) adaptiveAt(key []byte) *refill.Agent {
 	sh, hash := t.Cells.locate(key)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()

@@ -65,7 +65,9 @@ func (t *Table) consume(now crdt.Instant, q *ratelimit.Request, m mode, effects 
 		return err
 	}
 	defer sh.mu.Unlock()
-	return t.decideLocked(sh, hash, c, now, q, effects, out)
+	err = t.decideLocked(sh, hash, c, now, q, effects, out)
+	out.Decision.Matched = c.policy
+	return err
 }
 
 // decideLocked decides a request by the plan of its agent. c is the agent's own bucket.

@@ -91,7 +91,7 @@ func (bn *binder) bucketOf(b []byte, q *ratelimit.Request) []byte {
 	return q.Inline.AppendInline(b)
 }
 
-// placesKey returns the cell key of a limit of concurrency.
+// placesKey returns the cell key of a limit that has neither sessions nor periods, such as a limit of concurrency.
 func (bn *binder) placesKey(tenant, agent string, rule *ratelimit.Rule) []byte {
 	key := policy.LimitKey(rule, "", 0)
 	if rule.Scope == ratelimit.ScopeGroup {

@@ -24,6 +24,7 @@ type View struct {
 	Durable  bool
 	Model    string
 	Input    int64
+	Bucket   string // key of the first bucket from which the tokens were taken, if any
 }
 
 // MoneyView is the money of a hold, in 10⁻⁹ of a unit. It is zero if the agent has no limit of money.
@@ -38,6 +39,9 @@ func (h *Hold) View(mono int64) View {
 	v := View{
 		ID: h.ID, Agent: h.Agent, State: h.State(mono), Tokens: h.Held.Tokens, Used: used.Tokens, Charged: charged.Tokens,
 		Expires: h.expires(), Cancels: h.Cancels, Durable: h.Durable, Model: h.Model, Input: h.Input,
+	}
+	if len(h.Buckets) > 0 {
+		v.Bucket = h.Buckets[0]
 	}
 	// Each part is what one node states about the hold. A part can also be Late because its node
 	// has only seen the hold expire, which is no late end.

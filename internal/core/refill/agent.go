@@ -48,6 +48,7 @@ type Agent struct {
 	source      string  // of the rate at the last plan; empty before the first
 	drawn       agentDraws
 	record      mlrefill.Record
+	fixed       fixedRate
 
 	name string // tenant, a zero byte, agent
 
@@ -89,6 +90,7 @@ func (c *Controller) Bind(old *Agent, name string, p *ratelimit.Compiled, now in
 	if old != nil {
 		old.mu.Lock()
 		a.record = old.record
+		a.fixed = old.fixed
 		a.lastRequest = old.lastRequest
 		a.largestRequest = old.largestRequest
 		old.lastRequest = now - 2*idleAfter // makes the next plan drop old
@@ -345,8 +347,11 @@ func (a *Agent) GiveBack(now int64, n int64, isGuaranteed bool, k *Ticket, v *ra
 }
 
 // Observe subtracts what other nodes consumed from the agent's guarantee, which applies to the
-// whole cluster.
+// whole cluster, and notes it for Gain.
 func (a *Agent) Observe(now int64, v *ratelimit.View, slot int, delta int64) {
+	a.mu.Lock()
+	a.fixed.elsewhere += float64(delta)
+	a.mu.Unlock()
 	if a.pool != nil {
 		a.guarantee.Observe(now, &a.guaranteeLimit, v, slot, delta)
 	}

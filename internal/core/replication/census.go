@@ -38,6 +38,7 @@ type MemberInfo struct {
 	State         PeerState
 	Participation Participation
 	Gone          string // "left" or "forgotten" if it is a former member
+	GoneAt        int64  // unix ms; 0 for a member
 
 	Newcomer bool // it has never had a vote
 	Returned bool // it is back from a stop, and waits for its vote
@@ -97,7 +98,7 @@ func (s *State) censusOf(tx commit.Tx, peers []crdt.NodeID) Census {
 func (s *State) recordedInfo(tx commit.Tx, n crdt.NodeID) MemberInfo {
 	record := s.stops[n]
 	return MemberInfo{
-		Node: n, Participation: s.Participation(tx, n), Gone: s.former.reason(n),
+		Node: n, Participation: s.Participation(tx, n), Gone: s.former.reason(n), GoneAt: s.former.since(n),
 		Newcomer: record.waitsAs == waitsAsNew, Returned: record.waitsAs == waitsAsReturned, Abstains: record.abstains.set,
 	}
 }

@@ -92,14 +92,18 @@ func (s *Decider) confirm(ctx context.Context, e *api.Ending, wait commit.Wait) 
 	return nil
 }
 
-// conclude passes an ending that has counted to the waiting calls, the estimates and the warnings,
-// and fills in its answer.
+// conclude passes an ending that has counted to the waiting calls, the estimates, the warnings
+// and the history of traffic, and fills in its answer.
 func (s *Decider) conclude(e *api.Ending, out *replica.SettleOutcome) {
 	st := e.Settlement
 	s.node.Lines.Wake(waiting.Line{Tenant: st.Tenant, Agent: out.Hold.Agent})
 	if !e.Cancels {
 		s.learnSize(st, out)
 		s.warnAfter(st, out.Hold.Agent)
+	}
+	hasCountedAtExpiry := out.Hold.Late && !out.Hold.Cancels
+	if st.Final && !e.Cancels && !out.Again && !hasCountedAtExpiry {
+		s.countEndedHold(st.Tenant, &out.Hold)
 	}
 	e.Answer.Hold = holdOf(&out.Hold)
 	e.Answer.Repeated = out.Again

@@ -54,6 +54,7 @@ func (s *Decider) recordExpiry(tenant string, v *hold.View) {
 	if v.Cancels {
 		return
 	}
+	s.countEndedHold(tenant, v)
 	s.node.Telemetry.Episodes.Add(&episode.Episode{
 		Key: episode.Key{
 			Tenant: tenant, Agent: v.Agent, Policy: expiredPart, Cause: episode.CauseExpired, Deleted: s.LastDeletion(tenant, v.Agent),

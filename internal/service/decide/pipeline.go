@@ -25,7 +25,11 @@ func (p *pipeline) Consume(ctx context.Context, q *ratelimit.Request) (*ratelimi
 		p.group = group{now: p.decider.node.Now()}
 	}
 	p.call.Request = q
-	if err := p.decider.admit(ctx, &p.call, &p.group); err != nil {
+	err := p.decider.admit(ctx, &p.call, &p.group)
+	if q.Inline.Name != "" { // The next request may overwrite the memory of that name.
+		p.group.traffic.flush(p.group.now, p.decider.node.Telemetry.Traffic)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return &p.call.Answer.Decision, nil

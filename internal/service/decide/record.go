@@ -18,10 +18,12 @@ type group struct {
 
 	allowed, denied, inlineApplied int
 	allowedTokens, deniedTokens    float64 // µtok
+	traffic                        pendingTraffic
 }
 
-// end adds the calls of a group to the metrics.
+// end adds the calls of a group to the metrics and the history.
 func (g *group) end(t *telemetry.Recorder) {
+	g.traffic.flush(g.now, t.Traffic)
 	if g.allowed > 0 {
 		t.Allowed.Add(float64(g.allowed))
 		t.AllowedTokens.Add(g.allowedTokens / ratelimit.Token)
@@ -49,9 +51,11 @@ func (s *Decider) record(c *api.Call, err error, g *group) {
 		}
 		s.recordRefusal(g, q, err)
 	case c.Batch == nil:
+		s.countTraffic(g, requestOf(c), &c.Answer.Decision, c.Hold != nil)
 		s.recordDecision(g, requestOf(c), &c.Answer.Decision, c.Answer.Detail)
 	default:
 		for i := range c.Batch {
+			s.countTraffic(g, &c.Batch[i], &c.Decisions[i], false)
 			s.recordDecision(g, &c.Batch[i], &c.Decisions[i], "")
 		}
 	}
@@ -79,7 +83,7 @@ func (s *Decider) recordDecision(g *group, q *ratelimit.Request, d *ratelimit.De
 	g.denied++
 	g.deniedTokens += float64(q.Tokens)
 	if d.Cause != ratelimit.NoCause { // else another request of an atomic batch was denied
-		s.RecordDenial(g.now, q, d, detail)
+		s.recordDenial(g.now, q, d, detail)
 	}
 }
 
@@ -98,12 +102,21 @@ func (s *Decider) recordRefusal(g *group, q *ratelimit.Request, err error) {
 		if !rule.Own() {
 			d.Binding = rule
 		}
+		s.countTraffic(g, q, &d, false)
 		s.recordDecision(g, q, &d, "the call asked for "+limit.Error())
 	}
 }
 
-// RecordDenial counts a denial by its cause, and keeps it for ExplainAgent. Every denial passes here.
+// RecordDenial counts a call that was denied before any limit has decided about it.
 func (s *Decider) RecordDenial(now crdt.Instant, q *ratelimit.Request, d *ratelimit.Decision, detail string) {
+	g := group{now: now}
+	s.countTraffic(&g, q, d, false)
+	g.end(s.node.Telemetry)
+	s.recordDenial(now, q, d, detail)
+}
+
+// recordDenial counts a denial by its cause, and keeps it for ExplainAgent. Every denial passes here.
+func (s *Decider) recordDenial(now crdt.Instant, q *ratelimit.Request, d *ratelimit.Decision, detail string) {
 	var inline ratelimit.Limit
 	if inlineApplied(q, d) {
 		inline = q.Inline
