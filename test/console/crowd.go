@@ -33,6 +33,19 @@ func (s *Stage) Play(ctx context.Context) {
 	wg.Wait()
 }
 
+// Surge lets two customers send far too much for some minutes, so that the picture of the first page has a peak.
+func (s *Stage) Surge(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-time.After(8 * time.Minute):
+	}
+	ctx, cancel := context.WithTimeout(ctx, 150*time.Second)
+	defer cancel()
+	customers := []string{"paid:acme", "paid:acme", "paid:acme", "paid:globex"}
+	s.cluster.Offer(ctx, cluster.Load{Nodes: s.cluster.Nodes(), PerSecond: 90, Agents: customers, Tokens: 50, Seed: 4})
+}
+
 // chat sends the requests of the chats five times per second, and reports the state of the downstream once per second.
 func (s *Stage) chat(ctx context.Context) {
 	tick := time.NewTicker(200 * time.Millisecond)

@@ -14,6 +14,8 @@ func TestTheConsoleShowsAnOperatorsMistakes(t *testing.T) { walkOnOneNode(t, "mi
 
 func TestTheConsoleReconcilesAPrepaidBalance(t *testing.T) { walkOnOneNode(t, "credit.mjs") }
 
+func TestAFormChangesOnlyWhatItsUserChanged(t *testing.T) { walkOnOneNode(t, "forms.mjs") }
+
 // walkOnOneNode runs a script of the browser against a new node.
 func walkOnOneNode(t *testing.T, script string) {
 	t.Helper()

@@ -32,11 +32,15 @@ const (
 	scraper  = "agent:scraper" // is denied most of the time
 )
 
-// Open starts the nodes with data below dir and stores the sample data.
-func Open(ctx context.Context, bin, dir string, extra int) (*Stage, error) {
+// Open starts the nodes with data below dir and stores the sample data. With hasPast, each node begins with a history of calls.
+func Open(ctx context.Context, bin, dir string, extra int, hasPast bool) (*Stage, error) {
 	s := &Stage{cluster: cluster.New(bin, dir, "--cluster", "demo"), Extra: extra}
 	for _, name := range nodeNames {
-		if _, err := s.cluster.Add(name); err != nil {
+		n, err := s.cluster.Add(name)
+		if err == nil && hasPast {
+			err = plantPast(n.DataDir())
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -74,7 +78,7 @@ var furniture = [][3]string{
 		"PUT", "/v1/policies/chats",
 		`{"match":"chat:*","capacity":60,"refill_rate":8,"interval_seconds":1,"pool":"gpt-4o","guarantee":6,"max_rate":40}`,
 	},
-	{"PUT", "/v1/policies/services", `{"match":"agent:*","capacity":5000,"refill_rate":120000,"interval_seconds":3600}`},
+	{"PUT", "/v1/policies/services", `{"match":"agent:*","capacity":5000,"refill_rate":2500000,"interval_seconds":3600}`},
 	{"PUT", "/v1/policies/agent:scraper", `{"capacity":60,"refill_rate":60,"interval_seconds":60,"durability":"reserve"}`},
 	{
 		"PUT", "/v1/policies/paid",

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -54,15 +55,18 @@ func TestAPersonWalksThroughTheConsole(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Minute)
 	defer cancel()
-	s, err := Open(ctx, w.Clawd, t.TempDir(), extra)
+	s, err := Open(ctx, w.Clawd, t.TempDir(), extra, *docs == "") // The pictures show only real calls.
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.end(t)
 	crowd, leave := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() { defer close(done); s.Play(crowd) }()
-	defer func() { leave(); <-done }()
+	var playing sync.WaitGroup
+	playing.Go(func() { s.Play(crowd) })
+	if *docs != "" {
+		playing.Go(func() { s.Surge(crowd) })
+	}
+	defer func() { leave(); playing.Wait() }()
 
 	control := httptest.NewServer(s.controls(t))
 	defer control.Close()

@@ -54,7 +54,7 @@ await run(async () => {
     await bill(10001, 1);
     asked.length = 0;
     await page.clock.fastForward(49 * minute);
-    await page.waitForResponse(/agents\?top/);
+    await page.waitForResponse(/v1\/traffic/);
     check(requestsOf(/usage\/summary/) === 0, 'the page has scanned again');
     await page.clock.fastForward(30 * minute);
     await see(page, '$10,002.00');

@@ -5,6 +5,8 @@ import { number, parsed, whole } from '../../../internal/service/console/app/js/
 import { csv } from '../../../internal/service/console/app/js/csv.js';
 import { decimal, money, nanos, price } from '../../../internal/service/console/app/js/format.js';
 import { layersOf } from '../../../internal/service/console/app/js/layers.js';
+import { changesOfPolicy } from '../../../internal/service/console/app/js/changes.js';
+import { limitsOf, methodsOf, sentenceOf, units, withAmount, withLimits, withPeriod, withUnit } from '../../../internal/service/console/app/js/sentences.js';
 
 test('numbers are read as on the command line', () => {
   for (const [text, want] of [['010', 10], [' 5 ', 5], ['1_000', 1000], ['1e3', 1000], ['.5', 0.5], ['-2', -2], ['2.50', 2.5], ['', undefined], ['\u00a07\n', 7]]) {
@@ -41,4 +43,38 @@ test('the layer of the others never has the largest item of a day', () => {
   const leaders = [{ name: 'g', amount: '12' }, { name: 'f', amount: '15' }];
   assert.deepEqual(rest({ total: '128', daily: ['63', '65'] }, { items, day_leaders: leaders }),
     [['Largest of a day: f and 1 more', '12', '15'], ['Others', '1', '0']]);
+});
+
+test('a policy is the same after a trip through its list of limits', () => {
+  const rate = { name: 'rate', unit: 'requests', capacity: 5, interval_seconds: 60 };
+  for (const p of [
+    { capacity: 5, refill_rate: 1, interval_seconds: 2, warn_at: [0.5] }, { capacity: 5, window: { unit: 'day' }, rollover: 2 }, { parent: 'team' },
+    { algorithm: 'sliding-window', limits: [rate] }, { algorithm: 'token-bucket', limits: [{ ...rate, algorithm: 'fixed-window' }] },
+    { capacity: 9, interval_seconds: 1, algorithm: 'fixed-window', limits: [rate, { ...rate, name: 'b', algorithm: 'fixed-window' }] },
+    { refill_rate: 1, interval_seconds: 1, limits: [{ name: 'capacity', unit: 'tokens', capacity: 0 }] },
+  ]) assert.deepEqual(withLimits(p, limitsOf(p)), p);
+});
+
+test('an edit of one limit leaves the sentences of the others, and is named in the preview', () => {
+  let seed = 1;
+  const draw = (list) => { seed = (seed * 48271) % 2147483647; return list[seed % list.length]; };
+  const sentences = (p) => Object.fromEntries(limitsOf(p).map((l) => [l.name, sentenceOf(l)]));
+  let p = {
+    capacity: 9, interval_seconds: 60, algorithm: 'sliding-window',
+    limits: [{ name: 'a', unit: 'requests', capacity: 5, interval_seconds: 60 }, { name: 'b', unit: 'money', capacity: '2', window: { unit: 'day' } }],
+  };
+  for (let round = 0; round < 5000; round++) {
+    const l = draw(limitsOf(p));
+    const period = draw(['second', 'hour', 'week', 'month', 'other', ...(l.name === 'capacity' ? [] : ['run', 'prepaid'])]);
+    const next = draw([
+      withAmount(l, draw([0, 1, 120]), draw([undefined, 7])),
+      l.unit === 'concurrency' ? l : withPeriod(l, period, draw([undefined, ...methodsOf(period)])),
+      l.name === 'capacity' ? l : withUnit(l, draw(Object.keys(units))),
+    ]);
+    const edited = withLimits(p, limitsOf(p).map((other) => (other.name === l.name ? next : other)));
+    assert.deepEqual(sentences(edited), { ...sentences(p), [l.name]: sentenceOf(next) }, JSON.stringify([p, edited]));
+    const said = changesOfPolicy(p, edited, { fields: [], terms: [] });
+    assert.equal(said.some((s) => s.startsWith(`Allows ${sentenceOf(next)}.`)), sentenceOf(next) !== sentenceOf(l), said.join(' '));
+    p = edited;
+  }
 });

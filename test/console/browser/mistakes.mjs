@@ -78,11 +78,11 @@ await run(async () => {
 
   await step('a budget can be for each run', page, async () => {
     await page.goto(`${node}/ui/#/policies/free`);
-    await page.getByRole('group', { name: 'Budget allowance' }).getByLabel('Period').selectOption('run');
+    await page.getByRole('group', { name: 'Limit allowance' }).getByLabel('Period').selectOption('run');
     await page.getByRole('button', { name: 'Review and save' }).click();
     await page.getByRole('button', { name: 'Save changes' }).click();
     await see(page, 'Policy free saved');
     await page.goto(`${node}/ui/#/policies`);
-    await see(page, '1 per run');
+    await see(page, /1 \w+ per run/);
   });
 });

@@ -12,20 +12,21 @@ async function go(page, address, heading) {
 }
 
 const pages = [
-  ['overview', 'Overview', 'Busiest agents'],
+  ['overview', 'Overview', 'Most denied agents'],
+  ['overview?range=month&policy=paid', 'Overview', 'per 4 hours'],
   ['spending', 'Spending', 'engineering-reviewer'],
   ['teams', 'Teams', 'engineering'],
   ['teams/engineering', 'engineering', 'By day and provider'],
-  ['cluster', 'Cluster', 'Members'],
+  ['cluster', 'Cluster', 'checks passed'],
   ['agents', 'Agents', 'agent:checkout'],
   ['agents/agent%3Ascraper', 'agent:scraper', 'Last denial'],
   ['pools', 'Pools and refill', 'gpt-4o'],
   ['pools/gpt-4o', 'gpt-4o', 'Total capacity'],
   ['pools/own-gpu', 'own-gpu', '4 at once'],
   ['policies', 'Policies', 'services'],
-  ['policies/chats', 'chats', 'Adaptive refill'],
-  ['policies/new', 'New policy', 'Interval, seconds'],
-  ['policies/research', 'research', 'Limit value'],
+  ['policies/chats', 'chats', 'Estimate: '],
+  ['policies/new', 'New policy', 'A token bucket'],
+  ['policies/research', 'research', 'An edit keeps what was spent'],
   ['agents/research-1', 'research-1', 'longest wait'],
   ['store', 'Store', 'Good morning'],
   ['usage/agent%3Acheckout', 'Statements and prices', 'Download CSV'],
@@ -94,7 +95,7 @@ async function firstPaint() {
     let word = Infinity;
     for (let round = 0; round < 5 && best > 1000; round++) {
       word = Math.min(word, (await paintOf(`${stage.urls[0]}/ui/vendor/htm.LICENSE.txt`)).paint);
-      const { paint, bytes } = await paintOf(base, 'Busiest agents');
+      const { paint, bytes } = await paintOf(base, 'Most denied agents');
       best = Math.min(best, paint);
       console.log(`   first paint after ${Math.round(paint)} ms (a page of text: ${Math.round(word)} ms), ${bytes} bytes`);
       check(bytes < 250 * 1024, `${bytes} bytes`);
@@ -109,13 +110,13 @@ const tile = (page, name) => page.locator('.tile', { hasText: name }).locator('.
 
 async function clicks() {
   const page = await open();
-  await step('the overview moves', page, async () => {
-    await go(page, 'overview', 'Overview');
+  await step('the figures of the cluster move', page, async () => {
+    await go(page, 'cluster', 'Cluster');
     await page.getByRole('status').filter({ hasText: 'Live' }).waitFor();
     check(/[1-9]/.test(await tile(page, 'Decisions')), 'no decisions are shown under load');
-    check(/2 of 2/.test(await tile(page, 'Reachable peers')), 'not all peers are in touch');
+    check(/3 of 3/.test(await tile(page, 'Reachable')), 'not all peers are in touch');
     await see(page, 'per second, all 3 nodes');
-    const nodes = page.getByRole('region', { name: 'Nodes' });
+    const nodes = page.getByRole('region', { name: 'Nodes', exact: true });
     for (const node of ['amber', 'birch', 'cedar']) await nodes.getByRole('row').filter({ hasText: node }).filter({ hasText: /[1-9]/ }).waitFor();
     await page.getByRole('button', { name: 'This node' }).click();
     await see(page, 'per second, this node');
@@ -124,8 +125,8 @@ async function clicks() {
   });
   await step('keys of the keyboard lead to pages, and help lists them', page, async () => {
     await page.keyboard.press('g');
-    await page.keyboard.press('c');
-    await page.getByRole('heading', { level: 1, name: 'Cluster' }).waitFor();
+    await page.keyboard.press('o');
+    await page.getByRole('heading', { level: 1, name: 'Overview' }).waitFor();
     await page.keyboard.press('?');
     await page.getByRole('dialog').getByText('Search on this page').waitFor();
     await accessible(page, 'help');
@@ -136,7 +137,7 @@ async function clicks() {
   await step('a reader comes to the page by the skip link, also on a slow network', page, async () => {
     await page.route('**/pages/overview.js', (route) => setTimeout(() => route.continue(), 4000), { times: 1 });
     await page.goto(base);
-    await see(page, 'Busiest agents');
+    await see(page, 'Most denied agents');
     await page.keyboard.press('Tab');
     check(/Skip/.test(await page.evaluate(() => document.activeElement.textContent)), 'the first stop of Tab is not the skip link');
     await page.keyboard.press('Enter');
@@ -148,7 +149,7 @@ async function clicks() {
     await page.locator('[data-theme-button]').click();
     check((await theme()) === 'dark', 'not dark');
     await page.reload();
-    await see(page, 'Busiest agents');
+    await see(page, 'Most denied agents');
     check((await theme()) === 'dark', 'the choice is forgotten');
     await page.locator('[data-theme-button]').click();
   });
@@ -254,22 +255,84 @@ async function limits(page) {
   await step('a budget is made in the form', page, async () => {
     await go(page, 'policies/new', 'New policy');
     await page.getByLabel('Name', { exact: true }).fill('daily');
-    await page.getByRole('button', { name: 'More settings' }).click();
-    await page.getByLabel('Period of the token limit').selectOption('day');
-    await see(page, 'Not used with a budget.');
-    await page.getByLabel('Refill, tokens').fill('');
-    await page.getByLabel('Interval, seconds').fill('');
+    await page.getByLabel('Period').selectOption('day');
+    await page.getByLabel('Counted as').selectOption('budget');
+    await page.getByText('Parent and enforcement').click();
     await page.getByLabel('Parent policy').fill('acme');
-    await page.getByLabel('Warn at').fill('95, nonsense');
+    await page.getByText('More about this limit').click();
+    await page.getByLabel('Warnings').fill('95, nonsense');
     await see(page, 'Enter fractions above 0');
-    await page.getByLabel('Warn at').fill('80%, 0.95');
+    await page.getByLabel('Warnings').fill('80%, 0.95');
     await page.getByRole('button', { name: 'Review and save' }).click();
+    await see(page, 'New limit: 1,000 tokens per calendar day.');
+    await see(page, 'Warnings of the limit of tokens: 80%, 95%.');
     await page.getByRole('button', { name: 'Create policy' }).click();
-    await see(page, 'Limit value');
-    await see(page, 'warns at 80 %, 95 %');
+    await page.waitForURL(/policies\/daily/);
     const stored = await (await fetch(`${stage.urls[0]}/v1/policies/daily`)).json();
     check(stored.window.unit === 'day' && stored.parent === 'acme' && stored.refill_rate === undefined, JSON.stringify(stored));
   });
+}
+
+// history is what an operator does after a customer's complaint. The stage has planted three weeks of the policy paid.
+async function history(look, label) {
+  const page = await open(look);
+  const rowsOf = (name) => page.getByRole('region', { name, exact: true }).getByRole('row');
+  const press = (name) => page.getByRole('button', { name, exact: true }).click();
+  const customer = `paid:<b>${label}`;
+  const consume = (node, tokens) => fetch(`${stage.urls[node]}/v1/agents/${encodeURIComponent(customer)}/consume`, {
+    method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify({ tokens }),
+  });
+  await step(`${label}: the last day, week and month have their calls, and a click on a bar shows its policies`, page, async () => {
+    await go(page, 'overview', 'Overview');
+    for (const [range, text] of [['Day', 'per 10 minutes'], ['Week', 'per hour'], ['Month', 'per 4 hours']]) {
+      await press(range);
+      await see(page, text);
+      await fits(page, range);
+      await picture(page, `${label}-history-${range}`);
+    }
+    await see(page, 'The history begins at');
+    await see(page, 'This list may lack denials before');
+    const { width, height } = await page.locator('.u-over').boundingBox();
+    await page.locator('.u-over').click({ position: { x: width / 4, y: height / 2 } });
+    await see(page, 'The nodes no longer know these agents');
+    check((await rowsOf('Calls by policy').count()) === 2, 'a time two weeks ago has other policies than paid');
+    await page.getByRole('link', { name: 'Show the whole month' }).click();
+    await rowsOf('Calls by policy').getByRole('link', { name: 'services' }).waitFor();
+  });
+  await step(`${label}: a policy leads to its peak, the peak to an agent of all nodes, and the agent to its explanation`, page, async () => {
+    for (const node of [0, 1, 2, 1, 2]) check((await consume(node, 60000)).status === 400, 'a call above the limit has passed');
+    await press('Hour');
+    await rowsOf('Calls by policy').getByRole('link', { name: 'paid', exact: true }).click();
+    await see(page, 'Only the calls under the policy paid');
+    await rowsOf('Most denied agents').filter({ hasText: customer }).getByText('5', { exact: true }).waitFor();
+    await page.getByRole('link', { name: 'All policies' }).click();
+    await page.getByText('Only the calls under').waitFor({ state: 'detached' });
+    await rowsOf('Calls by policy').getByRole('link', { name: 'services' }).waitFor();
+    await page.getByRole('link', { name: 'Show the peak of denials' }).click();
+    await page.getByRole('link', { name: 'Show the whole hour' }).waitFor();
+    await rowsOf('Most denied agents').getByRole('link', { name: 'agent:scraper' }).waitFor();
+    await accessible(page, 'a peak');
+    await picture(page, `${label}-history-peak`);
+    await rowsOf('Most denied agents').getByRole('link', { name: 'agent:scraper' }).click();
+    await see(page, 'Explanation');
+  });
+  await step(`${label}: one customer gets more`, page, async () => {
+    await go(page, `agents/${encodeURIComponent(customer)}`, customer);
+    await see(page, 'The same call is larger than the limit ever allows.');
+    await press('Give more');
+    await page.getByLabel('Tokens per day').fill('2M');
+    await fits(page, 'give more');
+    await accessible(page, 'give more');
+    await picture(page, `${label}-give-more`, false);
+    await press('Save amounts');
+    await see(page, '2,000,000 tokens per day, in bursts of up to 100,000');
+    check((await consume(0, 60000)).ok, 'the larger call is still denied');
+  });
+  await step(`${label}: a pool says what it gains`, page, async () => {
+    await go(page, 'pools/gpt-4o', 'gpt-4o');
+    await see(page, /^Estimate: [\d,]+ tokens? passed in the last hour that the fixed rate would have denied/);
+  });
+  await page.context().close();
 }
 
 async function windows() {
@@ -278,15 +341,15 @@ async function windows() {
     await go(page, 'policies', 'Policies');
     await go(page, 'policies/new', 'New policy');
     await page.getByLabel('Name', { exact: true }).fill('sliding');
-    await page.getByLabel('Algorithm').selectOption('sliding-window');
-    await page.getByLabel('Capacity, tokens').fill('5');
+    await page.getByLabel('Counted as').selectOption('sliding-window');
+    await page.getByLabel('Amount', { exact: true }).fill('5');
     await page.getByRole('button', { name: 'Review and save' }).click();
     await page.getByRole('button', { name: 'Create policy' }).click();
     await page.waitForURL(/policies\/sliding/);
     const stored = await (await fetch(`${stage.urls[0]}/v1/policies/sliding`)).json();
     check(stored.algorithm === 'sliding-window' && stored.capacity === 5 && stored.refill_rate === undefined, JSON.stringify(stored));
     await go(page, 'policies', 'Policies');
-    await see(page, '5/h, sliding window');
+    await see(page, '5 tokens per hour, sliding window');
     clawd('policy', 'delete', 'sliding', '--yes');
   });
   await page.context().close();
@@ -331,7 +394,9 @@ async function budgets(page) {
     await go(page, 'policies/new', 'New policy');
     await page.getByLabel('Name', { exact: true }).fill('design');
     await page.getByLabel('Pattern').fill('design-*');
-    await page.getByRole('button', { name: 'Add budget' }).click();
+    await page.getByLabel('Unit').selectOption('money');
+    await page.getByLabel('Period').selectOption('month');
+    await page.getByText('More about this limit').click();
     await page.getByLabel('Amount', { exact: true }).fill('lots');
     await see(page, 'Enter an amount such as');
     await page.getByLabel('Amount', { exact: true }).fill('0.3k');
@@ -341,8 +406,9 @@ async function budgets(page) {
     await page.getByRole('button', { name: 'Create policy' }).click();
     await row('design').getByText('$0.00 of $300.00').waitFor();
     await spend('221');
-    await page.getByLabel('Budget name').fill('spend');
+    await page.getByLabel('Name of the limit').fill('spend');
     await page.getByRole('button', { name: 'Review and save' }).click();
+    await see(page, 'The limit money gets the name spend.');
     await page.getByRole('button', { name: 'Save changes' }).click();
     await row('spend').getByText('$221.00 of $300.00').waitFor();
     await accessible(page, 'a policy with a budget');
@@ -371,11 +437,13 @@ async function policies(page) {
     await go(page, 'policies/new', 'New policy');
     await page.getByLabel('Name', { exact: true }).fill('night-jobs');
     await page.getByLabel('Pattern').fill('night:*');
-    await page.getByLabel('Capacity, tokens').fill('-1');
-    await see(page, 'Must be at least 0.');
+    await page.getByLabel('Amount', { exact: true }).fill('-1');
+    await see(page, 'Enter a number such as 5000');
     check(await page.getByRole('button', { name: 'Review and save' }).isDisabled(), 'what is faulty can be saved');
-    await page.getByLabel('Capacity, tokens').fill('250');
+    await page.getByLabel('Amount', { exact: true }).fill('250');
     await page.getByRole('button', { name: 'Review and save' }).click();
+    await see(page, 'New limit: 250 tokens per hour.');
+    await page.getByText('The same in JSON').click();
     await page.locator('.diff .plus').filter({ hasText: '"capacity": 250' }).waitFor();
     await accessible(page, 'diff');
     await picture(page, 'light-policy-diff', false);
@@ -384,22 +452,22 @@ async function policies(page) {
   });
   await step('somebody else was faster: theirs against mine, then mine', page, async () => {
     page.expected = [/412/];
-    await page.getByLabel('Refill, tokens').fill('333');
+    await page.getByLabel('Burst').fill('333');
     await fetch(`${stage.urls[0]}/v1/policies/night-jobs`, { method: 'PUT', headers: { 'Content-Type': 'application/json' }, body: '{"match":"night:*","capacity":777,"refill_rate":1000,"interval_seconds":3600}' });
     await page.getByRole('button', { name: 'Review and save' }).click();
     await page.getByRole('button', { name: 'Save changes' }).click();
     await see(page, 'Changed by another user');
-    await page.locator('.diff .minus').filter({ hasText: '777' }).waitFor();
+    await see(page, 'Before, it allowed 1,000 tokens per hour, in bursts of up to 777.');
     await picture(page, 'light-policy-conflict', false);
     await page.getByRole('button', { name: 'Overwrite' }).click();
     await see(page, 'saved. All reachable nodes');
     const stored = await (await fetch(`${stage.urls[0]}/v1/policies/night-jobs`)).json();
-    check(stored.capacity === 250 && stored.refill_rate === 333, `stored is ${JSON.stringify(stored)}`);
+    check(stored.capacity === 333 && stored.refill_rate === 250, `stored is ${JSON.stringify(stored)}`);
     page.expected = [];
   });
   await step('the same as text: what the form does not know is kept, the node has the last word', page, async () => {
     page.expected = [/400/];
-    await page.getByRole('button', { name: 'JSON' }).click();
+    await page.getByRole('button', { name: 'JSON', exact: true }).click();
     const field = page.getByLabel('JSON', { exact: true });
     await field.fill('{"capacity": ');
     check(await page.getByRole('button', { name: 'Review and save' }).isDisabled(), 'broken JSON can be saved');
@@ -539,13 +607,17 @@ async function trouble() {
     await see(page, 'cedar is down');
     await page.getByRole('button', { name: 'Forget' }).waitFor();
     await picture(page, 'light-cluster-silent');
+    await go(page, 'overview', 'Overview');
+    await see(page, 'Nodes that did not answer: cedar.');
+    await go(page, 'cluster', 'Cluster');
+    await see(page, 'cedar does not respond');
     await control('start/cedar');
     await page.getByText('cedar does not respond').waitFor({ state: 'detached' });
   });
   await step('a node that dies is said to be gone; the page goes on by itself when it is back', page, async () => {
     page.expected = [/ERR_CONNECTION_REFUSED|ERR_CONNECTION_RESET|ERR_INCOMPLETE_CHUNKED_ENCODING|ERR_EMPTY_RESPONSE|503|ERR_ABORTED/];
     await go(page, 'overview', 'Overview');
-    await see(page, 'Busiest agents');
+    await see(page, 'Most denied agents');
     await control('kill/amber');
     await page.locator('.notices').getByText('Disconnected').waitFor();
     await picture(page, 'light-disconnected', false);
@@ -634,7 +706,9 @@ async function keys() {
     await page.getByRole('button', { name: 'Sign out' }).click();
     await signIn(page, tenant);
     await go(page, 'overview', 'Overview');
-    await see(page, 'The figures of the node include all tenants');
+    await see(page, 'First steps');
+    await go(page, 'cluster', 'Cluster');
+    await see(page, 'The figures of the nodes include all tenants');
     await go(page, 'agents', 'Agents');
     await see(page, 'No agents yet');
     await picture(page, 'light-empty', false);
@@ -659,7 +733,7 @@ async function onlyReading() {
       await go(page, address, heading);
       if (address !== 'access') await see(page, text); // a reader sees its own tenant only
       else await see(page, 'default');
-      const writes = page.getByRole('button', { name: /Save|Delete|Review|New|Create|Forget|Reset|Refund|Cancel|Revoke|Rotate|Edit/ });
+      const writes = page.getByRole('button', { name: /Save|Delete|Review|New|Create|Forget|Reset|Refund|Cancel|Revoke|Rotate|Edit|Give|Add|Remove/ });
       check((await writes.count()) === 0, `${address}: there is ${(await writes.allInnerTexts()).join(', ')}`);
     }
     check((await page.getByRole('link', { name: /^New/ }).count()) === 0, 'something new can be made');
@@ -915,9 +989,13 @@ async function forDocs() {
     await see(page, 'By day and provider');
     await page.screenshot({ path: `${stage.docs}/console-team.png`, animations: 'disabled' });
     await page.setViewportSize({ width: 1180, height: 760 });
+    await page.goto('about:blank');
+    await page.waitForTimeout(14 * 60000); // The chart has a bar for each minute of the crowd's calls.
+    await page.setViewportSize({ width: 1180, height: 860 });
     await go(page, 'overview', 'Overview');
-    await page.waitForTimeout(60000);
+    await see(page, 'Most denied agents');
     await page.screenshot({ path: `${stage.docs}/console-overview.png`, animations: 'disabled' });
+    await page.setViewportSize({ width: 1180, height: 760 });
     await go(page, 'agents/agent%3Ascraper', 'agent:scraper');
     await page.waitForTimeout(20000);
     await page.screenshot({ path: `${stage.docs}/console-agent.png`, animations: 'disabled' });
@@ -926,7 +1004,7 @@ async function forDocs() {
   const dark = await open({ width: 1180, height: 760, theme: 'dark' });
   await step('and in the dark', dark, async () => {
     await go(dark, 'pools/gpt-4o', 'gpt-4o');
-    await dark.waitForTimeout(45000);
+    await see(dark, 'Estimate: ');
     await dark.screenshot({ path: `${stage.docs}/console-pool.png`, animations: 'disabled' });
   });
   await dark.context().close();
@@ -945,6 +1023,7 @@ await run(async () => {
     await assignments();
     await spending();
     await windows();
+    await history({}, 'light');
     await onlyReading();
   } else {
     await everyPage({ theme: 'light' }, 'light');
@@ -957,6 +1036,8 @@ await run(async () => {
     await assignments();
     await spending();
     await windows();
+    await history({}, 'light');
+    await history({ width: 390, height: 844 }, 'phone');
     await trouble();
     await keys();
   }

@@ -1,11 +1,14 @@
 // The policies that are assigned to agents.
 import { html, useState } from './dom.js';
+import { addressOf } from './address.js';
 import { all, call, get, path, query } from './api.js';
 import { useLoad } from './load.js';
 import { Card, Dialog, Field, Loaded, Notice, tell } from './parts.js';
 import { VirtualTable, usePages } from './virtual.js';
 import { scaled } from './budgets.js';
-import { bucketOf, useCurrency } from './limits.js';
+import { useCurrency } from './limits.js';
+import { limitsOf, sentenceOf } from './sentences.js';
+import { canonical } from './changes.js';
 import { number, parsed, whole } from './checks.js';
 import { exact } from './format.js';
 
@@ -22,10 +25,7 @@ export function ownTerms(assignment) {
 }
 
 // ownLimits returns the limits of a policy that count each agent by itself.
-function ownLimits(policy) {
-  const capacity = policy?.capacity === undefined ? [] : [{ ...policy, name: 'capacity', unit: 'tokens' }];
-  return [...capacity, ...(policy?.limits || [])].filter((limit) => limit.scope !== 'group');
-}
+const ownLimits = (policy) => limitsOf(policy || {}).filter((limit) => limit.scope !== 'group');
 
 /**
  * Assign is the dialog that changes the assignment of an agent.
@@ -44,19 +44,21 @@ export function Assign({ agent, assignment, close, done }) {
   const amountOf = (limit) => scaled(amounts.get(limit.name));
   const faultOf = (limit) => (limit.unit === 'money' ? number : whole)(amountOf(limit), { high: 1e12 });
   const dayFault = hasMonth && whole(parsed(day), { low: 1, high: 31 });
-  const isValid = policies.data && !dayFault && !limits.some(faultOf);
+  const body = {
+    policy: name,
+    limits: Object.fromEntries(limits.map((limit) => [limit.name, amountOf(limit)])),
+    month_start: hasMonth ? parsed(day) : undefined,
+  };
+  const had = { policy: assignment?.policy || '', limits: assignment?.limits || {}, month_start: assignment?.month_start };
+  const isValid = policies.data && !dayFault && !limits.some(faultOf) && canonical(body) !== canonical(had);
 
   const choose = (event) => {
     setName(event.target.value);
     setAmounts(new Map());
   };
   const save = async () => {
+    if (!isValid) return;
     const address = path`/v1/agents/${agent}/policy`;
-    const body = {
-      policy: name,
-      limits: Object.fromEntries(limits.map((limit) => [limit.name, amountOf(limit)])),
-      month_start: hasMonth ? parsed(day) : undefined,
-    };
     try {
       const { data } = await (name ? call('PUT', address, { body }) : call('DELETE', address));
       tell(name ? `${agent} has the policy ${name}.` : `${agent} has no assignment.`);
@@ -77,7 +79,7 @@ export function Assign({ agent, assignment, close, done }) {
         ${list.filter((policy) => !policy.team).map((policy) => html`<option value=${policy.name}>${policy.name}</option>`)}
       </select>`}<//>`}<//>
     ${limits.map((limit) => html`
-      <${Field} key=${limit.name} label=${`Own amount of ${limit.name}`} fault=${faultOf(limit)} help=${`Empty: ${bucketOf(limit, currency)}.`}>
+      <${Field} key=${limit.name} label=${`Own amount of ${limit.name}`} fault=${faultOf(limit)} help=${`Empty: ${sentenceOf(limit, currency)}.`}>
         ${(f) => html`<input ...${f} type="text" value=${amounts.get(limit.name) ?? ''}
           onInput=${(event) => setAmounts(new Map(amounts).set(limit.name, event.target.value))} />`}<//>`)}
     ${hasMonth && html`<${Field} label="First day of the month" fault=${dayFault} help="Empty: the day of the policy.">
@@ -97,7 +99,7 @@ export function AssignedAgents({ policy }) {
   if (!pages.rows?.length && !pages.error) return null;
   return html`<${Card} flush title="Assigned agents">
     <${VirtualTable} caption="Agents with this policy" of=${pages} what="agents" rowKey=${(a) => a.agent} columns=${[
-      { name: 'Agent', width: '38%', cell: (a) => html`<a class="name clip" href=${`#/agents/${encodeURIComponent(a.agent)}`}>${a.agent}</a>` },
+      { name: 'Agent', width: '38%', cell: (a) => html`<a class="name clip" href=${addressOf('agents', a.agent)}>${a.agent}</a>` },
       { name: 'Own terms', cell: (a) => html`<span class="two-lines">${a.problem || ownTerms(a) || '–'}</span>` },
     ]} /><//>`;
 }

@@ -1,14 +1,14 @@
-// Budgets of agents and teams: their table, top-ups, and their rows in the form of a policy.
+// Budgets of agents and teams: their table and their top-ups.
 import { html, useState } from './dom.js';
+import { addressOf } from './address.js';
 import { can, scoped, session } from './session.js';
 import { useLoad } from './load.js';
 import { call, get, query } from './api.js';
-import { Age, Badge, Card, Dialog, Field, Icon, Level, Meter, Notice, Table, tell } from './parts.js';
+import { Age, Badge, Card, Dialog, Field, Level, Meter, Notice, Table, tell } from './parts.js';
 import { Balance } from './balance.js';
 import { parsed } from './checks.js';
+import { units } from './sentences.js';
 import { count, date, decimal, money, nanos } from './format.js';
-
-export const units = { tokens: 'tokens', input_tokens: 'input tokens', cached_tokens: 'cached tokens', output_tokens: 'output tokens', requests: 'requests', money: 'money', concurrency: 'parallel calls' };
 
 // amount formats a number of a limit: money with its currency, anything else without its unit.
 export const amount = (unit, value, currency) => (unit === 'money' ? money(value, currency) : count(Number(value)));
@@ -55,7 +55,7 @@ export function checkWarnings(list) {
   return list.some((w, i) => i > 0 && w <= list[i - 1]) ? 'Enter ascending values.' : '';
 }
 
-function checkAmount(unit, value) {
+export function checkAmount(unit, value) {
   const n = scaled(value);
   if (typeof n !== 'number' || n < 0) return unit === 'money' ? 'Enter an amount such as 25 or 0.50.' : 'Enter a number such as 5000 or 100k.';
   return unit !== 'money' && !Number.isInteger(n) ? 'Must be a whole number.' : '';
@@ -64,7 +64,7 @@ function checkAmount(unit, value) {
 // Owner links to the page of a budget's owner, if the key may see that page.
 function Owner({ b }) {
   if (b.scope === 'group' && scoped(session.get().who)) return html`<span class="name breaks">${b.owner}</span>`;
-  return html`<a class="name breaks" href=${`#/${b.scope === 'group' ? 'policies' : 'agents'}/${encodeURIComponent(b.owner)}`}>${b.owner}</a>`;
+  return html`<a class="name breaks" href=${addressOf(b.scope === 'group' ? 'policies' : 'agents', b.owner)}>${b.owner}</a>`;
 }
 
 export function Forecast({ b }) {
@@ -123,81 +123,4 @@ export function Budgets({ agent, policy, version }) {
   return html`<${Card} flush title="Budgets" hint=${load.data.next && 'the 20 that are nearest to their end'} actions=${html`<${Age} of=${load} />`}>
     <${BudgetTable} budgets=${load.data.budgets} changed=${load.reload} /><//>
     ${balances.map((b) => html`<${Balance} key=${`${b.scope}/${b.name}/${b.owner}`} budget=${b} done=${load.reload} />`)}`;
-}
-
-const isBudget = (l) => Boolean(l?.window || l?.prepaid || l?.per_run);
-const limitsOf = (p) => (Array.isArray(p.limits) ? p.limits : []);
-
-function budgetFaults(l, all) {
-  const named = /^[\w.-]{1,32}$/.test(l.name ?? '') ? '' : 'Enter up to 32 letters, digits, dots and hyphens.';
-  return {
-    capacity: checkAmount(l.unit, l.capacity),
-    warn_at: checkWarnings(l.warn_at),
-    name: named || (all.some((other) => other !== l && other?.name === l.name) ? 'Another limit has this name.' : ''),
-  };
-}
-
-// checkBudgets returns the first fault among the budgets of a policy.
-export const checkBudgets = (p) => limitsOf(p).filter(isBudget).flatMap((l) => Object.values(budgetFaults(l, p.limits))).find(Boolean) || '';
-
-// Typed keeps the text as it was typed until the field loses the focus.
-function Typed({ label, value, set, may, ...field }) {
-  const [text, setText] = useState(null);
-  return html`<${Field} label=${label} fault=${field.fault} help=${field.help}>${(a) => html`<input ...${a} type="text" spellcheck="false" readonly=${!may}
-    placeholder=${field.placeholder} value=${text ?? value ?? ''} onInput=${(e) => { setText(e.target.value); set(e.target.value); }} onBlur=${() => setText(null)} />`}<//>`;
-}
-
-const Choice = ({ label, value, set, may, options, help }) => html`<${Field} label=${label} help=${help}>${(a) => html`
-  <select ...${a} disabled=${!may} value=${value} onChange=${(e) => set(e.target.value)}>
-    ${options.map(([v, name]) => html`<option value=${v} selected=${value === v}>${name}</option>`)}</select>`}<//>`;
-
-// periodOf returns the members of a budget with another period. An anchor belongs to one unit.
-function periodOf(unit, l) {
-  const withoutRun = { per_run: undefined, scope: l.per_run ? undefined : l.scope };
-  const withoutWindow = { window: undefined, rollover: undefined, since: undefined };
-  if (unit === 'run') return { ...withoutWindow, prepaid: undefined, per_run: true, scope: 'session' };
-  if (unit === 'none') return { ...withoutWindow, ...withoutRun, prepaid: true };
-  return { ...withoutRun, prepaid: undefined, window: { unit, zone: l.window?.zone } };
-}
-
-function BudgetRow({ l, all, change, remove, may }) {
-  const fault = budgetFaults(l, all);
-  const unit = l.unit || 'tokens';
-  const setAmount = (text) => {
-    const n = scaled(text);
-    change({ capacity: unit === 'money' && typeof n === 'number' ? String(n) : n ?? '' });
-  };
-  const list = (text) => text.split(/[\s,]+/).filter(Boolean);
-  return html`<div class="fields budget" role="group" aria-label=${`Budget ${l.name}`}>
-    <${Typed} label="Amount" value=${l.capacity} set=${setAmount} fault=${fault.capacity} may=${may} help=${l.prepaid && 'The balance before any top-up.'} />
-    <${Choice} label="Unit" value=${unit} set=${(u) => change({ unit: u, weights: undefined, unknown_cost: undefined })} may=${may}
-      options=${['money', 'tokens', 'input_tokens', 'cached_tokens', 'output_tokens', 'requests'].map((u) => [u, units[u]])} />
-    <${Choice} label="Period" value=${l.per_run ? 'run' : l.window?.unit || 'none'} set=${(u) => change(periodOf(u, l))} may=${may}
-      options=${[['month', 'month'], ['week', 'week'], ['day', 'day'], ['hour', 'hour'], ['run', 'run of an agent'], ['none', 'none: a prepaid balance']]} />
-    <${Choice} label="For" value=${l.scope || ''} set=${(s) => change({ scope: s || undefined })} may=${may}
-      options=${[['', 'each agent; as a parent, the team'], ['agent', 'each agent'], ['group', 'all agents together'], ['session', 'each session']]} />
-    <${Typed} label="Warnings" placeholder="80%, 100%" help="100% also reports the first denial." fault=${fault.warn_at} may=${may} value=${l.warn_at?.map?.((w) => `${Number((w * 100).toFixed(4))}%`).join(', ')}
-      set=${(text) => change({ warn_at: text.trim() ? fractions(text) : undefined })} />
-    <${Typed} label="Only for models" placeholder="all; or gpt-5*, o3" may=${may} value=${l.models?.join?.(', ')}
-      set=${(text) => change({ models: text.trim() ? list(text) : undefined })} />
-    ${l.window && html`<${Typed} label="Time zone" placeholder="UTC" may=${may} value=${l.window.zone}
-      set=${(zone) => change({ window: { ...l.window, zone: zone.trim() || undefined } })} />`}
-    <${Typed} label="Budget name" value=${l.name} set=${(name) => change({ name })} fault=${fault.name} may=${may} />
-    ${may && html`<div class="row"><button type="button" class="button small" onClick=${remove}>Remove budget</button></div>`}
-  </div>`;
-}
-
-// BudgetFields edits the budgets among the limits of a policy, and leaves its other limits as they are.
-export function BudgetFields({ draft, set, may }) {
-  const all = limitsOf(draft);
-  const store = (limits) => set('limits', limits.length ? limits : undefined);
-  const add = () => {
-    let name = 'money';
-    for (let n = 2; all.some((l) => l?.name === name); n++) name = `money-${n}`;
-    store([...all, { name, unit: 'money', capacity: '100', window: { unit: 'month' } }]);
-  };
-  return html`${all.map((l, i) => isBudget(l) && html`<${BudgetRow} key=${i} l=${l} all=${all} may=${may}
-      change=${(members) => store(all.with(i, { ...l, ...members }))} remove=${() => store(all.toSpliced(i, 1))} />`)}
-    ${may && html`<div class="row"><button type="button" class="button" onClick=${add}><${Icon} name="plus" />Add budget</button>
-      <span class="hint">Money or tokens per month, week, day, hour or run, or a prepaid balance. An edit keeps what was spent.</span></div>`}`;
 }

@@ -31,10 +31,12 @@ export function CorrectPrice({ price, close, done }) {
   const [body, set] = useState(Object.fromEntries(amounts.map(([name]) => [name, price[name] ?? ''])));
   const [reason, setReason] = useState('');
   const [fault, setFault] = useState(null);
-  const given = Object.fromEntries(Object.entries(body).filter(([, v]) => v !== ''));
-  const corrected = { effective_from: price.effective_from, tiers: price.tiers, ...given };
+  // A correction replaces the whole price, so it repeats what the form does not show, such as the price of a search.
+  const { model, currency, source, corrections, ...had } = price;
+  const corrected = Object.fromEntries(Object.entries({ ...had, ...body }).filter(([, v]) => v !== ''));
   const differs = amounts.some(([name]) => body[name] !== (price[name] ?? ''));
   const go = async () => {
+    if (!differs) return;
     try {
       await call('POST', path`/v1/prices/${price.model}/corrections`, { body: { reason, ...corrected } });
       tell(`Price of ${price.model} corrected.`);
@@ -46,7 +48,7 @@ export function CorrectPrice({ price, close, done }) {
   };
   const of = (name) => (fault?.field === name ? fault.message : '');
   return html`<${Dialog} title="Correct this price?" close=${close} form=${go} footer=${html`
-      <button type="button" class="button" onClick=${close}>Cancel</button><button class="button primary" disabled=${!reason.trim()}>Correct price</button>`}>
+      <button type="button" class="button" onClick=${close}>Cancel</button><button class="button primary" disabled=${!differs || !reason.trim()}>Correct price</button>`}>
     <p>All usage of <code>${price.model}</code> since ${date(price.effective_from)} is rated again, on all nodes. Budgets follow for the last 48 hours.</p>
     <div class="fields">${amounts.map(([name, label]) => html`<${Field} label=${label} fault=${of(name)}>${(f) => html`<input ...${f} type="text" inputmode="decimal" value=${body[name]} onInput=${(e) => set({ ...body, [name]: e.target.value.trim() })} />`}<//>`)}</div>
     ${differs && html`<${Effects} change=${{ corrected_prices: [{ model: price.model, currency: price.currency, ...corrected }] }} />`}

@@ -3,7 +3,7 @@ import { html, useStore } from './dom.js';
 import { session } from './session.js';
 import { Icon, copy } from './parts.js';
 
-const shell = (key) => `curl --json '{"tokens":400}'${key ? ' -H "Authorization: Bearer $OPENCLAW_API_KEY"' : ''} ${location.origin}/v1/agents/agent:42/consume`;
+const shell = (key) => `curl --json '{"tokens":400}'${key ? ' -H "Authorization: Bearer $CLAWD_API_KEY"' : ''} ${location.origin}/v1/agents/agent:42/consume`;
 
 const python = () => `from openclaw_rating import OpenClawClient, TokenBucket
 
@@ -22,5 +22,5 @@ export function FirstSteps() {
     <p><${Icon} name="agents" /> <strong>No agents yet.</strong> An agent appears with its first request. Try one:</p>
     <${Snippet} name="Shell" text=${shell(s.who?.key)} />
     <${Snippet} name="Python" text=${python()} />
-    <p class="hint">Install the Python SDK in a clone of the repository: <code>pip install ./sdk/python</code>.${s.who?.key && html` Both read the API key from <code>OPENCLAW_API_KEY</code>.`}</p></div>`;
+    <p class="hint">Install the Python SDK in a clone of the repository: <code>pip install ./sdk/python</code>.${s.who?.key && html` Both read the API key from <code>CLAWD_API_KEY</code>.`}</p></div>`;
 }

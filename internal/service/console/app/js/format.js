@@ -73,6 +73,14 @@ const second = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium', timeStyle
 const near = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short', hour: '2-digit', minute: '2-digit', second: '2-digit' });
 export const lately = (text) => (new Date(text).getFullYear() === new Date().getFullYear() ? near : second).format(new Date(text));
 
+const dayAndMinute = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short', hour: '2-digit', minute: '2-digit' });
+const dayOnly = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' });
+
+// minute, day and stretch format times of the last weeks, which are texts or ms.
+export const minute = (time) => dayAndMinute.format(new Date(time));
+export const day = (time) => dayOnly.format(new Date(time));
+export const stretch = (from, to) => dayAndMinute.formatRange(new Date(from), new Date(to));
+
 export const date = (text) => (text ? moment.format(new Date(text)) : '–');
 export const clock = (ms) => clockTime.format(new Date(ms));
 

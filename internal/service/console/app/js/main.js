@@ -6,6 +6,7 @@ import { EnforcementOff } from './refusals.js';
 import { Dialog, Empty, Fault, Field, Icon, Loading, Notice, Toasts } from './parts.js';
 import { TakenCreditQuestion } from './takencredit.js';
 import { key } from './api.js';
+import { readAddress } from './address.js';
 
 // pages lists the pages by the first segment of their address. A page is loaded on its first use.
 const pages = [
@@ -32,13 +33,7 @@ function inScope(p, who) {
 
 const shown = (s) => pages.filter((p) => inScope(p, s.who) && p.needs.every((r) => s.who?.rights.includes(r)));
 
-// address reads #/page/segment?name=value.
-function address() {
-  const [path, query = ''] = location.hash.replace(/^#\/?/, '').split('?');
-  const [page, ...rest] = path.split('/');
-  const name = (s) => { try { return decodeURIComponent(s); } catch { return s; } };
-  return { page, rest: rest.map(name), query: new URLSearchParams(query), hash: location.hash };
-}
+const address = () => readAddress(location.hash);
 
 function useAddress() {
   const [a, set] = useState(address);
@@ -182,10 +177,10 @@ function Unlock() {
       <${Field} label="API key" help="This browser tab stores the key until you close it.">${(a) => html`<input ...${a} type="password" autocomplete="off" value=${secret} onInput=${(e) => setSecret(e.target.value)} />`}<//><//>`}`;
 }
 
-// titleOfTrouble names the nodes that are down, if they are why this node reports a problem.
-function titleOfTrouble(detail) {
-  const names = /^members: no answer from ([^;]+);/.exec(detail)?.[1];
-  return names ? `${names} ${names.includes(', ') ? 'are' : 'is'} down` : 'This node is degraded';
+// titleOfTrouble names the nodes that are down, if the problem is about the members.
+function titleOfTrouble(problem, down = []) {
+  if (!problem.startsWith('members:') || !down.length) return 'This node is degraded';
+  return `${down.join(', ')} ${down.length > 1 ? 'are' : 'is'} down`;
 }
 
 // Troubles shows notices that concern all pages.
@@ -194,7 +189,7 @@ function Troubles({ s }) {
   const lost = s.state === 'lost' || l.state === 'lost';
   return html`<div class="notices" aria-live="polite">
     ${lost && html`<${Notice} tone="bad" title="Disconnected">The node does not respond. The page shows the last known state and reconnects automatically.<//>`}
-    ${!lost && l.last?.degraded?.map((d) => html`<${Notice} tone="warn" key=${d} title=${titleOfTrouble(d)}>${d}<//>`)}
+    ${!lost && l.last?.degraded?.map((d) => html`<${Notice} tone="warn" key=${d} title=${titleOfTrouble(d, l.last.down)}>${d}<//>`)}
     ${!lost && can('read') && !scoped(s.who) && html`<${EnforcementOff} />`}
     ${!can('manage') && !can('store') && !s.who.lead && html`<${Notice}>Read-only: this key does not permit changes.<//>`}
   </div>`;
@@ -215,12 +210,12 @@ function Content({ list, where }) {
     if (focusesHeading) document.querySelector('main h1')?.focus();
     focusesHeading = true;
     scrollTo(0, 0);
-  }, [View, where.rest.join('/')]);
+  }, [View, where.path]);
   if (!page) return html`<section class="card"><${Empty} icon="search" title="Page not found" action=${html`<a class="button" href="#/">First page</a>`} /></section>`;
   if (!allowed) return html`<section class="card"><${Empty} icon="key" title="No permission">The role ${session.get().who.role} does not permit access to ${page.name}.<//></section>`;
   if (error) return html`<section class="card"><${Fault} error=${{ status: 0, message: error.message, unreachable: true }} retry=${() => location.reload()} /></section>`;
   if (!View) return html`<section class="card"><${Loading} lines=${6} /></section>`;
-  return html`<${View} rest=${where.rest} query=${where.query} key=${where.rest.join('/')} />`;
+  return html`<${View} rest=${where.rest} isNew=${where.isNew} query=${where.query} key=${where.path} />`;
 }
 
 // useShortcuts handles / (search), g and a letter (page), and ? (help).

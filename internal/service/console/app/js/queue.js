@@ -1,6 +1,7 @@
 // @ts-check
 // The queue of a pool that has an upstream.
 import { html } from './dom.js';
+import { addressOf } from './address.js';
 import { Card, Empty, Notice, Table, Tile, Tiles } from './parts.js';
 import { count, millis } from './format.js';
 
@@ -21,7 +22,7 @@ export const capacityOf = (q) => [q.slots && `${count(q.slots)} at once`, q.toke
 
 /** @type {{name: string, num?: boolean, hide?: boolean, cell: (a: Agent) => unknown}[]} */
 const columns = [
-  { name: 'Agent', cell: (a) => html`<a class="name" href=${`#/agents/${encodeURIComponent(a.agent)}`}>${a.agent}</a>` },
+  { name: 'Agent', cell: (a) => html`<a class="name" href=${addressOf('agents', a.agent)}>${a.agent}</a>` },
   { name: 'Team', hide: true, cell: (a) => a.team || '–' },
   { name: 'Running', num: true, cell: (a) => count(a.running) },
   { name: 'Waiting', num: true, cell: (a) => count(a.waiting) },

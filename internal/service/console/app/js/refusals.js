@@ -1,5 +1,6 @@
 // What is refused and why: the causes on the first page, an agent's past denials, and the notice that enforcement is off.
 import { html, useState } from './dom.js';
+import { addressOf } from './address.js';
 import { call, get } from './api.js';
 import { useLoad } from './load.js';
 import { can } from './session.js';
@@ -14,22 +15,26 @@ const causeNames = {
   forbidden: 'role or scope', expired: 'reservation expired',
 };
 
-const causeName = (cause) => causeNames[cause] || cause;
+export const causeName = (cause) => causeNames[cause] || cause;
 const limitName = (row) => (row.limit ? html`<code>${row.limit}</code>` : html`<span class="soft">–</span>`);
-const agentLink = (name) => html`<a class="name breaks" href=${`#/agents/${encodeURIComponent(name)}`}>${name}</a>`;
+const agentLink = (name) => html`<a class="name breaks" href=${addressOf('agents', name)}>${name}</a>`;
 
 const Unanswered = ({ nodes }) => nodes?.length > 0 && html`<p class="hint">These nodes did not answer, so their refusals are missing: ${nodes.join(', ')}.</p>`;
 
-// Refused shows why calls were refused in the last five minutes. It is absent while no call is.
-export function Refused() {
-  const load = useLoad((signal) => get('/v1/refusals', { signal }), [], { every: 5000 });
-  if (!load.data) return load.error ? html`<${Notice} tone="warn" title="The refused calls are unknown">${load.error.message}<//>` : null;
-  const { calls = {}, limits, ended_keys: keys, unanswered } = load.data;
+export const useRefusals = () => useLoad((signal) => get('/v1/refusals', { signal }), [], { every: 5000 });
+
+// EndedKeys warns of each revoked or expired API key that is still in use. of is the result of useRefusals.
+export const EndedKeys = ({ of }) => of.data?.ended_keys.map((k) => html`
+  <${Notice} tone="bad" key=${k.id} title=${`${k.cause === 'revoked_key' ? 'A revoked' : 'An expired'} API key is still in use`}>
+    The key <code>${k.id}</code>${k.name && ` (${k.name})`} has had ${plural(k.calls, 'refused call')} since ${lately(k.since)}. Give its program a new key.<//>`);
+
+// Refused shows why calls were refused in the last five minutes, also by other causes than limits. It is absent while no call is.
+export function Refused({ of }) {
+  if (!of.data) return of.error ? html`<${Notice} tone="warn" title="The refused calls are unknown">${of.error.message}<//>` : null;
+  const { calls = {}, limits, unanswered } = of.data;
   const causes = Object.entries(calls).sort((a, b) => b[1] - a[1]);
-  if (!causes.length && !limits.length && !keys.length) return null;
+  if (!causes.length && !limits.length) return null;
   return html`
-    ${keys.map((k) => html`<${Notice} tone="bad" key=${k.id} title=${`${k.cause === 'revoked_key' ? 'A revoked' : 'An expired'} API key is still in use`}>
-      The key <code>${k.id}</code>${k.name && ` (${k.name})`} has had ${plural(k.calls, 'refused call')} since ${lately(k.since)}. Give its program a new key.<//>`)}
     <${Card} title="Refused calls" hint="in the last five minutes, on all nodes">
       ${causes.length > 0 && html`<div class="row">${causes.map(([cause, n]) => html`<${Badge} tone="warn" key=${cause}>${causeName(cause)}: ${count(n)}<//>`)}</div>`}
       ${limits.length > 0 && html`<${Table} caption="Limits that deny calls" rows=${limits} rowKey=${(l) => `${l.limit} ${l.cause}`} columns=${[

@@ -30,7 +30,8 @@ function useBudget(text, currency) {
     <${Field} label=${`Budget, ${currency || 'USD'}`} help="Empty: no budget." fault=${!valid && 'Enter an amount such as 250 or 0.50.'}>${(a) => html`
       <input ...${a} type="text" inputmode="decimal" value=${amount} onInput=${(e) => setAmount(e.target.value)} />`}<//>
     <${Select} label="Per" value=${period} set=${setPeriod} options=${['month', 'week', 'day', 'hour']} /></div>`;
-  const wanted = [number && `${number}/${period}${zone}`, ...parts.filter((p) => p !== edited)].filter(Boolean).join(',');
+  const own = number && `${number}/${period}${zone}`;
+  const wanted = (edited ? parts.map((p) => (p === edited ? own : p)) : [own, ...parts]).filter(Boolean).join(',');
   return [fields, valid ? wanted : undefined];
 }
 
@@ -57,13 +58,14 @@ export function Create({ team, currency, done, ...dialog }) {
 
 export function Budget({ team, member, of, currency, ...dialog }) {
   const [fields, budget] = useBudget(of.budget, currency);
-  return html`<${ChangeDialog} ...${dialog} title=${`Budget of ${of.name}`} verb="Save budget" request=${budget === undefined ? null : put(team, member, { budget })}>
+  return html`<${ChangeDialog} ...${dialog} title=${`Budget of ${of.name}`} verb="Save budget" request=${budget === undefined || budget === (of.budget || '') ? null : put(team, member, { budget })}>
     ${fields}<p class="soft">What was spent in this period still counts.</p><//>`;
 }
 
 export function Models({ team, member, of, ...dialog }) {
-  const [text, set] = useState((of.models || []).join(', '));
-  return html`<${ChangeDialog} ...${dialog} title=${`Models of ${of.name}`} verb="Save models" request=${put(team, member, { models: listOf(text) })}>
+  const had = (of.models || []).join(', ');
+  const [text, set] = useState(had);
+  return html`<${ChangeDialog} ...${dialog} title=${`Models of ${of.name}`} verb="Save models" request=${listOf(text).join(', ') === had ? null : put(team, member, { models: listOf(text) })}>
     <${Text} label="Allowed models" help=${modelsHelp} value=${text} set=${set} autofocus /><//>`;
 }
 

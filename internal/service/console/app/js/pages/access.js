@@ -67,6 +67,7 @@ function Quotas({ of, close, done }) {
   const [fault, setFault] = useState({});
   const set = (field, text) => setQuota((q) => ({ ...q, [field]: parsed(text) }));
   const wrong = quotas.filter(([f]) => whole(quota[f], { high: Number.MAX_SAFE_INTEGER })).map(([f]) => f);
+  const isUnchanged = Boolean(of.tenant) && quotas.every(([f]) => (quota[f] || 0) === (of.quota?.[f] || 0));
   const save = async () => {
     try {
       await call('PUT', path`/v1/tenants/${name}`, { body: { quota } });
@@ -75,7 +76,7 @@ function Quotas({ of, close, done }) {
     } catch (err) { setFault({ [err.field.replace('quota.', '') || 'all']: err.message, all: err.message }); }
   };
   return html`<${Dialog} title=${of.tenant ? `Quotas of ${of.tenant}` : 'Set quotas'} close=${close} form=${save} footer=${html`
-      <button type="button" class="button" onClick=${close}>Cancel</button><button class="button primary" disabled=${!name || wrong.length > 0}>Save</button>`}>
+      <button type="button" class="button" onClick=${close}>Cancel</button><button class="button primary" disabled=${!name || wrong.length > 0 || isUnchanged}>Save</button>`}>
     ${!of.tenant && html`<${Field} label="Tenant">${(a) => html`<input ...${a} type="text" name="tenant" maxlength="128" spellcheck="false" value=${name} onInput=${(e) => setName(e.target.value)} />`}<//>`}
     <div class="fields">${quotas.map(([f, label, help]) => html`<${Field} label=${label} help=${help} fault=${wrong.includes(f) ? 'Enter a whole number, or nothing.' : fault[f]}>${(a) => html`
       <input ...${a} type="text" inputmode="numeric" name=${f} placeholder="unlimited" value=${quota[f] || ''} onInput=${(e) => set(f, e.target.value)} />`}<//>`)}</div>
@@ -191,6 +192,6 @@ function Create({ who, first, close, done }) {
 
 // Secret shows a new key. The page does not keep it.
 const Secret = ({ of, close }) => html`<${Dialog} title="New API key" close=${close} footer=${html`<button class="button primary" onClick=${close}>Close</button>`}>
-  <${Notice} tone="warn" title="This key is shown only once">Store it now, for example in <code>OPENCLAW_API_KEY</code>.<//>
+  <${Notice} tone="warn" title="This key is shown only once">Store it now, for example in <code>CLAWD_API_KEY</code>.<//>
   <div class="secret"><code data-secret>${of.key}</code><button class="button" onClick=${() => copy(of.key)}><${Icon} name="copy" />Copy</button></div>
   <${Facts} of=${[['Role', of.role], ['Tenant', of.tenant], scoped(of) && ['Scope', html`<${Scope} of=${of} />`], of.policy && ['Budget', html`in the policy <code>${of.policy}</code>`], of.name && ['Name', of.name], ['Expires', of.expires_at ? date(of.expires_at) : 'never']]} /><//>`;

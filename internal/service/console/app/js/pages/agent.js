@@ -1,5 +1,6 @@
 // The page of one agent: level, explanation, limits and last denial.
 import { html, useEffect, useRef, useState } from '../dom.js';
+import { addressOf } from '../address.js';
 import { can, mayRefund, scoped, session } from '../session.js';
 import { Effects } from '../effects.js';
 import { useLoad } from '../load.js';
@@ -10,13 +11,19 @@ import { Episodes } from '../refusals.js';
 import { Holds } from '../holds.js';
 import { Assign, ownTerms } from '../assignments.js';
 import { Halt, StopNotice } from '../stop.js';
-import { Standing, bucketOf, isWindow } from '../limits.js';
-import { Budgets, amount, isPoolLevel, levelOf, units, withUnit } from '../budgets.js';
+import { Standing, summary } from '../limits.js';
+import { GiveMore } from '../givemore.js';
+import { limitsOf, sentenceOf, units } from '../sentences.js';
+import { Budgets, amount, isPoolLevel, levelOf, withUnit } from '../budgets.js';
 import { statementPath } from '../spending.js';
 import { parsed, whole } from '../checks.js';
-import { count, exact, money, percent, plural, rate, span } from '../format.js';
+import { count, money, percent, plural, rate, span } from '../format.js';
 
 const remembered = 600;
+
+// A node states a wait without end as the longest duration, which is 292 years.
+const isNever = (ms) => ms > 9e12;
+const allowedIn = (ms) => (isNever(ms) ? 'is larger than the limit ever allows' : `would be allowed in ${span(ms)}, if no other call consumes tokens`);
 
 // useLevels records the level since the page was opened, because nodes do not.
 function useLevels(state) {
@@ -41,8 +48,11 @@ export default function Agent({ agent }) {
   const levels = useLevels(load.data?.state);
   const crumbs = html`<a href="#/agents">Agents</a>`;
   const may = can('manage');
-  const mayAssign = may && !scoped(session.get().who) && load.data && load.data.state.policy_source !== 'exact';
+  const state = load.data?.state;
+  const mayEdit = may && !scoped(session.get().who) && state && !state.team;
+  const mayAssign = mayEdit && state.policy_source !== 'exact';
   const actions = html`
+    ${mayEdit && state.policy_source !== 'inline' && html`<button class="button primary" onClick=${() => setAct('more')}>Give more</button>`}
     ${mayAssign && html`<button class="button" onClick=${() => setAct('assign')}>Assign policy</button>`}
     ${mayRefund() && html`<button class="button" onClick=${() => setAct('refund')}>Refund</button>`}
     ${may && html`<button class="button" onClick=${() => setAct('reset')}>Reset</button>
@@ -52,6 +62,7 @@ export default function Agent({ agent }) {
     <${StopNotice} stop=${load.data?.state.stopped} resume=${may && (() => setAct('resume'))} />
     <${Loaded} of=${load} lines=${8}>${(x) => html`<${View} x=${x} levels=${levels} asked=${asked} ask=${setAsked} reload=${load.reload} />`}<//>
     <${Act} agent=${agent} act=${act} close=${() => setAct(null)} done=${load.reload} />
+    ${act === 'more' && html`<${GiveMore} state=${state} close=${() => setAct(null)} done=${load.reload} />`}
     ${act === 'assign' && html`<${Assign} agent=${agent} assignment=${load.data?.state.assignment} close=${() => setAct(null)} done=${load.reload} />`}
     <${Halt} agent=${agent} stop=${load.data?.state.stopped} act=${act} close=${() => setAct(null)} done=${load.reload} />
   <//>`;
@@ -61,7 +72,7 @@ function View({ x, levels, asked, ask, reload }) {
   const a = x.state;
   const [, limit] = levelOf(a);
   const budgets = (a.team || a.limits?.some((l) => l.period)) && html`<${Budgets} agent=${a.agent} />`;
-  const team = a.team && html`<${Notice} title="This is the name of a team" action=${html`<a class="button small" href=${`#/policies/${encodeURIComponent(a.agent)}`}>Open the policy</a>`}>
+  const team = a.team && html`<${Notice} title="This is the name of a team" action=${html`<a class="button small" href=${addressOf('policies', a.agent)}>Open the policy</a>`}>
     The agents below the policy share its budgets.<//>`;
   if (team && !a.consumed) return html`${team}${budgets}`;
   return html`
@@ -147,21 +158,21 @@ function Ask({ a, asked, ask }) {
   return html`<form onSubmit=${submit}>
     <${Field} label="Tokens" fault=${bad && 'Enter a whole number of at least 1.'} help="Checks whether the call would be allowed, without consuming tokens.">${(f) => html`
       <div class="row"><input ...${f} type="text" inputmode="numeric" name="tokens" value=${text} onInput=${(e) => set(e.target.value)} style=${{ maxWidth: '9rem' }} /><button class="button">Check</button>
-      ${asked && a.would_allow !== undefined && html`<${Badge} tone=${a.would_allow ? 'good' : 'bad'}>${a.would_allow ? `${count(Number(asked))} would be allowed` : `${count(Number(asked))} would be denied, allowed in ${span(a.retry_after_ms)}`}<//>`}</div>`}<//></form>`;
+      ${asked && a.would_allow !== undefined && html`<${Badge} tone=${a.would_allow ? 'good' : 'bad'}>${a.would_allow ? `${count(Number(asked))} would be allowed` : `${count(Number(asked))} would be denied, ${isNever(a.retry_after_ms) ? 'and is above the limit' : `allowed in ${span(a.retry_after_ms)}`}`}<//>`}</div>`}<//></form>`;
 }
 
 function Denial({ x }) {
   const d = x.last_denial;
   if (!d || d.from_episode) return html`<p class="hint">No recent denial on this node.</p>`;
-  const now = d.passes === undefined ? '' : d.passes ? 'The same call would be allowed.' : `The same call would be allowed in ${span(d.passes_in_ms)}, if no other call consumes tokens.`;
-  return html`<h3>Last denial</h3>
+  const now = d.passes === undefined ? '' : d.passes ? 'The same call would be allowed.' : `The same call ${allowedIn(d.passes_in_ms)}.`;
+  return html`<h3>Last denial on this node</h3>
     <${Facts} of=${[
       ['Time', `${span(d.age_ms)} ago`],
       d.cause && ['Cause', html`<code>${d.cause}</code>`],
       d.detail && ['Message', d.detail],
       ['Requested', `${plural(d.tokens, 'token')}${x.state.limits || d.detail ? '' : `, ${count(d.remaining)} were available`}`],
       !d.detail && ['Denied by', d.pool ? html`the pool <code>${d.pool}</code>` : html`<code>${d.policy || 'default'}</code>`],
-      d.cause !== 'model' && ['Retry-After', span(d.retry_after_ms)],
+      d.cause !== 'model' && d.cause !== 'too_large' && ['Retry-After', span(d.retry_after_ms)],
       ['Denials', plural(d.count, 'time')],
       now && ['Now', now]]} />`;
 }
@@ -171,26 +182,25 @@ function Policy({ x }) {
   const others = (x.policies || []).filter((m) => !m.in_force);
   const named = x.state.policy_source === 'exact' || x.state.policy_source === 'match';
   return html`<${Facts} of=${[
-    ['Name', named ? html`<a class="name" href=${`#/policies/${encodeURIComponent(p.name)}`}>${p.name}</a>` : html`<span class="name">${p.name || 'default'}</span>`],
+    ['Name', named ? html`<a class="name" href=${addressOf('policies', p.name)}>${p.name}</a>` : html`<span class="name">${p.name || 'default'}</span>`],
     x.state.assigned && ownTerms(x.state.assignment) && ['Own terms', ownTerms(x.state.assignment)],
     !x.state.assigned && p.match && ['Matches', html`<code>${p.match}</code>`],
-    p.capacity !== undefined && ['Capacity', p.window || isWindow(p.algorithm) ? bucketOf(p) : `${exact(p.capacity)} tokens`],
-    p.refill_rate !== undefined && !isWindow(p.algorithm) && ['Refill', `${exact(p.refill_rate)} tokens in ${span(p.interval_seconds * 1000)}`],
-    p.parent && ['Parent', html`<a class="name" href=${`#/policies/${encodeURIComponent(p.parent)}`}>${p.parent}</a>`],
+    ...limitsOf(p).map((l) => ['Allows', sentenceOf(l, x.state.limits?.find((state) => state.currency)?.currency)]),
+    p.parent && ['Parent', html`<a class="name" href=${addressOf('policies', p.parent)}>${p.parent}</a>`],
     p.shadow && ['Shadow', 'records denials, but does not deny'],
     ['Lost in a crash', { reserve: 'nothing', sync: 'nothing' }[p.durability] || 'at most one flush interval'],
-    p.pool && ['Pool', html`<a href=${`#/pools/${encodeURIComponent(p.pool)}`}>${p.pool}</a>`]]} />
-  ${others.length > 0 && html`<h3>Other matching policies</h3><ul class="legend">${others.map((m) => html`<li><a class="name" href=${`#/policies/${encodeURIComponent(m.name)}`}>${m.name}</a> ${m.reason}</li>`)}</ul>`}`;
+    p.pool && ['Pool', html`<a href=${addressOf('pools', p.pool)}>${p.pool}</a>`]]} />
+  ${others.length > 0 && html`<h3>Other matching policies</h3><ul class="legend">${others.map((m) => html`<li><a class="name" href=${addressOf('policies', m.name)}>${m.name}</a> ${m.reason}</li>`)}</ul>`}`;
 }
 
 function Refill({ r, limit }) {
   const f = r.forecast;
   return html`<${Facts} of=${[
-    ['Current rate', `${rate(r.tokens_per_second)} ${r.tokens_per_second === 1 ? 'token' : 'tokens'} per second`],
+    [r.pool ? 'Planned rate on this node' : 'Current rate', `${rate(r.tokens_per_second)} ${r.tokens_per_second === 1 ? 'token' : 'tokens'} per second`],
     r.tokens_per_second > 0 && ['Time to fill', span((limit / r.tokens_per_second) * 1000)],
-    r.pool && ['Pool', html`<a href=${`#/pools/${encodeURIComponent(r.pool)}`}>${r.pool}</a>`],
-    r.guarantee !== undefined && ['Guaranteed', `${rate(r.guarantee)} per second`],
-    f && ['Expected demand', `${rate(f.mean)} per second, 95 % bound ${rate(f.bound)}`],
+    r.pool && ['Pool', html`<a href=${addressOf('pools', r.pool)}>${r.pool}</a>`],
+    r.guarantee !== undefined && ['Guaranteed on all nodes', `${rate(r.guarantee)} per second`],
+    f && ['Expected demand on this node', `${rate(f.mean)} per second, 95 % bound ${rate(f.bound)}`],
     f && ['Model', f.fallback ? html`<${Badge} tone="warn">not used: ${(f.reason || 'low trust').replaceAll('_', ' ')}<//>` : html`<${Badge} tone="good">in use<//> <span class="soft">confidence ${percent(f.confidence)}</span>`],
   ]} />`;
 }
@@ -208,7 +218,7 @@ function Rows({ a }) {
 }
 
 const Buckets = ({ a }) => html`<${Table} caption="Buckets" rows=${a.buckets} rowKey=${(b) => JSON.stringify([b.source, b.name, b.policy])} columns=${[
-  { name: 'Policy', cell: (b) => html`<span class="name">${b.name ? `${b.name}: ${bucketOf(b.policy)}` : b.policy.name || bucketOf(b.policy)}</span>` },
+  { name: 'Policy', cell: (b) => html`<span class="name">${b.name ? `${b.name}: ${summary(b.policy)}` : b.policy.name || summary(b.policy)}</span>` },
   { name: 'From', hide: true, cell: (b) => sources[b.source] || b.source },
   { name: 'Level', num: true, cell: (b) => `${count(b.level)} / ${count(b.limit)}` },
   { name: 'Consumed', num: true, cell: (b) => count(b.consumed) }]} />`;

@@ -1,5 +1,6 @@
 // Agents: the busiest ones, all by name, and the page of one agent.
 import { html, useState } from '../dom.js';
+import { addressOf } from '../address.js';
 import { useLoad } from '../load.js';
 import { get, query } from '../api.js';
 import { Card, Empty, Loaded, Page, Search, Segments, Table } from '../parts.js';
@@ -12,7 +13,7 @@ import { People } from '../people.js';
 import { scoped, session } from '../session.js';
 import Agent from './agent.js';
 
-const link = (a) => html`<a class="name clip" href=${`#/agents/${encodeURIComponent(a.agent)}`} title=${a.agent}>${a.agent}</a>`;
+const link = (a) => html`<a class="name clip" href=${addressOf('agents', a.agent)} title=${a.agent}>${a.agent}</a>`;
 
 const columns = (top, spent) => [
   { name: 'Agent', cell: link, width: spent ? '26%' : '38%', narrow: '42%' },
@@ -39,7 +40,7 @@ function List({ first }) {
     <div class="toolbar">
       <${Search} label="Search agents by prefix" placeholder="Prefix, or person…" value=${prefix} search=${search} />
       <${Segments} label="Order" value=${order} choose=${(o) => { setOrder(o); if (o === 'top') setPrefix(''); }} options=${[['top', 'Busiest'], ['name', 'By name']]} />
-      ${prefix && html`<a class="button" href=${`#/agents/${encodeURIComponent(prefix)}`}>Open this exact name</a>`}
+      ${prefix && html`<a class="button" href=${addressOf('agents', prefix)}>Open this exact name</a>`}
     </div>
     ${prefix.trim() && !scoped(session.get().who) && html`<${People} text=${prefix} />`}
     <${Card} flush>${order === 'top' ? html`<${Top} spent=${spent} />` : html`<${All} prefix=${prefix} spent=${spent} />`}<//>

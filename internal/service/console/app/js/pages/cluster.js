@@ -4,6 +4,7 @@ import { can } from '../session.js';
 import { useLoad } from '../load.js';
 import { call, get } from '../api.js';
 import { Badge, Card, Confirm, Empty, Icon, Loaded, Notice, Page, Table, Tile, Tiles, tell } from '../parts.js';
+import { Activity } from '../activity.js';
 import { count, plural, span } from '../format.js';
 
 const slow = 3000;
@@ -24,8 +25,9 @@ export default function Cluster() {
     try { return await get('/readyz?verbose', { signal }); } catch (err) { if (err.status === 503 && err.problem.checks) return err.problem; throw err; }
   }, [], { every: 3000 });
   const [forget, setForget] = useState(null);
-  return html`<${Page} title="Cluster" hint="Members, as seen by this node.">
+  return html`<${Page} title="Cluster" hint="Members, as seen by this node, and their last five minutes.">
     <${Loaded} of=${load} lines=${6}>${(c) => html`<${View} c=${c} forget=${setForget} checks=${checks} />`}<//>
+    <${Activity} />
     ${forget && html`<${Confirm} title=${`Forget ${forget.name}?`} danger verb="Forget permanently" close=${() => setForget(null)} act=${async () => {
       await call('POST', '/v1/cluster/forget', { body: { member: forget.node } });
       tell(`${forget.name} forgotten.`);
@@ -69,7 +71,7 @@ function View({ c, forget, checks }) {
     ${c.edges && html`<${Card} flush title="Edge nodes"><${Edges} edges=${c.edges} /><//>`}
     <div class="grid">
       <${Card} wide="w7" flush title="Health of this node"><${Loaded} of=${checks}>${(h) => html`<${Health} checks=${h.checks || []} />`}<//><//>
-      <${Card} wide="w5" title="Connections of this node"><${Topology} members=${live} self=${selfOf(c)} name=${home || c.self} /><//>
+      <${Card} wide="w5" title="Connections"><${Topology} members=${live} self=${selfOf(c)} name=${home || c.self} /><//>
     </div>`;
 }
 
@@ -121,33 +123,34 @@ const checked = {
   enforcement: 'Limits are enforced',
 };
 
-// Topology draws this node and its connections to the other members.
+// Topology draws the members as equals on a ring. This node knows only the state of its own connections, so the others are grey.
 function Topology({ members, self, name }) {
   const others = members.filter((m) => m.node !== self);
-  const shown = others.slice(0, 24);
+  const shown = [{ node: self, name }, ...others.slice(0, 24)];
   const wide = 420;
-  const high = shown.length > 2 ? 300 : 220;
-  const [cx, cy] = [wide / 2, high / 2 - 6];
-  const pair = shown.length === 2;
-  const middle = pair ? [cx, 62] : [cx, cy];
+  const high = shown.length > 2 ? 300 : 200;
   const at = (i) => {
-    if (pair) return [cx + (i ? 130 : -130), 168];
-    const turn = shown.length === 1 ? 0 : (i / shown.length) * 2 * Math.PI - Math.PI / 2;
-    return [cx + Math.cos(turn) * 150, cy + Math.sin(turn) * (high / 2 - 46)];
+    const turn = (i / shown.length) * 2 * Math.PI + Math.PI;
+    return shown.length === 1 ? [wide / 2, high / 2] : [wide / 2 + Math.cos(turn) * 140, high / 2 + Math.sin(turn) * (high / 2 - 52)];
   };
-  const r = shown.length > 10 ? 9 : 15;
+  const isCrowded = shown.length > 10;
+  const r = isCrowded ? 9 : 15;
+  const line = (i, k, tone) => html`<line class=${tone} x1=${at(i)[0]} y1=${at(i)[1]} x2=${at(k)[0]} y2=${at(k)[1]} />`;
   const said = others.map((m) => `${m.name} ${m.state}, last update ${span(m.staleness_ms)} ago`).join('; ') || 'no other members';
+  const stateOf = (m) => (m.state === 'failed' ? 'failed' : span(m.staleness_ms));
   return html`<svg class="topology" viewBox=${`0 0 ${wide} ${high}`} role="img" aria-label=${`${name} sees: ${said}`}>
-    ${shown.map((m, i) => { const [x, y] = at(i); return html`<line class=${toneOf(m, self)} x1=${middle[0]} y1=${middle[1]} x2=${x} y2=${y} />`; })}
+    ${shown.flatMap((_, i) => shown.slice(1, i).map((__, k) => line(i, k + 1, 'unknown')))}
+    ${shown.map((m, i) => i > 0 && line(0, i, toneOf(m, self)))}
     ${shown.map((m, i) => {
       const [x, y] = at(i);
-      return html`<g class=${toneOf(m, self)}><circle cx=${x} cy=${y} r=${r} />${shown.length <= 10 && html`
-        <text x=${x} y=${y + r + 15}>${m.name.slice(0, 18)}</text><text class="sub" x=${x} y=${y + r + 29}>${m.state === 'failed' ? 'failed' : span(m.staleness_ms)}</text>`}</g>`;
+      const top = y < high / 3 ? y - r - 22 : y + r + 15; // of the label, which must not lie on a line
+      return html`<g class=${i ? toneOf(m, self) : 'self'}><circle cx=${x} cy=${y} r=${r} />${(!isCrowded || !i) && html`
+        <text x=${x} y=${top}>${m.name.slice(0, 18)}</text><text class="sub" x=${x} y=${top + 14}>${i ? stateOf(m) : 'this node'}</text>`}</g>`;
     })}
-    <g class="self"><circle cx=${middle[0]} cy=${middle[1]} r=${r + 4} /><text x=${middle[0]} y=${pair ? middle[1] - r - 13 : middle[1] + r + 20}>${name.slice(0, 18)}</text></g>
   </svg>
-  ${others.length > shown.length && html`<p class="hint">${others.length - shown.length} more are in the table.</p>`}
-  <ul class="legend"><li><span class="dot good"></span>up to date</li><li><span class="dot warn"></span>outdated or wrong clock</li><li><span class="dot bad"></span>failed</li></ul>`;
+  ${members.length > shown.length && html`<p class="hint">${members.length - shown.length} more are in the table.</p>`}
+  <ul class="legend"><li><span class="dot good"></span>up to date</li><li><span class="dot warn"></span>outdated or wrong clock</li><li><span class="dot bad"></span>failed</li>
+    ${shown.length > 2 && html`<li><span class="swatch c5"></span>not known here</li>`}</ul>`;
 }
 
 const stateTone = { ready: 'good', joining: 'accent', leaving: 'warn', failed: 'bad', left: '' };

@@ -1,6 +1,7 @@
 // @ts-check
 // Why one day cost what it did: its teams, the people of one team, and the models of one person.
 import { html } from '../dom.js';
+import { addressOf } from '../address.js';
 import { all, get, query } from '../api.js';
 import { useLoad } from '../load.js';
 import { Card, Empty, Loaded, Page, Table, Tiles } from '../parts.js';

@@ -1,8 +1,10 @@
 // Pools: shared capacities of downstream services.
 import { html, useRef, useStore } from '../dom.js';
+import { addressOf } from '../address.js';
 import { can } from '../session.js';
 import { useLoad } from '../load.js';
 import { get, path } from '../api.js';
+import { Gain } from '../gain.js';
 import { DemandChart } from '../demand.js';
 import { capacityOf, Queue } from '../queue.js';
 import { live } from '../live.js';
@@ -15,7 +17,7 @@ const kind = {
   one: 'Pool',
   title: 'Pools',
   base: '/v1/pools',
-  back: '#/pools',
+  page: 'pools',
   nameHelp: 'Policies refer to the pool by this name.',
   after: 'The agents then use the rates of their policies.',
   fresh: {},
@@ -31,7 +33,7 @@ const kind = {
     { name: 'capacity_per_second', label: 'Capacity, tokens per second', number: true, placeholder: 'estimated from reports', help: 'Capacity of the downstream service.' },
     { name: 'hard_max', when: (p) => !p.upstream || p.hard_max, label: 'Maximum, tokens per second', number: true, placeholder: 'the capacity', help: 'Reports can raise the estimate up to this value.' },
     { name: 'max_queue_delay_ms', when: (p) => !p.upstream, label: 'Maximum queue delay, ms', number: true, placeholder: '500', help: 'A lower value throttles more requests.' },
-    { name: 'tuner', when: (p) => !p.upstream || p.tuner, label: 'Tuner', options: [['', 'off'], ['off', 'off (explicit)'], ['shadow', 'shadow: only shows the best settings'], ['on', 'on']], help: 'Optimises the settings of the pool automatically.' },
+    { name: 'tuner', when: (p) => !p.upstream || p.tuner, label: 'Tuner', view: (v) => (v === 'off' ? '' : v), options: [['', 'off'], ['shadow', 'shadow: only shows the best settings'], ['on', 'on']], help: 'Optimises the settings of the pool automatically.' },
   ] }],
   check: (p) => faults({
     capacity_per_second: number(p.capacity_per_second) || (p.capacity_per_second === undefined && p.hard_max === undefined && !p.upstream ? 'Enter the capacity or the maximum, or an upstream.' : ''),
@@ -41,10 +43,10 @@ const kind = {
   }),
 };
 
-export default function Pools({ rest }) {
+export default function Pools({ rest, isNew }) {
   if (!rest.length) return html`<${List} />`;
+  if (isNew) return html`<${Editor} kind=${kind} />`;
   const name = rest.join('/');
-  if (name === 'new') return html`<${Editor} kind=${kind} name="new" />`;
   return html`<${Editor} kind=${kind} name=${name}><${Status} name=${name} /><//>`;
 }
 
@@ -54,15 +56,15 @@ function List() {
     return Promise.all(pools.map((p) => get(path`/v1/pools/${p.name}`, { signal }).catch(() => p)));
   }, [], { every: 3000 });
   const create = can('manage') && html`<a class="button primary" href="#/pools/new"><${Icon} name="plus" />New pool</a>`;
-  return html`<${Page} title="Pools and refill" hint="Agents of a pool share the capacity of a downstream service." actions=${create}>
+  return html`<${Page} title="Pools and refill" hint="Agents of a pool share the capacity of a downstream service. For a rate, “here” means on this node; a queue is for all nodes." actions=${create}>
     <${Card} flush><${Loaded} of=${load} lines=${5}>${(pools) => (pools.length
       ? html`<${Table} caption="Pools" rows=${pools} rowKey=${(p) => p.name} columns=${[
-        { name: 'Pool', cell: (p) => html`<a class="name" href=${`#/pools/${encodeURIComponent(p.name)}`}>${p.name}</a>` },
-        { name: 'Demand', num: true, cell: (p) => (p.queue ? `${count(p.queue.waiting)} waiting` : html`${rate(p.status?.offered)} <span class="soft">/s</span>`) },
-        { name: 'Admitted', num: true, hide: true, cell: (p) => (p.queue ? `${count(p.queue.running)} running` : html`${rate(p.status?.admitted)} <span class="soft">/s</span>`) },
+        { name: 'Pool', cell: (p) => html`<a class="name" href=${addressOf('pools', p.name)}>${p.name}</a>` },
+        { name: 'Demand here', num: true, cell: (p) => (p.queue ? `${count(p.queue.waiting)} waiting` : html`${rate(p.status?.offered)} <span class="soft">/s</span>`) },
+        { name: 'Admitted here', num: true, hide: true, cell: (p) => (p.queue ? `${count(p.queue.running)} running` : html`${rate(p.status?.admitted)} <span class="soft">/s</span>`) },
         { name: 'Capacity', num: true, cell: (p) => (p.queue ? capacityOf(p.queue) : html`${rate(p.status?.agreed ?? p.capacity_per_second)} <span class="soft">/s</span>`) },
-        { name: 'Forecast', num: true, hide: true, cell: (p) => !p.queue && html`${rate(p.status?.forecast.mean)} <span class="soft">≤ ${rate(p.status?.forecast.bound)}</span>` },
-        { name: 'Agents', num: true, hide: true, cell: (p) => !p.queue && count(p.status?.agents) },
+        { name: 'Forecast here', num: true, hide: true, cell: (p) => !p.queue && html`${rate(p.status?.forecast.mean)} <span class="soft">≤ ${rate(p.status?.forecast.bound)}</span>` },
+        { name: 'Agents here', num: true, hide: true, cell: (p) => !p.queue && count(p.status?.agents) },
         { name: 'Model', cell: (p) => !p.queue && p.status && html`<${Model} f=${p.status.forecast} />` }]} />`
       : html`<${Empty} icon="pools" title="No pools yet" action=${create}>A pool shares the capacity of a downstream service, such as a model endpoint, between agents.<//>`)}<//><//>
   <//>`;
@@ -103,17 +105,18 @@ function View({ p, moments }) {
   return html`
     ${!s.settled && html`<${Notice} tone="warn" title="Shares are being recalculated">Until all nodes know the new shares, each uses less than its own.<//>`}
     ${f.fallback && html`<${Notice} tone="warn" title="Forecasts are not in use">${fallbacks[f.reason] || f.reason}<//>`}
+    <${Gain} pool=${p.name} />
     <${Tiles}>
-      <${Tile} name="Demand here" value=${rate(s.offered)} unit="/s" note=${`${rate(s.admitted)} per second admitted`} />
+      <${Tile} name="Demand on this node" value=${rate(s.offered)} unit="/s" note=${`${rate(s.admitted)} per second admitted`} />
       <${Tile} name="Total capacity" value=${rate(s.agreed)} unit="/s" note=${`estimate of this node: ${rate(s.estimate)}`} />
       <${Tile} name="Share of this node" value=${rate(s.part)} unit="/s" note=${`${percent(s.share)} of the pool`} />
       <${Tile} name="Guarantees" value=${percent(s.guarantee_scale)} tone=${s.guarantee_scale < 1 ? 'warn' : ''} note=${s.guarantee_scale < 1 ? 'guarantees exceed the capacity' : 'are covered'} />
-      <${Tile} name="Active agents" value=${count(s.agents)} note=${`${rate(s.borrowed)} per second borrowed`} />
+      <${Tile} name="Agents on this node" value=${count(s.agents)} note=${`${rate(s.borrowed)} per second borrowed`} />
     <//>
-    <${Card} title="Forecast and demand" hint=${`tokens per second, this node, ${moments.since}`}>
+    <${Card} title="Forecast and demand on this node" hint=${`tokens per second, ${moments.since}`}>
       <${DemandChart} label="Demand and forecast" height=${240} times=${moments.times} of=${moments.of} /><//>
     <div class="grid">
-      <${Card} wide="w4" title="Model" actions=${html`<${Model} f=${f} />`}>
+      <${Card} wide="w4" title="Model of this node" actions=${html`<${Model} f=${f} />`}>
         <${Facts} of=${[
           ...(f.reason === 'warming_up' ? [['Confidence', 'not available yet']] : [
             ['Confidence', percent(f.confidence)],
@@ -123,7 +126,7 @@ function View({ p, moments }) {
           ['Next 30 seconds', `${rate(f.window)}${f.window_bound ? ` (likely at most ${rate(f.window_bound)})` : ''}`],
           s.tuner && [s.tuner.on ? 'Tuner uses' : 'Tuner suggests', choiceOf(s.tuner)],
         ]} /><//>
-      <${Card} wide="w4" title="Downstream"><${Downstream} s=${s} /><//>
+      <${Card} wide="w4" title="Downstream" hint="reports to this node"><${Downstream} s=${s} /><//>
       <${Card} wide="w4" title="Since this node started">
         <${Facts} of=${[
           ['Tokens asked', count(s.totals.offered)],
@@ -138,12 +141,12 @@ function View({ p, moments }) {
         ]} /><//>
     </div>
     <div class="grid">
-      <${Card} wide="w6" flush title="Agents by forecast demand">${s.top?.length
+      <${Card} wide="w6" flush title="Agents by forecast demand on this node">${s.top?.length
         ? html`<${Table} caption="Agents of the pool" rows=${s.top} rowKey=${(a) => a.tenant + a.agent} columns=${[
-          { name: 'Agent', cell: (a) => html`<a class="name" href=${`#/agents/${encodeURIComponent(a.agent)}`}>${a.agent}</a>` },
-          { name: 'Planned rate', num: true, cell: (a) => `${rate(a.rate)} /s` },
-          { name: 'Guarantee', num: true, hide: true, cell: (a) => `${rate(a.guarantee)} /s` },
-          { name: 'Forecast', num: true, cell: (a) => `${rate(a.forecast.mean)} /s` }]} />`
+          { name: 'Agent', cell: (a) => html`<a class="name" href=${addressOf('agents', a.agent)}>${a.agent}</a>` },
+          { name: 'Planned here', num: true, cell: (a) => `${rate(a.rate)} /s` },
+          { name: 'Guarantee, all nodes', num: true, hide: true, cell: (a) => `${rate(a.guarantee)} /s` },
+          { name: 'Forecast here', num: true, cell: (a) => `${rate(a.forecast.mean)} /s` }]} />`
         : html`<${Empty} icon="agents" title="No active agents">Agents with this pool in their policy appear while they send requests.<//>`}<//>
       <${Card} wide="w6" flush title="Other nodes">${s.nodes.length
         ? html`<${Table} caption="Other nodes" rows=${s.nodes} rowKey=${(n) => n.node} columns=${[

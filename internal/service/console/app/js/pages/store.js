@@ -99,7 +99,7 @@ async function fetchEntry(name, signal) {
   if (!r.etag) return { counter: JSON.parse(new TextDecoder().decode(r.data)).value, expires };
   if (type === setType) return { members: JSON.parse(new TextDecoder().decode(r.data)), expires };
   let text = null;
-  try { text = new TextDecoder('utf-8', { fatal: true }).decode(r.data); } catch { /* not text */ }
+  try { text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(r.data); } catch { /* not text */ }
   return { type, etag: r.etag, size: r.data.length, text: text !== null && !text.includes('\0') ? text : null, data: r.data, expires };
 }
 
@@ -161,12 +161,20 @@ async function secondsLeft(name) {
 }
 
 function Edit({ name, entry, close, done }) {
-  const [text, set] = useState(entry.text);
+  // A browser turns each end of a line into a line feed.
+  const lineEnds = new Set(entry.text.match(/\r\n|\r|\n/g));
+  const [lineEnd = '\n'] = lineEnds;
+  const shown = entry.text.replace(/\r\n?/g, '\n');
+  const [text, set] = useState(shown);
   const [fault, setFault] = useState('');
+  const help = [
+    entry.expires && `The value keeps its expiry: ${date(entry.expires)}.`,
+    lineEnds.size > 1 && 'Its lines end in different ways. If you save it, all lines end as the first one does.',
+  ].filter(Boolean).join(' ');
   const save = async () => {
     try {
       const lifetime = query({ ttl_seconds: await secondsLeft(name) }); // A write without it would end the expiry.
-      await call('PUT', path`/v1/kv/${name}` + lifetime, { body: text, headers: { 'Content-Type': entry.type, 'If-Match': entry.etag } });
+      await call('PUT', path`/v1/kv/${name}` + lifetime, { body: text.replaceAll('\n', lineEnd), headers: { 'Content-Type': entry.type, 'If-Match': entry.etag } });
       tell('Saved.');
       done();
     } catch (err) {
@@ -174,8 +182,8 @@ function Edit({ name, entry, close, done }) {
     }
   };
   return html`<${Dialog} wide title=${`Edit ${name}`} close=${close} form=${save} footer=${html`
-      <button type="button" class="button" onClick=${close}>Cancel</button><button class="button primary" disabled=${text === entry.text}>Save</button>`}>
-    <${Field} label="Content" fault=${fault} help=${entry.expires && `The value keeps its expiry: ${date(entry.expires)}.`}>${(a) => html`<textarea ...${a} rows="12" spellcheck="false" value=${text} onInput=${(e) => set(e.target.value)}></textarea>`}<//><//>`;
+      <button type="button" class="button" onClick=${close}>Cancel</button><button class="button primary" disabled=${text === shown}>Save</button>`}>
+    <${Field} label="Content" fault=${fault} help=${help}>${(a) => html`<textarea ...${a} rows="12" spellcheck="false" value=${text} onInput=${(e) => set(e.target.value)}></textarea>`}<//><//>`;
 }
 
 const most = Number.MAX_SAFE_INTEGER;

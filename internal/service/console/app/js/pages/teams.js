@@ -1,5 +1,6 @@
 // Teams, and the page of one team: its budget, its members with their keys, and what it spends on.
 import { html, useState } from '../dom.js';
+import { addressOf } from '../address.js';
 import { can, isLead } from '../session.js';
 import { useLoad } from '../load.js';
 import { get, path, query } from '../api.js';
@@ -119,7 +120,7 @@ function Figures({ team }) {
 const badges = { former: 'has left', team: 'team', pattern: 'pattern' };
 
 function memberCell(m) {
-  const address = { team: teamAddress(m.name), pattern: `#/policies/${encodeURIComponent(m.name)}` }[m.kind] || `#/usage/${encodeURIComponent(m.name)}`;
+  const address = { team: teamAddress(m.name), pattern: addressOf('policies', m.name) }[m.kind] || `#/usage/${encodeURIComponent(m.name)}`;
   const name = isLead() ? html`<span class="name breaks">${m.name}</span>` : link(address, m.name);
   if (m.removal_at) return html`${name}<${Badge} tone="bad">suspended; removed on ${date(m.removal_at)}<//>`;
   return html`${name}${badges[m.kind] && html`<${Badge}>${badges[m.kind]}<//>`}`;
