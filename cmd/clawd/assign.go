@@ -192,14 +192,20 @@ file lacks stay as they are. If a row is bad, nothing changes.`,
 		}),
 	})
 	input.defineColumns(cmd.Flags(), "agent=ID,policy=Product", strings.Join(importers.AssignmentColumns, ", "))
+	input.defineDateOrder(cmd.Flags())
+	cmd.Flags().StringVar(&input.zone, "zone", "", "time zone in which a time such as 2027-01-03T23:30:00Z has its date (default: UTC)")
 	cmd.Flags().StringVar(&prefix, "prefix", "", "`text` to put before each name of the file, such as customer:")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "check the file and show the changes, but change nothing")
 	return cmd
 }
 
 func (c *cli) readAssignments(path string, f *inputFlags) (rows []importers.AssignmentRow, err error) {
+	dates, err := f.instants()
+	if err != nil {
+		return nil, err
+	}
 	err = c.readSheet(path, f, importers.AssignmentColumns, func(table *tabular.Reader, name string, notes io.Writer) error {
-		file, err := importers.ReadAssignments(table, f.columns)
+		file, err := importers.ReadAssignments(table, f.columns, dates)
 		if err != nil {
 			return err
 		}

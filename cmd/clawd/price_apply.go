@@ -121,7 +121,11 @@ func (c *cli) readPrices(path string) (*importers.PriceFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return importers.ReadPrices(path, content)
+	f, err := importers.ReadPrices(path, content)
+	if needsDateOrder(err) {
+		return nil, withHint(err, "write the dates with the year first, as in 2027-03-04")
+	}
+	return f, err
 }
 
 // beginAt gives the time of --from to the prices that have none.

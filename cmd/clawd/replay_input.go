@@ -43,9 +43,21 @@ func (f *inputFlags) checkColumns(known []string) error {
 func (f *inputFlags) define(s *pflag.FlagSet, columns string) {
 	f.defineColumns(s, "time=ts,agent=login", columns)
 	s.StringVar(&f.zone, "zone", "", "time zone of times without one, such as Europe/Berlin (default: UTC)")
-	s.StringVar(&f.dateOrder, "date-order", "", "dmy or mdy, for dates such as 05/06/2026")
+	f.defineDateOrder(s)
 	s.StringVar(&f.timeUnit, "time-unit", "", "unit of times that are numbers: s, ms, us or ns (default: detected)")
 }
+
+func (f *inputFlags) defineDateOrder(s *pflag.FlagSet) {
+	s.StringVar(&f.dateOrder, "date-order", "", "dmy or mdy, for dates such as 05/06/2026")
+}
+
+// needsDateOrder reports whether --date-order resolves an error.
+func needsDateOrder(err error) bool {
+	unclear, found := errors.AsType[*tabular.AmbiguousError](err)
+	return found && unclear.Choice == tabular.ChoiceOrder
+}
+
+const passDateOrder = "pass --date-order dmy or --date-order mdy"
 
 // units of --time-unit.
 var numberUnits = map[string]time.Duration{
@@ -84,8 +96,8 @@ func withInputAdvice(err error) error {
 			"--format and --columns select what it does not detect")
 	case unclear.Choice == tabular.ChoiceUnit:
 		return withHint(err, "pass --time-unit s or --time-unit ms")
-	case unclear.Choice == tabular.ChoiceOrder:
-		return withHint(err, "pass --date-order dmy or --date-order mdy")
+	case needsDateOrder(err):
+		return withHint(err, passDateOrder)
 	}
 	return withHint(err, "write the numbers without a thousands separator")
 }

@@ -104,7 +104,10 @@ func (c *cli) readSheet(path string, f *inputFlags, columns []string, read func(
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	if err := read(table, name, line.Above(c.stderr)); err != nil {
+	switch err := read(table, name, line.Above(c.stderr)); {
+	case needsDateOrder(err):
+		return withHint(err, "nothing was changed: %s", passDateOrder)
+	case err != nil:
 		return withHint(err, "nothing was changed: correct %s, and run the command again", name)
 	}
 	return nil

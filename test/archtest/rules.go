@@ -430,7 +430,7 @@ var packages = []packageRule{
 		imports: []string{"internal/cli/tabular"}, stdlib: true,
 	},
 	{path: "internal/cli/tabular", job: "reads tables from files as people save them: CSV, JSON and access logs", imports: []string{
-		"internal/format/jsonlex",
+		"internal/format/jsonlex", "internal/format/literal",
 	}},
 	{path: "internal/cli/progress", job: "the progress line of long commands", stdlib: true},
 	{path: "internal/platform/atomicfile", job: "replaces a file in one step", stdlib: true},

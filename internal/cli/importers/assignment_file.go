@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cli/tabular"
@@ -58,13 +57,14 @@ type AssignmentFile struct {
 	columns map[string]int // by meaning, or by "limit " and a name
 	limits  []string
 	numbers tabular.Numbers
+	dates   tabular.Instants
 	lineOf  map[string]int // by agent
 }
 
 // ReadAssignments reads a table. given has the headers that the user has chosen, by their meaning.
-// The error names the first bad rows.
-func ReadAssignments(t *tabular.Reader, given map[string]string) (*AssignmentFile, error) {
-	f := &AssignmentFile{columns: make(map[string]int), lineOf: make(map[string]int)}
+// dates has what the user has stated about the dates. The error names the first bad rows.
+func ReadAssignments(t *tabular.Reader, given map[string]string, dates tabular.Instants) (*AssignmentFile, error) {
+	f := &AssignmentFile{dates: dates, columns: make(map[string]int), lineOf: make(map[string]int)}
 	if err := f.readHeader(t, given); err != nil {
 		return nil, err
 	}
@@ -84,6 +84,9 @@ func ReadAssignments(t *tabular.Reader, given map[string]string) (*AssignmentFil
 		f.Input.Rows++
 		if err := f.readRow(&row); err != nil {
 			bad = append(bad, fmt.Errorf("line %d: %w", row.Line, err))
+			if _, isUnclear := errors.AsType[*tabular.AmbiguousError](err); isUnclear {
+				break // The other rows need the same remedy.
+			}
 		}
 		if len(f.Rows) > maxAssignmentRows {
 			return nil, fmt.Errorf("the file has more than %d agents, which is the maximum of a tenant", maxAssignmentRows)
@@ -127,6 +130,10 @@ func (f *AssignmentFile) readHeader(t *tabular.Reader, given map[string]string) 
 		f.numbers.Learn(t.Values(i))
 		use("limit "+name, i)
 	}
+	if i, found := f.columns["period_start"]; found {
+		// Each row reports its own bad date, with its line.
+		_ = f.dates.Learn(t.Columns[i], slices.DeleteFunc(t.Values(i), isNone))
+	}
 	noteIgnored(&f.Input, t, used)
 	return t.Use(used...)
 }
@@ -158,7 +165,7 @@ func (f *AssignmentFile) readRow(row *tabular.Row) error {
 		return fmt.Errorf("%q is also in line %d: keep one row for each agent", r.Agent, first)
 	}
 	f.lineOf[r.Agent] = row.Line
-	if err := cmp.Or(f.readMonthStart(&r, cells["month_start"]), r.readPeriodStart(cells["period_start"]), f.readLimits(&r, cells)); err != nil {
+	if err := cmp.Or(f.readMonthStart(&r, cells["month_start"]), f.readPeriodStart(&r, cells["period_start"]), f.readLimits(&r, cells)); err != nil {
 		return err
 	}
 	f.Rows = append(f.Rows, r)
@@ -181,15 +188,15 @@ func (f *AssignmentFile) readMonthStart(r *AssignmentRow, cell string) error {
 	return nil
 }
 
-func (r *AssignmentRow) readPeriodStart(cell string) error {
+func (f *AssignmentFile) readPeriodStart(r *AssignmentRow, cell string) (err error) {
 	if cell == "" || isNone(cell) {
 		return nil
 	}
-	if _, err := time.Parse(time.DateOnly, cell); err != nil {
-		return fmt.Errorf("the period starts on %q: write a date such as 2027-03-05, or leave period_start out of --columns", cell)
+	r.periodStart, err = f.dates.Day(cell)
+	if _, isUnclear := errors.AsType[*tabular.AmbiguousError](err); isUnclear || err == nil {
+		return err
 	}
-	r.periodStart = cell
-	return nil
+	return fmt.Errorf("the period starts on %q: write a date such as 2027-03-05, or leave period_start out of --columns", cell)
 }
 
 func (f *AssignmentFile) readLimits(r *AssignmentRow, cells map[string]string) error {

@@ -22,7 +22,7 @@ func assignmentsOf(text string) string {
 	if strings.Contains(text, "Paid since") {
 		given["period_start"] = "Paid since"
 	}
-	file, err := ReadAssignments(table, given)
+	file, err := ReadAssignments(table, given, tabular.Instants{})
 	if err != nil {
 		return err.Error()
 	}
@@ -38,22 +38,36 @@ func assignmentsOf(text string) string {
 
 func TestAssignmentFiles(t *testing.T) {
 	const header = "Customer ID,Plan,Billing day,Monthly limit\n"
+	const paid = "agent,plan,Paid since\n"
 	for text, want := range map[string]string{
-		header + "007,pro,,\nTotal,,,9\n":           "007 pro (monthly=7, months from day 3)",
-		header + "a,max,,\n":                        "a max (months from day 3)",
-		header + "a,pro,none,none\nb,None,,":        "a pro; b none",
-		header + "a,pro,31,0\n":                     "a pro (monthly=0, months from day 31)",
-		"agent,policy,monthly\na,max,55\n":          "a max (months from day 3)",
-		header + "a,pro,,\na,max,,\n":               `line 3: "a" is also in line 2`,
-		header + "a,,1,\n":                          "line 2: the policy is missing",
-		header + "a,pro,32,\n":                      "line 2: the month starts",
-		header + "a,pro,,#N/A\n":                    `line 2: the limit "Monthly"`,
-		header + "51.0,pro,,\n":                     "line 2: the agent",
-		header + "1.2E+11,pro,,\n":                  "line 2: the agent",
-		"agent,plan,Paid since\na,max,2027-03-05\n": "a max 2027-03-05",
-		"agent,plan,Paid since\na,max,3/5/27\n":     "line 2: the period starts",
-		"agent,plan,Period start\na,max,3/5/27\n":   "a max (months from day 3)",
-		"agent,price\na,5\n":                        "no column has the policy",
+		header + "007,pro,,\nTotal,,,9\n":             "007 pro (monthly=7, months from day 3)",
+		header + "a,max,,\n":                          "a max (months from day 3)",
+		header + "a,pro,none,none\nb,None,,":          "a pro; b none",
+		header + "a,pro,31,0\n":                       "a pro (monthly=0, months from day 31)",
+		"agent,policy,monthly\na,max,55\n":            "a max (months from day 3)",
+		header + "a,pro,,\na,max,,\n":                 `line 3: "a" is also in line 2`,
+		header + "a,,1,\n":                            "line 2: the policy is missing",
+		header + "a,pro,32,\n":                        "line 2: the month starts",
+		header + "a,pro,,#N/A\n":                      `line 2: the limit "Monthly"`,
+		header + "51.0,pro,,\n":                       "line 2: the agent",
+		header + "1.2E+11,pro,,\n":                    "line 2: the agent",
+		"agent,plan,Paid since\na,max,2027-03-05\n":   "a max 2027-03-05",
+		"agent,plan,Paid since\na,max,3/5/27\n":       "line 2: the period starts",
+		"agent,plan,Period start\na,max,3/5/27\n":     "a max (months from day 3)",
+		paid + "a,max,2027/01/03\n":                   "a max 2027-01-03",
+		paid + "a,max,25.12.2026\n":                   "a max 2026-12-25",
+		paid + "a,max,3 January 2027\n":               "a max 2027-01-03",
+		paid + "a,max,20270103\n":                     "a max 2027-01-03",
+		paid + "a,max,2027-01-03 14:22\n":             "a max 2027-01-03",
+		paid + "a,max,2027-01-03T23:30:00-05:00\n":    "a max 2027-01-04",
+		paid + "a,max,1798977600\nb,max,none\n":       "a max 2027-01-03; b max",
+		paid + "a,max,03/04/2027\nb,max,25/12/2026\n": "a max 2027-04-03; b max 2026-12-25",
+		paid + "a,max,03/04/2027\nb,max,12/25/2026\n": "a max 2027-03-04; b max 2026-12-25",
+		paid + "a,max,25/12/2026\nb,max,12/25/2026\n": "line 3: the period starts",
+		paid + "a,max,03/04/2027\n":                   `line 2: "03/04/2027" can be day 3 of month 4, or day 4 of month 3`,
+		paid + "a,max,31.02.2027\n":                   "line 2: the period starts",
+		paid + "a,max,46390\n":                        "line 2: the period starts", // a spreadsheet's number of the day
+		"agent,price\na,5\n":                          "no column has the policy",
 	} {
 		if got := assignmentsOf(text); !strings.HasPrefix(got, want) {
 			t.Errorf("%q: %s, want %s", text, got, want)

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/openclaw/clawd/internal/format/literal"
 )
 
 // Orders of day and month in dates such as 05/06/2026.
@@ -42,6 +44,12 @@ var errInstant = errors.New("want a time such as 2026-01-31T12:00:00Z")
 const (
 	firstEpoch = 946_684_800   // 2000, in seconds
 	lastEpoch  = 4_102_444_800 // 2100
+)
+
+// Spreadsheets count the days since 1900. These are their numbers for the same years.
+const (
+	firstSheetDay = 36_526
+	lastSheetDay  = 73_051
 )
 
 var units = []struct {
@@ -125,10 +133,14 @@ func (c *Instants) learnUnit(name string, numbers []string) error {
 	if c.Unit == 0 {
 		c.Unit = cmp.Or(c.RelativeUnit, unitOf(name))
 	}
-	if c.Unit == 0 {
-		return &AmbiguousError{numbers[0], "seconds or milliseconds", ChoiceUnit}
+	if c.Unit != 0 {
+		return nil
 	}
-	return nil
+	readings := "seconds or milliseconds"
+	if least >= firstSheetDay && least < lastSheetDay {
+		readings += ", or a spreadsheet's number for a day; in that case, format the column as dates"
+	}
+	return &AmbiguousError{numbers[0], readings, ChoiceUnit}
 }
 
 // unitOf returns the unit at the end of a name such as "offset (ms)", or 0.
@@ -358,7 +370,6 @@ var textLayouts = []struct {
 	{"Jan _2, 2006 15:04:05", false},
 	{"2 Jan 2006 15:04:05", false},
 	{"2 Jan 2006 15:04", false},
-	{"2 Jan 2006", false},
 	{"2006-01-02 3:04:05 PM", false}, // after the order of day and month is known
 	{"2006-01-02 3:04 PM", false},
 	{"2006-01-02, 3:04:05 PM", false},
@@ -369,9 +380,6 @@ var textLayouts = []struct {
 	{"02.01.2006, 15:04:05", false},
 	{"02.01.2006 15:04", false},
 	{"20060102T150405Z", true},
-	{"2006-1-2", false},
-	{"2006/1/2", false},
-	{"2.1.2006", false},
 }
 
 func (c *Instants) text(s string) (int64, error) {
@@ -387,7 +395,32 @@ func (c *Instants) text(s string) (int64, error) {
 			return nanoseconds(t)
 		}
 	}
-	return 0, errInstant
+	day, err := literal.Day(s)
+	if err != nil {
+		return 0, errInstant
+	}
+	c.Zoneless = true
+	start := time.Date(day.Year(), day.Month(), day.Day(), 0, 0, 0, 0, zone)
+	if start.Day() != day.Day() { // In some zones, summer time skips midnight.
+		start = start.Add(time.Hour)
+	}
+	return nanoseconds(start)
+}
+
+// Day returns the date of a time as YYYY-MM-DD. A time with a zone, or a number since 1970, has
+// the date that it has in Zone.
+func (c *Instants) Day(s string) (string, error) {
+	if day, err := literal.Day(Clean(s)); err == nil && isNumber(Clean(s)) { // 20261225
+		return day.Format(time.DateOnly), nil
+	}
+	if c.Relative {
+		return "", errInstant
+	}
+	ns, err := c.Parse(s)
+	if err != nil {
+		return "", err
+	}
+	return time.Unix(0, ns).In(cmp.Or(c.Zone, time.UTC)).Format(time.DateOnly), nil
 }
 
 // AmbiguousError is a value with two plausible readings.

@@ -13,14 +13,21 @@ var (
 	ErrNoZone  = errors.New("has no time zone: add Z for UTC, or an offset such as +02:00")
 )
 
-// Day parses a date that begins with the year. It rejects 01/02/2026, which is in January or in
-// February. A spreadsheet may add the time 00:00:00.
+// dayLayouts are the forms of a date that have only one reading. Where dates have points, the day
+// precedes the month.
+var dayLayouts = []string{
+	"2006-1-2", "2006/1/2", "2006.1.2", "20060102", "2.1.2006",
+	"2 Jan 2006", "2 January 2006", "2-Jan-2006", "Jan 2, 2006", "January 2, 2006",
+}
+
+// Day parses a date such as 2026-12-25, 2026/12/25, 25.12.2026 or 25 Dec 2026. It rejects 01/02/2026,
+// which is in January or in February. A spreadsheet may add the time 00:00:00.
 func Day(s string) (time.Time, error) {
-	s = strings.ReplaceAll(trim(s), "/", "-")
+	s = trim(s)
 	for _, midnight := range []string{"T00:00:00Z", "T00:00:00", " 00:00:00"} {
 		s = strings.TrimSuffix(s, midnight)
 	}
-	for _, layout := range []string{time.DateOnly, "2006-1-2", "20060102"} {
+	for _, layout := range dayLayouts {
 		if t, err := time.Parse(layout, s); err == nil {
 			return t, nil
 		}
@@ -37,10 +44,10 @@ func Instant(s string) (time.Time, error) {
 		return t, nil
 	}
 	const date, clock = len(time.DateOnly), len("2006-01-02T15:04")
+	if t, err := Day(s); err == nil && !strings.Contains(s, ":") { // A time of day needs a zone, even at midnight.
+		return t, nil
+	}
 	if len(s) <= date {
-		if t, err := Day(s); err == nil {
-			return t, nil
-		}
 		return time.Time{}, ErrInstant
 	}
 	if s[date] == ' ' {

@@ -88,8 +88,9 @@ func TestDurations(t *testing.T) {
 func TestDates(t *testing.T) {
 	accept(t, Day, map[string]time.Time{
 		"2026-01-31": date, "2026/1/31": date, "20260131": date, "2026-01-31 00:00:00": date, "\ufeff2026-01-31\r": date,
+		"31.01.2026": date, "2026.1.31": date, "31 Jan 2026": date, "31-JAN-2026": date, "January 31, 2026": date,
 	})
-	reject(t, Day, ErrDay, "", "31.01.2026", "01/02/2026", "2026-02-30", "2026-01-31 10:00:00", "1/2/26")
+	reject(t, Day, ErrDay, "", "01.31.2026", "31.01.26", "01/02/2026", "2026-02-30", "2026-01-31 10:00:00", "1/2/26")
 
 	noon := date.Add(12 * time.Hour)
 	for _, text := range []string{
