@@ -4623,7 +4623,7 @@ components:
         exhausted_at:
           type: string
           format: date-time
-          description: When a budget is exhausted at the current rate, if that is before its period ends. Only views of agents and warnings have it.
+          description: When a budget is exhausted at its recent average rate, if that is before its period ends. Only views of agents and warnings have it.
         would_allow: { type: boolean, description: "The limit alone lets the call pass." }
         mode: { type: string, enum: [strict], description: "The limit is never exceeded. A client must not grant its tokens while no node responds." }
         shadow: { type: boolean, description: "The limit decides and records, and never denies." }

@@ -143,7 +143,7 @@ type LimitState struct {
 	Currency string `json:"currency,omitempty"`
 	// Mode is ratelimit.ModeStrict for a limit that is never exceeded, else absent. A client must not grant its tokens without a node.
 	Mode string `json:"mode,omitempty"`
-	// ExhaustedAt is when a budget is exhausted at the current rate, if that is before its period ends. Only views of agents
+	// ExhaustedAt is when a budget is exhausted at its recent average rate, if that is before its period ends. Only views of agents
 	// and warnings have it.
 	ExhaustedAt Time `json:"exhausted_at,omitzero"`
 	// Period is that of a budget, as in Budget, and ToppedUp the sum of its top-ups. Models are the patterns of a limit for certain models.

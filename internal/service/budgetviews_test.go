@@ -149,7 +149,7 @@ func TestTheForecastFollowsTheRecentRate(t *testing.T) {
 			u.consume("bot", step.tokens)
 			_, x := call[wire.Explanation](u, http.MethodGet, "/v1/agents/bot/explain", nil)
 			day := time.UnixMilli(int64(x.State.Limits[0].ExhaustedAt)).UTC().Add(time.Minute).Truncate(24 * time.Hour)
-			said := strings.Contains(strings.Join(x.Why, ""), "At the current rate it lasts until")
+			said := strings.Contains(strings.Join(x.Why, ""), "At the average spending of the last ")
 			if said != (step.until > 0) || said && !day.Equal(april(step.until)) {
 				t.Errorf("%+v: %v, %q", step, day, x.Why)
 			}

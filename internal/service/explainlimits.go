@@ -35,7 +35,7 @@ func leftText(s *wire.LimitState) string {
 	if s.Warned > 0 {
 		text += fmt.Sprintf(" The warning at %s has been reached.", percentText(s.Warned))
 	}
-	return text + forecastText(s.ExhaustedAt)
+	return text + forecastText(s.ExhaustedAt, s.Period)
 }
 
 // forgottenHolder returns a forgotten node whose rights a denied call needs, or nil. Such a call does
@@ -92,7 +92,7 @@ func teamText(a *wire.Agent) (out []string) {
 	for i := range a.Team {
 		b := &a.Team[i]
 		out = append(out, fmt.Sprintf("The team %q has used %s of its budget %q of %s, and has %s left.%s%s", b.Owner, b.Text(b.Used), b.Name,
-			b.Text(b.Limit), b.Text(b.Left), modelsText(b.Models), forecastText(b.ExhaustedAt)))
+			b.Text(b.Limit), b.Text(b.Left), modelsText(b.Models), forecastText(b.ExhaustedAt, b.Period)))
 	}
 	if len(out) > 0 {
 		out = append(out, fmt.Sprintf("The rest describes a single agent with the name %q, not the team.", a.Agent))
@@ -134,9 +134,18 @@ func holdersText(l *wire.LimitState, list []wire.RightsHolder) string {
 }
 
 // forecastText is the sentence about the forecast of a budget, with a space before it; "" without one.
-func forecastText(exhausted wire.Time) string {
+// The forecast averages over one or two 24ths of the period, and over a day or two for a prepaid balance.
+func forecastText(exhausted wire.Time, period string) string {
 	if exhausted == 0 {
 		return ""
 	}
-	return " At the current rate it lasts until " + time.UnixMilli(int64(exhausted)).UTC().Format("2 January 15:04 MST") + "."
+	span := "days"
+	switch ratelimit.CalendarUnit(period) {
+	case ratelimit.Hourly:
+		span = "minutes"
+	case ratelimit.Daily, ratelimit.Weekly:
+		span = "hours"
+	}
+	end := time.UnixMilli(int64(exhausted)).UTC().Format("2 January 15:04 MST")
+	return fmt.Sprintf(" At the average spending of the last %s, it lasts until %s; a burst can end it much sooner.", span, end)
 }

@@ -159,7 +159,7 @@ func warningOf(q *ratelimit.Request, s *ratelimit.LimitState, wall int64, node s
 func warningText(w *wire.LimitWarning) string {
 	l := &w.Limit
 	return fmt.Sprintf("%s has used %s of limit %q and has %s left.%s%s", spenderText(w), percentText(l.Warned), labelOf(l), l.LeftText(),
-		renewalText(l), forecastText(l.ExhaustedAt))
+		renewalText(l), forecastText(l.ExhaustedAt, l.Period))
 }
 
 func firstDenialText(w *wire.LimitWarning) string {
