@@ -25,7 +25,7 @@ func (c *cli) policyCommand() *cobra.Command {
 	return c.group(&cobra.Command{
 		Use:     "policy",
 		Aliases: []string{"policies"},
-		Short:   "Manage policies, which define the limits of agents",
+		Short:   "Set, list and delete limits, such as 100 requests a minute",
 	}, c.policyGetCommand(), c.policySetCommand(), c.policyApplyCommand(), c.policyImportCommand(), c.policyListCommand(),
 		c.policyDeleteCommand())
 }
@@ -337,7 +337,7 @@ func policyTable(policies []client.Policy) *table {
 		}
 		t.add(
 			text(p.Name), text(cmp.Or(p.Match, "-")), num(capacity),
-			text(refillOf(&p)), text(cmp.Or(strings.Join(limitNames(&p), ", "), "-")),
+			text(refillOf(&p)), text(cmp.Or(strings.Join(limitNames(&p, limitWithAmount), ", "), "-")),
 			text(cmp.Or(fmt.Sprint(p.Durability), "async")), text(inline),
 		)
 	}

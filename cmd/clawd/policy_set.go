@@ -162,7 +162,11 @@ before it lifts a limit.`,
 		if err != nil {
 			return err
 		}
-		return c.showResult(stored, "set  %s", printable(stored.Name))
+		if err := c.showResult(stored, "set  %s", printable(stored.Name)); err != nil {
+			return err
+		}
+		c.describeStored(ctx, cl, &stored)
+		return nil
 	})
 	f := cmd.Flags()
 	flags.register(f)

@@ -80,13 +80,13 @@ func limitsText(p *client.Policy) string {
 	if p.Capacity > 0 {
 		parts = append(parts, itoa(p.Capacity)+" "+refillOf(p))
 	}
-	return strings.Join(append(parts, limitNames(p)...), ", ")
+	return strings.Join(append(parts, limitNames(p, limitName)...), ", ")
 }
 
 // limitNames returns the names of the additional limits and of the parent.
-func limitNames(p *client.Policy) (names []string) {
+func limitNames(p *client.Policy, nameOf func(*ratelimit.LimitSpec) string) (names []string) {
 	for i := range p.Limits {
-		names = append(names, limitName(&p.Limits[i]))
+		names = append(names, nameOf(&p.Limits[i]))
 	}
 	if p.Parent != "" {
 		names = append(names, "below "+p.Parent)
@@ -105,6 +105,25 @@ func limitName(l *ratelimit.LimitSpec) string {
 		return fmt.Sprintf("%s %v/%s", l.Name, l.Capacity, l.Window.Unit)
 	}
 	return l.Name
+}
+
+// limitWithAmount is limitName with the amount of any limit: "requests=137/1m". It adds no space,
+// because scripts count the words of a row.
+func limitWithAmount(l *ratelimit.LimitSpec) string {
+	switch {
+	case l.Prepaid && l.Capacity > 0:
+		return fmt.Sprintf("%s=%v prepaid", l.Name, l.Capacity)
+	case l.Prepaid || l.PerRun || l.Window != nil:
+		return limitName(l)
+	case l.IntervalSeconds == 0 || l.Capacity == 0:
+		return fmt.Sprintf("%s=%v", l.Name, l.Capacity)
+	}
+	refill := cmp.Or(l.RefillRate, l.Capacity) // A window states no refill.
+	text := fmt.Sprintf("%s=%v/%s", l.Name, refill, interval(l.IntervalSeconds))
+	if refill != l.Capacity {
+		text += fmt.Sprintf("(capacity=%v)", l.Capacity)
+	}
+	return text
 }
 
 // Set parses s into a new policy and does not validate its numbers.

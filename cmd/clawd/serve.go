@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -28,7 +29,7 @@ func (c *cli) serveCommand() *cobra.Command {
 	cfg := &config{}
 	cmd := c.withArgCheck(&cobra.Command{
 		Use:   "serve",
-		Short: "Run a node",
+		Short: "Run a node, with its API and its web console",
 		Long: `Run a node until SIGTERM or SIGINT. Then the node completes open requests,
 writes its data to disk, sends it to its peers and leaves the cluster. A second
 signal stops it at once.
@@ -102,7 +103,13 @@ func (c *cli) serve(cfg *config) error {
 		}
 	}
 	o.Version = buildinfo.Get().Version
-	o.OnOpen = func(n *node.Node) func() { return attend(o, n) }
+	o.OnOpen = func(n *node.Node) func() {
+		stop := attend(o, n)
+		if isTerminal(c.stderr) && cfg.settings.logFormat != "json" { // A program may read JSON from a terminal, as under docker -t.
+			fmt.Fprint(line.Above(c.stderr), banner(o, n))
+		}
+		return stop
+	}
 
 	ctx, now, stop := stopSignals()
 	defer stop()
