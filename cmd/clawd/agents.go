@@ -16,7 +16,7 @@ import (
 func (c *cli) agentsCommand() *cobra.Command {
 	return c.group(&cobra.Command{
 		Use:   "agents",
-		Short: "Assign plans to agents, and list, stop and delete them",
+		Short: "List agents, give one a plan or a higher limit, or block it",
 	}, append(slices.Concat(c.assignCommands(), c.stopCommands()), c.agentsListCommand(), c.agentsTopCommand(), c.agentsDeleteCommand())...)
 }
 

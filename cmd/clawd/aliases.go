@@ -16,12 +16,6 @@ var aliases = map[string][]string{
 	"incr": {"increment"}, "create": {"add"},
 }
 
-// suggestFor are words for which the error message suggests a command. They do not run it,
-// because the user may expect something else.
-var suggestFor = map[string][]string{
-	"put": {"set", "write", "store"}, "set": {"create", "add", "update"}, "del": {"unset"}, "forget": {"remove", "delete"},
-}
-
 // addAliases adds the aliases of the commands below cmd, unless another command has the name.
 func addAliases(cmd *cobra.Command) {
 	taken := func(name string) bool {
@@ -33,24 +27,5 @@ func addAliases(cmd *cobra.Command) {
 				sub.Aliases = append(sub.Aliases, name)
 			}
 		}
-		for _, word := range suggestFor[sub.Name()] {
-			if !taken(word) {
-				sub.SuggestFor = append(sub.SuggestFor, word)
-			}
-		}
 	}
-}
-
-// suggestion returns the command that was probably meant, or "".
-func suggestion(cmd *cobra.Command, typed string) string {
-	for _, sub := range cmd.Commands() {
-		if slices.Contains(sub.SuggestFor, typed) {
-			return sub.Name()
-		}
-	}
-	cmd.SuggestionsMinimumDistance = 2
-	if near := cmd.SuggestionsFor(typed); len(near) > 0 {
-		return near[0]
-	}
-	return ""
 }

@@ -210,9 +210,12 @@ its period, such as imported usage. This also undoes resets.`,
 func (c *cli) resetCommand() *cobra.Command {
 	return c.changeCommand(&cobra.Command{
 		Use:   "reset AGENT",
-		Short: "Fill the buckets of an agent and of its teams on all nodes; lifetime totals stay",
-		Long: `Fill the buckets of an agent and of its teams on all nodes; lifetime totals stay.
-'clawd budget reset' changes only the agent.`,
+		Short: "Make the limits of an agent full again, and those of its teams",
+		Long: `Make the limits of an agent full again, on all nodes. If the agent belongs to a
+team, the team's budgets forget their spending, too: the command names them, and
+asks first on a terminal. Lifetime totals and bills stay.
+
+To reset only the agent, as the console does, use 'clawd budget reset AGENT'.`,
 		Args: cobra.ExactArgs(1),
 	}, func(ctx context.Context, t teamChange, args []string) error {
 		name := access.Mask(args[0])

@@ -93,8 +93,6 @@ ID.`,
 	f.StringSliceVar(&r.Hosts, "host", nil, "name or address of a server; can be repeated")
 	f.DurationVar(&r.Life, "valid", pki.DefaultLife, "validity period")
 	f.BoolVar(&renew, "renew", false, "replace an existing certificate by one with the same contents")
-	must(cmd.RegisterFlagCompletionFunc("for", cobra.FixedCompletions(
-		[]string{string(pki.ForNode), string(pki.ForEdge), string(pki.ForServer), string(pki.ForClient)}, cobra.ShellCompDirectiveNoFileComp)))
 	return cmd
 }
 

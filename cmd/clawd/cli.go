@@ -107,9 +107,9 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 		return flagMistake(cmd, err)
 	})
 	root.AddGroup(
-		&cobra.Group{ID: groupCap, Title: "Cap a program on this machine:"},
 		&cobra.Group{ID: groupNode, Title: "Run a node:"},
 		&cobra.Group{ID: groupLimit, Title: "Limit agents:"},
+		&cobra.Group{ID: groupCap, Title: "Cap a program on this machine:"},
 		&cobra.Group{ID: groupMoney, Title: "Bill usage:"},
 		&cobra.Group{ID: groupStore, Title: "Store keys:"},
 		&cobra.Group{ID: groupCluster, Title: "Operate the cluster:"},
@@ -134,7 +134,9 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 	eachCommand(root, func(cmd *cobra.Command) {
 		addAliases(cmd)
 		readQuantities(cmd.Flags())
+		c.addCompletions(cmd)
 	})
+	c.setHelp(root)
 	showLongTimeouts(root)
 	return root
 }
@@ -167,8 +169,6 @@ func (c *cli) nodeCommand(cmd *cobra.Command) *cobra.Command {
 // withOutput adds -o to a command.
 func (c *cli) withOutput(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().VarP(&c.format, "output", "o", "output format: table or json (one document)")
-	must(cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(
-		[]string{string(formatTable), string(formatJSON)}, cobra.ShellCompDirectiveNoFileComp)))
 	return c.withArgCheck(cmd)
 }
 

@@ -90,7 +90,7 @@ func (c *cli) consumeCommand() *cobra.Command {
 	var model, session string
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "consume AGENT [TOKENS]",
-		Short: "Consume tokens of an agent; exit code 3 if denied",
+		Short: "Take tokens from an agent's limits; exit code 3 if denied",
 		Example: `  clawd consume agent-42
   clawd consume agent-42 --tokens 250 --wait 30s
   clawd consume agent-42 1200 --money 0.03

@@ -16,7 +16,7 @@ func (c *cli) explainCommand() *cobra.Command {
 	var ask client.Question
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "explain AGENT [TOKENS]",
-		Short: "Explain the decisions for an agent, without consuming tokens",
+		Short: "Show what an agent has left, and why it was denied",
 		Long: `Explain in sentences what determines the decisions of a node for an agent: the
 level of the bucket, the policy and why it applies, the last denial and when the
 same request would pass, and the consumption that each node has reported. It

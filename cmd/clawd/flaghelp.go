@@ -40,8 +40,9 @@ func printUsage(cmd *cobra.Command) error {
 		ungrouped = "Additional Commands:"
 	}
 	add(ungrouped, commandHelp(cmd, ""))
-	add("Flags:", flagHelp(cmd.LocalFlags()))
-	add("Global Flags:", flagHelp(cmd.InheritedFlags()))
+	for _, section := range flagSections(cmd) {
+		add(section.title+":", flagHelp(section.flags))
+	}
 	if cmd.HasAvailableSubCommands() {
 		sections = append(sections, fmt.Sprintf(`Use "%s [command] --help" for more information about a command.`, cmd.CommandPath()))
 	}
@@ -61,13 +62,10 @@ func commandHelp(cmd *cobra.Command, group string) string {
 }
 
 // flagHelp lists flags with their descriptions.
-func flagHelp(flags *pflag.FlagSet) string {
+func flagHelp(flags []*pflag.Flag) string {
 	width := terminalWidth(os.Stdout) - flagColumn
 	var b strings.Builder
-	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden {
-			return
-		}
+	for _, f := range flags {
 		value, usage := describeFlag(f)
 		name := "      --" + f.Name
 		if f.Shorthand != "" {
@@ -81,7 +79,7 @@ func flagHelp(flags *pflag.FlagSet) string {
 			b.WriteString("\n" + strings.Repeat(" ", flagColumn-1))
 		}
 		b.WriteString(" " + strings.Join(wrap(usage, width), "\n"+strings.Repeat(" ", flagColumn)) + "\n")
-	})
+	}
 	return b.String()
 }
 

@@ -92,8 +92,6 @@ a change of policies that would free it from its budget fails.`,
 	f.StringArrayVar(&budgets, "budget", nil, "`budget` of the agents, such as 5/day or tokens=2000000/month; can be repeated")
 	f.StringSliceVar(&models, "models", nil, "the only `models` that the agents may call, such as 'anthropic/*,openai/gpt-5*'")
 	f.DurationVar(&expires, "expires", 0, "time until the key expires, such as 720h (default: never)")
-	must(cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(
-		[]string{"admin", "operator", "tenant-admin", "consumer", "agent", "read-only", "metrics"}, cobra.ShellCompDirectiveNoFileComp)))
 	return cmd
 }
 

@@ -24,7 +24,7 @@ import (
 func (c *cli) kvCommand() *cobra.Command {
 	return c.group(&cobra.Command{
 		Use:   "kv",
-		Short: "Read and write keys: registers (last write wins), counters and sets",
+		Short: "Read and write values, counters and sets in the store",
 	}, c.kvGetCommand(), c.kvPutCommand(), c.kvIncrCommand(), c.kvAddCommand(), c.kvDiscardCommand(), c.kvMembersCommand(),
 		c.kvExpireCommand(), c.kvPersistCommand(), c.kvDelCommand(), c.kvListCommand(), c.kvWatchCommand(), c.kvExportCommand(),
 		c.kvImportCommand())

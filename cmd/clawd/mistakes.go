@@ -19,6 +19,8 @@ const (
 	howToReserve   = "'clawd hold' opens, settles and lists reservations"
 	howToAssign    = "a plan is a policy: give it to a customer with 'clawd agents assign AGENT POLICY'"
 	howToSeeUsage  = "'clawd usage' shows what agents have spent"
+	howToSeeAgent  = "'clawd explain AGENT' shows the limits of an agent, and what it has left"
+	howToOpenUI    = "each node serves the console at /ui/, by default at " + defaultAddr + "/ui/"
 	shellAteAmount = "write the amount without $, because a shell expands $5 to nothing, and $100 to 00"
 )
 
@@ -44,6 +46,12 @@ var remedies = map[string]string{
 	"clawd set":                 "did you mean 'clawd kv put'?",
 	"clawd start":               "start a node with 'clawd serve', or " + howToRun,
 	"clawd uncap":               "did you mean 'clawd cap --undo PROGRAM'?",
+	"clawd agents show":         howToSeeAgent,
+	"clawd agents get":          howToSeeAgent,
+	"clawd ui":                  howToOpenUI,
+	"clawd console":             howToOpenUI,
+	"clawd dashboard":           howToOpenUI,
+	"clawd block":               "block an agent with 'clawd agents stop AGENT'",
 	"clawd logs":                "a node logs to its standard error; 'clawd audit' shows who has changed what",
 }
 
@@ -80,6 +88,9 @@ func unknownCommand(cmd *cobra.Command, word string) error {
 	}
 	if _, missing := exec.LookPath(word); missing == nil && !cmd.HasParent() {
 		return withHint(err, "%s", strings.Replace(howToRun, "PROGRAM", word, 1))
+	}
+	if !cmd.HasParent() {
+		return withHint(err, "'clawd help all' lists the commands")
 	}
 	return err
 }

@@ -94,12 +94,6 @@ func (f *replayFlags) define(cmd *cobra.Command) {
 	s.Float64Var(&f.source.Scale, "scale", 1, "factor for the rates of a servegen trace")
 	s.Uint64Var(&f.options.Seed, "seed", 0, "random seed for placement, generated requests and faults")
 	s.BoolVar(&f.json, "json", false, "print one JSON object, same as -o json")
-	for name, values := range map[string][]string{
-		"format": replay.Formats, "world": replay.Worlds(), "policy": replay.Policies, "model-fault": replay.Faults(),
-		"placement": {replay.Sticky, replay.Spread}, "parts": {replay.PartsForecast, replay.PartsEqual},
-	} {
-		must(cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)))
-	}
 }
 
 func (c *cli) replay(f *replayFlags) error {

@@ -15,7 +15,7 @@ func (c *cli) teamCommand() *cobra.Command {
 	return c.group(&cobra.Command{
 		Use:     "team",
 		Aliases: []string{"teams"},
-		Short:   "Manage teams with their members, keys and budgets",
+		Short:   "Give teams and their members budgets and keys",
 		Long: `Manage teams with their members, keys and budgets.
 
 The members of a team share its budget, and each may also have a budget of its

@@ -22,7 +22,7 @@ func (c *cli) usageCommand() *cobra.Command {
 	var o client.StatementOptions
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "usage [AGENT]",
-		Short: "Show the model usage of an agent, a team or a whole tenant, and its cost",
+		Short: "Show what agents and teams have spent on models",
 		Example: `  clawd usage bot
   clawd usage bot --from 2026-01-01 --to 2026-01-31 --group-by model
   clawd usage bot --session run-17 --group-by tag
