@@ -66,9 +66,10 @@ a rate limiter and a key-value store, on one machine or on several equal nodes.
   clawd pool set gpu --upstream ollama   share a model server
   clawd kv put greeting hello            store a value
 
-A command calls the node of --addr or CLAWD_ADDR, or else 127.0.0.1:8080. If no
-node runs there, commands about agents, budgets, usage and prices use the data
-of clawd run. --addr run always selects that data.
+A command calls the node of --addr or CLAWD_ADDR, with the key in CLAWD_API_KEY.
+The default is 127.0.0.1:8080. If no node runs there, commands about agents,
+budgets, usage and prices use the data of clawd run. --addr run always selects
+that data.
 
 Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 		SilenceErrors: true,
@@ -81,6 +82,9 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 			}
 			c.started = true
 			c.prepareLongRead(cmd)
+			if cmd.Flags().Lookup("api-key-file") != nil {
+				c.noteIgnoredKey()
+			}
 			return nil
 		},
 		DisableFlagsInUseLine: true,
@@ -156,7 +160,7 @@ const (
 // -o.
 func (c *cli) nodeCommand(cmd *cobra.Command) *cobra.Command {
 	f := cmd.Flags()
-	f.StringVar(&c.addr, "addr", cmp.Or(textfile.Getenv("CLAWD_ADDR"), defaultAddr), "URL of the node to call (CLAWD_ADDR)")
+	f.StringVar(&c.addr, "addr", cmp.Or(firstAddress(), defaultAddr), "URL of the node to call (CLAWD_ADDR)")
 	c.tls.register(f)
 	c.registerKeyFile(f)
 	f.DurationVar(&c.timeout, "timeout", client.DefaultTimeout, "time limit for the response of the node")
@@ -244,7 +248,7 @@ func checkAmounts(cmd *cobra.Command) error {
 // client connects to the node of --addr.
 func (c *cli) client() (*client.Client, error) { return c.connect(c.addr, client.Options{}) }
 
-// connect returns a client for a node. Without a key in o, it uses that of OPENCLAW_API_KEY.
+// connect returns a client for a node. Without a key in o, it uses the user's key.
 func (c *cli) connect(addr string, o client.Options) (*client.Client, error) {
 	if _, err := strconv.ParseUint(addr, 10, 16); err == nil {
 		return nil, usagef("the address %s is only a port: write localhost:%[1]s", addr)
@@ -255,7 +259,7 @@ func (c *cli) connect(addr string, o client.Options) (*client.Client, error) {
 	}
 	o.APIKey = cmp.Or(o.APIKey, key)
 	if !inHeader(o.APIKey) {
-		return nil, usagef("OPENCLAW_API_KEY is not an API key: it has the end of a line, or a character that keys do not have")
+		return nil, usagef("%s is not an API key: it has the end of a line, or a character that keys do not have", keyVariable())
 	}
 	o.Timeout = c.timeout
 	if o.HTTPClient, err = c.tls.client(); err != nil {
@@ -284,6 +288,9 @@ func inHeader(s string) bool {
 // withClient adapts a function that needs a client to cobra.
 func (c *cli) withClient(verb func(ctx context.Context, cl *client.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
+		if err := c.useListedAddresses(cmd); err != nil {
+			return err
+		}
 		c.chooseSource(cmd)
 		ctx := cmd.Context()
 		if cmd.Name() != "sidecar" { // The sidecar makes the calls of others.

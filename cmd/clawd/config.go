@@ -21,7 +21,10 @@ const envPrefix = "CLAWD_"
 
 // otherEnv are variables with the prefix that are not settings of serve: other commands and
 // --config use them.
-var otherEnv = []string{"addr", "config", "ca_file", "client_cert_file", "client_key_file"}
+var otherEnv = []string{
+	"addr", "api_key", "api_key_file", "config", "ca_file", "client_cert_file", "client_key_file", "position_file",
+	"run_session", "run_key", "run_url", "run_ca_file",
+}
 
 // kubernetesEnv matches the variables that the kubelet sets in every pod for a service whose
 // name begins with clawd, as NAME=value in lower case. They are ignored, whereas

@@ -105,7 +105,7 @@ func (c *cli) withAdvice(err error) error {
 		}
 		return withHint(fmt.Errorf("cannot reach a node at %s: %w", c.addr, cause(err)), "%s", remedy)
 	case errors.Is(err, client.ErrUnauthorized):
-		return withHint(err, "set OPENCLAW_API_KEY to a valid key")
+		return withHint(err, "set %s to a valid key", keyVariable())
 	case errors.Is(err, node.ErrAddressInUse):
 		return withHint(err, "another node may run on this machine: choose other ports with --http-addr, --peer-addr and --gossip-addr")
 	case errors.Is(err, node.ErrDataDirInUse):

@@ -27,7 +27,7 @@ func (c *cli) keyCommand() *cobra.Command {
 
 Without any key, a node only accepts calls from its own machine. Only the user
 that runs the node can create the first key, on the node's machine, and its role
-must be admin. From then on, every call needs a key in OPENCLAW_API_KEY. A node
+must be admin. From then on, every call needs a key in CLAWD_API_KEY. A node
 that is started with --admin-key-file needs a key from the start.
 
 Roles: admin, operator (the cluster and its own tenant), tenant-admin
@@ -101,7 +101,7 @@ func (c *cli) showSecret(k client.APIKey) error {
 		if err := c.showTable(apiKeyTable([]client.APIKey{k})); err != nil {
 			return err
 		}
-		note := "It is not shown again. Use it as OPENCLAW_API_KEY.\n"
+		note := "It is not shown again. Use it as CLAWD_API_KEY.\n"
 		if k.Policy != "" {
 			note += fmt.Sprintf("Its budget is in the policy %q.\n", k.Policy)
 		}

@@ -83,11 +83,6 @@ func (c *cli) createKey(ctx context.Context, cl *client.Client, key client.NewAP
 	return made, err
 }
 
-// apiKey returns the user's API key. It is not a flag, because the list of processes shows flags.
-func apiKey() string {
-	return textfile.Getenv("OPENCLAW_API_KEY") // often read from a file that ends with a newline
-}
-
 func (c *cli) keyLinkCommand() *cobra.Command {
 	return c.nodeCommand(&cobra.Command{
 		Use:   "link",

@@ -15,7 +15,7 @@ import (
 )
 
 func TestTheReferenceHasAllCommandsAndSettings(t *testing.T) {
-	for _, name := range append(otherEnv, "api_key_file") { // their values are the defaults of flags
+	for _, name := range otherEnv { // their values are the defaults of flags
 		t.Setenv("CLAWD_"+strings.ToUpper(name), "")
 		t.Setenv("OPENCLAW_"+strings.ToUpper(name), "")
 	}

@@ -23,7 +23,6 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/runstate"
 	"github.com/openclaw/clawd/internal/cli/launch/shim"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
-	"github.com/openclaw/clawd/internal/format/textfile"
 )
 
 // These hidden flags make the process the node of clawd run, and the keeper of a run.
@@ -87,7 +86,7 @@ the proxy can call the provider directly.`,
 	flags.registerTerms(f, &o.Request)
 	f.StringVar(&flags.reportPath, "report", "", "`file` that gets what was spent, denied and estimated, as JSON")
 	f.StringVar(&o.Agent, "agent", "", "agent whose budget and usage count (default: the name of the program)")
-	f.StringVar(&flags.addr, "addr", textfile.Getenv("CLAWD_ADDR"), "URL of a node that keeps the budget in place of this machine (CLAWD_ADDR)")
+	f.StringVar(&flags.addr, "addr", firstAddress(), "URL of a node that keeps the budget in place of this machine (CLAWD_ADDR)")
 	c.tls.register(f)
 	f.StringVar(&flags.stateDir, serveStateFlag, "", "directory whose node this process runs")
 	f.BoolVar(&flags.keep, keepFlag, false, "serve the calls of the run that has started this process")

@@ -286,9 +286,9 @@ func TestRunAfterAKilledRun(t *testing.T) {
 
 func TestRunHidesKeys(t *testing.T) {
 	u := newRunUser(t)
-	u.env = append(u.env, "OPENCLAW_API_KEY="+providerKey+"-of-the-cluster")
+	u.env = append(u.env, "OPENCLAW_API_KEY="+providerKey+"-of-the-cluster", "CLAWD_API_KEY="+providerKey+"-under-the-other-name")
 	r := u.start("--budget", "1/day")
-	if env := fmt.Sprint(r.vars); strings.Contains(env, providerKey) || r.vars["OPENCLAW_API_KEY"] != "" {
+	if env := fmt.Sprint(r.vars); strings.Contains(env, providerKey) || r.vars["OPENCLAW_API_KEY"]+r.vars["CLAWD_API_KEY"] != "" {
 		t.Errorf("the program sees a key: %s", env)
 	}
 	key := r.vars["CLAWD_RUN_KEY"]

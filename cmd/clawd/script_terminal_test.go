@@ -28,7 +28,7 @@ func answers(ts *testscript.TestScript, neg bool, args []string) {
 	cmd := exec.CommandContext(ctx, args[2], args[3:]...)
 	cmd.Dir = ts.MkAbs(".")
 	cmd.Env = []string{"TERM=dumb"}
-	for _, name := range []string{"PATH", "HOME", "CLAWD_ADDR", "OPENCLAW_API_KEY"} {
+	for _, name := range []string{"PATH", "HOME", "CLAWD_ADDR", "CLAWD_API_KEY", "OPENCLAW_API_KEY"} {
 		cmd.Env = append(cmd.Env, name+"="+ts.Getenv(name))
 	}
 	terminal, err := pty.Start(cmd)

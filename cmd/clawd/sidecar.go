@@ -41,7 +41,7 @@ Gemini, Bedrock and Ollama.
 
 The base URL can name the agent: http://127.0.0.1:8088/agent/NAME/openai/v1.
 Otherwise, the header X-Clawd-Agent names it, or --agent. All calls count for
-the tenant of OPENCLAW_API_KEY. For callers with API keys of their own, run the
+the tenant of CLAWD_API_KEY. For callers with API keys of their own, run the
 sidecar inside a node: clawd serve --sidecar-addr.
 
 --addr can list several nodes, with commas. The sidecar calls the first healthy one.`,

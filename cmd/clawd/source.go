@@ -50,6 +50,36 @@ func (c *cli) chooseSource(cmd *cobra.Command) {
 	c.addr = runAddr
 }
 
+// listedAddresses returns the nodes of CLAWD_ADDR. It can have several, because the clients read it, too.
+func listedAddresses() []string {
+	addr := textfile.Getenv(client.AddrVariable)
+	if !strings.Contains(addr, ",") {
+		return []string{addr}
+	}
+	cl, err := client.New(addr, client.Options{})
+	if err != nil {
+		return []string{addr} // The command reports the error when it connects.
+	}
+	return cl.Addresses()
+}
+
+// firstAddress returns the node of CLAWD_ADDR that a command calls, or "".
+func firstAddress() string { return listedAddresses()[0] }
+
+// useListedAddresses handles the commands for which the first of several nodes in CLAWD_ADDR will not do.
+func (c *cli) useListedAddresses(cmd *cobra.Command) error {
+	if cmd.Flags().Changed("addr") || len(listedAddresses()) == 1 {
+		return nil
+	}
+	switch cmd.CommandPath() {
+	case "clawd sidecar":
+		c.addr = textfile.Getenv(client.AddrVariable)
+	case "clawd members leave":
+		return usagef("%s lists several nodes: name the node that leaves with --addr", client.AddrVariable)
+	}
+	return nil
+}
+
 // namesAddress reports whether the user has chosen the node to call.
 func namesAddress(cmd *cobra.Command) bool {
 	return cmd.Flags().Changed("addr") || textfile.Getenv("CLAWD_ADDR") != ""

@@ -36,7 +36,7 @@ one node and checks that the others receive the changes.
 All temporary names start with clawd-verify-. The command deletes them at the
 end, also after Ctrl-C, and reports what it cannot delete. It prints its plan
 before it starts and calls the nodes at a low rate (--rate). If the cluster
-requires an API key, the key in OPENCLAW_API_KEY must allow changes of policies.
+requires an API key, the key in CLAWD_API_KEY must allow changes of policies.
 
 Exit codes: 0 all checks passed, 1 a check failed, 2 wrong usage.`,
 		Example: `  clawd verify --nodes http://10.0.0.1:8080,http://10.0.0.2:8080,http://10.0.0.3:8080

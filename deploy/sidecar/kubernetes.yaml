@@ -33,7 +33,7 @@ spec:
             - --fixed-agent
             - --drain-timeout=20s
           env:
-            - {name: OPENCLAW_API_KEY, valueFrom: {secretKeyRef: {name: support-bot-clawd, key: key}}}
+            - {name: CLAWD_API_KEY, valueFrom: {secretKeyRef: {name: support-bot-clawd, key: key}}}
           ports: [{name: clawd-metrics, containerPort: 8089}]
           startupProbe: {httpGet: {path: /livez, port: 8089}, periodSeconds: 1, failureThreshold: 30}
           livenessProbe: {httpGet: {path: /livez, port: 8089}}

@@ -2,6 +2,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -17,7 +18,7 @@ import (
 
 func main() {
 	addr := flag.String("http-addr", "127.0.0.1:3000", "address of this service")
-	nodes := flag.String("clawd", "127.0.0.1:8080", "address of a clawd node")
+	nodes := flag.String("clawd", cmp.Or(os.Getenv(client.AddrVariable), "127.0.0.1:8080"), "address of a clawd node")
 	flag.Parse()
 	if err := run(*addr, *nodes); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -26,7 +27,7 @@ func main() {
 }
 
 func run(addr, nodes string) error {
-	clawd, err := client.New(nodes, client.Options{APIKey: os.Getenv("OPENCLAW_API_KEY")})
+	clawd, err := client.New(nodes, client.Options{APIKey: cmp.Or(os.Getenv("OPENCLAW_API_KEY"), os.Getenv(client.APIKeyVariable))})
 	if err != nil {
 		return err
 	}

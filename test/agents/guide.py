@@ -81,7 +81,7 @@ def run_program(environment: str, text: str, **env: str) -> tuple[Any, str]:
     env = os.environ | NO_TELEMETRY | {"PYTHONPATH": str(ROOT / "sdk/python/src")} | env
     # Without a cache of its bytecode, a framework takes three times as long to start.
     env |= {"PYTHONDONTWRITEBYTECODE": "", "PYTHONPYCACHEPREFIX": str(ROOT / ".tools/bytecode")}
-    env["OPENCLAW_API_KEY"] = env["APP_KEY"]
+    env["CLAWD_API_KEY"] = env["APP_KEY"]
     done = subprocess.run(command, env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE)
     print(done.stdout, done.stderr, sep="\n", file=sys.stderr)
     assert done.returncode == 0

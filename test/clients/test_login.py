@@ -58,7 +58,7 @@ def listens(port: int) -> bool:
 def start_service(stack: ExitStack, command: list[str], node: ClawdProcess) -> int:
     with socket.create_server(("127.0.0.1", 0)) as free:
         port: int = free.getsockname()[1]
-    env = {**os.environ, "PORT": str(port), "OPENCLAW_URL": node.url}
+    env = {**os.environ, "PORT": str(port), "CLAWD_ADDR": node.url}
     service = stack.enter_context(subprocess.Popen(command, env=env, cwd=ROOT / "sdk/typescript"))
     stack.callback(service.kill)
     until(lambda: listens(port) or service.poll() is not None)

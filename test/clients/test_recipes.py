@@ -142,7 +142,7 @@ def test_a_service_fails_open_or_closed(project: Project, node: ClawdProcess, mo
 def test_workers_stay_under_the_limit_of_a_provider(project: Project, node: ClawdProcess) -> None:
     program = project.block("Stay under a provider's limit from many workers") + WORKERS[project.language]
     command = project.save("worker", program)
-    env = {**os.environ, "OPENCLAW_URL": node.url}
+    env = {**os.environ, "CLAWD_ADDR": node.url}
     workers = [subprocess.Popen(command, env=env, stdout=subprocess.PIPE) for _ in range(3)]
     calls = [call for worker in workers for call in json.loads(worker.communicate(timeout=120)[0])]
     assert len(calls) == 45
@@ -159,7 +159,7 @@ def test_the_tests_of_an_application_pass(project: Project, node: ClawdProcess) 
     else:
         project.save("test_app", program)
         command, summary = [sys.executable, "-m", "pytest", "-q"], "2 passed"
-    env = {**os.environ, "OPENCLAW_URL": node.url}
+    env = {**os.environ, "CLAWD_ADDR": node.url}
     done = subprocess.run(command, cwd=project.directory, env=env, capture_output=True, text=True, timeout=120, check=False)
     assert done.returncode == 0, done.stdout
     assert summary in done.stdout

@@ -274,7 +274,7 @@ func explain(refusal *client.Error) (*sidecar.Denial, error) {
 	case field != "":
 		return nil, api.Invalid(field, "%s", strings.TrimPrefix(refusal.Problem.Detail, field+" "))
 	}
-	return nil, fmt.Errorf("%w: the node rejects the sidecar (check its --addr and OPENCLAW_API_KEY): %w", api.ErrUnavailable, refusal)
+	return nil, fmt.Errorf("%w: the node rejects the sidecar (check its --addr and CLAWD_API_KEY): %w", api.ErrUnavailable, refusal)
 }
 
 func (l *limiter) Settle(h sidecar.Hold, used sidecar.Used) {

@@ -219,9 +219,9 @@ func errorText(err error) string {
 	case errors.Is(err, client.ErrUnreachable):
 		return "cannot be reached: " + errkind.Cause(err, client.ErrUnreachable).Error()
 	case errors.Is(err, client.ErrUnauthorized):
-		return "requires a valid API key in OPENCLAW_API_KEY: " + err.Error()
+		return "requires a valid API key in CLAWD_API_KEY: " + err.Error()
 	case errors.Is(err, client.ErrForbidden):
-		return "does not allow this for the API key in OPENCLAW_API_KEY: " + err.Error()
+		return "does not allow this for the API key in CLAWD_API_KEY: " + err.Error()
 	case errors.Is(err, context.DeadlineExceeded):
 		return "does not respond in time"
 	}

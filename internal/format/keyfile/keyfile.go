@@ -56,7 +56,8 @@ func Text(issued Key, sidecar Sidecar, node *url.URL) string {
 	if issued.Lead {
 		lines = append(lines, "# This key manages the team with clawd team, and calls no model. Keep it from your agents.")
 		export("CLAWD_ADDR", address)
-		export("OPENCLAW_API_KEY", key)
+		export("CLAWD_API_KEY", key)
+		export("OPENCLAW_API_KEY", key) // This name wins, so another key that the shell has there would go to the address.
 		return strings.Join(lines, "\n")
 	}
 	lines = append(lines, "# Load these lines into your shell with source, and start your program there.")

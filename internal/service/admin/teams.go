@@ -371,7 +371,7 @@ func (s *Admin) memberKeys(c api.ChangeCall, names ...string) (records []access.
 	}
 	if s.node.Guard.Keyless() {
 		return nil, fmt.Errorf("%w: the first API key must be that of an administrator: run clawd key create --role admin, "+
-			"and set OPENCLAW_API_KEY to that key", api.ErrConflict)
+			"and set CLAWD_API_KEY to that key", api.ErrConflict)
 	}
 	for _, name := range names {
 		records = append(records, access.KeyRecord{

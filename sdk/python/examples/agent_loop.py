@@ -10,12 +10,12 @@ from __future__ import annotations
 
 import sys
 
-from openclaw_rating import OpenClawClient, RateLimitError, TokenBucket
+from openclaw_rating import ClawdClient, RateLimitError, TokenBucket
 
 AGENT = "agent:researcher:tokens"
 
 
-def answer(client: OpenClawClient, bucket: TokenBucket, model: str, question: str) -> str:
+def answer(client: ClawdClient, bucket: TokenBucket, model: str, question: str) -> str:
     """Ask until the budget allows it, and print the answer as it comes."""
     while True:
         try:
@@ -32,7 +32,7 @@ def answer(client: OpenClawClient, bucket: TokenBucket, model: str, question: st
 
 def main(model: str, questions: list[str]) -> None:
     """Answer all questions with one client."""
-    with OpenClawClient() as client:
+    with ClawdClient() as client:
         bucket = TokenBucket(client=client, capacity=20_000, refill_rate=20_000, interval_seconds=3600)
         for question in questions:
             answer(client, bucket, model, question)

@@ -14,13 +14,13 @@ from fastapi import FastAPI, Request, Response
 from fastapi.responses import JSONResponse, StreamingResponse
 from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, generate_latest
 
-from openclaw_rating import AsyncOpenClawClient, AsyncTokenBucket, RateLimitError, UpstreamError, metrics
+from openclaw_rating import AsyncClawdClient, AsyncTokenBucket, RateLimitError, UpstreamError, metrics
 from openclaw_rating.integrations import RateLimitMiddleware
 
 
 def create_app() -> FastAPI:
     """Each application has its own client, which it closes. So each test creates an application."""
-    client = AsyncOpenClawClient()
+    client = AsyncClawdClient()
     registry = CollectorRegistry()
     metrics.register(client, registry)
     requests = AsyncTokenBucket(client=client, capacity=60, refill_rate=60, interval_seconds=60)

@@ -28,7 +28,7 @@ def main() -> int:
         "openclaw_rating", search_paths=[str(ROOT / "src")], docstring_parser="google", resolve_aliases=True
     )
     assert isinstance(package, griffe.Module)
-    made = INTRO + "".join(_module(package, name) for name in MODULES)
+    made = _as_in_the_manual(INTRO + "".join(_module(package, name) for name in MODULES))
     if "--check" in sys.argv[1:]:
         if not PAGE.exists() or PAGE.read_text() != made:
             print(f"{PAGE.name} is stale: run scripts/reference.py")
@@ -39,10 +39,15 @@ def main() -> int:
     return 0
 
 
+def _as_in_the_manual(text: str) -> str:
+    """The text with the aliases of the classes, which the manual uses, in place of their original names."""
+    return text.replace("OpenClawClient", "ClawdClient").replace("OpenClawError", "ClawdError")
+
+
 def _module(package: griffe.Module, name: str) -> str:
     module = package[name] if name else package
     lines = [f"\n## {module.path}\n\n{_text(module)}"]
-    for exported in sorted(str(one) for one in module.exports or []):
+    for exported in sorted((str(one) for one in module.exports or []), key=_as_in_the_manual):
         if exported.startswith(("Async", "__")):
             continue
         lines.append(_object(exported, module[exported], 3))

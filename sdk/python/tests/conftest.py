@@ -41,7 +41,7 @@ def _own_environment(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in list(os.environ):
         if name == "OPENCLAW_CLAWD_BIN":
             continue
-        if name.startswith(("OPENCLAW_", "OPENAI_", "ANTHROPIC_")) or name.lower().endswith("_proxy"):
+        if name.startswith(("CLAWD_", "OPENCLAW_", "OPENAI_", "ANTHROPIC_")) or name.lower().endswith("_proxy"):
             monkeypatch.delenv(name)
 
 

@@ -38,6 +38,19 @@ def test_a_key_from_a_file_is_trimmed(around: str, monkeypatch: pytest.MonkeyPat
     assert (settings.api_key, settings.urls) == (KEY, ("http://127.0.0.1:8081",))
 
 
+@pytest.mark.parametrize("variable", ["CLAWD_CA_FILE", "CLAWD_CLIENT_CERT_FILE"])
+def test_the_certificates_of_the_commands_belong_to_their_address(
+    variable: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.setenv("CLAWD_ADDR", "https://a")
+    monkeypatch.setenv(variable, str(tmp_path / "missing.crt"))
+    with pytest.raises(ConfigurationError, match="cannot be used"):
+        OpenClawClient()
+    assert OpenClawClient(base_url="https://b")._core.settings.tls is None
+    monkeypatch.setenv("OPENCLAW_URL", "https://b")
+    assert OpenClawClient()._core.settings.tls is None
+
+
 def test_a_nodes_own_key_file_works(tmp_path: Path) -> None:
     subprocess.run([os.environ["OPENCLAW_CLAWD_BIN"], "key", "new", "--out", tmp_path / "admin.key"], check=True)
     key = (tmp_path / "admin.key").read_text()

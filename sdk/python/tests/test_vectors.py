@@ -126,6 +126,14 @@ def test_addresses(case: dict[str, Any]) -> None:
         assert list(_urls(case["given"])) == case["urls"]
 
 
+@each("environments")
+def test_environments(case: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
+    for name, value in case["env"].items():
+        monkeypatch.setenv(name, value)
+    settings = OpenClawClient(base_url=case.get("base_url"))._core.settings
+    assert (list(settings.urls), settings.api_key) == (case["urls"], case["key"])
+
+
 @each("outages")
 def test_outages(case: dict[str, Any]) -> None:
     policy = None if case["policy"] is None else InlinePolicy(**case["policy"])

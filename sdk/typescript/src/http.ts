@@ -160,7 +160,7 @@ export class Http {
       const { origin, pathname } = new URL(url);
       return { url, origin, prefix: pathname.replace(/\/$/, ""), down: false, failures: 0, errors: 0, probeAt: 0 };
     });
-    const key = secret(options.apiKey);
+    const key = secret(options);
     this.#headers = { accept: "application/json, application/problem+json, */*" };
     if (key) this.#headers.authorization = `Bearer ${key}`;
     this.#timeout = positive("timeoutMs", options.timeoutMs ?? 2000);

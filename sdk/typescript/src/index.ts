@@ -1,9 +1,10 @@
 export { TokenBucket } from "./bucket.js";
-export { OpenClawClient } from "./client.js";
+export { OpenClawClient as ClawdClient, OpenClawClient } from "./client.js";
 export {
   APIConnectionError,
   APIStatusError,
   ConfigurationError,
+  OpenClawError as ClawdError,
   OpenClawError,
   RateLimitError,
 } from "./errors.js";

@@ -30,6 +30,8 @@ export class OpenClawClient extends Client {
   }
 }
 
+export { OpenClawClient as ClawdClient };
+
 export interface ReadOptions {
   /** See each write that a majority of the nodes has confirmed, or fail. */
   readonly replicas?: "majority" | undefined;

@@ -18,7 +18,7 @@ export class Nodes {
     this.retries = options.maxRetries ?? 2;
     this.#urls = urls(options.baseUrl);
     this.count = this.#urls.length;
-    this.#options = { ...options, apiKey: secret(options.apiKey) ?? "", maxRetries: 0 };
+    this.#options = { ...options, apiKey: secret(options) ?? "", maxRetries: 0 };
   }
 
   after(node: number): number {

@@ -2,9 +2,9 @@ import { ConfigurationError } from "./errors.js";
 import type { OnUnavailable } from "./types.js";
 
 export interface ClientOptions {
-  /** One address, or several in order of preference. `OPENCLAW_URL`; default `http://127.0.0.1:8080`. */
+  /** One address, or several in order of preference. `CLAWD_ADDR`; default `http://127.0.0.1:8080`. */
   readonly baseUrl?: string | readonly string[] | undefined;
-  /** `OPENCLAW_API_KEY`. */
+  /** `CLAWD_API_KEY`. */
   readonly apiKey?: string | undefined;
   /** For one attempt. Default: 2000. */
   readonly timeoutMs?: number | undefined;
@@ -44,9 +44,35 @@ export function plain(text: string): string {
   return quoted ? trim(quoted[2] as string) : trimmed;
 }
 
+/** A variable that the commands read, too. Under Deno, a program may be allowed to read only the older names. */
+function sharedEnv(name: string): string {
+  try {
+    return plain(env(name) ?? "");
+  } catch {
+    return "";
+  }
+}
+
+/** The URLs in `CLAWD_ADDR`. As for the commands, the scheme is optional, and the word `run` names no node. */
+function sharedUrls(): string[] {
+  const text = sharedEnv("CLAWD_ADDR");
+  const addresses = text === "run" ? [] : text.split(",").map(plain).filter(Boolean);
+  return addresses.map((address) => (address.includes("://") ? address : `http://${address}`).replace(/\/+$/, ""));
+}
+
+/** The API key of a client that was given none. */
+function keyOfEnvironment(baseUrl: ClientOptions["baseUrl"]): string {
+  const older = plain(env("OPENCLAW_API_KEY") ?? "");
+  if (older) return older;
+  // OPENCLAW_URL can lead the client to other nodes than those for which the key was set.
+  const shared = baseUrl === undefined ? sharedUrls() : [];
+  const isForOthers = shared.length > 0 && !urls(undefined).some((url) => shared.includes(url));
+  return isForOthers ? "" : sharedEnv("CLAWD_API_KEY");
+}
+
 /** The API key as it can be sent. Errors do not show it. */
-export function secret(given: string | undefined): string | undefined {
-  const key = plain(given ?? env("OPENCLAW_API_KEY") ?? "");
+export function secret(options: ClientOptions): string | undefined {
+  const key = plain(options.apiKey ?? keyOfEnvironment(options.baseUrl));
   if (/[^!-~]/.test(key)) {
     throw new ConfigurationError("apiKey contains spaces, line breaks or other characters that no key has");
   }
@@ -64,7 +90,7 @@ function parses(url: string): boolean {
 
 /** All base URLs, without a slash at the end. */
 export function urls(given: string | readonly string[] | undefined): string[] {
-  const text = given ?? (plain(env("OPENCLAW_URL") ?? "") || DEFAULT_URL);
+  const text = given ?? (plain(env("OPENCLAW_URL") ?? "") || sharedUrls().join(",") || DEFAULT_URL);
   const parts = (typeof text === "string" ? plain(text).split(",") : text).map(plain).filter(Boolean);
   const found = new Set(parts.map((part) => part.replace(/\/+$/, "")));
   if (!found.size) throw new ConfigurationError("baseUrl names no node");

@@ -87,8 +87,18 @@ for (const { name, patience_ms, answers, wait_ms, granted } of vectors.waits ?? 
 }
 
 each("secrets", ({ given, key, error }) => {
-  if (error) assert.throws(() => secret(given), { name: "ConfigurationError" });
-  else assert.equal(secret(given) ?? null, key);
+  if (error) assert.throws(() => secret({ apiKey: given }), { name: "ConfigurationError" });
+  else assert.equal(secret({ apiKey: given }) ?? null, key);
+});
+
+each("environments", ({ env, base_url: baseUrl, urls: wanted, key }) => {
+  const own = process.env;
+  process.env = env;
+  try {
+    assert.deepEqual([urls(baseUrl), secret({ baseUrl }) ?? null], [wanted, key]);
+  } finally {
+    process.env = own;
+  }
 });
 
 each("addresses", ({ given, urls: wanted, error }) => {

@@ -1,6 +1,6 @@
 output "environment" {
   description = "Shell commands that point clawd to the cluster. They read the admin key from its file."
-  value       = "export CLAWD_ADDR='${module.clawd.url}' CLAWD_CA_FILE='${var.certificate_arn == null ? "${abspath(local.dir)}/ca/ca.crt" : ""}' OPENCLAW_API_KEY=\"$(head -n 1 '${abspath(local.dir)}/admin.key')\""
+  value       = "export CLAWD_ADDR='${module.clawd.url}' CLAWD_CA_FILE='${var.certificate_arn == null ? "${abspath(local.dir)}/ca/ca.crt" : ""}' OPENCLAW_API_KEY=\"$(head -n 1 '${abspath(local.dir)}/admin.key')\" CLAWD_API_KEY=\"$(head -n 1 '${abspath(local.dir)}/admin.key')\""
 }
 
 output "gateway_url" {

@@ -17,7 +17,7 @@ output "gateway_url" {
 
 output "try" {
   description = "A command that takes ten tokens, to be run where the API may be called from."
-  value       = "curl -s --json '{\"tokens\":10}'${var.insecure ? "" : " -H \"Authorization: Bearer $OPENCLAW_API_KEY\""} ${local.url}/v1/agents/demo/consume"
+  value       = "curl -s --json '{\"tokens\":10}'${var.insecure ? "" : " -H \"Authorization: Bearer $${OPENCLAW_API_KEY:-$CLAWD_API_KEY}\""} ${local.url}/v1/agents/demo/consume"
 }
 
 output "dns_name" {
@@ -73,7 +73,7 @@ output "parameters" {
 output "next" {
   description = "What to do with a cluster that is new: keys for callers, and one for monitoring, made with the first key."
   value = var.insecure ? "Nothing: callers need no keys." : join("\n", [
-    "export CLAWD_ADDR=${local.url} OPENCLAW_API_KEY=…   # admin_key of the credentials",
+    "export CLAWD_ADDR=${local.url} CLAWD_API_KEY=…   # admin_key of the credentials",
     "clawd key create --role consumer",
     "(umask 077; clawd key create --role metrics -o json | jq -r .key >metrics.key)   # no key among the arguments, which other users can read",
     "aws ssm put-parameter --type SecureString --name ${local.prefix}/metrics-key --value file://metrics.key && rm metrics.key",

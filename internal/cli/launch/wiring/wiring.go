@@ -296,6 +296,7 @@ func (w *Wiring) hideKeys(env environ.Variables) {
 			delete(env, name)
 		}
 	}
+	replace("CLAWD_API_KEY", "")
 	replace("OPENCLAW_API_KEY", "")
 	for _, u := range w.Upstreams {
 		if w.KeepsKeys && !u.Named {

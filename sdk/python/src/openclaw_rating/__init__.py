@@ -1,13 +1,13 @@
 """Rate limits for AI agents: the Python client of clawd.
 
-    from openclaw_rating import OpenClawClient, TokenBucket
+    from openclaw_rating import ClawdClient, TokenBucket
 
-    client = OpenClawClient()
+    client = ClawdClient()
     bucket = TokenBucket(client=client, capacity=1000, refill_rate=1000, interval_seconds=3600)
     if bucket.consume("agent:42:tokens"):
         ...
 
-`OpenClawClient` and `TokenBucket` are synchronous. `AsyncOpenClawClient` and `AsyncTokenBucket`
+`ClawdClient` and `TokenBucket` are synchronous. `AsyncClawdClient` and `AsyncTokenBucket`
 have the same methods for asyncio.
 """
 
@@ -76,6 +76,11 @@ from ._sync.client import OpenClawClient
 from ._usage import usage_of
 from ._version import __version__
 
+# The manual uses these names. The classes keep their original ones, which appear in logs and pickles.
+ClawdClient = OpenClawClient
+AsyncClawdClient = AsyncOpenClawClient
+ClawdError = OpenClawError
+
 __all__ = [
     "APIConnectionError",
     "APIStatusError",
@@ -85,6 +90,7 @@ __all__ = [
     "AgentSummary",
     "Algorithm",
     "Assignment",
+    "AsyncClawdClient",
     "AsyncOpenClawClient",
     "AsyncReservation",
     "AsyncTokenBucket",
@@ -95,6 +101,8 @@ __all__ = [
     "Change",
     "Charge",
     "Check",
+    "ClawdClient",
+    "ClawdError",
     "Cluster",
     "Completion",
     "ConfigurationError",

@@ -114,9 +114,16 @@ def settings(
     if unknown_calls_per_minute < 0:
         raise ValueError(f"unknown_calls_per_minute must not be negative, not {unknown_calls_per_minute}")
     ai_url, ai_key = _upstream(ai_base_url, ai_api_key)
+    urls = _urls(base_url)
+    if not base_url and not _env("OPENCLAW_URL") and _shared_urls():
+        # The files that the commands use belong to CLAWD_ADDR.
+        ca_file = ca_file or _env("OPENCLAW_CA_FILE") or _env("CLAWD_CA_FILE")
+        if not client_cert_file and not _env("OPENCLAW_CLIENT_CERT_FILE") and _env("CLAWD_CLIENT_CERT_FILE"):
+            client_cert_file = _env("CLAWD_CLIENT_CERT_FILE")
+            client_key_file = client_key_file or _env("CLAWD_CLIENT_KEY_FILE")
     return Settings(
-        urls=_urls(base_url),
-        api_key=secret("api_key", api_key) or secret("OPENCLAW_API_KEY", os.environ.get("OPENCLAW_API_KEY")),
+        urls=urls,
+        api_key=secret("api_key", api_key) or _key_of_environment(urls, stated=bool(base_url)),
         timeout=_timeout("timeout", timeout, DEFAULT_TIMEOUT),
         max_retries=max_retries,
         on_unavailable=on_unavailable,
@@ -195,9 +202,26 @@ def _believe(context: ssl.SSLContext, authorities: Path) -> None:
         context.load_verify_locations(cadata=data.decode(encoding, "ignore").encode("ascii", "ignore").decode())
 
 
+def _shared_urls() -> list[str]:
+    """The URLs in CLAWD_ADDR. As for the commands, the scheme is optional, and the word `run` names no node."""
+    text = _env("CLAWD_ADDR") or ""
+    addresses = [plain(part).rstrip("/") for part in text.split(",") if plain(part) and text != "run"]
+    return [address if "://" in address else f"http://{address}" for address in addresses]
+
+
+def _key_of_environment(urls: Sequence[str], *, stated: bool) -> str | None:
+    """The API key of a client that was given none. `stated` says that the program has named the URLs."""
+    if older := secret("OPENCLAW_API_KEY", os.environ.get("OPENCLAW_API_KEY")):
+        return older
+    shared = _shared_urls()
+    if shared and not stated and set(shared).isdisjoint(urls):
+        return None  # OPENCLAW_URL has led the client to other nodes than those for which the key was set.
+    return secret("CLAWD_API_KEY", os.environ.get("CLAWD_API_KEY"))
+
+
 def _urls(base_url: str | Sequence[str] | None) -> tuple[str, ...]:
     """All base URLs, without a slash at the end. A string may hold several, separated by commas."""
-    given = base_url or plain(os.environ.get("OPENCLAW_URL", "")) or DEFAULT_URL
+    given = base_url or _env("OPENCLAW_URL") or _shared_urls() or DEFAULT_URL
     parts = plain(given).split(",") if isinstance(given, str) else list(given)
     urls = tuple(dict.fromkeys(plain(part).rstrip("/") for part in parts if plain(part)))
     for url in urls:

@@ -1,5 +1,5 @@
 import { DurableObject } from "cloudflare:workers";
-import { OpenClawClient, TokenBucket } from "openclaw-rating-sdk";
+import { ClawdClient, TokenBucket } from "openclaw-rating-sdk";
 import { LeasedBucket } from "openclaw-rating-sdk/edge";
 import { meteredFetch } from "openclaw-rating-sdk/fetch";
 
@@ -12,8 +12,8 @@ interface Env {
 const limit = { capacity: 100_000, refillRate: 100_000, intervalSeconds: 3600 };
 
 /** A client in a Worker is short-lived. Each new one would grant a share of the limit during an outage, so it denies. */
-const clientOf = (env: Env, context: Pick<ExecutionContext, "waitUntil">): OpenClawClient =>
-  new OpenClawClient({ baseUrl: env.CLAWD_URL, onUnavailable: "deny", waitUntil: (work) => context.waitUntil(work) });
+const clientOf = (env: Env, context: Pick<ExecutionContext, "waitUntil">): ClawdClient =>
+  new ClawdClient({ baseUrl: env.CLAWD_URL, onUnavailable: "deny", waitUntil: (work) => context.waitUntil(work) });
 
 /** One lease for all isolates of an agent. It grows with the load, and returns its rest before the object is evicted. */
 export class SharedBudget extends DurableObject<Env> {

@@ -1,5 +1,5 @@
 import { SecretStore } from "fastly:secret-store";
-import { OpenClawClient, TokenBucket } from "openclaw-rating-sdk";
+import { ClawdClient, TokenBucket } from "openclaw-rating-sdk";
 import { meteredFetch } from "openclaw-rating-sdk/fetch";
 
 const limit = { capacity: 100_000, refillRate: 100_000, intervalSeconds: 3600 };
@@ -36,7 +36,7 @@ function cancelled(response: Response): Response {
 async function handle(event: FetchEvent): Promise<Response> {
   const { request } = event;
   const secrets = new SecretStore("clawd");
-  const client = new OpenClawClient({
+  const client = new ClawdClient({
     baseUrl: "http://clawd",
     apiKey: (await secrets.get("api_key"))?.plaintext(),
     fetch: through("clawd"),

@@ -40,9 +40,9 @@ class AsyncOpenClawClient:
     """The client of a clawd cluster. Safe for concurrent use; close it, or use it as a context manager.
 
     Args:
-        api_key: the bearer token. Default: `OPENCLAW_API_KEY`. A node without keys needs none.
+        api_key: the bearer token. Default: `CLAWD_API_KEY`. A node without keys needs none.
         base_url: one URL, or several in order of preference, as a list or separated by commas. The
-            client uses the first reachable one. Default: `OPENCLAW_URL`, or else
+            client uses the first reachable one. Default: `CLAWD_ADDR`, or else
             `http://127.0.0.1:8080`.
         timeout: seconds for one attempt, or an `httpx2.Timeout`. Default: 2 s, including 1 s to
             connect.
@@ -71,7 +71,7 @@ class AsyncOpenClawClient:
             matching the variable that supplied the URL.
         ai_timeout: seconds for one model call. Default: 120.
         ca_file: a PEM file with certificate authorities to trust besides the system's. Default:
-            `OPENCLAW_CA_FILE`.
+            `OPENCLAW_CA_FILE`, or else `CLAWD_CA_FILE` for the nodes of `CLAWD_ADDR`.
         client_cert_file: a PEM certificate with its chain, for nodes that require client
             certificates. Default: `OPENCLAW_CLIENT_CERT_FILE`.
         client_key_file: the certificate's unencrypted PEM key. Default:

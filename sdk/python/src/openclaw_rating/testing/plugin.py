@@ -20,9 +20,11 @@ def clawd() -> Iterator[ClawdProcess]:
 
 @pytest.fixture
 def fresh_clawd(monkeypatch: pytest.MonkeyPatch) -> Iterator[ClawdProcess]:
-    """An empty node for one test. `OPENCLAW_URL` names it, so each client that the test creates finds it."""
+    """An empty node for one test. `CLAWD_ADDR` names it, so each client and command of the test finds it."""
     with ClawdProcess() as node:
-        monkeypatch.setenv("OPENCLAW_URL", node.url)
+        monkeypatch.setenv("CLAWD_ADDR", node.url)
+        monkeypatch.setenv("OPENCLAW_URL", node.url)  # The older name wins, and may name a real cluster.
+        monkeypatch.delenv("CLAWD_API_KEY", raising=False)
         yield node
 
 
