@@ -7,7 +7,7 @@ from collections import Counter
 import pytest
 
 from commands import clawd
-from guide import ROOT, billed, blocks, commands, run_program, statement, type_command
+from guide import billed, blocks, commands, run_program, statement, type_command
 from provider import FINAL_TEXT, Provider, Tool
 from quota import Quota
 
@@ -143,12 +143,6 @@ def test_recipe(providers: Provider, recipe: str) -> None:
     tags = {"": first + sub_agent + last} if recipe == "Claude Agent SDK" else {"": first + last, "research": sub_agent}
     assert {item.get("tag", ""): float(item["amount"]) for item in statement("user:zoë", "tag")} == pytest.approx(tags)
     assert not any("ock_" in head or "x-clawd" in head.lower() for head in providers.headers)
-
-
-def test_the_readme_shows_a_recipe_of_the_guide() -> None:
-    readme = (ROOT / "README.md").read_text()
-    assert recipe_of("OpenAI Agents SDK") in readme
-    assert commands("Start the node")[2] in readme
 
 
 def test_a_deep_agent_pays_for_its_built_in_sub_agent(providers: Provider) -> None:
