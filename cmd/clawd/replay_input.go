@@ -57,7 +57,7 @@ func needsDateOrder(err error) bool {
 	return found && unclear.Choice == tabular.ChoiceOrder
 }
 
-const passDateOrder = "pass --date-order dmy or --date-order mdy"
+const stateDateOrder = "pass --date-order dmy or --date-order mdy"
 
 // units of --time-unit.
 var numberUnits = map[string]time.Duration{
@@ -97,7 +97,7 @@ func withInputAdvice(err error) error {
 	case unclear.Choice == tabular.ChoiceUnit:
 		return withHint(err, "pass --time-unit s or --time-unit ms")
 	case needsDateOrder(err):
-		return withHint(err, passDateOrder)
+		return withHint(err, stateDateOrder)
 	}
 	return withHint(err, "write the numbers without a thousands separator")
 }

@@ -106,7 +106,7 @@ func (c *cli) readSheet(path string, f *inputFlags, columns []string, read func(
 	}
 	switch err := read(table, name, line.Above(c.stderr)); {
 	case needsDateOrder(err):
-		return withHint(err, "nothing was changed: %s", passDateOrder)
+		return withHint(err, "nothing was changed: %s", stateDateOrder)
 	case err != nil:
 		return withHint(err, "nothing was changed: correct %s, and run the command again", name)
 	}
