@@ -138,7 +138,7 @@ func TestAQuotaOrARevokedKeyIsNotAnOutage(t *testing.T) {
 	w.answerWith(classified)
 	w.call(http.StatusTooManyRequests, "a", chat)
 	w.check(w.cl.Keys.Revoke(t.Context(), key.ID))
-	if text := w.call(http.StatusServiceUnavailable, "a", chat); !strings.Contains(text, "OPENCLAW_API_KEY") {
+	if text := w.call(http.StatusServiceUnavailable, "a", chat); !strings.Contains(text, "CLAWD_API_KEY") {
 		t.Errorf("got %s", text)
 	}
 }

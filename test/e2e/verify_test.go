@@ -260,7 +260,7 @@ func TestVerifySaysWhatIsWrongWithAnAddress(t *testing.T) {
 	}{
 		"text": {func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>hello") }, "does not come from a clawd node"},
 		"json": {func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"name":"x","members":[]}`) }, "not like a clawd node"},
-		"key":  {func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }, "OPENCLAW_API_KEY"},
+		"key":  {func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }, "CLAWD_API_KEY"},
 		"404":  {func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotFound) }, "404 Not Found"},
 	} {
 		t.Run(name, func(t *testing.T) {
