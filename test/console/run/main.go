@@ -38,7 +38,7 @@ func run(ctx context.Context, agents int) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	s, err := console.Open(ctx, bin, dir, agents)
+	s, err := console.Open(ctx, bin, dir, agents, true)
 	if err != nil {
 		return err
 	}
