@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/openclaw/clawd/internal/format/document"
 )
 
 // People run a suggested command without reading its help. So clawd suggests a command that changes
@@ -81,31 +83,8 @@ func slips(typed, name string) int {
 	if min(len(typed), len(name)) >= 6 {
 		allowed = 2
 	}
-	if n := editDistance(typed, name); n <= allowed {
+	if n := document.EditDistance(typed, name); n <= allowed {
 		return n
 	}
 	return tooFar
-}
-
-// editDistance counts the letters that are added, left out or replaced, and the neighbours that are swapped.
-func editDistance(a, b string) int {
-	d := make([][]int, len(a)+1) // d[i][k] is the distance between a[:i] and b[:k]
-	for i := range d {
-		d[i] = make([]int, len(b)+1)
-		for k := range d[i] {
-			if i == 0 || k == 0 {
-				d[i][k] = i + k
-				continue
-			}
-			replaced := d[i-1][k-1]
-			if a[i-1] != b[k-1] {
-				replaced++
-			}
-			d[i][k] = min(replaced, d[i-1][k]+1, d[i][k-1]+1)
-			if i > 1 && k > 1 && a[i-1] == b[k-2] && a[i-2] == b[k-1] {
-				d[i][k] = min(d[i][k], d[i-2][k-2]+1)
-			}
-		}
-	}
-	return d[len(a)][len(b)]
 }

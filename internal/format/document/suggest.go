@@ -16,7 +16,7 @@ const maxEdits = 2
 func Suggest(name string, known iter.Seq[string]) string {
 	best, distance := "", min(maxEdits+1, len(bare(name))) // any two names of two letters are two edits apart
 	for k := range known {
-		if d := editDistance(bare(k), bare(name)); d < distance || d == distance && k < best {
+		if d := EditDistance(bare(k), bare(name)); d < distance || d == distance && k < best {
 			best, distance = k, d
 		}
 	}
@@ -60,23 +60,25 @@ func bare(name string) string {
 	return strings.ToLower(strings.NewReplacer("_", "", "-", "", " ", "").Replace(name))
 }
 
-// editDistance returns the number of insertions, deletions and replacements from a to b.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := diagonal
-			if a[i] != b[j] {
-				cost++
+// EditDistance counts the letters that are added, left out or replaced, and the neighbours that are swapped.
+func EditDistance(a, b string) int {
+	d := make([][]int, len(a)+1) // d[i][k] is the distance between a[:i] and b[:k]
+	for i := range d {
+		d[i] = make([]int, len(b)+1)
+		for k := range d[i] {
+			if i == 0 || k == 0 {
+				d[i][k] = i + k
+				continue
 			}
-			diagonal = row[j+1]
-			row[j+1] = min(cost, row[j]+1, diagonal+1)
+			replaced := d[i-1][k-1]
+			if a[i-1] != b[k-1] {
+				replaced++
+			}
+			d[i][k] = min(replaced, d[i-1][k]+1, d[i][k-1]+1)
+			if i > 1 && k > 1 && a[i-1] == b[k-2] && a[i-2] == b[k-1] {
+				d[i][k] = min(d[i][k], d[i-2][k-2]+1)
+			}
 		}
 	}
-	return row[len(b)]
+	return d[len(a)][len(b)]
 }
