@@ -82,8 +82,7 @@ func (bn *binder) beginBucket(c *cell, now crdt.Instant) {
 		c.bucket = bn.absence.newBucket(now, c.limit(), bn.view.Load())
 		return
 	}
-	c.bucket = ratelimit.NewBucket(now.Mono, c.limit(), bn.view.Load())
-	c.bucket.Align(now.Mono, now.Wall, c.limit())
+	c.bucket = ratelimit.NewAlignedBucket(now.Mono, now.Wall, c.limit(), bn.view.Load())
 }
 
 // rebindLocked does the work of bindLocked. since is when the policy arrived, in mono ns.
