@@ -59,7 +59,7 @@ const introduction = `<div class="names"><p class="group"><a href="#schemas">sch
 <main id="main" tabindex="-1">
 <div class="page-head"><div><h1>API reference</h1><p class="soft">%s Version %s.</p></div></div>
 <section class="card prose"><div class="body">%s
-<p>The commands are for a node on this machine without API keys. With keys, add <code>-H "Authorization: Bearer $OPENCLAW_API_KEY"</code>.</p></div></section>
+<p>The commands are for a node on this machine without API keys. With keys, add <code>-H "Authorization: Bearer $CLAWD_API_KEY"</code>.</p></div></section>
 `
 
 func (m *markup) page(v *view) {
