@@ -105,9 +105,26 @@ var secrets = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(publicPart + `(?:_|%5[Ff])(?:[A-Za-z0-9_-]|%5[Ff]|%2[Dd]){8,}`)
 })
 
+// mayContainSecret rules out nearly all texts much faster than the regular expression. Each request
+// passes it. It searches for the last characters of the prefixes, because their first letter is in
+// every member name such as "tokens", and a search is only fast while it finds nothing.
 func mayContainSecret(text string) bool {
-	return len(text) > len(keyPrefix)+idLen &&
-		(strings.Contains(text, keyPrefix) || strings.Contains(text, "ock%5") || strings.Contains(text, passPrefix))
+	return len(text) > len(keyPrefix)+idLen && (hasPrefixBefore(text, '_') || hasPrefixBefore(text, '%'))
+}
+
+// hasPrefixBefore reports whether a separator in text follows the word with which a key or a pass begins.
+func hasPrefixBefore(text string, separator byte) bool {
+	for {
+		at := strings.IndexByte(text, separator)
+		if at < 0 {
+			return false
+		}
+		before := text[:at]
+		if strings.HasSuffix(before, keyPrefix[:len(keyPrefix)-1]) || strings.HasSuffix(before, passPrefix[:len(passPrefix)-1]) {
+			return true
+		}
+		text = text[at+1:]
+	}
 }
 
 // ContainsSecret reports whether text contains the secret of an API key, or a part of it.
