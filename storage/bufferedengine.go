@@ -11,10 +11,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// bufferedEngine puts write buffers in front of an engine. A commit writes one journal record
+// bufferedEngine puts write buffers in front of an engine. A commit writes journal records
 // to the engine. Its cells and index entries stay in the active buffer; when that is full, the
 // engine receives the last version of each. Everything else (registers, vectors, runs,
-// high-water marks) goes to the engine at once, in the same batch as the journal record, so
+// high-water marks) goes to the engine at once, in the same batch as the journal records, so
 // that a commit stays atomic. The batch that completes a drain deletes the drained records.
 //
 // There are at most two buffers: the active one, which receives commits, and the previous one,
@@ -22,7 +22,8 @@ import (
 type bufferedEngine struct {
 	engine      Engine
 	maxBytes    int // journal bytes at which a buffer is full
-	maxCommits  int // commits at which it is full
+	maxRecords  int // journal records at which it is full
+	recordBytes int // see defaultRecordBytes
 	minDrainOps int // minimum number of operations that a commit drains
 	lockBatch   int // see defaultLockBatch
 
@@ -30,22 +31,23 @@ type bufferedEngine struct {
 	snapshotMu sync.Mutex // no snapshot while a commit becomes visible; locked after commitMu
 	out        Batch
 	empty      Batch
-	self       []byte       // encoded Self; nil = none yet
-	guard      uint64       // schema under which the engine has the Self; 0 = none: see guardSelf
-	cursor     *drainCursor // of draining; nil = nothing to drain
+	self       []byte          // encoded Self; nil = none yet
+	guard      uint64          // schema under which the engine has the Self; 0 = none: see guardSelf
+	cursor     *drainCursor    // of draining; nil = nothing to drain
+	records    []journalRecord // of the commit in progress
 	changes    indexChanges
 
 	mu             sync.RWMutex // guards the contents of the buffers
 	active         *writeBuffer
 	draining       *writeBuffer // nil if the engine has all of it
-	visibleCommits int          // commits of active that readers see
+	visibleRecords int          // records of active that readers see
 }
 
 var _ Engine = (*bufferedEngine)(nil)
 
-// maxBufferCommits limits the commits of a buffer. If calls wait for the disk, there are
+// maxBufferRecords limits the journal records of a buffer. If calls wait for the disk, there are
 // hundreds of commits per second with a few rows each.
-const maxBufferCommits = 10_000
+const maxBufferRecords = 10_000
 
 // newBufferedEngine adds a write buffer to an engine and restores the buffer's contents from
 // the journal.
@@ -53,8 +55,9 @@ func newBufferedEngine(engine Engine, bytes int) (*bufferedEngine, error) {
 	buffered := &bufferedEngine{
 		engine:      engine,
 		maxBytes:    bytes,
-		maxCommits:  maxBufferCommits,
+		maxRecords:  maxBufferRecords,
 		minDrainOps: min(max(bytes/bytesPerDrainOp, 1), defaultDrainOps),
+		recordBytes: defaultRecordBytes,
 		lockBatch:   defaultLockBatch,
 		active:      newWriteBuffer(0),
 	}
@@ -106,27 +109,34 @@ func (e *bufferedEngine) restore(number uint64, value []byte) error {
 // acquisition.
 const defaultLockBatch = 256
 
-// insert adds a commit to the active buffer and makes it visible.
-func (e *bufferedEngine) insert(r journalRecord) {
-	e.mu.Lock()
-	commit := e.active.beginCommit(r)
-	e.mu.Unlock()
-	for at := r.cells; at < r.index; {
-		e.mu.Lock()
-		for n := 0; n < e.lockBatch && at < r.index; n++ {
-			at = e.active.putCell(commit, at)
-		}
-		e.mu.Unlock()
+// insert adds the records of a commit to the active buffer, and makes them visible together.
+func (e *bufferedEngine) insert(records ...journalRecord) {
+	first := uint32(len(e.active.records))
+	for _, r := range records {
+		e.insertCells(r)
 	}
-	e.changes.read(r, commit)
+	e.changes.read(records, first)
 	for i := range e.changes {
 		e.mu.Lock()
 		e.active.index.apply(&e.changes[i])
 		e.mu.Unlock()
 	}
 	e.mu.Lock()
-	e.visibleCommits = len(e.active.records)
+	e.visibleRecords = len(e.active.records)
 	e.mu.Unlock()
+}
+
+func (e *bufferedEngine) insertCells(r journalRecord) {
+	e.mu.Lock()
+	record := e.active.addRecord(r)
+	e.mu.Unlock()
+	for at := r.cells; at < r.index; {
+		e.mu.Lock()
+		for n := 0; n < e.lockBatch && at < r.index; n++ {
+			at = e.active.putCell(record, at)
+		}
+		e.mu.Unlock()
+	}
 }
 
 // Apply implements Engine. It waits for the disk after the batch has become visible, so that a
@@ -158,21 +168,20 @@ func (e *bufferedEngine) write(b *Batch) error {
 	}
 	e.rotate()
 	e.out.Reset()
-	var r journalRecord
-	journaled := len(b.cells)+len(b.indexDeletes)+len(b.index) > 0
-	if journaled {
-		r = encodeJournal(b)
+	e.records = appendJournal(e.records[:0], b, e.recordBytes)
+	defer clear(e.records) // only the buffer may retain them
+	journaled, addedBytes := len(e.records) > 0, 0
+	for i, r := range e.records {
+		e.out.putJournal(e.active.nextRecord()+uint64(i), r.value)
+		addedBytes += len(r.value)
 	}
-	next, done := e.drainStep(len(r.value))
+	next, done := e.drainStep(addedBytes)
 	if done {
 		e.out.deleteJournal(e.draining.firstRecord, e.draining.nextRecord())
 	}
 	needsGuard := journaled && e.guard == 0 && e.self != nil // Data without an owner needs none.
 	if needsGuard {
 		e.out.putMeta(selfKey, guardSelf(e.self, journalSchema))
-	}
-	if journaled {
-		e.out.putJournal(e.active.nextRecord(), r.value)
 	}
 	e.out.addOthers(b)
 	if err := e.engine.Apply(&e.out, false); err != nil {
@@ -182,7 +191,7 @@ func (e *bufferedEngine) write(b *Batch) error {
 		e.guard = journalSchema
 	}
 	if journaled {
-		e.insert(r)
+		e.insert(e.records...)
 	}
 	e.finishStep(next, done)
 	return nil
@@ -201,7 +210,7 @@ func (e *bufferedEngine) isFull(buffer *writeBuffer) bool {
 			maxBytes *= 2
 		}
 	}
-	return buffer.bytes >= maxBytes || len(buffer.records) >= e.maxCommits
+	return buffer.bytes >= maxBytes || len(buffer.records) >= e.maxRecords
 }
 
 // rotate starts a new active buffer if the present one is full and the previous one is drained.
@@ -211,9 +220,9 @@ func (e *bufferedEngine) rotate() {
 		return
 	}
 	e.mu.Lock()
-	e.draining, e.active, e.visibleCommits = full, newWriteBuffer(full.nextRecord()), 0
+	e.draining, e.active, e.visibleRecords = full, newWriteBuffer(full.nextRecord()), 0
 	e.mu.Unlock()
-	e.cursor = &drainCursor{buffer: full, commits: len(full.records)}
+	e.cursor = &drainCursor{buffer: full, recordCount: len(full.records)}
 }
 
 // Each commit waits for the operations that it drains. A buffer is drained with drainSteps commits,
@@ -233,7 +242,7 @@ func (e *bufferedEngine) drainStep(addedBytes int) (next *drainCursor, done bool
 	}
 	cursor := *e.cursor
 	ops := cursor.buffer.opCount()
-	steady := ops / max(drainSteps, cursor.commits/2)
+	steady := ops / max(drainSteps, cursor.recordCount/2)
 	asMuchAsAdded := int(int64(ops) * int64(addedBytes) / int64(max(cursor.buffer.bytes, 1)))
 	done = cursor.next(&e.out, max(e.minDrainOps, steady, asMuchAsAdded+1))
 	return &cursor, done
@@ -289,7 +298,7 @@ func (e *bufferedEngine) drainAll() error {
 		d := *e.cursor
 		d.next(&e.out, math.MaxInt)
 	}
-	d := drainCursor{buffer: e.active, commits: len(e.active.records)}
+	d := drainCursor{buffer: e.active, recordCount: len(e.active.records)}
 	d.next(&e.out, math.MaxInt)
 	if err := e.engine.Apply(&e.out, false); err != nil {
 		return err
@@ -297,7 +306,7 @@ func (e *bufferedEngine) drainAll() error {
 	e.guard, e.cursor = 0, nil
 	e.out = Batch{} // It has grown to the size of both buffers, which later commits do not need.
 	e.mu.Lock()
-	e.draining, e.active, e.visibleCommits = nil, newWriteBuffer(next), 0
+	e.draining, e.active, e.visibleRecords = nil, newWriteBuffer(next), 0
 	e.mu.Unlock()
 	return nil
 }
@@ -397,7 +406,7 @@ func (e *bufferedEngine) Snapshot() (Snapshot, error) {
 
 // layers returns what is visible now. Called with snapshotMu or mu held.
 func (e *bufferedEngine) layers() layers {
-	visible := layers{{e.active, e.visibleCommits}}
+	visible := layers{{e.active, e.visibleRecords}}
 	if e.draining != nil {
 		visible[1] = layer{e.draining, len(e.draining.records)}
 	}

@@ -107,7 +107,7 @@ func TestWriteBufferIsTransparent(t *testing.T) {
 func TestWriteBufferSavesEngineWrites(t *testing.T) {
 	e := NewMemory()
 	f := mustBuffer(t, e)
-	f.maxBytes, f.maxCommits = 1<<20, 50
+	f.maxBytes, f.maxRecords, f.recordBytes = 1<<20, 50, defaultRecordBytes
 	s := mustNew(t, f)
 	a := newAgents(10)
 	b := NewBatch()
@@ -146,7 +146,7 @@ func TestWriteBufferSavesEngineWrites(t *testing.T) {
 func TestWriteBufferGrowsWhileItReplaces(t *testing.T) {
 	longest := func(name func(commit, cell int) string) (bytes int) {
 		f := mustBuffer(t, NewMemory())
-		f.maxBytes, f.maxCommits = 16<<10, 1000
+		f.maxBytes, f.maxRecords = 16<<10, 1000
 		s := mustNew(t, f)
 		for i := range 1000 {
 			b := NewBatch()
@@ -185,7 +185,7 @@ func TestDrainedJournalRecordsAreDeleted(t *testing.T) {
 	}
 	for i := range 100 {
 		commit(t, s, false, func(b *Batch) { b.PutCell(crdt.KindBucket, "k", fullCell()) })
-		if n := records(); n == 0 || n > 2*f.maxCommits {
+		if n := records(); n == 0 || n > 2*f.maxRecords {
 			t.Fatalf("after commit %d, the engine has %d journal records", i, n)
 		}
 	}
@@ -269,9 +269,9 @@ func FuzzJournal(f *testing.F) {
 	b.PutCell(crdt.KindBucket, "k", fullCell())
 	b.PutIndex(7, 1, crdt.KindBucket, "k")
 	b.DeleteIndex(7, 2)
-	good := encodeJournal(b).value
+	good := wholeRecord(b).value
 	f.Add(good[1 : len(good)-4])
-	for at := encodeJournal(b).index; at < len(good)-4; at++ { // includes invalid tags
+	for at := wholeRecord(b).index; at < len(good)-4; at++ { // includes invalid tags
 		bad := bytes.Clone(good[1 : len(good)-4])
 		bad[at-1] |= tagMask
 		f.Add(bad)
@@ -282,7 +282,7 @@ func FuzzJournal(f *testing.F) {
 			return
 		}
 		fr := newWriteBuffer(0)
-		buf := fr.beginCommit(r)
+		buf := fr.addRecord(r)
 		at := r.cells
 		for at < r.index {
 			at = fr.putCell(buf, at)
@@ -291,7 +291,7 @@ func FuzzJournal(f *testing.F) {
 			t.Fatalf("cells end at %d, not %d", at, r.index)
 		}
 		var changes indexChanges
-		changes.read(r, buf)
+		changes.read([]journalRecord{r}, buf)
 		for i := range changes {
 			fr.index.apply(&changes[i])
 		}
@@ -317,8 +317,8 @@ func TestWriteBufferFindsEveryCell(t *testing.T) {
 			b.PutCell(crdt.KindBucket, key, &Cell{Check: Checkpoint{Present: true, Level: level}})
 			want[key] = level
 		}
-		r := encodeJournal(b)
-		buf := fr.beginCommit(r)
+		r := wholeRecord(b)
+		buf := fr.addRecord(r)
 		for at := r.cells; at < r.index; {
 			at = fr.putCell(buf, at)
 		}
@@ -339,7 +339,7 @@ func TestJournalEncodesTheIndexInFewBytes(t *testing.T) {
 	a, b := newAgents(1000), NewBatch()
 	a.flush(b)
 	a.flush(b)
-	r := encodeJournal(b)
+	r := wholeRecord(b)
 	if perRow := (r.end - r.index) / 1000; perRow > 12 {
 		t.Fatalf("%d bytes a row, of %d", perRow, len(r.value)/1000)
 	}
@@ -368,7 +368,7 @@ func TestReplacedValuesDoNotFillTheDisk(t *testing.T) {
 	b := NewBatch()
 	value := make([]byte, 32<<10)
 	most, written := uint64(0), 0
-	for i := range 1500 { // fewer than maxBufferCommits
+	for i := range 1500 { // fewer than maxBufferRecords
 		a.flush(b)
 		b.PutRegister("key", crdt.Register{Value: value, Version: crdt.HLC(i + 1)})
 		written += len(value)
@@ -397,7 +397,7 @@ func TestReplacedValuesDoNotFillTheDisk(t *testing.T) {
 // The active buffer cannot be replaced while the other one is drained, so large commits must drain that one sooner.
 func TestLargeCommitsDoNotInflateTheWriteBuffer(t *testing.T) {
 	f := mustBuffer(t, NewMemory())
-	f.maxBytes, f.maxCommits = 64<<10, 1000
+	f.maxBytes, f.maxRecords = 64<<10, 1000
 	s := mustNew(t, f)
 	for commit := range 100 {
 		b := NewBatch()

@@ -7,7 +7,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// bufferedSnapshot is a snapshot of the engine below the first commits of one or two write
+// bufferedSnapshot is a snapshot of the engine below the first records of one or two write
 // buffers.
 type bufferedSnapshot struct {
 	engine *bufferedEngine
@@ -18,10 +18,10 @@ type bufferedSnapshot struct {
 // layers are the write buffers of a snapshot, the active one first; the second may be missing.
 type layers [2]layer
 
-// layer is a write buffer after its first n commits.
+// layer is a write buffer after its first n records.
 type layer struct {
 	*writeBuffer
-	commits int
+	recordCount int
 }
 
 // cell returns the latest record of a cell in the buffers. Called with mu held, as the other
@@ -29,7 +29,7 @@ type layer struct {
 func (s *layers) cell(key []byte) (o batchOp, found bool) {
 	for _, l := range s {
 		if l.writeBuffer != nil {
-			if o, found = l.get(key, l.commits); found {
+			if o, found = l.get(key, l.recordCount); found {
 				return o, true
 			}
 		}
@@ -90,7 +90,7 @@ func (s *bufferedSnapshot) overlay(lower, upper []byte) *overlay {
 	if overlaps(lower, upper, cellSpace) {
 		for i, l := range s.layers {
 			if l.writeBuffer != nil {
-				a.cells[i] = l.sortedCells(s.engine.mu.RLocker(), s.engine.lockBatch).between(lower, upper)
+				a.cells[i] = l.cellsBetween(lower, upper, s.engine.mu.RLocker(), s.engine.lockBatch)
 			}
 		}
 	}
@@ -158,7 +158,7 @@ func (it *overlay) nextCell() (o batchOp, found bool) {
 func (l layer) takeCell(cells *sortedCells) (o batchOp, found bool) {
 	cell := cells.cells[0].cell
 	cells.cells = cells.cells[1:]
-	return l.asOf(cell, l.commits)
+	return l.asOf(cell, l.recordCount)
 }
 
 // overlaps reports whether keys of a space can be between lower and upper.
@@ -219,7 +219,7 @@ func (s *bufferedSnapshot) entryOverlay(
 		if i-first >= s.engine.lockBatch && p.seq != origin.entries.at(i-1).seq {
 			return ops, p.seq, true
 		}
-		if !p.asOf(l.commits) || layer > 0 && s.layers.hiddenBy(0, origin.origin, p.seq) {
+		if !p.asOf(l.recordCount) || layer > 0 && s.layers.hiddenBy(0, origin.origin, p.seq) {
 			continue
 		}
 		key = appendIndexKey(key[:0], origin.origin, p.seq)
@@ -240,7 +240,7 @@ const typicalEntryLen = indexKeyLen + 64
 // indexEntry returns the index entry in the engine's format.
 func (w *writeBuffer) indexEntry(key []byte, p *indexEntry) batchOp {
 	b := append(make([]byte, 0, typicalEntryLen), key...)
-	b = appendTarget(b, w.records[p.commit], int(p.offset))
+	b = appendTarget(b, w.records[p.record], int(p.offset))
 	return batchOp{set: true, key: b[:indexKeyLen:indexKeyLen], val: b[indexKeyLen:]}
 }
 
@@ -261,7 +261,7 @@ func (s *layers) hiddenBy(layer int, o crdt.Origin, seq uint64) bool {
 		return false
 	}
 	i, found := l.index.search(o)
-	return found && l.index.origins[i].hides(seq, l.commits)
+	return found && l.index.origins[i].hides(seq, l.recordCount)
 }
 
 // Close implements Snapshot.

@@ -55,22 +55,22 @@ func (x *originIndex) tombstone(i int) *indexTombstone {
 	return nil
 }
 
-// indexEntry is an index entry that is encoded at records[commit][offset].
+// indexEntry is an index entry that is encoded at records[record][offset].
 type indexEntry struct {
 	seq            uint64
-	commit, offset uint32
-	deletedBy      uint32 // number of the commit that deleted it + 1; 0 = none
+	record, offset uint32
+	deletedBy      uint32 // number of the record that deleted it + 1; 0 = none
 }
 
-// asOf reports whether the entry exists after n commits.
+// asOf reports whether the entry exists after n records.
 func (p *indexEntry) asOf(n int) bool {
-	return int(p.commit) < n && (p.deletedBy == 0 || int(p.deletedBy) > n)
+	return int(p.record) < n && (p.deletedBy == 0 || int(p.deletedBy) > n)
 }
 
 // indexTombstone marks a deleted entry of the engine.
 type indexTombstone struct {
 	seq    uint64
-	commit uint32
+	record uint32
 }
 
 func (x *bufferIndex) origin(o crdt.Origin) *originIndex {
@@ -109,9 +109,18 @@ func (x *indexChanges) forOrigin(origin crdt.Origin) *indexChange {
 	return &all[n]
 }
 
-// read decodes the index changes of a journal record.
-func (x *indexChanges) read(r journalRecord, commit uint32) {
+// read decodes the index changes of a commit, whose first record has the number first.
+func (x *indexChanges) read(records []journalRecord, first uint32) {
 	*x = (*x)[:0]
+	for i, r := range records {
+		x.add(r, first+uint32(i))
+	}
+	for _, c := range *x {
+		slices.SortFunc(c.entries, bySeq)
+	}
+}
+
+func (x *indexChanges) add(r journalRecord, record uint32) {
 	var last *indexChange // most changes of a commit have the same origin
 	var in indexCodec
 	for at := r.index; at < r.end; {
@@ -119,7 +128,7 @@ func (x *indexChanges) read(r journalRecord, commit uint32) {
 		if last == nil || last.origin != where.origin {
 			last = x.forOrigin(where.origin)
 		}
-		p := indexEntry{seq: where.seq, commit: commit, offset: uint32(at)}
+		p := indexEntry{seq: where.seq, record: record, offset: uint32(at)}
 		if where.set {
 			last.entries = append(last.entries, p)
 		} else {
@@ -127,17 +136,17 @@ func (x *indexChanges) read(r journalRecord, commit uint32) {
 		}
 		at = next
 	}
-	for _, c := range *x {
-		slices.SortFunc(c.entries, bySeq)
-	}
 }
 
 func bySeq(a, b indexEntry) int {
 	if a.seq != b.seq {
 		return cmp.Compare(a.seq, b.seq)
 	}
-	return cmp.Compare(a.offset, b.offset)
+	return cmp.Compare(a.position(), b.position())
 }
+
+// position orders the changes of a buffer by age.
+func (p *indexEntry) position() uint64 { return uint64(p.record)<<32 | uint64(p.offset) }
 
 // apply applies the changes of one commit: first the new entries, because the same commit may
 // delete them.
@@ -150,7 +159,7 @@ func (x *bufferIndex) apply(c *indexChange) {
 		deleted := origin.deleteBefore(d)
 		x.entryCount -= deleted
 		if deleted == 0 || x.replayed {
-			tombstones = append(tombstones, indexTombstone{d.seq, d.commit})
+			tombstones = append(tombstones, indexTombstone{d.seq, d.record})
 		}
 	}
 	slices.SortFunc(tombstones, func(a, b indexTombstone) int { return cmp.Compare(a.seq, b.seq) })
@@ -164,8 +173,8 @@ func (x *bufferIndex) apply(c *indexChange) {
 func (x *originIndex) deleteBefore(d *indexEntry) (deleted int) {
 	for i := x.search(d.seq); i < x.entries.len && x.entries.at(i).seq == d.seq; i++ {
 		p := x.entries.at(i)
-		if p.deletedBy == 0 && (p.commit < d.commit || p.offset < d.offset) {
-			p.deletedBy = d.commit + 1
+		if p.deletedBy == 0 && p.position() < d.position() {
+			p.deletedBy = d.record + 1
 			deleted++
 		}
 	}
@@ -183,13 +192,13 @@ func (x *originIndex) search(seq uint64) int {
 	return x.entries.search(func(e *indexEntry) bool { return e.seq >= seq })
 }
 
-// hides reports whether the first n commits deleted the engine's entry with this seq.
+// hides reports whether the first n records deleted the engine's entry with this seq.
 func (x *originIndex) hides(seq uint64, n int) bool {
 	for l := range x.tombstones {
 		list := &x.tombstones[l]
 		i := list.search(func(t *indexTombstone) bool { return t.seq >= seq }) // the oldest tombstone of a seq comes first
 		if i < list.len && list.at(i).seq == seq {
-			return int(list.at(i).commit) < n
+			return int(list.at(i).record) < n
 		}
 	}
 	return false

@@ -15,16 +15,18 @@ import (
 // what a search through all cells returns.
 func TestSortedCells(t *testing.T) {
 	fr, rng := newWriteBuffer(0), rand.New(rand.NewPCG(3, 4))
-	anyKey := func() []byte {
-		return appendCellKey(nil, crdt.KindBucket, fmt.Sprint(rng.IntN(3000)))
+	anyName := func() string {
+		prefixes := []string{"", "tenant\x00agent-", "tenant\x00agent-0000\x00\x00\x00\x00\x00"}
+		return fmt.Sprint(prefixes[rng.IntN(len(prefixes))], rng.IntN(3000))
 	}
+	anyKey := func() []byte { return appendCellKey(nil, crdt.KindBucket, anyName()) }
 	for range 60 {
 		b := NewBatch()
-		for range rng.IntN(40) {
-			b.PutCell(crdt.KindBucket, fmt.Sprint(rng.IntN(3000)), &Cell{})
+		for range rng.IntN(400) {
+			b.PutCell(crdt.KindBucket, anyName(), &Cell{})
 		}
-		r := encodeJournal(b)
-		buf := fr.beginCommit(r)
+		r := wholeRecord(b)
+		buf := fr.addRecord(r)
 		for at := r.cells; at < r.index; {
 			at = fr.putCell(buf, at)
 		}
@@ -40,7 +42,7 @@ func TestSortedCells(t *testing.T) {
 				}
 			}
 			slices.SortFunc(want, bytes.Compare)
-			cells := fr.sortedCells(new(sync.Mutex), 1+rng.IntN(20)).between(lower, upper)
+			cells := fr.cellsBetween(lower, upper, new(sync.Mutex), 1+rng.IntN(20))
 			for i := range cells.cells {
 				got = append(got, cells.key(i))
 			}
@@ -48,6 +50,39 @@ func TestSortedCells(t *testing.T) {
 				t.Fatalf("from %q to %q: %q, want %q", lower, upper, got, want)
 			}
 		}
+	}
+}
+
+// A new inline bucket scans for its siblings under the lock of its shard.
+func TestAScanForOneAgentDoesNotCopyTheOrderOfAllCells(t *testing.T) {
+	w := newWriteBuffer(0)
+	write := func(first, count int) {
+		b := NewBatch()
+		for i := range count {
+			b.PutCell(crdt.KindBucket, fmt.Sprint(first+i), &Cell{})
+		}
+		r := wholeRecord(b)
+		record := w.addRecord(r)
+		for at := r.cells; at < r.index; {
+			at = w.putCell(record, at)
+		}
+	}
+	scan := func(agent int) {
+		key := appendCellKey(nil, crdt.KindBucket, fmt.Sprint(agent))
+		if found := w.cellsBetween(key, after(bytes.Clone(key)), new(sync.Mutex), defaultLockBatch); found.len() != 1 {
+			t.Fatalf("agent %d has %d cells", agent, found.len())
+		}
+	}
+	const cells, commits = 50_000, 100
+	write(0, cells)
+	scan(0)
+	order := &w.sorted.older[0]
+	for i := range commits {
+		write(cells+i, 1)
+		scan(cells + i)
+	}
+	if order != &w.sorted.older[0] {
+		t.Error("the order of all cells was copied")
 	}
 }
 

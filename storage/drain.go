@@ -4,12 +4,12 @@ package storage
 // commit waits for the whole buffer. Readers see the same data in the buffer and in the engine,
 // so the progress is invisible to them.
 type drainCursor struct {
-	buffer    *writeBuffer
-	commits   int // number of commits of the buffer to copy
-	cell      int
-	origin    int
-	entry     int
-	tombstone int
+	buffer      *writeBuffer
+	recordCount int // number of journal records of the buffer to copy
+	cell        int
+	origin      int
+	entry       int
+	tombstone   int
 }
 
 // opCount is the number of operations that draining the buffer takes.
@@ -25,7 +25,7 @@ func (d *drainCursor) next(b *Batch, budget int) (done bool) {
 			return false
 		}
 		v := buffer.latestVersion(uint32(d.cell))
-		b.addCell(buffer.records[v.commit], int(v.offset))
+		b.addCell(buffer.records[v.record], int(v.offset))
 	}
 	for ; d.origin < len(buffer.index.origins); d.origin, d.entry, d.tombstone = d.origin+1, 0, 0 {
 		o := buffer.index.origins[d.origin]
@@ -38,13 +38,13 @@ func (d *drainCursor) next(b *Batch, budget int) (done bool) {
 		}
 		for ; d.entry < o.entries.len; d.entry++ {
 			p := o.entries.at(d.entry)
-			if !p.asOf(d.commits) {
+			if !p.asOf(d.recordCount) {
 				continue
 			}
 			if budget--; budget < 0 {
 				return false
 			}
-			b.addEntry(o.origin, p.seq, buffer.records[p.commit], int(p.offset))
+			b.addEntry(o.origin, p.seq, buffer.records[p.record], int(p.offset))
 		}
 	}
 	return true

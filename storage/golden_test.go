@@ -78,7 +78,7 @@ func TestValuesGolden(t *testing.T) {
 		hexLine("self, guarded for a journal under keys", guardSelf(Self{Node: 8, Cluster: "main", CreatedMS: 1000}.append(nil, SchemaVersion), journalSchema)),
 		hexLine("marker", appendMarker(nil)),
 		hexLine("donor", appendDonor(nil, 8)),
-		hexLine("journal", encodeJournal(journalled()).value),
+		hexLine("journal", wholeRecord(journalled()).value),
 	})
 }
 

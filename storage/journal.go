@@ -9,9 +9,9 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// A journal record makes the cells and index entries of one commit durable. It is an ordinary
-// key of the engine, in the batch of its commit. It contains the length of the cell records,
-// those records as in a batch, and the index changes (see indexCodec).
+// A journal record makes cells and index entries of one commit durable. It is an ordinary key of
+// the engine, in the batch of its commit. It contains the length of the cell records, those records
+// as in a batch, and the index changes (see indexCodec).
 const journalVersion = 1
 
 // journalRecord is an encoded journal record with the offsets of its parts.
@@ -21,17 +21,66 @@ type journalRecord struct {
 	end          int // offset of the next record
 }
 
-// encodeJournal encodes the changes of b to cells and the index.
-func encodeJournal(b *Batch) journalRecord {
+// defaultRecordBytes bounds the cells of a journal record, and also its index changes. A larger
+// commit writes several records in one batch, which is as atomic as one record.
+//
+// Pebble never divides a value between blocks, and the journal sorts directly after the cells. So
+// the last block of cells in a table can end with a whole journal record. The lookup of a new agent
+// whose name sorts last reads that block whenever the Bloom filter errs, which is one time in a
+// hundred. A block of several megabytes does not fit into the cache. With ascending names, a node
+// would thus read and allocate megabytes for every hundred agents.
+const defaultRecordBytes = 24 << 10
+
+// journalEncoder divides the cells and the index changes of a batch into journal records. It keeps
+// their order.
+type journalEncoder struct {
+	batch    *Batch
+	maxBytes int       // see defaultRecordBytes; one cell or one change may exceed it
+	from, to int       // the cells of the present record, as positions in batch.cellOps
+	changes  [2][]byte // the index operations that are not encoded yet
+	entries  int       // number of encoded operations that add an entry
+	nextCell int       // the first cell that was added after the next entry
+}
+
+func newJournalEncoder(b *Batch, maxBytes int) journalEncoder {
+	return journalEncoder{batch: b, maxBytes: maxBytes, changes: [2][]byte{b.indexDeletes, b.index}}
+}
+
+// appendJournal encodes the changes of b to cells and the index. Without any, it appends no record.
+func appendJournal(records []journalRecord, b *Batch, maxBytes int) []journalRecord {
+	e := newJournalEncoder(b, maxBytes)
+	for e.to < len(b.cellOps) || len(e.changes[0])+len(e.changes[1]) > 0 {
+		records = append(records, e.nextRecord())
+	}
+	return records
+}
+
+func (e *journalEncoder) nextRecord() journalRecord {
+	b, cells := e.batch, e.nextCells()
 	var head [1 + binary.MaxVarintLen64]byte
-	begin := binary.AppendUvarint(append(head[:0], journalVersion), uint64(len(b.cells)))
-	r := journalRecord{cells: len(begin), index: len(begin) + len(b.cells)}
-	b.value = appendIndexChanges(b.value[:0], r.cells, b)
+	begin := binary.AppendUvarint(append(head[:0], journalVersion), uint64(len(cells)))
+	r := journalRecord{cells: len(begin), index: len(begin) + len(cells)}
+	b.value = e.appendIndexChanges(b.value[:0], r.cells)
 	r.end = r.index + len(b.value)
 	v := make([]byte, 0, r.end+4) // exact size, because the write buffer retains it
-	v = append(append(append(v, begin...), b.cells...), b.value...)
+	v = append(append(append(v, begin...), cells...), b.value...)
 	r.value = crdt.Seal(v, 0)
 	return r
+}
+
+// nextCells chooses the cells of the next record, and returns their encoding.
+func (e *journalEncoder) nextCells() []byte {
+	ops := e.batch.cellOps
+	e.from = e.to
+	if e.from == len(ops) {
+		return nil
+	}
+	start := ops[e.from].start
+	e.to++
+	for e.to < len(ops) && ops[e.to].end-start <= e.maxBytes {
+		e.to++
+	}
+	return e.batch.cells[start:ops[e.to-1].end]
 }
 
 // decodeJournal checks a journal record and every record in it, because the write buffer later

@@ -96,29 +96,26 @@ func (x *indexCodec) read(v []byte, at int) (p indexRef, next int, ok bool) {
 	return p, next + n, n > 0
 }
 
-// appendIndexChanges encodes the index changes of b for a journal record whose cells start at
-// offset cells.
-func appendIndexChanges(v []byte, cells int, b *Batch) []byte {
+// appendIndexChanges encodes the index changes for the present record, whose cells start at offset
+// cells. It leaves the entries of later cells to the records of those cells.
+func (e *journalEncoder) appendIndexChanges(v []byte, cells int) []byte {
 	var x indexCodec
-	cell, entries := 0, 0
-	for _, ops := range [2][]byte{b.indexDeletes, b.index} {
-		for at := 0; at < len(ops); {
-			o := decodeOp(ops, at)
-			at = o.end
+	ops := e.batch.cellOps
+	for i := range e.changes {
+		for len(e.changes[i]) > 0 {
+			o := decodeOp(e.changes[i], 0)
+			// A flush adds the entries of a cell before the cell itself.
+			belongsToLaterCell := o.set && e.to < len(ops) && e.entries >= ops[e.to-1].entriesBefore
+			if belongsToLaterCell || len(v) >= e.maxBytes {
+				return v
+			}
+			e.changes[i] = e.changes[i][o.end:]
 			p := indexRef{set: o.set}
 			p.origin, p.seq = parseIndexKey(o.key)
-			if !o.set {
-				v = x.appendSeq(x.appendTag(v, p, tagDeleted), p)
-				continue
-			}
-			for cell < len(b.cellOps) && b.cellOps[cell].entriesBefore <= entries {
-				cell++
-			}
-			entries++
-			if c := b.adjacentCell(cell, o.val); c != nil {
-				v = binary.AppendUvarint(x.appendTag(v, p, tagCell), uint64(cells+c.start))
+			if o.set {
+				v = e.appendEntry(v, &x, p, o.val, cells)
 			} else {
-				v = append(binary.AppendUvarint(x.appendTag(v, p, tagKey), uint64(len(o.val))), o.val...)
+				v = x.appendTag(v, p, tagDeleted)
 			}
 			v = x.appendSeq(v, p)
 		}
@@ -126,11 +123,25 @@ func appendIndexChanges(v []byte, cells int, b *Batch) []byte {
 	return v
 }
 
-// adjacentCell returns the cell that an index entry points to, if it is the last cell before
-// the entry or the next one after it, which has number n.
-func (b *Batch) adjacentCell(n int, entry []byte) *cellOp {
-	for i := min(n, len(b.cellOps)-1); i >= max(n-1, 0); i-- {
-		if c := &b.cellOps[i]; isEscapedForm(b.cells[c.keyStart+len(cellSpace):c.keyEnd], entry) {
+// appendEntry appends the tag and the target of the next index entry.
+func (e *journalEncoder) appendEntry(v []byte, x *indexCodec, p indexRef, target []byte, cells int) []byte {
+	ops := e.batch.cellOps
+	for e.nextCell < len(ops) && ops[e.nextCell].entriesBefore <= e.entries {
+		e.nextCell++
+	}
+	e.entries++
+	if c := e.adjacentCell(target); c != nil {
+		return binary.AppendUvarint(x.appendTag(v, p, tagCell), uint64(cells+c.start-ops[e.from].start))
+	}
+	return append(binary.AppendUvarint(x.appendTag(v, p, tagKey), uint64(len(target))), target...)
+}
+
+// adjacentCell returns the cell that an index entry points to, if the present record has that cell,
+// and it is the last cell before the entry or the next one after it.
+func (e *journalEncoder) adjacentCell(target []byte) *cellOp {
+	b := e.batch
+	for i := min(e.nextCell, e.to-1); i >= max(e.nextCell-1, e.from); i-- {
+		if c := &b.cellOps[i]; isEscapedForm(b.cells[c.keyStart+len(cellSpace):c.keyEnd], target) {
 			return c
 		}
 	}

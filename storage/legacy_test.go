@@ -69,7 +69,7 @@ func (o *oldRelease) journal(oldest uint64, numbers ...uint64) {
 	for _, number := range numbers {
 		cells := NewBatch()
 		cells.PutCell(crdt.KindBucket, "k", levelCell(number))
-		b := loggedBatch(number, oldest, encodeJournal(cells).value)
+		b := loggedBatch(number, oldest, wholeRecord(cells).value)
 		if o.self != nil {
 			_ = b.Set([]byte(selfKey), guardSelf(o.self, loggedJournalSchema), nil)
 		}

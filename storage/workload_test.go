@@ -199,7 +199,8 @@ func mustNew(t testing.TB, e Engine) *Store {
 
 // smallBuffer makes the engine rotate buffers every few commits and drain them in small steps.
 func smallBuffer(f *bufferedEngine) {
-	f.maxBytes, f.maxCommits, f.minDrainOps, f.lockBatch = 12<<10, 7, 4, 3
+	f.maxBytes, f.maxRecords, f.minDrainOps, f.lockBatch = 12<<10, 7, 4, 3
+	f.recordBytes = 300
 }
 
 // pebbleOf returns the engine below the write buffer.

@@ -10,12 +10,12 @@ import (
 // has only their journal records so far. The cell of an active agent changes with every flush:
 // the buffer stores each version, and the engine receives only the last one.
 //
-// Commits are numbered from 0 within a buffer, and nothing is overwritten: a reader that uses
-// only the first n commits keeps seeing the same state. The buffer is released as a whole when
-// the engine has its contents.
+// Journal records are numbered from 0 within a buffer, and nothing is overwritten: a reader that
+// uses only the first n records keeps seeing the same state. Readers always stop at the end of a
+// commit. The buffer is released as a whole when the engine has its contents.
 type writeBuffer struct {
-	firstRecord uint64   // number of the journal record of the first commit
-	records     [][]byte // journal records, by commit
+	firstRecord uint64   // number of the first record in the journal
+	records     [][]byte // journal records
 	bytes       int
 	index       bufferIndex
 
@@ -38,11 +38,11 @@ const windowVersions = 4096
 
 // version is the record of a cell as one commit wrote it.
 type version struct {
-	commit, offset uint32
+	record, offset uint32
 	previous       uint32 // previous version + 1; 0 = none
 }
 
-// nextRecord is the number of the journal record of the next commit.
+// nextRecord is the number of the next record in the journal.
 func (w *writeBuffer) nextRecord() uint64 { return w.firstRecord + uint64(len(w.records)) }
 
 func newWriteBuffer(firstRecord uint64) *writeBuffer {
@@ -51,8 +51,8 @@ func newWriteBuffer(firstRecord uint64) *writeBuffer {
 
 func (w *writeBuffer) hash(key []byte) uint32 { return uint32(xxh3.HashSeed(key, w.seed)) }
 
-// beginCommit adds the journal record of a commit and returns the number of the commit.
-func (w *writeBuffer) beginCommit(record journalRecord) uint32 {
+// addRecord adds a journal record, and returns its number within the buffer.
+func (w *writeBuffer) addRecord(record journalRecord) uint32 {
 	if w.versions.len-w.window.versions >= windowVersions {
 		w.lastWindow = w.window
 		w.window = bufferSize{len(w.latest), w.versions.len}
@@ -81,9 +81,9 @@ func (w *writeBuffer) hasFewVersions() bool { return w.versions.len < enoughVers
 
 // putCell adds the cell record at the given offset of a journal record and returns the offset
 // of the next one.
-func (w *writeBuffer) putCell(commit uint32, offset int) int {
-	o := decodeOp(w.records[commit], offset)
-	w.versions.push(version{commit: commit, offset: uint32(offset)})
+func (w *writeBuffer) putCell(record uint32, offset int) int {
+	o := decodeOp(w.records[record], offset)
+	w.versions.push(version{record: record, offset: uint32(offset)})
 	v := uint32(w.versions.len - 1)
 	hash := w.hash(o.key)
 	if (len(w.latest)+1)*4 > len(w.table)*3 {
@@ -130,10 +130,10 @@ func (w *writeBuffer) latestVersion(cell uint32) *version { return w.versions.at
 
 func (w *writeBuffer) cellKey(cell uint32) []byte {
 	v := w.latestVersion(cell)
-	return decodeOp(w.records[v.commit], int(v.offset)).key
+	return decodeOp(w.records[v.record], int(v.offset)).key
 }
 
-// get returns the record of a cell after the first n commits. found is false if none of them
+// get returns the record of a cell after the first n records. found is false if none of them
 // wrote the cell; a deletion is found, with set == false.
 func (w *writeBuffer) get(key []byte, n int) (o batchOp, found bool) {
 	if len(w.table) == 0 {
@@ -148,8 +148,8 @@ func (w *writeBuffer) get(key []byte, n int) (o batchOp, found bool) {
 
 func (w *writeBuffer) asOf(cell uint32, n int) (o batchOp, found bool) {
 	for v := w.latestVersion(cell); ; v = w.versions.at(int(v.previous - 1)) {
-		if int(v.commit) < n {
-			return decodeOp(w.records[v.commit], int(v.offset)), true
+		if int(v.record) < n {
+			return decodeOp(w.records[v.record], int(v.offset)), true
 		}
 		if v.previous == 0 {
 			return batchOp{}, false
