@@ -25,10 +25,11 @@ const formatVersion = pebble.FormatValueSeparation
 const (
 	memTableBytes = 16 << 20
 	memTablesStop = 4 // memtables at which writes stall
-	// cacheReserved is the usual number of memtables: the active one and the one before it.
-	// Pebble subtracts them from the size of its cache; with the default size nothing would be
-	// left, and every lookup would read the disk.
-	cacheReserved = 2
+	// cacheReserved is the number of memtables for which the cache has room. Pebble subtracts them
+	// from the size of its cache. There are usually two, and up to memTablesStop under a flood of
+	// writes. If those left nothing, each lookup of a new agent would read its Bloom filters from
+	// the disk, and take the processor from the work that frees the memtables.
+	cacheReserved = memTablesStop - 1
 	l0Stop        = 24 // sublevels at which writes stall
 	// l0Compact is twice the number of sublevels at which Pebble compacts them into the next
 	// level. Pebble's default of 4 rewrites frequently updated rows with nearly every memtable.
@@ -213,6 +214,10 @@ func (e *pebbleEngine) pebbleOptions(o Options) *pebble.Options {
 		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBits)
 	}
 	setCompression(opts)
+	// Each changed row deletes its old entry in the index, so nearly every new table is dense with
+	// tombstones. Pebble would compact each of them down through all levels, and rewrite the whole
+	// index for it. slowRange compacts only the ranges in which scans meet many tombstones.
+	opts.Experimental.TombstoneDenseCompactionThreshold = -1
 	if o.Quiet {
 		opts.Experimental.CompactionScheduler = newQuietScheduler()
 	} else {

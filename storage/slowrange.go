@@ -6,8 +6,6 @@ import (
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
-
-	"github.com/openclaw/clawd/crdt"
 )
 
 // Pebble keeps a deleted key until it compacts the key's table, and each scan passes over it. A queue
@@ -31,9 +29,6 @@ type slowRange struct {
 
 // note takes a scan that has returned some results, before its iterator is closed.
 func (r *slowRange) note(it *pebble.Iterator, lower, upper []byte, results int64) {
-	if !hasSpace(lower, registerSpace+string(crdt.SpaceKV)) {
-		return
-	}
 	skipped := int64(it.Stats().InternalStats.PointCount) - results
 	if skipped < minSkipped+skippedPerKey*results {
 		return
