@@ -117,8 +117,8 @@ func (f *Flusher) flush(ctx context.Context) error {
 	if changes.PushEarly {
 		f.Push(changes.Pages, isUrgent)
 	}
-	repeated := changes.Cells.Repeated(f.Interval + f.Interval/10) // a timer may be late
-	f.beat.pushed(time.Now(), rowsOf(changes.Pages), repeated)
+	rows, repeated := changes.Cells.Repeated(f.Interval + f.Interval/10) // a timer may be late
+	f.beat.pushed(time.Now(), max(rows, rowsOf(changes.Pages)), repeated)
 	changes.Cells.Spent(f.Spent)
 	err := f.commit(ctx, changes, isFull && f.fitsReserve(changes, freed))
 	if errors.Is(err, errStalled) {

@@ -27,7 +27,7 @@ type capture struct {
 	list       []*cell
 	batch      storage.Batch
 	rows       []crdt.Entry
-	ages       []int64 // for each of rows, the ms since its last version
+	ages       []int64 // for each own row that was written, the ms since its last version
 	spent      []Spent
 	moved      []movedSlot
 	dropped    []droppedSlot

@@ -32,6 +32,7 @@ type Cells struct {
 
 	shards       []shard // first the shards of agents, then the shards of groups
 	stats        cellStats
+	deferred     deferredCount
 	inlineOnDisk inlineFilter
 	dropped      droppedRows
 	onLimitRow   atomic.Pointer[func(key string)]
@@ -130,7 +131,7 @@ func (cs *Cells) markDirtyLocked(sh *shard, c *cell) {
 	if c.kind == crdt.KindUsage {
 		sh.counted = true
 	}
-	if len(sh.dirty) == dirtyHigh {
+	if len(sh.dirty) == maxDirty/cs.opts.Shards {
 		cs.node.RequestFlush()
 	}
 }
@@ -242,9 +243,9 @@ func (cs *Cells) knownLocked(sh *shard, hash uint64, key []byte) (known bool, er
 	return known, err
 }
 
-// dirtyHigh is the number of dirty cells in a shard at which a flush begins at once, so that
-// a flood of merged rows cannot grow memory without bound.
-const dirtyHigh = 1 << 14
+// maxDirty bounds the size of a flush: one begins at once when a shard has its share of so many
+// dirty cells.
+const maxDirty = 1 << 15
 
 // errNoRoom bounds the cells that wait for a flush while the disk hangs, because they cannot be
 // evicted.

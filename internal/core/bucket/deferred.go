@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/storage"
@@ -74,9 +75,34 @@ func (c *cell) endWaiting() {
 	}
 }
 
+// A full flush occupies a processor for about 2 µs per cell, so its size decides for how long calls
+// compete with it. Waiting only saves work for a bucket that changes again before the flush. A
+// bucket that was idle is unlikely to do that, so such buckets are written in small flushes.
+const (
+	// maxDeferred is the number of deferred cells at which a full flush begins at once.
+	maxDeferred = 1 << 14
+	// maxDeferredIdle is the number of deferred cells that had been idle at which the next flush is a
+	// full one.
+	maxDeferredIdle = 1 << 9
+	// idleRowAge is the age of a bucket's newest row, in ms, from which the bucket counts as idle.
+	idleRowAge = 4000
+)
+
+// deferredCount counts the cells that were deferred since the last full flush.
+type deferredCount struct{ all, idle atomic.Int64 }
+
+// wasIdle reports whether no node has changed the bucket shortly before a time, unix ms.
+func (c *cell) wasIdle(before int64) bool {
+	newest := c.own.TS
+	for i, slots := 0, c.slots(); i < len(slots); i++ {
+		newest = max(newest, slots[i].row.TS)
+	}
+	return before-newest >= idleRowAge
+}
+
 // deferLocked has the next full flush write c, and returns the record to which the caller adds the
 // row. A dirty cell stays dirty, so an ordinary flush may write it first.
-func (cs *Cells) deferLocked(sh *shard, c *cell) *waitingRows {
+func (cs *Cells) deferLocked(sh *shard, c *cell, wasIdle bool) *waitingRows {
 	if c.dirty == clean {
 		c.dirty = deferred
 	} else if c.dirty != deferred {
@@ -85,8 +111,10 @@ func (cs *Cells) deferLocked(sh *shard, c *cell) *waitingRows {
 	if c.more.waiting == nil {
 		c.more.waiting = spareWaitingRows.Get().(*waitingRows)
 		sh.deferred = append(sh.deferred, c)
-		// An early full flush keeps a flood of rows from growing the memory without bound.
-		if len(sh.deferred) == dirtyHigh {
+		if wasIdle && cs.deferred.idle.Add(1) == maxDeferredIdle {
+			cs.node.RequestFull()
+		}
+		if cs.deferred.all.Add(1) == maxDeferred {
 			cs.node.RequestFull()
 			cs.node.RequestFlush()
 		}

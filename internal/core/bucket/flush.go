@@ -86,6 +86,10 @@ func (fl *Flusher) BeginFlush(tx commit.Tx, stamp Stamp, seq uint64, full bool) 
 			fl.cells.takeDeferredLocked(&fl.cells.shards[i])
 		}
 	}
+	if full {
+		fl.cells.deferred.all.Store(0)
+		fl.cells.deferred.idle.Store(0)
+	}
 	// The dirty cells carry this generation of the flush, which is unrelated to the generation of a
 	// row. After Advance, a cell that becomes dirty gets another one. So captureIfDueLocked, which
 	// precedes each change, can tell whether a cell still has to be captured into sh.capturing.
@@ -166,16 +170,18 @@ func (c Changes) Write(batch *storage.Batch, rows []crdt.Entry) (_ []crdt.Entry,
 	return rows, afterSync
 }
 
-// Repeated returns how many of the rows for peers replace a version that is at most so old.
-func (c Changes) Repeated(within time.Duration) (rows int) {
-	for i := range c.captures {
-		for _, age := range c.captures[i].ages {
+// Repeated returns how many own rows the flush writes, and how many of them replace a version that
+// is at most so old.
+func (c Changes) Repeated(within time.Duration) (rows, repeated int) {
+	for _, k := range c.captures {
+		rows += len(k.ages)
+		for _, age := range k.ages {
 			if age <= within.Milliseconds() {
-				rows++
+				repeated++
 			}
 		}
 	}
-	return rows
+	return rows, repeated
 }
 
 // Spent is what an agent used at this node between two flushes.

@@ -70,6 +70,7 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 			}
 		}
 		t.noteChangeLocked(sh, c, tx.Now, false)
+		wasIdle := c.wasIdle(e.Row.TS)
 		have := c.needSlot(from.Run)
 		before := have.row
 		joined, delta := have.row.Join(e.Row)
@@ -101,7 +102,7 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 		if have.annex != 0 {
 			c.more.annexesStale = true
 		} else if from.Deferred && c.kind == crdt.KindBucket {
-			t.Cells.deferLocked(sh, c).add(have, before, delta, taken)
+			t.Cells.deferLocked(sh, c, wasIdle).add(have, before, delta, taken)
 			return false
 		}
 		t.node.RequestFull()

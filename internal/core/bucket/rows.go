@@ -68,8 +68,8 @@ func (cs *Cells) writeOwnRow(k *capture, c *cell, seq uint64) {
 	}
 	if !k.stamp.NoPeers {
 		k.rows = append(k.rows, crdt.Entry{Kind: c.kind, Key: key, Row: c.own})
-		k.ages = append(k.ages, age)
 	}
+	k.ages = append(k.ages, age)
 	if c.leavesAfterSync() {
 		k.afterSync = true
 	}

@@ -37,7 +37,17 @@ func TestAFlushCountsTheRowsThatRepeatRecentOnes(t *testing.T) {
 	for _, agent := range []string{"old", "recent", "new"} {
 		b.Take(agent, 1)
 	}
-	if got := b.Flush().Cells.Repeated(100 * time.Millisecond); got != 1 {
-		t.Errorf("%d repeated rows, want 1", got)
+	if rows, repeated := b.Flush().Cells.Repeated(100 * time.Millisecond); rows != 3 || repeated != 1 {
+		t.Errorf("%d of %d rows are repeated, want 1 of 3", repeated, rows)
+	}
+}
+
+// The flusher divides its interval by these rows, which a single node sends to nobody.
+func TestANodeWithoutPeersCountsItsRows(t *testing.T) {
+	t.Parallel()
+	a := NewWorld(t, 1, PerHour(1000)).Nodes[0]
+	a.Take("x", 1)
+	if rows, _ := a.Flush().Cells.Repeated(time.Second); rows != 1 {
+		t.Errorf("%d rows, want 1", rows)
 	}
 }

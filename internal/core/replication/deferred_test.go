@@ -1,6 +1,7 @@
 package replication_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -154,5 +155,60 @@ func TestAFullFlushStoresTheRowsOfABucketThatWasWrittenWithoutThem(t *testing.T)
 	b.Crash()
 	if got := b.Consumed("x"); got != 8 {
 		t.Errorf("consumed after the crash: %d, want 8", got)
+	}
+}
+
+// takeEach lets some agents take a token each at from, and sends their rows to another node.
+func takeEach(from, to *Host, first, count int) {
+	for i := range count {
+		from.Take(fmt.Sprint("agent-", first+i), 1)
+	}
+	from.FlushTo(to)
+}
+
+func TestRowsOfIdleAgentsAreWrittenInSmallFlushes(t *testing.T) {
+	t.Parallel()
+	w, a, b := Patient(t)
+	const perFlush = 300
+	for flush := range 20 {
+		takeEach(a, b, flush*perFlush, perFlush)
+		w.Pass(100 * time.Millisecond)
+		cells := 0
+		b.Flush().Cells.Keys(func(crdt.Kind, string) { cells++ })
+		if cells > 1000 {
+			t.Fatalf("flush %d has %d cells", flush, cells)
+		}
+	}
+}
+
+func TestRowsOfBusyAgentsWaitUpToABound(t *testing.T) {
+	t.Parallel()
+	_, a, b := Patient(t)
+	const few, many = 10_000, 17_000
+	takeEach(a, b, 0, many)
+	b.Flush()
+	takeEach(a, b, 0, few)
+	if b.Flush().Full {
+		t.Errorf("the rows of %d busy agents have not waited", few)
+	}
+	takeEach(a, b, few, many-few)
+	if !b.Flush().Full {
+		t.Errorf("the rows of %d busy agents still wait", many)
+	}
+}
+
+func TestManyDirtyCellsRequestAFlush(t *testing.T) {
+	t.Parallel()
+	a := NewWorld(t, 1, PerHour(1000)).Nodes[0]
+	a.Flush()
+	requests := a.Node.FlushRequests()
+	for len(requests) > 0 {
+		<-requests
+	}
+	for cells := 0; len(requests) == 0; cells++ {
+		if cells > 1<<15 {
+			t.Fatalf("%d cells wait for a flush", cells)
+		}
+		a.Take(fmt.Sprint("agent-", cells), 1)
 	}
 }
