@@ -33,6 +33,17 @@ func (h *Pacer) Adjust() {
 	}
 }
 
+// A collection marks the whole live heap, which takes about 0.3 s for a million agents that three
+// nodes serve. With a fixed headroom, the share of that work would grow with the agents. So a large
+// heap gets half of what it has beyond smallHeap as its headroom, up to largeHeapPercent of its size.
+// Go's memory limit still starts a collection earlier.
+const (
+	smallHeap        = 256 << 20
+	largeHeapPercent = 30
+)
+
 func gcPercent(headroom, live int64) int {
-	return int(min(max(100*headroom/max(live, 1), leastGCPercent), mostGCPercent))
+	live = max(live, 1)
+	ofLargeHeap := min(50*(live-smallHeap)/live, largeHeapPercent)
+	return int(min(max(100*headroom/live, ofLargeHeap, leastGCPercent), mostGCPercent))
 }
