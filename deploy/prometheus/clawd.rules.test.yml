@@ -9,6 +9,7 @@ tests:
       - {series: 'up{job="clawd",instance="b:8080"}', values: '1x600'}
       - {series: 'clawd_node_degraded{job="clawd",instance="a:8080",reason="clock"}', values: '0x600'}
       - {series: 'clawd_peer_staleness_seconds{job="clawd",instance="a:8080",peer="b"}', values: '1x600'}
+      - {series: 'clawd_peer_behind_seconds{job="clawd",instance="a:8080",peer="b"}', values: '1x600'}
       - {series: 'clawd_peer_clock_skew_seconds{job="clawd",instance="a:8080",peer="b"}', values: '0.01x600'}
       - {series: 'clawd_peers_alive{job="clawd",instance="a:8080"}', values: '1x600'}
       - {series: 'clawd_peers_alive{job="clawd",instance="b:8080"}', values: '1x600'}
@@ -59,6 +60,7 @@ tests:
       - {series: 'up{job="clawd",instance="down:8080"}', values: '0x600'}
       - {series: 'clawd_node_degraded{job="clawd",instance="bad:8080",reason="clock"}', values: '1x600'}
       - {series: 'clawd_peer_staleness_seconds{job="clawd",instance="bad:8080",peer="b"}', values: '45x600'}
+      - {series: 'clawd_peer_behind_seconds{job="clawd",instance="bad:8080",peer="b"}', values: '8x600'}
       - {series: 'clawd_peer_clock_skew_seconds{job="clawd",instance="bad:8080",peer="b"}', values: '-3x600'}
       - {series: 'clawd_durability_degraded{job="clawd",instance="bad:8080"}', values: '1x600'}
       - {series: 'clawd_storage_write_stall_seconds_total{job="clawd",instance="bad:8080"}', values: '0+6x600'}
@@ -107,6 +109,7 @@ tests:
           - {labels: '{alertname="ClawdFlushSlow"}', value: 1}
           - {labels: '{alertname="ClawdModelNotTrusted"}', value: 1}
           - {labels: '{alertname="ClawdMostlyDenied"}', value: 1}
+          - {labels: '{alertname="ClawdNodeBehind"}', value: 1}
           - {labels: '{alertname="ClawdNodeDegraded"}', value: 1}
           - {labels: '{alertname="ClawdNodeDown"}', value: 1}
           - {labels: '{alertname="ClawdNotDurable"}', value: 1}

@@ -25,6 +25,10 @@ func cluster() Dashboard {
 					Asks: ask("clawd_peer_staleness_seconds{@}", "{{instance}} of {{peer}}"),
 				},
 				{
+					Title: "Backlog by peer", About: "Time by which the node is behind the changes of the peer.", Kind: Series, Unit: "s",
+					Asks: ask("clawd_peer_behind_seconds{@}", "{{instance}} behind {{peer}}"),
+				},
+				{
 					Title: "Lag by peer", About: "Rows that the peer has not acknowledged.", Kind: Series, Unit: "short",
 					Asks: ask("clawd_peer_lag_rows{@}", "{{instance}} to {{peer}}"),
 				},

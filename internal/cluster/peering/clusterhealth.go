@@ -48,7 +48,7 @@ type ClusterHealth struct {
 	ProbeTimeout time.Duration
 	Defaults     string // DefaultsHash of this node
 
-	lateSince map[crdt.Origin]time.Time // only Run uses it
+	lateFrom, lateAt lasting // only Run uses them
 
 	mu       sync.Mutex
 	refusing map[crdt.Origin]bool // processes that gossip lists as alive although they refuse connections
@@ -91,7 +91,7 @@ func (h *ClusterHealth) Run(ctx context.Context) error {
 			h.Health.Note(health.ReasonMembers, "this node has missed a change of a row before deleting it, so a total may be too high; "+
 				"the next consistency check will show that")
 		}
-		h.Health.Degrade(health.ReasonDelay, cmp.Or(h.mergeFailures.describe(), h.describeDelays(h.Peers.Links())))
+		h.Health.Degrade(health.ReasonDelay, cmp.Or(h.mergeFailures.describe(), h.describeDelays(infos, h.Peers.Links())))
 		h.Health.Degrade(health.ReasonSkew, describeSkew(infos))
 		h.Health.Degrade(health.ReasonDefaults, describeDefaults(h.Defaults, h.introduced(listed)))
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
+	"github.com/openclaw/clawd/internal/core/replication"
 )
 
 // delayMeter measures how long the changes of this node take to reach one peer. It needs no common
@@ -85,25 +86,55 @@ const (
 	delayGrace = 30 * time.Second
 )
 
-// describeDelays names the ready peers whose delay lasts.
-func (h *ClusterHealth) describeDelays(links []Link) string {
+// lasting remembers since when the delay of each process has been above maxDelay.
+type lasting map[crdt.Origin]time.Time
+
+// peerDelay is a delay between this node and a peer, in either direction.
+type peerDelay struct {
+	run   crdt.Origin
+	name  string
+	delay time.Duration
+}
+
+// update takes the present delays, and lists those that have lasted for delayGrace.
+func (l *lasting) update(delays []peerDelay) string {
 	var late []string
-	before := h.lateSince
-	h.lateSince = make(map[crdt.Origin]time.Time)
-	for _, link := range links {
-		if link.Phase != health.Ready.String() || link.Delay == nil || *link.Delay <= maxDelay {
+	before := *l
+	*l = make(lasting)
+	for _, d := range delays {
+		if d.delay <= maxDelay {
 			continue
 		}
-		since := cmp.Or(before[link.Run], time.Now())
-		h.lateSince[link.Run] = since
+		since := cmp.Or(before[d.run], time.Now())
+		(*l)[d.run] = since
 		if time.Since(since) >= delayGrace {
-			late = append(late, fmt.Sprintf("%s (%v)", link.Name, link.Delay.Round(time.Second)))
+			late = append(late, fmt.Sprintf("%s (%v)", d.name, d.delay.Round(time.Second)))
 		}
 	}
-	if len(late) == 0 {
-		return ""
-	}
 	slices.Sort(late)
-	return "the changes of this node arrive late at " + strings.Join(late, ", ") + ", so limits are less exact: " +
-		"check the bandwidth and the packet loss of that link, and the load and the status of that member"
+	return strings.Join(late, ", ")
+}
+
+// describeDelays names the peers behind which this node has fallen, and the ready peers that have
+// fallen behind this node.
+func (h *ClusterHealth) describeDelays(infos replication.Census, links []Link) string {
+	var incoming, outgoing []peerDelay
+	for i := range infos {
+		incoming = append(incoming, peerDelay{infos[i].Run, infos[i].Name, infos[i].Behind})
+	}
+	for _, link := range links {
+		if link.Phase == health.Ready.String() && link.Delay != nil {
+			outgoing = append(outgoing, peerDelay{link.Run, link.Name, *link.Delay})
+		}
+	}
+	var parts []string
+	if late := h.lateFrom.update(incoming); late != "" {
+		parts = append(parts, "this node is behind the changes of "+late+", so limits are less exact: "+
+			"check the CPU and the disk of this node, and the bandwidth of that link")
+	}
+	if late := h.lateAt.update(outgoing); late != "" {
+		parts = append(parts, "the changes of this node arrive late at "+late+", so limits are less exact: "+
+			"check the bandwidth and the packet loss of that link, and the load and the status of that member")
+	}
+	return strings.Join(parts, "; ")
 }

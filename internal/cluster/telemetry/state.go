@@ -69,7 +69,7 @@ type stateCollector struct {
 	state   *State
 	numbers []number
 
-	degraded, lag, staleness, skew *prometheus.Desc
+	degraded, lag, behind, staleness, skew *prometheus.Desc
 }
 
 // number is a metric without labels.
@@ -104,6 +104,7 @@ func newStateCollector(s *State) *stateCollector {
 		numbers:   slices.Concat(replicaNumbers(), memberNumbers(), storeNumbers()),
 		degraded:  prometheus.NewDesc("clawd_node_degraded", "1 while the node is degraded for this reason.", []string{"reason"}, nil),
 		lag:       prometheus.NewDesc("clawd_peer_lag_rows", "Changes of this node that the peer has not acknowledged.", peer, nil),
+		behind:    prometheus.NewDesc("clawd_peer_behind_seconds", "Time by which this node is behind the changes of the peer.", peer, nil),
 		staleness: prometheus.NewDesc("clawd_peer_staleness_seconds", "Time since the last complete update from the peer.", peer, nil),
 		skew:      prometheus.NewDesc("clawd_peer_clock_skew_seconds", "The peer's clock minus this node's.", peer, nil),
 	}
@@ -272,7 +273,7 @@ func (c *stateCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, x := range c.numbers {
 		ch <- x.desc
 	}
-	for _, d := range []*prometheus.Desc{c.degraded, c.lag, c.staleness, c.skew} {
+	for _, d := range []*prometheus.Desc{c.degraded, c.lag, c.behind, c.staleness, c.skew} {
 		ch <- d
 	}
 }
@@ -303,6 +304,7 @@ func (c *stateCollector) collectPeers(ch chan<- prometheus.Metric, members repli
 		}
 		named[name] = true
 		ch <- prometheus.MustNewConstMetric(c.lag, prometheus.GaugeValue, float64(m.Lag), name)
+		ch <- prometheus.MustNewConstMetric(c.behind, prometheus.GaugeValue, m.Behind.Seconds(), name)
 		ch <- prometheus.MustNewConstMetric(c.staleness, prometheus.GaugeValue, m.Staleness.Seconds(), name)
 		ch <- prometheus.MustNewConstMetric(c.skew, prometheus.GaugeValue, m.ClockSkew.Seconds(), name)
 	}

@@ -30,8 +30,10 @@ func (s *State) Ack(now crdt.Instant) antientropy.Ack {
 // NoteAck records the acknowledgement of a peer, and what it shows about the peer's clock.
 func (s *State) NoteAck(now crdt.Instant, a *antientropy.Ack) {
 	s.node.Clock.Observe(a.Clock, now.Wall)
-	defer s.node.Begin(now).End()
+	tx := s.node.Begin(now)
+	defer tx.End()
 	if p := s.peers[a.From]; p != nil {
+		s.followBacklog(tx, p, a.Durable[p.run])
 		// skew is the peer's wall clock minus this node's wall clock, and clock is the peer's wall
 		// clock minus this node's monotonic one, both in ms.
 		p.skew = a.Clock.WallMS() - now.Wall

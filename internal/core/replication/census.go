@@ -45,6 +45,7 @@ type MemberInfo struct {
 
 	Heard     bool // since this process began
 	Staleness time.Duration
+	Behind    time.Duration // how long its changes wait before this node has merged them
 	ClockSkew time.Duration
 	Lag       uint64 // own rows it has not acknowledged
 	Released  bool   // its share of the buckets was released
@@ -108,6 +109,7 @@ func (s *State) peerInfo(tx commit.Tx, p *peer) MemberInfo {
 	m.Run = p.run
 	m.State = p.state
 	m.ClockSkew = time.Duration(p.skew) * time.Millisecond
+	m.Behind = p.behind(tx.Now)
 	m.Released = p.facts.Released.Load() != held
 	heard := p.facts.Heard.Load()
 	m.Heard = heard > 0

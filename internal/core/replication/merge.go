@@ -214,6 +214,9 @@ func (m *merger) finish(p *antientropy.Page) {
 	if !s.runs.of(o).Sealed() && (news || p.Complete && direct) {
 		m.heard(direct)
 	}
+	if m.peer != nil {
+		s.followBacklog(m.tx, m.peer, 0)
+	}
 	s.stats.pages.Add(1)
 }
 

@@ -93,6 +93,7 @@ type peer struct {
 	failedAt  int64           // mono ns
 	skew      int64           // its clock minus ours, ms, as of the last message
 	clock     int64           // its wall clock minus our monotonic one, ms, likewise; 0 = not heard since the start
+	backlog   backlog
 
 	isIntroduced bool // this node knows whether the peer is a newcomer, which has never had a vote
 }

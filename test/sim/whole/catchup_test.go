@@ -87,13 +87,15 @@ func TestASlowLinkGetsFewerUpdates(t *testing.T) {
 	})
 }
 
-func TestALastingDelayDegradesTheSender(t *testing.T) {
+func TestALastingDelayDegradesBothNodes(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t, weakRate/4)
-		eu := w.cluster("eu1", "ap1")[0]
+		nodes := w.cluster("eu1", "ap1")
+		eu, ap := nodes[0], nodes[1]
 		eu.load(600, 20_000)
-		within(t, 2*time.Minute, "the ready node names the delay", func() bool { return strings.Contains(eu.problem("delay"), "ap1") })
+		within(t, 2*time.Minute, "the ready node names the delay", func() bool { return strings.Contains(eu.problem("delay"), "late at ap1") })
+		within(t, 2*time.Minute, "the receiver says that it is behind", func() bool { return strings.Contains(ap.problem("delay"), "behind the changes of eu1") })
 		w.Connect("eu", "ap", faults.Link{RoundTrip: 250 * time.Millisecond})
-		within(t, 30*time.Second, "the status recovers", func() bool { return eu.problem("delay") == "" })
+		within(t, 30*time.Second, "the status recovers", func() bool { return eu.problem("delay")+ap.problem("delay") == "" })
 	})
 }

@@ -80,6 +80,14 @@ groups:
           summary: '{{ $labels.instance }} has received nothing from {{ $labels.peer }} for {{ $value | humanizeDuration }}'
           description: 'The node does not see what the peer admits. Overshoot stays within the published bound.'
           runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdpeersilent
+      - alert: ClawdNodeBehind
+        expr: 'max by (job, instance, peer) (clawd_peer_behind_seconds) > 5'
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} is {{ $value | humanizeDuration }} behind the changes of {{ $labels.peer }}'
+          description: 'The node learns late what the peer admits, so limits are less exact.'
+          runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdnodebehind
       - alert: ClawdClusterSplit
         expr: 'min by (job) (clawd_peers_alive) + 1 < count by (job) (clawd_build_info unless on (job, instance) clawd_edge_staleness_seconds)'
         for: 2m
