@@ -2,7 +2,7 @@
 
 ##@ Measure
 
-bench: build ## Real load on clawd and other servers, 90 minutes; BENCHARGS="-only NAME" selects, and -write publishes. search: the core bounds
+bench: build ## Real load on clawd and other servers, 100 minutes; BENCHARGS="-only NAME" selects, and -write publishes. search: the core bounds
 	@tools/need.sh wrk=wrk redis-server=redis-server ip=iproute2 nft=nftables
 ifeq ($(FORM),search)
 	@$(GO) run ./bench/run -goals -only consume,denials,batch,crash,sync

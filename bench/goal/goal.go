@@ -44,11 +44,23 @@ func (g Goal) AimIf(isAim bool) Goal {
 // Check returns an error that lists the broken bounds.
 func Check(goals []Goal) (err error) {
 	for _, g := range goals {
-		if !g.Met && !g.Aim {
+		if g.isMissedBound() {
 			err = errors.Join(err, fmt.Errorf("%s: %s, wanted %s", g.What, g.Got, g.Want))
 		}
 	}
 	return err
+}
+
+func (g Goal) isMissedBound() bool { return !g.Met && !g.Aim }
+
+// Misses returns a line of Markdown for each broken bound, to stand beside the published figures.
+func Misses(goals []Goal) (lines []string) {
+	for _, g := range goals {
+		if g.isMissedBound() {
+			lines = append(lines, fmt.Sprintf("**Missed bound.** %s: we measured %s, but want %s.", g.What, g.Got, g.Want))
+		}
+	}
+	return lines
 }
 
 // Table formats goals as Markdown.

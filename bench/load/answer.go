@@ -1,9 +1,13 @@
 package load
 
-import "bytes"
+import (
+	"bytes"
+	"net/http"
+)
 
-// answer collects one HTTP/1.1 answer that states its length.
+// answer collects one HTTP/1.1 answer that states its length, or one reply of Redis.
 type answer struct {
+	redis bool
 	buf   []byte
 	n     int
 	whole int // length of the response, 0 = not known yet
@@ -22,6 +26,9 @@ func (a *answer) space() []byte {
 // more accepts n more bytes, and reports whether the response is complete and its status.
 func (a *answer) more(n int) (whole bool, status int) {
 	a.n += n
+	if a.redis {
+		return redisDecision(a.buf[:a.n])
+	}
 	if a.whole == 0 {
 		a.whole = length(a.buf[:a.n])
 	}
@@ -54,4 +61,17 @@ func length(b []byte) int {
 		}
 	}
 	return head + len("\r\n\r\n") + size
+}
+
+// redisDecision reads the reply of a script that returns two numbers, of which the first is 1 if
+// the call is allowed. It translates the reply into a status of HTTP.
+func redisDecision(b []byte) (whole bool, status int) {
+	lines := bytes.Count(b, []byte("\r\n"))
+	switch {
+	case bytes.HasPrefix(b, []byte("*2\r\n:1\r\n")):
+		return lines == 3, http.StatusOK
+	case b[0] == '*':
+		return lines == 3, http.StatusTooManyRequests
+	}
+	return lines > 0, http.StatusInternalServerError
 }

@@ -14,6 +14,10 @@ import (
 // Options describe a load.
 type Options struct {
 	Addr string // host:port, an IPv4 address
+	// More are further servers, among which the requests take turns as behind a load balancer.
+	More []string
+	// Redis says that the server answers with the reply of a limiter's script in Redis, and not in HTTP.
+	Redis bool
 	// Rate is the number of requests per second. Connections limits the requests in progress.
 	Rate        float64
 	Duration    time.Duration
@@ -92,39 +96,41 @@ type generator struct {
 	res   *Result
 	epoll int
 	conns []conn
-	free  []int // indexes of conns that wait for work
+	free  [][]int // for each server, the indexes of its conns that wait for work
 	alive int
+	busy  int
 	start time.Time
 	next  uint64 // index of the next request
 	told  time.Time
 }
 
 type conn struct {
-	fd   int
-	due  time.Time // of the request in progress
-	busy bool
+	fd     int
+	server int
+	due    time.Time // of the request in progress
+	busy   bool
 	answer
 }
 
 func (g *generator) open() error {
-	addr, err := net.ResolveTCPAddr("tcp4", g.o.Addr)
-	if err != nil {
-		return err
-	}
+	addrs := append([]string{g.o.Addr}, g.o.More...)
+	g.free = make([][]int, len(addrs))
+	var err error
 	if g.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
 		return fmt.Errorf("epoll: %w", err)
 	}
-	to := &unix.SockaddrInet4{Port: addr.Port, Addr: [4]byte(addr.IP.To4())}
 	g.conns = make([]conn, g.o.Connections)
 	for i := range g.conns {
-		fd, err := dial(to)
+		server := i % len(addrs)
+		fd, err := dial(addrs[server])
 		if err != nil {
-			return fmt.Errorf("connect to %s: %w", g.o.Addr, err)
+			return fmt.Errorf("connect to %s: %w", addrs[server], err)
 		}
 		c := &g.conns[i]
-		c.fd, c.buf = fd, make([]byte, 4<<10)
+		c.fd, c.server = fd, server
+		c.answer = answer{buf: make([]byte, 4<<10), redis: g.o.Redis}
 		g.alive++
-		g.free = append(g.free, i)
+		g.free[server] = append(g.free[server], i)
 		if err := unix.EpollCtl(g.epoll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLRDHUP, Fd: int32(i)}); err != nil {
 			return fmt.Errorf("epoll: %w", err)
 		}
@@ -132,7 +138,12 @@ func (g *generator) open() error {
 	return nil
 }
 
-func dial(to *unix.SockaddrInet4) (int, error) {
+func dial(hostPort string) (int, error) {
+	addr, err := net.ResolveTCPAddr("tcp4", hostPort)
+	if err != nil {
+		return 0, err
+	}
+	to := &unix.SockaddrInet4{Port: addr.Port, Addr: [4]byte(addr.IP.To4())}
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return 0, err
@@ -169,16 +180,16 @@ func (g *generator) step() bool {
 	end := g.start.Add(g.o.Duration)
 	due := g.dueAt(g.next)
 	late := g.o.Punctual && !now.Before(end)
-	for len(g.free) > 0 && !due.After(now) && due.Before(end) && !late {
+	for g.canSend() && !due.After(now) && due.Before(end) && !late {
 		g.send(due)
 		due = g.dueAt(g.next)
 	}
 	over := late || !due.Before(end)
-	if g.alive == 0 || over && (len(g.free) == g.alive || now.After(end.Add(grace))) {
+	if g.alive == 0 || over && (g.busy == 0 || now.After(end.Add(grace))) {
 		return false
 	}
 	wait := 100 * time.Millisecond
-	if len(g.free) > 0 && !over {
+	if g.canSend() && !over {
 		wait = min(wait, max(due.Sub(now), 0))
 	}
 	g.wait(wait)
@@ -189,11 +200,17 @@ func (g *generator) step() bool {
 	return true
 }
 
+// nextServer returns the server whose turn it is.
+func (g *generator) nextServer() int { return int(g.next % uint64(len(g.free))) }
+
+func (g *generator) canSend() bool { return len(g.free[g.nextServer()]) > 0 }
+
 // send begins the next request. One that breaks its connection is lost.
 func (g *generator) send(due time.Time) {
-	last := len(g.free) - 1
-	i := g.free[last]
-	g.free = g.free[:last]
+	free := &g.free[g.nextServer()]
+	last := len(*free) - 1
+	i := (*free)[last]
+	*free = (*free)[:last]
 	c := &g.conns[i]
 	request := g.o.Request(g.next)
 	g.next++
@@ -203,11 +220,15 @@ func (g *generator) send(due time.Time) {
 		return
 	}
 	c.due, c.busy = due, true
+	g.busy++
 	c.reset()
 }
 
 func (g *generator) drop(c *conn) {
 	_ = unix.Close(c.fd)
+	if c.busy {
+		g.busy--
+	}
 	c.fd, c.busy = -1, false
 	g.alive--
 }
@@ -243,7 +264,7 @@ func (g *generator) take(i int) {
 	}
 	if err != nil || n <= 0 || !c.busy {
 		g.drop(c)
-		g.free = without(g.free, i)
+		g.free[c.server] = without(g.free[c.server], i)
 		return
 	}
 	whole, status := c.more(n)
@@ -257,7 +278,8 @@ func (g *generator) take(i int) {
 		g.res.Refused++
 	}
 	c.busy = false
-	g.free = append(g.free, i)
+	g.busy--
+	g.free[c.server] = append(g.free[c.server], i)
 }
 
 func without(free []int, i int) []int {

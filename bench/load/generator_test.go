@@ -133,3 +133,34 @@ func TestAServerThatIsNotThereIsAnError(t *testing.T) {
 		t.Error("connected to nobody")
 	}
 }
+
+func TestSeveralServersTakeTurns(t *testing.T) {
+	first, second := newSite(t), newSite(t)
+	res := first.run(t, Options{More: []string{second.Listener.Addr().String()}, Rate: 1000, Duration: 100 * time.Millisecond, Connections: 4})
+	if res.Answered != 100 || len(first.paths) != 50 || len(second.paths) != 50 {
+		t.Errorf("of %d answers, the servers gave %d and %d", res.Answered, len(first.paths), len(second.paths))
+	}
+}
+
+func TestRepliesOfRedisHaveAStatus(t *testing.T) {
+	for reply, want := range map[string]int{
+		"*2\r\n:1\r\n:99\r\n": http.StatusOK, "*2\r\n:0\r\n:0\r\n": http.StatusTooManyRequests, "-NOSCRIPT\r\n": http.StatusInternalServerError,
+	} {
+		for end := 1; end <= len(reply); end++ {
+			whole, status := redisDecision([]byte(reply[:end]))
+			if whole != (end == len(reply)) || whole && status != want {
+				t.Errorf("%q: whole %v, status %d", reply[:end], whole, status)
+			}
+		}
+	}
+}
+
+func TestRandomRequestsReachAllAgents(t *testing.T) {
+	request, seen := Random([]byte("a-"+Number+"!"), 100, 1), map[string]bool{}
+	for i := range uint64(2000) {
+		seen[string(request(i))] = true
+	}
+	if len(seen) != 100 || !seen["a-0000099!"] {
+		t.Errorf("%d different requests: %v", len(seen), seen)
+	}
+}

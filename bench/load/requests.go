@@ -1,7 +1,9 @@
 package load
 
 import (
+	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"strconv"
 )
 
@@ -14,6 +16,25 @@ func Agents(prefix string, n int, fields ...string) func(uint64) []byte {
 	}
 	stride := strideFor(n)
 	return func(i uint64) []byte { return requests[i%uint64(n)*stride%uint64(n)] }
+}
+
+// Number stands for the number of an agent in the template of Random.
+const Number = "#######"
+
+// Random returns copies of a request in which a random number below n replaces Number. It allocates
+// nothing for a request, because garbage collections of the generator would count as latency.
+func Random(template []byte, n int, seed uint64) func(uint64) []byte {
+	request := bytes.Clone(template)
+	digits := request[bytes.Index(request, []byte(Number)):][:len(Number)]
+	random := rand.New(rand.NewPCG(seed, 0))
+	return func(uint64) []byte {
+		number := random.IntN(n)
+		for i := len(digits) - 1; i >= 0; i-- {
+			digits[i] = byte('0' + number%10)
+			number /= 10
+		}
+		return request
+	}
 }
 
 // Consume returns the request of an agent for one token. fields are additional header lines.

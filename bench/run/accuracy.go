@@ -245,8 +245,6 @@ func (b *bench) compareCost(ctx context.Context, s *section, limiters []connecte
 		if median(cpu[3]) < median(cheaper) {
 			cheaper = cpu[3]
 		}
-		what := fmt.Sprintf("CPU time of a call under a limit of %d", limit)
-		s.Ratios = append(s.Ratios, headlineRatio{what, "Gubernator's cheaper mode over HTTP", "accuracy-beside-other-limiters", cpu[0], cheaper})
 		s.Goals = append(s.Goals, goal.AtMost(fmt.Sprintf("limit of %d: CPU ÷ Gubernator's cheaper mode", limit), median(ratios(cpu[0], cheaper)), 0.5, "%.2f"))
 	}
 	return nil

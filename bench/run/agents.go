@@ -60,17 +60,16 @@ func agents(ctx context.Context, b *bench) (section, error) {
 	}
 	b.say("a fresh node joined in %s", joined.Round(time.Millisecond))
 
-	s.Setup = fmt.Sprintf("For each distribution, two nodes with default settings, one with %d agents, one with %d, loaded in turn about agents drawn at random. %s.", b.agents, b.many, r)
+	s.Setup = fmt.Sprintf("Each distribution has one node with %d agents, and one with %d. wrk draws the agent of each call at random. %s.", b.agents, b.many, r)
 	s.head("agents", "requests/s", "CPU µs/request", "requests/s ÷ few", "CPU ÷ few", "p99")
 	for _, t := range targets {
 		few := t.load.script + " few"
 		s.row(t.label, fmt.Sprintf("%.0f", r.median(t.name, sample.perSecond)), fmt.Sprintf("%.2f", r.median(t.name, sample.cpuPerRequest)),
 			spread(r.ratios(t.name, few, sample.perSecond)), spread(r.ratios(t.name, few, sample.cpuPerRequest)), micros(r.median(t.name, sample.p99)))
 	}
-	s.note("Resident memory with all agents in memory: %.0f MB after their first call, %.0f MB after the load. Restart on the same data (SIGKILL to ready): %s. "+
-		"An empty node that joins has all of them and is ready after %s.", idle/1e6, rss/1e6, latency(again), latency(joined))
+	s.note("After SIGKILL, the node with many agents is ready again in %s. An empty node that joins has all agents and is ready after %s.",
+		latency(again), latency(joined))
 	s.note("A call over HTTP takes %s for an agent that is only on disk, %s for one in memory (medians of %d).", latency(cold), latency(warm), sampledAgents)
-	s.note("With 10,000 agents a call is more likely to be about an agent that is to be flushed anyway; with a million uniform ones nearly every call makes a row to write.")
 	if b.many != million {
 		return s, nil
 	}

@@ -33,11 +33,11 @@ func batch(ctx context.Context, b *bench) (section, error) {
 	perSecond := func(s sample) float64 { return s.perSecond() * float64(s.checks) }
 	cpu := func(s sample) float64 { return s.cpuPerRequest() / float64(s.checks) * 1000 }
 	rate := r.each("batch", perSecond)
-	s := section{Setup: fmt.Sprintf("One node, %d connections, batches of 1000 checks of one token over %d agents. %s.", t.load.connections, b.agents, r)}
+	s := section{Setup: fmt.Sprintf("One node gets batches of 1000 checks over %d connections. Each check takes one token from one of %d agents. %s.", t.load.connections, b.agents, r)}
 	s.head("call", "decisions/s", "least–greatest", "CPU ns/decision", "p50 of a batch", "p99 of a batch")
 	s.row("`POST /v1/consume`", fmt.Sprintf("%.2f M", median(rate)/1e6), extent(rate, 1e-6, "%.2f"), fmt.Sprintf("%.0f", r.median("batch", cpu)),
 		micros(r.median("batch", sample.p50)), micros(r.median("batch", sample.p99)))
-	s.note("Totals over all agents grew by 1000 for each batch wrk was answered.")
+	s.note("The totals of the agents grew by 1000 for each answered batch.")
 	gain := float64(t.load.checks) * median(r.ratios("batch", "single", sample.perSecond))
 	s.Goals = []goal.Goal{goal.AtLeast("decisions a second in batches of 1000 ÷ in single calls", gain, 24.5, "%.1f")}
 	return s, nil

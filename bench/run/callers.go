@@ -82,8 +82,7 @@ func callerCosts(ctx context.Context, b *bench) (s section, err error) {
 	s.Setup = fmt.Sprintf("Each client has its defaults, and calls one node with an API key for 100 agents. The baseline is one limit on Redis: "+
 		"`limits` with hiredis, rate-limiter-flexible with ioredis, or redis_rate. "+
 		"Python uses asyncio for 50 calls at once. The figures are µs for one call, and the medians of %d alternating rounds.", b.options.rounds)
-	s.head("calls", "CPU of the caller", "of the baseline", "ratio", "CPU of the node", "of the baseline's server", "latency", "latency of the baseline",
-		"CPU ÷ the last release")
+	s.head("calls", "CPU of the caller", "of the baseline", "ratio", "CPU of the node", "of the baseline's server", "latency", "latency of the baseline")
 	for _, language := range []struct {
 		name     string
 		argv     []string
@@ -108,7 +107,7 @@ func callerCosts(ctx context.Context, b *bench) (s section, err error) {
 			ratio := ratios(ours.cpu, theirs.cpu)
 			growth := ratios(ours.cpu, released.cpu)
 			s.row(label, wholeMedian(ours.cpu), wholeMedian(theirs.cpu), spread(ratio),
-				wholeMedian(ours.server), wholeMedian(theirs.server), wholeMedian(ours.latency), wholeMedian(theirs.latency), spread(growth))
+				wholeMedian(ours.server), wholeMedian(theirs.server), wholeMedian(ours.latency), wholeMedian(theirs.latency))
 			growths = append(growths, growth...)
 			if most, has := scene.goals[language.name]; has {
 				s.Goals = append(s.Goals, goal.AtMost(label+": CPU of the caller ÷ baseline", median(ratio), most, "%.2f"))

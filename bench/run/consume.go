@@ -18,8 +18,7 @@ func consume(ctx context.Context, b *bench) (section, error) {
 	if err != nil {
 		return section{}, err
 	}
-	s := section{Setup: fmt.Sprintf("wrk with one thread and %d connections on the same machine, %s a load, %d agents, one token a call. %s; medians, "+
-		"ratios are medians of the ratios within each round with the least and the greatest in brackets.", b.connections, b.duration, b.agents, r)}
+	s := section{Setup: fmt.Sprintf("wrk uses one thread and %d connections. Each load lasts %s, and has calls of one token for %d agents. %s.", b.connections, b.duration, b.agents, r)}
 	s.head("server", "requests/s", "CPU µs/request", "CPU ÷ mux no-op", "requests/s ÷ mux no-op", "requests/s ÷ fasthttp no-op", "p50", "p99", "wrk CPU µs", "others")
 	bars := chart.Bars{Title: "Server CPU a consume call, µs", Subtitle: "median over the rounds, whiskers are the range; all processes of a server"}
 	for _, t := range targets {
@@ -31,19 +30,14 @@ func consume(ctx context.Context, b *bench) (section, error) {
 		bars.Bars = append(bars.Bars, bar(t, cpus))
 	}
 	s.draw("consume.svg", "Server CPU a consume call", bars.SVG())
-	s.note("Every load was checked: the agents' totals grew by the answers wrk counted, and all agents were asked about.")
-	s.note("wrk is a closed loop, so its latencies are lower bounds; for latency see the open loop below.")
+	s.note("After each load, we check that all agents had calls, and that their totals grew by the number of answers.")
+	s.note("wrk saturates the machine, so its latencies mostly show how long calls wait for a processor. [Sustained loads](sustained.md) " +
+		"has latencies at a constant rate.")
 	s.note("Three nodes without a cluster replicate nothing. Divided by one node, their CPU time is %s, and their p99 %s.",
 		spread(r.ratios("apart", "clawd", sample.cpuPerRequest)), spread(r.ratios("apart", "clawd", sample.p99)))
 	s.Goals = consumeGoals(r)
-	const anchor = "single-calls"
 	cpu := func(name string) []float64 { return r.each(name, sample.cpuPerRequest) }
-	s.Ratios = []headlineRatio{
-		{"CPU time of a call", "a service with its buckets in Redis", anchor, cpu("clawd"), cpu("redis")},
-		{"CPU time of a call with an API key", "fasthttp without a decision", anchor, cpu("keyed"), cpu("fasthttp")},
-		{"CPU time of a call on three nodes", "one node", anchor, cpu("clawd3"), cpu("clawd")},
-		{"p99 of three nodes under wrk", "one node", anchor, r.each("clawd3", sample.p99), r.each("clawd", sample.p99)},
-	}
+	s.Ratios = []headlineRatio{{"CPU time of a call", cpu("clawd"), cpu("redis")}}
 	return s, nil
 }
 

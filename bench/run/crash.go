@@ -21,8 +21,8 @@ func crash(ctx context.Context, b *bench) (section, error) {
 		return section{}, err
 	}
 	n := nodes[0]
-	s := section{Setup: fmt.Sprintf("One node, durability `async`, an open loop of %d requests/s over %d agents. After %s the process gets SIGKILL in the midst of it, "+
-		"and is started again on its data.", rate, b.agents, run)}
+	s := section{Setup: fmt.Sprintf("One node with the durability `async` gets %d requests a second for %d agents. After %s, we kill the process with SIGKILL, and"+
+		" start it again on its data.", rate, b.agents, run)}
 	s.head("kill", "granted before", "known after", "forgotten", "granted in the last 100 ms", "those granted in the last")
 	worst := time.Duration(0)
 	invented := false
@@ -60,7 +60,7 @@ func crash(ctx context.Context, b *bench) (section, error) {
 		s.row(fmt.Sprint(i+1), fmt.Sprint(res.Answered), fmt.Sprint(known), fmt.Sprint(forgotten), fmt.Sprint(h.since(interval, res.Answered)), latency(age))
 		b.say("kill %d: %d granted, %d forgotten, those of the last %s", i+1, res.Answered, forgotten, latency(age))
 	}
-	s.note("One flush gathers for 100 ms while the one before is written, so that a kill forgets what was granted since the last completed one began.")
+	s.note("A flush begins every 100 ms. A kill forgets what the node has granted since the last completed flush began.")
 	s.Goals = []goal.Goal{
 		// One interval is being written, while the next one gathers.
 		goal.AtMost("flush intervals that a kill -9 under load forgets", worst.Seconds()/interval.Seconds(), 2, "%.1f"),

@@ -27,14 +27,11 @@ func denials(ctx context.Context, b *bench) (section, error) {
 	if err != nil {
 		return section{}, err
 	}
-	s := section{Setup: fmt.Sprintf("One node, as above, but half of the loads ask about empty buckets. A denial writes nothing, but its answer is a problem document. %s.", r)}
+	s := section{Setup: fmt.Sprintf("One node gets the load of the single calls, but the buckets are empty in half of the loads. A denial writes nothing, but its answer is a problem document. %s.", r)}
 	s.head("answer", "requests/s", "CPU µs/request", "requests/s ÷ granted", "CPU ÷ granted", "p99")
 	for _, t := range []*target{granted, denied} {
 		s.row(t.label, fmt.Sprintf("%.0f", r.median(t.name, sample.perSecond)), fmt.Sprintf("%.2f", r.median(t.name, sample.cpuPerRequest)),
 			spread(r.ratios(t.name, "granted", sample.perSecond)), spread(r.ratios(t.name, "granted", sample.cpuPerRequest)), micros(r.median(t.name, sample.p99)))
-	}
-	s.Ratios = []headlineRatio{
-		{"CPU time of a denial", "an allowed call", "denials", r.each("denied", sample.cpuPerRequest), r.each("granted", sample.cpuPerRequest)},
 	}
 	// The two cost about the same, so chance decides on which side of 1 the median falls.
 	cpu := r.ratios("denied", "granted", sample.cpuPerRequest)

@@ -101,13 +101,8 @@ func (b *bench) storeBesideEtcd(ctx context.Context, s *section) error {
 		name := targets[i].name
 		s.storeRow(row.operation, row.cluster.label, r.median(name, sample.perSecond), r.median(name, sample.cpuPerRequest))
 	}
-	s.Setup = fmt.Sprintf("Three nodes with %d keys. The calls are spread over all nodes by a client in Go, over REST for clawd and over gRPC for etcd. "+
-		"The CPU time is that of all nodes. etcd also orders all writes, and clawd does not. %s; medians.", keys, r)
-	rate := func(row int) []float64 { return r.each(targets[row].name, sample.perSecond) }
-	s.Ratios = []headlineRatio{
-		{"Writes to a majority per second", "etcd", "the-key-value-store", rate(1), rate(0)},
-		{"Conditional writes to a majority per second", "etcd", "the-key-value-store", rate(3), rate(2)},
-	}
+	s.Setup = fmt.Sprintf("Three nodes have %d keys. The calls are spread over all nodes by a client in Go, over REST for clawd and over gRPC for etcd. "+
+		"The CPU time is that of all nodes. etcd also orders all writes, and clawd does not. %s.", keys, r)
 	const majority = "clawd, write to a majority"
 	const conditional = ", conditional write to a majority"
 	s.Goals = append(s.Goals,

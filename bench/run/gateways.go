@@ -23,7 +23,7 @@ func checkEndpoint(ctx context.Context, b *bench) (section, error) {
 	}
 	clawd := b.target("clawd", "clawd, check endpoint", n)
 	clawd.url, clawd.load.script = "http://"+addr, "check"
-	s, _, err := b.compareGateways(ctx, fmt.Sprintf("wrk in place of the gateway, with %d connections", b.connections), redis, clawd)
+	s, _, err := b.compareGateways(ctx, fmt.Sprintf("wrk takes the place of the gateway, with %d connections", b.connections), redis, clawd)
 	return s, err
 }
 
@@ -32,7 +32,7 @@ func (b *bench) compareGateways(ctx context.Context, setup string, targets ...*t
 	if err != nil {
 		return section{}, r, err
 	}
-	s := section{Setup: fmt.Sprintf("%s; same machine, %s a load, %d agents. %s; medians.", setup, b.duration, b.agents, r)}
+	s := section{Setup: fmt.Sprintf("%s. Each load lasts %s, and has calls for %d agents. %s.", setup, b.duration, b.agents, r)}
 	s.head("server", "decisions/s", "CPU µs/decision", "p50", "p99")
 	for _, t := range targets {
 		s.row(t.label, fmt.Sprintf("%.0f", r.median(t.name, sample.perSecond)), fmt.Sprintf("%.2f", r.median(t.name, sample.cpuPerRequest)),

@@ -25,7 +25,7 @@ const (
 
 // growth measures how the cost of a decision depends on the size of the cluster, if a load balancer spreads each agent over all nodes.
 func growth(ctx context.Context, b *bench) (section, error) {
-	s := section{Setup: fmt.Sprintf("Clusters on one machine. Each of %d agents has called every node. "+
+	s := section{Setup: fmt.Sprintf("Each of %d agents has called every node. "+
 		"Then each node gets a batch for random agents "+
 		"every %s, for %s at each load. CPU time is that of all nodes, with storage.", b.agents, batchInterval, 2*b.duration)}
 	s.head("nodes", fmt.Sprintf("CPU µs a decision at %d/s", lowLoad), fmt.Sprintf("at %d/s", highLoad), "CPU µs a row and node",

@@ -93,8 +93,8 @@ func (b *bench) ownNode(ctx context.Context, t *target) error {
 }
 
 func kindsSection(c comparison, targets []*target, more map[string]float64) section {
-	s := section{Setup: fmt.Sprintf("A node for each kind; loads of %d agents that differ in the policy of their agents, or in the request. Each load of %s is between two of plain calls, %d times; "+
-		"ratios are to these two, the median with the interval it is in with a probability of 95 %%.", targets[0].load.agents, betweenLoad, c.times)}
+	s := section{Setup: fmt.Sprintf("Each kind of call has its own node with %d agents. Each load of %s runs between two loads of plain calls, %d times. A ratio "+
+		"compares a load with those two. The table shows its median, and the 95 %% confidence interval of that median.", targets[0].load.agents, betweenLoad, c.times)}
 	s.head("call", "requests/s", "CPU µs/request", "CPU ÷ plain", "p99")
 	for _, t := range targets {
 		of := func(f func(sample) float64) float64 { return median(each(c.samples[t.name], f)) }

@@ -34,6 +34,9 @@ type part struct {
 	printed bool   // its table is only printed
 }
 
+// sustainedPage has the parts whose loads last for minutes.
+const sustainedPage = "bench/sustained.md"
+
 // parts are in the order of the page.
 var parts = []part{
 	{name: "callers", about: "the CPU time of the calling process beside the usual limiters on Redis", run: callerCosts},
@@ -60,7 +63,9 @@ var parts = []part{
 	{name: "versions", about: "each kind of call beside the binary that -before names", run: versions, apart: true, printed: true},
 	{name: "clusters", about: "three nodes beside three of the binary that -before names", run: clusterVersions, apart: true, printed: true},
 	{name: "accuracy", about: "small and large limits beside Gubernator and Redis (root)", run: accuracy, apart: true},
-	{name: "soak", about: "steady load for long: what grows", run: soak, apart: true},
+	{name: "million", about: "one node with a million agents at a constant rate, beside Redis", run: millionOnOneNode, page: sustainedPage},
+	{name: "million3", about: "three nodes with a million agents at a constant rate, beside Redis with two replicas", run: millionOnThreeNodes, page: sustainedPage},
+	{name: "soak", about: "steady load for long: what grows", run: soak, apart: true, page: sustainedPage},
 }
 
 type options struct {
@@ -78,7 +83,6 @@ type options struct {
 	goals       bool
 	page        string
 	readme      string
-	summary     string
 	results     string
 	plots       string
 	method      string // the flags that change the measurement, each after a space
@@ -181,8 +185,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	flags.BoolVar(&o.goals, "goals", false, "print the project's bounds and aims, and fail if a bound is broken")
 	flags.BoolVar(&o.write, "write", false, "update the page, its plots and the results file")
 	flags.StringVar(&o.page, "page", "bench/README.md", "`page` that holds the tables")
-	flags.StringVar(&o.summary, "summary", "docs/internals/performance.md", "`page` that holds the ratios")
-	flags.StringVar(&o.readme, "readme", "README.md", "`page` that tells the most important of them")
+	flags.StringVar(&o.readme, "readme", "README.md", "`page` that has the most important ratios")
 	flags.StringVar(&o.plots, "plots", "docs/plots", "`directory` of the plots")
 	flags.StringVar(&o.results, "results", "bench/results.json", "`file` that remembers the parts of earlier runs")
 	if err := flags.Parse(args); err != nil {

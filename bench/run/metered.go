@@ -12,7 +12,7 @@ import (
 // metered compares a reservation and its priced settlement with the same work in Redis, and in the
 // binary of -before.
 func metered(ctx context.Context, b *bench) (section, error) {
-	s := section{Setup: fmt.Sprintf("%d customers with an assigned plan of three limits; TLS and an API key. "+
+	s := section{Setup: fmt.Sprintf("Each of %d customers has a plan of three limits. The calls use TLS and an API key. "+
 		"The servers take turns in %d rounds. CPU time is the mean over all rounds and the pauses between them, and the sum of all nodes. "+
 		"The other figures are medians.", b.agents, b.options.rounds)}
 	s.Means = true // A median would leave out the rounds that have the compactions.
@@ -73,7 +73,7 @@ func (b *bench) addCallGoals(s *section, ours, redis *contender, nodes int) {
 	}
 	s.boundAndAim("CPU of one node ÷ Redis", ratio(busy), 1.6, 1.3)
 	s.boundAndAim("CPU of one node behind the Go client ÷ Redis", ratio(b.clientCalls()), 1.3, 1)
-	s.Ratios = append(s.Ratios, headlineRatio{"CPU time of a metered call", "Redis with Lua scripts", "metered-calls", ours.rounds[busy].cpu, redis.rounds[busy].cpu})
+	s.Ratios = append(s.Ratios, headlineRatio{"CPU time of a metered call", ours.rounds[busy].cpu, redis.rounds[busy].cpu})
 }
 
 // average includes the rare rounds with a compaction, which a median would leave out.

@@ -36,15 +36,22 @@ func (c *leanConn) connect(ctx context.Context) error {
 	if isOpen {
 		return nil
 	}
-	config := c.node.Options().HTTPClient.Transport.(*http.Transport).TLSClientConfig.Clone()
-	config.NextProtos = []string{"http/1.1"}
-	conn, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", strings.TrimPrefix(c.node.url, "https://"))
+	conn, err := c.dial(ctx)
 	if err != nil {
 		return err
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
 	c.conn, c.in = conn, bufio.NewReader(conn)
 	return nil
+}
+
+func (c *leanConn) dial(ctx context.Context) (net.Conn, error) {
+	if addr, isPlain := strings.CutPrefix(c.node.url, "http://"); isPlain {
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	}
+	config := c.node.Options().HTTPClient.Transport.(*http.Transport).TLSClientConfig.Clone()
+	config.NextProtos = []string{"http/1.1"}
+	return (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", strings.TrimPrefix(c.node.url, "https://"))
 }
 
 // sell sends the same two requests as the Go client.

@@ -153,7 +153,7 @@ func (n *node) consumeBatch(ctx context.Context, prefix string, size int, agent 
 		return err
 	}
 	req.Header.Set("Content-Type", "application/json")
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := n.http.Do(req)
 	if err != nil {
 		return err
 	}

@@ -51,9 +51,9 @@ func openLoop(ctx context.Context, b *bench) (section, error) {
 	}
 	clawd.beside = busy.measure
 	targets := []*target{noop, clawd, shared, b.target("clawd", "clawd, without other nodes", lone...)}
-	s := section{Setup: fmt.Sprintf("Requests are sent when they are due, whatever became of those before, over %d connections and %d agents; latency counts from when a request was due "+
-		"([bench/load](load/doc.go)). The servers take turns. The other two nodes run on the same machine and receive every row; flushes, compactions and collections go on. "+
-		"The baseline is the no-op server next to two processes that use as much processor time as those two nodes did in the turn before, every 100 ms at once.",
+	s := section{Setup: fmt.Sprintf("The [generator](load/doc.go) has %d connections, and sends calls for %d agents. The other two nodes receive every row. "+
+		"In the baseline, two processes take their place. Those use as much processor time as the two nodes did in the turn before, in"+
+		" one burst every 100 ms.",
 		b.connections, b.agents)}
 	s.head("rate", "server", "answered", "p50", "p90", "p99", "p99.9", "max", "generator CPU µs", "others")
 	for _, rate := range rates {

@@ -35,9 +35,6 @@ func publish(o options, done []section, progress io.Writer) error {
 	if err := writePage(o.page, known); err != nil {
 		return err
 	}
-	if err := marked.Rewrite(o.summary, "bench:ratios", ratiosOf(known)); err != nil {
-		return err
-	}
 	if err := marked.Rewrite(o.readme, "bench:headlines", headlinesOf(known)); err != nil {
 		return err
 	}

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"flag"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,7 +15,7 @@ import (
 
 // emptyPage has the markers of all parts.
 func emptyPage() string {
-	page := "# Title\n\nkept\n\n<!-- bench:ratios:begin -->\n<!-- bench:ratios:end -->\n"
+	page := "# Title\n\nkept\n"
 	for _, p := range parts {
 		page += "\n<!-- bench:" + p.name + ":begin -->\nold " + p.name + "\n<!-- bench:" + p.name + ":end -->\n"
 	}
@@ -23,7 +25,6 @@ func emptyPage() string {
 func TestOnlyWhatWasMeasuredIsRewritten(t *testing.T) {
 	dir := t.TempDir()
 	o := options{page: filepath.Join(dir, "page.md"), readme: filepath.Join(dir, "readme.md"), plots: filepath.Join(dir, "plots"), results: filepath.Join(dir, "results.json")}
-	o.summary = o.page
 	if err := os.WriteFile(o.page, []byte(emptyPage()), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -56,8 +57,8 @@ func TestOnlyWhatWasMeasuredIsRewritten(t *testing.T) {
 	if strings.Contains(page, "old callers") || strings.Contains(page, "old crash") {
 		t.Errorf("a measured part was kept:\n%s", page)
 	}
-	if strings.Contains(page, "missed") {
-		t.Errorf("the page has goals:\n%s", page)
+	if !strings.Contains(page, "**Missed bound.** loss: we measured 2.0, but want ≤ 1.0.") || strings.Contains(page, "speed") {
+		t.Errorf("the page does not mark exactly the missed bound:\n%s", page)
 	}
 	if readme, err := os.ReadFile(o.readme); err != nil || !strings.Contains(string(readme), "| redis_rate | 2.50 |") || strings.Contains(string(readme), "old") {
 		t.Errorf("the README: %s, %v", readme, err)
@@ -67,66 +68,92 @@ func TestOnlyWhatWasMeasuredIsRewritten(t *testing.T) {
 	}
 }
 
-var update = flag.Bool("update", false, "write bench/README.md and the figures of the README from bench/results.json")
+var update = flag.Bool("update", false, "write the pages of the benchmarks and the figures of the README from bench/results.json")
 
 func TestThePageShowsTheResults(t *testing.T) {
 	known, err := readResults("../results.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, count := range map[string]int{"consume": 4, "metered": 1, "denials": 1, "redis": 1, "store": 2, "etcd": 2, "accuracy": 2} {
-		s := known[name]
-		if len(s.Ratios) != count {
-			t.Errorf("%s has %d of %d headline ratios", name, len(s.Ratios), count)
-		}
+	for _, p := range parts {
+		s := known[p.name]
+		const leastRounds = 7
 		for _, r := range s.Ratios {
-			if len(r.Ours) < headlineRounds {
+			if len(r.Ours) < leastRounds {
 				t.Errorf("%s has only %d quiet rounds", r.Measured, len(r.Ours))
 			}
 		}
-	}
-	sync := marked.Check
-	if *update {
-		sync = marked.Rewrite
-	}
-	if err := sync("../../docs/internals/performance.md", "bench:ratios", ratiosOf(known)); err != nil {
-		t.Errorf("%v: run go test ./bench/run -update", err)
-	}
-	const path = "../README.md"
-	old, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	page := path
-	if !*update {
-		page = filepath.Join(t.TempDir(), "page.md")
-		if err := os.WriteFile(page, old, 0o600); err != nil {
-			t.Fatal(err)
+		if p.printed {
+			continue
 		}
-	}
-	if err := writePage(page, known); err != nil {
-		t.Fatal(err)
-	}
-	if now, err := os.ReadFile(page); err != nil || !*update && string(now) != string(old) {
-		t.Errorf("bench/README.md differs from bench/results.json: run go test ./bench/run -update (%v)", err)
+		sync := marked.Check
+		if *update {
+			sync = marked.Rewrite
+		}
+		if err := sync(pathOf(p), "bench:"+p.name, s.markdown()+"\n"); err != nil {
+			t.Errorf("%v: run go test ./bench/run -update", err)
+		}
 	}
 }
 
+// pathOf returns the page that has the table of a part.
+func pathOf(p part) string { return filepath.Join("../..", cmp.Or(p.page, "bench/README.md")) }
+
+// knownMisses are the bounds that we pursue and have not reached, by part. Their pages mark them.
+var knownMisses = []string{
+	"callers: Node.js, one at a time: CPU of the caller ÷ baseline",
+	"metered: CPU of one node ÷ Redis",
+	"metered: CPU of one node behind the Go client ÷ Redis",
+	"metered: CPU of three nodes ÷ Redis",
+	"neighbour: p99 beside `GET /v1/agents/{agent}` ÷ alone",
+}
+
+func TestNoBoundIsMissedUnseen(t *testing.T) {
+	known, err := readResults("../results.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var missed []string
+	for name, s := range known {
+		for _, g := range s.Goals {
+			if goal.Check([]goal.Goal{g}) != nil {
+				missed = append(missed, name+": "+g.What)
+			}
+		}
+	}
+	for _, miss := range missed {
+		if !slices.Contains(knownMisses, miss) {
+			t.Errorf("%q misses its bound: mend the cause, or add it to knownMisses", miss)
+		}
+	}
+	for _, miss := range knownMisses {
+		if !slices.Contains(missed, miss) {
+			t.Errorf("%q meets its bound: remove it from knownMisses", miss)
+		}
+	}
+}
+
+// Figures are only comparable if they are of one commit and one machine. The sustained loads are
+// compared only with each other, and have a page of their own.
 func TestAllResultsAreOfOneCleanCommitAndOneMachine(t *testing.T) {
 	known, err := readResults("../results.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := known["consume"].Machine
-	if strings.HasSuffix(want.Commit, "-dirty") {
-		t.Errorf("the results are of %s: commit the changes before measuring", want.Commit)
-	}
 	for _, p := range parts {
+		first := "consume"
+		if p.page == sustainedPage {
+			first = "million"
+		}
+		want := known[first].Machine
+		if strings.HasSuffix(want.Commit, "-dirty") {
+			t.Fatalf("the results are of %s: commit the changes before measuring", want.Commit)
+		}
 		got := known[p.name].Machine
 		got.Date = want.Date
 		got.Load = want.Load
 		if !p.printed && got != want {
-			t.Errorf("%s is of %s on %s, but consume of %s on %s: run make bench BENCHARGS=-write", p.name, got.Commit, got, want.Commit, want)
+			t.Errorf("%s is of %s on %s, but %s of %s on %s: run make bench BENCHARGS=-write", p.name, got.Commit, got, first, want.Commit, want)
 		}
 	}
 }
@@ -156,25 +183,6 @@ func TestTheReadmeStatesTheMeasuredFigures(t *testing.T) {
 	const head = 2
 	if n := strings.Count(told, "\n") - head; n != len(headlines) {
 		t.Errorf("%d of %d figures are measured by that name", n, len(headlines))
-	}
-}
-
-func TestThePageHasAPlaceForEveryPart(t *testing.T) {
-	for _, p := range parts {
-		if p.printed {
-			continue
-		}
-		page := p.page
-		if page == "" {
-			page = "bench/README.md"
-		}
-		text, err := os.ReadFile(filepath.Join("../..", page))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := marked.Replace(string(text), "bench:"+p.name, "x"); err != nil {
-			t.Error(err)
-		}
 	}
 }
 

@@ -72,7 +72,7 @@ func redisClients(ctx context.Context, b *bench) (section, error) {
 	if err := b.loadInTurns(ctx, servers, loads); err != nil {
 		return section{}, err
 	}
-	s := section{Setup: fmt.Sprintf("%d connections from the same machine, one token a call, %d agents. %d rounds, in which the servers take turns; medians.", redisConnections, b.agents, b.options.rounds)}
+	s := section{Setup: fmt.Sprintf("The client has %d connections, and each call takes one token from one of %d agents. The figures come from %d rounds.", redisConnections, b.agents, b.options.rounds)}
 	s.head("pipeline", "client", "server", "decisions/s", "CPU µs/decision")
 	for _, load := range loads {
 		for _, t := range servers {
@@ -81,9 +81,6 @@ func redisClients(ctx context.Context, b *bench) (section, error) {
 	}
 	s.note("The client shares the processors with the server, and Redis uses one of them at most.")
 	s.note("The generator sends prepared commands and only counts replies. redis-benchmark has one thread, which limits the rate of the faster servers.")
-	s.Ratios = []headlineRatio{
-		{"Decisions per second for Redis clients", "Redis with a Lua script", "other-interfaces", clawd.perSecond[single], redis.perSecond[single]},
-	}
 	s.Goals = []goal.Goal{
 		goal.AtLeast("decisions/s ÷ Redis with Lua", median(ratios(clawd.perSecond[single], redis.perSecond[single])), 1.5, "%.2f"),
 		goal.AtLeast("… 64 a pipeline", median(ratios(clawd.perSecond[pipelined], redis.perSecond[pipelined])), 1.5, "%.2f"),

@@ -52,8 +52,8 @@ func redisScripts(ctx context.Context, b *bench) (section, error) {
 		return section{}, err
 	}
 	s := section{Setup: fmt.Sprintf(
-		"The script of rate-limiter-flexible with windows of 60 s. redis-benchmark with %d connections from the same machine, %d keys. "+
-			"%d rounds, in which the servers take turns; medians.", redisConnections, b.agents, b.options.rounds)}
+		"Both servers run the script of rate-limiter-flexible, with windows of 60 s. redis-benchmark calls it over %d connections for "+
+			"%d keys. The figures come from %d rounds.", redisConnections, b.agents, b.options.rounds)}
 	s.head("pipeline", "server", "decisions/s", "CPU µs/decision")
 	for _, load := range loads {
 		for _, t := range servers {

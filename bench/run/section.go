@@ -53,7 +53,7 @@ func (s *section) note(format string, args ...any) {
 	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
 }
 
-// markdown formats the section with its setup and the command that repeats it. Goals are for developers, and only printed.
+// markdown formats the section with its setup, its missed bounds, and the command that repeats it.
 func (s *section) markdown() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n\n", s.Setup)
@@ -63,10 +63,11 @@ func (s *section) markdown() string {
 	for _, p := range s.Drawn {
 		fmt.Fprintf(&b, "![%s](../docs/plots/%s)\n\n", p.Alt, p.File)
 	}
-	for _, n := range s.Notes {
+	notes := slices.Concat(s.Notes, goal.Misses(s.Goals))
+	for _, n := range notes {
 		fmt.Fprintf(&b, "- %s\n", n)
 	}
-	if len(s.Notes) > 0 {
+	if len(notes) > 0 {
 		b.WriteString("\n")
 	}
 	fmt.Fprintf(&b, "<sub>`make bench BENCHARGS=\"-only %s%s\"` at commit %s on %s; %s.</sub>", s.Name, s.Flags, s.Machine.Commit, s.Machine.Date, s.Machine)

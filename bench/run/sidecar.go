@@ -61,9 +61,8 @@ func sidecarCost(ctx context.Context, b *bench) (section, error) {
 	if err != nil {
 		return section{}, err
 	}
-	s := section{Setup: fmt.Sprintf("Chat completions of %d bytes from %d agents, each with a limit of money, "+
-		"to a model on loopback that answers at once. "+
-		"Calls/s and CPU with %d connections, p50 with one, resident memory with %d open streams. %s.",
+	s := section{Setup: fmt.Sprintf("Chat completions of %d bytes go to a model on loopback that answers at once. Each of the %d agents has a limit of money. We "+
+		"measure calls per second and CPU time with %d connections, the p50 with one, and memory with %d open streams. %s.",
 		len(chatRequest), sidecarAgents, b.connections, sidecarStreams, r)}
 	s.head("proxy", "calls/s", "CPU µs/call", "CPU ÷ plain", "p50", "KiB/open stream")
 	for _, t := range proxies {

@@ -17,8 +17,11 @@ import (
 
 const (
 	soakAgents = 100_000
-	soakShare  = 0.7 // of the throughput of a closed loop
-	soakSteps  = 60  // samples of a soak
+	// soakShare is the rate as a share of the throughput of a closed loop. A closed loop is cheaper
+	// for each call, because its calls arrive together. At 70 %, three nodes and the generator filled
+	// two processors, and the p99 showed only how long they waited for each other.
+	soakShare = 0.25
+	soakSteps = 60 // samples of a soak
 )
 
 // watched is a figure that must not grow. The allowance limits how far its median over the last third of a soak may
@@ -67,19 +70,19 @@ func soak(ctx context.Context, b *bench) (section, error) {
 	if err != nil {
 		return section{}, err
 	}
-	s := section{Setup: fmt.Sprintf("Three nodes on one machine; one gets %.0f requests/s for %s, %.0f %% of what a closed loop of %d connections got through, about %d agents. "+
-		"It is flat when the median over the last third exceeds that over the first by no more than the bound; the first tenth is left out as warm-up.",
-		rate, b.soak, 100*soakShare, b.connections, soakAgents)}
+	s := section{Setup: fmt.Sprintf("One of three nodes gets %.0f calls a second for %s, for %d agents. That rate is %.0f %% of what the node answered in a closed loop "+
+		"of %d connections. The table compares the medians of the first and the last third of the time, after a warm-up of one tenth.",
+		rate, b.soak, soakAgents, 100*soakShare, b.connections)}
 	s.head("what", "first third", "last third", "bound")
 	for _, w := range everythingWatched {
 		first, last := w.thirds(samples)
 		bound := first*(1+w.share) + w.allowance
 		s.row(w.name, w.show(first), w.show(last), w.show(bound))
-		s.Goals = append(s.Goals, goal.Bound("soak of "+b.soak.String()+": "+w.name, "≤ "+w.show(bound), w.show(last), last <= bound).AimIf(w.name == "p99"))
+		s.Goals = append(s.Goals, goal.Bound("soak of "+b.soak.String()+": "+w.name, "≤ "+w.show(bound), w.show(last), last <= bound))
 	}
 	missing := sum.Due - sum.Answered
 	s.Goals = append(s.Goals, goal.Bound("soak: everything answered", "all", fmt.Sprintf("%d of %d", sum.Answered, sum.Due), missing == 0))
-	s.note("Over all of it: p50 %s, p99 %s, p99.9 %s, longest %s.", latency(sum.Latency.Quantile(0.5)), latency(sum.Latency.Quantile(0.99)),
+	s.note("Over the whole time, the p50 was %s, the p99 %s and the p99.9 %s. The slowest call took %s.", latency(sum.Latency.Quantile(0.5)), latency(sum.Latency.Quantile(0.99)),
 		latency(sum.Latency.Quantile(0.999)), latency(sum.Latency.Max()))
 	s.draw("soak-memory.svg", "Memory and disk over the soak", soakPlot("Memory and disk over the soak", "MB", samples, 0, 1, 4))
 	s.draw("soak-p99.svg", "p99 over the soak", soakPlot("p99 over the soak", "ms", samples, 5))

@@ -27,9 +27,8 @@ var (
 // keyValueStore compares the key-value store with Redis, and with a consume call. With -before, it compares with that binary instead.
 func keyValueStore(ctx context.Context, b *bench) (section, error) {
 	s := section{Setup: fmt.Sprintf(
-		"%d keys with values of %d bytes, and %d connections from the same machine. Servers reply to a write when it is on disk, "+
-			"except with `everysec` and `async`. "+
-			"%d rounds, in which the servers take turns; medians.", keysPerAgent*b.agents, valueBytes, redisConnections, b.options.rounds)}
+		"The store has %d keys with values of %d bytes, and the client has %d connections. Servers reply to a write when it is on disk, "+
+			"except with `everysec` and `async`. The figures come from %d rounds.", keysPerAgent*b.agents, valueBytes, redisConnections, b.options.rounds)}
 	s.head("operation", "server", "operations/s", "CPU µs/operation")
 	comparisons := []func(context.Context, *section) error{b.storeBesideRedis, b.getBesideConsume}
 	if b.before != "" {
@@ -85,7 +84,7 @@ func (b *bench) storeBesideRedis(ctx context.Context, s *section) error {
 		}
 		if slices.Contains(c.servers, d.async) {
 			what := "CPU time of `" + c.command[0] + "` with `async`"
-			s.Ratios = append(s.Ratios, headlineRatio{what, "Redis with `everysec`", "the-key-value-store", d.async.cpu[c.load], d.everysec.cpu[c.load]})
+			s.Ratios = append(s.Ratios, headlineRatio{what, d.async.cpu[c.load], d.everysec.cpu[c.load]})
 		}
 		s.Goals = append(s.Goals, c.goal())
 	}

@@ -19,8 +19,9 @@ const updated = 10_000
 
 // syncCost measures the traffic and CPU time of replication, and the propagation delay.
 func syncCost(ctx context.Context, b *bench) (section, error) {
-	s := section{Setup: fmt.Sprintf("Clusters on one machine; one node gets %d calls/s over as many agents, each of which therefore changes once a second, and pushes every flush to all others. "+
-		"The formula is that of full mesh: bytes/s = (N−1)·(u·b + H/T) with u rows/s, T = 100 ms, b = 40 bytes a row and H = 300 + 12·N bytes a page.", updated)}
+	s := section{Setup: fmt.Sprintf("One node gets %d calls a second, one for each agent, and pushes every flush to all others. By the formula for a full mesh of "+
+		"N nodes, it sends (N−1)·(u·b + H/T) bytes a second for u rows a second. T is 100 ms, a row has b = 40 bytes, and a page has H"+
+		" = 300 + 12·N bytes.", updated)}
 	s.head("nodes", "rows/s to each peer", "bytes a row and peer", "by the formula", "CPU µs a merged row", "visible on a peer p50", "p99", "longest")
 	var perRow, visible float64
 	for _, n := range []int{3, 5} {

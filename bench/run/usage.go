@@ -170,8 +170,8 @@ func checkBilled(ctx context.Context, n *node, reports []*report) error {
 }
 
 func usageSection(reports []*report, rounds int) section {
-	s := section{Setup: fmt.Sprintf("%d events a second for %d × %s in turn with servers that rate nothing and are asked as often; open loop over %d connections. "+
-		"Events are of %d agents and %d models, with a price, and answered when they are rated and on disk.",
+	s := section{Setup: fmt.Sprintf("Each server gets %d events a second, in %d turns of %s over %d connections. The events belong to %d agents and %d models with"+
+		" a price. The baselines get the same requests, but rate nothing.",
 		eventRate, rounds, eventSlice, usageConnections, usageAgents, usageModels)}
 	s.head("server", "requests/s", "p50", "p90", "p99", "max", "CPU µs/event", "CPU ÷ no-op", "others")
 	floor := reports[0].cpuPerEvent()
@@ -183,7 +183,7 @@ func usageSection(reports []*report, rounds int) section {
 			s.note("%s: p99 ÷ that of `-before` in the same round is %s.", r.label, spread(r.p99Ratios()))
 		}
 	}
-	s.note("Every event that was answered was billed once: the node's counter and the statements of all agents say as many.")
+	s.note("The node's counter and the statements of all agents show that each answered event was billed once.")
 	return s
 }
 
