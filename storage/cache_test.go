@@ -57,21 +57,25 @@ func TestMemtablesDoNotUseTheCache(t *testing.T) {
 		read()
 		return s.Metrics().CacheMisses - before
 	}
+	// Compactions meanwhile create tables that are read once each.
+	awaitHits := func(when string) {
+		deadline := time.Now().Add(20 * time.Second)
+		for n := misses(); n > 0; n = misses() {
+			if time.Now().After(deadline) {
+				t.Errorf("%s, %d blocks of 100 keys that are read over and over still come from disk", when, n)
+				return
+			}
+		}
+	}
 	write(4000)
 	flush()
 	slow.On()
 	write(2200) // fills two memtables, and begins a third
-	read()
+	awaitHits("beside three memtables")
 	if _, found, err := s.Register("kmissing"); err != nil || found { // uses an iterator of the other pool
 		t.Error(found, err)
 	}
 	close(flushes)
 	flush()
-	// Compactions meanwhile create tables that are read once each.
-	deadline := time.Now().Add(20 * time.Second)
-	for n := misses(); n > 0; n = misses() {
-		if time.Now().After(deadline) {
-			t.Fatalf("of 100 keys read over and over %d blocks still come from disk", n)
-		}
-	}
+	awaitHits("after the flush")
 }

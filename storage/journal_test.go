@@ -63,18 +63,18 @@ func (f readCountingFile) ReadAt(p []byte, offset int64) (int, error) {
 	return f.File.ReadAt(p, offset)
 }
 
-// See defaultRecordBytes. With one record for each commit, these lookups read 400 MB.
+// See defaultRecordBytes. With one record for each commit, these lookups read over 400 MB.
 func TestLookupsOfNewAscendingNamesReadLittle(t *testing.T) {
 	t.Parallel()
 	var read atomic.Int64
-	s := mustOpen(t, Options{FS: readCountingFS{vfs.NewMem(), &read}, CacheBytes: 1 << 20, MemTableBytes: 8 << 20})
+	s := mustOpen(t, Options{FS: readCountingFS{vfs.NewMem(), &read}, CacheBytes: 1 << 20, MemTableBytes: 1 << 20, WriteBufferBytes: 8 << 20})
 	defer mustClose(t, s)
 	name := func(i int) string { return fmt.Sprintf("a-%08d", i) }
-	const perCommit, commits, lookups = 15_000, 6, 20_000
+	const perCommit, commits, lookups = 50_000, 6, 20_000
 	for first := 0; first < commits*perCommit; first += perCommit {
 		commit(t, s, false, func(b *Batch) {
 			for i := range perCommit {
-				b.PutCell(crdt.KindBucket, name(first+i), fullCell())
+				b.PutCell(crdt.KindBucket, name(first+i), &Cell{Check: Checkpoint{Present: true}})
 			}
 		})
 	}
