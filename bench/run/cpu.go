@@ -94,17 +94,14 @@ const (
 func settle(ctx context.Context, procs []*process.Process) error {
 	tick := time.NewTicker(settleWindow)
 	defer tick.Stop()
-	limit := time.After(settleLimit)
 	last, err := cpuOf(procs)
 	if err != nil {
 		return err
 	}
-	for {
+	for range settleLimit / settleWindow { // by windows, so that a suspended benchmark can continue
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-limit:
-			return fmt.Errorf("still busy %s after the load", settleLimit)
 		case <-tick.C:
 		}
 		now, err := cpuOf(procs)
@@ -116,4 +113,5 @@ func settle(ctx context.Context, procs []*process.Process) error {
 		}
 		last = now
 	}
+	return fmt.Errorf("still busy %s after the load", settleLimit)
 }
