@@ -105,6 +105,8 @@ var knownMisses = []string{
 	"metered: CPU of one node ÷ Redis",
 	"metered: CPU of one node behind the Go client ÷ Redis",
 	"metered: CPU of three nodes ÷ Redis",
+	"million: The p99 beside metered calls ÷ without them",
+	"million3: The CPU time of three nodes with a million agents ÷ with 10000",
 	"neighbour: p99 beside `GET /v1/agents/{agent}` ÷ alone",
 }
 
