@@ -36,7 +36,7 @@ of all others, so the command refuses a load that no cluster can carry.`,
 				l.Surge = l.RPS
 			}
 			if !cmd.Flags().Changed("cpu-us") {
-				l.CPUMicros = measured.CPU(l.Zones)
+				l.CPUMicros = measured.CPU(l.Zones, l.Agents)
 			}
 			if err := errors.Join(l.Validate(), p.Validate()); err != nil {
 				return usageError{err}
@@ -60,7 +60,7 @@ of all others, so the command refuses a load that no cluster can carry.`,
 	f.Float64Var(&l.DiskGB, "disk-gb", l.DiskGB, "disk size per node")
 	f.Float64Var(&l.Headroom, "headroom", l.Headroom, "fraction of CPU capacity to keep free at peak load")
 	f.Float64Var(&l.CPUMicros, "cpu-us", l.CPUMicros,
-		fmt.Sprintf("CPU time per decision on three nodes together, in µs; with one zone, on one node: %v", measured.CPUAlone))
+		fmt.Sprintf("CPU time per decision on three nodes together, in µs; with one zone, on one node: %v; both grow with --agents", measured.CPUAlone))
 	f.Float64Var(&l.RequestBytes, "request-bytes", l.RequestBytes, "bytes of a request and its response on the network")
 	f.Float64Var(&l.RowBytes, "row-bytes", l.RowBytes, "bytes of a changed row on the network to a peer")
 	f.Float64Var(&p.Instance, "price", p.Instance, "price of an instance per hour, in dollars")

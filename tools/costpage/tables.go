@@ -10,8 +10,10 @@ import (
 func measuredTable(m cost.Measured) string {
 	var b strings.Builder
 	b.WriteString("| Figure | Value | Flag |\n|---|--:|---|\n")
-	fmt.Fprintf(&b, "| CPU time of a decision on one node, without TLS | %v µs | `--cpu-us`, with one zone |\n", m.CPUAlone)
+	fmt.Fprintf(&b, "| CPU time of a decision on one node, for 10,000 agents and without TLS | %v µs | `--cpu-us`, with one zone |\n", m.CPUAlone)
 	fmt.Fprintf(&b, "| the same on three nodes together | %v µs | `--cpu-us` |\n", m.CPUOfThree)
+	fmt.Fprintf(&b, "| the factor for a million agents, on one node | %v | |\n", m.MillionAlone)
+	fmt.Fprintf(&b, "| the same on three nodes | %v | |\n", m.MillionOfThree)
 	fmt.Fprintf(&b, "| what each further node adds for a changed row | %v µs | |\n", m.MergeMicros)
 	fmt.Fprintf(&b, "| a message between two nodes, ten times per second | %v µs | |\n", m.MessageMicros)
 	fmt.Fprintf(&b, "| a row on its way to a peer | %v bytes | `--row-bytes` |\n", m.RowBytes)

@@ -106,6 +106,24 @@ func TestEachFurtherNodeMergesEveryRow(t *testing.T) {
 	}
 }
 
+func TestMoreAgentsNeedMoreCPUTime(t *testing.T) {
+	m := Measure()
+	for zones, factor := range map[int]float64{1: m.MillionAlone, 3: m.MillionOfThree} {
+		usage := func(agents, cpuMicros float64) float64 {
+			return estimate(t, Load{RPS: 10_000, Zones: zones, Agents: agents, CPUMicros: cpuMicros}, ListPrices()).Utilisation
+		}
+		few := usage(10_000, 0)
+		for agents, want := range map[float64]float64{100: 1, 100_000: (1 + factor) / 2, 1e6: factor} {
+			if got := usage(agents, 0) / few; !near(got, want) {
+				t.Errorf("in %d zones, %v agents take %v times the CPU time of 10,000, want %v", zones, agents, got, want)
+			}
+		}
+		if usage(1e6, 20) != usage(10_000, 20) {
+			t.Errorf("in %d zones, the number of agents changes a CPU time that the user has measured", zones)
+		}
+	}
+}
+
 // Only the load above the baseline is billed.
 func TestCreditsAboveBaselineAreBilled(t *testing.T) {
 	p := Prices{CPUCredits: 0.05}

@@ -46,7 +46,7 @@ func (l Load) WithDefaults() Load {
 		l.Zones = 3
 	}
 	m := Measure()
-	orDefault(&l.CPUMicros, m.CPU(l.Zones))
+	orDefault(&l.CPUMicros, m.CPU(l.Zones, l.Agents))
 	orDefault(&l.RequestBytes, RequestBytes)
 	orDefault(&l.RowBytes, m.RowBytes)
 	return l
