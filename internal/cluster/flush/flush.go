@@ -117,7 +117,7 @@ func (f *Flusher) flush(ctx context.Context) error {
 	if changes.PushEarly {
 		f.Push(changes.Pages, isUrgent)
 	}
-	rows, repeated := changes.Cells.Repeated(f.Interval + f.Interval/10) // a timer may be late
+	rows, repeated := changes.Cells.Repeated(repeatWindow(f.Interval, len(changes.Pages) > 0))
 	f.beat.pushed(time.Now(), max(rows, rowsOf(changes.Pages)), repeated)
 	changes.Cells.Spent(f.Spent)
 	err := f.commit(ctx, changes, isFull && f.fitsReserve(changes, freed))

@@ -27,7 +27,19 @@ const (
 	countedIntervals = 3
 )
 
-// pushed notes how many rows a flush has sent to the peers, and how many of them had been sent in the interval before it, too.
+// repeatWindow returns the age up to which the last version of a row makes the next one a repetition.
+// Without peers, a flush delays only this node, and further flushes cost a busy node a tenth more
+// CPU time. Such a node therefore divides its interval only for agents that were idle, whose rows
+// take the longest to write.
+func repeatWindow(interval time.Duration, hasPeers bool) time.Duration {
+	window := interval + interval/10 // a timer may be late
+	if hasPeers {
+		return window
+	}
+	return max(window, 4*time.Second)
+}
+
+// pushed notes how many rows a flush has written, and how many of them were repetitions.
 func (p *parts) pushed(now time.Time, interval time.Duration, rows, repeated int) {
 	p.rows += rows
 	p.repeated += repeated
