@@ -122,6 +122,11 @@ func (t *Table) Find(provider, model string) (rating.Listing, bool) {
 	if own := x.keyAt(modelname.Provider(provider), model); own != "" && own != key {
 		name, key = own, own
 	}
+	// The AI SDK calls Vercel's gateway just "gateway". Other upstreams have that name, too, so it is only the last resort.
+	if key == "" && provider == "gateway" {
+		key = x.keyAt("vercel_ai_gateway", model)
+		name = key
+	}
 	if key == "" {
 		return rating.Listing{}, false
 	}

@@ -53,6 +53,19 @@ func TestAGatewaysNameOfClaudeGetsAnthropicsPrice(t *testing.T) {
 	}
 }
 
+func TestTheAISDKsGatewayGetsVercelsPriceOnlyIfThereIsNoOther(t *testing.T) {
+	table := New(small + "anthropic/claude-x-4-6\tl\t0\t0\t=3,15\n" +
+		"vercel_ai_gateway/alibaba/q\tl\t0\t0\t=1,2\nvercel_ai_gateway/anthropic/claude-x-4-6\tl\t0\t0\t=4,20\n")
+	for model, want := range map[string]string{"alibaba/q": "vercel_ai_gateway/alibaba/q", "anthropic/claude-x-4-6": "anthropic/claude-x-4-6"} {
+		if listing, found := table.Find("gateway", model); !found || listing.Name != want {
+			t.Errorf("%s is listed as %q (%v), want %q", model, listing.Name, found, want)
+		}
+	}
+	if listing, found := table.Find("other", "alibaba/q"); found {
+		t.Errorf("another provider gets the price of %s", listing.Name)
+	}
+}
+
 func TestAnnouncedPriceBeginsAtItsDate(t *testing.T) {
 	table, names := New(small), rating.ModelNames{Requested: "g"}
 	change := time.Date(2026, 2, 1, 0, 0, 0, 0, time.UTC).UnixMilli()

@@ -14,9 +14,6 @@ import { renamed, snake } from "./wire.js";
 
 export interface MiddlewareOptions extends CallOptions, Labels<LanguageModelV4CallOptions> {}
 
-/** The name under which clawd knows the provider that the AI SDK calls `gateway`. */
-const GATEWAY = "vercel_ai_gateway";
-
 /**
  * Middleware for `wrapLanguageModel` of the AI SDK, which holds the price of each call and bills its usage. A denied call
  * throws a `RateLimitError`, which the AI SDK does not retry.
@@ -29,8 +26,7 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
   ): Promise<ModelCall> => {
     const { prompt, tools, maxOutputTokens, responseFormat, providerOptions } = params;
     const [provider = ""] = model.provider.split(".");
-    const isGateway = provider === "gateway";
-    const [maker = ""] = isGateway ? model.modelId.split("/") : [provider];
+    const [maker = ""] = provider === "gateway" ? model.modelId.split("/") : [provider];
     // The options of the provider have members of its request, such as the tier or the previous response.
     const own = renamed({ ...providerOptions?.[maker], ...providerOptions?.[provider] }, snake) as object;
     const request = {
@@ -41,10 +37,7 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
       responseFormat,
       ...own,
     };
-    const call = new ModelCall(request, "", {
-      ...options,
-      provider: options.provider ?? (isGateway ? GATEWAY : provider),
-    });
+    const call = new ModelCall(request, "", { ...options, provider: options.provider ?? provider });
     const agent = call.label(options, params);
     await call.reserve(bucket, agent, stream, params.abortSignal);
     return call;

@@ -108,10 +108,12 @@ test("the middleware for the AI SDK follows the block, and prices a model of Ver
   const answer = { content: [{ type: "text", text: "Hi" }], finishReason: { unified: "stop" }, warnings: [], usage };
   const gateway = createGateway({ apiKey: "k", fetch: async () => Response.json(answer) });
   const middleware = rateLimitMiddleware(new TokenBucket(client));
-  // Vercel's own list has the first model, and only Anthropic's has the second.
-  for (const [name, total] of Object.entries({ "claude-haiku-4.5": "0.0065", "claude-sonnet-4.6": "0.0195" })) {
-    const agent = `user:${name}`;
-    const wrapped = wrapLanguageModel({ model: gateway(`anthropic/${name}`), middleware });
+  await client.prices.put("gateway/own/model", { currency: "USD", inputPerMillion: "1", outputPerMillion: "2" });
+  // Only Vercel's list has the first model, only Anthropic's has the second, and the third has the operator's price.
+  const totals = { "alibaba/qwen-3-14b": "0.00044", "anthropic/claude-sonnet-4.6": "0.0195", "own/model": "0.005" };
+  for (const [name, total] of Object.entries(totals)) {
+    const agent = `user:${name.replace("/", "-")}`;
+    const wrapped = wrapLanguageModel({ model: gateway(name), middleware });
     await metered({ agent, session: "run", tag: "chat" }, () => generateText({ model: wrapped, prompt: "Hello" }));
     await billedWith(agent, "run", "chat");
     assert.equal((await client.usage.get(agent)).total, total);
