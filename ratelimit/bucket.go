@@ -63,24 +63,6 @@ type peerState struct {
 // The bucket is full, and has forfeited its refill since the last pages of the peers. The first row after a partition
 // must find that credit, whether or not the agent had a bucket here.
 func NewBucket(now int64, l *Limit, v *View) Bucket {
-	b := fullSinceLastPages(now, l, v)
-	b.Advance(now, l, v)
-	return b
-}
-
-// NewAlignedBucket is NewBucket for a limit that may be a fixed window; wallMS is the same instant as now.
-//
-// The window must be aligned before the bucket advances. Suppose that a peer was last heard at second 59.9, and that
-// its row about a call at that time arrives at second 60.1. Only a bucket that knows of the new window at second 60 has
-// forfeited a refill, with which it pays for that call of the old window.
-func NewAlignedBucket(now, wallMS int64, l *Limit, v *View) Bucket {
-	b := fullSinceLastPages(now, l, v)
-	b.Align(now, wallMS, l)
-	b.Advance(now, l, v)
-	return b
-}
-
-func fullSinceLastPages(now int64, l *Limit, v *View) Bucket {
 	since := now
 	if v != nil {
 		for _, p := range v.Peers {
@@ -93,6 +75,7 @@ func fullSinceLastPages(now int64, l *Limit, v *View) Bucket {
 	if since < now {
 		b.others = newOthers(mark{at: since})
 	}
+	b.Advance(now, l, v)
 	return b
 }
 

@@ -56,19 +56,3 @@ func TestWhatAFixedWindowCannotHave(t *testing.T) {
 		}
 	}
 }
-
-func TestANewBucketChargesAPeersCallToTheWindowInWhichItHappened(t *testing.T) {
-	const ms = int64(time.Millisecond)
-	l, err := InlineWindow(10, 60)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for wallMS, want := range map[int64]int64{60_100: 10 * Token, 60_300: 7 * Token} {
-		v := newView(1, 800*ms) // The peer was heard 200 ms ago.
-		b := NewAlignedBucket(1000*ms, wallMS, &l, v)
-		b.Observe(1000*ms, &l, v, 0, 3*Token)
-		if got := b.Level(1000*ms, &l, v); got != want {
-			t.Errorf("at %d ms, the level is %d, want %d", wallMS, got, want)
-		}
-	}
-}

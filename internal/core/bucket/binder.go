@@ -82,7 +82,8 @@ func (bn *binder) beginBucket(c *cell, now crdt.Instant) {
 		c.bucket = bn.absence.newBucket(now, c.limit(), bn.view.Load())
 		return
 	}
-	c.bucket = ratelimit.NewAlignedBucket(now.Mono, now.Wall, c.limit(), bn.view.Load())
+	c.bucket = ratelimit.NewBucket(now.Mono, c.limit(), bn.view.Load())
+	c.bucket.Align(now.Mono, now.Wall, c.limit())
 }
 
 // rebindLocked does the work of bindLocked. since is when the policy arrived, in mono ns.
@@ -97,7 +98,13 @@ func (bn *binder) rebindLocked(c *cell, now crdt.Instant, since int64) {
 		return
 	}
 	switch {
-	case !c.present, old != nil && old.CountsOnly: // no level was kept
+	case old != nil && old.CountsOnly: // no level was kept
+		// The bucket begins when the policy arrived. Otherwise, it could miss the start of a fixed
+		// window, and charge a peer's calls of the window before to the present one.
+		bn.beginBucket(c, earlier(now, since))
+		c.present = true
+		bn.leaveStrict(c, now)
+	case !c.present:
 		bn.beginBucket(c, now)
 		c.present = true
 		bn.leaveStrict(c, now)
@@ -113,6 +120,15 @@ func (bn *binder) rebindLocked(c *cell, now crdt.Instant, since int64) {
 			c.bucket.Refund(min(now.Mono, since), c.limit(), bn.view.Load(), bn.absence.missedRefill(&old.Limit, c.limit()))
 		}
 	}
+}
+
+// earlier returns the instant at which the steady clock showed mono, or now if that is in the
+// future. It steps back by whole milliseconds, so that both clocks move by the same time.
+func earlier(now crdt.Instant, mono int64) crdt.Instant {
+	ms := max(now.Mono-mono, 0) / int64(time.Millisecond)
+	now.Wall -= ms
+	now.Mono -= ms * int64(time.Millisecond)
+	return now
 }
 
 // bindPolicy looks the cell's policy up in the present table.

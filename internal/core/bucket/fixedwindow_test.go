@@ -143,3 +143,35 @@ func TestSentWindowsCountTogetherOnlyWithTheSamePeriod(t *testing.T) {
 		t.Errorf("%d of 100 a minute are left after 3", got)
 	}
 }
+
+// Node b uses the agent's bucket for the first time after the change when a's row arrives, in the next window.
+func TestALimitThatStopsBeingStrictChargesAPeersCallToItsOwnWindow(t *testing.T) {
+	for _, isBoundAtOnce := range []bool{true, false} {
+		strict := fixedWindow(10, 1)
+		strict.Envoy, strict.Mode = nil, ratelimit.ModeStrict
+		w := newStrictWorld(t, 2, strict)
+		a, b := w.Nodes[0], w.Nodes[1]
+		w.Pass(time.Minute)
+		for _, h := range w.Nodes {
+			if !h.Take("x", 1) {
+				t.Fatal("denied within the strict limit")
+			}
+		}
+		w.Pass(39 * time.Second)
+		w.Settle()
+		a.Limit(fixedWindow(10, 60))
+		w.Settle()
+		if isBoundAtOnce {
+			b.Take("x", 0)
+		}
+		w.Pass(500 * time.Millisecond)
+		if !a.Take("x", 3) {
+			t.Fatal("denied within the limit")
+		}
+		w.Pass(time.Second)
+		w.Settle()
+		if got := drainWindow(b); got != 10 {
+			t.Errorf("bound at once: %v; the new window has %d tokens, want 10", isBoundAtOnce, got)
+		}
+	}
+}
