@@ -4,7 +4,7 @@ import { build } from "esbuild";
 
 const LIMIT = 10_000;
 // The whole client, with its leases, its search for lost reservations, its fallback and its transport for Node.js.
-const CLIENT = 15_929;
+const CLIENT = 16_052;
 // The client with the store, its lock and its watch.
 const KV = 16_377;
 // The limit is for code that programs bundle. Only the gateway loads the plugin, from disk. It consists of the entry
