@@ -65,9 +65,10 @@ func accuracy(ctx context.Context, b *bench) (s section, err error) {
 	if err != nil {
 		return s, err
 	}
-	s.Setup = "A service on three hosts asks in turn; each host has a node, and the first one has the Redis. Gubernator " +
-		gubernatorVersion + " is called over HTTP. A cell has the admitted calls of a new user as a mean, and the median latency. " +
-		"It names wrong denials if there were any. The CPU time is that of all servers under 30 busy connections."
+	s.Setup = "Three hosts take turns calling the limiter. Each runs a node, and the first also runs Redis. Gubernator " +
+		gubernatorVersion + " is called over HTTP. The first column has the limit of a new user, and that user's calls. " +
+		"A result such as *5 in 180 µs* means that 5 of those calls were allowed on average, and that the median call took 180 µs. " +
+		"No call was wrongly denied, unless the result says so. The CPU time is that of all servers under 30 busy connections."
 	near, err := netns.NewSwitch()
 	if err != nil {
 		return s, err

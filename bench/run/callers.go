@@ -79,7 +79,8 @@ func callerCosts(ctx context.Context, b *bench) (s section, err error) {
 			return s, err
 		}
 	}
-	s.Setup = fmt.Sprintf("Each client has its defaults, and calls one node with an API key for 100 agents. The baseline is one limit on Redis: "+
+	s.Setup = fmt.Sprintf("Each client uses its default settings and an API key. It calls one node, for 100 agents in turn. "+
+		"The baseline is one limit on Redis: "+
 		"`limits` with hiredis, rate-limiter-flexible with ioredis, or redis_rate. "+
 		"Python uses asyncio for 50 calls at once. The figures are µs for one call, and the medians of %d alternating rounds.", b.options.rounds)
 	s.head("calls", "CPU of the caller", "of the baseline", "ratio", "CPU of the node", "of the baseline's server", "latency", "latency of the baseline")

@@ -33,7 +33,7 @@ func consume(ctx context.Context, b *bench) (section, error) {
 	s.note("After each load, we check that all agents had calls, and that their totals grew by the number of answers.")
 	s.note("wrk saturates the machine, so its latencies mostly show how long calls wait for a processor. [Sustained loads](sustained.md) " +
 		"has latencies at a constant rate.")
-	s.note("Three nodes without a cluster replicate nothing. Divided by one node, their CPU time is %s, and their p99 %s.",
+	s.note("Three nodes without a cluster replicate nothing. They need %s times the CPU time of one node, and have %s times its p99.",
 		spread(r.ratios("apart", "clawd", sample.cpuPerRequest)), spread(r.ratios("apart", "clawd", sample.p99)))
 	s.Goals = consumeGoals(r)
 	cpu := func(name string) []float64 { return r.each(name, sample.cpuPerRequest) }

@@ -23,7 +23,7 @@ func crash(ctx context.Context, b *bench) (section, error) {
 	n := nodes[0]
 	s := section{Setup: fmt.Sprintf("One node with the durability `async` gets %d requests a second for %d agents. After %s, we kill the process with SIGKILL, and"+
 		" start it again on its data.", rate, b.agents, run)}
-	s.head("kill", "granted before", "known after", "forgotten", "granted in the last 100 ms", "those granted in the last")
+	s.head("kill", "granted before", "known after", "forgotten", "granted in the last 100 ms", "age of the oldest forgotten call")
 	worst := time.Duration(0)
 	invented := false
 	for i := range times {

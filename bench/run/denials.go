@@ -27,7 +27,8 @@ func denials(ctx context.Context, b *bench) (section, error) {
 	if err != nil {
 		return section{}, err
 	}
-	s := section{Setup: fmt.Sprintf("One node gets the load of the single calls, but the buckets are empty in half of the loads. A denial writes nothing, but its answer is a problem document. %s.", r)}
+	s := section{Setup: fmt.Sprintf("One node gets the same load as for the single calls. In every other turn, all buckets are empty. "+
+		"A denial writes nothing, but its answer is a problem document. %s.", r)}
 	s.head("answer", "requests/s", "CPU µs/request", "requests/s ÷ granted", "CPU ÷ granted", "p99")
 	for _, t := range []*target{granted, denied} {
 		s.row(t.label, fmt.Sprintf("%.0f", r.median(t.name, sample.perSecond)), fmt.Sprintf("%.2f", r.median(t.name, sample.cpuPerRequest)),

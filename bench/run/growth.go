@@ -70,10 +70,10 @@ func growth(ctx context.Context, b *bench) (section, error) {
 		Title: "CPU time of all nodes for a decision", Subtitle: "each agent calls all nodes", X: "full nodes", Y: "µs",
 		Series: []chart.Series{low, high},
 	}.SVG())
-	s.note("The cost of a row is the difference between the two loads, divided by the further rows that each node has written or merged.")
-	s.note("The cost of a message is measured with one row in each flush: what the cluster needs beyond as many single nodes, " +
-		"divided by the " +
-		"pages. It includes that row, gossip and pulls. Bytes are those of loopback, with the headers of TCP and IP.")
+	s.note("For the cost of a row, we divide the additional CPU time at the higher load by the additional rows that the nodes write or merge.")
+	s.note("For the cost of a message, we put one row into each flush. " +
+		"We subtract the CPU time of the same number of unconnected nodes, and divide the rest by the number of messages. " +
+		"That cost includes that row, gossip and pulls. Bytes are those of loopback, with the headers of TCP and IP.")
 	s.note("In the setup with edge nodes, all calls go to the edge nodes. The CPU time is the sum over all twelve nodes.")
 	s.Goals = []goal.Goal{
 		goal.AtMost("3 full and 9 edge nodes ÷ 3 full nodes: CPU a decision",

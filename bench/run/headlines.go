@@ -55,3 +55,30 @@ func headlinesOf(known map[string]section) string {
 	}
 	return b.String()
 }
+
+// sustainedFigures are the results of a server with a million agents.
+type sustainedFigures struct {
+	MostPerSecond float64 `json:"most_per_second"` // in a closed loop
+	Rate          float64 `json:"rate"`            // calls a second, at which P50 and P99 were measured
+	P50           string  `json:"p50"`
+	P99           string  `json:"p99"`
+	MB            float64 `json:"mb"` // resident, of the largest node
+}
+
+// sustainedHeadlinesOf formats the README's table of sustained loads.
+func sustainedHeadlinesOf(known map[string]section) string {
+	var b strings.Builder
+	b.WriteString("| With a million agents | Most decisions a second | Latency at a constant rate | Memory of each node |\n|---|--:|---|--:|\n")
+	for _, row := range []struct{ label, part string }{{"One node", "million"}, {"Three nodes that share the two cores", "million3"}} {
+		if f := known[row.part].Sustained; f != nil {
+			fmt.Fprintf(&b, "| %s | %.0f,000 | p50 %s and p99 %s, at %.0f,000 calls a second | %.0f MB |\n",
+				row.label, f.MostPerSecond/1000, f.P50, f.P99, f.Rate/1000, f.MB)
+		}
+	}
+	return b.String()
+}
+
+// readmeTables returns the generated tables of the README by the names of their markers.
+func readmeTables(known map[string]section) map[string]string {
+	return map[string]string{"bench:sustained": sustainedHeadlinesOf(known), "bench:headlines": headlinesOf(known)}
+}

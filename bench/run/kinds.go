@@ -33,8 +33,8 @@ func callsByKind() []*target {
 	return []*target{
 		{name: "plain", label: "plain", load: wrkLoad{prefix: fullAgents}},
 		{name: "four", label: "four limits: requests, tokens, money, tokens of a group", load: wrkLoad{prefix: "four", body: `{"tokens":1,"amounts":{"money":"0.001"}}`}},
-		{name: "ranged", label: "a rate between bounds", load: wrkLoad{prefix: "ranged"}},
-		{name: "pooled", label: "drawn on a pool, for the greater part borrowed", load: wrkLoad{prefix: "pooled"}},
+		{name: "ranged", label: "an adaptive rate", load: wrkLoad{prefix: "ranged"}},
+		{name: "pooled", label: "a rate that is mostly borrowed from a pool", load: wrkLoad{prefix: "pooled"}},
 		{name: "hold", label: "half of them holds, half their settlements", load: wrkLoad{prefix: fullAgents, script: "hold"}},
 	}
 }
@@ -93,8 +93,9 @@ func (b *bench) ownNode(ctx context.Context, t *target) error {
 }
 
 func kindsSection(c comparison, targets []*target, more map[string]float64) section {
-	s := section{Setup: fmt.Sprintf("Each kind of call has its own node with %d agents. Each load of %s runs between two loads of plain calls, %d times. A ratio "+
-		"compares a load with those two. The table shows its median, and the 95 %% confidence interval of that median.", targets[0].load.agents, betweenLoad, c.times)}
+	s := section{Setup: fmt.Sprintf("Each kind of call has its own node with %d agents. Each load lasts %s, and is repeated %d times. "+
+		"Its ratio compares it with the loads of plain calls just before and after it, so it can differ from the ratio of the rows. "+
+		"The table shows the median ratio, and the 95 %% confidence interval of that median.", targets[0].load.agents, betweenLoad, c.times)}
 	s.head("call", "requests/s", "CPU µs/request", "CPU ÷ plain", "p99")
 	for _, t := range targets {
 		of := func(f func(sample) float64) float64 { return median(each(c.samples[t.name], f)) }

@@ -13,7 +13,7 @@ import (
 // binary of -before.
 func metered(ctx context.Context, b *bench) (section, error) {
 	s := section{Setup: fmt.Sprintf("Each of %d customers has a plan of three limits. The calls use TLS and an API key. "+
-		"The servers take turns in %d rounds. CPU time is the mean over all rounds and the pauses between them, and the sum of all nodes. "+
+		"The servers take turns in %d rounds. We add up the CPU time of all nodes, also between the rounds, and divide it by the calls. "+
 		"The other figures are medians.", b.agents, b.options.rounds)}
 	s.Means = true // A median would leave out the rounds that have the compactions.
 	s.head("server", "load", "CPU µs/call", "clawd ÷ this", "p99", "replicated bytes/call", "stored bytes/call")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/openclaw/clawd/bench/goal"
@@ -21,7 +22,7 @@ func millionOnOneNode(ctx context.Context, b *bench) (section, error) {
 	redis, errRedis := b.steadyRedis(ctx, "Redis", 1)
 	few, errFew := b.steadyClawd(ctx, "one node", 1, b.agents)
 	many, errMany := b.steadyClawd(ctx, "one node", 1, million)
-	billing, err := b.steadyClawd(ctx, fmt.Sprintf("one node, beside %d metered calls a second", meteredRate), 1, million)
+	billing, err := b.steadyClawd(ctx, fmt.Sprintf("one node, with %d metered calls a second", meteredRate), 1, million)
 	if err := errors.Join(errRedis, errFew, errMany, err); err != nil {
 		return section{}, err
 	}
@@ -32,8 +33,8 @@ func millionOnOneNode(ctx context.Context, b *bench) (section, error) {
 	if err != nil {
 		return s, err
 	}
-	s.steadyGoal("The p99 of one node with a million agents ÷ Redis", median(many.p99s)/median(redis.p99s), 3, 1)
-	s.steadyGoal("The p99 beside metered calls ÷ without them", median(billing.p99s)/median(many.p99s), 2.5, 1.5)
+	s.steadyGoal("The ratio of one node's p99 with a million agents to that of Redis", median(many.p99s)/median(redis.p99s), 3, 1)
+	s.steadyGoal("The ratio of the p99 with metered calls to the p99 without them", median(billing.p99s)/median(many.p99s), 2.5, 1.5)
 	return s, nil
 }
 
@@ -49,9 +50,9 @@ func millionOnThreeNodes(ctx context.Context, b *bench) (section, error) {
 	if err != nil {
 		return s, err
 	}
-	s.note("The p99 of three nodes with a million agents ÷ Redis with two replicas is %.2f.", median(many.p99s)/median(redis.p99s))
-	s.steadyGoal(fmt.Sprintf("The p99 of three nodes with a million agents ÷ with %d", b.agents), median(many.p99s)/median(few.p99s), 10, 3)
-	s.steadyGoal(fmt.Sprintf("The CPU time of three nodes with a million agents ÷ with %d", b.agents), many.cpuPerCall()/few.cpuPerCall(), 2, 1.5)
+	s.note("The ratio of the p99 with a million agents to that of Redis is %.2f.", median(many.p99s)/median(redis.p99s))
+	s.steadyGoal(fmt.Sprintf("The ratio of the p99 with a million agents to the p99 with %d", b.agents), median(many.p99s)/median(few.p99s), 10, 3)
+	s.steadyGoal(fmt.Sprintf("The ratio of the CPU time with a million agents to that with %d", b.agents), many.cpuPerCall()/few.cpuPerCall(), 2, 1.5)
 	return s, nil
 }
 
@@ -79,11 +80,10 @@ func (b *bench) compareSteady(ctx context.Context, rate float64, servers []*stea
 	s := section{Setup: fmt.Sprintf("Each server gets %.0f calls a second in %d turns of %s.", rate, b.options.rounds, steadyTurn)}
 	s.head("server", "agents", "p50", "p99 of a turn, median (range)", "p99 of all turns", "p99.9", "CPU µs a call", "MB of a process", "others")
 	for _, v := range servers {
-		row, err := v.row()
-		if err != nil {
+		if err := v.measureMemory(); err != nil {
 			return s, err
 		}
-		s.row(row...)
+		s.row(v.row()...)
 		s.Goals = append(s.Goals, goal.Bound(fmt.Sprintf("The number of allowed calls of %s with %d agents", v.label, v.agents),
 			fmt.Sprint(v.sum.Due), fmt.Sprint(v.sum.Answered), v.sum.Answered == v.sum.Due))
 	}
@@ -93,5 +93,9 @@ func (b *bench) compareSteady(ctx context.Context, rate float64, servers []*stea
 	manyRate, manyCPU, err := many.saturate(ctx, b, long)
 	s.note("In a closed loop of %s, clawd answers %.0f calls a second for a million agents, with %.1f µs of CPU time each. "+
 		"In %s with %d agents, it answers %.0f, with %.1f µs each.", long, manyRate, manyCPU, short, few.agents, fewRate, fewCPU)
+	s.Sustained = &sustainedFigures{
+		MostPerSecond: math.Round(manyRate), Rate: rate, MB: math.Round(many.resident / 1e6),
+		P50: latency(many.sum.Latency.Quantile(0.5)), P99: latency(many.sum.Latency.Quantile(0.99)),
+	}
 	return s, errors.Join(errFew, err)
 }

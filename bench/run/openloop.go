@@ -52,8 +52,8 @@ func openLoop(ctx context.Context, b *bench) (section, error) {
 	clawd.beside = busy.measure
 	targets := []*target{noop, clawd, shared, b.target("clawd", "clawd, without other nodes", lone...)}
 	s := section{Setup: fmt.Sprintf("The [generator](load/doc.go) has %d connections, and sends calls for %d agents. The other two nodes receive every row. "+
-		"In the baseline, two processes take their place. Those use as much processor time as the two nodes did in the turn before, in"+
-		" one burst every 100 ms.",
+		"In the baseline, two processes take their place. Every 100 ms, these processes use the CPU in one burst. "+
+		"In total, they use as much CPU time as the two nodes did in the turn before.",
 		b.connections, b.agents)}
 	s.head("rate", "server", "answered", "p50", "p90", "p99", "p99.9", "max", "generator CPU µs", "others")
 	for _, rate := range rates {

@@ -35,8 +35,10 @@ func publish(o options, done []section, progress io.Writer) error {
 	if err := writePage(o.page, known); err != nil {
 		return err
 	}
-	if err := marked.Rewrite(o.readme, "bench:headlines", headlinesOf(known)); err != nil {
-		return err
+	for marker, table := range readmeTables(known) {
+		if err := marked.Rewrite(o.readme, marker, table); err != nil {
+			return err
+		}
 	}
 	for _, p := range parts {
 		if i := slices.IndexFunc(done, func(s section) bool { return s.Name == p.name }); p.page != "" && i >= 0 {

@@ -22,13 +22,16 @@ func emptyPage() string {
 	return page
 }
 
+const emptyReadme = "# Us\n<!-- bench:sustained:begin -->\nold\n<!-- bench:sustained:end -->\n" +
+	"<!-- bench:headlines:begin -->\nold\n<!-- bench:headlines:end -->\n"
+
 func TestOnlyWhatWasMeasuredIsRewritten(t *testing.T) {
 	dir := t.TempDir()
 	o := options{page: filepath.Join(dir, "page.md"), readme: filepath.Join(dir, "readme.md"), plots: filepath.Join(dir, "plots"), results: filepath.Join(dir, "results.json")}
 	if err := os.WriteFile(o.page, []byte(emptyPage()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(o.readme, []byte("# Us\n<!-- bench:headlines:begin -->\nold\n<!-- bench:headlines:end -->\n"), 0o600); err != nil {
+	if err := os.WriteFile(o.readme, []byte(emptyReadme), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	first := section{Name: "callers", Setup: "how", Goals: []goal.Goal{goal.AtLeast("speed", 2, 1, "%.1f")}}
@@ -105,8 +108,8 @@ var knownMisses = []string{
 	"metered: CPU of one node ÷ Redis",
 	"metered: CPU of one node behind the Go client ÷ Redis",
 	"metered: CPU of three nodes ÷ Redis",
-	"million: The p99 beside metered calls ÷ without them",
-	"million3: The CPU time of three nodes with a million agents ÷ with 10000",
+	"million: The ratio of the p99 with metered calls to the p99 without them",
+	"million3: The ratio of the CPU time with a million agents to that with 10000",
 	"neighbour: p99 beside `GET /v1/agents/{agent}` ÷ alone",
 }
 
@@ -166,25 +169,19 @@ func TestTheReadmeStatesTheMeasuredFigures(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	sync := marked.Check
 	if *update {
-		if err := marked.Rewrite("../../README.md", "bench:headlines", headlinesOf(known)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	readme, err := os.ReadFile("../../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, told, _, err := marked.Between(string(readme), "bench:headlines")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if want := headlinesOf(known); told != want {
-		t.Errorf("the README says\n%s\nmeasured was\n%s", told, want)
+		sync = marked.Rewrite
 	}
 	const head = 2
-	if n := strings.Count(told, "\n") - head; n != len(headlines) {
-		t.Errorf("%d of %d figures are measured by that name", n, len(headlines))
+	rows := map[string]int{"bench:sustained": 2, "bench:headlines": len(headlines)}
+	for marker, table := range readmeTables(known) {
+		if err := sync("../../README.md", marker, table); err != nil {
+			t.Errorf("%v: run go test ./bench/run -update", err)
+		}
+		if n := strings.Count(table, "\n") - head; n != rows[marker] {
+			t.Errorf("%s: %d of %d figures are measured by that name", marker, n, rows[marker])
+		}
 	}
 }
 

@@ -23,6 +23,8 @@ type section struct {
 	Means   bool              `json:"means,omitempty"` // its CPU times are means of the rounds, not medians
 	Ratios  []headlineRatio   `json:"ratios,omitempty"`
 	Drawn   []plot            `json:"plots,omitempty"`
+	// Sustained has the figures that the README repeats for a million agents.
+	Sustained *sustainedFigures `json:"sustained,omitempty"`
 }
 
 // plot is a picture of a section.

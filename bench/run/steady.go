@@ -40,6 +40,7 @@ type steadyServer struct {
 	p99s, others             []float64 // of each turn: µs, and the share of the machine
 	cpu                      time.Duration
 	collections, compactions float64 // of the first node
+	resident                 float64 // bytes of the largest process after the last turn
 }
 
 // steadyClawd starts a cluster in which each agent has called each node.
@@ -183,6 +184,17 @@ func (v *steadyServer) turn(ctx context.Context, b *bench, rate float64) error {
 	return errors.Join(errMachine, errOwn, v.countBackgroundWork(ctx, +1))
 }
 
+func (v *steadyServer) measureMemory() error {
+	for _, p := range v.procs {
+		resident, err := residentBytes(p.PID())
+		if err != nil {
+			return err
+		}
+		v.resident = max(v.resident, resident)
+	}
+	return nil
+}
+
 // countBackgroundWork adds the counters of the first node with a sign: -1 before a turn, and +1 after it.
 func (v *steadyServer) countBackgroundWork(ctx context.Context, sign float64) error {
 	if len(v.nodes) == 0 {
@@ -214,20 +226,12 @@ func (v *steadyServer) cpuPerCall() float64 {
 	return float64(v.cpu.Microseconds()) / float64(v.sum.Due)
 }
 
-func (v *steadyServer) row() ([]string, error) {
-	var largest float64
-	for _, p := range v.procs {
-		resident, err := residentBytes(p.PID())
-		if err != nil {
-			return nil, err
-		}
-		largest = max(largest, resident)
-	}
+func (v *steadyServer) row() []string {
 	all := &v.sum.Latency
 	return []string{
 		v.label, strconv.Itoa(v.agents), latency(all.Quantile(0.5)),
 		fmt.Sprintf("%s (%s–%s)", micros(median(v.p99s)), micros(slices.Min(v.p99s)), micros(slices.Max(v.p99s))),
 		latency(all.Quantile(0.99)), latency(all.Quantile(0.999)),
-		fmt.Sprintf("%.1f", v.cpuPerCall()), fmt.Sprintf("%.0f", largest/1e6), fmt.Sprintf("%.0f %%", 100*median(v.others)),
-	}, nil
+		fmt.Sprintf("%.1f", v.cpuPerCall()), fmt.Sprintf("%.0f", v.resident/1e6), fmt.Sprintf("%.0f %%", 100*median(v.others)),
+	}
 }

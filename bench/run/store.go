@@ -197,7 +197,7 @@ func (b *bench) getBesideConsume(ctx context.Context, s *section) error {
 	}
 	s.storeRow("consume over REST, by wrk", "clawd", r.median("consume", sample.perSecond), r.median("consume", sample.cpuPerRequest))
 	s.storeRow("`GET` over REST, by wrk", "clawd", r.median("get", sample.perSecond), r.median("get", sample.cpuPerRequest))
-	s.note("REST: %s.", r)
+	s.note("The rows for REST have rounds of their own. %s.", r)
 	s.Goals = append(s.Goals, goal.AtMost("CPU of a GET ÷ consume", median(r.ratios("get", "consume", sample.cpuPerRequest)), 1.2, "%.2f"))
 	return nil
 }

@@ -19,9 +19,10 @@ const updated = 10_000
 
 // syncCost measures the traffic and CPU time of replication, and the propagation delay.
 func syncCost(ctx context.Context, b *bench) (section, error) {
-	s := section{Setup: fmt.Sprintf("One node gets %d calls a second, one for each agent, and pushes every flush to all others. By the formula for a full mesh of "+
-		"N nodes, it sends (N−1)·(u·b + H/T) bytes a second for u rows a second. T is 100 ms, a row has b = 40 bytes, and a page has H"+
-		" = 300 + 12·N bytes.", updated)}
+	s := section{Setup: fmt.Sprintf("One node gets %d calls a second, one for each agent, and pushes every flush to all others. "+
+		"In a cluster of N nodes, we expect a node that changes u rows a second to send (N−1)·(u·b + H/T) bytes a second. "+
+		"That formula assumes one message, called a page, every T = 100 ms. "+
+		"A page has a header of H = 300 + 12·N bytes, and b = 40 bytes for each row.", updated)}
 	s.head("nodes", "rows/s to each peer", "bytes a row and peer", "by the formula", "CPU µs a merged row", "visible on a peer p50", "p99", "longest")
 	var perRow, visible float64
 	for _, n := range []int{3, 5} {
