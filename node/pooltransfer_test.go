@@ -3,6 +3,7 @@ package node
 import (
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/ratelimit"
@@ -35,5 +36,24 @@ func TestANodeGetsPoolTokensOfTheOthers(t *testing.T) {
 			}
 			return true
 		})
+	})
+}
+
+func TestANewPoolOpensAtNodesThatHaveJoinedSinceTheirLastPlan(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		var nodes []*Node
+		for _, name := range []string{"a", "b", "c"} {
+			o := peered(t, name, nodes...)
+			o.tuning.refillInterval = time.Hour
+			nodes = append(nodes, openReady(t, o))
+		}
+		meet(t, nodes...)
+		putJSON(t, nodes[0], "/v1/pools/gpu", `{"capacity_per_second":1000}`)
+		putJSON(t, nodes[0], "/v1/policies/bot", `{"capacity":100,"refill_rate":10,"interval_seconds":1,"pool":"gpu"}`)
+		agree(t, nodes...)
+		time.Sleep(time.Second) // of the bubble
+		if passed := passing(t, nodes, "/v1/agents/bot/consume", `{"tokens":1}`, 30); passed != 30 {
+			t.Errorf("%d of 30 calls within the guarantee have passed", passed)
+		}
 	})
 }

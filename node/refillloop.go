@@ -43,15 +43,26 @@ func (p *planner) run(ctx context.Context) error {
 		case <-ticker.C:
 			p.plan(p.now())
 		case <-p.refill.News():
-			p.publish(p.now(), p.refill.Announce())
+			p.announce(p.now())
 		}
 	}
 }
 
-func (p *planner) plan(now crdt.Instant) {
+// announce tells the other nodes about a new ledger of a pool, which they wait for before they use the pool. A node
+// that is alone announces nothing, so it must first learn of the members that have joined since its last plan.
+func (p *planner) announce(now crdt.Instant) {
+	p.updateMembers(now)
+	p.publish(now, p.refill.Announce())
+}
+
+func (p *planner) updateMembers(now crdt.Instant) {
 	members := p.replica.Peers.RefillMembers(now)
 	members.RoundTrip = p.distances.Farthest()
 	p.refill.SetMembers(now.Mono, members)
+}
+
+func (p *planner) plan(now crdt.Instant) {
+	p.updateMembers(now)
 	began := p.now().Mono
 	writes := p.refill.Tick(now.Mono)
 	p.metrics.planSeconds.Observe(time.Duration(p.now().Mono - began).Seconds())
