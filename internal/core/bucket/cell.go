@@ -320,6 +320,17 @@ func (c *cell) adaptive() *refill.Agent {
 	return c.more.adaptive
 }
 
+// storedPolicy returns the policy that the cell shares with other agents. An adaptive cell decides
+// by a copy of its own, whose name would seldom be in the processor's cache.
+func (c *cell) storedPolicy() *ratelimit.Compiled {
+	if c.policy.Adaptive {
+		if a := c.adaptive(); a != nil {
+			return a.StoredPolicy()
+		}
+	}
+	return c.policy
+}
+
 func (c *cell) strict() *escrow.Account {
 	if c.more == nil || c.more.extra == nil {
 		return nil

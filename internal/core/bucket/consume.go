@@ -66,7 +66,7 @@ func (t *Table) consume(now crdt.Instant, q *ratelimit.Request, m mode, effects 
 	}
 	defer sh.mu.Unlock()
 	err = t.decideLocked(sh, hash, c, now, q, effects, out)
-	out.Decision.Matched = c.policy
+	out.Decision.Matched = c.storedPolicy()
 	return err
 }
 

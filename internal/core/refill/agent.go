@@ -117,6 +117,9 @@ func (c *Controller) Bind(old *Agent, name string, p *ratelimit.Compiled, now in
 // Policy returns the policy with the limit of the caller's bucket. Only Renew changes it.
 func (a *Agent) Policy() *ratelimit.Compiled { return &a.callerPolicy }
 
+// StoredPolicy returns the policy with its fixed rate.
+func (a *Agent) StoredPolicy() *ratelimit.Compiled { return a.policy }
+
 // Renew applies the last plan to the limit of Policy, and to the caller's bucket. Relimit refills a
 // bucket by the old limit up to the given time, and then cuts its level to the new capacity. It
 // never adds tokens beyond that refill. The given time is when the plan made the change, because
