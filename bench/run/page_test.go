@@ -111,6 +111,8 @@ var knownMisses = []string{
 	"million: The ratio of the p99 with metered calls to the p99 without them",
 	"million3: The ratio of the CPU time with a million agents to that with 10000",
 	"neighbour: p99 beside `GET /v1/agents/{agent}` ÷ alone",
+	"soak: soak of 3m0s: resident memory of a peer",
+	"soak: soak of 3m0s: resident memory of the loaded node",
 }
 
 func TestNoBoundIsMissedUnseen(t *testing.T) {

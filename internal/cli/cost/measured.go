@@ -23,7 +23,7 @@ type Measured struct {
 // Measure returns results of the benchmarks consume, million, million3, sync and growth on an AMD
 // EPYC. They are defaults of a command, so a run on another machine must not change them.
 func Measure() Measured {
-	return Measured{CPUAlone: 13.7, CPUOfThree: 22.3, MillionAlone: 2.3, MillionOfThree: 2.9, RowBytes: 32.1, MergeMicros: 4.9, MessageMicros: 70}
+	return Measured{CPUAlone: 13.7, CPUOfThree: 22.3, MillionAlone: 1.7, MillionOfThree: 2.9, RowBytes: 32.1, MergeMicros: 4.9, MessageMicros: 70}
 }
 
 // The numbers of agents with which the CPU times were measured.
