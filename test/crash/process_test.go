@@ -113,11 +113,24 @@ func (p *process) bucket(agent string, inline *ratelimit.Limit) cellKey {
 	return cellKey{crdt.KindBucket, k.Encode()}
 }
 
+// readRegister reads a register for the test's own records, without injected faults. Pebble opens a table once for all
+// who wait for it. So the read can still get the fault that has struck a background job just before the pause. Pebble
+// then forgets that attempt, and the next read opens the table itself. An error that remains is returned.
+func (p *process) readRegister(key crdt.RegisterKey) (reg crdt.Register, found bool, err error) {
+	const backgroundJobs = 3 // two compactions, and the collector of table statistics
+	defer p.n.faults.pause()()
+	for range 1 + backgroundJobs {
+		if reg, found, err = p.rep.Registers.Get(key.Encode()); err == nil || !errors.Is(err, p.n.faults.err) {
+			break
+		}
+	}
+	return reg, found, err
+}
+
 // version returns the replica's version of a register, or 0. That of an agent's deletion is the epoch of its buckets,
 // and that of a key is the epoch of its counter.
 func (p *process) version(key crdt.RegisterKey) crdt.HLC {
-	defer p.n.faults.pause()()
-	reg, _, err := p.rep.Registers.Get(key.Encode())
+	reg, _, err := p.readRegister(key)
 	if errors.Is(err, storage.ErrFailed) {
 		p.failed = true // nothing that it accepts from now on reaches the disk
 		return 0
@@ -171,8 +184,7 @@ func (p *process) increment(key string, by int64) error {
 // wroteRegister notes a write that the replica has just accepted.
 func (p *process) wroteRegister(key crdt.RegisterKey, wait commit.Wait) {
 	l, name := p.n.w.ledger, key.Encode()
-	defer p.n.faults.pause()()
-	reg, found, err := p.rep.Registers.Get(key.Encode())
+	reg, found, err := p.readRegister(key)
 	if errors.Is(err, storage.ErrFailed) {
 		p.failed = true
 		return
