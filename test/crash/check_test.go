@@ -310,8 +310,9 @@ func (p *process) checkLevels(s *stored) error {
 			return err
 		}
 		b := v.Own()
-		limit := b.Policy.Capacity * token
-		if b.Level > limit || b.Level < -limit {
+		l := b.Policy.Limit()
+		limit, floor := l.Capacity, l.FloorAmong(len(p.rep.Buckets.View().Peers)+1)
+		if b.Level > limit || b.Level < -floor {
 			return fmt.Errorf("I7: the level of %q is %d of %d", agent, b.Level, limit)
 		}
 		if agent[0] == 't' {
