@@ -75,7 +75,7 @@ func (n *Node) newProcess() *service.Process {
 		StrictAuth:    n.options.StrictAuth, Solitary: n.options.Solitary, BecameReady: n.health.Ready(),
 		Go:          func(name string, task func(context.Context) error) { n.group.Go(name, task) },
 		ClusterName: n.options.Cluster, Self: n.selfMember, Membership: func() *membership.Membership { return n.membership },
-		Others:      n.otherMembers,
+		Others: n.otherMembers, FarthestPeer: n.client.Distances.Farthest,
 		Edges:       func() []edge.Contact { return n.home.Contacts(n.now()) },
 		Unreachable: n.clusterHealth.Refuses, Recent: n.clusterHealth.HeardRecently, RetryInterval: n.options.tuning.joinInterval / 10,
 		HasPeers: func() bool { alive, _ := n.peers.Count(); return alive > 0 }, Pull: n.pullFrom,

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/format/tflite"
@@ -18,17 +17,17 @@ import (
 
 // planner plans the adaptive rates of a node.
 type planner struct {
-	refill    *refill.Controller
-	replica   *replica.Replica
-	now       func() crdt.Instant
-	interval  time.Duration
-	metrics   *metrics
-	log       *slog.Logger
-	distances *peering.Distances
+	refill        *refill.Controller
+	replica       *replica.Replica
+	now           func() crdt.Instant
+	interval      time.Duration
+	metrics       *metrics
+	log           *slog.Logger
+	updateMembers func(crdt.Instant)
 }
 
 func (n *Node) newPlanner() *planner {
-	return &planner{n.refill, n.replica, n.now, n.options.tuning.refillInterval, n.metrics, n.log, &n.client.Distances}
+	return &planner{n.refill, n.replica, n.now, n.options.tuning.refillInterval, n.metrics, n.log, n.service.UpdateRefillMembers}
 }
 
 // run plans pools and adaptive rates and publishes them, once a second. Recalibration of the models falls into it, each
@@ -53,12 +52,6 @@ func (p *planner) run(ctx context.Context) error {
 func (p *planner) announce(now crdt.Instant) {
 	p.updateMembers(now)
 	p.publish(now, p.refill.Announce())
-}
-
-func (p *planner) updateMembers(now crdt.Instant) {
-	members := p.replica.Peers.RefillMembers(now)
-	members.RoundTrip = p.distances.Farthest()
-	p.refill.SetMembers(now.Mono, members)
 }
 
 func (p *planner) plan(now crdt.Instant) {

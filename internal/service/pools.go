@@ -43,10 +43,19 @@ func (s *Service) ListPools(_ context.Context, page api.Page) ([]wire.Pool, bool
 	return list, false, nil
 }
 
+// UpdateRefillMembers tells adaptive refill which nodes share the pools now, and how far away they are.
+func (s *Service) UpdateRefillMembers(now crdt.Instant) {
+	members := s.replica.Peers.RefillMembers(now)
+	if s.FarthestPeer != nil {
+		members.RoundTrip = s.FarthestPeer()
+	}
+	s.refill.SetMembers(now.Mono, members)
+}
+
 // PutPool implements api.Pools.
 func (s *Service) PutPool(ctx context.Context, tenant string, pool wire.Pool, cond api.Condition) (api.Written, error) {
 	now := s.Now()
-	s.refill.SetMembers(now.Mono, s.replica.Peers.RefillMembers(now))
+	s.UpdateRefillMembers(now)
 	change := api.ObjectChange{Kind: wire.ObjectPool, Name: pool.Name, After: pool}
 	version, created, wait, err := s.replica.Config.PutPool(now, tenant, pool, s.poolCondition(cond, tenant, &change))
 	if err == nil {

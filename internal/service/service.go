@@ -81,6 +81,9 @@ type Options struct {
 	// Deciders reaches the deciding nodes. Default: this node decides everything.
 	Deciders deciding.Cluster
 
+	// FarthestPeer returns the longest round trip to a peer. Default: all peers are near.
+	FarthestPeer func() time.Duration
+
 	// Others lists the other members as gossip knows them. Default: none.
 	Others func() []membership.Member
 	// Edge makes this an edge node. Default: a full node.
