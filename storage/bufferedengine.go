@@ -440,8 +440,22 @@ func (e *bufferedEngine) diskBytes(lower, upper []byte) uint64 {
 func (e *bufferedEngine) fileSystem() vfs.FS { return e.engine.(checkpointer).fileSystem() }
 
 func (e *bufferedEngine) metrics() Metrics {
-	if m, ok := e.engine.(meter); ok {
-		return m.metrics()
+	files, ok := e.engine.(meter)
+	if !ok {
+		return Metrics{}
 	}
-	return Metrics{}
+	m := files.metrics()
+	m.WriteBufferBytes = e.bufferedBytes()
+	return m
+}
+
+// bufferedBytes returns the size of the journal records in both buffers.
+func (e *bufferedEngine) bufferedBytes() uint64 {
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+	bytes := e.active.bytes
+	if e.draining != nil {
+		bytes += e.draining.bytes
+	}
+	return uint64(bytes)
 }

@@ -175,6 +175,34 @@ func TestWriteBufferGrowsWhileItReplaces(t *testing.T) {
 	}
 }
 
+func TestMetricsCountBothWriteBuffers(t *testing.T) {
+	f := mustBuffer(t, meteredMemory{NewMemory()})
+	f.maxRecords, f.minDrainOps = 3, 1 // the full buffer outlasts a commit
+	s := mustNew(t, f)
+	var oneCommit uint64
+	for i := uint64(0); f.draining == nil || f.active.bytes == 0; i++ {
+		b := NewBatch()
+		for j := range 4 {
+			b.PutCell(crdt.KindBucket, fmt.Sprint(i, j), fullCell())
+		}
+		if err := s.Commit(b, false); err != nil {
+			t.Fatal(err)
+		}
+		got := s.Metrics().WriteBufferBytes
+		if i == 0 {
+			oneCommit = got
+		}
+		if got == 0 || got != (i+1)*oneCommit {
+			t.Fatalf("%d commits take %d bytes, and the first took %d", i+1, got, oneCommit)
+		}
+	}
+}
+
+// meteredMemory stands for an engine with files, because only such an engine has metrics.
+type meteredMemory struct{ Engine }
+
+func (meteredMemory) metrics() Metrics { return Metrics{} }
+
 // The engine has the records of two buffers at most, and none after Close.
 func TestDrainedJournalRecordsAreDeleted(t *testing.T) {
 	e := NewMemory()

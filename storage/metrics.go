@@ -5,26 +5,27 @@ import "time"
 // Metrics are the exported metrics of a Store; all are zero for an engine without files.
 // Counters start when the Store is opened.
 type Metrics struct {
-	DiskBytes       uint64 // all files of the store
-	WALBytes        uint64 // live log files
-	WALWritten      uint64 // bytes written to logs (counter)
-	MemTableBytes   uint64
-	L0Files         int64
-	L0Sublevels     int64
-	ReadAmp         int
-	CompactionDebt  uint64 // estimated bytes to compact
-	Compactions     int64  // counter
-	Flushes         int64  // of memtables (counter)
-	CacheBytes      int64
-	CacheHits       int64 // counter
-	CacheMisses     int64 // counter
-	Tombstones      uint64
-	Snapshots       int           // open views
-	Stalls          uint64        // write stalls (counter)
-	StallTime       time.Duration // in completed stalls (counter)
-	SlowWrites      uint64        // file operations that took more than 5 s (counter)
-	BackgroundFails uint64        // failed flushes and compactions, which are retried (counter)
-	Failed          bool          // see ErrFailed
+	DiskBytes        uint64 // all files of the store
+	WALBytes         uint64 // live log files
+	WALWritten       uint64 // bytes written to logs (counter)
+	WriteBufferBytes uint64 // journal records that the write buffers keep in memory
+	MemTableBytes    uint64
+	L0Files          int64
+	L0Sublevels      int64
+	ReadAmp          int
+	CompactionDebt   uint64 // estimated bytes to compact
+	Compactions      int64  // counter
+	Flushes          int64  // of memtables (counter)
+	CacheBytes       int64
+	CacheHits        int64 // counter
+	CacheMisses      int64 // counter
+	Tombstones       uint64
+	Snapshots        int           // open views
+	Stalls           uint64        // write stalls (counter)
+	StallTime        time.Duration // in completed stalls (counter)
+	SlowWrites       uint64        // file operations that took more than 5 s (counter)
+	BackgroundFails  uint64        // failed flushes and compactions, which are retried (counter)
+	Failed           bool          // see ErrFailed
 }
 
 // meter is an engine with metrics.

@@ -33,8 +33,10 @@ func millionOnOneNode(ctx context.Context, b *bench) (section, error) {
 	if err != nil {
 		return s, err
 	}
-	s.steadyGoal("The ratio of one node's p99 with a million agents to that of Redis", median(many.p99s)/median(redis.p99s), 3, 1)
-	s.steadyGoal("The ratio of the p99 with metered calls to the p99 without them", median(billing.p99s)/median(many.p99s), 2.5, 1.5)
+	s.steadyGoal("p99 of one node ÷ Redis", "With a million agents, the node's p99 is %.2f times as high as that of Redis.",
+		median(many.p99s)/median(redis.p99s), 3, 1)
+	s.steadyGoal("p99 with metered calls ÷ without", "The metered calls multiply the p99 of the plain calls by %.2f.",
+		median(billing.p99s)/median(many.p99s), 2.5, 1.5)
 	return s, nil
 }
 
@@ -50,15 +52,16 @@ func millionOnThreeNodes(ctx context.Context, b *bench) (section, error) {
 	if err != nil {
 		return s, err
 	}
-	s.note("The ratio of the p99 with a million agents to that of Redis is %.2f.", median(many.p99s)/median(redis.p99s))
-	s.steadyGoal(fmt.Sprintf("The ratio of the p99 with a million agents to the p99 with %d", b.agents), median(many.p99s)/median(few.p99s), 10, 3)
-	s.steadyGoal(fmt.Sprintf("The ratio of the CPU time with a million agents to that with %d", b.agents), many.cpuPerCall()/few.cpuPerCall(), 2, 1.5)
+	s.note("With a million agents, the cluster's p99 is %.2f times as high as that of Redis.", median(many.p99s)/median(redis.p99s))
+	growth := fmt.Sprintf("Going from %d agents to a million", b.agents)
+	s.steadyGoal("p99 with many agents ÷ few", growth+" multiplies the p99 by %.2f.", median(many.p99s)/median(few.p99s), 10, 3)
+	s.steadyGoal("CPU time with many agents ÷ few", growth+" multiplies the CPU time of a call by %.2f.", many.cpuPerCall()/few.cpuPerCall(), 2, 1.5)
 	return s, nil
 }
 
-// steadyGoal states a ratio with its bound and its aim.
-func (s *section) steadyGoal(what string, got, bound, aim float64) {
-	s.note("%s is %.2f. Its bound is %v, and its aim %v.", what, got, bound, aim)
+// steadyGoal states a ratio with its bound and its aim. The sentence has one verb of fmt, for the ratio.
+func (s *section) steadyGoal(what, sentence string, got, bound, aim float64) {
+	s.note(sentence+" The bound is %v, and the aim is %v.", got, bound, aim)
 	s.boundAndAim(what, got, bound, aim)
 }
 

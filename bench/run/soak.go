@@ -51,7 +51,7 @@ type soakSample struct {
 	p99          float64 // seconds
 }
 
-type nodeSample struct{ rss, goroutines, descriptors, disk float64 }
+type nodeSample struct{ rss, writeBuffers, goroutines, descriptors, disk float64 }
 
 // soak loads one of three nodes for a long time and reports figures that grow.
 func soak(ctx context.Context, b *bench) (section, error) {
@@ -78,7 +78,7 @@ func soak(ctx context.Context, b *bench) (section, error) {
 		first, last := w.thirds(samples)
 		bound := first*(1+w.share) + w.allowance
 		s.row(w.name, w.show(first), w.show(last), w.show(bound))
-		s.Goals = append(s.Goals, goal.Bound("soak of "+b.soak.String()+": "+w.name, "≤ "+w.show(bound), w.show(last), last <= bound))
+		s.Goals = append(s.Goals, goal.Bound(w.name, "≤ "+w.show(bound), w.show(last), last <= bound))
 	}
 	missing := sum.Due - sum.Answered
 	s.Goals = append(s.Goals, goal.Bound("soak: everything answered", "all", fmt.Sprintf("%d of %d", sum.Answered, sum.Due), missing == 0))
@@ -129,8 +129,9 @@ func (b *bench) soakFor(ctx context.Context, nodes []*node, rate float64) (sampl
 			return nil, sum, err
 		}
 		samples = append(samples, s)
-		b.say("%6.0f/s  p99 %-8s resident %.0f MB, peer %.0f MB, %.0f goroutines, %.0f descriptors, disk %.0f MB", rate, latency(res.Latency.Quantile(0.99)),
-			s.loaded.rss/1e6, s.peer.rss/1e6, s.loaded.goroutines, s.loaded.descriptors, s.loaded.disk/1e6)
+		b.say("%6.0f/s  p99 %-8s resident %.0f MB (write buffers %.0f), peer %.0f MB (%.0f), %.0f goroutines, %.0f descriptors, disk %.0f MB",
+			rate, latency(res.Latency.Quantile(0.99)), s.loaded.rss/1e6, s.loaded.writeBuffers/1e6, s.peer.rss/1e6, s.peer.writeBuffers/1e6,
+			s.loaded.goroutines, s.loaded.descriptors, s.loaded.disk/1e6)
 	}
 	if len(samples) < 6 {
 		return nil, sum, fmt.Errorf("%d samples are too few to tell what grows: soak for longer", len(samples))
@@ -141,6 +142,9 @@ func (b *bench) soakFor(ctx context.Context, nodes []*node, rate float64) (sampl
 // take looks at n.
 func (s *nodeSample) take(ctx context.Context, n *node) (err error) {
 	if s.rss, err = residentBytes(n.proc.PID()); err != nil {
+		return err
+	}
+	if s.writeBuffers, err = n.metric(ctx, "clawd_storage_write_buffer_bytes"); err != nil {
 		return err
 	}
 	if s.goroutines, err = n.metric(ctx, "go_goroutines"); err != nil {

@@ -240,6 +240,8 @@ func storeNumbers() []number {
 		counterOf("clawd_storage_wal_written_bytes_total", "Bytes written to the write-ahead log.", func(s *scrape) float64 {
 			return float64(s.store.WALWritten)
 		}),
+		gaugeOf("clawd_storage_write_buffer_bytes", "Recent changes of counters that the write buffers keep in memory.",
+			func(s *scrape) float64 { return float64(s.store.WriteBufferBytes) }),
 		gaugeOf("clawd_storage_memtable_bytes", "Size of the memtables.", func(s *scrape) float64 { return float64(s.store.MemTableBytes) }),
 		gaugeOf("clawd_storage_l0_files", "Files in level 0.", func(s *scrape) float64 { return float64(s.store.L0Files) }),
 		gaugeOf("clawd_storage_l0_sublevels", "Sublevels of level 0; writes stall at 24.", func(s *scrape) float64 {
