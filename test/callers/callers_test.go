@@ -241,7 +241,7 @@ func (w *world) expectHalfOfTheRequests(k *worker, customer string) {
 	if served != left/2 {
 		w.t.Errorf("%s had %d requests left, and was served %d times", customer, left, served)
 	}
-	w.table.add("All nodes are away: the remaining requests of a small plan that pass", k, served, left)
+	w.table.add("All nodes are away: requests allowed, of those that a customer had left", k, served, left)
 }
 
 // openCalls begins a call at each worker. The returned function lets the model answer, and waits.
@@ -328,5 +328,5 @@ func (w *world) stopWorkers(workers []*worker) {
 		}
 	}
 	w.must(w.Nodes()[0].Start(w.t.Context()))
-	w.expectBills(workers, "pro:stopped", "A worker stops in order: calls billed")
+	w.expectBills(workers, "pro:stopped", "A worker shuts down cleanly: calls billed")
 }
