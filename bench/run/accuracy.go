@@ -66,7 +66,7 @@ func accuracy(ctx context.Context, b *bench) (s section, err error) {
 		return s, err
 	}
 	s.Setup = "Three hosts take turns calling the limiter. Each runs a node, and the first also runs Redis. Gubernator " +
-		gubernatorVersion + " is called over HTTP. The first column has the limit of a new user, and that user's calls. " +
+		gubernatorVersion + " is called over HTTP. In the first column, *5; 30 at once* means that a new user has a limit of 5, and makes 30 calls at once. " +
 		"A result such as *5 in 180 µs* means that 5 of those calls were allowed on average, and that the median call took 180 µs. " +
 		"No call was wrongly denied, unless the result says so. The CPU time is that of all servers under 30 busy connections."
 	near, err := netns.NewSwitch()

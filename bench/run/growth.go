@@ -73,7 +73,7 @@ func growth(ctx context.Context, b *bench) (section, error) {
 	s.note("For the cost of a row, we divide the additional CPU time at the higher load by the additional rows that the nodes write or merge.")
 	s.note("For the cost of a message, we put one row into each flush. " +
 		"We subtract the CPU time of the same number of unconnected nodes, and divide the rest by the number of messages. " +
-		"That cost includes that row, gossip and pulls. Bytes are those of loopback, with the headers of TCP and IP.")
+		"The result includes the one row, and a share of the gossip and the pulls. Bytes are those of loopback, with the headers of TCP and IP.")
 	s.note("In the setup with edge nodes, all calls go to the edge nodes. The CPU time is the sum over all twelve nodes.")
 	s.Goals = []goal.Goal{
 		goal.AtMost("3 full and 9 edge nodes ÷ 3 full nodes: CPU a decision",

@@ -94,7 +94,7 @@ func (b *bench) ownNode(ctx context.Context, t *target) error {
 
 func kindsSection(c comparison, targets []*target, more map[string]float64) section {
 	s := section{Setup: fmt.Sprintf("Each kind of call has its own node with %d agents. Each load lasts %s, and is repeated %d times. "+
-		"Its ratio compares it with the loads of plain calls just before and after it, so it can differ from the ratio of the rows. "+
+		"We compare each load with the plain loads just before and after it, so *CPU ÷ plain* can differ from the quotient of the two CPU times. "+
 		"The table shows the median ratio, and the 95 %% confidence interval of that median.", targets[0].load.agents, betweenLoad, c.times)}
 	s.head("call", "requests/s", "CPU µs/request", "CPU ÷ plain", "p99")
 	for _, t := range targets {

@@ -86,7 +86,8 @@ func openLoop(ctx context.Context, b *bench) (section, error) {
 	if err != nil {
 		return section{}, err
 	}
-	s.note("The loaded node went through %.0f flushes, %.0f compactions and %.0f garbage collections meanwhile.", flushes, compactions, gc)
+	s.note("From its start to the last turn, including its idle time, the loaded node ran %.0f flushes, %.0f compactions and %.0f garbage collections.",
+		flushes, compactions, gc)
 	return s, nil
 }
 

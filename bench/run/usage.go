@@ -171,7 +171,7 @@ func checkBilled(ctx context.Context, n *node, reports []*report) error {
 
 func usageSection(reports []*report, rounds int) section {
 	s := section{Setup: fmt.Sprintf("Each server gets %d events a second, in %d turns of %s over %d connections. The events belong to %d agents and %d models with"+
-		" a price. The baselines get the same requests, but rate nothing.",
+		" a price. The baselines get the same requests, but do not price the events.",
 		eventRate, rounds, eventSlice, usageConnections, usageAgents, usageModels)}
 	s.head("server", "requests/s", "p50", "p90", "p99", "max", "CPU µs/event", "CPU ÷ no-op", "others")
 	floor := reports[0].cpuPerEvent()
