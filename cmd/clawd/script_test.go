@@ -212,7 +212,14 @@ func writeAnswer(w http.ResponseWriter, r *http.Request, code int, text string) 
 	_, _ = io.Copy(w, bytes.NewBufferString(text))
 }
 
-// setNow puts the time into $NOW. The date of macOS cannot print milliseconds.
-func setNow(ts *testscript.TestScript, _ bool, _ []string) {
-	ts.Setenv("NOW", time.Now().UTC().Format("2006-01-02T15:04:05.000Z"))
+// setNow puts the time into $NOW, moved by an optional duration such as -24h. The date of macOS cannot
+// print milliseconds, and has other options for past days than that of Linux.
+func setNow(ts *testscript.TestScript, _ bool, args []string) {
+	now := time.Now()
+	if len(args) > 0 {
+		offset, err := time.ParseDuration(args[0])
+		ts.Check(err)
+		now = now.Add(offset)
+	}
+	ts.Setenv("NOW", now.UTC().Format("2006-01-02T15:04:05.000Z"))
 }
