@@ -242,8 +242,8 @@ func (s *State) EndStep(
 	latest := s.latestTime(now)
 	for _, key := range sortedKeys(pairs) {
 		p := pairs[key]
-		here := sharedTotal(&p.ours, &p.theirs, theirs.Have)
-		there := sharedTotal(&p.theirs, &p.ours, st.have)
+		here := sharedTotal(&p.ours, &p.theirs, st.have, theirs.Have)
+		there := sharedTotal(&p.theirs, &p.ours, theirs.Have, st.have)
 		// Registers have no totals. For them, repairRecord decides which one wins.
 		equal := st.Kind != crdt.KindRegister && here == there
 		if equal || !st.Contains(key) {
@@ -292,10 +292,16 @@ func rowOf(r *antientropy.Record, o crdt.Origin) crdt.Row {
 // seq 7, beyond B's vector of 6, so A's result is 30 − (20 − 15) = 25. A's vector covers all of B's
 // rows, so B's result is its total, 25. If B had received the row with 20 before its vector moved,
 // news would be 0, and both results would be 30.
-func sharedTotal(r, other *antientropy.Record, otherHas crdt.VersionVector) crdt.Total {
+//
+// has is the vector of the record's own node. If that node has collected a run, and the other
+// vector lacks the run, then the other node has collected it, too, and has since forgotten it. The
+// rows that the first node has yet to delete are then in both totals. The other node could also
+// have missed the whole run. In that case the totals really differ, and no pull will mend that.
+func sharedTotal(r, other *antientropy.Record, has, otherHas crdt.VersionVector) crdt.Total {
 	var ahead crdt.Total
 	for _, row := range r.Rows {
-		if row.Seq > otherHas[row.Origin] {
+		forgotten := has[row.Origin] == math.MaxUint64 && otherHas[row.Origin] == 0
+		if row.Seq > otherHas[row.Origin] && !forgotten {
 			_, news := rowOf(other, row.Origin).Join(row.Row)
 			ahead = ahead.Add(news)
 		}

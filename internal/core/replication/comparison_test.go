@@ -169,3 +169,31 @@ func TestATotalThatWasForgottenTooEarlyDiffersIfTheClocksStayBack(t *testing.T) 
 		t.Errorf("the node that forgot the sum finds %+v", found)
 	}
 }
+
+// After a pause of two months, a node forgets an ended run as soon as it has collected it. Its peer
+// may have just begun to delete the rows of that run.
+func TestRowsOfARunThatThePeerHasForgottenMakeNoTotalDiffer(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(1000))
+	a, b := w.Nodes[0], w.Nodes[1]
+	for i := range 50 {
+		a.Take(fmt.Sprint("agent-", i), 5)
+	}
+	w.Settle()
+	a.Crash()
+	w.Settle()
+	w.Pass(61 * oneDay)
+	for range 6 {
+		w.Settle()
+		_, err := a.Collect(w.Now, 1000)
+		check(t, err)
+		_, err = b.Collect(w.Now, 1)
+		check(t, err)
+		w.Pass(11 * time.Minute)
+		w.Settle()
+		for _, found := range []replication.Findings{compare(t, a, b), compare(t, b, a)} {
+			if found.Repaired > 0 || len(found.Unequal) > 0 {
+				t.Fatalf("%d repairs, and %d totals differ", found.Repaired, len(found.Unequal))
+			}
+		}
+	}
+}
