@@ -143,10 +143,9 @@ func machine() Dashboard {
 				{
 					Title: "Cache and memtables", About: "Block cache, memory tables and write buffers.", Kind: Series, Unit: "bytes",
 					Asks: []Ask{
-						{Expr: "clawd_storage_cache_bytes{@}", Legend: "{{instance}} cache"}, {
-							Expr:   "clawd_storage_memtable_bytes{@}",
-							Legend: "{{instance}} tables",
-						}, {Expr: "clawd_storage_wal_bytes{@}", Legend: "{{instance}} live logs"},
+						{Expr: "clawd_storage_cache_bytes{@}", Legend: "{{instance}} cache"},
+						{Expr: "clawd_storage_memtable_bytes{@}", Legend: "{{instance}} tables"},
+						{Expr: "clawd_storage_wal_bytes{@}", Legend: "{{instance}} live logs"},
 						{Expr: "clawd_storage_write_buffer_bytes{@}", Legend: "{{instance}} write buffers"},
 					},
 				},
