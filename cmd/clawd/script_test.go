@@ -212,8 +212,8 @@ func writeAnswer(w http.ResponseWriter, r *http.Request, code int, text string) 
 	_, _ = io.Copy(w, bytes.NewBufferString(text))
 }
 
-// setNow puts the time into $NOW, moved by an optional duration such as -24h. The date of macOS cannot
-// print milliseconds, and has other options for past days than that of Linux.
+// setNow puts the time into $NOW, moved by an optional duration such as -24h. Scripts cannot use the
+// date command for that, because its options differ between Linux and macOS.
 func setNow(ts *testscript.TestScript, _ bool, args []string) {
 	now := time.Now()
 	if len(args) > 0 {
