@@ -16,6 +16,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -53,6 +54,7 @@ var drills = []struct {
 	{"lost rows", (*drill).loseRows, "RowsWereMissing NodeDegraded RestartsOften"},
 	{"full disk", (*drill).fillDisk, "DiskFillingUp DiskFull NotDurable ErrorBudgetBurnsFast ErrorBudgetBurnsSlowly BackupOld"},
 	{"slow disk", (*drill).slowDisk, "FlushSlow DecisionsSlow"},
+	{"slow node", (*drill).starveNode, "NodeBehind"},
 	{"clients", (*drill).misuse, "MostlyDenied UsageConflicts RedisClientRefused StrangeMessages ModelNotTrusted FewDescriptors"},
 	{"settings", (*drill).misconfigure, "ClockSkew VersionsMixed ClusterSplit NotCompared"},
 	{"cut off", (*drill).cutOff, "EdgeCutOff CertificateExpiresSoon CertificateExpiring"},
@@ -274,6 +276,43 @@ func (d *drill) slowDisk() {
 	d.expect("FlushSlow DecisionsSlow", consuming(c, crowdPrefix+"slow", 1))
 	must(d.t, delay.Kill())
 	d.awaitProblem(c, "")
+}
+
+// starveNode takes nearly all CPU time from one node, as a throttled container loses it, while
+// another node serves many agents.
+func (d *drill) starveNode() {
+	const stopped, running = 500 * time.Millisecond, 5 * time.Millisecond
+	a, c := d.Nodes()[0], d.Nodes()[2]
+	d.route(c, false)
+	command(d.t, nil, "policy", "set", "many", "--match", "many:*", "--refill", "1000/1h", "--addr", a.HTTP)
+	batch := client.BatchRequest{Checks: make([]client.BatchCheck, wire.MaxBatchChecks)}
+	ctx, cancel := context.WithCancel(d.t.Context())
+	agents := 0
+	serveNewAgents := func() { // changes of the same agents would replace each other while they wait
+		for i := range batch.Checks {
+			batch.Checks[i].Agent = fmt.Sprint("many:", agents)
+			agents++
+		}
+		_, _ = a.Client.Agents.ConsumeBatch(ctx, batch)
+	}
+
+	var trouble sync.WaitGroup
+	end := func() { cancel(); trouble.Wait() }
+	defer end()
+	trouble.Go(func() { _ = task.Every(ctx, time.Second, serveNewAgents) })
+	trouble.Go(func() {
+		for ctx.Err() == nil {
+			_ = c.Pause()
+			task.Sleep(ctx, stopped)
+			_ = c.Resume()
+			task.Sleep(ctx, running)
+		}
+	})
+	d.expect("NodeBehind", nil)
+	end()
+	d.expectEnd("NodeBehind") // without a restart, as the runbook says
+	d.route(c, true)
+	d.agree()
 }
 
 func (d *drill) misuse() {
