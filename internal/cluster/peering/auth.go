@@ -152,7 +152,8 @@ func (a *Auth) Require(h http.Handler) http.Handler {
 		if errors.Is(err, ErrNotSigned) && a.Metrics != nil {
 			a.Metrics.rejected(err)
 		}
-		if err != nil && a.Generated {
+		// After any other error, the signature has shown that the caller has the secret.
+		if errors.Is(err, ErrNotSigned) && a.Generated {
 			err = fmt.Errorf("%w: %w", errOtherUser, err)
 		}
 		if err != nil {

@@ -3,6 +3,7 @@ package peering
 import (
 	"bytes"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -67,6 +68,25 @@ func TestSignedCalls(t *testing.T) {
 	other.Self = 43
 	if _, err := other.Check(request(nil)); err == nil {
 		t.Error("another secret passes")
+	}
+}
+
+func TestARefusalAdvisesASharedSecretOnlyIfTheSecretsDiffer(t *testing.T) {
+	const advice = "--peer-secret-file"
+	refusal := func(secret string, skew time.Duration) string {
+		server := NewAuth([]byte("ours"), time.Now)
+		server.Generated = true
+		request := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/merge", http.NoBody)
+		NewAuth([]byte(secret), func() time.Time { return time.Now().Add(skew) }).Sign(request, server.Self, nil)
+		answer := httptest.NewRecorder()
+		server.Require(http.NotFoundHandler()).ServeHTTP(answer, request)
+		return answer.Body.String()
+	}
+	if got := refusal("theirs", 0); !strings.Contains(got, advice) {
+		t.Errorf("with another secret: %s", got)
+	}
+	if got := refusal("ours", time.Hour); strings.Contains(got, advice) || !strings.Contains(got, "clock") {
+		t.Errorf("with a wrong clock: %s", got)
 	}
 }
 

@@ -26,8 +26,12 @@ type userNetwork struct {
 	refused  sync.Once
 }
 
-var errGossipOfOtherUser = errors.New("the node belongs to another user of this machine: to connect nodes of several users, " +
-	"set --peer-secret-file on all of them")
+var (
+	errGossipOfOtherUser = errors.New("the node belongs to another user of this machine: to connect nodes of several users, " +
+		"set --peer-secret-file on all of them")
+	errUnknownUser = errors.New("the user of the node is unknown, because it has just stopped or runs on another machine: " +
+		"to connect nodes of several machines, set --peer-secret-file on all of them")
+)
 
 // Network restricts a network to the processes of this user and of root, if the system reports the users of sockets.
 func Network(n network.Network, log *slog.Logger) network.Network {
@@ -49,20 +53,37 @@ func socketsHaveOwners() bool {
 
 func isThisUser(uid int, known bool) bool { return known && (uid == os.Geteuid() || uid == 0) }
 
-func (u *userNetwork) refuse(from net.Addr) {
-	u.refused.Do(func() {
-		u.log.Warn("gossip of another user of this machine is ignored; to connect nodes of several users, set --peer-secret-file on all of them",
-			"from", from.String())
-	})
+// admits reports whether to accept gossip from a socket of a user, and logs why not. A socket has no
+// known user once it is closed. That is ordinary: a node that wakes from a pause finds connections
+// that its peers have given up.
+func (u *userNetwork) admits(from net.Addr, uid int, known bool) bool {
+	switch {
+	case isThisUser(uid, known):
+		return true
+	case !known:
+		u.log.Debug("gossip is ignored, because the socket that sent it has no known user; it is probably closed", "from", from.String())
+	default:
+		u.refused.Do(func() {
+			u.log.Warn("gossip of another user of this machine is ignored; to connect nodes of several users, set --peer-secret-file on all of them",
+				"from", from.String())
+		})
+	}
+	return false
 }
 
 // Dial implements Network.
 func (u *userNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	c, err := u.Network.Dial(ctx, addr)
-	if err == nil && !isThisUser(u.otherEnd(c, false)) {
+	if err != nil {
+		return nil, err
+	}
+	switch uid, known := u.otherEnd(c, false); {
+	case !known:
+		return nil, errors.Join(errUnknownUser, c.Close())
+	case !isThisUser(uid, known):
 		return nil, errors.Join(errGossipOfOtherUser, c.Close())
 	}
-	return c, err
+	return c, nil
 }
 
 // Listen implements Network.
@@ -79,10 +100,12 @@ type userListener struct {
 func (l *userListener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
-		if err != nil || isThisUser(l.network.otherEnd(c, true)) {
-			return c, err
+		if err != nil {
+			return nil, err
 		}
-		l.network.refuse(c.RemoteAddr())
+		if uid, known := l.network.otherEnd(c, true); l.network.admits(c.RemoteAddr(), uid, known) {
+			return c, nil
+		}
 		_ = c.Close()
 	}
 }
@@ -114,7 +137,6 @@ func (p *userPackets) ReadFrom(b []byte) (int, net.Addr, error) {
 		if err != nil || p.trusts(from) {
 			return n, from, err
 		}
-		p.network.refuse(from)
 	}
 }
 
@@ -129,7 +151,8 @@ func (p *userPackets) trusts(from net.Addr) bool {
 	}
 	trusted, known := p.senders[addr]
 	if !known {
-		trusted = isThisUser(p.network.sender(addr))
+		uid, hasUser := p.network.sender(addr)
+		trusted = p.network.admits(from, uid, hasUser)
 		p.senders[addr] = trusted
 	}
 	return trusted

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -77,6 +78,19 @@ func TestGossipOfOtherUsersIsIgnored(t *testing.T) {
 	foreign[streams.Addr().String()] = true
 	if _, err := u.Dial(t.Context(), streams.Addr().String()); !errors.Is(err, errGossipOfOtherUser) {
 		t.Error(err)
+	}
+}
+
+func TestAClosedSocketIsNotReportedAsAnotherUser(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	u := &userNetwork{log: slog.New(slog.NewTextHandler(&log, nil))}
+	from := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 7946}
+	if u.admits(from, 0, false) || log.Len() > 0 {
+		t.Errorf("a closed socket is admitted, or causes a warning: %s", &log)
+	}
+	if u.admits(from, os.Geteuid()+1000, true) || !strings.Contains(log.String(), "another user") {
+		t.Errorf("another user is admitted, or causes no warning: %s", &log)
 	}
 }
 
