@@ -29,7 +29,7 @@ func growth(ctx context.Context, b *bench) (section, error) {
 		"Then each node gets a batch for random agents "+
 		"every %s, for %s at each load. CPU time is that of all nodes, with storage.", b.agents, batchInterval, 2*b.duration)}
 	s.head("nodes", fmt.Sprintf("CPU µs a decision at %d/s", lowLoad), fmt.Sprintf("at %d/s", highLoad), "CPU µs a row and node",
-		"CPU µs a message", "bytes a message")
+		"bytes a message")
 	low, high := chart.Series{Label: fmt.Sprintf("%d decisions/s", lowLoad)}, chart.Series{Label: fmt.Sprintf("%d decisions/s", highLoad)}
 	var alone, three, c clusterCost
 	var bytes float64
@@ -41,15 +41,17 @@ func growth(ctx context.Context, b *bench) (section, error) {
 		n := float64(size)
 		cells := []string{strconv.Itoa(size), fmt.Sprintf("%.1f", c.low.cpu/c.low.decisions), fmt.Sprintf("%.1f", c.high.cpu/c.high.decisions)}
 		if size == 1 {
-			alone, cells = c, append(cells, "–", "–", "–")
+			alone, cells = c, append(cells, "–", "–")
 		} else {
 			row := (c.high.cpu - c.low.cpu) / ((c.high.rows - c.low.rows) * n / (n - 1))
-			message := (c.sparse.cpu - n*alone.sparse.cpu) / c.sparse.pages
 			bytes = (c.sparse.bytes - n*alone.sparse.bytes) / c.sparse.pages
-			if min(row, message, bytes) <= 0 {
+			if min(row, bytes) <= 0 {
 				return s, fmt.Errorf("%d nodes: a cost is not positive: other programs have used the processors or loopback", size)
 			}
-			cells = append(cells, fmt.Sprintf("%.1f", row), fmt.Sprintf("%.0f", message), fmt.Sprintf("%.0f", bytes))
+			cells = append(cells, fmt.Sprintf("%.1f", row), fmt.Sprintf("%.0f", bytes))
+			// This is a small difference of two large times from different minutes, so it is not published.
+			b.say("a message takes %.0f µs of CPU time, if the speed of the machine has not changed",
+				(c.sparse.cpu-n*alone.sparse.cpu)/c.sparse.pages)
 		}
 		s.row(cells...)
 		if size == 3 {
@@ -65,14 +67,14 @@ func growth(ctx context.Context, b *bench) (section, error) {
 	}
 	s.row("3, and 9 edge nodes", fmt.Sprintf("%.1f", edges.low.cpu/edges.low.decisions),
 		fmt.Sprintf("%.1f", edges.high.cpu/edges.high.decisions),
-		"–", "–", "–")
+		"–", "–")
 	s.draw("growth.svg", "CPU time of a decision by the size of the cluster", chart.Lines{
 		Title: "CPU time of all nodes for a decision", Subtitle: "each agent calls all nodes", X: "full nodes", Y: "µs",
 		Series: []chart.Series{low, high},
 	}.SVG())
 	s.note("For the cost of a row, we divide the additional CPU time at the higher load by the additional rows that the nodes write or merge.")
-	s.note("For the cost of a message, we put one row into each flush. " +
-		"We subtract the CPU time of the same number of unconnected nodes, and divide the rest by the number of messages. " +
+	s.note("For the size of a message, we put one row into each flush. " +
+		"We subtract the traffic of the same number of unconnected nodes, and divide the rest by the number of messages. " +
 		"The result includes the one row, and a share of the gossip and the pulls. Bytes are those of loopback, with the headers of TCP and IP.")
 	s.note("In the setup with edge nodes, all calls go to the edge nodes. The CPU time is the sum over all twelve nodes.")
 	s.Goals = []goal.Goal{

@@ -56,7 +56,7 @@ var parts = []part{
 	{name: "usage", about: "usage events rated at a constant rate, alone and in batches", run: usageEvents},
 	{name: "crash", about: "what a kill -9 under load forgets", run: crash},
 	{name: "agents", about: "a million agents: memory, speed, restart", run: agents},
-	{name: "sync", about: "bytes, CPU and delay of replication", run: syncCost},
+	{name: "sync", about: "bytes and delay of replication", run: syncCost},
 	{name: "growth", about: "the cost of a decision, a row and a message by the size of the cluster", run: growth},
 	{name: "capacity", about: "servers with the resources of a t3.medium (root, cgroup v1)", run: capacity, apart: true, page: "bench/README.md"},
 	{name: "neighbour", about: "a tenant at fifty times its quota beside a quiet one", run: neighbour, apart: true, page: "test/abuse/README.md"},

@@ -2,10 +2,7 @@ package main
 
 import (
 	"fmt"
-	"runtime"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/antientropy"
@@ -27,10 +24,9 @@ type mesh struct {
 	meshMeasure
 }
 
-// meshMeasure has the traffic and the CPU time of merging it.
+// meshMeasure has the traffic between the nodes.
 type meshMeasure struct {
 	bytes, rows float64 // summed over receivers
-	merging     time.Duration
 }
 
 func newMesh(n int) (*mesh, error) {
@@ -98,7 +94,6 @@ func (m *mesh) flush(i int) error {
 			}
 			m.bytes += float64(len(m.wire))
 			m.rows += float64(len(page.Entries))
-			began := threadCPU()
 			got, err := antientropy.DecodePage(m.wire)
 			if err != nil {
 				return err
@@ -107,24 +102,14 @@ func (m *mesh) flush(i int) error {
 			if err != nil {
 				return err
 			}
-			m.merging += threadCPU() - began
 			r.Peers.NoteAck(m.now, &ack)
 		}
 	}
 	return nil
 }
 
-// threadCPU returns the CPU time of this thread, which does not depend on other load.
-func threadCPU() time.Duration {
-	var t unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t)
-	return time.Duration(t.Nano())
-}
-
 // meshOf measures n nodes, each with a number of agents that change ten times per second.
 func meshOf(n, agents, ticks int) (meshMeasure, error) {
-	runtime.LockOSThread() // whose CPU time is read
-	defer runtime.UnlockOSThread()
 	m, err := newMesh(n)
 	if err != nil {
 		return meshMeasure{}, err

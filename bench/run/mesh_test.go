@@ -7,7 +7,7 @@ func TestAMeshSendsEveryRowToEveryPeer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := float64(2 * 4 * 25 * 3); m.rows != want || m.bytes < 10*want || m.merging <= 0 {
+	if want := float64(2 * 4 * 25 * 3); m.rows != want || m.bytes < 10*want {
 		t.Errorf("%+v, want %v rows", m, want)
 	}
 }

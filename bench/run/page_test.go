@@ -104,15 +104,17 @@ func pathOf(p part) string { return filepath.Join("../..", cmp.Or(p.page, "bench
 
 // knownMisses are the bounds that we pursue and have not reached, by part. Their pages mark them.
 var knownMisses = []string{
-	"callers: Node.js, one at a time: CPU of the caller ÷ baseline",
+	"etcd: CPU of a write to a majority ÷ to one disk",
+	"kinds: CPU of a call that draws on a pool ÷ plain, by what the decision takes more",
 	"metered: CPU of one node ÷ Redis",
 	"metered: CPU of one node behind the Go client ÷ Redis",
 	"metered: CPU of three nodes ÷ Redis",
-	"million: The ratio of the p99 with metered calls to the p99 without them",
-	"million3: The ratio of the CPU time with a million agents to that with 10000",
-	"neighbour: p99 beside `GET /v1/agents/{agent}` ÷ alone",
-	"soak: soak of 3m0s: resident memory of a peer",
-	"soak: soak of 3m0s: resident memory of the loaded node",
+	"million: p99 with metered calls ÷ without",
+	"million3: CPU time with many agents ÷ few",
+	"openloop: open loop at 10,000/s: p99 ÷ no-op server next to equally busy processes",
+	"sidecar: `clawd serve --sidecar-addr`: p50 ÷ a plain proxy",
+	"soak: resident memory of a peer",
+	"store: CPU of INCR with async ÷ Redis with everysec",
 }
 
 func TestNoBoundIsMissedUnseen(t *testing.T) {

@@ -17,13 +17,13 @@ import (
 // and every call is a row.
 const updated = 10_000
 
-// syncCost measures the traffic and CPU time of replication, and the propagation delay.
+// syncCost measures the traffic of replication, and the propagation delay. The part growth measures its CPU time.
 func syncCost(ctx context.Context, b *bench) (section, error) {
 	s := section{Setup: fmt.Sprintf("One node gets %d calls a second, one for each agent, and pushes every flush to all others. "+
 		"In a cluster of N nodes, we expect a node that changes u rows a second to send (N−1)·(u·b + H/T) bytes a second. "+
 		"That formula assumes one message, called a page, every T = 100 ms. "+
 		"A page has a header of H = 300 + 12·N bytes, and b = 40 bytes for each row.", updated)}
-	s.head("nodes", "rows/s to each peer", "bytes a row and peer", "by the formula", "CPU µs a merged row", "visible on a peer p50", "p99", "longest")
+	s.head("nodes", "rows/s to each peer", "bytes a row and peer", "by the formula", "visible on a peer p50", "p99", "longest")
 	var perRow, visible float64
 	for _, n := range []int{3, 5} {
 		m, err := b.syncOf(ctx, n)
@@ -36,16 +36,15 @@ func syncCost(ctx context.Context, b *bench) (section, error) {
 		slices.Sort(m.delays)
 		at := func(q float64) time.Duration { return m.delays[min(len(m.delays)-1, int(q*float64(len(m.delays))))] }
 		s.row(fmt.Sprint(n), fmt.Sprintf("%.0f", m.rowsPerSecond), fmt.Sprintf("%.1f", m.bytesPerRow), fmt.Sprintf("%.1f", formula(n, m.rowsPerSecond)),
-			fmt.Sprintf("%.2f", m.cpuPerRow), latency(at(0.5)), latency(at(0.99)), latency(at(1)))
-		b.say("%d nodes: %.1f bytes and %.2f µs a row, visible p99 %s", n, m.bytesPerRow, m.cpuPerRow, latency(at(0.99)))
+			latency(at(0.5)), latency(at(0.99)), latency(at(1)))
+		b.say("%d nodes: %.1f bytes a row, visible p99 %s", n, m.bytesPerRow, latency(at(0.99)))
 		perRow = max(perRow, m.bytesPerRow)
 		visible = max(visible, at(0.99).Seconds()/interval.Seconds())
 	}
 	if err := s.simulate(b); err != nil {
 		return s, err
 	}
-	s.note("Bytes are those of pages, without the headers of TCP and IP. " +
-		"CPU is that of the receiving processes, storage and fsync included, beyond what they use when idle.")
+	s.note("Bytes are those of pages, without the headers of TCP and IP.")
 	s.note("A call is visible on a peer when `GET /v1/agents/{agent}` there shows it; the time includes the call itself and asking every 5 ms.")
 	s.Goals = []goal.Goal{
 		goal.AtMost("bytes on the wire an updated agent and peer", perRow, 45, "%.1f"),
@@ -67,10 +66,9 @@ func (s *section) simulate(b *bench) error {
 			return fmt.Errorf("%d simulated nodes: %w", sim.nodes, err)
 		}
 		each := float64(sim.agents) / interval.Seconds()
-		cpu := float64(m.merging.Nanoseconds()) / 1000 / m.rows
 		s.row(fmt.Sprintf("%d, simulated: each node changes %.0f rows/s", sim.nodes, each), fmt.Sprintf("%.0f", each), fmt.Sprintf("%.1f", m.bytes/m.rows),
-			fmt.Sprintf("%.1f", formula(sim.nodes, each)), fmt.Sprintf("%.2f without storage", cpu), "–", "–", "–")
-		b.say("%d simulated nodes: %.1f bytes and %.2f µs a row", sim.nodes, m.bytes/m.rows, cpu)
+			fmt.Sprintf("%.1f", formula(sim.nodes, each)), "–", "–", "–")
+		b.say("%d simulated nodes: %.1f bytes a row", sim.nodes, m.bytes/m.rows)
 	}
 	s.note("Simulated nodes are replicas in one process with their stores in memory, in virtual time; their messages are real ([bench/run/mesh.go](run/mesh.go)).")
 	return nil
@@ -78,8 +76,8 @@ func (s *section) simulate(b *bench) error {
 
 // syncMeasure is what a cluster of one size costs.
 type syncMeasure struct {
-	rowsPerSecond, bytesPerRow, cpuPerRow float64
-	delays                                []time.Duration
+	rowsPerSecond, bytesPerRow float64
+	delays                     []time.Duration
 }
 
 func (b *bench) syncOf(ctx context.Context, n int) (m syncMeasure, err error) {
@@ -101,17 +99,12 @@ func (b *bench) syncOf(ctx context.Context, n int) (m syncMeasure, err error) {
 	if err := settle(ctx, peers); err != nil {
 		return m, err
 	}
-	idle, err := meterSync(ctx, nodes, peers, func() error { return pause(ctx, 2*time.Second) })
-	if err != nil {
-		return m, err
-	}
 	busy, err := meterSync(ctx, nodes, peers, func() error { return b.update(ctx, nodes[0], costly) })
 	if err != nil {
 		return m, err
 	}
 	m.rowsPerSecond = busy.rows / float64(n-1) / costly.Seconds()
 	m.bytesPerRow = busy.bytes / busy.rows
-	m.cpuPerRow = (busy.cpu.Seconds() - idle.cpu.Seconds()*busy.took.Seconds()/idle.took.Seconds()) * 1e6 / busy.rows
 
 	probing, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -138,10 +131,7 @@ func (b *bench) update(ctx context.Context, n *node, d time.Duration) error {
 }
 
 // syncMeter has the traffic from the first node to the others in a period.
-type syncMeter struct {
-	bytes, rows float64
-	cpu, took   time.Duration
-}
+type syncMeter struct{ bytes, rows float64 }
 
 // meterSync measures the nodes while fn runs, including deferred work.
 func meterSync(ctx context.Context, nodes []*node, peers []*process.Process, fn func() error) (m syncMeter, err error) {
@@ -158,21 +148,17 @@ func meterSync(ctx context.Context, nodes []*node, peers []*process.Process, fn 
 			}
 			m.rows += sign * rows
 		}
-		used, err := cpuOf(peers)
-		m.cpu += time.Duration(sign) * used
-		return err
+		return nil
 	}
 	if err := read(-1); err != nil {
 		return m, err
 	}
-	began := time.Now()
 	if err := fn(); err != nil {
 		return m, err
 	}
 	if err := settle(ctx, peers); err != nil {
 		return m, err
 	}
-	m.took = time.Since(began)
 	return m, read(1)
 }
 
