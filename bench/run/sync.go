@@ -92,19 +92,20 @@ func (b *bench) syncOf(ctx context.Context, n int) (m syncMeasure, err error) {
 	if err := b.update(ctx, nodes[0], warm); err != nil {
 		return m, err
 	}
-	var peers []*process.Process
-	for _, p := range nodes[1:] {
-		peers = append(peers, p.proc)
-	}
-	if err := settle(ctx, peers); err != nil {
-		return m, err
-	}
-	busy, err := meterSync(ctx, nodes, peers, func() error { return b.update(ctx, nodes[0], costly) })
+	before, err := trafficSoFar(ctx, nodes)
 	if err != nil {
 		return m, err
 	}
-	m.rowsPerSecond = busy.rows / float64(n-1) / costly.Seconds()
-	m.bytesPerRow = busy.bytes / busy.rows
+	if err := b.update(ctx, nodes[0], costly); err != nil {
+		return m, err
+	}
+	after, err := trafficSoFar(ctx, nodes)
+	if err != nil {
+		return m, err
+	}
+	rows := after.rows - before.rows
+	m.rowsPerSecond = rows / float64(n-1) / costly.Seconds()
+	m.bytesPerRow = (after.bytes - before.bytes) / rows
 
 	probing, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -130,36 +131,29 @@ func (b *bench) update(ctx context.Context, n *node, d time.Duration) error {
 	return err
 }
 
-// syncMeter has the traffic from the first node to the others in a period.
-type syncMeter struct{ bytes, rows float64 }
+// syncTraffic is what the first node has sent to the others, summed over them.
+type syncTraffic struct{ bytes, rows float64 }
 
-// meterSync measures the nodes while fn runs, including deferred work.
-func meterSync(ctx context.Context, nodes []*node, peers []*process.Process, fn func() error) (m syncMeter, err error) {
-	read := func(sign float64) error {
-		sent, err := nodes[0].metric(ctx, "clawd_push_bytes_total")
-		if err != nil {
-			return err
-		}
-		m.bytes += sign * sent
-		for _, p := range nodes[1:] {
-			rows, err := p.metric(ctx, "clawd_merge_rows_total")
-			if err != nil {
-				return err
-			}
-			m.rows += sign * rows
-		}
-		return nil
-	}
-	if err := read(-1); err != nil {
-		return m, err
-	}
-	if err := fn(); err != nil {
-		return m, err
+// trafficSoFar waits until the peers of the first node are idle, and returns the traffic since their start.
+func trafficSoFar(ctx context.Context, nodes []*node) (t syncTraffic, err error) {
+	var peers []*process.Process
+	for _, p := range nodes[1:] {
+		peers = append(peers, p.proc)
 	}
 	if err := settle(ctx, peers); err != nil {
-		return m, err
+		return t, err
 	}
-	return m, read(1)
+	if t.bytes, err = nodes[0].metric(ctx, "clawd_push_bytes_total"); err != nil {
+		return t, err
+	}
+	for _, p := range nodes[1:] {
+		rows, err := p.metric(ctx, "clawd_merge_rows_total")
+		if err != nil {
+			return t, err
+		}
+		t.rows += rows
+	}
+	return t, nil
 }
 
 func pause(ctx context.Context, d time.Duration) error {
