@@ -94,6 +94,34 @@ func TestAClosedSocketIsNotReportedAsAnotherUser(t *testing.T) {
 	}
 }
 
+func TestDialNamesTheCauseOfARefusal(t *testing.T) {
+	t.Parallel()
+	node, err := network.System{}.Listen(t.Context(), "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = node.Close() }()
+	for _, peer := range []struct {
+		name  string
+		uid   int
+		known bool
+		want  error
+	}{
+		{"this user", os.Geteuid(), true, nil},
+		{"another user", os.Geteuid() + 1000, true, errGossipOfOtherUser},
+		{"an unknown user", 0, false, errUnknownUser},
+	} {
+		u := &userNetwork{Network: network.System{}, otherEnd: func(net.Conn, bool) (int, bool) { return peer.uid, peer.known }}
+		c, err := u.Dial(t.Context(), node.Addr().String())
+		if !errors.Is(err, peer.want) {
+			t.Errorf("a node of %s: got %v, want %v", peer.name, err, peer.want)
+		}
+		if err == nil {
+			_ = c.Close()
+		}
+	}
+}
+
 func TestOwnerOfSender(t *testing.T) {
 	t.Parallel()
 	for _, at := range []string{"127.0.0.1:0", "0.0.0.0:0"} {
