@@ -30,7 +30,7 @@ variable "load_balancer_subnets" {
 }
 
 variable "instance_type" {
-  description = "Type of the instances. The numbers in docs/ are measured for t3.medium: 2 vCPU, 4 GiB."
+  description = "Type of the instances. The estimates of clawd cost assume a t3.medium, which has 2 vCPU and 4 GiB."
   type        = string
   default     = "t3.medium"
 

@@ -65,7 +65,7 @@ run "defaults" {
 
   assert {
     condition     = aws_launch_template.node.instance_type == "t3.medium"
-    error_message = "t3.medium is what the numbers are measured for."
+    error_message = "The default instance type is the t3.medium that clawd cost assumes."
   }
   assert {
     condition     = aws_launch_template.node.credit_specification[0].cpu_credits == "unlimited"
