@@ -79,6 +79,36 @@ func TestRunReadsEverythingAndNoticesTheEnd(t *testing.T) {
 	})
 }
 
+// silent never answers, like a server that has received only a part of a request.
+type silent struct {
+	space    [16]byte
+	timedOut bool
+	deadline time.Time
+}
+
+func (s *silent) Buffer() []byte  { return s.space[:] }
+func (*silent) Received(int) bool { return true }
+
+func (s *silent) Retry() bool {
+	s.timedOut = !time.Now().Before(s.deadline)
+	return false
+}
+
+func TestRunNoticesAResetThatArrivesWithTheLastBytes(t *testing.T) {
+	onEach(t, func(t *testing.T, client *net.TCPConn, server net.Conn) {
+		defer func() { _ = server.Close() }()
+		_, _ = client.Write([]byte("part"))
+		_, _ = client.SetLinger(0), client.Close()
+		time.Sleep(20 * time.Millisecond) // The poller reports the bytes and the reset before the first read.
+		h := &silent{deadline: time.Now().Add(20 * time.Second)}
+		_ = server.SetReadDeadline(h.deadline)
+		new(Loop).Run(server, h)
+		if h.timedOut {
+			t.Error("the loop has waited for its deadline")
+		}
+	})
+}
+
 func TestADeadlineEndsTheLoopUnlessTheHandlerRetries(t *testing.T) {
 	for retries, want := range []string{"", "late"} {
 		onEach(t, func(t *testing.T, client *net.TCPConn, server net.Conn) {

@@ -54,13 +54,18 @@ type socket struct {
 	msg     syscall.Msghdr
 	iov     syscall.Iovec
 	control [32]byte
+	replied bool // whether the handler has called Send since the last read
 }
 
 // drain reads until nothing is left, because the poller is edge-triggered: it reports what arrives after a read, not what the
 // read left behind. It returns false to wait for the poller.
+//
+// A reset that arrives together with the last bytes has no report of its own, and TCP_INQ does not show it. Only a write or another
+// read finds it. So drain reads again if the handler has not replied, for example because a request is still incomplete.
 func (s *socket) drain() (ended bool) {
 	for {
 		n, more, errno := s.receive()
+		s.replied = false
 		switch {
 		case errno == syscall.EINTR:
 			continue
@@ -69,7 +74,7 @@ func (s *socket) drain() (ended bool) {
 		case errno != 0 || n == 0 || !s.handler.Received(n):
 			return true
 		}
-		if s.space = s.handler.Buffer(); s.space == nil || !more {
+		if s.space = s.handler.Buffer(); s.space == nil || !more && s.replied {
 			return s.space == nil
 		}
 	}
@@ -97,7 +102,10 @@ func (s *socket) receive() (n int, more bool, errno syscall.Errno) {
 }
 
 // send writes what the socket accepts at once. It leaves errors to the write of the rest.
-func (s *socket) send(p []byte) int { return send(s.fd, p) }
+func (s *socket) send(p []byte) int {
+	s.replied = true
+	return send(s.fd, p)
+}
 
 func send(fd uintptr, p []byte) int {
 	if raceDetector { // The race detector orders goroutines by syscall.Write
