@@ -22,7 +22,8 @@ const (
 var (
 	errLongReply       = tooLarge("reply", "is longer than %d MiB: read fewer values at a time", maxReplyBytes>>20)
 	errLongTransaction = tooLarge("transaction", "is longer than %d MiB: divide it", maxQueuedBytes>>20)
-	errBusyQueues      = fmt.Errorf("%w: too many large transactions are in progress: repeat the transaction", api.ErrUnavailable)
+	errBusyQueues      = fmt.Errorf("%w: too many large transactions are in progress (max-held-bytes): repeat the transaction, or divide it",
+		api.ErrUnavailable)
 )
 
 func tooLarge(field, format string, args ...any) error {
