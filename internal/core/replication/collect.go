@@ -376,11 +376,7 @@ func (s *State) republish(now crdt.Instant, o crdt.Origin, keys []string) {
 
 // takeCollectedRuns adds to a flush what has happened to collected runs since the last one.
 func (s *State) takeCollectedRuns(tx commit.Tx, f *Flush) {
-	// latestFlush keeps the time by which this node may have deleted data, also after its clock has
-	// gone back. A consistency check would otherwise take that data for lost; see repair.go.
-	if !s.clockWentBack(tx) {
-		s.latestFlush = tx.Now
-	}
+	s.noteDeletionTime(tx)
 	f.collected, f.purged = s.runs.collected, s.runs.purged
 	s.runs.collected, s.runs.purged = nil, nil
 	for _, o := range f.collected {

@@ -1,6 +1,7 @@
 package replication_test
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"testing"
@@ -107,22 +108,51 @@ func TestAComparisonFindsWrongTotalsUnderTraffic(t *testing.T) {
 }
 
 func TestAClockThatGoesBackMakesNothingLookLost(t *testing.T) {
-	w := NewWorld(t, 2, PerHour(1000))
-	a, b := w.Nodes[0], w.Nodes[1]
-	a.Put("key", "value")
-	var always keyvalue.Condition
-	_, err := a.KV.Delete(w.Now, "default", "key", always)
-	check(t, err)
-	operate(t, w, 0)
-	began := w.Now.Wall
-	w.Pass(39 * oneDay)
-	w.Settle()
-	_, err = b.Collect(w.Now, 1000)
-	check(t, err)
-	w.Settle()
-	w.Now.Wall = began
-	if found := compare(t, b, a); found.Repaired > 0 {
-		t.Errorf("%+v", found)
+	// After a long downtime, a node deletes nothing by its own clock for a day. Its store may still lack what was deleted before.
+	flushWithUnprovenTime := func(h *Host) {
+		h.World.Now.Unproven = uint32((60 * oneDay).Seconds())
+		h.Flush()
+		h.World.Now.Unproven = 0
+	}
+	for name, checker := range map[string]func(t *testing.T, collector *Host) *Host{
+		"the node that has collected": func(_ *testing.T, collector *Host) *Host { return collector },
+		"that node, after a downtime": func(_ *testing.T, collector *Host) *Host {
+			collector.Crash()
+			flushWithUnprovenTime(collector)
+			return collector
+		},
+		"a node that has loaded its state": func(t *testing.T, collector *Host) *Host {
+			h := &Host{World: collector.World, ID: 3, Disk: storage.NewMemory()}
+			store, err := storage.New(h.Disk)
+			check(t, err)
+			var snapshot bytes.Buffer
+			check(t, collector.Peers.WriteSnapshot(&snapshot))
+			check(t, storage.Import(store, collector.ID, &snapshot, nil))
+			h.Start()
+			flushWithUnprovenTime(h)
+			return h
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := NewWorld(t, 2, PerHour(1000))
+			a, b := w.Nodes[0], w.Nodes[1]
+			a.Put("key", "value")
+			var always keyvalue.Condition
+			_, err := a.KV.Delete(w.Now, "default", "key", always)
+			check(t, err)
+			operate(t, w, 0)
+			began := w.Now.Wall
+			w.Pass(39 * oneDay)
+			w.Settle()
+			_, err = b.Collect(w.Now, 1000)
+			check(t, err)
+			w.Settle()
+			h := checker(t, b)
+			w.Now.Wall = began
+			if found := compare(t, h, a); found.Repaired > 0 {
+				t.Errorf("%+v", found)
+			}
+		})
 	}
 }
 

@@ -55,6 +55,9 @@ func (s *State) Load(tx commit.Tx) error {
 		return err
 	}
 	s.learnRun(tx, run)
+	// The store may lack what was deleted up to now, even if this node has not proven the present
+	// time: it may just have imported the state of a peer that has. See noteDeletionTime.
+	s.latestFlush = crdt.Instant{Wall: tx.Now.Wall, Mono: tx.Now.Mono}
 	for _, o := range sortedKeys(s.runs.all) {
 		run := s.runs.all[o]
 		if run.Node != s.self {

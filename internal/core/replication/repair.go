@@ -78,6 +78,21 @@ func (s *State) repair(now crdt.Instant, p *antientropy.Page) (repaired int, err
 	return repaired, nil
 }
 
+// noteDeletionTime keeps the time by which data may have been deleted from this store, also after
+// the clock has gone back. Each flush calls it.
+//
+// A doubt about the clock does not lower that time. Suppose that a node has loaded the state of a
+// peer on day 100, after a downtime of 60 days. Its own clock has proven only day 40, but its store
+// already lacks what the peer has deleted by day 100.
+func (s *State) noteDeletionTime(tx commit.Tx) {
+	if s.clockWentBack(tx) {
+		return
+	}
+	secondsSince := max(tx.Now.Wall-s.latestFlush.Proven(), 0) / 1000
+	s.latestFlush = tx.Now
+	s.latestFlush.Unproven = uint32(min(int64(tx.Now.Unproven), secondsSince))
+}
+
 // clockWentBack reports whether this node has collected by a much later time within the last day.
 // Proven is the wall time of that flush without recent jumps of the clock, and deletions go by it.
 func (s *State) clockWentBack(tx commit.Tx) bool {
