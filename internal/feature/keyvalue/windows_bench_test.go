@@ -79,6 +79,16 @@ func (c *benchCluster) measure() (bytes int64, scan time.Duration) {
 			c.b.Fatalf("the page has %d keys: %v", len(list), err)
 		}
 	}
+	// Pebble deletes the inputs of a compaction in the background, so wait until the size stays the same.
+	for previous := int64(-1); bytes != previous; {
+		time.Sleep(time.Second)
+		previous, bytes = bytes, c.tableBytes()
+	}
+	return bytes, scan
+}
+
+// tableBytes returns the size of the first node's table files.
+func (c *benchCluster) tableBytes() (bytes int64) {
 	must(c.b, filepath.WalkDir(c.dirs[0], func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".sst") {
 			return err
@@ -88,7 +98,7 @@ func (c *benchCluster) measure() (bytes int64, scan time.Duration) {
 		}
 		return nil
 	}))
-	return bytes, scan
+	return bytes
 }
 
 // BenchmarkEndedWindows lets windows of one second come and go on three nodes, 1,000 in each second. It compares a node afterwards with
