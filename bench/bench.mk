@@ -14,7 +14,7 @@ bench-neighbour: build ## Effect of a tenant at 50 times its quota on another on
 	@$(GO) test -tags system -short -run '^$$' -bench NeighbourAtEachLimit -benchtime 3x -timeout 20m $(MODULE)/test/abuse
 	@$(GO) run ./bench/run -goals -only neighbour $(BENCHARGS)
 
-bench-aged: build ## Calls, commands and the estimate of the disk, on a store with 400 days of bills, 30 minutes; BENCHARGS="-only NAME" selects
+bench-aged: build ## Calls, commands and the estimate of the disk, on a store with 400 days of bills, 15 to 30 minutes; BENCHARGS="-only NAME" selects
 	@$(GO) run ./bench/aged $(BENCHARGS)
 
 bench-regions: build ## Three regions beside a central Redis and a Redis in each, 5 minutes (root); updates docs/operate/regions.md
