@@ -3,9 +3,6 @@ package keyvalue_test
 import (
 	"flag"
 	"fmt"
-	"io/fs"
-	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -25,15 +22,13 @@ type benchCluster struct {
 	b     *testing.B
 	now   crdt.Instant
 	nodes []*replica.Replica
-	dirs  []string
 }
 
 func newBenchCluster(b *testing.B) *benchCluster {
 	c := &benchCluster{b: b, now: crdt.Instant{Wall: 1_700_000_000_000, Mono: 1}}
 	peers := []replication.PeerStatus{{Node: 1}, {Node: 2}, {Node: 3}}
 	for i, peer := range peers {
-		dir := b.TempDir()
-		store, err := storage.OpenPebble(dir, storage.Options{})
+		store, err := storage.OpenPebble(b.TempDir(), storage.Options{})
 		must(b, err)
 		b.Cleanup(func() { must(b, store.Close()) })
 		r, err := replica.Open(replica.Options{
@@ -42,7 +37,7 @@ func newBenchCluster(b *testing.B) *benchCluster {
 		}, c.now)
 		must(b, err)
 		r.Peers.SetPeers(c.now, peers)
-		c.nodes, c.dirs = append(c.nodes, r), append(c.dirs, dir)
+		c.nodes = append(c.nodes, r)
 	}
 	return c
 }
@@ -66,8 +61,8 @@ func (c *benchCluster) pass(d time.Duration) {
 }
 
 // measure returns the bytes of the tables of the first node, and the least time of a page of SCAN. It leaves out the logs, whose size
-// does not depend on the content.
-func (c *benchCluster) measure() (bytes int64, scan time.Duration) {
+// does not depend on the content, and the obsolete tables that Pebble has yet to delete.
+func (c *benchCluster) measure() (bytes uint64, scan time.Duration) {
 	r := c.nodes[0]
 	must(c.b, r.Node.Store.Reclaim(c.b.Context())) // a node does that after many deletions
 	scan = time.Hour
@@ -79,26 +74,7 @@ func (c *benchCluster) measure() (bytes int64, scan time.Duration) {
 			c.b.Fatalf("the page has %d keys: %v", len(list), err)
 		}
 	}
-	// Pebble deletes the inputs of a compaction in the background, so wait until the size stays the same.
-	for previous := int64(-1); bytes != previous; {
-		time.Sleep(time.Second)
-		previous, bytes = bytes, c.tableBytes()
-	}
-	return bytes, scan
-}
-
-// tableBytes returns the size of the first node's table files.
-func (c *benchCluster) tableBytes() (bytes int64) {
-	must(c.b, filepath.WalkDir(c.dirs[0], func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".sst") {
-			return err
-		}
-		if info, err := entry.Info(); err == nil { // else Pebble has just deleted the table
-			bytes += info.Size()
-		}
-		return nil
-	}))
-	return bytes
+	return r.Node.Store.DataBytes(), scan
 }
 
 // BenchmarkEndedWindows lets windows of one second come and go on three nodes, 1,000 in each second. It compares a node afterwards with

@@ -94,19 +94,48 @@ func (s *silent) Retry() bool {
 	return false
 }
 
-func TestRunNoticesAResetThatArrivesWithTheLastBytes(t *testing.T) {
-	onEach(t, func(t *testing.T, client *net.TCPConn, server net.Conn) {
-		defer func() { _ = server.Close() }()
-		_, _ = client.Write([]byte("part"))
-		_, _ = client.SetLinger(0), client.Close()
-		time.Sleep(20 * time.Millisecond) // The poller reports the bytes and the reset before the first read.
-		h := &silent{deadline: time.Now().Add(20 * time.Second)}
-		_ = server.SetReadDeadline(h.deadline)
-		new(Loop).Run(server, h)
-		if h.timedOut {
-			t.Error("the loop has waited for its deadline")
+// awaitReport calls cause, and returns when the poller has reported the server's socket as readable. That report is then used up.
+func awaitReport(t *testing.T, server net.Conn, cause func()) {
+	t.Helper()
+	socket, isPlain := server.(syscall.Conn)
+	if !isPlain {
+		cause()
+		return
+	}
+	raw, err := socket.SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	caused := false
+	err = raw.Read(func(uintptr) (done bool) {
+		if caused {
+			return true
 		}
+		cause()
+		caused = true
+		return false
 	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRunNoticesAResetThatArrivesWithTheLastBytes(t *testing.T) {
+	for range 20 { // Sometimes, the poller reports the bytes and the reset separately.
+		onEach(t, func(t *testing.T, client *net.TCPConn, server net.Conn) {
+			defer func() { _ = server.Close() }()
+			h := &silent{deadline: time.Now().Add(20 * time.Second)}
+			_ = server.SetReadDeadline(h.deadline)
+			awaitReport(t, server, func() {
+				_, _ = client.Write([]byte("part"))
+				_, _ = client.SetLinger(0), client.Close()
+			})
+			new(Loop).Run(server, h)
+			if h.timedOut {
+				t.Fatal("the loop has waited for its deadline")
+			}
+		})
+	}
 }
 
 func TestADeadlineEndsTheLoopUnlessTheHandlerRetries(t *testing.T) {
