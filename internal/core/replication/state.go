@@ -65,8 +65,9 @@ type State struct {
 	stopwatch     func() crdt.Instant // see SetStopwatch
 	startMono     int64
 	receiptsSince int64 // see storage.Batch.PutReceiptsSince
-	// latestFlush is the flush with the latest proven time. It shows whether the clock went back.
-	// Load estimates it for earlier runs. The state lock guards it.
+	// latestFlush is the latest time by which data may have been deleted from this store. It shows
+	// whether the clock went back. Load sets it to the start of the process, or to a later flush of
+	// an earlier run, and each flush advances it; see noteDeletionTime. The state lock guards it.
 	latestFlush crdt.Instant
 	// ranUntil is the latest time on the disk at the start, in unix ms. The previous process ran
 	// at least until then.
