@@ -70,7 +70,8 @@ export class OpenClawClient {
   readonly leases = new Set<{ handOver(): Promise<void> }>();
   /** @internal */
   readonly orphans: Orphans;
-  #shareDue: number | undefined;
+  /** When to ask for the number of nodes, which only `localShare: "auto"` needs. */
+  #shareDue = Infinity;
   #roundAt = -Infinity;
   #interrupt = (): void => {};
   #release: (() => void) | undefined;
@@ -278,7 +279,9 @@ export class OpenClawClient {
     let wasLost = false;
     for (;;) {
       try {
-        const shared = !call.key && !waitMs && (await this.#sharing.decide({ agent, ...body }));
+        const sharing = !call.key && !waitMs && this.#sharing.decide({ agent, ...body });
+        // A call that goes alone is sent before anything is awaited, so that the next call sees it as company.
+        const shared = sharing && (await sharing);
         if (shared) return this.heard(bucket, tokens, shared, amounts, { window: shared.window_seconds });
         const answer = await this.#http.execute({ ...call, waitMs }, fallsBack, wasLost ? 0 : undefined);
         return this.heard(bucket, tokens, answer.body, amounts, timingOf(answer));
@@ -372,7 +375,7 @@ export class OpenClawClient {
           : { remaining, limit, refillRate, intervalSeconds, at };
       this.#local.observe(keyOf(bucket), seen);
     }
-    if (this.#shareDue !== undefined && this.#shareDue <= at) this.#wake();
+    if (this.#shareDue <= at) this.#wake();
   }
 
   /** Warn once if a node's decision is not about a named limit. The limit that has decided fills in `seconds`. */
@@ -418,7 +421,7 @@ export class OpenClawClient {
 
   #untilProbe(): number | undefined {
     const probe = this.#http.nextProbe;
-    return probe === undefined ? undefined : Math.max(0, probe - this.#http.now());
+    return probe === Infinity ? undefined : Math.max(0, probe - this.#http.now());
   }
 
   // --- In the background ---------------------------------------------------------------------------------------------
@@ -442,7 +445,7 @@ export class OpenClawClient {
   }
 
   get #pending(): boolean {
-    return !this.#ledger.empty || (this.#shareDue ?? Infinity) <= this.#http.now();
+    return !this.#ledger.empty || this.#shareDue <= this.#http.now();
   }
 
   /** Probe nodes and report consumption until nothing is left to do. */
@@ -452,12 +455,11 @@ export class OpenClawClient {
         this.#roundAt = this.#http.now();
         await this.#http.probe();
         if (this.#http.usable) {
-          if ((this.#ledger.nextDue ?? Infinity) <= this.#http.now()) await this.#ledger.pay();
-          if (this.#shareDue !== undefined && this.#shareDue <= this.#http.now()) await this.#learnShare();
+          if (this.#ledger.nextDue <= this.#http.now()) await this.#ledger.pay();
+          if (this.#shareDue <= this.#http.now()) await this.#learnShare();
         }
         if (!this.#pending) this.#rest();
-        const reportDue = this.#http.usable ? this.#ledger.nextDue : undefined;
-        const next = Math.min(this.#http.nextProbe ?? Infinity, reportDue ?? Infinity);
+        const next = Math.min(this.#http.nextProbe, this.#http.usable ? this.#ledger.nextDue : Infinity);
         if (this.closed || next === Infinity) return;
         const interrupted = new Promise<void>((resolve) => {
           this.#interrupt = resolve;

@@ -147,8 +147,8 @@ export class Http {
   readonly #timeout: number;
   readonly #retries: number;
   readonly #fetch: typeof fetch | undefined;
-  /** How many attempts are in progress that may share a request. */
-  #sharers = 0;
+  /** How many requests await their answer. */
+  inProgress = 0;
   /** How many calls have succeeded. */
   successes = 0;
   /** Called when a node needs to be probed. */
@@ -183,10 +183,9 @@ export class Http {
     return this.#endpoints.some((one) => !one.down);
   }
 
-  /** When the next probe is due; undefined while all nodes are healthy. */
-  get nextProbe(): number | undefined {
-    const due = this.#endpoints.filter((one) => one.down).map((one) => one.probeAt);
-    return due.length ? Math.min(...due) : undefined;
+  /** When the next probe is due; Infinity while all nodes are healthy. */
+  get nextProbe(): number {
+    return Math.min(...this.#endpoints.filter((one) => one.down).map((one) => one.probeAt));
   }
 
   /**
@@ -283,15 +282,10 @@ export class Http {
 
   /** Make an attempt together with other calls. A call without company does not wait for the end of the turn. */
   async #sendShared(endpoint: Endpoint, call: Call): Promise<Answer> {
-    const hasCompany = this.#sharers++ > 0;
-    try {
-      if (!hasCompany || !isUnobserved(this.dispatcher)) return await this.#send(endpoint, call);
-      const batch = { method: "POST", path: "/v1/hold-batch", frequent: true };
-      endpoint.shared ??= new SharedHolds((json) => this.#send(endpoint, batch, json), this.now);
-      return (await endpoint.shared.send(call)) ?? (await this.#send(endpoint, call));
-    } finally {
-      this.#sharers--;
-    }
+    if (!this.inProgress || !isUnobserved(this.dispatcher)) return this.#send(endpoint, call);
+    const batch = { method: "POST", path: "/v1/hold-batch", frequent: true };
+    endpoint.shared ??= new SharedHolds((json) => this.#send(endpoint, batch, json), this.now);
+    return (await endpoint.shared.send(call)) ?? this.#send(endpoint, call);
   }
 
   async #send(endpoint: Endpoint, call: Call, json = JSON.stringify(call.body)): Promise<Answer> {
@@ -306,6 +300,7 @@ export class Http {
       headers["content-type"] = "application/json";
       init.body = json;
     }
+    this.inProgress++;
     try {
       const timeoutMs = this.#timeout + (call.waitMs ?? 0);
       const dispatcher = call.frequent && this.dispatcher;
@@ -325,6 +320,8 @@ export class Http {
       const reason = (cause as { cause?: { code?: string } }).cause?.code ?? (cause as { code?: string }).code;
       const text = `${endpoint.url}: ${reason ?? (cause as Error).message}`;
       throw new APIConnectionError(text, !NOT_SENT.test(String(reason)), { cause });
+    } finally {
+      this.inProgress--;
     }
   }
 

@@ -86,8 +86,6 @@ export class Ledger {
   readonly settling: Call[] = [];
   /** Settlements and usage events that the client does not repeat, although no node has accepted them. */
   lostBills = 0;
-  /** Tokens that no node accepted. */
-  dropped = 0;
 
   constructor(
     readonly http: Http,
@@ -116,11 +114,10 @@ export class Ledger {
     return this.#calls.length >= this.maxKeys;
   }
 
-  /** When there is something to report. */
-  get nextDue(): number | undefined {
+  /** When there is something to report; Infinity if there is nothing. */
+  get nextDue(): number {
     if (this.#calls.length) return this.#closedUntil;
-    const due = [...this.#debts.values()].map((debt) => debt.notBefore);
-    return due.length ? Math.max(Math.min(...due), this.#closedUntil) : undefined;
+    return Math.max(Math.min(...[...this.#debts.values()].map((debt) => debt.notBefore)), this.#closedUntil);
   }
 
   /** Note consumption. False if there is no room, so that it must not be granted. */
@@ -224,7 +221,7 @@ export class Ledger {
   }
 
   #owed(part: Report["parts"][number], period: Period | undefined, notBefore: number, ask?: number): void {
-    if (!this.owe(part, part.tokens, 0, period)) this.dropped += part.tokens;
+    this.owe(part, part.tokens, 0, period);
     const debt = this.#debts.get(keyOf(part));
     if (debt) Object.assign(debt, { notBefore, ask, inParts: true });
   }
@@ -246,7 +243,7 @@ export class Ledger {
     // More than the capacity, for example: smaller amounts may pass.
     if (status === 400 && parts.length && sum(report) > parts.length) {
       for (const [index, part] of parts.entries()) this.#owed(part, periods[index], 0, Math.ceil(part.tokens / 2));
-    } else this.dropped += sum(report);
+    }
   }
 }
 

@@ -1,45 +1,41 @@
 import { isUnobserved } from "./dispatch.js";
 import { APIStatusError } from "./errors.js";
+import { gather, MAX_DEFERRED, REFUSAL_PAUSE, type Waiting } from "./gather.js";
 import { type Answer, type Http, mayHaveCounted } from "./http.js";
-import { afterThisTurn, REFUSAL_PAUSE } from "./sharedholds.js";
 
 const MAX_CHECKS = 256;
-const MAX_DEFERRED = 10_000;
+/** After so many calls in a row without company, the program is taken to call one at a time. */
+const MAX_ALONE = 8;
 
-interface Waiting {
-  readonly check: { readonly agent: string };
-  readonly resolve: (result?: Answer["body"]) => void;
-  readonly reject: (error: unknown) => void;
+interface Check {
+  readonly agent: string;
 }
 
-/** Lets the calls of `consume` in one turn of the event loop share a request. No call waits for another to arrive. */
+/**
+ * Lets the calls of `consume` in one turn of the event loop share a request. No call waits for another to arrive.
+ * Waiting for the end of the turn costs CPU time, so a program that calls one at a time skips it, until two calls overlap.
+ */
 export class Sharing {
-  #waiting: Waiting[] = [];
+  readonly #waiting: Waiting<Check, Answer["body"]>[] = [];
   /** Agents whose calls could delay others, as under a strict limit. */
   readonly #deferred = new Set<string>();
   #refusedUntil = 0;
+  /** How many calls in a row have begun while no other call was waiting or on its way. */
+  #alone = 0;
 
   constructor(readonly http: Http) {}
 
   /** Resolves with a decision, or with nothing if the call had no effect and must be sent alone. */
-  decide(check: Waiting["check"]): Promise<Answer["body"]> | undefined {
-    const isRefused = this.#refusedUntil > 0 && this.#refusedUntil > this.http.now();
-    if (isRefused || !afterThisTurn || this.#deferred.has(check.agent)) return undefined;
+  decide(check: Check): Promise<Answer["body"]> | undefined {
+    if (this.http.inProgress || this.#waiting.length) this.#alone = 0;
+    else if (this.#alone++ >= MAX_ALONE) return undefined;
+    if (this.#refusedUntil > this.http.now() || this.#deferred.has(check.agent)) return undefined;
     if (!isUnobserved(this.http.dispatcher)) return undefined;
-    return new Promise((resolve, reject) => {
-      if (this.#waiting.push({ check, resolve, reject }) === 1) afterThisTurn(() => this.#sendAll());
-    });
+    return gather(this.#waiting, check, MAX_CHECKS, (batch) => this.#send(batch));
   }
 
-  #sendAll(): void {
-    const all = this.#waiting;
-    this.#waiting = [];
-    if (all.length === 1) all[0]?.resolve();
-    else for (let at = 0; at < all.length; at += MAX_CHECKS) this.#send(all.slice(at, at + MAX_CHECKS));
-  }
-
-  async #send(batch: Waiting[]): Promise<void> {
-    const body = { shared: true, checks: batch.map(({ check }) => check) };
+  async #send(batch: Waiting<Check, Answer["body"]>[]): Promise<void> {
+    const body = { shared: true, checks: batch.map(({ item }) => item) };
     let results: Answer["body"][] = [];
     try {
       results = (await this.http.attempt({ method: "POST", path: "/v1/consume", body, frequent: true })).body.results;
@@ -50,9 +46,9 @@ export class Sharing {
       if (isRefusal) this.#refusedUntil = this.http.now() + REFUSAL_PAUSE;
     }
     if (this.#deferred.size > MAX_DEFERRED) this.#deferred.clear();
-    batch.forEach(({ check, resolve }, index) => {
+    batch.forEach(({ item, resolve }, index) => {
       const result = results?.[index];
-      if (result?.deferred) this.#deferred.add(check.agent);
+      if (result?.deferred) this.#deferred.add(item.agent);
       resolve(result?.deferred ? undefined : result);
     });
   }

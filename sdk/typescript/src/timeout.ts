@@ -9,5 +9,9 @@ export function startTimeout(ms: number, giveUp: (error: Error) => void): () => 
     else giveUp(new DOMException("The operation was aborted due to timeout", "TimeoutError"));
   };
   let timer = setTimeout(ring, ms / STEPS);
-  return () => clearTimeout(timer);
+  return () => {
+    // Node.js clears a timer with less CPU time if the timer no longer keeps the process alive.
+    (timer as { unref?: () => void }).unref?.();
+    clearTimeout(timer);
+  };
 }

@@ -74,6 +74,43 @@ test("shared calls have the outcomes of single calls, also beside bad ones", asy
   assert.equal(batches, 6);
 });
 
+test("a program that calls one at a time does not wait for company, until its calls overlap", async (t) => {
+  const paths: string[] = [];
+  let isLost = false;
+  const front = await proxy(node.url, ({ url }) => {
+    paths.push(url === "/v1/consume" ? "shared" : "alone");
+    return !isLost;
+  });
+  t.after(front.close);
+  const client = new OpenClawClient({ ...options, baseUrl: front.url });
+  const requestsOf = async (calls: number): Promise<string[]> => {
+    paths.length = 0;
+    await Promise.all(Array.from({ length: calls }, () => outcomeOf(client, "sequence", 1)));
+    return paths.sort();
+  };
+  /** Whether the last of many calls in a row is on its way before the turn of the event loop has ended. */
+  const isSentAtOnce = async (): Promise<boolean> => {
+    for (let call = 0; call < 10; call++) await requestsOf(1);
+    const outcome = outcomeOf(client, "sequence", 1);
+    const isSent = client.http.inProgress === 1;
+    await outcome;
+    return isSent;
+  };
+
+  assert.ok(await isSentAtOnce());
+  assert.deepEqual(await requestsOf(5), ["alone", "shared"]);
+  for (let round = 0; round < 12; round++) assert.deepEqual(await requestsOf(2), ["shared"]);
+  assert.deepEqual(await outcomeOf(client, "sequence", 1), { allowed: true, remaining: 59, source: "node" });
+
+  // A request that has failed is no company for later calls.
+  isLost = true;
+  assert.equal(await outcomeOf(client, "sequence", 1), "APIConnectionError");
+  isLost = false;
+  await client.http.execute({ method: "GET", path: "/readyz" });
+  assert.ok(await isSentAtOnce());
+  await client.close();
+});
+
 test("a lost answer counts its calls once", async (t) => {
   const front = await proxy(node.url, () => false);
   t.after(front.close);
