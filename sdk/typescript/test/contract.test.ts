@@ -102,7 +102,7 @@ test("a program that calls one at a time does not wait for company, until its ca
   for (let round = 0; round < 12; round++) assert.deepEqual(await requestsOf(2), ["shared"]);
   assert.deepEqual(await outcomeOf(client, "sequence", 1), { allowed: true, remaining: 59, source: "node" });
 
-  // A request that has failed is no company for later calls.
+  // The client must not go on counting a failed request as in progress.
   isLost = true;
   assert.equal(await outcomeOf(client, "sequence", 1), "APIConnectionError");
   isLost = false;
