@@ -48,8 +48,8 @@ BUGS = [
     (
         "consumption of an outage is not reported",
         CLIENT,
-        "(report() ?? this.#ledger.owe(bucket, tokens, 1))",
-        "true",
+        "if (!note()) {",
+        "if (!note) {",
         "outage",
     ),
     (

@@ -120,10 +120,8 @@ export class TokenBucket {
       }
       complete = true;
     } finally {
-      reservation.settleLater(
-        complete && !meter.began ? options.estimate : meter.began ? meter.tokens : 0,
-        meter.classes,
-      );
+      const unmetered = complete ? options.estimate : 0;
+      reservation.settleLater(meter.began ? meter.tokens : unmetered, meter.classes);
     }
   }
 

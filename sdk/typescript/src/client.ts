@@ -47,6 +47,11 @@ const LEAST_PATIENCE = 500;
 /** Follows the name of an agent, which cannot contain it. */
 const IN_SESSION = "\0";
 
+/** Log how many things a closing client gives up, if there are any. */
+function logUnanswered(count: number, loss: string, advice = ""): void {
+  if (count) console.error(`clawd: ${count} ${loss}: no node has answered${advice}`);
+}
+
 /** The client of one or more clawd nodes. Share one client in a process. */
 export class OpenClawClient {
   readonly #http: Http;
@@ -218,7 +223,7 @@ export class OpenClawClient {
   }
 
   /**
-   * Report what can be reported, and stop the background work. Settlements that no node has accepted are logged.
+   * Report what can be reported, and stop the background work. What no node has accepted is logged.
    * @param waitMs Replaces the option `closeWaitMs`.
    */
   async close(waitMs = this.#closeWaitMs): Promise<void> {
@@ -234,21 +239,19 @@ export class OpenClawClient {
     await Promise.race([this.#deliver(deadline), silence]).finally(() => clearInterval(timer));
     this.closed = true;
     this.#interrupt();
-    const lost = this.#ledger.waiting.map(lineOf);
-    if (lost.length) {
-      console.error(
-        `clawd: ${lost.length} calls are not billed: no node has answered. Repeating them is safe:${lost.join("")}`,
-      );
-    }
-    if (this.leases.size) console.error(`clawd: ${this.leases.size} reservations end early: no node has answered`);
+    const bills = this.#ledger.waiting.map(lineOf);
+    logUnanswered(bills.length, "calls are not billed", `. Repeating them is safe:${bills.join("")}`);
+    logUnanswered(this.#ledger.total, "tokens are not counted");
+    logUnanswered(this.leases.size, "reservations end early");
   }
 
   async #deliver(deadline: number): Promise<void> {
     for (;;) {
-      const before = this.#ledger.waiting.length;
+      const before = this.#ledger.waiting.length + this.#ledger.total;
       await this.flush();
-      const left = this.#ledger.waiting.length;
-      const isStuck = Date.now() >= deadline && left >= before;
+      const left = this.#ledger.waiting.length + this.#ledger.total;
+      // Only bills are worth waiting for a node.
+      const isStuck = left >= before && (Date.now() >= deadline || !this.#ledger.waiting.length);
       if (!left || this.closed || isStuck) break;
       await sleep(DRAIN_STEP);
     }
@@ -293,20 +296,20 @@ export class OpenClawClient {
         // All later attempts share a key, so the call counts at most once more.
         call = { ...call, key: call.key ?? newKey() };
         if (asksAgain) continue;
-        const repeat = wasLost || Object.keys(amounts).length > 0;
-        const report = (): boolean | undefined =>
-          repeat
-            ? this.#ledger.report(wasLost ? call : reportOf({ agent, ...body }), [{ ...bucket, tokens }])
-            : undefined;
-        return this.decideHere(bucket, tokens, report, needOf(amounts));
+        const note = (): unknown => {
+          const part = { ...bucket, tokens, calls: 1 };
+          if (!wasLost && !Object.keys(amounts).length) return this.#ledger.owe(part);
+          return !this.#ledger.full && this.#ledger.report(wasLost ? call : reportOf({ agent, ...body }), part);
+        };
+        return this.decideHere(bucket, tokens, note, needOf(amounts));
       }
     }
   }
 
-  /** @internal Decide without a node. What cannot be reported later is not granted. */
-  decideHere(bucket: Bucket, tokens: number, report: () => boolean | undefined, need: Need): Decision {
+  /** @internal Decide without a node. `note` keeps the call for its report. If it cannot, the call is not granted. */
+  decideHere(bucket: Bucket, tokens: number, note: () => unknown, need: Need): Decision {
     const { agent, limit } = bucket;
-    const name = keyOf({ agent, limit: undefined });
+    const name = keyOf({ agent });
     const reason = this.#stopped.get(name);
     if (reason !== undefined) return denied(agent, tokens, "local", { reason, retryAfterMs: this.#untilProbe() });
     const outage = { cause: "unavailable", retryAfterMs: this.#untilProbe() };
@@ -326,7 +329,7 @@ export class OpenClawClient {
         return denied(agent, tokens, source, { cause: "fallback", limit: left, remaining, retryAfterMs });
       }
     }
-    if (!(report() ?? this.#ledger.owe(bucket, tokens, 1))) {
+    if (!note()) {
       this.giveBack(bucket, tokens, need);
       return denied(agent, tokens, source, outage);
     }
@@ -399,7 +402,7 @@ export class OpenClawClient {
     Object.defineProperty(decision, "timing", { value: { ...timing, algorithm: bucket.limit?.algorithm } });
     this.#noteLevel(bucket, decision, timing.window);
     this.#warnIfReplaced(bucket, decision, timing.window);
-    const name = keyOf({ agent, limit: undefined });
+    const name = keyOf({ agent });
     this.#stopped.delete(name);
     if (body.reason !== undefined) insert(this.#stopped, name, body.reason, this.#ledger.maxKeys);
     const entry = session ? name + IN_SESSION : name;

@@ -1,4 +1,4 @@
-import { APIConnectionError, APIStatusError } from "./errors.js";
+import { APIConnectionError, type APIStatusError } from "./errors.js";
 import { type Answer, type Call, type Http, isPostponed, newKey } from "./http.js";
 import type { Limit } from "./types.js";
 import { bodyOf } from "./wire.js";
@@ -10,7 +10,7 @@ export interface Bucket {
 }
 
 /** Identifies a bucket here. Nodes take all spellings of Unicode for the same name. Fastly cannot convert them. */
-export function keyOf({ agent, limit }: Bucket): string {
+export function keyOf({ agent, limit }: Pick<Bucket, "agent"> & Partial<Bucket>): string {
   const key = `${limit ? JSON.stringify(limit) : ""}\0${agent}`;
   return key.normalize?.("NFC") ?? key;
 }
@@ -18,35 +18,47 @@ export function keyOf({ agent, limit }: Bucket): string {
 /** A request as a line of a log, from which an operator can repeat it. */
 export const lineOf = ({ path, body }: Call): string => `\nPOST ${path} ${JSON.stringify(body)}`;
 
-export function logUnbilled(cause: unknown, bill: Call | undefined): void {
-  console.error(`clawd: a call is not billed: ${cause}${bill ? lineOf(bill) : ""}`);
+/** Log a call that the client does not repeat: a bill, or a report that only limits would have counted. */
+export function logLost(cause: unknown, call: Call | undefined): void {
+  const missing = call && !call.isBill ? "counted" : "billed";
+  console.error(`clawd: a call is not ${missing}: ${cause}${call ? lineOf(call) : ""}`);
 }
 
-/** When the first and the last of some calls happened, by the client's clock. */
-interface Period {
-  first: number;
-  last: number;
-}
-
-interface Debt extends Bucket, Period {
+/** What some calls have consumed from one bucket. A report states each part as one check. */
+interface Part extends Bucket {
   tokens: number;
-  calls: number;
-  /** A node has denied or refused the debt, as 0.10.0 does, so each part must fit into the bucket. */
-  inParts?: boolean;
+  calls?: number;
+  /** When the first and the last of the calls happened, by the client's clock. Default: now. */
+  first?: number;
+  last?: number;
+}
+
+/** A part whose defaults are filled in. */
+type Dated = Required<Part>;
+
+interface Debt extends Dated {
   /** The bucket was empty: not before this instant. */
   notBefore: number;
-  /** What the bucket had left when it denied the whole amount. */
-  ask?: number | undefined;
+  /**
+   * The most tokens for the next report, or Infinity if only the capacity bounds them. It is set once a node has denied
+   * or refused the debt, as 0.10.0 does. From then on, each part must fit into the bucket.
+   */
+  ask?: number;
 }
 
 interface Report {
   readonly call: Call;
-  readonly parts: readonly (Bucket & { readonly tokens: number })[];
-  /** One for each part, or one for a call without parts. */
-  readonly periods: readonly Period[];
+  /** One for each check. A call without checks, such as a settlement, has one part without tokens, for its age. */
+  readonly parts: readonly Dated[];
 }
 
 const BATCH_PATH = "/v1/consume";
+const MAX_CHECKS = 256;
+/** The most requests that one check may state. */
+const MAX_REQUESTS = 1_000_000;
+const ROUNDS = 20;
+const LONGEST_DEBT_PAUSE = 5000;
+const NO_ROOM = "too many reports wait";
 
 /** The call that reports checks which have happened. */
 export const reportOf = (...checks: object[]): Call => ({
@@ -56,32 +68,31 @@ export const reportOf = (...checks: object[]): Call => ({
   key: newKey(),
 });
 
+const checkOf = ({ agent, tokens, limit, calls = 0 }: Part): object => ({
+  agent,
+  ...bodyOf(tokens, limit, calls > 1 ? { requests: Math.min(calls, MAX_REQUESTS) } : {}),
+});
+
+const batchOf = (parts: Dated[]): Report => ({ call: reportOf(...parts.map(checkOf)), parts });
+
 /** The call for an attempt that begins now. It tells a node how old the usage is, where a node reads that. */
-function attemptOf({ call, periods }: Report, now: number): Call {
+function attemptOf({ call, parts }: Report, now: number): Call {
   if (call.path !== BATCH_PATH && call.path !== "/v1/usage") return call;
   const since = (instant: number): number => Math.max(0, Math.floor(now - instant));
-  const ages = periods.map(({ first, last }) => `${since(first)}-${since(last)}`);
+  const ages = parts.map(({ first, last }) => `${since(first)}-${since(last)}`);
   return { ...call, headers: { "clawd-usage-age": ages.join() } };
 }
 
-const MAX_CHECKS = 256;
-/** The most requests that one check may state. */
-const MAX_REQUESTS = 1_000_000;
-const ROUNDS = 20;
-const LONGEST_DEBT_PAUSE = 5000;
-
 /**
  * What the nodes do not know yet: tokens that were consumed without them, as one amount for each bucket, and calls
- * whose answer was lost, which keep their idempotency keys.
+ * whose answer was lost, which keep their idempotency keys. The ledger logs whatever it gives up.
  */
 export class Ledger {
   readonly #debts = new Map<string, Debt>();
+  /** A report stays the first one until its attempt has ended, so that it still counts as waiting. */
   readonly #calls: Report[] = [];
   #sending: Promise<void> | undefined;
-  #inFlight = 0;
   #closedUntil = 0;
-  /** Settlements and usage events that no node has answered. */
-  readonly bills = new Set<Call>();
   /** Settlements at their first attempt. Each metered call passes here, and a set would cost it more. */
   readonly settling: Call[] = [];
   /** Settlements and usage events that the client does not repeat, although no node has accepted them. */
@@ -94,19 +105,18 @@ export class Ledger {
 
   /** Tokens that no node is known to know of. */
   get total(): number {
-    let total = this.#inFlight;
-    for (const debt of this.#debts.values()) total += debt.tokens;
-    for (const report of this.#calls) total += sum(report);
-    return total;
+    const queued = this.#calls.flatMap(({ parts }) => parts);
+    return [...this.#debts.values(), ...queued].reduce((total, part) => total + part.tokens, 0);
   }
 
   /** The settlements and usage events that wait for a node. */
   get waiting(): Call[] {
-    return [...this.bills, ...this.settling];
+    const bills = this.#calls.map(({ call }) => call).filter((call) => call.isBill);
+    return [...bills, ...this.settling];
   }
 
   get empty(): boolean {
-    return !this.#debts.size && !this.#calls.length && !this.#sending;
+    return !this.#debts.size && !this.#calls.length;
   }
 
   /** Whether only the bills of calls that were already granted have room. */
@@ -120,40 +130,47 @@ export class Ledger {
     return Math.max(Math.min(...[...this.#debts.values()].map((debt) => debt.notBefore)), this.#closedUntil);
   }
 
-  /** Note consumption. False if there is no room, so that it must not be granted. */
-  owe({ agent, limit }: Bucket, tokens: number, calls = 0, { first, last } = this.#present()): boolean {
-    const key = keyOf({ agent, limit });
-    if (!this.#debts.has(key) && this.#debts.size >= this.maxKeys) return false;
-    const debt = this.#debts.get(key) ?? { agent, limit, tokens: 0, calls: 0, notBefore: 0, first, last };
-    debt.tokens += tokens;
-    debt.calls += calls;
-    debt.first = Math.min(debt.first, first);
-    debt.last = Math.max(debt.last, last);
+  /** Note consumption, and return the bucket's debt. The result is nothing if there is no room for another debt. */
+  owe(part: Part): Debt | undefined {
+    const key = keyOf(part);
+    if (!this.#debts.has(key) && this.#debts.size >= this.maxKeys) return undefined;
+    const added = this.#dated(part);
+    const debt = this.#debts.get(key) ?? { ...added, tokens: 0, calls: 0, notBefore: 0 };
+    debt.tokens += added.tokens;
+    debt.calls += added.calls;
+    debt.first = Math.min(debt.first, added.first);
+    debt.last = Math.max(debt.last, added.last);
     this.#debts.set(key, debt);
     this.http.wake();
-    return true;
+    return debt;
   }
 
-  #present(): Period {
+  /** Like `owe`, for calls that have already been granted. If there is no room, their report is logged. */
+  charge(part: Part): Debt | undefined {
+    const debt = this.owe(part);
+    if (!debt) this.#giveUp(reportOf(checkOf(part)), NO_ROOM);
+    return debt;
+  }
+
+  #dated(part: Part | undefined): Dated {
     const now = this.http.now();
-    return { first: now, last: now };
+    return { tokens: 0, calls: 0, first: now, last: now, ...part } as Dated;
   }
 
-  /** Repeat a call until it is answered. `parts` are the tokens that it consumes. */
-  report(call: Call, parts: Report["parts"] = []): boolean {
+  /** Repeat a call until it is answered. `part` is what it consumes. If there is no room, the call is logged. */
+  report(call: Call, part?: Part): boolean {
     if (this.#calls.length >= this.maxKeys * (call.isBill ? 2 : 1)) {
-      if (call.isBill) this.#giveUp(call, "too many reports wait");
+      this.#giveUp(call, NO_ROOM);
       return false;
     }
-    this.#calls.push({ call, parts, periods: [this.#present()] });
-    if (call.isBill) this.bills.add(call);
+    this.#calls.push({ call, parts: [this.#dated(part)] });
     this.http.wake();
     return true;
   }
 
-  #giveUp(bill: Call, cause: unknown): void {
-    this.lostBills++;
-    logUnbilled(cause, bill);
+  #giveUp(call: Call, cause: unknown): void {
+    if (call.isBill) this.lostBills++;
+    logLost(cause, call);
   }
 
   /** How long the bucket's debt keeps it from being asked; undefined without a debt. */
@@ -173,17 +190,16 @@ export class Ledger {
 
   async #pay(): Promise<void> {
     for (let round = 0; round < ROUNDS && this.http.now() >= this.#closedUntil; round++) {
-      const report = this.#calls.shift() ?? this.#batch();
+      const report = this.#calls[0] ?? this.#batch();
       if (!report) return;
-      this.#inFlight = sum(report);
+      this.#calls[0] = report;
       try {
         this.#reported(report, await this.http.execute(attemptOf(report, this.http.now()), true, 0));
-        this.bills.delete(report.call);
       } catch (error) {
         this.#failed(report, error);
         if (error instanceof APIConnectionError) return;
       } finally {
-        this.#inFlight = 0;
+        this.#calls.shift();
       }
     }
   }
@@ -193,58 +209,49 @@ export class Ledger {
     const parts: Debt[] = [];
     for (const [key, debt] of this.#debts) {
       if (debt.notBefore > this.http.now()) continue;
-      const most = debt.inParts ? Math.min(debt.ask ?? Infinity, debt.limit?.capacity ?? Infinity) : Infinity;
-      const tokens = Math.min(debt.tokens, most);
+      const tokens = debt.ask ? Math.min(debt.tokens, debt.ask, debt.limit?.capacity ?? Infinity) : debt.tokens;
       parts.push({ ...debt, tokens });
       debt.tokens -= tokens;
       debt.calls = 0;
-      debt.ask = undefined;
+      if (debt.ask) debt.ask = Infinity;
       if (!debt.tokens) this.#debts.delete(key);
       if (parts.length === MAX_CHECKS) break;
     }
-    if (!parts.length) return undefined;
-    const checks = parts.map(({ agent, tokens, limit, calls }) => ({
-      agent,
-      ...bodyOf(tokens, limit, calls > 1 ? { requests: Math.min(calls, MAX_REQUESTS) } : {}),
-    }));
-    return { call: reportOf(...checks), parts, periods: parts };
+    return parts.length ? batchOf(parts) : undefined;
   }
 
-  #reported({ parts, periods }: Report, { body }: Answer): void {
+  #reported({ parts }: Report, { body }: Answer): void {
     const decisions = body?.results ?? [body];
     parts.forEach((part, index) => {
-      const { allowed, remaining = 0, retry_after_ms: wait = 1000 } = decisions[index] ?? {};
-      if (allowed !== false) return;
-      const pause = remaining ? 0 : Math.min(wait, LONGEST_DEBT_PAUSE);
-      this.#owed(part, periods[index], this.http.now() + pause, remaining || undefined);
+      const { allowed, remaining, retry_after_ms: wait = 1000 } = decisions[index] ?? {};
+      if (allowed !== false || !part.tokens) return;
+      if (remaining) this.#owed(part, 0, remaining);
+      else this.#owed(part, this.http.now() + Math.min(wait, LONGEST_DEBT_PAUSE), Infinity);
     });
   }
 
-  #owed(part: Report["parts"][number], period: Period | undefined, notBefore: number, ask?: number): void {
-    this.owe(part, part.tokens, 0, period);
-    const debt = this.#debts.get(keyOf(part));
-    if (debt) Object.assign(debt, { notBefore, ask, inParts: true });
+  #owed(part: Part, notBefore: number, ask: number): void {
+    const debt = this.charge({ ...part, calls: 0 });
+    if (debt) Object.assign(debt, { notBefore, ask });
   }
 
   #failed(report: Report, error: unknown): void {
-    const { call, parts, periods } = report;
-    const status = error instanceof APIStatusError ? error.status : 0;
+    const { call, parts } = report;
+    const { status, field } = error as Partial<APIStatusError>;
     if (!status || status >= 500 || status === 429) {
-      // To count twice is safe for a limit; to refund twice is not.
-      if (error instanceof APIConnectionError && error.maybeDone && call.path.endsWith("/refund")) return;
-      // As the last one, a call that waits for another node blocks no other call.
-      this.#calls.splice(isPostponed(error) ? Infinity : 0, 0, report);
+      // Queue the next attempt. As the last one, a call that waits for another node blocks no other call.
+      this.#calls.splice(isPostponed(error) ? Infinity : 1, 0, report);
       if (status) this.#closedUntil = this.http.now() + 1000;
       return;
     }
-    this.bills.delete(call);
-    if (call.isBill) this.#giveUp(call, error);
+    const part = parts[0] as Dated;
+    if (parts.length > 1) {
+      // A node refuses a whole batch for one invalid check, so each check gets an attempt of its own.
+      for (const one of parts) this.#calls.push(batchOf([one]));
+    } else if (status === 400 && part.tokens > 1 && !field?.endsWith("agent")) {
+      // More than the capacity, for example: smaller amounts may pass. No amount helps if the agent's name is invalid.
+      this.#owed(part, 0, Math.ceil(part.tokens / 2));
+    } else this.#giveUp(call, error);
     if (call.afterRefusal) this.report(call.afterRefusal());
-    // More than the capacity, for example: smaller amounts may pass.
-    if (status === 400 && parts.length && sum(report) > parts.length) {
-      for (const [index, part] of parts.entries()) this.#owed(part, periods[index], 0, Math.ceil(part.tokens / 2));
-    }
   }
 }
-
-const sum = ({ parts }: Report): number => parts.reduce((total, part) => total + part.tokens, 0);

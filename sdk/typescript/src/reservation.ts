@@ -2,7 +2,7 @@ import type { OpenClawClient } from "./client.js";
 import { APIStatusError, RateLimitError } from "./errors.js";
 import { type Answer, type Call, newKey } from "./http.js";
 import { Lease } from "./lease.js";
-import { type Bucket, logUnbilled, reportOf } from "./ledger.js";
+import { type Bucket, logLost, reportOf } from "./ledger.js";
 import { whole } from "./limit.js";
 import { insert, type Need } from "./local.js";
 import { requestSession } from "./requestsession.js";
@@ -71,7 +71,8 @@ export const enclosing: {
 export function bill({ ledger }: OpenClawClient, bucket: Bucket, usage: TokenUsage, options: BillOptions): void {
   const { agent, limit } = bucket;
   if (enclosing.attach?.(agent, usage, options)) return;
-  if (limit && totalOf(usage)) ledger.owe(bucket, totalOf(usage)); // An event consumes only under a stored policy.
+  // An event consumes only under a stored policy.
+  if (limit && totalOf(usage)) ledger.charge({ ...bucket, tokens: totalOf(usage) });
   ledger.report(
     usageCall(
       { eventId: newKey(), agent, consume: !limit || limit.independent, session: requestSession.current?.() },
@@ -239,7 +240,7 @@ export class Reservation {
   /** @internal Settle for a wrapper or a middleware. After a refusal, the hold ends with these tokens and no bill. */
   settleOrEnd(tokens: number): Promise<unknown> {
     const settling = this.settle().catch(async (error) => {
-      logUnbilled(error, this.#bill);
+      logLost(error, this.#bill);
       this.settlement = { state: "settled", charged: tokens };
       this.#lease?.end();
       if (this.id) await this.#send(this.#settlement({ tokens }));
@@ -329,12 +330,12 @@ export class Reservation {
     const { client, bucket } = this;
     const amounts = { ...this.amounts, money, classes: this.#classes(tokens) };
     if (!Object.values(amounts).some((one) => one !== undefined)) {
-      if (tokens) client.ledger.owe(bucket, tokens, 1);
+      if (tokens) client.ledger.charge({ ...bucket, tokens, calls: 1 });
       return;
     }
     const least = Math.max(tokens, 1);
     const call = reportOf({ agent: bucket.agent, ...bodyOf(least, bucket.limit, amounts) });
-    client.ledger.report(call, [{ ...bucket, tokens: least }]);
+    client.ledger.report(call, { ...bucket, tokens: least });
   }
 
   /** Make a call about the hold, or the `later` one when a node can be reached again. */

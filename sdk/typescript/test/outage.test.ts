@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { afterEach, beforeEach, test } from "node:test";
+import { afterEach, beforeEach, type TestContext, test } from "node:test";
 import { APIConnectionError, OpenClawClient, TokenBucket } from "../src/index.js";
 import { ClawdNode, eventually, proxy, serve } from "./support.js";
 
@@ -173,3 +173,78 @@ for (const algorithm of ["token-bucket", "fixed-window", "sliding-window"]) {
     });
   }
 }
+
+/** Collects what the client logs as errors. */
+function errorLog(t: TestContext): () => string {
+  const logged = t.mock.method(console, "error", () => {});
+  return () => logged.mock.calls.map((call) => call.arguments[0]).join("\n");
+}
+
+test("an invalid call of an outage is logged, and the calls of other agents still count", async (t) => {
+  const log = errorLog(t);
+  const client = new OpenClawClient({ baseUrl: node.url });
+  const bucket = new TokenBucket(client, limit);
+  const tooLong = "x".repeat(2000);
+  await node.stop();
+  assert.ok(await bucket.consume("a", 1));
+  assert.ok(await bucket.consume(tooLong, 9));
+  assert.ok(await bucket.consume("b", 7));
+  await node.start();
+  await eventually(() => client.unreported === 0, "the report");
+  assert.equal((await bucket.tryConsume("a", 1)).remaining, 998);
+  assert.equal((await bucket.tryConsume("b", 1)).remaining, 992);
+  assert.match(log(), /^.*not counted: .*400.*\nPOST \/v1\/consume {"checks":\[{"agent":"x+","tokens":9,.*$/);
+  await client.close();
+});
+
+test("a report that a node refuses is logged with its request", async (t) => {
+  const log = errorLog(t);
+  let status = 503;
+  const client = new OpenClawClient({ baseUrl: node.url, fetch: async () => Response.json({}, { status }) });
+  assert.ok(await new TokenBucket(client, limit).consume("a", 5));
+  status = 403;
+  await eventually(() => client.unreported === 0, "the report");
+  assert.match(log(), /not counted: .*403.*\nPOST \/v1\/consume {"checks":\[{"agent":"a","tokens":5,/);
+  assert.equal(client.unbilled, 0);
+  await client.close();
+});
+
+test("usage for which the client has no room is logged, and a denied call is not", async (t) => {
+  const log = errorLog(t);
+  const client = new OpenClawClient({ baseUrl: node.url, maxLocalKeys: 1, closeWaitMs: 0 });
+  const bucket = new TokenBucket(client, limit);
+  await node.stop();
+  const reservation = await bucket.reserve("late", 30);
+  assert.ok(await bucket.consume("a", 5));
+  assert.ok((await bucket.tryConsume("a", 5, { requests: 2 })).allowed);
+  assert.equal(await bucket.consume("b", 5), false);
+  assert.equal((await bucket.tryConsume("a", 5, { requests: 2 })).allowed, false);
+  assert.equal(log(), "");
+  await reservation.settle(20);
+  assert.match(
+    log(),
+    /not counted: too many reports wait\nPOST \/v1\/consume {"checks":\[{"agent":"late","tokens":20,/,
+  );
+  await client.close();
+});
+
+test("closing in an outage logs the tokens that no node knows of", async (t) => {
+  const log = errorLog(t);
+  const client = new OpenClawClient({ baseUrl: node.url });
+  await node.stop();
+  assert.ok(await new TokenBucket(client, limit).consume("a", 5));
+  await client.close();
+  assert.match(log(), /5 tokens are not counted/);
+});
+
+test("closing right after an outage reports all of its calls", async () => {
+  const client = new OpenClawClient({ baseUrl: node.url });
+  const bucket = new TokenBucket(client, limit);
+  await node.stop();
+  // Each call with amounts of its own needs a report of its own.
+  for (let call = 0; call < 200; call++) assert.ok((await bucket.tryConsume("a", 1, { requests: 2 })).allowed);
+  await node.start();
+  await eventually(() => !client.degraded, "the end of the outage");
+  await client.close();
+  assert.equal(client.unreported, 0);
+});
