@@ -277,6 +277,31 @@ def test_a_report_that_is_refused_is_taken_apart() -> None:
     assert sum(node.consumed.values()) >= 4
 
 
+@pytest.mark.parametrize(("status", "problem"), [(400, {"field": "checks[0].agent"}), (403, {})])
+def test_a_refused_agent_is_logged_once_and_the_others_still_count(
+    status: int, problem: dict[str, str], caplog: pytest.LogCaptureFixture
+) -> None:
+    node = Node()
+    node.fault = refused
+    here = world(node)
+    for agent in ("x", "y"):
+        here.run(here.core.decide(agent, 5, POLICY))
+
+    def refuse_x(request: httpx2.Request) -> Answer:
+        if any(one["agent"] == "x" for one in json.loads(request.content or b"{}").get("checks", [])):
+            return answer(status, problem)
+        node.fault = None
+        result = node(request)
+        node.fault = refuse_x
+        return result
+
+    node.fault = refuse_x
+    recover(here)
+    assert sum(node.consumed.values()) == 5
+    assert caplog.text.count("is dropped") == 1
+    assert "(5 tokens)" in caplog.text
+
+
 def test_reports_that_are_not_wanted_now_rest() -> None:
     node = Node()
     node.fault = refused

@@ -117,10 +117,10 @@ class Reports:
             self._give_up(report.call, exc)
             if report.call.after_refusal is not None:
                 self.add(report.call.after_refusal())
-        elif isinstance(exc, BadRequestError) and len(report.parts) > 1:
+        elif len(report.parts) > 1:  # A node refuses a whole batch for one invalid or forbidden check.
             for part, period in zip(report.parts, report.periods, strict=True):
                 self._ledger.put_back(Report.of_debts([part], [period]), last=True)
-        elif isinstance(exc, BadRequestError) and report.parts and report.parts[0][1] > 1:
+        elif _may_pass_with_less(exc) and report.parts and report.parts[0][1] > 1:
             key, tokens = report.parts[0]
             self._ledger.denied(key, tokens, report.periods[0], self._nodes.now(), ask=tokens // 2)
         else:
@@ -137,6 +137,11 @@ class Reports:
             batch = self._ledger.carve(self._nodes.now())
             if batch is None or not (yield from self._deliver(batch, endpoint)):
                 return
+
+
+def _may_pass_with_less(refusal: APIStatusError) -> bool:
+    """Whether a node may accept fewer tokens. No amount helps if the agent's name is invalid."""
+    return isinstance(refusal, BadRequestError) and not (refusal.field or "").endswith("agent")
 
 
 def _is_refund(call: calls.Call[Any]) -> bool:
