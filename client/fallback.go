@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"log/slog"
 	"math"
 	"slices"
 	"sync"
@@ -25,6 +26,7 @@ type outage struct {
 	usual     wire.Decision // describes the limits of an agent that no node has decided about
 	usualAt   time.Time
 	debts     map[debtor]debt
+	uncounted int64     // calls that were granted when debts had no room for their debtor
 	nextProbe time.Time // zero unless there is an outage
 }
 
@@ -134,11 +136,17 @@ func (o *outage) learn(agent string, answer *timedDecision, now time.Time) {
 }
 
 func (o *outage) reportDebtsLocked() {
-	if len(o.debts) == 0 {
+	if len(o.debts) == 0 && o.uncounted == 0 {
 		return
 	}
 	for who, owed := range o.debts {
-		o.client.t.background.add(o.payment(who, owed))
+		if !o.client.t.background.add(o.payment(who, owed)) {
+			o.uncounted += owed.calls
+		}
+	}
+	if o.uncounted > 0 {
+		slog.Error("clawd does not count some calls of an outage, because the client had no room for their reports", "calls", o.uncounted)
+		o.uncounted = 0
 	}
 	clear(o.debts)
 	o.client.t.background.indebted.Delete(o)
@@ -158,7 +166,7 @@ func (c *Client) reportDebts() {
 // payment reports a debt, with the time of its calls.
 //
 // A node of 0.10.0 ignores that time, and may deny the report or refuse it as too large. The payment
-// then consumes as many tokens as the limits have left.
+// then consumes as many tokens as the limits have left. It logs the tokens that no node accepts.
 func (o *outage) payment(who debtor, owed debt) report {
 	part := owed.tokens
 	requests := min(owed.calls, wire.MaxRequests)
@@ -176,6 +184,10 @@ func (o *outage) payment(who debtor, owed debt) report {
 				return err
 			case requests == 0:
 				part /= 2
+			}
+			if part == 0 && owed.tokens > 0 {
+				slog.ErrorContext(ctx, "clawd does not count some tokens of an outage, because a node has denied or refused their report",
+					"agent", who.agent, "tokens", owed.tokens, "error", err)
 			}
 			requests = 0
 			key = rand.Text()
@@ -237,6 +249,8 @@ func (o *outage) decide(who debtor, need fallback.Amounts, now time.Time) (d tim
 		owed.calls++
 		owed.period.Add(now)
 		o.debts[who] = owed
+	} else {
+		o.uncounted++
 	}
 	return d
 }
