@@ -195,11 +195,11 @@ export class Ledger {
       this.#calls[0] = report;
       try {
         this.#reported(report, await this.http.execute(attemptOf(report, this.http.now()), true, 0));
+        this.#calls.shift();
       } catch (error) {
+        this.#calls.shift(); // makes room for the call that follows a refusal
         this.#failed(report, error);
         if (error instanceof APIConnectionError) return;
-      } finally {
-        this.#calls.shift();
       }
     }
   }
@@ -240,7 +240,7 @@ export class Ledger {
     const { status, field } = error as Partial<APIStatusError>;
     if (!status || status >= 500 || status === 429) {
       // Queue the next attempt. As the last one, a call that waits for another node blocks no other call.
-      this.#calls.splice(isPostponed(error) ? Infinity : 1, 0, report);
+      this.#calls[isPostponed(error) ? "push" : "unshift"](report);
       if (status) this.#closedUntil = this.http.now() + 1000;
       return;
     }

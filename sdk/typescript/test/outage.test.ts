@@ -228,6 +228,27 @@ test("usage for which the client has no room is logged, and a denied call is not
   await client.close();
 });
 
+test("a refused settlement makes room for the call that ends its hold", async (t) => {
+  const log = errorLog(t);
+  let outage = false;
+  const refusingUsage: typeof fetch = async (url, init) => {
+    if (outage) return Response.json({}, { status: 503 });
+    return String(init?.body).includes('"usage"') ? Response.json({}, { status: 403 }) : fetch(url, init);
+  };
+  const client = new OpenClawClient({ baseUrl: node.url, maxLocalKeys: 1, fetch: refusingUsage });
+  const bucket = new TokenBucket(client, limit);
+  const reservation = await bucket.reserve("a", 100);
+  outage = true;
+  const usage = { inputTokens: 20, outputTokens: 10, cachedInputTokens: 0, reasoningTokens: 0 };
+  assert.ok((await reservation.settle(usage, { model: "m" })).pending);
+  outage = false;
+  await eventually(() => log().includes("not billed"), "the refusal");
+  await client.flush();
+  assert.doesNotMatch(log(), /too many reports wait/);
+  assert.equal((await bucket.tryConsume("a", 1)).remaining, 969);
+  await client.close();
+});
+
 test("closing in an outage logs the tokens that no node knows of", async (t) => {
   const log = errorLog(t);
   const client = new OpenClawClient({ baseUrl: node.url });
