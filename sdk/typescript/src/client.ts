@@ -48,8 +48,8 @@ const LEAST_PATIENCE = 500;
 const IN_SESSION = "\0";
 
 /** Log how many things a closing client gives up, if there are any. */
-function logUnanswered(count: number, loss: string, advice = ""): void {
-  if (count) console.error(`clawd: ${count} ${loss}: no node has answered${advice}`);
+function logUnaccepted(count: number, loss: string, advice = ""): void {
+  if (count) console.error(`clawd: ${count} ${loss}: no node has accepted them${advice}`);
 }
 
 /** The client of one or more clawd nodes. Share one client in a process. */
@@ -240,9 +240,9 @@ export class OpenClawClient {
     this.closed = true;
     this.#interrupt();
     const bills = this.#ledger.waiting.map(lineOf);
-    logUnanswered(bills.length, "calls are not billed", `. Repeating them is safe:${bills.join("")}`);
-    logUnanswered(this.#ledger.total, "tokens are not counted");
-    logUnanswered(this.leases.size, "reservations end early");
+    logUnaccepted(bills.length, "calls are not billed", `. Repeating them is safe:${bills.join("")}`);
+    logUnaccepted(this.#ledger.total, "tokens are not counted");
+    logUnaccepted(this.leases.size, "reservations end early");
   }
 
   async #deliver(deadline: number): Promise<void> {
@@ -395,12 +395,14 @@ export class OpenClawClient {
   }
 
   /** @internal A decision as a node states it. A stop and a strict limit last here until a node says otherwise. */
-  heard(bucket: Bucket, tokens: number, body: Answer["body"], { session }: Amounts, timing: Timing = {}): Decision {
+  heard(bucket: Bucket, tokens: number, body: Answer["body"], { session }: Amounts, timing: Timing): Decision {
     const { agent } = bucket;
     const decision = decisionOf(agent, tokens, body);
     // Programs compare and log decisions, so the timing is not among the listed members.
-    Object.defineProperty(decision, "timing", { value: { ...timing, algorithm: bucket.limit?.algorithm } });
-    this.#noteLevel(bucket, decision, timing.window);
+    Object.defineProperty(decision, "timing", { value: timing });
+    timing.algorithm = bucket.limit?.algorithm;
+    // No other mode reads the levels in an outage.
+    if (this.mode === "local") this.#noteLevel(bucket, decision, timing.window);
     this.#warnIfReplaced(bucket, decision, timing.window);
     const name = keyOf({ agent });
     this.#stopped.delete(name);

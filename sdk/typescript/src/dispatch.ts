@@ -108,14 +108,15 @@ export function dispatch(dispatcher: Dispatcher, request: object, timeoutMs: num
 function fieldOf(raw: Uint8Array[], name: string): string | null {
   let value: string | null = null;
   for (let at = 0; at < raw.length; at += 2) {
-    const isName = raw[at]?.length === name.length && `${raw[at]}`.toLowerCase() === name;
-    if (isName) value = value === null ? `${raw[at + 1]}` : `${value},${raw[at + 1]}`;
+    // Calling `toString` costs less than a conversion in a template.
+    const isName = raw[at]?.length === name.length && raw[at]?.toString().toLowerCase() === name;
+    if (isName) value = (value === null ? "" : `${value},`) + raw[at + 1]?.toString();
   }
   return value;
 }
 
 /** The parts are buffers of Node.js, whose text is their content as UTF-8. `fetch` drops a byte-order mark, too. */
 function textOf(parts: Uint8Array[]): string {
-  const { Buffer } = globalThis as unknown as { Buffer: { concat(parts: Uint8Array[]): unknown } };
-  return String(parts.length === 1 ? parts[0] : Buffer.concat(parts)).replace(/^\ufeff/, "");
+  const { Buffer } = globalThis as unknown as { Buffer: { concat(parts: Uint8Array[]): Uint8Array } };
+  return (parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts)).toString().replace(/^\ufeff/, "");
 }

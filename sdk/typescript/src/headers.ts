@@ -54,7 +54,8 @@ export function rateLimitHeaders(decision: Decision): Record<string, string> {
     };
   }
   if (!decision.limit) return {};
-  const { window = 0, effectiveWindow: stated = 0, algorithm } = decision.timing ?? {};
+  const { window = 0, headers, algorithm } = decision.timing ?? {};
+  const stated = Number(/;t=(\d+)/.exec(headers?.get("ratelimit") ?? "")?.[1]);
   const only = decision.limits?.find((one) => !one.shadow);
   const times = only ?? { ...decision, windowMs: window * 1000, fixed: algorithm === "fixed-window" };
   const wait = stated * 1000 || effectiveWindow(times, decision.limit, decision.remaining);

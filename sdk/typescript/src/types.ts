@@ -50,12 +50,14 @@ export interface Amounts {
   readonly session?: string | undefined;
 }
 
-/** @internal The parameters `w` and `t` of a node's headers, in seconds. An answer in a shared request has no `t`. */
+/** @internal What the headers of a node's answer add to its decision. */
 export interface Timing {
+  /** The parameter `w` of `RateLimit-Policy`, in seconds. */
   readonly window?: number | undefined;
-  readonly effectiveWindow?: number | undefined;
+  /** Few callers need more of them, so the rest is read on demand. An answer in a shared request has no headers. */
+  readonly headers?: Pick<Headers, "get">;
   /** The algorithm that the caller has asked for. */
-  readonly algorithm?: Algorithm | undefined;
+  algorithm?: Algorithm | undefined;
 }
 
 export interface Decision {

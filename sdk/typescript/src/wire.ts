@@ -8,9 +8,7 @@ import type { Amounts, Decision, LimitState, Timing } from "./types.js";
 /** Reads the headers of an answer. The window is 0 if the answer is about the number of open holds. */
 export function timingOf({ headers }: Answer): Timing {
   const found = /;w=(\d+)(.*"holds")?/.exec(headers.get("ratelimit-policy") ?? "");
-  if (!found) return {};
-  const effectiveWindow = Number(/;t=(\d+)/.exec(headers.get("ratelimit") ?? "")?.[1]);
-  return { window: found[2] ? 0 : Number(found[1]) || 1, effectiveWindow };
+  return found ? { window: found[2] ? 0 : Number(found[1]) || 1, headers } : {};
 }
 
 /** What a call takes from the limits beside its tokens, while no node answers. */

@@ -90,7 +90,8 @@ test("headers", () => {
   assert.ok(table.headers.length);
   for (const { answer, window, t, algorithm, state, quota } of table.headers) {
     const { limit } = new TokenBucket(client, { capacity: 1, algorithm });
-    const decision = client.heard({ agent: "headers", limit }, 1, answer, {}, { window, effectiveWindow: t });
+    const stated = new Headers(t === undefined ? {} : { RateLimit: `"default";r=0;t=${t}` });
+    const decision = client.heard({ agent: "headers", limit }, 1, answer, {}, { window, headers: stated });
     assert.deepEqual(rateLimitHeaders(decision), { RateLimit: state, "RateLimit-Policy": quota });
   }
 });
