@@ -3,10 +3,12 @@ package node
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cluster/flush"
 	"github.com/openclaw/clawd/internal/cluster/peering"
@@ -57,12 +59,26 @@ func (n *Node) exportState() error {
 		Latency: n.latency, OfEdges: n.home.Counts,
 		Down:  n.clusterHealth.Down,
 		Peers: func() (alive, silent int) { return n.peers.Count() }, QuotaUse: n.quotaUsed, PushedBytes: n.metrics.PushBytes,
-		PulledBytes: n.metrics.PullBytes,
+		PulledBytes: n.metrics.PullBytes, Delays: n.peerDelays,
 	}
 	if n.sidecar != nil {
 		n.state.Sidecar = n.sidecar.Pulse
 	}
 	return n.state.Register(n.registry, n.options.TopAgents)
+}
+
+// peerDelays returns how long the changes of this node take to reach each ready peer.
+func (n *Node) peerDelays() map[crdt.Origin]time.Duration {
+	delays := make(map[crdt.Origin]time.Duration)
+	if n.started() != nil {
+		return delays
+	}
+	for _, link := range n.peers.Links() {
+		if delay, known := link.ReadyDelay(); known {
+			delays[link.Run] = delay
+		}
+	}
+	return delays
 }
 
 // tenantMetrics has no levels on an edge node, and while a node starts.

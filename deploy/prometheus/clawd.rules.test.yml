@@ -252,6 +252,23 @@ tests:
               summary: '2 edge nodes of clawd get no answer from a full node'
               description: 'Each of them admits calls without seeing the others until its grace ends, and then answers 503.'
               runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdedgecutoff
+  - name: the peers of a slow node report it if it misses scrapes, even though it seems to fail for a moment
+    interval: 15s
+    input_series:
+      - {series: 'up{job="clawd",instance="c:8080"}', values: '1 0x6 1x2 0x20'}
+      - {series: 'clawd_peer_delay_seconds{job="clawd",instance="a:8080",peer="c"}', values: '30x7 stale 30x20'}
+      - {series: 'clawd_peer_delay_seconds{job="clawd",instance="a:8080",peer="b"}', values: '0.1x30'}
+      - {series: 'up{job="scraped",instance="c:8080"}', values: '1x30'}
+      - {series: 'clawd_peer_delay_seconds{job="scraped",instance="a:8080",peer="c"}', values: '30x30'}
+    alert_rule_test:
+      - alertname: ClawdNodeBehind
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: clawd, instance: c, peer: 'a:8080', severity: warning}
+            exp_annotations:
+              summary: 'c is 30s behind the changes of a:8080'
+              description: 'The node learns late what the peer admits, so limits are less exact.'
+              runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdnodebehind
   - name: mistakes of an operator
     interval: 1m
     input_series:

@@ -25,8 +25,12 @@ func cluster() Dashboard {
 					Asks: ask("clawd_peer_staleness_seconds{@}", "{{instance}} of {{peer}}"),
 				},
 				{
-					Title: "Backlog by peer", About: "Time by which the node is behind the changes of the peer.", Kind: Series, Unit: "s",
-					Asks: ask("clawd_peer_behind_seconds{@}", "{{instance}} behind {{peer}}"),
+					Title: "Backlog by peer", About: "Time by which one node is behind the changes of another. Both nodes measure it.",
+					Kind: Series, Unit: "s",
+					Asks: []Ask{
+						{Expr: "clawd_peer_behind_seconds{@}", Legend: "{{instance}} behind {{peer}}"},
+						{Expr: "clawd_peer_delay_seconds{@}", Legend: "{{peer}} behind {{instance}}, says the sender"},
+					},
 				},
 				{
 					Title: "Lag by peer", About: "Rows that the peer has not acknowledged.", Kind: Series, Unit: "short",

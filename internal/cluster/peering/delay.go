@@ -59,6 +59,15 @@ type Link struct {
 	Delay *time.Duration
 }
 
+// ReadyDelay returns the delay if it is measured and the peer is ready. A peer that still loads the
+// state of the cluster merges pushes late, which is no fault.
+func (l *Link) ReadyDelay() (delay time.Duration, known bool) {
+	if l.Phase != health.Ready.String() || l.Delay == nil {
+		return 0, false
+	}
+	return *l.Delay, true
+}
+
 // Links describes the ways to all live peers, in no order.
 func (t *Peers) Links() (links []Link) {
 	t.Mu.RLock()
@@ -123,8 +132,8 @@ func (h *ClusterHealth) describeDelays(infos replication.Census, links []Link) s
 		incoming = append(incoming, peerDelay{infos[i].Run, infos[i].Name, infos[i].Behind})
 	}
 	for _, link := range links {
-		if link.Phase == health.Ready.String() && link.Delay != nil {
-			outgoing = append(outgoing, peerDelay{link.Run, link.Name, *link.Delay})
+		if delay, known := link.ReadyDelay(); known {
+			outgoing = append(outgoing, peerDelay{link.Run, link.Name, delay})
 		}
 	}
 	var parts []string

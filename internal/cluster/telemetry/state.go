@@ -3,6 +3,7 @@ package telemetry
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -34,6 +35,8 @@ type State struct {
 	Sidecar  func() *wire.SidecarPulse  // nil without a sidecar
 	OfEdges  func() [4]uint64           // as Recorder.Decisions, of the edge nodes of this node; nil = none
 	QuotaUse func(*access.Tenant, access.QuotaName) int64
+	// Delays says how long the changes of this node take to reach each peer, where that is known.
+	Delays func() map[crdt.Origin]time.Duration
 
 	PushedBytes, PulledBytes prometheus.Counter
 }
@@ -70,7 +73,7 @@ type stateCollector struct {
 	state   *State
 	numbers []number
 
-	degraded, lag, behind, staleness, skew *prometheus.Desc
+	degraded, lag, behind, delay, staleness, skew *prometheus.Desc
 }
 
 // number is a metric without labels.
@@ -106,6 +109,7 @@ func newStateCollector(s *State) *stateCollector {
 		degraded:  prometheus.NewDesc("clawd_node_degraded", "1 while the node is degraded for this reason.", []string{"reason"}, nil),
 		lag:       prometheus.NewDesc("clawd_peer_lag_rows", "Changes of this node that the peer has not acknowledged.", peer, nil),
 		behind:    prometheus.NewDesc("clawd_peer_behind_seconds", "Time by which this node is behind the changes of the peer.", peer, nil),
+		delay:     prometheus.NewDesc("clawd_peer_delay_seconds", "Time by which the peer is behind the changes of this node; absent while unknown.", peer, nil),
 		staleness: prometheus.NewDesc("clawd_peer_staleness_seconds", "Time since the last complete update from the peer.", peer, nil),
 		skew:      prometheus.NewDesc("clawd_peer_clock_skew_seconds", "The peer's clock minus this node's.", peer, nil),
 	}
@@ -299,7 +303,7 @@ func (c *stateCollector) Collect(ch chan<- prometheus.Metric) {
 }
 
 func (c *stateCollector) collectPeers(ch chan<- prometheus.Metric, members replication.Census) {
-	named := make(map[string]bool)
+	named, delays := make(map[string]bool), c.state.Delays()
 	for _, m := range members {
 		name := strings.ToValidUTF8(m.Name, "?")
 		if m.Self || m.Gone != "" || named[name] {
@@ -310,6 +314,9 @@ func (c *stateCollector) collectPeers(ch chan<- prometheus.Metric, members repli
 		ch <- prometheus.MustNewConstMetric(c.behind, prometheus.GaugeValue, m.Behind.Seconds(), name)
 		ch <- prometheus.MustNewConstMetric(c.staleness, prometheus.GaugeValue, m.Staleness.Seconds(), name)
 		ch <- prometheus.MustNewConstMetric(c.skew, prometheus.GaugeValue, m.ClockSkew.Seconds(), name)
+		if delay, known := delays[m.Run]; known {
+			ch <- prometheus.MustNewConstMetric(c.delay, prometheus.GaugeValue, delay.Seconds(), name)
+		}
 	}
 }
 

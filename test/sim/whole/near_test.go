@@ -121,8 +121,14 @@ func TestMembersShowTheirRoundTripAndDelay(t *testing.T) {
 		if ap.RoundTripMS == nil || ap.DelayMS == nil || *ap.RoundTripMS != 250 || *ap.DelayMS != 125 {
 			t.Error(eu.must("GET /v1/cluster", ""))
 		}
+		if want := `clawd_peer_delay_seconds{peer="ap1"} 0.125`; !strings.Contains(eu.must("GET /metrics", ""), want) {
+			t.Errorf("the metrics lack %s", want)
+		}
 		w.Isolate("ap")
 		pass(time.Minute)
+		if strings.Contains(eu.must("GET /metrics", ""), "clawd_peer_delay_seconds{") {
+			t.Error("the metrics state a delay to a failed member")
+		}
 		if ap = eu.member("ap1"); ap.RoundTripMS != nil || ap.DelayMS != nil {
 			t.Error("a failed member has a round trip or a delay")
 		}

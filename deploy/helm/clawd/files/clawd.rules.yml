@@ -80,8 +80,17 @@ groups:
           summary: '{{ $labels.instance }} has received nothing from {{ $labels.peer }} for {{ $value | humanizeDuration }}'
           description: 'The node does not see what the peer admits. Overshoot stays within the published bound.'
           runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdpeersilent
+      # A node that lacks CPU time may also miss its scrapes. The second part then takes the delay that its peers measure, and swaps
+      # the labels: a delay from a:8080 to the member c becomes instance="c", peer="a:8080". Such a node also seems to fail for
+      # moments, in which the delay is unknown; max_over_time bridges them.
       - alert: ClawdNodeBehind
-        expr: 'max by (job, instance, peer) (clawd_peer_behind_seconds) > 5'
+        expr: |-
+          max by (job, instance, peer) (clawd_peer_behind_seconds) > 5
+          or
+          max by (job, instance, peer) (
+            label_join(label_join(label_join(max_over_time(clawd_peer_delay_seconds[30s]),
+              "sender", "", "instance"), "instance", "", "peer"), "peer", "", "sender")
+          ) > 5 and on (job) min_over_time(up[5m]) == 0
         for: 2m
         labels: {severity: warning}
         annotations:
