@@ -13,10 +13,11 @@ const (
 	FromBound  Source = "max_tokens" // no history: the limit of the call
 )
 
-// Forecast is an upper bound for the size of an answer.
+// Forecast is the length that 95 % of answers do not exceed.
 type Forecast struct {
 	Tokens   int64
 	Source   Source
+	Longest  int64   // of the recent answers, also if they are too few for a forecast
 	Seen     uint64  // answers observed
 	Coverage float64 // fraction of them within their forecast
 }
@@ -46,6 +47,7 @@ func (b *Book) Len() int { return len(b.index) }
 // Forecast returns the expected size of the answer to a call that may return at most limit
 // tokens.
 func (b *Book) Forecast(k Kind, limit int64) Forecast {
+	var longest int64
 	for _, try := range []struct {
 		kind   Kind
 		source Source
@@ -55,17 +57,20 @@ func (b *Book) Forecast(k Kind, limit int64) Forecast {
 			continue
 		}
 		b.use(n)
-		if r := &b.entries[n].record; r.seen >= Trusted {
-			return Forecast{r.forecast(limit), try.source, r.seen, float64(r.covered) / float64(r.seen)}
+		r := &b.entries[n].record
+		longest = max(longest, int64(r.longest))
+		if r.seen >= Trusted {
+			coverage := float64(r.covered) / float64(r.seen)
+			return Forecast{Tokens: min(r.forecast(), limit), Source: try.source, Longest: longest, Seen: r.seen, Coverage: coverage}
 		}
 	}
-	return Forecast{Tokens: limit, Source: FromBound}
+	return Forecast{Tokens: limit, Source: FromBound, Longest: longest}
 }
 
 // Observe records the size of an answer and the forecast that was made for it.
 func (b *Book) Observe(k Kind, tokens, forecast int64) {
-	b.entry(Kind{Tenant: k.Tenant, Model: k.Model}).observe(tokens, func(bound, y float64) bool { return y > bound })
-	b.entry(k).observe(tokens, func(float64, float64) bool { return tokens > forecast })
+	b.entry(Kind{Tenant: k.Tenant, Model: k.Model}).observe(tokens, tokens <= forecast)
+	b.entry(k).observe(tokens, tokens <= forecast)
 }
 
 // entry finds or creates the entry of a kind and marks it as used. A new entry may replace the

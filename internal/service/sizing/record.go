@@ -3,55 +3,46 @@ package sizing
 import "math"
 
 const (
-	// Miss is the target fraction of answers that exceed their forecast.
+	// Miss is the largest fraction of answers that exceed their forecast, in the long run.
 	Miss = 0.05
 	// Trusted is the number of answers that a record must have seen before it is used.
 	Trusted = 20
 
-	step          = 0.1 // of z, after an answer that exceeds the bound
-	zStart        = 2.0
-	zLeast, zMost = -1.0, 8.0
-	memory        = 32 // answers over which mean and deviation are averaged
+	// remembered is the number of answers in a record. The next answer is the longest or the
+	// second longest of all 40 with a chance of 2 in 40, which is Miss.
+	remembered = 39
 )
 
-// record describes the answers to one kind of call.
+// record has the lengths of the latest answers to one kind of call.
 type record struct {
-	mean, deviation float64 // mean and mean deviation of log2(tokens+1)
-	z               float64 // deviations from the mean to the bound
+	lengths         []uint32 // a ring, which grows with the first answers
+	longest, second uint32
 	seen, covered   uint64
 }
 
-// bound returns the upper bound of log2(tokens+1).
-func (r *record) bound() float64 { return r.mean + r.z*r.deviation }
-
-// forecast returns the bound in tokens, at most limit.
-func (r *record) forecast(limit int64) int64 {
-	tokens := math.Ceil(math.Exp2(r.bound()) - 1)
-	if !(tokens < float64(limit)) {
-		return limit
+// forecast returns the 95th percentile of the lengths. Until the ring is full, that is the longest.
+func (r *record) forecast() int64 {
+	if len(r.lengths) < remembered {
+		return int64(r.longest)
 	}
-	return max(int64(tokens), 0)
+	return int64(r.second)
 }
 
-// observe records the size of an answer. exceeded compares it with the forecast that was made
-// for it: answers arrive out of order, short ones first, so the present bound already includes
-// some of them.
-func (r *record) observe(tokens int64, exceeded func(bound, y float64) bool) {
-	y := math.Log2(float64(max(tokens, 0)) + 1)
-	if r.seen == 0 {
-		r.mean, r.z = y, zStart
+// observe records the length of an answer, and whether its forecast has covered it.
+func (r *record) observe(tokens int64, isCovered bool) {
+	length := uint32(min(max(tokens, 0), math.MaxUint32))
+	if len(r.lengths) < remembered {
+		r.lengths = append(r.lengths, length)
+	} else {
+		r.lengths[r.seen%remembered] = length
 	}
 	r.seen++
-	miss := 0.0
-	if exceeded(r.bound(), y) {
-		miss = 1
-	} else {
+	if isCovered {
 		r.covered++
 	}
-	if r.seen > 1 {
-		r.z = min(max(r.z+step*(miss-Miss), zLeast), zMost)
+	r.longest, r.second = 0, 0
+	for _, n := range r.lengths {
+		r.second = max(r.second, min(n, r.longest))
+		r.longest = max(r.longest, n)
 	}
-	weight := 1 / float64(min(r.seen, memory))
-	r.deviation += weight * (math.Abs(y-r.mean) - r.deviation)
-	r.mean += weight * (y - r.mean)
 }

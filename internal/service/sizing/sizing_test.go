@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
@@ -118,4 +119,22 @@ func FuzzForecast(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestForecastIsAnObservedLength(t *testing.T) {
+	for seed := range uint64(50) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		lengths := []int64{12, 3000, rng.Int64N(100), rng.Int64N(50_000)}[:2+seed%3]
+		b := NewBook(10)
+		var observed []int64
+		for i := range 200 {
+			observed = append(observed, lengths[rng.IntN(len(lengths))])
+			b.Observe(bot, observed[i], 0)
+			recent := observed[max(len(observed)-remembered, 0):]
+			f := b.Forecast(bot, 1<<20)
+			if f.Longest != slices.Max(recent) || f.Source != FromBound && !slices.Contains(recent, f.Tokens) {
+				t.Fatalf("seed %d: %+v after %v", seed, f, recent)
+			}
+		}
+	}
 }
