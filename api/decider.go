@@ -65,6 +65,10 @@ type Call struct {
 
 	// Patience is how long the call may wait for its limits. A batch does not wait.
 	Patience time.Duration
+	// Stated is what the caller of a model call has said about its own patience.
+	Stated StatedPatience
+	// TurnCounts is wire.HeaderTurnCounts.
+	TurnCounts bool
 	// Abandoned ends that wait with context.Canceled. Default: the end of the context.
 	Abandoned <-chan struct{}
 	// Recheck, if set, precedes each attempt of a call that waits. Its error ends the call.
@@ -78,6 +82,16 @@ type Call struct {
 	// Binding is the index of the denied request of a Batch that can pass last, or -1.
 	Binding int
 }
+
+// StatedPatience is wire.HeaderPatience. The zero value states nothing.
+type StatedPatience struct {
+	IsStated bool
+	ForRates time.Duration
+}
+
+// TentativePatience keeps a sidecar's tentative call behind those that wait. The sidecar states its
+// real patience when it comes back.
+var TentativePatience = StatedPatience{IsStated: true, ForRates: maxWait}
 
 // Ending is a settlement or a cancellation on its way through a node, with its answer.
 type Ending struct {

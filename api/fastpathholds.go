@@ -12,7 +12,8 @@ import (
 func (f *FastPath) answerHold(
 	ctx context.Context, req *fastpath.Request, name string, out []byte, of *series, answer func(context.Context, *holdCall) error,
 ) ([]byte, bool) {
-	if len(req.Query) > 0 || len(req.Body) > maxJSONBody {
+	stated, err := parsePatience(text(req.Patience))
+	if err != nil || len(req.Query) > 0 || len(req.Body) > maxJSONBody {
 		return out, false
 	}
 	caller, err := f.admit(req)
@@ -22,6 +23,7 @@ func (f *FastPath) answerHold(
 	call := newHoldCall()
 	defer call.release()
 	call.caller, call.tenant, call.name, call.body, call.blocking = caller, tenantName(caller), name, req.Body, BlockBriefly
+	call.admission.Stated = stated
 	if req.IdempotencyKey != nil {
 		stored, err := f.beginOnce(ctx, req, call)
 		if err != nil {
@@ -40,7 +42,8 @@ func (f *FastPath) answerHold(
 
 // answerSharedHolds answers a shared request.
 func (f *FastPath) answerSharedHolds(ctx context.Context, req *fastpath.Request, out []byte) ([]byte, bool) {
-	if len(req.Query) > 0 || len(req.Body) > wire.MaxSharedBytes {
+	stated, err := parsePatience(text(req.Patience))
+	if err != nil || len(req.Query) > 0 || len(req.Body) > wire.MaxSharedBytes {
 		return out, false
 	}
 	caller, err := f.admit(req)
@@ -49,7 +52,7 @@ func (f *FastPath) answerSharedHolds(ctx context.Context, req *fastpath.Request,
 	}
 	body := bodies.Get().(*[]byte)
 	defer releaseBody(body)
-	if *body, err = f.shared.answer(ctx, caller, mono(req.Began), req.Body, (*body)[:0]); err != nil {
+	if *body, err = f.shared.answer(ctx, caller, mono(req.Began), stated, req.Body, (*body)[:0]); err != nil {
 		return f.refuse(ctx, req, out, &f.sharing, err)
 	}
 	return f.respond(ctx, req, out, &f.sharing, http.StatusOK, typeJSON, nil, *body), true

@@ -80,6 +80,10 @@ func (h holds) serve(w http.ResponseWriter, r *http.Request, param string, answe
 	if call.admission.Patience, err = holdWait(r, param); err != nil {
 		return err
 	}
+	if call.admission.Stated, err = parsePatience(r.Header.Get(wire.HeaderPatience)); err != nil {
+		return err
+	}
+	call.admission.TurnCounts = r.Header.Get(wire.HeaderTurnCounts) == "true"
 	call.writer, call.caller = w, callerOf(w)
 	if err := readBody(w, r, maxJSONBody, &call.buf); err != nil {
 		return err

@@ -46,6 +46,7 @@ type HoldDecision struct {
 	Decision
 	Open      int   // if the number of open holds denied it: that number
 	ByPool    bool  // only a pool has denied it
+	Refills   bool  // an ordinary rate has denied it
 	Tokens    int64 // requested or estimated
 	ID        string
 	ExpiresAt wire.Time
@@ -57,6 +58,9 @@ type HoldDecision struct {
 	// Cause and Detail explain a denial, if the node has priced the hold or a sidecar has asked for it.
 	Cause  wire.Cause
 	Detail string
+	Denial *wire.ModelDenial
+	// Wait is the time for which a call with a stated patience should come back and wait, or 0.
+	Wait time.Duration
 }
 
 // HoldWithdrawer reverses the opening of a hold with an idempotency key.
@@ -117,6 +121,12 @@ func (h holds) readOpening(call *holdCall) error {
 	if call.once != nil {
 		call.admission.IsTentative = body.Sidecar && call.once.isTentative
 		call.once.Held = func(d *HoldDecision) []byte { return h.storedGrant(call, d) }
+	}
+	switch {
+	case call.admission.IsTentative:
+		call.admission.Stated = TentativePatience
+	case body.Call == nil && !body.Sidecar:
+		call.admission.Stated = StatedPatience{}
 	}
 	call.admission.Hold = q
 	call.admission.Once = call.once

@@ -322,6 +322,12 @@ func appendHoldDenial(b []byte, agent string, a *HoldDecision) []byte {
 	if a.Cause != "" {
 		b = appendString(append(b, `,"cause":`...), string(a.Cause))
 	}
+	if a.Denial != nil {
+		b = bytes.TrimSuffix(appendJSON(append(b, `,"model_denial":`...), a.Denial), []byte{'\n'})
+	}
+	if a.Wait > 0 {
+		b = strconv.AppendInt(append(b, `,"wait_ms":`...), max(min(a.Wait, maxWait).Milliseconds(), 1), 10)
+	}
 	return append(b, '}', '\n')
 }
 

@@ -57,6 +57,10 @@ func (h *sharedHolds) serve(w http.ResponseWriter, r *http.Request) error {
 	if _, isKeyed := r.Header[onceField]; isKeyed {
 		return Invalid(onceField, "does not go with shared calls: give each reservation its own key")
 	}
+	stated, err := parsePatience(r.Header.Get(wire.HeaderPatience))
+	if err != nil {
+		return err
+	}
 	var body bytes.Buffer
 	if err := readBody(w, r, wire.MaxSharedBytes, &body); err != nil {
 		return err
@@ -64,7 +68,7 @@ func (h *sharedHolds) serve(w http.ResponseWriter, r *http.Request) error {
 	if err := wantJSON(r.Header); err != nil {
 		return err
 	}
-	out, err := h.answer(r.Context(), callerOf(w), monoOf(w), body.Bytes(), nil)
+	out, err := h.answer(r.Context(), callerOf(w), monoOf(w), stated, body.Bytes(), nil)
 	if err != nil {
 		return err
 	}
@@ -82,7 +86,9 @@ type sharedResult struct {
 }
 
 // answer makes the calls of a body in their order, and appends a wire.SharedResponse. After an error, no call was made.
-func (h *sharedHolds) answer(ctx context.Context, caller *access.Caller, mono int64, body, out []byte) ([]byte, error) {
+func (h *sharedHolds) answer(
+	ctx context.Context, caller *access.Caller, mono int64, stated StatedPatience, body, out []byte,
+) ([]byte, error) {
 	began := h.now()
 	calls, err := scanSharedCalls(body)
 	if err != nil {
@@ -94,7 +100,7 @@ func (h *sharedHolds) answer(ctx context.Context, caller *access.Caller, mono in
 	results := make([]sharedResult, len(calls))
 	var lastFlush uint64
 	for i := range calls {
-		results[i] = h.run(ctx, caller, &calls[i])
+		results[i] = h.run(ctx, caller, stated, &calls[i])
 		lastFlush = max(lastFlush, results[i].flush)
 	}
 	h.holds.RequestFlush(lastFlush) // only now, so that all settlements share it
@@ -136,13 +142,14 @@ func (h *sharedHolds) awaitFlushes(ctx context.Context, results []sharedResult) 
 }
 
 // run makes one call, or defers it.
-func (h *sharedHolds) run(ctx context.Context, caller *access.Caller, in *wire.SharedCall) sharedResult {
+func (h *sharedHolds) run(ctx context.Context, caller *access.Caller, stated StatedPatience, in *wire.SharedCall) sharedResult {
 	if len(in.Body) > maxJSONBody {
 		return sharedResult{}
 	}
 	call := newHoldCall()
 	call.caller, call.tenant, call.body = caller, tenantName(caller), in.Body
 	call.blocking = NoBlock
+	call.admission.Stated = stated
 	path := []byte(in.Path)
 	if agent, isOpening := nameIn(path, "/v1/agents/", fastpath.HoldsSuffix); isOpening {
 		call.name = agent

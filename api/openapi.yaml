@@ -1404,6 +1404,7 @@ paths:
           in: query
           description: How long the node may delay the answer `waiting`.
           schema: { type: integer, minimum: 1, maximum: 2000 }
+        - $ref: "#/components/parameters/turn_counts"
       requestBody:
         required: true
         content:
@@ -1469,11 +1470,14 @@ paths:
         Held tokens are consumed at once; settling corrects that to what was used. Either `tokens` is given, or `estimate:
         auto` with `model`, `input_tokens` and `max_tokens`: then the input is held, and as much output as 95 % of the
         agent's calls of the model stay within, by what this node has learnt from settled holds; `max_tokens` as long as
-        that is little. A denial takes nothing. Answered as the policy's `durability` says.
+        that is little. An estimate takes at most a quarter of what a limit has left, but at least the input and 512 tokens.
+        A denial takes nothing. Answered as the policy's `durability` says.
       parameters:
         - $ref: "#/components/parameters/wait_ms"
         - $ref: "#/components/parameters/idempotency_key"
         - $ref: "#/components/parameters/replay_only"
+        - $ref: "#/components/parameters/patience"
+        - $ref: "#/components/parameters/turn_counts"
       requestBody:
         required: true
         content:
@@ -1546,6 +1550,8 @@ paths:
         A call that has an error, or that could wait for another node, gets `deferred: true`. Send that call alone, with the
         same path, key and body. Do the same with all calls if the response is lost. No call then takes effect twice.
         Keys and quotas apply to each call.
+      parameters:
+        - $ref: "#/components/parameters/patience"
       requestBody:
         required: true
         content:
@@ -3608,6 +3614,21 @@ components:
         Asks only for the stored answer to the `Idempotency-Key`, for example to cancel a reservation whose answer was lost. If the
         node has no such answer, it responds with 404 and does nothing.
       schema: { type: string, enum: ["true"] }
+    patience:
+      name: Clawd-Patience
+      in: header
+      description: |
+        States that a reservation with `call` can wait: for so many milliseconds if a rate denies it, and for 50 seconds if the
+        open calls of a budget are in its way. The request itself waits only for its `wait_ms`. If the call has to wait longer,
+        its denial has `wait_ms`, and does not count. Repeat the request with that parameter.
+      schema: { type: integer, minimum: 0, maximum: 86400000 }
+    turn_counts:
+      name: Clawd-Turn-Counts
+      in: header
+      description: |
+        For a model call that gets its reservation before its turn in a pool. Send it with both requests. The node then counts the
+        call when the pool starts or refuses it, and not when it grants the reservation.
+      schema: { type: string, enum: ["true"] }
     usage_age:
       name: Clawd-Usage-Age
       in: header
@@ -3999,10 +4020,27 @@ components:
             retry_after_ms: { type: integer, format: int64, minimum: 1 }
             cause:
               type: string
-              enum: [rate, holds, rights, budget, too_large, stopped, unpriced, unbounded]
+              enum: [rate, holds, rights, budget, too_large, stopped, unpriced, unbounded, uncovered]
               description: |
                 Why the hold of a model call or of a sidecar was denied; `detail` is then a message for the user. `rate`, `holds` (open
                 holds are in the way) and `rights` can end at any moment. The others need the next period, another request or an operator.
+            model_denial: { $ref: "#/components/schemas/ModelDenial" }
+            wait_ms: { type: integer, format: int64, minimum: 1, description: "See the header `Clawd-Patience`." }
+    ModelDenial:
+      type: object
+      required: [cause]
+      description: What a program needs to act on the denial of a model call. A sidecar passes it on as `error.clawd`.
+      properties:
+        cause:
+          type: string
+          description: |
+            The `cause` of the denial, or a more exact one: `run` and `credit` for those kinds of budgets, or `pool`. Later
+            versions may add causes.
+        agent: { type: string }
+        limit: { type: string, description: "The limit that has denied the call, such as `pro/monthly`, or the name of a pool." }
+        unit: { type: string, description: "The unit of that limit." }
+        left: { type: string, description: "What that limit has left, as a decimal number." }
+        renews_at: { type: string, format: date-time, description: "When a budget begins its next period, or when a rate has room." }
     Refusal:
       description: A decision, or a plain problem when no agent's limit was asked.
       anyOf:
@@ -5912,7 +5950,7 @@ components:
         policy: { $ref: "#/components/schemas/Policy" }
         policy_source:
           type: string
-          enum: [exact, match, default, inline]
+          enum: [exact, match, default, inline, pool]
           description: What made it this policy.
         level: { type: integer, format: int64, description: "Of the limit that denies, else of the one with the least remaining, in whole units of the limit; negative in debt." }
         limit: { type: integer, format: int64, description: "Of the same limit." }
@@ -6202,7 +6240,7 @@ components:
       required: [policy, source, level, limit, consumed, refunded]
       properties:
         policy: { $ref: "#/components/schemas/Policy" }
-        source: { type: string, enum: [exact, match, default, inline] }
+        source: { type: string, enum: [exact, match, default, inline, pool] }
         level: { type: integer, format: int64 }
         limit: { type: integer, format: int64 }
         consumed: { type: integer, format: int64, minimum: 0 }
@@ -6278,7 +6316,7 @@ components:
           type: string
           description: |
             The rule that denied: `rate`, `budget`, `holds`, `rights`, `too_large`, `pool`, `queue`, `max_holds`, `max_money`,
-            `stopped`, `model`, `unpriced` or `unbounded`. Later versions may add causes.
+            `stopped`, `model`, `unpriced`, `unbounded` or `uncovered`. Later versions may add causes.
         detail: { type: string, description: "The message that the caller received, if any." }
         from_episode: { type: boolean, description: "Only the time, the limit, the cause and the count are known." }
         passes: { type: boolean, description: "Would the same call pass now? Absent if the limit that denied cannot tell." }

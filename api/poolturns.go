@@ -38,7 +38,7 @@ func (p pools) turn(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	t := wire.Turn{Wait: time.Duration(wait) * time.Millisecond}
+	t := wire.Turn{Wait: time.Duration(wait) * time.Millisecond, Counts: r.Header.Get(wire.HeaderTurnCounts) == "true"}
 	if err := readJSON(w, r, maxJSONBody, &t, false); err != nil {
 		return err
 	}

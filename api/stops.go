@@ -6,6 +6,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 )
 
 // stops serves the emergency stop.
@@ -83,3 +84,6 @@ func actorOf(w http.ResponseWriter) string {
 
 // stoppedDetail is the detail of a denial because the agent is stopped.
 func stoppedDetail(d *Decision) string { return "the agent is stopped: " + d.Reason }
+
+// ErrStopped ends the open call of an agent that an operator has stopped.
+var ErrStopped = errkind.New(ErrQuota, ErrQuota.Error())

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/openclaw/clawd/api/wire"
 )
 
 const (
@@ -76,4 +78,16 @@ func clientOf(ctx context.Context) context.Context {
 		return client
 	}
 	return ctx
+}
+
+// maxStatedPatience keeps the times of a wait far from an overflow.
+const maxStatedPatience = 24 * time.Hour
+
+// parsePatience reads the value of wire.HeaderPatience, which is empty without the header.
+func parsePatience(value string) (StatedPatience, error) {
+	if value == "" {
+		return StatedPatience{}, nil
+	}
+	n, err := parseInt(wire.HeaderPatience, value, 0, maxStatedPatience.Milliseconds())
+	return StatedPatience{IsStated: true, ForRates: time.Duration(n) * time.Millisecond}, err
 }

@@ -48,6 +48,10 @@ type HoldDecision struct {
 	// Cause and Detail explain the denial of a model call.
 	Cause  wire.Cause `json:"cause,omitempty"`
 	Detail string     `json:"detail,omitempty"`
+	// ModelDenial has the same for a program.
+	ModelDenial *wire.ModelDenial `json:"model_denial,omitempty"`
+	// WaitMS is as in wire.HoldDenial.
+	WaitMS int64 `json:"wait_ms,omitempty"`
 }
 
 // Create opens a hold. A denial is not an error: read HoldDecision.Allowed.
@@ -77,7 +81,7 @@ func (a response) holdDecision(c call) (HoldDecision, error) {
 		if err != nil || a.decode(c, &why) != nil || why.Cause == "" {
 			return HoldDecision{Decision: d}, err
 		}
-		return HoldDecision{Decision: d, Cause: why.Cause, Detail: why.Detail}, nil
+		return HoldDecision{Decision: d, Cause: why.Cause, Detail: why.Detail, ModelDenial: why.ModelDenial, WaitMS: why.WaitMS}, nil
 	}
 	var granted wire.HoldGranted
 	if err := a.decode(c, &granted); err != nil {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/caller/fallback"
+	"github.com/openclaw/clawd/internal/caller/headers"
 	"github.com/openclaw/clawd/internal/caller/orphan"
 	"github.com/openclaw/clawd/internal/caller/wirescan"
 )
@@ -218,6 +219,7 @@ func (t *transport) send(ctx context.Context, c call, after position) (*http.Res
 	if fallback.IsReplayOnly(ctx) {
 		req.Header.Set(wire.HeaderReplayOnly, "true")
 	}
+	headers.Add(ctx, req.Header)
 	if ctx.Value(creditTaken{}) != nil {
 		req.Header.Set(wire.HeaderConfirm, wire.ConfirmCredit)
 	}

@@ -151,3 +151,25 @@ func TestCreditThatStaysLockedHasARemedy(t *testing.T) {
 		}
 	})
 }
+
+func TestADenialWithoutAPolicyHasItsCause(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		o := peered(t, "a")
+		o.DefaultPolicy = ratelimit.Policy{}
+		n := openReady(t, o)
+		reserve := func(isSidecar bool) (int, wire.HoldDenial) {
+			body := wire.HoldRequest{Sidecar: isSidecar, Call: &wire.ModelCall{Model: "m", InputTokens: 10}}
+			return call[wire.HoldDenial](t, http.MethodPost, n.HTTPAddr(), "/v1/agents/lost/reservations", body)
+		}
+		if _, d := reserve(true); d.Cause != wire.CauseUncovered || lastCause(t, n, "lost") != "uncovered" {
+			t.Errorf("a sidecar gets %+v, and the explanation says: %s", d, whyOf(t, n, "lost"))
+		}
+		if status, d := reserve(false); status != http.StatusCreated {
+			t.Errorf("another caller has the default limit, and gets %d %+v", status, d)
+		}
+		turnOff(t, n, wire.EnforcementOffRequest{ForSeconds: 3600, Also: []string{"money"}})
+		if status, d := reserve(true); status != http.StatusCreated {
+			t.Errorf("without enforcement, a sidecar gets %d %+v", status, d)
+		}
+	})
+}

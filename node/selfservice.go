@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"net/http"
 	"slices"
 	"strings"
@@ -32,15 +31,12 @@ func (s *SidecarGateway) withSelfService(proxy, routes http.Handler, noConsole b
 	})
 }
 
-// denialAdvice tells a person whose call is denied where to look, and whom to ask.
-func (o *Options) denialAdvice(r *http.Request) (advice string) {
+// denialAdvice follows the message of each denial. Products pass that message on to their own users, so
+// it names only an address that the operator has advertised.
+func (o *Options) denialAdvice(*http.Request) (advice string) {
 	s := o.describeSidecar()
-	if s.Console {
-		called := "http://" + r.Host
-		if o.TLS.Used() {
-			called = "https://" + r.Host
-		}
-		advice = "; see your spending at " + cmp.Or(strings.TrimRight(s.URL, "/"), called) + "/ui/"
+	if s.Console && s.URL != "" {
+		advice = "; see your spending at " + strings.TrimRight(s.URL, "/") + "/ui/"
 	}
 	if s.Contact != "" {
 		advice += " (contact: " + s.Contact + ")"

@@ -126,14 +126,21 @@ func (l *sidecarLimiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.De
 	q.Agent = h.Agent
 	q.Session = h.Session
 	q.Tokens, q.Calls = h.Tokens*ratelimit.Token, ratelimit.Token
-	call := api.Call{Hold: &q, Patience: h.Patience, IsTentative: h.IsTentative}
+	call := api.Call{Hold: &q, Patience: h.LongestWait(), IsTentative: h.IsTentative, TurnCounts: h.TurnCounts}
+	if h.IsTentative {
+		call.Stated = api.TentativePatience
+	} else if h.Patience > 0 {
+		call.Stated = api.StatedPatience{IsStated: true, ForRates: h.Patience}
+	}
 	if err := l.n.service.Admit(ctx, &call); err != nil {
 		return nil, err
 	}
 	d := &call.Answer
 	if !d.Allowed {
 		strict := slices.ContainsFunc(d.Limits, func(s ratelimit.LimitState) bool { return s.Rule.Strict })
-		return sidecar.DenialOf(d.Cause, d.Detail, d.RetryAfter, strict), nil
+		denial := sidecar.DenialOf(d.Cause, d.Detail, d.RetryAfter, strict)
+		denial.Fields = d.Denial
+		return denial, nil
 	}
 	h.Grant(d.ID, d.Tokens, d.Call)
 	if d.Lease > 0 {

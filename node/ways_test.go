@@ -48,6 +48,7 @@ const (
 	reserves
 	namesAgentAtEnd // a settlement can therefore do without its reservation
 	waits
+	takesTurns // in the pool of an upstream
 )
 
 // wayCall is one call on a way.
@@ -164,11 +165,12 @@ var ways = []way{
 	{name: "reservation at the router", routes: []string{reserveRoute, settleRoute}, can: reservesInREST, begin: reserveAt(atRouter, "")},
 	{name: "reservation on the fast path", routes: []string{reserveRoute, settleRoute}, can: reservesInREST, begin: reserveAt(atFastPath, "")},
 	{name: "reservation with wait_ms", routes: []string{reserveRoute}, can: reservesInREST | waits, begin: reserveAt(atFastPath, withPatience)},
+	{name: "reservation with a stated patience", routes: []string{reserveRoute}, can: reservesInREST | waits, begin: (*wayCall).reservePatiently},
 	{name: "shared reservation", routes: []string{"POST /v1/hold-batch"}, can: reservesInREST, begin: (*wayCall).reserveShared},
 	{name: "message batch", routes: []string{"PUT /v1/message-batches/{id}"}, can: reservesInREST, begin: (*wayCall).sendMessageBatch},
 	{name: "hold stream", routes: []string{"GET /v1/hold-stream"}, can: reservesInREST, begin: (*wayCall).reserveOnStream},
-	{name: "gateway", listener: "sidecar", can: reservesInREST | waits, begin: (*wayCall).callGateway},
-	{name: "standalone sidecar", can: reservesInREST | waits, begin: (*wayCall).callStandalone},
+	{name: "gateway", listener: "sidecar", can: reservesInREST | waits | takesTurns, begin: (*wayCall).callGateway},
+	{name: "standalone sidecar", can: reservesInREST | waits | takesTurns, begin: (*wayCall).callStandalone},
 	{name: "check", listener: "check", can: namesUnicode, begin: (*wayCall).check},
 	{name: "Envoy", listener: "envoy", prefix: envoyPrefix, can: namesModels, begin: (*wayCall).askEnvoy},
 	{name: "reservation of Envoy", listener: "envoy", prefix: envoyPrefix, can: namesModels | reserves, begin: (*wayCall).reserveForEnvoy},
@@ -295,6 +297,24 @@ func reserveAt(addr func(*crossroads) string, query string) func(*wayCall) func(
 			return nil
 		}
 		return func() { c.settle(addr(c.crossroads), id) }
+	}
+}
+
+// reservePatiently waits only when the node tells it to, as the SDKs do.
+func (c *wayCall) reservePatiently() func() {
+	addr, query := c.node.HTTPAddr(), ""
+	for {
+		body, hasPassed := c.send(addr, "POST "+c.agentPath()+"/reservations"+query+" "+c.reservation(), wire.HeaderPatience, "30000")
+		if hasPassed {
+			return func() { c.settle(addr, decoded[wire.HoldGranted](c.t, body).ID) }
+		}
+		wait := decoded[struct {
+			MS int64 `json:"wait_ms"`
+		}](c.t, body)
+		if wait.MS == 0 {
+			return nil
+		}
+		query = fmt.Sprint("?wait_ms=", wait.MS)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/cluster/poolqueue"
 	"github.com/openclaw/clawd/internal/core/hold"
 )
 
@@ -25,8 +26,9 @@ type wayRule struct {
 }
 
 const (
-	oneADay = `"limits":[{"name":"calls","unit":"requests","capacity":1,"refill_rate":1,"interval_seconds":86400}]`
-	ample   = `"capacity":1000000,"refill_rate":1,"interval_seconds":86400`
+	oneADay    = `"limits":[{"name":"calls","unit":"requests","capacity":1,"refill_rate":1,"interval_seconds":86400}]`
+	twoASecond = `"limits":[{"name":"calls","unit":"requests","capacity":1,"refill_rate":2,"interval_seconds":1}]`
+	ample      = `"capacity":1000000,"refill_rate":1,"interval_seconds":86400`
 )
 
 var wayRules = []wayRule{
@@ -66,17 +68,41 @@ var wayRules = []wayRule{
 	{"the history has each call once", 0, oneADay, func(c *wayCell) {
 		c.passes()()
 		c.isDenied()
-		history := trafficAt(c.t, c.peer, "policy="+c.policy)
-		isAtEdge := c.way.usesEdge && history.Total == wire.TrafficCounts{} // which keeps no history
-		if !isAtEdge && (history.Total.Allowed != 1 || history.Total.Denied != 1) {
-			c.t.Errorf("the history has %+v", history.Total)
-		}
+		c.hasHistory(1, 1)
 	}},
-	{"a call that waits and passes is no denial", waits, `"limits":[{"name":"calls","unit":"requests","capacity":1,"refill_rate":2,"interval_seconds":1}]`, func(c *wayCell) {
+	{"a call that waits and passes is no denial", waits, twoASecond, func(c *wayCell) {
 		for range 3 {
 			c.passes()()
 		}
 		c.hasDenials()
+	}},
+	{"no call overtakes one that waits", waits, `"capacity":1000,"refill_rate":200,"interval_seconds":1`, (*wayCell).waitsBehindALargerCall},
+	{"a call in a full pool counts once", takesTurns, ample, func(c *wayCell) {
+		c.usePool(`"max_calls":1`)
+		endFirst := c.passes()
+		second := c.beginBeside()
+		eventually(c.t, "the second call waits", func() bool { return c.poolQueue().Waiting == 1 })
+		endFirst()
+		(<-second)()
+		c.hasHistory(2, 0)
+		eventually(c.t, "the pool has counted two starts", func() bool { return c.poolQueue().Started == 2 })
+	}},
+	{"a call that its pool refuses counts once", takesTurns, ample, func(c *wayCell) {
+		c.usePool(`"max_calls":1,"max_queue_delay_ms":1`)
+		defer c.passes()()
+		c.isDenied()
+		c.hasHistory(1, 1)
+	}},
+	{"a call that waits for its rate and its pool counts once", takesTurns, twoASecond, func(c *wayCell) {
+		c.usePool(`"max_calls":1,"max_queue_delay_ms":1`)
+		for range 3 {
+			c.passes()()
+			eventually(c.t, "the slot is free", func() bool { return c.poolQueue().Running == 0 })
+		}
+		c.hasHistory(3, 0)
+		if started := c.poolQueue().Started; started != 3 {
+			c.t.Errorf("the pool has counted %d starts of 3 calls", started)
+		}
 	}},
 	{"a limit warns", 0, `"capacity":200,"window":{"unit":"month"},"warn_at":[0.5]`, func(c *wayCell) {
 		c.passes()()
@@ -201,4 +227,61 @@ func (c *wayCell) isBilled() {
 	if !strings.Contains(body, `"total":"0.12`) {
 		c.t.Errorf("the bill is not 0.12: %s", body)
 	}
+}
+
+// hasHistory checks the calls of the agent in the history of all nodes.
+func (c *wayCell) hasHistory(allowed, denied uint64) {
+	c.t.Helper()
+	got := trafficAt(c.t, c.peer, "policy="+c.policy).Total
+	isAtEdge := c.way.usesEdge && got == wire.TrafficCounts{} // which keeps no history
+	if !isAtEdge && (got.Allowed != allowed || got.Denied != denied) {
+		c.t.Errorf("the history has %+v, want %d allowed and %d denied", got, allowed, denied)
+	}
+}
+
+// beginBeside begins a call that waits, and yields its end when it has passed.
+func (c *wayCell) beginBeside() <-chan func() {
+	passed := make(chan func(), 1)
+	go func() {
+		defer close(passed)
+		passed <- c.way.begin(&c.wayCall)
+	}()
+	return passed
+}
+
+// waitsBehindALargerCall checks that a call stays behind an earlier one, although its limit has enough
+// for it.
+func (c *wayCell) waitsBehindALargerCall() {
+	c.mustPass(c.node.HTTPAddr(), "POST "+c.agentPath()+`/consume {"tokens":200}`)
+	large := make(chan bool, 1)
+	go func() {
+		_, hasPassed := c.send(c.node.HTTPAddr(), "POST "+c.agentPath()+"/consume"+withPatience+` {"tokens":1000}`)
+		large <- hasPassed
+	}()
+	eventually(c.t, "the large call waits", func() bool {
+		waiting, _ := c.node.service.WaitingCalls()
+		return waiting > 0 || len(large) > 0
+	})
+	defer c.passes()()
+	if consumed := c.consumed(); consumed < 1200 {
+		c.t.Errorf("the small call has passed first, after %d tokens", consumed)
+	}
+	if !<-large {
+		c.t.Error("the large call was denied")
+	}
+}
+
+func (c *wayCell) consumed() uint64 {
+	return uint64(decoded[wire.Agent](c.t, edgeCaller{t: c.t}.want(http.StatusOK, c.node, "GET "+c.agentPath())).Consumed)
+}
+
+// usePool gives the calls a model and a pool of their own.
+func (c *wayCell) usePool(members string) {
+	c.model = c.policy
+	putJSON(c.t, c.node, "/v1/pools/"+c.policy, fmt.Sprintf(`{"upstream":"openai","models":[%q],%s}`, c.model, members))
+	agree(c.t, c.node, c.peer)
+}
+
+func (c *wayCell) poolQueue() *wire.PoolQueue {
+	return c.node.service.Queues.Status(c.t.Context(), poolqueue.Pool{Tenant: api.DefaultTenant, Name: c.policy}, 0)
 }

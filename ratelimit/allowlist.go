@@ -143,8 +143,11 @@ func (p *Plan) PermitCall(agent string, call *ModelCall) error {
 	return err
 }
 
+// ErrModelNotAllowed is the kind of the errors of allow lists.
+var ErrModelNotAllowed = errkind.New(errkind.Forbidden, errkind.Forbidden.Error())
+
 // refuse returns the error for a model. cause completes "model …".
 func (l *AllowList) refuse(cause string) error {
 	reason := fmt.Sprintf("%s: %s allows %s", cause, l.Policy, l.Describe("only "))
-	return &FieldError{Field: "model", Reason: reason, kind: errkind.Forbidden}
+	return &FieldError{Field: "model", Reason: reason, kind: ErrModelNotAllowed}
 }

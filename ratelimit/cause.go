@@ -19,4 +19,5 @@ const (
 	CauseModel                  // the policies do not allow the model
 	CauseUnpriced               // the cost of the call is unknown
 	CauseUnbounded              // the cost of the call has no upper bound
+	CauseUncovered              // no policy covers the paid call of a sidecar
 )

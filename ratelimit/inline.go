@@ -147,6 +147,9 @@ func CompileInline(l Limit) *Compiled {
 	default:
 		p = readable(inlinePolicy(tokens, l.RateNum, l.RateDen))
 	}
+	if l.IsLeftToPool() {
+		p.Name = SourcePool
+	}
 	return &Compiled{Policy: p, Limit: l, Inline: true, Single: true, Plan: singlePlan(&p)}
 }
 
@@ -210,4 +213,13 @@ func cutUvarint(s *string) (uint64, bool) {
 		}
 	}
 	return 0, false
+}
+
+// LeftToPool is the limit of a model call that only a pool limits. It denies nothing. Its bucket
+// counts those calls apart, so that they do not use up the default limit of their agent.
+var LeftToPool = (&Policy{Capacity: MaxTokens, RefillRate: Whole(MaxTokens), IntervalSeconds: Whole(1)}).Limit()
+
+// IsLeftToPool reports whether l is LeftToPool, and thus no limit that a caller has sent.
+func (l *Limit) IsLeftToPool() bool {
+	return l.Capacity == LeftToPool.Capacity && l.RateNum == LeftToPool.RateNum && l.RateDen == LeftToPool.RateDen
 }

@@ -36,6 +36,11 @@ type Request struct {
 	PoolTokens int64
 	// Free states that the call of this hold costs no money, so a spent budget of money does not deny it.
 	Free bool
+	// IsOpenCall states that the hold is for a model call that counts among the parallel calls of its
+	// budgets. WaitsForCalls states that it also waits while those are in the way.
+	IsOpenCall, WaitsForCalls bool
+	// Unreserved is what such a call may use beyond its amounts.
+	Unreserved Unreserved
 	// Occurred selects the periods of budgets for usage that is reported late, in unix ms. 0 is now.
 	Occurred int64
 	// Age is that of usage which is reported late. It selects what a rate takes.
@@ -87,4 +92,20 @@ type Effect struct {
 	Unit   Unit
 	// Factors are those of the limit. They are not stored.
 	Factors *Factors
+}
+
+// Unreserved is the assumed cost of a model call, less what its hold takes.
+type Unreserved struct {
+	Output, Money int64 // in the units of Request
+}
+
+// Amount is the part that a limit with a unit and factors would count.
+func (u Unreserved) Amount(unit Unit, f *Factors) int64 {
+	switch {
+	case f != nil:
+		return f.Of(Split{Output: u.Output / Token})
+	case unit == Money:
+		return u.Money
+	}
+	return u.Output
 }

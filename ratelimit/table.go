@@ -15,6 +15,7 @@ const (
 	SourceMatch    = "match"    // a policy whose glob matches
 	SourceDefault  = "default"  // no policy matches
 	SourceInline   = "inline"   // the request brought it
+	SourcePool     = "pool"     // only the pool of an upstream limits the agent's model calls
 )
 
 // Compiled is a policy beside its compiled form.

@@ -232,7 +232,7 @@ func TestTheProvidersBillStaysWithinAStrictLimitAndReachesIt(t *testing.T) {
 		alone, lower bool
 	}{{1, false, false}, {1, true, true}, {3, false, true}, {3, true, false}} {
 		t.Run(fmt.Sprintf("%+v", s), func(t *testing.T) {
-			settings := sidecar.Settings{BudgetStatus: http.StatusPaymentRequired, LowerOutput: s.lower}
+			settings := sidecar.Settings{LowerOutput: s.lower}
 			c := newCapped(t, s.nodes, s.alone, settings, dollars("5", ""))
 			random := rand.New(rand.NewPCG(uint64(seed), 1))
 			var agents sync.WaitGroup
@@ -284,7 +284,7 @@ func (c *capped) ask(members string, status int, parts ...string) http.Header {
 }
 
 func TestFinalDenialsHaveTheirCauseAndNoWait(t *testing.T) {
-	inBothCapped(t, sidecar.Settings{BudgetStatus: http.StatusPaymentRequired}, dollars("0.11", ""), func(t *testing.T, c *capped) {
+	inBothCapped(t, sidecar.Settings{}, dollars("0.11", ""), func(t *testing.T, c *capped) {
 		final := func(members string, parts ...string) {
 			t.Helper()
 			if h := c.ask(members, http.StatusPaymentRequired, parts...); h.Get("Retry-After") != "" || h.Get("X-Should-Retry") != "false" {
@@ -335,7 +335,7 @@ func TestAShortWaitIsAbsorbedAndALongerOneCanBeRetried(t *testing.T) {
 		})
 	})
 	t.Run("longer", func(t *testing.T) {
-		settings := sidecar.Settings{MaxDelay: -1, BudgetStatus: http.StatusPaymentRequired}
+		settings := sidecar.Settings{MaxDelay: -1}
 		inBothCapped(t, settings, fmt.Sprintf(rate, 60), func(t *testing.T, c *capped) {
 			c.ask(`"model":"m"`, http.StatusOK)
 			h := c.ask(`"model":"m"`, http.StatusTooManyRequests, "limit cap/calls has 0 requests of 1 request left")
@@ -352,7 +352,7 @@ func TestSessionsHaveTheirOwnBudgets(t *testing.T) {
 		for _, step := range []struct {
 			labels string
 			status int
-		}{{"", 400}, {"/session/a/tag/t", 200}, {"/session/a", 429}, {"/session/b", 200}, {"/session/" + strings.Repeat("s", 65), 400}} {
+		}{{"", 400}, {"/session/a/tag/t", 200}, {"/session/a", 402}, {"/session/b", 200}, {"/session/" + strings.Repeat("s", 65), 400}} {
 			c.sidecars[0] = base + step.labels
 			c.ask(`"model":"m","max_tokens":3900`, step.status)
 		}
@@ -391,7 +391,7 @@ func TestUsageThatIsPricedLaterCountsInItsBudget(t *testing.T) {
 func TestTheCountOfTheProviderReplacesTheBoundOfTheInput(t *testing.T) {
 	inBothCapped(t, sidecar.Settings{LowerOutput: true}, dollars("0.20", ""), func(t *testing.T, c *capped) {
 		body := `{"model":"m","user":"1","max_tokens":1000,"messages":[{"role":"user","content":"` + strings.Repeat("word", 20_000) + `"}]}`
-		for _, step := range []struct{ count, status int }{{0, http.StatusTooManyRequests}, {20_000, http.StatusOK}} {
+		for _, step := range []struct{ count, status int }{{0, http.StatusPaymentRequired}, {20_000, http.StatusOK}} {
 			c.count.Store(int64(step.count))
 			if resp, text := c.post(c.sidecars[0]+"/p/v1/messages", body); resp.StatusCode != step.status || c.lowered.Load() > 0 {
 				t.Errorf("with a count of %d: got %d %s", step.count, resp.StatusCode, text)

@@ -50,7 +50,7 @@ func TestALongChatIsBoundedByItsPreviousCall(t *testing.T) {
 		for i := range 5 {
 			w.send(http.StatusOK, http.MethodPost, completions, chatOf("word ", 4000+i))
 			if i == 2 {
-				w.send(http.StatusTooManyRequests, http.MethodPost, completions, chatOf("else ", 4000))
+				w.send(http.StatusPaymentRequired, http.MethodPost, completions, chatOf("else ", 4000))
 			}
 		}
 	})

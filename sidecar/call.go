@@ -118,7 +118,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	case err != nil:
 		s.reject(&c.writer, r, err)
 	case denial != nil:
-		s.deny(&c.writer, r, denial)
+		s.deny(&c.writer, r, c.hold.Agent, denial)
 	default:
 		s.gateway.Count(api.GatewayAnswered, 1)
 		s.forward(ctx, c, r)
@@ -201,10 +201,10 @@ func (s *Server) admitRecognised(ctx context.Context, c *call, r *http.Request, 
 // errDescribeAgain reports that a call was denied for a description that is outdated now.
 var errDescribeAgain = errors.New("the description of the call is outdated")
 
-// provesSelfHosted reports whether a model that lacks a price runs on the upstream's own server.
+// provesSelfHosted reports whether a model that lacks a price or a budget runs on the upstream's own server.
 func (c *call) provesSelfHosted(ctx context.Context, d *Denial) bool {
 	mayBeFree := c.description.Unmetered == "" && c.description.Model != "" && !c.selfHosted.Load()
-	if d.Cause != wire.CauseUnpriced || !mayBeFree {
+	if d.Cause != wire.CauseUnpriced && d.Cause != wire.CauseUncovered || !mayBeFree {
 		return false
 	}
 	c.recognise(ctx)
@@ -358,11 +358,15 @@ func (s *Server) admitModel(
 			return c.countInput(ctx, path, body)
 		}
 	}
-	thinking, denial, err := s.tryWithThinking(ctx, &c.hold, q, count)
-	if denial != nil && isOutdated != nil && isOutdated(ctx, denial) {
-		return nil, errDescribeAgain
-	}
-	if denial, err = s.conclude(ctx, &c.hold, denial, err); denial != nil || err != nil {
+	var thinking thinkingBudget
+	denial, err := s.decide(ctx, &c.hold, func() (d *Denial, err error) {
+		thinking, d, err = s.tryWithThinking(ctx, &c.hold, q, count)
+		if d != nil && isOutdated != nil && isOutdated(ctx, d) {
+			return nil, errDescribeAgain
+		}
+		return d, err
+	})
+	if denial != nil || err != nil {
 		return denial, err
 	}
 	if c.hold.Model == catalog.UnknownRoute {
@@ -373,6 +377,7 @@ func (s *Server) admitModel(
 	c.hide = q.usage.text != ""
 	c.meter.expect(&c.hold, q.expects, int64(s.opts.DefaultOutput))
 	c.meter.turn = c.hold.turn
+	c.meter.awaited = c.hold.strict() || !q.stream && !c.to.free && !c.selfHosted.Load()
 	c.meter.onEnd, c.meter.streamed, c.admitted = c.settle, q.stream, time.Now()
 	return nil, nil
 }

@@ -174,7 +174,7 @@ func (s *Server) unanswered(w http.ResponseWriter, r *http.Request, err error) {
 			c.settle()
 			message, _ := s.gateway.Explain(r.Context(), cause)
 			w.Header().Set("X-Should-Retry", "false")
-			refuse(w, r, api.HTTPStatus(cause), "clawd: "+message, 0)
+			(&refusal{status: api.HTTPStatus(cause), message: "clawd: " + message, denial: denialOfError(cause)}).write(w, r)
 			return
 		}
 		panic(http.ErrAbortHandler) // a program that has only closed its half must not get an empty 200

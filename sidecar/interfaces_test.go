@@ -116,7 +116,7 @@ func TestAliasesAndFreeUpstreamsPassALimitOfMoney(t *testing.T) {
 	}}, func(_ *testing.T, w *world) {
 		w.capAt(100, "strict")
 		const body = `{"model":"m","max_tokens":100,"messages":[]}`
-		w.send(http.StatusTooManyRequests, http.MethodPost, "/openai/openai/deployments/other/chat/completions", body)
+		w.send(http.StatusPaymentRequired, http.MethodPost, "/openai/openai/deployments/other/chat/completions", body)
 		w.send(http.StatusOK, http.MethodPost, "/openai/openai/deployments/prod/chat/completions", body)
 		w.send(http.StatusOK, http.MethodPost, "/local/api/chat", `{"model":"llama","messages":[]}`)
 		w.charged("a", 2*used)
@@ -140,7 +140,7 @@ func TestAFormIsBilledByItsModel(t *testing.T) {
 		const path = "/openai/v1/audio/transcriptions"
 		w.send(http.StatusOK, http.MethodPost, path, body.String(), "Content-Type", form.FormDataContentType())
 		w.owes(9)
-		w.send(http.StatusTooManyRequests, http.MethodPost, path, body.String()[:500], "Content-Type", form.FormDataContentType())
+		w.send(http.StatusPaymentRequired, http.MethodPost, path, body.String()[:500], "Content-Type", form.FormDataContentType())
 	})
 }
 

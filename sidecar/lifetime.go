@@ -48,11 +48,12 @@ func (c *call) watch() {
 	c.unwatch = s.gateway.Watch(c.caller, mayContinue, func(cause error) { c.interrupt(endedError{cause}) })
 }
 
-// needsAnswer reports whether the sidecar reads the answer to its end even without the program. A strict limit must count hidden
-// reasoning, and the rest of an answer that the provider finishes anyway. Only the answer names a response in the background.
-// A self-hosted server stops with its connection.
+// needsAnswer reports whether the sidecar reads the answer to its end even without the program. A
+// provider finishes and charges an answer that is not streamed, and a strict limit must also count the
+// hidden reasoning of a stream. Only the answer names a response in the background. A self-hosted
+// server stops with its connection.
 func (c *call) needsAnswer() bool {
-	return c.meter.bounded && !c.to.free && !c.selfHosted.Load() || c.meter.expects.background
+	return c.meter.awaited && !c.to.free && !c.selfHosted.Load() || c.meter.expects.background
 }
 
 // awaitUsage ends a call after its client has disconnected. It may first wait for the provider to report the usage.

@@ -18,8 +18,8 @@ const backgroundTTL = 24 * time.Hour
 
 // Limiter holds and settles what calls use. The proxy calls it concurrently.
 type Limiter interface {
-	// Hold reserves what h may use and calls h.Grant, or denies the call. It should wait for a limit for up to
-	// h.Patience. Errors have the kinds of package api;
+	// Hold reserves what h may use and calls h.Grant, or denies the call. It lets the call wait as
+	// long as h says. Errors have the kinds of package api;
 	// an api.FieldError about "tokens" means that the amount exceeds the capacity of the agent.
 	Hold(ctx context.Context, h *Hold) (*Denial, error)
 	// Settle ends a hold. The answer waits for it, so it waits for a disk or a network only if the
@@ -43,11 +43,15 @@ type Hold struct {
 	// Lease is the lifetime of a hold that the Limiter renews until its settlement, or 0.
 	Lease time.Duration
 
-	// Patience is how long the Limiter may let the call wait for its limits. If it denies the call
-	// sooner, the proxy asks again after a pause.
-	Patience time.Duration
 	// IsTentative reports that the proxy asks again after a denial, so the Limiter must not count one.
+	// Such a call neither waits nor overtakes a call that does.
 	IsTentative bool
+	// Patience is how long the call waits for a rate. With WaitsForCalls, it waits for up to
+	// wire.PatienceForCalls if open calls are in its way.
+	Patience      time.Duration
+	WaitsForCalls bool
+	// TurnCounts is wire.HeaderTurnCounts.
+	TurnCounts bool
 
 	// Grant sets the remaining fields.
 	ID    string
@@ -67,12 +71,11 @@ type Hold struct {
 	Assumed, PricedLike string
 	Allowance           bool
 
-	// What a pool needs; see holdInTurn.
+	// What a pool needs; see pool.go.
 	pool    string
 	streams bool
 	bytes   int64
 	memory  int64 // what the body has taken of the memory for bodies
-	waits   int   // the nested waits of the call; see waitingMemory
 	turn    *turn
 }
 
@@ -82,6 +85,14 @@ func (h *Hold) TTL() time.Duration {
 		return backgroundTTL
 	}
 	return HoldTTL
+}
+
+// LongestWait returns how long the call waits at most.
+func (h *Hold) LongestWait() time.Duration {
+	if h.WaitsForCalls {
+		return max(h.Patience, wire.PatienceForCalls)
+	}
+	return h.Patience
 }
 
 // strict reports whether a strict limit counts the call.
@@ -148,6 +159,8 @@ type Denial struct {
 	Wait    time.Duration // 0 = waiting does not help
 	Cause   wire.Cause    // "" if no limit has decided, as in an outage
 	Strict  bool          // the agent has a strict limit
+	// Fields is what the node tells a program about the denial, or nil.
+	Fields *wire.ModelDenial
 	// Unavailable reports that only a node could have decided, and none has answered. The call gets
 	// status 503. Only package standalone sets it.
 	Unavailable bool
@@ -163,4 +176,16 @@ func DenialOf(cause wire.Cause, message string, wait time.Duration, strict bool)
 		wait = 0
 	}
 	return &Denial{Message: message, Wait: wait, Cause: cause, Strict: strict}
+}
+
+// MayPassBefore reports whether a denial may end before an instant.
+func (d *Denial) MayPassBefore(end time.Time) bool {
+	switch left := time.Until(end); d.Cause {
+	case wire.CauseHolds, wire.CauseRights:
+		return left > 0
+	case wire.CauseRate, wire.CauseBudget:
+		return d.Wait > 0 && d.Wait <= left
+	default:
+		return false
+	}
 }

@@ -20,6 +20,7 @@ type meter struct {
 	input, output uint64 // the estimates for an answer that shows nothing
 	most          uint64 // output tokens; 0 = unknown
 	bounded       bool   // a strict limit relies on the usage
+	awaited       bool   // see call.needsAnswer
 	onEnd         func() // settles the call; may be nil
 
 	// From the answer:
@@ -146,7 +147,7 @@ func (m *meter) estimateReasoning(c *ratelimit.ModelCall, duration time.Duration
 	if m.Stated && (!m.cutOff() || m.finished.Load()) || m.zeros && !m.streamed { // zeros come from a gateway's cache
 		return
 	}
-	unseen := m.pending() || m.bounded && !m.streamed && !m.complete
+	unseen := m.pending() || m.awaited && !m.streamed && !m.complete
 	if unseen || m.expects.reasons || reasoningModel.MatchString(c.Model) || reasoningModel.MatchString(m.model) {
 		tokens := uint64(c.Output(min(int64(min(duration, HoldTTL)/time.Second)*reasoningPerSecond, cmp.Or(c.MaxOutputTokens, maxOutput))))
 		m.hidden = tokens - min(tokens, m.Usage.OutputTokens)

@@ -59,13 +59,13 @@ func TestCallsBesideChatsAreCappedAndBilled(t *testing.T) {
 			w.owes(thousandths)
 		}
 		w.counted(`clawd_sidecar_uncapped_calls_total{upstream="openai"} 4`)
-		w.send(http.StatusTooManyRequests, http.MethodPost, "/openai/v1/fine-tunes", `{}`)
-		w.send(http.StatusTooManyRequests, http.MethodPost, "/openai/model-invocation-job", `{}`)
+		w.send(http.StatusPaymentRequired, http.MethodPost, "/openai/v1/fine-tunes", `{}`)
+		w.send(http.StatusPaymentRequired, http.MethodPost, "/openai/model-invocation-job", `{}`)
 
 		w.assumeUnder("1")
-		w.send(http.StatusTooManyRequests, http.MethodPost, "/openai/v1/deployments", `{}`)
-		w.send(http.StatusTooManyRequests, http.MethodPost, "/openai/v1/vector_stores", `{}`)
-		w.send(http.StatusTooManyRequests, http.MethodDelete, "/openai/v1/deployments", `{}`, "X-HTTP-Method-Override", "POST")
+		w.send(http.StatusPaymentRequired, http.MethodPost, "/openai/v1/deployments", `{}`)
+		w.send(http.StatusPaymentRequired, http.MethodPost, "/openai/v1/vector_stores", `{}`)
+		w.send(http.StatusPaymentRequired, http.MethodDelete, "/openai/v1/deployments", `{}`, "X-HTTP-Method-Override", "POST")
 		w.send(http.StatusOK, http.MethodPost, "/openai/v1/deployments/1/stop", `{}`)
 		w.send(http.StatusOK, http.MethodDelete, "/openai/v1/deployments/1", `{"force":true}`)
 	})

@@ -13,77 +13,84 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A call in a pool takes its turn before its hold, so that it holds nothing while it waits. The
-// first hold of a kind of call tells the sidecar that there is a pool, so other calls cost nothing more.
+// A call in a pool takes its turn before its hold, so that it holds nothing while it waits. The first
+// call of each model asks for a turn, and the answer tells the sidecar if later calls need none.
 //
-// A call that its limits have denied takes its hold first from then on. If it kept a turn while it
-// waits for those limits, one agent could keep the slots of a whole pool idle.
+// A call that its limits delay gives its turn back. If it kept the turn while it waits for those
+// limits, one agent could keep the slots of a whole pool idle. It then keeps its hold while it waits
+// for a new turn, or it would have to wait for its limits again.
 
-// callKind is what decides whether a call is in a pool.
-type callKind struct{ tenant, agent, upstream, model string }
+// callKind is what decides whether a call is in the pool of an upstream.
+type callKind struct{ tenant, upstream, model string }
 
-// pooledKinds remembers the kinds of calls that are in a pool.
-type pooledKinds struct {
+func kindOf(h *Hold) callKind { return callKind{h.Tenant, h.Call.Provider, h.Call.Model} }
+
+// unpooledKinds remembers the kinds of calls that need no turn.
+type unpooledKinds struct {
 	kinds sync.Map
 	added atomic.Int64
 }
 
-const maxPooledKinds = 1 << 14
+const maxUnpooledKinds = 1 << 14
 
-func (p *pooledKinds) has(k callKind) bool {
-	if p.added.Load() == 0 {
-		return false
-	}
+func (p *unpooledKinds) has(k callKind) bool {
 	_, found := p.kinds.Load(k)
 	return found
 }
 
-func (p *pooledKinds) add(k callKind) {
-	if p.added.Add(1)%maxPooledKinds == 0 {
+func (p *unpooledKinds) add(k callKind) {
+	if p.added.Add(1)%maxUnpooledKinds == 0 {
 		p.kinds.Clear()
 	}
-	k.agent = strings.Clone(k.agent) // the names may be parts of a large request
-	k.model = strings.Clone(k.model)
+	k.model = strings.Clone(k.model) // the name may be a part of a large request
 	p.kinds.Store(k, true)
 }
 
-// holdInTurn asks the limiter for a hold, when it is the call's turn in its pool.
-func (s *Server) holdInTurn(ctx context.Context, h *Hold) (*Denial, error) {
-	if h.Call == nil || s.opts.Turns == nil {
-		return s.opts.Limiter.Hold(ctx, h)
-	}
-	kind := callKind{h.Tenant, h.Agent, h.Call.Provider, h.Call.Model}
-	isFirstAttempt := h.IsTentative && h.Patience == 0
-	isPooled := s.pooled.has(kind)
-	open := func() (*Denial, error) { return s.opts.Limiter.Hold(ctx, h) }
-	if isPooled && isFirstAttempt {
-		return s.newTurn(kind, h).hold(ctx, h, open)
-	}
-	asked := *h
-	d, err := open()
-	if d != nil || err != nil || h.pool == "" {
-		return d, err
-	}
-	if !isPooled {
-		s.pooled.add(kind)
-	}
-	t := s.newTurn(kind, h)
-	if state := t.send(ctx).State; state != wire.TurnWaiting && state != wire.TurnBusy {
-		h.turn = t.run(ctx)
+// takeTurnFirst waits for the turn of a call that may be in a pool, and puts it into h.
+func (s *Server) takeTurnFirst(ctx context.Context, h *Hold) (*Denial, error) {
+	if h.Call == nil || h.Call.Route == ratelimit.RouteStorage || s.opts.Turns == nil || s.unpooled.has(kindOf(h)) {
 		return nil, nil
 	}
-	cancel := func() {
-		s.opts.Limiter.Settle(*h, Used{})
-		*h = asked
+	return s.takeTurn(ctx, h)
+}
+
+// beginTurn follows the grant of a hold. If the call is in a pool and has no turn yet, it waits for
+// one. After a refusal, it cancels the hold.
+func (s *Server) beginTurn(ctx context.Context, h *Hold) (*Denial, error) {
+	if h.turn == nil && s.opts.Turns != nil && (h.pool != "" || h.TurnCounts) {
+		s.unpooled.kinds.Delete(kindOf(h)) // The pool may be new.
+		if d, err := s.takeTurn(ctx, h); d != nil || err != nil {
+			s.opts.Limiter.Settle(*h, Used{})
+			return d, err
+		}
 	}
-	if isFirstAttempt {
-		cancel()
-		return t.hold(ctx, h, open)
+	h.turn.run(ctx)
+	return nil, nil
+}
+
+// takeTurn waits for the turn of a call, and puts it into h unless the call needs none.
+func (s *Server) takeTurn(ctx context.Context, h *Hold) (d *Denial, err error) {
+	t := s.newTurn(h)
+	switch a := t.await(ctx, h); {
+	case ctx.Err() != nil:
+		err = ctx.Err()
+	case a.State == wire.TurnWaiting && s.stopping.Err() != nil:
+		err = errStopped
+	case a.State == wire.TurnWaiting:
+		d = noMemoryToWait(a.Pool)
+	case a.State == wire.TurnBusy:
+		d = &Denial{Message: a.Detail, Wait: time.Duration(a.RetryAfterMS) * time.Millisecond}
+		d.Fields = &wire.ModelDenial{Cause: wire.CausePool, Limit: a.Pool}
+	case a.State == wire.TurnNoPool:
+		if a.Pool == "" {
+			s.unpooled.add(t.kind)
+		}
+		return nil, nil
+	default:
+		h.turn = t
+		return nil, nil
 	}
-	// The call keeps the hold for which it has waited, or it would have to wait again.
-	if d, err = t.hold(ctx, h, func() (*Denial, error) { return nil, nil }); d != nil || err != nil {
-		cancel()
-	}
+	t.giveBack(ctx)
 	return d, err
 }
 
@@ -91,18 +98,22 @@ func (s *Server) holdInTurn(ctx context.Context, h *Hold) (*Denial, error) {
 type turn struct {
 	server  *Server
 	kind    callKind
+	agent   string
 	changed chan struct{}
 
 	mu    sync.Mutex
 	state wire.Turn
 }
 
-func (s *Server) newTurn(kind callKind, h *Hold) *turn {
-	return &turn{server: s, kind: kind, changed: make(chan struct{}, 1), state: wire.Turn{
-		ID: rand.Text(), State: wire.TurnWaiting, Upstream: kind.upstream, Model: kind.model,
-		Stream: h.streams, InputTokens: h.Call.InputTokens, Bytes: h.bytes,
+func (s *Server) newTurn(h *Hold) *turn {
+	return &turn{server: s, kind: kindOf(h), agent: h.Agent, changed: make(chan struct{}, 1), state: wire.Turn{
+		ID: rand.Text(), State: wire.TurnWaiting, Upstream: h.Call.Provider, Model: h.Call.Model,
+		Stream: h.streams, InputTokens: h.Call.InputTokens, Bytes: h.bytes, Counts: h.TurnCounts,
 	}}
 }
+
+// unknownPool keeps the sidecar from remembering that a call needs no turn, if no node has said so.
+const unknownPool = "?"
 
 // send tells a node the state. Without a node, a call needs no turn: its hold decides about it.
 func (t *turn) send(ctx context.Context) wire.TurnAnswer {
@@ -111,12 +122,12 @@ func (t *turn) send(ctx context.Context) wire.TurnAnswer {
 	t.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, wire.TurnLease)
 	defer cancel()
-	a, err := t.server.opts.Turns.TakeTurn(ctx, t.kind.tenant, t.kind.agent, &state)
+	a, err := t.server.opts.Turns.TakeTurn(ctx, t.kind.tenant, t.agent, &state)
 	switch {
 	case state.State == wire.TurnEnded:
 		a.State = wire.TurnEnded
 	case err != nil:
-		a.State = wire.TurnNoPool
+		a.State, a.Pool = wire.TurnNoPool, unknownPool
 	}
 	return a
 }
@@ -137,35 +148,20 @@ func (t *turn) await(ctx context.Context, h *Hold) wire.TurnAnswer {
 	return a
 }
 
-// hold waits for the turn, and then calls open for the hold.
-func (t *turn) hold(ctx context.Context, h *Hold, open func() (*Denial, error)) (d *Denial, err error) {
-	a := t.await(ctx, h)
-	switch {
-	case ctx.Err() != nil:
-		err = ctx.Err()
-	case a.State == wire.TurnWaiting && t.server.stopping.Err() != nil:
-		err = errStopped
-	case a.State == wire.TurnWaiting:
-		d = noMemoryToWait(a.Pool)
-	case a.State == wire.TurnBusy:
-		d = &Denial{Message: a.Detail, Wait: time.Duration(a.RetryAfterMS) * time.Millisecond}
-	case a.State == wire.TurnNoPool:
-		t.server.pooled.kinds.Delete(t.kind)
-		return open()
-	default:
-		d, err = open()
+// giveBack ends the turn of a call that has not begun, and reports whether there was one.
+func (t *turn) giveBack(ctx context.Context) bool {
+	if t != nil {
+		t.end(&Used{})
+		t.send(context.WithoutCancel(ctx))
 	}
-	if d == nil && err == nil {
-		h.turn = t.run(ctx)
-		return nil, nil
-	}
-	t.end(&Used{})
-	t.send(context.WithoutCancel(ctx))
-	return d, err
+	return t != nil
 }
 
 // run reports each change in the background until the call has ended, and renews the turn.
-func (t *turn) run(ctx context.Context) *turn {
+func (t *turn) run(ctx context.Context) {
+	if t == nil {
+		return
+	}
 	t.state.State = wire.TurnRunning
 	ctx = context.WithoutCancel(ctx)
 	t.server.turns.Go(func() {
@@ -179,7 +175,6 @@ func (t *turn) run(ctx context.Context) *turn {
 			ended = t.send(ctx).State == wire.TurnEnded
 		}
 	})
-	return t
 }
 
 func (t *turn) report(change func(*wire.Turn) (urgent bool)) {

@@ -1,40 +1,52 @@
 package sidecar
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math"
 	"net/http"
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
+	"unicode/utf16"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // The clients of OpenAI and Anthropic repeat a call after a wait of up to clientTimeout. Beyond agentTimeout, a user takes an agent
 // that waits without a word for one that hangs.
 const clientTimeout, agentTimeout = time.Minute, 5 * time.Minute
 
-// deny answers a call that a limit denies. Clients retry a 429, and may sleep for hours, unless the header says otherwise. Agents
-// ignore that header, but they show the message and exit after a 402 without Retry-After.
-func (s *Server) deny(w http.ResponseWriter, r *http.Request, d *Denial) {
+// deny answers a call that a limit denies. Clients retry a 429, and some sleep for as long as its
+// Retry-After says, even for weeks. They show the message and exit after a 402 without that header.
+func (s *Server) deny(w http.ResponseWriter, r *http.Request, agent string, d *Denial) {
 	s.gateway.Count(api.GatewayDenied, 1)
-	if d.Unavailable {
-		refuse(w, r, http.StatusServiceUnavailable, d.Message, d.Wait)
-		return
-	}
+	answer := refusal{status: http.StatusTooManyRequests, message: d.Message + s.advice(r), wait: d.Wait, denial: d.fields(agent)}
 	soon := d.Wait > 0 && d.Wait <= clientTimeout && d.Cause != wire.CauseStopped
-	if !soon {
-		w.Header().Set("X-Should-Retry", "false")
-	}
 	refills := (d.Cause.Passing() || d.Cause == "") && d.Wait <= agentTimeout
-	if s.opts.BudgetStatus == http.StatusPaymentRequired && !soon && !refills {
-		refuse(w, r, http.StatusPaymentRequired, d.Message+s.advice(r), 0)
-		return
+	switch {
+	case d.Unavailable:
+		answer.status, answer.message = http.StatusServiceUnavailable, d.Message
+	case soon:
+	default:
+		w.Header().Set("X-Should-Retry", "false")
+		if !refills && s.opts.BudgetStatus != http.StatusTooManyRequests {
+			answer.status, answer.wait = http.StatusPaymentRequired, 0
+		}
 	}
-	refuse(w, r, http.StatusTooManyRequests, d.Message+s.advice(r), d.Wait)
+	answer.write(w, r)
+}
+
+// fields returns what a program learns about the denial of an agent's call.
+func (d *Denial) fields(agent string) *wire.ModelDenial {
+	fields := *cmp.Or(d.Fields, &wire.ModelDenial{Cause: cmp.Or(d.Cause, wire.CauseUnavailable)})
+	fields.Agent = agent
+	return &fields
 }
 
 func (s *Server) advice(r *http.Request) string {
@@ -56,10 +68,25 @@ func (s *Server) reject(w http.ResponseWriter, r *http.Request, err error) {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="clawd"`)
 		message += "; to send the provider's key as well, join both with a colon (ock_…:sk-…), or put clawd's into " + keyHeader
 	}
-	if api.HTTPStatus(err) == http.StatusForbidden {
-		message += s.advice(r)
+	answer := refusal{status: api.HTTPStatus(err), message: "clawd: " + message, wait: wait}
+	if answer.status == http.StatusForbidden {
+		answer.message += s.advice(r)
 	}
-	refuse(w, r, api.HTTPStatus(err), "clawd: "+message, wait)
+	answer.denial = denialOfError(err)
+	answer.write(w, r)
+}
+
+// denialOfError returns the fields of an error that a program takes for a denial, or nil.
+func denialOfError(err error) *wire.ModelDenial {
+	switch {
+	case errors.Is(err, ratelimit.ErrModelNotAllowed):
+		return &wire.ModelDenial{Cause: wire.CauseModel}
+	case errors.Is(err, api.ErrStopped):
+		return &wire.ModelDenial{Cause: wire.CauseStopped}
+	case errors.Is(err, api.ErrUnavailable):
+		return &wire.ModelDenial{Cause: wire.CauseUnavailable}
+	}
+	return nil
 }
 
 // refusalBody is a format for errors that the clients of OpenAI, Anthropic, Gemini and Bedrock read.
@@ -74,24 +101,54 @@ type refusalDetail struct {
 	Message string `json:"message"`
 	Code    any    `json:"code,omitempty"`   // a text, or for Gemini the HTTP status
 	Status  string `json:"status,omitempty"` // only for Gemini
+
+	Denial *wire.ModelDenial `json:"clawd,omitempty"`
 }
 
-// refuse answers a call with an error, in the format that its client reads.
+// refusal is an answer of the sidecar itself.
+type refusal struct {
+	status  int
+	message string
+	wait    time.Duration
+	denial  *wire.ModelDenial // nil for an error that is no denial
+}
+
+// refuse answers a call with an error that is no denial.
 func refuse(w http.ResponseWriter, r *http.Request, status int, message string, wait time.Duration) {
-	beginRefusal(w, status, wait)
-	var body any
-	switch {
-	case strings.HasPrefix(r.UserAgent(), "ollama") && strings.Contains(r.URL.Path, "/api/"):
-		body = map[string]string{"error": message}
-	case geminiMethod.MatchString(r.URL.Path):
+	(&refusal{status: status, message: message, wait: wait}).write(w, r)
+}
+
+// write answers a call in the format that its client reads.
+func (a *refusal) write(w http.ResponseWriter, r *http.Request) {
+	if a.denial != nil {
+		fields, _ := json.Marshal(a.denial) // It has only texts and a time.
+		w.Header().Set(wire.HeaderDenial, asciiJSON(fields))
+	}
+	beginRefusal(w, a.status, a.wait)
+	detail := detailOf(a.status, a.message)
+	detail.Denial = a.denial
+	if geminiMethod.MatchString(r.URL.Path) {
 		// The AI SDK shows the message only if the error has a number as its code, and a status.
-		detail := detailOf(status, message)
-		detail.Code, detail.Status = status, googleStatus(status)
-		body = refusalBody{"error", detail, message}
-	default:
-		body = refusalBody{"error", detailOf(status, message), message}
+		detail.Code, detail.Status = a.status, googleStatus(a.status)
+	}
+	var body any = refusalBody{"error", detail, a.message}
+	if strings.HasPrefix(r.UserAgent(), "ollama") && strings.Contains(r.URL.Path, "/api/") {
+		body = map[string]string{"error": a.message}
 	}
 	_ = json.NewEncoder(w).Encode(body) // the program may have disconnected
+}
+
+// asciiJSON escapes the other characters of a JSON text, because clients read a header as Latin-1.
+func asciiJSON(text []byte) string {
+	var out []byte
+	for _, unit := range utf16.Encode([]rune(string(text))) {
+		if unit < unicode.MaxASCII {
+			out = append(out, byte(unit))
+		} else {
+			out = fmt.Appendf(out, `\u%04x`, unit)
+		}
+	}
+	return string(out)
 }
 
 func detailOf(status int, message string) refusalDetail {

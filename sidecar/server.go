@@ -69,7 +69,7 @@ type Server struct {
 
 	waitingMemory waitingMemory
 
-	pooled    pooledKinds
+	unpooled  unpooledKinds
 	turns     sync.WaitGroup
 	announced atomic.Bool
 	lateCalls atomic.Uint64

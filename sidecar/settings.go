@@ -53,8 +53,8 @@ type Settings struct {
 	Session string
 	// DefaultOutput is the number of output tokens to hold for a call without a maximum. Default: DefaultOutput.
 	DefaultOutput int
-	// BudgetStatus is the status of a denial that waiting does not resolve soon: 429 (default, also 0), or 402, which agents treat
-	// as final.
+	// BudgetStatus is the status of a denial that waiting does not resolve soon: 402 (default, also 0), which
+	// clients treat as final, or 429.
 	BudgetStatus int
 	// LowerOutput lets the sidecar lower the maximum output of a request to what a strict budget has left.
 	LowerOutput bool

@@ -65,24 +65,24 @@ func TestADenialReachesNoModel(t *testing.T) {
 			t.Fatal(err)
 		}
 		resp, text := w.do(http.MethodPost, completions, "a", chat)
-		if resp.StatusCode != http.StatusTooManyRequests || resp.Header.Get("X-Should-Retry") != "false" ||
-			resp.Header.Get("Retry-After") == "" {
+		if resp.StatusCode != http.StatusPaymentRequired || resp.Header.Get("X-Should-Retry") != "false" ||
+			resp.Header.Get("Retry-After") != "" {
 			t.Errorf("got %d %v", resp.StatusCode, resp.Header)
 		}
-		if !strings.Contains(text, `"rate_limit_exceeded"`) || !strings.Contains(text, "a has reached its rate limit") {
+		if !strings.Contains(text, `"budget_exceeded"`) || !strings.Contains(text, "a has reached its rate limit") {
 			t.Errorf("got %s", text)
 		}
 		if n := w.calls.Load(); n != 0 {
 			t.Errorf("%d calls reached the model", n)
 		}
-		resp, text = w.do(http.MethodPost, completions, "b", strings.Replace(chat, "{", `{"max_tokens":20000,`, 1))
-		if resp.StatusCode != http.StatusTooManyRequests || !strings.Contains(text, "can ever have") {
+		resp, text = w.do(http.MethodPost, completions, "b", chatWithPrompt(2*capacity))
+		if resp.StatusCode != http.StatusPaymentRequired || !strings.Contains(text, "can ever have") {
 			t.Errorf("a call beyond the capacity: got %d %s", resp.StatusCode, text)
 		}
 		if _, err := w.cl.Agents.Stop(t.Context(), "c", "runs in a loop"); err != nil {
 			t.Fatal(err)
 		}
-		if resp, text = w.do(http.MethodPost, completions, "c", chat); resp.StatusCode != http.StatusTooManyRequests ||
+		if resp, text = w.do(http.MethodPost, completions, "c", chat); resp.StatusCode != http.StatusPaymentRequired ||
 			!strings.Contains(text, "c is stopped: runs in a loop") {
 			t.Errorf("a stopped agent: got %d %s", resp.StatusCode, text)
 		}
@@ -171,7 +171,7 @@ func TestClassesHaveTheirPricesAndUseUpMoney(t *testing.T) {
 		}) {
 			t.Fatalf("the bill is %+v", bill)
 		}
-		w.call(http.StatusTooManyRequests, "a", chat)
+		w.call(http.StatusPaymentRequired, "a", chat)
 	})
 }
 

@@ -238,9 +238,9 @@ func TestADenialWaitsForEarlierSettlements(t *testing.T) {
 	var p client.Policy
 	w.check(json.Unmarshal([]byte(`{"name":"a","capacity":1000,"refill_rate":1,"interval_seconds":86400}`), &p))
 	must(w.cl.Policies.Put(t.Context(), p))
-	w.call(http.StatusOK, "a", chatWith(`"max_tokens":600`))
-	w.call(http.StatusOK, "a", chatWith(`"max_tokens":600`))
-	w.call(http.StatusTooManyRequests, "a", chatWith(`"max_tokens":900`))
+	w.call(http.StatusOK, "a", chatWithPrompt(600))
+	w.call(http.StatusOK, "a", chatWithPrompt(600))
+	w.call(http.StatusPaymentRequired, "a", chatWithPrompt(900))
 }
 
 func TestWithoutClawdALimitOfMoneyGrantsNoCallOfAModel(t *testing.T) {
@@ -281,7 +281,8 @@ func TestAHoldWhoseAnswerIsLostIsCancelled(t *testing.T) {
 	w := newWorld(t, setup{standalone: func(w *world, o *standalone.Options) {
 		node := w.proxyToNode()
 		link := httptest.NewServer(withoutStream(func(w http.ResponseWriter, r *http.Request) {
-			if lost.CompareAndSwap(false, true) {
+			w.Header().Set("Connection", "close") // On a used connection, net/http would repeat the request by itself.
+			if strings.HasSuffix(r.URL.Path, "/reservations") && lost.CompareAndSwap(false, true) {
 				node.ServeHTTP(httptest.NewRecorder(), r)
 				panic(http.ErrAbortHandler)
 			}

@@ -72,9 +72,9 @@ func TestTheStreamCarriesHoldsDenialsAndSettlementsInOrder(t *testing.T) {
 	link.onlyStream.Store(true)
 	const agent = "team a/bot%"
 	for range 5 { // each estimate fits only after the settlement of the call before it
-		w.call(http.StatusOK, agent, chatWith(`"max_tokens":6000`))
+		w.call(http.StatusOK, agent, chatWithPrompt(6000))
 	}
-	if text := w.call(http.StatusTooManyRequests, agent, chatWith(`"max_tokens":9900`)); !strings.Contains(text, "reached its rate limit") {
+	if text := w.call(http.StatusPaymentRequired, agent, chatWithPrompt(9900)); !strings.Contains(text, "reached its rate limit") {
 		t.Errorf("got %s", text)
 	}
 	w.status.Store(http.StatusInternalServerError)

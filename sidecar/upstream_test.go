@@ -53,14 +53,33 @@ func TestABrokenStreamBreaksForTheProgram(t *testing.T) {
 	})
 }
 
-func TestAProgramThatGivesUpOnASlowModelPaysThePrompt(t *testing.T) {
+func TestAProgramThatGivesUpOnAStreamPaysThePrompt(t *testing.T) {
 	inBoth(t, setup{}, func(t *testing.T, w *world) {
 		ctx, giveUp := context.WithCancel(t.Context())
 		w.answerWith(func(_ http.ResponseWriter, r *http.Request) { giveUp(); <-r.Context().Done() })
-		if _, err := w.http.Do(w.request(http.MethodPost, completions, "a", chat).WithContext(ctx)); err == nil {
+		if _, err := w.http.Do(w.request(http.MethodPost, completions, "a", chatWith(`"stream":true`)).WithContext(ctx)); err == nil {
 			t.Fatal("got an answer")
 		}
 		w.charged("a", chatPrompt)
+	})
+}
+
+// A provider finishes and charges an answer that is not streamed.
+func TestAProgramThatGivesUpOnAWholeAnswerPaysAllOfIt(t *testing.T) {
+	inBoth(t, setup{}, func(t *testing.T, w *world) {
+		ctx, giveUp := context.WithCancel(t.Context())
+		w.answerWith(func(w http.ResponseWriter, r *http.Request) {
+			giveUp()
+			select {
+			case <-r.Context().Done():
+			case <-time.After(300 * time.Millisecond): // the model thinks
+			}
+			_, _ = io.WriteString(w, `{"usage":{"prompt_tokens":10,"completion_tokens":300}}`)
+		})
+		if _, err := w.http.Do(w.request(http.MethodPost, completions, "a", chat).WithContext(ctx)); err == nil {
+			t.Fatal("got an answer")
+		}
+		w.charged("a", 310)
 	})
 }
 
@@ -95,8 +114,9 @@ func TestASlowModelOutlastsTheTimeLimitsOfTheListener(t *testing.T) {
 func TestAProgramThatDoesNotReadIsCutOff(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, setup{patience: node.Patience{Answer: 200 * time.Millisecond}})
-	w.answerWith(func(w http.ResponseWriter, r *http.Request) {
-		for filler := make([]byte, 1<<16); r.Context().Err() == nil; {
+	w.answerWith(func(w http.ResponseWriter, _ *http.Request) {
+		filler := make([]byte, 1<<16)
+		for range 1 << 10 { // more than the buffers of the connections hold
 			_, _ = w.Write(filler)
 		}
 	})

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/openclaw/clawd/api/wire"
 )
 
 // waitingMemory bounds the bodies of calls that wait, in all pools and for all limits together, so
@@ -23,8 +25,7 @@ type waitingOwner struct{ tenant, agent string }
 
 // enter reports whether a call may wait. If so, the caller calls leave after the wait.
 func (m *waitingMemory) enter(h *Hold) bool {
-	if h.memory == 0 || h.waits > 0 { // A call that waits for a limit asks its pool again.
-		h.waits++
+	if h.memory == 0 {
 		return true
 	}
 	m.mu.Lock()
@@ -38,14 +39,12 @@ func (m *waitingMemory) enter(h *Hold) bool {
 	if !fitsNode || !fitsTenant {
 		return false
 	}
-	h.waits++
 	m.addLocked(h, h.memory)
 	return true
 }
 
 func (m *waitingMemory) leave(h *Hold) {
-	h.waits--
-	if h.memory == 0 || h.waits > 0 {
+	if h.memory == 0 {
 		return
 	}
 	m.mu.Lock()
@@ -72,5 +71,6 @@ func noMemoryToWait(pool string) *Denial {
 	return &Denial{
 		Message: "the pool " + pool + " is busy, and waiting calls have filled their memory: send fewer calls at once, or raise --max-held-bytes",
 		Wait:    5 * time.Second,
+		Fields:  &wire.ModelDenial{Cause: wire.CausePool, Limit: pool},
 	}
 }

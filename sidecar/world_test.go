@@ -45,6 +45,11 @@ const (
 
 func chatWith(members string) string { return "{" + members + "," + chat[1:] }
 
+// chatWithPrompt has a prompt of about so many tokens, which no estimate can shrink.
+func chatWithPrompt(tokens int) string {
+	return strings.Replace(chatWith(`"max_tokens":20`), "Hello", strings.Repeat("word", tokens), 1)
+}
+
 const capacity = 10_000
 
 // used is what the provider reports for every call.
@@ -113,6 +118,7 @@ func sendEvent(w http.ResponseWriter) {
 // setup is how a world differs from the usual one.
 type setup struct {
 	inNode, keys, tls, fixedAgent bool
+	builtInDefault                bool // the node has no default policy of its own
 	patience                      node.Patience
 	maxHeld                       int64
 	flushInterval                 time.Duration
@@ -183,6 +189,9 @@ func newWorld(t *testing.T, s setup) *world {
 			Name: "default", Capacity: capacity, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(86400),
 		},
 		OpenMetrics: true, MaxHeldBytes: s.maxHeld, FlushInterval: s.flushInterval,
+	}
+	if s.builtInDefault {
+		w.options.DefaultPolicy = client.Policy{}
 	}
 	scheme, key := "http://", ""
 	if s.tls {

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/json"
+	"time"
 
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
@@ -106,20 +107,34 @@ const (
 	CauseStopped   Cause = "stopped"   // an operator has stopped the agent
 	CauseUnpriced  Cause = "unpriced"  // the cost of the call is unknown
 	CauseUnbounded Cause = "unbounded" // the cost of the call has no upper bound
+	CauseUncovered Cause = "uncovered" // no policy covers the paid call of a sidecar
 )
 
 // Passing reports whether the cause can end at any moment, so that a caller should wait or repeat the call.
 func (c Cause) Passing() bool { return c == CauseRate || c == CauseHolds || c == CauseRights }
 
 // TentativeKeyPrefix begins the idempotency key of a hold that a sidecar asks for again if it is
-// denied. The node does not count that denial. The mark is a part of the key, because the hold stream
-// has no headers, and because a node of 0.10.0 would refuse a new field.
+// denied. The node does not count that denial, and lets the hold overtake no call that waits. The mark
+// is a part of the key, because the hold stream has no headers.
 const TentativeKeyPrefix = "clawd-tentative:"
+
+// HeaderPatience states that a model call can wait: for the header's milliseconds if a rate denies it,
+// and for PatienceForCalls if open calls are in its way. The call waits at the node only for the
+// wait_ms of its request. If it has to wait longer, its denial has WaitMS, and does not count.
+const HeaderPatience = "Clawd-Patience"
+
+// PatienceForCalls is how long a model call waits for the open calls of a budget. Proxies close a
+// silent connection after a minute.
+const PatienceForCalls = 50 * time.Second
 
 // HoldDenial is the body of a denied hold. If it has a Cause, its detail is a message for the user of the agent.
 type HoldDenial struct {
 	Denial
 	Cause Cause `json:"cause,omitempty"`
+	// ModelDenial is present with Cause.
+	ModelDenial *ModelDenial `json:"model_denial,omitempty"`
+	// WaitMS is the wait_ms with which a caller that has sent HeaderPatience should repeat its request.
+	WaitMS int64 `json:"wait_ms,omitempty"`
 }
 
 // HoldEstimate describes the estimate of a hold.

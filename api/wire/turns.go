@@ -26,10 +26,12 @@ type Turn struct {
 	ID    string    `json:"id"`
 	State TurnState `json:"state"`
 	// Wait is the parameter wait_ms. The node delays the answer TurnWaiting so long, up to TurnRenewal.
-	Wait     time.Duration `json:"-"`
-	Upstream string        `json:"upstream,omitempty"`
-	Model    string        `json:"model,omitempty"`
-	Stream   bool          `json:"stream,omitempty"`
+	Wait time.Duration `json:"-"`
+	// Counts is HeaderTurnCounts.
+	Counts   bool   `json:"-"`
+	Upstream string `json:"upstream,omitempty"`
+	Model    string `json:"model,omitempty"`
+	Stream   bool   `json:"stream,omitempty"`
 	// The tokens are an estimate of the input until the call ends, and then what it has used. The
 	// input does not include tokens that the server had cached.
 	InputTokens  int64 `json:"input_tokens,omitempty"`
@@ -44,6 +46,11 @@ type Turn struct {
 	// Headers are the answer's Retry-After and its headers with "ratelimit" in their names, in lower case.
 	Headers map[string]string `json:"headers,omitempty"`
 }
+
+// HeaderTurnCounts, with the value "true", is for a model call that gets its hold before its turn, and
+// that the pool can therefore still refuse. On the reservation, it keeps the node from counting the
+// call as allowed. On the turn, it makes the node count the call when the turn begins.
+const HeaderTurnCounts = "Clawd-Turn-Counts"
 
 // TurnAnswer is the answer to a Turn.
 type TurnAnswer struct {

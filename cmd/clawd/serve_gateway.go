@@ -20,7 +20,6 @@ const fromGateway source = "--gateway"
 // gatewayDefaults are the defaults that --gateway changes.
 var gatewayDefaults = map[string]string{
 	"sidecar-addr":             "127.0.0.1:8088",
-	"sidecar-budget-status":    "402",
 	"sidecar-drain-timeout":    "10m", // the timeout of the providers' clients
 	"sidecar-self-service":     "true",
 	"sidecar-lower-output":     "true",

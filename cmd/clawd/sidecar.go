@@ -131,7 +131,7 @@ func registerSidecarSettings(f *pflag.FlagSet, prefix string, s *sidecar.Setting
 	f.StringSliceVar(&s.Free, prefix+"free", nil, "NAME of a provider whose models cost no money; can be repeated")
 	f.StringSliceVar(&s.ModelMap, prefix+"model-map", nil,
 		"NAME/ALIAS=MODEL: the model whose price applies to an alias or a deployment; can be repeated")
-	f.IntVar(&s.BudgetStatus, prefix+"budget-status", 0, "status of a denial that waiting does not resolve soon: 402 or 429 (default: 429)")
+	f.IntVar(&s.BudgetStatus, prefix+"budget-status", 0, "status of a denial that waiting does not resolve soon: 402 or 429 (default: 402)")
 	f.BoolVar(&s.ModelCallsOnly, prefix+"model-calls-only", false,
 		"lend the credentials only for calls of models, and not for files and other stored objects")
 	f.BoolVar(&s.LowerOutput, prefix+"lower-output", false, "lower the maximum output of a request to what a strict budget has left")

@@ -46,7 +46,7 @@ func TestExplanationAndMetricHaveTheCauseOfEachDenial(t *testing.T) {
 		"unpriced":  {budget("5"), nil, client.ModelCall{Model: "brand-new"}},
 		"unbounded": {budget("5"), nil, client.ModelCall{Model: "m", Unbounded: "a tool"}},
 	}
-	needANode := []string{"rights", "pool", "queue"} // see node/denialcauses_test.go
+	needANode := []string{"rights", "pool", "queue", "uncovered"} // see node/denialcauses_test.go
 	for cause, row := range denial.Rows {
 		if row.Name == "" || slices.Contains(needANode, row.Name) {
 			continue

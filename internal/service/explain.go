@@ -159,9 +159,11 @@ func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, seen *telemetry
 		out = append(out, fmt.Sprintf("The chain of policies is broken: %s.", a.Broken))
 	}
 	out = append(out, s.enforcementTexts(a)...)
-	if len(a.Limits) > 0 {
+	switch {
+	case a.PolicySource == ratelimit.SourcePool: // policyText says all
+	case len(a.Limits) > 0:
 		out = append(out, limitsVerdict(a, callText(q.Tokens, q.Money, currency)))
-	} else {
+	default:
 		out = append(out, bucketVerdict(a, q.Tokens/ratelimit.Token))
 	}
 	for i := range a.Limits {
@@ -333,6 +335,8 @@ func policyText(x *wire.Explanation) string {
 	switch a.PolicySource {
 	case ratelimit.SourceInline:
 		text = "The limit that callers send with their requests applies, because no stored policy replaces it."
+	case ratelimit.SourcePool:
+		return "Only the pool of their upstream limits the agent's model calls, because no policy matches the name."
 	case ratelimit.SourceExact:
 		text = fmt.Sprintf("The policy %q applies, because it has the agent's name.", p.Name)
 	case ratelimit.SourceMatch:

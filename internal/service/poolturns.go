@@ -2,14 +2,12 @@ package service
 
 import (
 	"context"
-	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/poolqueue"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/mlrefill"
-	"github.com/openclaw/clawd/ratelimit"
 )
 
 var _ api.PoolTurns = Public{}
@@ -29,15 +27,14 @@ func (p Public) TakeTurn(ctx context.Context, tenant, agent string, t *wire.Turn
 		answer = p.reportToRatePool(pool, agent, t)
 	}
 	name := p.UpstreamPool(tenant, t.Upstream, t.Model)
-	if name == "" || t.State == wire.TurnWaiting && p.replica.Buckets.Stops.Of(tenant, agent) != nil {
-		return answer, nil // the hold tells a stopped agent why it is denied
+	switch {
+	case name == "":
+	case t.State == wire.TurnWaiting && p.replica.Buckets.Stops.Of(tenant, agent) != nil:
+		answer.Pool = name // The hold tells a stopped agent why it is denied.
+	default:
+		answer = p.Queues.Take(ctx, poolqueue.Pool{Tenant: tenant, Name: name}, agent, t)
 	}
-	answer = p.Queues.Take(ctx, poolqueue.Pool{Tenant: tenant, Name: name}, agent, t)
-	if answer.State == wire.TurnBusy && t.State == wire.TurnWaiting {
-		call := ratelimit.Request{Tenant: tenant, Agent: agent, Tokens: t.InputTokens * ratelimit.Token}
-		busy := ratelimit.Decision{Cause: ratelimit.CauseQueue, Policy: name, RetryAfter: time.Duration(answer.RetryAfterMS) * time.Millisecond}
-		p.RecordDenial(p.Now(), &call, &busy, answer.Detail)
-	}
+	p.RecordTurn(tenant, agent, t, &answer)
 	return answer, nil
 }
 

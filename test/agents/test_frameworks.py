@@ -131,7 +131,7 @@ def test_recipe(providers: Provider, recipe: str) -> None:
         assert "user:poor" in endings[name]
         assert f"of ${SMALL_BUDGET} left" in endings[name]
     assert 0 < sum(model.costs("loop-1") + model.costs("loop-2")) <= SMALL_BUDGET
-    assert "make the call inside a block of metered()" in endings["lost"]
+    assert "no policy covers" in endings["lost"]
     assert not model.costs("lost")
 
     bills = {user: sum(sum(model.costs(name)) for name in names) for user, names in users.items()}
@@ -208,7 +208,7 @@ def test_lost_labels_are_refused_and_the_remedies_keep_them(providers: Provider)
 
     endings, _ = endings_of("frameworks", program, [(name, "ada", name) for name in names])
 
-    assert ["inside a block of metered()" in endings[name] for name in names[:2]] == [True, True]
+    assert ["no policy covers" in endings[name] for name in names[:2]] == [True, True]
     assert [endings[name] for name in names[2:]] == [None, None]
     assert billed("user:ada", providers.bill) == pytest.approx(providers.bill)
 

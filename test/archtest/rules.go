@@ -312,11 +312,13 @@ var packages = []packageRule{
 	{path: "api/wire", job: "the JSON types that server and Go client share", imports: []string{"ratelimit", "rating"}, stdlib: true},
 	{path: "client", job: "the Go client, for the command line and for programs", imports: []string{
 		"api/wire", "ratelimit", "internal/caller/fallback", "internal/caller/lease", "internal/caller/orphan", "internal/caller/wirescan",
+		"internal/caller/headers",
 	}, stdlib: true},
 	{path: "internal/caller/wirescan", job: "reads the most frequent responses without reflection", imports: []string{
 		"api/wire", "internal/format/jsonlex", "ratelimit", "rating",
 	}, pure: true, stdlib: true},
 	{path: "internal/caller/fallback", job: "decides calls while no node answers", imports: []string{"api/wire", "ratelimit"}, stdlib: true},
+	{path: "internal/caller/headers", job: "passes header fields of the sidecar to the Go client", stdlib: true},
 	{path: "internal/caller/lease", job: "renews holds while their calls run", stdlib: true},
 	{path: "internal/caller/orphan", job: "searches for reservations whose answer was lost", stdlib: true},
 	{
@@ -329,7 +331,7 @@ var packages = []packageRule{
 	{path: "internal/cli/standalone", job: "runs the sidecar as a process of its own, which reaches the nodes through the API", imports: []string{
 		"internal/access", "api", "internal/net/holdstream", "api/wire", "client", "ratelimit", "rating", "sidecar", "internal/net/connlimit", "internal/net/listener",
 		"internal/net/network", "internal/platform/report", "internal/platform/task", "internal/caller/fallback", "internal/caller/lease",
-		"internal/caller/orphan",
+		"internal/caller/orphan", "internal/caller/headers",
 	}},
 	{path: "internal/cli/launch", job: "runs a program under a budget of money, for `clawd run`", imports: []string{
 		"api/wire", "client", "internal/cluster/waiting", "internal/cli/launch/adapter", "internal/cli/launch/environ", "internal/cli/launch/plaintext",

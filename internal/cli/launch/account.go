@@ -97,18 +97,29 @@ const firstPoll, longestPoll = 20 * time.Millisecond, 250 * time.Millisecond
 // Hold implements sidecar.Limiter. A call waits here instead of at the node, because no limit of its
 // agent stands for the budgets of the runs or for a plan, and each attempt must look at those again.
 func (a *account) Hold(ctx context.Context, h *sidecar.Hold) (denial *sidecar.Denial, err error) {
-	if h.Patience == 0 {
+	line := waiting.Line{Agent: h.Agent}
+	if h.Patience == 0 && (!h.IsTentative || h.Call.Free || !a.lines.Occupied(line)) {
 		return a.attempt(ctx, h)
 	}
-	end := time.Now().Add(h.Patience)
-	h.Patience = 0
+	isFinal := !h.IsTentative
+	began := time.Now()
+	end, endForCalls := began.Add(h.Patience), began.Add(h.LongestWait())
+	h.Patience, h.WaitsForCalls, h.IsTentative = 0, false, true
 	need := &waiting.Need{Limit: waiting.Limit{Session: ctx.Value(callKey{}).(*call).run.session}}
 	poll := firstPoll
 	step := func(position waiting.Position) (*waiting.Need, time.Duration) {
-		if left := time.Until(end); left > 0 && position.IsBehind(need.Limit) {
+		isBehind := position.IsBehind(need.Limit)
+		if isBehind && !isFinal {
+			denial = &sidecar.Denial{Message: h.Agent + " has earlier calls that wait", Cause: wire.CauseHolds, Wait: time.Second}
+			return nil, 0
+		}
+		if left := time.Until(endForCalls); isBehind && left > 0 {
 			return need, left
 		}
-		if denial, err = a.attempt(ctx, h); denial == nil || !denial.MayPassBefore(end) {
+		if denial, err = a.attempt(ctx, h); denial != nil && denial.Cause == wire.CauseHolds {
+			end = endForCalls
+		}
+		if denial == nil || !denial.MayPassBefore(end) {
 			return nil, 0
 		}
 		pause := denial.Wait
@@ -118,8 +129,12 @@ func (a *account) Hold(ctx context.Context, h *sidecar.Hold) (denial *sidecar.De
 		}
 		return need, pause
 	}
-	if !a.lines.Wait(ctx.Done(), waiting.Line{Agent: h.Agent}, step) {
+	if !a.lines.Wait(ctx.Done(), line, step) {
 		return nil, ctx.Err()
+	}
+	if isFinal && denial != nil { // The node counts only this attempt. Its patience keeps it from overtaking.
+		h.Patience, h.IsTentative = time.Millisecond, false
+		return a.attempt(ctx, h)
 	}
 	return denial, err
 }

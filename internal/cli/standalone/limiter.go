@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -19,9 +20,11 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/caller/fallback"
+	"github.com/openclaw/clawd/internal/caller/headers"
 	"github.com/openclaw/clawd/internal/caller/lease"
 	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/internal/platform/task"
+	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/sidecar"
 )
 
@@ -96,11 +99,11 @@ func (l *limiter) keepOpen(id string, lifetime time.Duration) {
 // stream keeps that order, but a request can overtake another one, so after a denial the function waits for the settlements
 // that are sent as requests, and asks once more.
 func (l *limiter) holdAfterSettlements(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
-	if h.Patience > 0 || !h.IsTentative { // An earlier attempt has waited for the settlements.
-		return l.holdAtNode(ctx, h)
+	if !h.IsTentative { // An earlier attempt has waited for the settlements.
+		return l.holdPatiently(ctx, h)
 	}
 	earlier := l.reporter.byAgent.of(h.Agent)
-	d, err := l.holdAtNode(ctx, h)
+	d, _, err := l.holdAtNode(ctx, h, 0)
 	if d == nil {
 		return nil, err
 	}
@@ -113,22 +116,44 @@ func (l *limiter) holdAfterSettlements(ctx context.Context, h *sidecar.Hold) (*s
 	if !awaitSettlements(waiting, earlier) {
 		return d, nil
 	}
-	return l.holdAtNode(ctx, h)
+	d, _, err = l.holdAtNode(ctx, h, 0)
+	return d, err
 }
 
-// longestWait is the largest wait_ms that a node accepts.
-const longestWait = time.Minute
+// holdPatiently asks for a hold that waits as long as h says. It comes back if the node asks for that,
+// as a node does when it stops, and when the wait is too long for one request.
+func (l *limiter) holdPatiently(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
+	if h.TurnCounts {
+		ctx = headers.With(ctx, wire.HeaderTurnCounts, "true")
+	}
+	if h.Patience == 0 {
+		d, _, err := l.holdAtNode(ctx, h, 0)
+		return d, err
+	}
+	for began, waited := time.Now(), time.Duration(0); ; waited = time.Since(began) {
+		forRates := min(max(h.Patience-waited, time.Millisecond), longestPatience)
+		stating := headers.With(ctx, wire.HeaderPatience, strconv.FormatInt(forRates.Milliseconds(), 10))
+		d, comesBack, err := l.holdAtNode(stating, h, min(max(h.LongestWait()-waited, time.Millisecond), longestWait))
+		if !comesBack || waited > h.LongestWait() {
+			return d, err
+		}
+		task.Sleep(ctx, firstPause) // A node that stops answers at once.
+	}
+}
+
+// longestWait and longestPatience are the largest wait_ms and wire.HeaderPatience that a node accepts.
+const longestWait, longestPatience = time.Minute, 24 * time.Hour
 
 // holdAtNode asks for a hold on the stream and, if that brings no decision, in a request with the same idempotency key.
-// A call that waits needs a request, because the stream has no wait_ms.
-func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
-	deadline, key := time.Now().Add(min(h.Patience, longestWait)+l.timeout), rand.Text()
+// The stream has neither wait_ms nor headers. comesBack reports that the node has not counted its denial.
+func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold, wait time.Duration) (_ *sidecar.Denial, comesBack bool, err error) {
+	deadline, key := time.Now().Add(wait+l.timeout), rand.Text()
 	if h.IsTentative {
 		key = wire.TentativeKeyPrefix + key
 	}
 	var answer []byte
 	var granted, lost bool
-	if h.Patience == 0 {
+	if wait == 0 && !h.TurnCounts {
 		answer, granted, lost = l.stream.hold(h, key, l.timeout/2) // The rest is for another node.
 	}
 	if granted {
@@ -136,17 +161,16 @@ func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Den
 		defer l.mu.Unlock()
 		l.pause = 0
 		l.local.ObserveGrant(h.Agent, answer, time.Now())
-		return nil, nil
+		return nil, false, nil
 	}
 	var problem wire.Problem
 	if json.Unmarshal(answer, &problem) == nil && problem.Field != "" { // A request would be refused, and counted, again.
-		return nil, &client.Error{Status: problem.Status, Problem: problem}
+		return nil, false, &client.Error{Status: problem.Status, Problem: problem}
 	}
 	var d client.HoldDecision
 	if json.Unmarshal(answer, &d) != nil || d.Agent == "" { // the rejection by a quota of the tenant names no agent
-		var err error
-		if d, err = l.request(ctx, h, key, lost, deadline); err != nil {
-			return nil, err
+		if d, err = l.request(ctx, h, key, lost, wait, deadline); err != nil {
+			return nil, false, err
 		}
 	}
 	l.mu.Lock()
@@ -156,7 +180,7 @@ func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Den
 	if d.Allowed {
 		h.Grant(d.ID, d.Tokens, d.Call)
 		h.Lease = time.Duration(d.LeaseSeconds) * time.Second
-		return nil, nil
+		return nil, false, nil
 	}
 	switch { // Only the denial of a model call names its cause.
 	case d.Cause != "":
@@ -166,24 +190,24 @@ func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Den
 		d.Cause, d.Detail = wire.CauseRate, h.Agent+" has used up its budget"
 	}
 	denial := sidecar.DenialOf(d.Cause, d.Detail, d.RetryAfter(), fallback.HasStrict(d.Limits))
-	denial.Limit = d.Binding
+	denial.Limit, denial.Fields = d.Binding, d.ModelDenial
 	denial.ByMaxMoney = h.Call != nil && h.Call.MaxMoney > 0 && d.Cause == wire.CauseBudget && d.Binding == ""
-	return denial, nil
+	return denial, d.WaitMS > 0, nil
 }
 
 // request asks for a hold without the stream. It goes on if the program leaves: only the answer has the ID with which to cancel
 // the hold. A call that waits must give up its place in the node's line, so its hold is searched later instead. lost reports that
 // a node may have opened a hold for the key already.
 func (l *limiter) request(
-	ctx context.Context, h *sidecar.Hold, key string, lost bool, deadline time.Time,
+	ctx context.Context, h *sidecar.Hold, key string, lost bool, wait time.Duration, deadline time.Time,
 ) (client.HoldDecision, error) {
-	if h.Patience == 0 {
+	if wait == 0 {
 		ctx = context.WithoutCancel(ctx)
 	}
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	first := opening{agent: h.Agent, key: key, body: holdRequest(h)}
-	d, err := l.sendAfterFirstAttempt(ctx, &first, min(h.Patience, longestWait), lost)
+	d, err := l.sendAfterFirstAttempt(ctx, &first, wait, lost)
 	l.trackOrphans(&d, err, attempt{first, lost})
 	return d, err
 }
@@ -232,9 +256,9 @@ func refusalOf(err error) *client.Error {
 func explain(refusal *client.Error) (*sidecar.Denial, error) {
 	switch field := refusal.Problem.Field; {
 	case refusal.Status == http.StatusTooManyRequests:
-		return &sidecar.Denial{Message: refusal.Error(), Wait: refusal.RetryAfter}, nil
+		return &sidecar.Denial{Message: refusal.Error(), Wait: refusal.RetryAfter, Fields: &wire.ModelDenial{Cause: wire.CauseRate}}, nil
 	case refusal.Status == http.StatusForbidden && field == "model": // an allow list
-		return nil, errkind.New(errkind.Forbidden, refusal.Problem.Detail)
+		return nil, errkind.New(ratelimit.ErrModelNotAllowed, refusal.Problem.Detail)
 	case field != "":
 		return nil, api.Invalid(field, "%s", strings.TrimPrefix(refusal.Problem.Detail, field+" "))
 	}
@@ -280,7 +304,7 @@ func (l *limiter) MayContinue(h *sidecar.Hold) error {
 		case errors.Is(err, client.ErrUnauthorized):
 			return fmt.Errorf("%w: the node rejects the key of the sidecar", api.ErrUnauthorized)
 		case err == nil && a.Stopped != nil:
-			return fmt.Errorf("%w: %s is stopped: %s", api.ErrQuota, h.Agent, a.Stopped.Reason)
+			return fmt.Errorf("%w: %s is stopped: %s", api.ErrStopped, h.Agent, a.Stopped.Reason)
 		}
 		return nil
 	})
@@ -305,5 +329,11 @@ func (l *limiter) askForAnyStop() error {
 
 // TakeTurn implements api.PoolTurns. The key of the sidecar names the tenant.
 func (l *limiter) TakeTurn(ctx context.Context, _, agent string, t *wire.Turn) (wire.TurnAnswer, error) {
+	if t.State == wire.TurnWaiting && !l.available() {
+		return wire.TurnAnswer{}, client.ErrUnreachable
+	}
+	if t.Counts {
+		ctx = headers.With(ctx, wire.HeaderTurnCounts, "true")
+	}
 	return l.client.Pools.Turn(ctx, agent, t)
 }

@@ -34,6 +34,7 @@ var Rows = [...]Row{
 	ratelimit.CauseModel:     {"model", "", false}, // the response is an error
 	ratelimit.CauseUnpriced:  {"unpriced", wire.CauseUnpriced, false},
 	ratelimit.CauseUnbounded: {"unbounded", wire.CauseUnbounded, false},
+	ratelimit.CauseUncovered: {"uncovered", wire.CauseUncovered, false},
 }
 
 // Named returns the cause with a name, or NoCause. Each wire.Cause is such a name.

@@ -93,6 +93,7 @@ type call struct {
 	input, bytes   int64
 	stream, light  bool
 	isRequest      bool // of a middleware
+	isCounted      bool // see countStart
 	returns        bool // it is light, and not the first call of its agent
 	arrived, heard int64
 	started, ended int64
@@ -142,6 +143,9 @@ func (q *Queue) Update(now int64, path []Share, t *wire.Turn, via uint64) wire.T
 		c.adopted = true
 	}
 	if c.state == wire.TurnRunning {
+		if hasBegun(t) {
+			q.countStart(c)
+		}
 		if c.lane.quotas.observe(now, c, t) {
 			q.reviewSharing(now, c.lane)
 		}
@@ -244,8 +248,24 @@ func (q *Queue) start(now int64, c *call) {
 		l.quotas.take(now, c)
 	}
 	c.inLane.rejections.begin(now, c)
-	q.totals.Started++
-	q.totals.WaitedSeconds += time.Duration(now - c.arrived).Seconds()
+	if c.isRequest {
+		q.countStart(c)
+	}
+}
+
+// countStart counts a started call once. A model call counts only when its caller confirms the start,
+// because a limit may still deny the call, which then gives its turn back.
+func (q *Queue) countStart(c *call) {
+	if !c.isCounted {
+		c.isCounted = true
+		q.totals.Started++
+		q.totals.WaitedSeconds += time.Duration(c.started - c.arrived).Seconds()
+	}
+}
+
+// hasBegun reports whether a caller has sent its call to the upstream.
+func hasBegun(t *wire.Turn) bool {
+	return t.State == wire.TurnRunning || t.State == wire.TurnEnded && (t.Status != 0 || t.InputTokens+t.OutputTokens > 0)
 }
 
 // end removes a call. Without a report, it has used what was expected.

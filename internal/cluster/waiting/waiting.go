@@ -31,6 +31,8 @@ type Need struct {
 	// MayEndAnyMoment reports that the call waits for other calls to end, or for other nodes, so that
 	// nobody can tell for how long.
 	MayEndAnyMoment bool
+	// IsForCalls reports that the open calls of a budget are in the way.
+	IsForCalls bool
 }
 
 // Position is where a call stands in its line.
@@ -64,6 +66,9 @@ func (p Position) AmountAhead(limit Limit) (amount int64) {
 	}
 	return amount
 }
+
+// IsEnded reports whether the call takes its last step because the process stops.
+func (p Position) IsEnded() bool { return p.Last && p.waiter != nil }
 
 // IsBehind reports whether an earlier call waits for a limit.
 func (p Position) IsBehind(limit Limit) bool {

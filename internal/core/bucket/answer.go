@@ -93,6 +93,8 @@ func (d *debit) cause() ratelimit.Cause {
 		return ratelimit.CauseRate
 	case d.rights != nil:
 		return ratelimit.CauseRights
+	case d.isCrowded:
+		return ratelimit.CauseHolds
 	}
 	return ratelimit.CauseBudget
 }

@@ -71,6 +71,9 @@ func (t *Table) checkLimitLocked(d *debit, now crdt.Instant, q *ratelimit.Reques
 		d.left, d.size = d.c.bucket.Level(now.Mono, d.c.limit(), view), d.c.limit().Capacity
 	}
 	if d.amount == 0 || d.amount <= d.left {
+		if q.WaitsForCalls {
+			t.checkParallel(d, q)
+		}
 		return nil
 	}
 	switch {

@@ -156,9 +156,13 @@ func (t *Table) explainBucket(now crdt.Instant, key string, tokens int64) (View,
 	}
 	b := View{Inline: k.Inline != "", Policy: c.policy.Policy, Limit: c.policy.Limit, Total: c.total(), Rows: t.rowViews(c, now)}
 	b.used = t.lastUse(c, resident, b.Rows, now)
-	b.Source = ratelimit.SourceInline
-	if !b.Inline {
+	switch {
+	case !b.Inline:
 		_, b.Source = t.Policies().Table(k.Tenant).Lookup(k.Agent)
+	case b.Limit.IsLeftToPool():
+		b.Source = ratelimit.SourcePool
+	default:
+		b.Source = ratelimit.SourceInline
 	}
 	b.Staleness = time.Duration(view.Staleness(now.Mono))
 	// Such a bucket only counts consumption, and has no level; see AgentView.Plan.

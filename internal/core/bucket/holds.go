@@ -38,6 +38,9 @@ type OpenHolds interface {
 	OpenStrays(now crdt.Instant, strays []rights.Stray) int
 	// Amount returns how much of a bucket the open holds take.
 	Amount(bucket string) int64
+	// Calls returns how many model calls this node has open under a bucket, and how much of the bucket
+	// they may use beyond their holds.
+	Calls(bucket string) (calls, unreserved int64)
 	// Delay estimates the time until one of the holds ends.
 	Delay(mono int64, tenant, name string, group bool) time.Duration
 }

@@ -96,6 +96,7 @@ type debit struct {
 	held         int64 // in open holds, of what is not left
 	verdict      verdict
 	awaitsFlush  bool          // this node has the rights, but not yet on disk
+	isCrowded    bool          // only the budget's open calls deny it; see parallel.go
 	idle         bool          // the limit is for other models, and is only shown
 	spared       bool          // nothing was taken; see ratelimit.Rule.Simulated
 	peeks        bool          // the buckets are only read, and stay out of memory

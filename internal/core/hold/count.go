@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // This file counts the open holds. A limit of concurrency bounds their number for one agent, or for
@@ -52,6 +53,15 @@ func (t *Table) leaveGroups(h *Hold) {
 	h.groups = nil
 }
 
+// bucketSums describes the open holds of one bucket.
+type bucketSums struct {
+	held              int64
+	calls, unreserved int64 // of those with Terms.IsOpenCall
+}
+
+// maxUnreserved keeps the sum of a million holds within an int64. It is $8,796, or 8 million tokens.
+const maxUnreserved = 1 << 43
+
 // addHeld adds what an open hold takes of its buckets to their sums, or subtracts it.
 func (t *Table) addHeld(h *Hold, sign int64) {
 	// oneBucket is set if this node has opened the hold on the agent's own bucket, and on no other.
@@ -59,28 +69,42 @@ func (t *Table) addHeld(h *Hold, sign int64) {
 	if h.oneBucket[0] != "" {
 		return
 	}
-	add := func(bucket string, n int64) {
-		if n = t.held[bucket] + sign*n; n == 0 {
+	add := func(bucket string, held, unreserved int64) {
+		sums := t.held[bucket]
+		sums.held += sign * held
+		if h.IsOpenCall && held+unreserved > 0 {
+			sums.calls += sign
+			sums.unreserved += sign * min(unreserved, maxUnreserved)
+		}
+		if sums == (bucketSums{}) {
 			delete(t.held, bucket)
 		} else {
-			t.held[bucket] = n
+			t.held[bucket] = sums
 		}
 	}
 	for _, bucket := range h.Buckets {
-		add(bucket, h.Held.Tokens)
+		add(bucket, h.Held.Tokens, h.Unreserved.Output)
 	}
 	for _, bucket := range h.MoneyBuckets {
-		add(bucket, h.Held.Money)
+		add(bucket, h.Held.Money, h.Unreserved.Money)
 	}
 	// A weighted bucket counts each class of tokens, such as input and output, with its own factor.
 	for i := range h.Weighted {
-		add(h.Weighted[i].Bucket, h.Weighted[i].Factors.Of(h.Held.split.value()))
+		w := &h.Weighted[i]
+		add(w.Bucket, w.Factors.Of(h.Held.split.value()), h.Unreserved.Amount(ratelimit.Tokens, &w.Factors))
 	}
 }
 
 // HeldIn returns how much of a bucket the open holds take. It leaves out the holds that this node
 // has opened on an agent's own bucket alone.
-func (t *Table) HeldIn(bucket string) int64 { return t.held[bucket] }
+func (t *Table) HeldIn(bucket string) int64 { return t.held[bucket].held }
+
+// CallsIn returns how many model calls this node has open under a bucket, and how much of the bucket
+// they may use beyond their holds.
+func (t *Table) CallsIn(bucket string) (calls, unreserved int64) {
+	sums := t.held[bucket]
+	return sums.calls, sums.unreserved
+}
 
 // TenantOpen is the number of open holds of a tenant.
 func (t *Table) TenantOpen(tenant string) int { return t.tenants[tenant] }

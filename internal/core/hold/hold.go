@@ -9,6 +9,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/platform/errkind"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // Any node may end a hold. Nodes do not coordinate before they act, so each writes only its own
@@ -117,6 +118,10 @@ type Terms struct {
 	Model         string // the model for which the amount was estimated; "" = the caller gave the amount
 	Input         int64  // the input tokens of that estimate, µtok
 	Marks         Marks  // only for Table.Open, which moves them into the ID
+
+	// These are as in ratelimit.Request. Only the opener knows them, and only until it restarts.
+	IsOpenCall bool
+	Unreserved ratelimit.Unreserved
 }
 
 // Part is what one node states about a hold. Only that node changes it.

@@ -72,7 +72,7 @@ type Table struct {
 	agents  map[string]*agentHolds // with open holds, by Owner
 	tenants map[string]int         // number of open holds
 	groups  map[string]group
-	held    map[string]int64 // what the open holds take, by bucket
+	held    map[string]bucketSums
 	delay   retryDelay
 
 	ended      endedHeap
@@ -131,7 +131,7 @@ func NewTable(c Config) Table {
 		evicted: make(map[evictedKey]*evictedPage), moved: make(map[ID]bool), lapsed: make(map[ID]*Hold),
 		expiries: make(map[ID]*Hold),
 		Config:   c, byID: make(map[ID]*Hold), agents: make(map[string]*agentHolds), groups: make(map[string]group),
-		tenants: make(map[string]int), held: make(map[string]int64), changed: make(chan struct{}),
+		tenants: make(map[string]int), held: make(map[string]bucketSums), changed: make(chan struct{}),
 	}
 }
 

@@ -14,7 +14,6 @@ type Limits struct {
 	countsMoney               bool
 	strictMoney, strictTokens bool
 	assumesBound              bool // an allowance may replace the bound
-	limitsRun                 bool // a budget of money applies to each run
 }
 
 // ReadLimits examines the rules that apply to a call. statesMoney reports that the caller has set the money of the hold.
@@ -26,7 +25,6 @@ func ReadLimits(rules []*ratelimit.Rule, call *ratelimit.ModelCall, statesMoney 
 		case r.Unit == ratelimit.Money:
 			l.countsMoney = true
 			l.strictMoney = l.strictMoney || r.Strict
-			l.limitsRun = l.limitsRun || r.PerRun()
 			asked = asked || r.Assumes
 			needsPrice = needsPrice || r.NeedsCost && !r.Assumes
 			needsBound = needsBound || r.Strict && !r.Assumes
@@ -46,4 +44,15 @@ func ReadLimits(rules []*ratelimit.Rule, call *ratelimit.ModelCall, statesMoney 
 	l.AssumesPrice = asked && !needsPrice && l.SetsMoney && !call.Free
 	l.assumesBound = asked && !needsBound && l.strictMoney
 	return l
+}
+
+// IsBounded reports whether a strict limit or ModelCall.MaxMoney bounds the call.
+func (l *Limits) IsBounded() bool { return l.strictMoney || l.strictTokens }
+
+// Estimates reports whether a limit with a unit gets an estimate from the call, and no upper bound.
+func (l *Limits) Estimates(unit ratelimit.Unit) bool {
+	if unit == ratelimit.Money {
+		return l.SetsMoney && !l.strictMoney
+	}
+	return (unit == ratelimit.Tokens || unit.IsClass()) && !l.strictTokens
 }

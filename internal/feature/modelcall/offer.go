@@ -23,14 +23,29 @@ const (
 	addedOutput   = 4096 // tokens of each of these runs, at least: the maximum of the request does not apply to an advisor
 )
 
-// Offer is what a hold takes for one maximum of the output.
+// size selects an offer.
+type size struct {
+	most, estimate int64       // the maximum and the expected output of each choice
+	left           rating.Nano // see Quote.First
+}
+
+func (s size) withMost(most int64) size {
+	s.most = most
+	return s
+}
+
+func (s size) withEstimate(estimate int64) size {
+	s.estimate = estimate
+	return s
+}
+
+// Offer is what a hold takes for one size of the output.
 type Offer struct {
 	Held wire.HeldCall
 	// InputTokens and OutputTokens are taken from the limits of tokens.
 	InputTokens, OutputTokens int64
 
-	output    int64       // for each choice
-	left      rating.Nano // see Quote.First
+	size
 	setsMoney bool
 	// unpriced and unbounded are a cause with its remedy, or "". assumable reports that unknown_cost=assume could remove unpriced.
 	unpriced, unbounded string
@@ -52,10 +67,10 @@ func (o *Offer) Amount(r ratelimit.Request, rule *ratelimit.Rule) int64 {
 	return r.AmountOf(rule)
 }
 
-func (q *Quote) offer(most int64, left rating.Nano) Offer {
-	c := &q.call
-	o := Offer{output: most, left: left, setsMoney: q.SetsMoney, unbounded: q.unbounded}
-	input, output := c.InputTokens, q.output.forecast
+func (q *Quote) offer(s size) Offer {
+	c, most := &q.call, s.most
+	o := Offer{size: s, setsMoney: q.SetsMoney, unbounded: q.unbounded}
+	input, output := c.InputTokens, s.estimate
 	if q.strictTokens {
 		input, output = q.mostInput, q.output.most
 	}
@@ -81,7 +96,7 @@ func (q *Quote) offer(most int64, left rating.Nano) Offer {
 		q.assumeBound(&o)
 		q.capHosts(&o)
 	case q.countsMoney || q.tariff.Priced():
-		q.price(&o, q.usage(c.InputTokens, c.Output(min(q.output.forecast, most))))
+		q.price(&o, q.usage(c.InputTokens, c.Output(min(s.estimate, most))))
 	}
 	o.Held.Bounded = (q.strictMoney || q.strictTokens) && q.unbounded == "" && !o.Held.Allowance
 	return o
@@ -186,7 +201,9 @@ func (q *Quote) moneyAt(r Rate, u *rating.Usage) (amount rating.Nano, err error)
 // dearest returns what the most expensive further model adds to a call with a usage. That model reads the same request.
 func (q *Quote) dearest(u rating.Usage) (most rating.Nano, err error) {
 	u.InputTokens = min(u.InputTokens, uint64(q.visibleInput()))
-	u.OutputTokens = max(u.OutputTokens, addedOutput)
+	if q.strictMoney {
+		u.OutputTokens = max(u.OutputTokens, addedOutput)
+	}
 	u.Units = rating.Units{}
 	for _, r := range q.reached {
 		amount, err := q.moneyAt(r, &u)
@@ -234,7 +251,7 @@ func (q *Quote) assumeBound(o *Offer) {
 		o.Held.Allowance = true
 		return
 	}
-	cautious := q.cautiousUsage(o.output)
+	cautious := q.cautiousUsage(o.most)
 	estimate, _ := q.money(cautious) // it has the prices of the bound
 	allowance := min(max(estimate, o.left/fairParts), hold.MaxAmount)
 	hasBound := q.unbounded == "" && !q.call.ToolFees
@@ -250,13 +267,9 @@ func (q *Quote) assumeBound(o *Offer) {
 
 // cautiousUsage returns the bound of what the request shows, with what a provider usually adds.
 func (q *Quote) cautiousUsage(most int64) rating.Usage {
-	c := q.call
+	c := usualWork(q.call)
 	if q.output.guessed {
 		most = min(most, AmpleOutput)
-	}
-	if c.StoredInput && c.Requests > 1 && !strings.HasPrefix(c.ServiceTier, "batch") { // these are runs of the model in one call
-		c.Choices = max(c.Choices/c.Requests, 1)
-		c.Requests = 1
 	}
 	input := q.visibleInput()
 	if c.StoredInput || c.Unbounded != "" || c.ToolFees {
@@ -264,7 +277,7 @@ func (q *Quote) cautiousUsage(most int64) rating.Usage {
 	}
 	u := q.usage(input, c.Output(most))
 	u.Requests = uint64(max(c.Requests, 1))
-	u.Searches = min(u.Searches, addedSearches)
+	u.Searches = uint64(c.Searches)
 	return u
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"sort"
+	"strings"
 
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
@@ -11,16 +12,16 @@ import (
 
 // Numbers of output tokens, for each choice.
 const (
-	// defaultOutput is the estimate for a request without a maximum.
-	defaultOutput = 512
+	// shortOutput is the least that a call reserves of a forecast, and the forecast for a request without a maximum.
+	shortOutput = 512
 	// AmpleOutput is enough for nearly every answer. A lowered maximum leaves money for parallel calls only beyond it.
 	AmpleOutput = 16_384
 	// commonOutput is the highest maximum that the node adds for a model whose own is unknown. Providers reject a request for more
-	// than the model can generate.
+	// than the model can generate. It is also the least that a request without a maximum is assumed to generate.
 	commonOutput = 8192
 )
 
-// fairParts is how many parts of what a strict limit has left a call leaves to other calls, with its own.
+// fairParts is how many parts of what a limit has left a call leaves to other calls, with its own.
 const fairParts = 4
 
 // Quote knows what a hold takes for a call of a model, for each maximum of the output. Tokens are an upper bound if a strict limit
@@ -40,11 +41,11 @@ type Quote struct {
 
 // outputRange is what a call may generate, in tokens for each choice.
 type outputRange struct {
-	// The node may reduce the output from most to least.
+	// If lowers is set, the node may reduce the maximum from most to least, and the caller changes the request.
 	most, least int64
-	// lowers reports that the caller then changes the request. Otherwise, only the estimate of the money becomes smaller.
-	lowers   bool
-	forecast int64
+	lowers      bool
+	// The node may shrink the estimate from forecast to short. assumed is for Quote.Unreserved.
+	forecast, short, assumed int64
 	// guessed reports that neither the request nor the price list states most. stated is the highest maximum that the node may
 	// then put into the request.
 	guessed bool
@@ -62,6 +63,9 @@ func NewQuote(call *ratelimit.ModelCall, limits Limits, tariff *rating.Tariff, r
 	}
 	q.percent = RateOf(tariff, facts.Percent).percent
 	q.unbounded = q.call.Unbounded
+	if !q.IsBounded() {
+		q.call = usualWork(q.call)
+	}
 	q.boundInput()
 	q.boundOutput()
 	return q
@@ -113,15 +117,19 @@ func (q *Quote) boundOutput() {
 // MostOutput bounds the output of each choice.
 func (q *Quote) MostOutput() int64 { return q.output.most }
 
-// Expect sets the expected output of each choice. learned is false if earlier calls do not support it.
-func (q *Quote) Expect(tokens int64, learned bool) {
+// Expect sets the forecast of each choice's output. learned is false if earlier calls do not support
+// it. longest is the longest recent answer.
+func (q *Quote) Expect(tokens, longest int64, learned bool) {
 	c, o := &q.call, &q.output
 	o.forecast = tokens
-	// Frameworks state the model's longest answer as their maximum. That would reserve most of a run's
-	// budget for one call, and the run's parallel calls would be denied.
-	if !learned && (c.MaxOutputTokens == 0 || q.limitsRun) {
-		o.forecast = min(cmp.Or(c.DefaultOutputTokens, defaultOutput), o.most)
+	if !learned && c.MaxOutputTokens == 0 {
+		o.forecast = min(cmp.Or(c.DefaultOutputTokens, shortOutput), o.most)
 	}
+	o.short = min(o.forecast, shortOutput)
+	if IsBatch(c) { // Nothing but its hold bounds a batch, and the hold is its bill if nobody reads its results.
+		o.short = o.forecast
+	}
+	o.assumed = min(cmp.Or(c.MaxOutputTokens, max(commonOutput, longest, o.forecast)), o.most)
 	if o.guessed && o.most == ratelimit.MaxTokens {
 		o.most = o.forecast
 		if q.assumesBound {
@@ -129,12 +137,22 @@ func (q *Quote) Expect(tokens int64, learned bool) {
 		}
 	}
 	o.least = o.most
-	switch {
-	case o.lowers:
+	if o.lowers {
 		o.least = min(c.MinOutputTokens, o.most)
-	case !learned && !q.strictMoney && c.Choices <= 1:
-		o.least = min(defaultOutput, o.most) // a generous maximum alone must not make an eventual budget deny a call
 	}
+}
+
+// IsBatch reports whether a call submits a batch, on which the provider works for hours.
+func IsBatch(c *ratelimit.ModelCall) bool { return strings.HasPrefix(c.ServiceTier, "batch") }
+
+// usualWork replaces the most that a provider's tools may do in a call with what they usually do.
+func usualWork(c ratelimit.ModelCall) ratelimit.ModelCall {
+	if c.StoredInput && c.Requests > 1 && !IsBatch(&c) { // these are runs of the model in one call
+		c.Choices = max(c.Choices/c.Requests, 1)
+		c.Requests = 1
+	}
+	c.Searches = min(c.Searches, addedSearches)
+	return c
 }
 
 // NeedsLeft reports whether the offers depend on the money that the limits have left.
@@ -148,16 +166,16 @@ const Unlimited = rating.Nano(math.MaxInt64)
 // First returns the offer to ask the limits for. A generous maximum takes only a fair part of the money that is left, so that
 // parallel calls need not wait.
 func (q *Quote) First(left rating.Nano) Offer {
-	o := q.offer(q.output.most, left)
+	o := q.offer(size{most: q.output.most, estimate: q.output.forecast, left: left})
 	fair := func(o *Offer) bool { return o.Held.Money <= left/fairParts }
 	if !q.output.lowers || q.output.guessed || fair(&o) {
 		return o
 	}
 	least := q.ampleOutput()
-	if least >= o.output {
+	if least >= o.most {
 		return o
 	}
-	return q.offer(q.statable(max(q.largest(least, &o, fair), least)), left)
+	return q.offer(o.withMost(q.statable(max(q.largest(least, &o, fair), least))))
 }
 
 // ampleOutput returns the lowest maximum that does not cut ordinary answers short. The least output may be a budget for reasoning,
@@ -170,9 +188,11 @@ func (q *Quote) ampleOutput() int64 {
 }
 
 // Least returns the smallest offer with which the call can run.
-func (q *Quote) Least(o *Offer) Offer { return q.offer(q.output.least, o.left) }
+func (q *Quote) Least(o *Offer) Offer {
+	return q.offer(size{most: q.output.least, estimate: q.output.short, left: o.left})
+}
 
-// Reduce lowers the output of an offer until it fits, and returns false if none does. Beyond AmpleOutput, it leaves half to other
+// Reduce lowers the maximum output of an offer until it fits, and returns false if none does. Beyond AmpleOutput, it leaves half to other
 // calls. With ample, it does not go below AmpleOutput if the request would change.
 func (q *Quote) Reduce(o *Offer, ample bool, fits func(*Offer) bool) (Offer, bool) {
 	least := q.output.least
@@ -183,13 +203,13 @@ func (q *Quote) Reduce(o *Offer, ample bool, fits func(*Offer) bool) (Offer, boo
 	if most < least {
 		return *o, false
 	}
-	return q.offer(q.statable(max(most/2, min(most, AmpleOutput), least)), o.left), true
+	return q.offer(o.withMost(q.statable(max(most/2, min(most, AmpleOutput), least)))), true
 }
 
 // largest returns the largest output from least to below that of an offer that fits, or a number below least.
 func (q *Quote) largest(least int64, o *Offer, fits func(*Offer) bool) int64 {
-	fitting := sort.Search(int(max(o.output-least, 0)), func(n int) bool {
-		return !fits(new(q.offer(least+int64(n), o.left)))
+	fitting := sort.Search(int(max(o.most-least, 0)), func(n int) bool {
+		return !fits(new(q.offer(o.withMost(least + int64(n)))))
 	})
 	return least + int64(fitting) - 1
 }

@@ -151,6 +151,7 @@ func termsOf(q *hold.Request, held *bucket.Held, owner string) hold.Terms {
 		Cancels: cmp.Or(q.OnExpiry, p.OnExpiry) == ratelimit.ExpiryCancel,
 		Durable: needsDurableHolds(held.Policy),
 		Model:   strings.Clone(q.Model), Input: q.Input, Marks: q.Marks,
+		IsOpenCall: q.IsOpenCall, Unreserved: q.Unreserved,
 	}
 	for _, e := range held.Taken {
 		switch {

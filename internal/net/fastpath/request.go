@@ -75,6 +75,8 @@ type Request struct {
 	After []byte
 	// IdempotencyKey is the value of that field, nil when there is none. Only a reservation has one.
 	IdempotencyKey []byte
+	// Patience is the value of Clawd-Patience.
+	Patience []byte
 	// Agent and Tokens are the values of X-Clawd-Agent and X-Clawd-Tokens, nil when there are none.
 	Agent, Tokens []byte
 	// FromPage is whether a web page may have caused the request: it has an Origin or Sec-Fetch-Site field.
@@ -154,6 +156,7 @@ func (p parser) parse(b []byte, req *Request) (size int, result parsed) {
 	req.Forwarded, req.Traced = h.forwarded, h.traced
 	req.ContentType = h.contentType
 	req.After = h.after
+	req.Patience = h.patience
 	req.IdempotencyKey = h.idempotencyKey
 	req.Agent, req.Tokens = h.agent, h.tokens
 	req.FromPage = h.fromPage
@@ -266,7 +269,7 @@ type head struct {
 	conditional bool
 	fromPage    bool
 
-	host, authorization, id, contentType, after, agent, tokens, idempotencyKey []byte // nil = absent
+	host, authorization, id, contentType, after, patience, agent, tokens, idempotencyKey []byte // nil = absent
 }
 
 // field takes one header field. It is false for any field that has to do with
@@ -291,12 +294,15 @@ func (h *head) field(line []byte) bool {
 		}
 	case len("Origin"):
 		h.fromPage = h.fromPage || fold(name, "origin")
-	case len("Content-Length"): // also X-Clawd-Tokens and Sec-Fetch-Site
+	case len("Content-Length"): // also X-Clawd-Tokens, Clawd-Patience and Sec-Fetch-Site
 		if fold(name, "content-length") {
 			return h.setLength(value)
 		}
 		if fold(name, "x-clawd-tokens") {
 			return setOnce(&h.tokens, value)
+		}
+		if fold(name, "clawd-patience") {
+			return setOnce(&h.patience, value)
 		}
 		h.fromPage = h.fromPage || fold(name, "sec-fetch-site")
 	case len("Content-Type"): // also X-Request-Id
@@ -381,7 +387,7 @@ func special(name []byte) bool {
 	case 16:
 		return fold(name, "content-encoding") || fold(name, "proxy-connection")
 	case 17:
-		return fold(name, "transfer-encoding") || fold(name, "clawd-replay-only")
+		return fold(name, "transfer-encoding") || fold(name, "clawd-replay-only") || fold(name, "clawd-turn-counts")
 	}
 	return false
 }

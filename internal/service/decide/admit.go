@@ -29,12 +29,18 @@ func (s *Decider) admit(ctx context.Context, c *api.Call, g *group) (err error) 
 	switch {
 	case c.Blocking == api.NoBlock && s.mayNeedDiskOrPeers(c):
 		return api.ErrWouldBlock
-	case c.Patience > 0 && c.Batch == nil:
+	case (c.Patience > 0 || c.Stated.IsStated) && c.Batch == nil:
 		err = s.attemptInLine(ctx, c, &g.now)
 	default:
 		err = s.attempt(ctx, c, &g.now)
 	}
-	s.record(c, err, g)
+	switch {
+	case err == nil && c.Answer.Wait > 0: // The call comes back to wait, and counts then.
+	case err == nil && c.TurnCounts && c.Answer.Allowed: // RecordTurn counts the call.
+		s.recordLimits(requestOf(c), &c.Answer.Decision)
+	default:
+		s.record(c, err, g)
+	}
 	if err != nil {
 		return errorOf(c, err)
 	}

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/denial"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/format/shell"
@@ -22,6 +24,7 @@ const topUpPause = time.Hour
 // explainDenial adds a message to the denial of a hold. needs returns the least that the call can take of a limit.
 func (s *Decider) explainDenial(q *hold.Request, d *api.HoldDecision, needs func(*ratelimit.Rule) int64) {
 	d.Call = nil
+	var limit *ratelimit.LimitState
 	switch cause := d.Decision.Cause; {
 	case cause == ratelimit.CauseStopped:
 		d.Detail = q.Agent + " is stopped: " + d.Reason
@@ -30,31 +33,65 @@ func (s *Decider) explainDenial(q *hold.Request, d *api.HoldDecision, needs func
 	case cause == ratelimit.CausePool:
 		d.Detail = busyText(d.Pool, d.RetryAfter)
 	default:
-		s.explainLimits(q, d, needs)
+		limit = s.explainLimits(q, d, needs)
 	}
-	d.Cause = denial.Rows[d.Decision.Cause].Wire
+	s.describeDenial(q, d, limit)
 }
 
-// explainLimits names the limit that passes last. The limits were asked about the whole call, but a
+// describeDenial adds what a program needs to act on a denial. limit is the state of the limit that has
+// denied the call, or nil. Its Rule is nil if that is the agent's only limit.
+func (s *Decider) describeDenial(q *hold.Request, d *api.HoldDecision, limit *ratelimit.LimitState) {
+	d.Cause = denial.Rows[d.Decision.Cause].Wire
+	out := &wire.ModelDenial{Cause: d.Cause, Agent: strings.Clone(q.Agent)}
+	d.Denial = out
+	if d.Decision.Cause == ratelimit.CausePool {
+		out.Cause, out.Limit = wire.CausePool, d.Pool
+	}
+	if out.Cause == wire.CauseRate || out.Cause == wire.CausePool {
+		out.RenewsAt = wire.Time(s.node.Now().Wall + d.RetryAfter.Milliseconds())
+	}
+	if limit == nil {
+		return
+	}
+	unit, rule := d.Unit, limit.Rule
+	out.Limit = d.Policy
+	if rule != nil {
+		unit, out.Limit = rule.Unit, rule.Label
+	}
+	out.Unit, out.Left = unit.String(), unit.Quantity(limit.Remaining).String()
+	switch {
+	case out.Cause != wire.CauseBudget || rule == nil || rule.Budget == nil:
+	case rule.Prepaid():
+		out.Cause = wire.CauseCredit
+	case rule.PerRun():
+		out.Cause = wire.CauseRun
+	default:
+		out.RenewsAt = wire.Time(rule.Budget.Period(s.node.Now().Wall).End)
+	}
+}
+
+// explainLimits names and returns the limit that passes last. The limits were asked about the whole call, but a
 // model call can shrink, so its cause depends on the least that it needs.
-func (s *Decider) explainLimits(q *hold.Request, d *api.HoldDecision, needs func(*ratelimit.Rule) int64) {
+func (s *Decider) explainLimits(q *hold.Request, d *api.HoldDecision, needs func(*ratelimit.Rule) int64) *ratelimit.LimitState {
 	worst, cause := worstLimit(d.Limits, needs)
 	if worst == nil {
 		d.Detail = fmt.Sprintf("%s has reached its rate limit: limit %s has %s of %s left, and the call needs %s; try again in %s",
 			q.Agent, d.Policy, s.amountText(q.Tenant, d.Unit, d.Remaining), s.amountText(q.Tenant, d.Unit, d.Capacity),
 			s.amountText(q.Tenant, d.Unit, d.Decision.Tokens), waitText(d.RetryAfter))
-		return
+		return new(stateOf(&d.Decision, d.Policy))
 	}
 	d.Decision.Cause = cause
 	d.RetryAfter = worst.RetryAfter
 	endsAnyMoment := cause == ratelimit.CauseHolds || cause == ratelimit.CauseRights
-	if endsAnyMoment && d.RetryAfter > time.Minute {
+	if endsAnyMoment && d.RetryAfter >= time.Minute {
 		d.RetryAfter = time.Second // and not the end of the period
 	}
+	d.Refills = worst.Rule.Budget == nil && !worst.Rule.Strict
 	if cause == ratelimit.CauseBudget && worst.Rule.Prepaid() {
 		d.RetryAfter = topUpPause
 	}
 	d.Detail = s.denialText(q, cause, worst, needs(worst.Rule))
+	return worst
 }
 
 func worstLimit(limits []ratelimit.LimitState, needs func(*ratelimit.Rule) int64) (worst *ratelimit.LimitState, worstCause ratelimit.Cause) {
@@ -78,6 +115,8 @@ func causeOf(l *ratelimit.LimitState, need int64) ratelimit.Cause {
 	switch {
 	case l.Rule.Closed():
 		return ratelimit.CauseTooLarge
+	case budget && !l.Rule.Strict && need <= l.Left: // see package bucket on parallel calls
+		return ratelimit.CauseHolds
 	case l.Held > 0 && (need <= l.Left+l.Held || budget && l.LacksRights):
 		return ratelimit.CauseHolds
 	case budget && (l.LacksRights || l.Rule.Strict && need <= l.Left):
@@ -108,6 +147,8 @@ func (s *Decider) denialText(q *hold.Request, cause ratelimit.Cause, l *ratelimi
 	switch {
 	case cause == ratelimit.CauseTooLarge:
 		return fmt.Sprintf("%s may not make calls: limit %s is 0", q.Agent, r.Label)
+	case cause == ratelimit.CauseHolds && !r.Strict && need <= l.Left:
+		return fmt.Sprintf("%s has to wait for open calls, which may use up its budget: %s", q.Agent, state)
 	case cause == ratelimit.CauseHolds:
 		return fmt.Sprintf("%s has to wait for open calls, which hold %s: %s", q.Agent, text(l.Held), state)
 	case cause == ratelimit.CauseRights && len(l.Elsewhere) == 0 && !l.NoRights:

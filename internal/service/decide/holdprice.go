@@ -71,7 +71,7 @@ func (s *Decider) priceCall(q *hold.Request, call *ratelimit.ModelCall) (p price
 	}
 	p.quote = modelcall.NewQuote(call, limits, tariff, reached)
 	p.forecast = s.sizes.forecast(sizing.Kind{Tenant: q.Tenant, Agent: q.Agent, Model: q.Model}, p.quote.MostOutput())
-	p.quote.Expect(p.forecast.Tokens, p.forecast.Source != sizing.FromBound)
+	p.quote.Expect(p.forecast.Tokens, p.forecast.Longest, p.forecast.Source != sizing.FromBound)
 	return p, nil
 }
 
@@ -170,11 +170,34 @@ func (s *Decider) moneyLeft(p *pricedCall) rating.Nano {
 // firstOffer returns the amounts to ask for, lowered to what each limit can ever allow if that is possible.
 func (s *Decider) firstOffer(p *pricedCall) modelcall.Offer {
 	offer := p.quote.First(s.moneyLeft(p))
+	if p.quote.MayShrink(&offer) {
+		offer = p.quote.Shrink(&offer, &p.request.Request, s.enforcedLimits(p.request))
+	}
 	if s.tooSmallLimit(p, &offer) != nil {
 		offer, _ = p.quote.Reduce(&offer, false, func(o *modelcall.Offer) bool { return s.tooSmallLimit(p, o) == nil })
 	}
 	return offer
 }
+
+// enforcedLimits returns the present states of the limits that can deny a call. After an error it
+// returns none, and the decision reports the error.
+func (s *Decider) enforcedLimits(q *hold.Request) []ratelimit.LimitState {
+	nothing := q.Request
+	nothing.Tokens, nothing.Money, nothing.Classes, nothing.WaitsForCalls = 0, 0, ratelimit.Classes{}, false
+	d, err := s.replica.Buckets.Standing(s.node.Now(), &nothing)
+	if err != nil {
+		return nil
+	}
+	if len(d.Limits) == 0 {
+		return []ratelimit.LimitState{{Rule: &onlyLimit, Remaining: d.Remaining}}
+	}
+	return slices.DeleteFunc(d.Limits, func(l ratelimit.LimitState) bool {
+		return l.Rule.Shadow || l.Rule.Flag || !l.Rule.AppliesTo(&q.Request)
+	})
+}
+
+// onlyLimit stands for the bucket of an agent that has no other limit.
+var onlyLimit = ratelimit.Rule{Unit: ratelimit.Tokens}
 
 // tooSmallLimit returns a limit that never allows an offer, or nil.
 func (s *Decider) tooSmallLimit(p *pricedCall, o *modelcall.Offer) *ratelimit.Rule {
@@ -210,6 +233,9 @@ func (s *Decider) nextOffer(p *pricedCall, denied *modelcall.Offer, d *ratelimit
 			return deniesByAmount(&l) && o.Amount(p.request.Request, l.Rule) > l.Left
 		})
 	}
+	if p.quote.MayShrink(denied) && slices.ContainsFunc(d.Limits, p.lacksEstimate) { // parallel calls have come first
+		return p.quote.Shortest(denied), true
+	}
 	if !fits(denied) && p.quote.NeedsLeft() { // parallel calls have taken what was left a moment ago
 		if fresh := s.firstOffer(p); fresh.Held.Money < denied.Held.Money && fits(&fresh) {
 			return fresh, true
@@ -226,6 +252,11 @@ func (s *Decider) nextOffer(p *pricedCall, denied *modelcall.Offer, d *ratelimit
 		return *denied, false
 	}
 	return p.quote.Reduce(denied, held, fits) // a short answer is worse than waiting for what the holds return
+}
+
+// lacksEstimate reports whether a limit has less left than the estimate that a call would take.
+func (p *pricedCall) lacksEstimate(l ratelimit.LimitState) bool {
+	return !l.WouldAllow && !l.Rule.Shadow && l.Amount > l.Left && p.quote.Estimates(l.Rule.Unit)
 }
 
 // deniesByAmount reports whether a budget has less left than a call takes.

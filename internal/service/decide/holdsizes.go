@@ -16,7 +16,7 @@ type holdSizes struct {
 	book *sizing.Book
 }
 
-// maxHoldSizes bounds the remembered combinations of tenant, agent and model. Each takes about 200 bytes.
+// maxHoldSizes bounds the remembered combinations of tenant, agent and model. Each takes 200 to 450 bytes.
 const maxHoldSizes = 200_000
 
 func newHoldSizes() *holdSizes { return &holdSizes{book: sizing.NewBook(maxHoldSizes)} }
@@ -30,7 +30,7 @@ func (s *holdSizes) forecast(k sizing.Kind, limit int64) sizing.Forecast {
 
 // estimateOf describes the output that a hold takes. A strict limit holds the maximum in place of the forecast.
 func estimateOf(f *sizing.Forecast, output int64) *wire.HoldEstimate {
-	if output != f.Tokens {
+	if output > f.Tokens {
 		return &wire.HoldEstimate{OutputTokens: output, Source: string(sizing.FromBound)}
 	}
 	e := &wire.HoldEstimate{OutputTokens: output, Source: string(f.Source), Samples: int64(f.Seen)}

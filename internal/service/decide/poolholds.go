@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/poolqueue"
 	"github.com/openclaw/clawd/internal/cluster/waiting"
 	"github.com/openclaw/clawd/internal/core/hold"
@@ -60,8 +61,9 @@ func (s *Decider) openPooledHold(ctx context.Context, q *hold.Request, once *api
 	}
 	order, shares := s.orderOf(q.Tenant, q.Agent, pool)
 	if !order.Enter(s.node.Now().Mono, shares) {
-		out, err := s.refuse(ctx, q, ratelimit.CauseQueue, busyText(pool.Name(), waiting.OrderPoll))
+		out, err := s.refuse(ctx, q, refusal{cause: ratelimit.CauseQueue, detail: busyText(pool.Name(), waiting.OrderPoll)})
 		out.RetryAfter = waiting.OrderPoll
+		out.Denial = &wire.ModelDenial{Cause: wire.CausePool, Agent: strings.Clone(q.Agent), Limit: pool.Name()}
 		return out, err
 	}
 	out, err := s.openModelHold(ctx, q, once, pool.Name())
@@ -182,11 +184,6 @@ func (s *Decider) SharesOf(pool poolqueue.Pool, agent string) []waiting.Share {
 	return path
 }
 
-// unlimited is the limit of an agent that only a pool limits.
-var unlimited = (&ratelimit.Policy{
-	Capacity: ratelimit.MaxTokens, RefillRate: ratelimit.Whole(ratelimit.MaxTokens), IntervalSeconds: ratelimit.Whole(1),
-}).Limit()
-
 // leaveToPool lifts the built-in default limit for a call that passes through the pool of its
 // upstream, and returns the name of that pool, or "". Every limit that somebody has set still applies.
 func (s *Decider) leaveToPool(q *hold.Request) (pool string) {
@@ -196,10 +193,28 @@ func (s *Decider) leaveToPool(q *hold.Request) (pool string) {
 	if pool = s.UpstreamPool(q.Tenant, q.Call.Provider, q.Call.Model); pool == "" {
 		return ""
 	}
-	table := s.replica.Buckets.Policies().Table(q.Tenant)
-	own, _ := table.Lookup(q.Agent)
-	if q.Inline.Capacity == 0 && own == table.Default() && own.Single && own.Limit == new(ratelimit.DefaultPolicy()).Limit() {
-		q.Inline = unlimited
+	if s.hasOnlyBuiltInLimit(q) {
+		q.Inline = ratelimit.LeftToPool
 	}
 	return pool
+}
+
+// RecordTurn counts a model call that its pool has refused, or whose hold has not counted it yet.
+func (s *Decider) RecordTurn(tenant, agent string, t *wire.Turn, a *wire.TurnAnswer) {
+	if t.State != wire.TurnWaiting || a.State == wire.TurnWaiting {
+		return
+	}
+	q := ratelimit.Request{Tenant: tenant, Agent: agent, Tokens: micro(t.InputTokens)}
+	g := group{now: s.node.Now()}
+	switch {
+	case a.State == wire.TurnBusy:
+		busy := ratelimit.Decision{Cause: ratelimit.CauseQueue, Policy: a.Pool, RetryAfter: time.Duration(a.RetryAfterMS) * time.Millisecond}
+		s.countTraffic(&g, &q, &busy, true)
+		s.recordDecision(&g, &q, &busy, a.Detail)
+	case t.Counts:
+		allowed := ratelimit.Decision{Allowed: true}
+		s.countTraffic(&g, &q, &allowed, true)
+		s.recordDecision(&g, &q, &allowed, "")
+	}
+	g.end(s.node.Telemetry)
 }

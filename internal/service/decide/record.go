@@ -64,7 +64,7 @@ func (s *Decider) record(c *api.Call, err error, g *group) {
 // recordDecision counts the decision about one request. detail is the message of a denial, if any.
 func (s *Decider) recordDecision(g *group, q *ratelimit.Request, d *ratelimit.Decision, detail string) {
 	switch {
-	case q.Inline.Capacity == 0:
+	case q.Inline.Capacity == 0, q.Inline.IsLeftToPool():
 	case inlineApplied(q, d):
 		g.inlineApplied++
 	default:

@@ -40,10 +40,10 @@ func (s *Decider) Peek(_ context.Context, q *ratelimit.Request) (ratelimit.Decis
 	return v.Buckets[0].Decision, nil
 }
 
-// MayContinue returns an error of kind api.ErrQuota if the agent is stopped. Calls that are open poll it.
+// MayContinue returns an error of kind api.ErrStopped if the agent is stopped. Calls that are open poll it.
 func (s *Decider) MayContinue(tenant, agent string) error {
 	if stop := s.stopOf(tenant, agent); stop != nil {
-		return fmt.Errorf("%w: the agent is stopped: %s", api.ErrQuota, stop.Reason)
+		return fmt.Errorf("%w: the agent is stopped: %s", api.ErrStopped, stop.Reason)
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func (s *Decider) countTokens(now crdt.Instant, p *pendingTraffic, q *ratelimit.
 func (s *Decider) countEndedHold(tenant string, v *hold.View) {
 	q := ratelimit.Request{Tenant: tenant, Agent: v.Agent, Tokens: v.Charged}
 	var ended pendingTraffic
-	if key, err := crdt.ParseBucketKey(v.Bucket); err == nil && key.Inline != "" {
+	if key, err := crdt.ParseBucketKey(v.Bucket); err == nil && isSentLimit(key.Inline) {
 		name, _ := ratelimit.CutInlineName(key.Inline)
 		ended.series = inlineSeries(tenant, name)
 	} else {
@@ -83,6 +83,15 @@ func (s *Decider) countEndedHold(tenant string, v *hold.View) {
 	now := s.node.Now()
 	s.countTokens(now, &ended, &q)
 	ended.flush(now, s.node.Telemetry.Traffic)
+}
+
+// isSentLimit reports whether the inline part of a bucket's key is a limit that a caller has sent.
+func isSentLimit(inline string) bool {
+	if inline == "" {
+		return false
+	}
+	limit, _ := ratelimit.ParseInline(inline) // An invalid limit is not that of a pool.
+	return !limit.IsLeftToPool()
 }
 
 func inlineSeries(tenant, name string) traffic.Series {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/internal/cluster/denial"
 	"github.com/openclaw/clawd/internal/cluster/waiting"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -17,20 +16,26 @@ import (
 // needBehindOthers returns the limit for which a call has to wait behind others, and how long that
 // takes at least. It returns nil if the call may make an attempt. That includes a call that its limits
 // refuse in any case, because only an attempt words the refusal.
-func (w *waitingCall) needBehindOthers(position waiting.Position, left time.Duration) (need *waiting.Need, expected time.Duration) {
+func (w *waitingCall) needBehindOthers(position waiting.Position, now int64) (need *waiting.Need, expected time.Duration) {
 	if len(position.Ahead) == 0 || position.Last {
 		return nil, 0
 	}
-	q, mayWait := w.preview(left)
+	q, mayWait := w.preview(now)
 	if !mayWait {
 		return nil, 0
 	}
 	inline := w.inlineKey(&q)
-	at := slices.IndexFunc(position.Ahead, func(n waiting.Need) bool { return n.Inline == inline && counts(&n, &q) })
+	waitsOnlyForCalls := w.call.Stated.IsStated && w.call.Stated.ForRates == 0
+	at := slices.IndexFunc(position.Ahead, func(n waiting.Need) bool {
+		return n.Inline == inline && counts(&n, &q) && (n.IsForCalls || !waitsOnlyForCalls)
+	})
 	if at < 0 {
 		return nil, 0
 	}
 	need = new(position.Ahead[at])
+	if need.IsForCalls {
+		w.waitForCalls()
+	}
 	state := stateOf(&w.call.Answer.Decision, need.Name)
 	need.Amount = state.Amount
 	return need, max(w.call.Answer.RetryAfter, w.untilAvailable(q, need, &state, position.AmountAhead(need.Limit)))
@@ -38,7 +43,7 @@ func (w *waitingCall) needBehindOthers(position waiting.Position, left time.Dura
 
 // preview puts the standing of a call's limits into its answer, and returns the request that it has
 // asked about. It returns false if the call is refused for longer than it can wait.
-func (w *waitingCall) preview(left time.Duration) (q ratelimit.Request, mayWait bool) {
+func (w *waitingCall) preview(now int64) (q ratelimit.Request, mayWait bool) {
 	c := w.call
 	if c.Hold != nil && isModelCall(c.Hold) {
 		w.leaveToPool(c.Hold)
@@ -46,7 +51,7 @@ func (w *waitingCall) preview(left time.Duration) (q ratelimit.Request, mayWait 
 		if err != nil {
 			return q, false
 		}
-		if cause, _ := w.refusalOf(&p, &offer); cause != ratelimit.NoCause {
+		if w.refusalOf(&p, &offer).cause != ratelimit.NoCause {
 			return q, false
 		}
 	}
@@ -59,7 +64,7 @@ func (w *waitingCall) preview(left time.Duration) (q ratelimit.Request, mayWait 
 	}
 	d, err := w.replica.Buckets.Standing(w.node.Now(), &q)
 	c.Answer = api.HoldDecision{Decision: d, Tokens: q.Tokens / ratelimit.Token}
-	return q, err == nil && (d.Allowed || mayPass(&c.Answer, left))
+	return q, err == nil && (d.Allowed || w.mayPass(now))
 }
 
 // counts reports whether the limit for which another call of the agent waits also counts a request.
@@ -145,7 +150,13 @@ func (w *waitingCall) denyBehindOthers(need *waiting.Need, expected time.Duratio
 	}
 	d.RetryAfter = max(expected, firstPoll)
 	d.Detail = fmt.Sprintf("%s has earlier calls that wait for limit %s; try again in %s", q.Agent, need.Name, waitText(d.RetryAfter))
+	if need.IsForCalls {
+		d.Decision.Cause = ratelimit.CauseHolds
+		d.RetryAfter = time.Second
+		d.Detail = fmt.Sprintf("%s has to wait for open calls, as earlier calls do under limit %s", q.Agent, need.Name)
+	}
 	if w.call.Hold != nil && wantsMessage(w.call.Hold) {
-		d.Cause = denial.Rows[d.Decision.Cause].Wire
+		state := stateOf(&d.Decision, need.Name)
+		w.describeDenial(w.call.Hold, d, &state)
 	}
 }

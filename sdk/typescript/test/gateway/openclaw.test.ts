@@ -21,8 +21,7 @@ before(async () => {
   provider = await Provider.start();
   const sidecar = `127.0.0.1:${await freePort()}`;
   const upstreams = ["anthropic", "openai"].map((name) => `--sidecar-model=${name}=${provider.url}`);
-  const status = /--sidecar-budget-status \d+/.exec(fromGuide("--sidecar-addr"))?.[0].replace(" ", "=") ?? "";
-  node = await ClawdNode.start(`--sidecar-addr=${sidecar}`, status, ...upstreams);
+  node = await ClawdNode.start(`--sidecar-addr=${sidecar}`, ...upstreams);
   client = new OpenClawClient({ baseUrl: node.url, timeoutMs: 30_000 });
   for (const [, args = ""] of fromGuide("--sidecar-addr").matchAll(/^clawd (policy .*)$/gm)) clawd(...args.split(" "));
 

@@ -12,7 +12,7 @@ const causeNames = {
   pool: 'pool', queue: 'queue', max_holds: 'too many reservations', max_money: 'maximum cost of a call', stopped: 'stopped',
   model: 'model not allowed', unpriced: 'model without a price', unbounded: 'call without a bound', quota: 'quota of a tenant',
   no_key: 'no API key', unknown_key: 'unknown API key', revoked_key: 'revoked API key', expired_key: 'expired API key',
-  forbidden: 'role or scope', expired: 'reservation expired',
+  uncovered: 'model call without a policy', forbidden: 'role or scope', expired: 'reservation expired',
 };
 
 export const causeName = (cause) => causeNames[cause] || cause;

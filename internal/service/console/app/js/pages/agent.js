@@ -52,7 +52,7 @@ export default function Agent({ agent }) {
   const mayEdit = may && !scoped(session.get().who) && state && !state.team;
   const mayAssign = mayEdit && state.policy_source !== 'exact';
   const actions = html`
-    ${mayEdit && state.policy_source !== 'inline' && html`<button class="button primary" onClick=${() => setAct('more')}>Give more</button>`}
+    ${mayEdit && !['inline', 'pool'].includes(state.policy_source) && html`<button class="button primary" onClick=${() => setAct('more')}>Give more</button>`}
     ${mayAssign && html`<button class="button" onClick=${() => setAct('assign')}>Assign policy</button>`}
     ${mayRefund() && html`<button class="button" onClick=${() => setAct('refund')}>Refund</button>`}
     ${may && html`<button class="button" onClick=${() => setAct('reset')}>Reset</button>
