@@ -2820,7 +2820,7 @@ paths:
       tags: [cluster]
       summary: Make the cluster write the compact formats, which ends the possibility of a rollback to 0.9.0.
       description: |
-        The node answers 409 while a member runs release 0.9.0 or an older one. A repetition changes nothing.
+        The node answers 409 while a member runs release 0.10.0 or an older one. A repetition changes nothing.
       responses:
         "204":
           description: This node writes the new formats, and the other members follow it.

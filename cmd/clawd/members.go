@@ -125,7 +125,7 @@ func (c *cli) membersFinishUpgradeCommand() *cobra.Command {
 metered call costs less. Afterwards, you can still roll back to 0.10.0, but not
 to 0.9.0. Run the command once, against any node.
 
-It refuses while a member runs 0.9.0 or an older release. A cluster that 0.10.0
+It refuses while a member runs 0.10.0 or an older release. A cluster that 0.10.0
 or a later release has founded uses the compact formats already.`,
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, _ []string) error {
 			if err := cl.Cluster.FinishUpgrade(ctx); err != nil {

@@ -28,10 +28,10 @@ import (
 // absent member: Others omits it, and package peering refuses its requests.
 const (
 	// Revision is the revision of this release. Raise it, and oldestRevision, after each release.
-	Revision = 7
+	Revision = 8
 
 	oldestRevision = Revision - 1
-	oldestRelease  = "0.10.0"
+	oldestRelease  = "0.11.0"
 )
 
 // RevisionCountingLocks is the first revision that decides every Redis script that takes a lock and
