@@ -49,7 +49,7 @@ compare_typescript() {
 	sed -i -E '/^import /s,"\./(client|bucket)\.js","../new/\1.js",' "$work"/old/*.d.ts
 	for entry in $(node -p 'Object.values(require(process.argv[1]).exports).map(e => e.types.slice(7, -5)).join(" ")' "$work/package.json"); do
 		names=$(perl -0ne 'print "$1," while /^export (?:type )?\{(.*?)\}/gms; print "$1," while /^export (?:interface|type) (\w+)/gm' \
-			"$work/old/$entry.d.ts" | sed -E 's/\btype //g' | tr -d ' \n' | tr -s , | sed 's/^,//')
+			"$work/old/$entry.d.ts" | sed -E 's/\btype //g; s/\w+ as //g' | tr -d ' \n' | tr -s , | sed 's/^,//')
 		cat >"$work/$entry.check.ts" <<-TYPESCRIPT
 			import * as now from "./new/$entry.js";
 			export type { $names } from "./new/$entry.js";

@@ -32,8 +32,8 @@ generate: ## Write the files that repeat others: versions, facts about models, d
 	@$(GO) run ./tools/costpage
 	@$(GO) run ./test/accuracy/run -write test/chaos/README.md
 
-upgrade-data: ## Let the release RELEASE_VERSION=0.10.0 write its data set, which make unit opens from then on
-	@$(UPGRADE_TEST) -run TestRecord -record $(or $(RELEASE_VERSION),$(error name the release, as in RELEASE_VERSION=0.10.0))
+upgrade-data: ## Let the release RELEASE_VERSION=0.11.0 write its data set, which make unit opens from then on
+	@$(UPGRADE_TEST) -run TestRecord -record $(or $(RELEASE_VERSION),$(error name the release, as in RELEASE_VERSION=0.11.0))
 
 reference: ## Write docs/reference from the commands, the contract and the metrics of running nodes
 	@$(GO) test ./cmd/clawd ./internal/service/console/reference -count=1 -run TestTheReference -update

@@ -1,5 +1,5 @@
 # One static binary and the certificates of public authorities. Build from the root of the repository, after `GOOS=linux make build`:
-#   docker build -f deploy/docker/Dockerfile -t clawd -t clawd:0.10.0 .
+#   docker build -f deploy/docker/Dockerfile -t clawd -t clawd:0.11.0 .
 FROM debian:12-slim AS roots
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates && install -d -o 65532 -g 65532 -m 0750 /data
 # The binary has the umask of whoever built it, and Docker's classic builder cannot set a mode while it copies.

@@ -19,7 +19,7 @@ spec:
       terminationGracePeriodSeconds: 60
       initContainers:
         - name: clawd
-          image: clawd:0.10.0
+          image: clawd:0.11.0
           restartPolicy: Always # starts before the agent and stops after it
           args:
             - sidecar

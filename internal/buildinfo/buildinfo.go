@@ -15,7 +15,7 @@ var (
 )
 
 // unreleased is the version of a build without a tag or linker flags. `make generate` copies the number from the changelog.
-const unreleased = "v0.10.0+dev"
+const unreleased = "v0.11.0+dev"
 
 // Info describes a build. Its JSON form is what `clawd version -o json` prints.
 type Info struct {

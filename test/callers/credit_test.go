@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"slices"
 	"strconv"
@@ -28,8 +27,6 @@ const (
 	paidDollars = 100_000
 	cent        = rating.Unit / 100
 )
-
-var isOlder = flag.Bool("older", false, "the callers or the nodes are those of release 0.10.0, which leave unused reservations behind")
 
 // A prepaid balance equals its top-ups, less what calls have used, and all of it can be spent. That
 // use equals the bills, and no reservation stays without its call. That holds after kills, pauses
@@ -68,15 +65,13 @@ func TestCreditFollowsItsLaw(t *testing.T) {
 			w.must(victim.Start(ctx))
 			w.must(w.Assembled(ctx, w.Nodes()...))
 		})
-		if !*isOlder {
-			during("a pause of "+victim.Name, func() {
-				w.must(victim.Pause())
-				task.Sleep(ctx, 5*time.Second) // The callers give up their reservations meanwhile.
-				w.must(victim.Resume())
-				w.must(w.Assembled(ctx, w.Nodes()...))
-			})
-			during("mistakes while "+victim.Name+" is down", func() { w.undoMistakes(victim, workers[0].customer(payers)) })
-		}
+		during("a pause of "+victim.Name, func() {
+			w.must(victim.Pause())
+			task.Sleep(ctx, 5*time.Second) // The callers give up their reservations meanwhile.
+			w.must(victim.Resume())
+			w.must(w.Assembled(ctx, w.Nodes()...))
+		})
+		during("mistakes while "+victim.Name+" is down", func() { w.undoMistakes(victim, workers[0].customer(payers)) })
 		during("a new division by "+victim.Name, func() {
 			w.must(w.until(func(ctx context.Context) error {
 				_, err := victim.Client.Budgets.Redivide(ctx)
@@ -183,9 +178,6 @@ func (w *world) checkCredit(ctx context.Context, customer string) error {
 
 // checkLines expects that the calls of a customer have ended, and that only they have cost something.
 func (w *world) checkLines(ctx context.Context, customer string) error {
-	if *isOlder {
-		return nil
-	}
 	used := ratelimit.Money.Decimal(int64(rating.Nano(w.model.used(customer).output) * cent))
 	for _, n := range w.Nodes() {
 		b, err := n.Client.Budgets.Balance(ctx, customer, client.BalanceOptions{})

@@ -14,11 +14,9 @@ source=$PWD sidecar=$work/clawd nodes=$work/clawd
 if [ "${CALLERS:-}" = previous ]; then
 	source=$(tools/previous-source.sh)
 	sidecar=$(tools/previous.sh)
-	set -- -older "$@"
 fi
 if [ "${NODES:-}" = previous ]; then
 	nodes=$(tools/previous.sh)
-	set -- -older "$@"
 elif [ "${NODES:-}" = mixed ]; then
 	earlier=$(tools/previous.sh)
 	set -- -earlier "$earlier" "$@"

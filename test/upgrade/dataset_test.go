@@ -26,7 +26,7 @@ import (
 )
 
 // A data set is what one release has written, in testdata/VERSION.tar.gz. record_test.go makes it.
-// Release 0.10.0 has a second set; see allDataSets.
+// Releases that write two schemas have a second set; see allDataSets.
 //
 //	a, b, c        the data directories of a cluster: a and b were stopped, and c was killed
 //	backup         a backup of a, as a directory or an archive
@@ -43,6 +43,8 @@ type recording struct {
 	Hold string `json:"hold,omitempty"`
 	// Episodes are the denials of the agent "denied" at node a, from 0.10.0 on.
 	Episodes []wire.Episode `json:"episodes,omitempty"`
+	// Traffic has the calls of the policy "watched", which node a has decided, from 0.11.0 on.
+	Traffic wire.TrafficCounts `json:"traffic,omitzero"`
 }
 
 // The agent "strict" has a strict budget. Each node has allowed a call under it, and a reservation
@@ -56,25 +58,32 @@ type origin struct {
 	release
 	name string
 	// founder is the release that began the cluster. A rolling upgrade has led from it to the
-	// release of the set, and nobody has finished that upgrade.
+	// release of the set.
 	founder release
+	// isCompact is false if the cluster has the formats of 0.9.0 or an earlier release.
+	isCompact bool
 }
 
 // compactRelease is the number of the first release whose new clusters have the compact formats,
 // and so schema 6.
 const compactRelease = 10
 
-func (o origin) isCompact() bool { return o.founder.number >= compactRelease }
+// trafficRelease is the number of the first release that keeps a history of calls.
+const trafficRelease = 11
 
 func (o origin) archive() string { return filepath.Join("testdata", o.name+".tar.gz") }
 
-// allDataSets lists a set for each release, and one of a 0.10.0 that was upgraded from 0.9.0.
+// allDataSets lists a set for each release, and two with schema 5: 0.10.0 has continued a cluster of
+// 0.9.0, and 0.11.0 has begun one whose first node did not find its peers.
 func allDataSets(t *testing.T) (list []origin) {
 	releases := allReleases(t)
 	for i, r := range releases {
-		list = append(list, origin{release: r, name: r.version, founder: r})
-		if r.number == compactRelease {
+		list = append(list, origin{release: r, name: r.version, founder: r, isCompact: r.number >= compactRelease})
+		switch r.version {
+		case "0.10.0":
 			list = append(list, origin{release: r, name: r.version + "-schema5", founder: releases[i-1]})
+		case "0.11.0":
+			list = append(list, origin{release: r, name: r.version + "-schema5", founder: r})
 		}
 	}
 	return list
@@ -141,6 +150,11 @@ func clusterContinues(t *testing.T, d *dataSet) {
 			t.Errorf("the episodes are %+v, but were %+v", got, d.Episodes)
 		}
 	}
+	if d.number >= trafficRelease {
+		if got := trafficOf(t, clients[1]); got.Denied == 0 || got != d.Traffic {
+			t.Errorf("the history of calls has %+v, but had %+v", got, d.Traffic)
+		}
+	}
 	d.finishUpgrade(t, clients)
 	for _, c := range clients {
 		must(t, cluster.Until(within(t), func(ctx context.Context) error {
@@ -172,7 +186,7 @@ func clusterContinues(t *testing.T, d *dataSet) {
 func (d *dataSet) finishUpgrade(t *testing.T, clients []*client.Client) {
 	t.Helper()
 	for i, c := range clients {
-		if isCompact(t, c) != d.isCompact() {
+		if isCompact(t, c) != d.isCompact {
 			t.Errorf("node %s has other formats than its data set", members[i])
 		}
 	}
@@ -205,6 +219,11 @@ func episodesOf(t *testing.T, c *client.Client) []wire.Episode {
 	explanation, err := c.Agents.Explain(t.Context(), "denied", 1)
 	must(t, err)
 	return explanation.Episodes
+}
+
+func trafficOf(t *testing.T, c *client.Client) wire.TrafficCounts {
+	t.Helper()
+	return fromJSON[wire.Traffic](t, get(t, c, "/v1/traffic?policy=watched")).Total
 }
 
 // runContinues uses the real clock, so it checks the agent's lifetime total and not its budget.

@@ -27,7 +27,6 @@ func TestTheLastReleaseEnforcesABudgetPerRun(t *testing.T) {
 		must(t, err)
 		return d.Allowed
 	}
-	// The old node counts each day separately, so its call comes first: the test may run at midnight.
 	if !take(old, "first", 8) || take(upgraded, "first", 3) || !take(upgraded, "second", 10) {
 		t.Error("the nodes do not give each run 10 tokens together")
 	}

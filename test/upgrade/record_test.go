@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/test/cluster"
 )
@@ -43,6 +44,7 @@ var steps = map[int]func(*recorder){
 	8:  (*recorder).writeAssignments,
 	9:  (*recorder).writePastPlans,
 	10: (*recorder).writeWindowsAndWaivers,
+	11: (*recorder).writeExpiriesAndAges,
 }
 
 // Each release has a data set. With -record, the test writes the sets of that release first.
@@ -71,7 +73,11 @@ func recordDataSet(t *testing.T, r origin, dir string) {
 		n.SetDataDir(filepath.Join(dir, name))
 		n.Client = adminClient(t, n.Client.BaseURL())
 	}
-	must(t, f.StartAll(within(t)))
+	if r.founder.number >= compactRelease && !r.isCompact {
+		must(t, f.StartAllBeforeTheUpgrade(within(t)))
+	} else {
+		must(t, f.StartAll(within(t)))
+	}
 	nodes := f.Nodes()
 	rec.cluster = f
 	rec.client = nodes[0].Client
@@ -93,6 +99,9 @@ func recordDataSet(t *testing.T, r origin, dir string) {
 	}
 	if r.number >= compactRelease {
 		recorded.Episodes = episodesOf(t, rec.client)
+	}
+	if r.number >= trafficRelease {
+		recorded.Traffic = trafficOf(t, rec.client)
 	}
 	rec.backUp(filepath.Join(dir, "backup"))
 	must(t, nodes[2].Kill())
@@ -351,4 +360,44 @@ func (r *recorder) writeWindowsAndWaivers() {
 	usage := client.HoldUsage{Model: "flat", Usage: meteredUsage}
 	must(t, failure(c.Holds.SettleWith(ctx, id, client.Settlement{Usage: &usage})))
 	r.ask("/v1/agents/named", "/v1/enforcement", "/v1/pools")
+}
+
+// writeExpiriesAndAges also leaves a budget per run, an independent limit, and calls for the history.
+func (r *recorder) writeExpiriesAndAges() {
+	t, ctx, c := r.T, r.Context(), r.client
+	ages := client.UsageAges{BillDays: 90, DetailDays: 30}
+	r.retry(func(ctx context.Context) error {
+		return failure(c.Usage.SetAges(ctx, client.UsageAgesRequest{UsageAges: ages}))
+	})
+
+	r.putPolicy(`"name":"expiring","limits":[{"name":"credit","capacity":100,"prepaid":true}]`)
+	must(t, failure(c.Budgets.TopUp(ctx, client.TopUpRequest{ID: "named", Owner: "expiring", Amount: "500"})))
+	r.letExpire("expiring", 40)
+	must(t, failure(c.Budgets.Return(ctx, "expiring", r.letExpire("expiring", 9))))
+
+	r.putPolicy(`"name":"runs","limits":[{"name":"run","capacity":10,"per_run":true}]`)
+	r.putPolicy(`"name":"watched","capacity":10,` + monthly)
+	independent := fromJSON[client.InlinePolicy](t, `{"name":"login","capacity":5,"refill_rate":1,"interval_seconds":86400,"independent":true}`)
+	must(t, failure(c.Agents.ConsumeInline(ctx, "runs", 2, independent)))
+	must(t, failure(c.Agents.ConsumeWithin(ctx, "runs", 0, client.ConsumeRequest{Tokens: new(int64(4)), Session: "first"})))
+	for range 3 { // The third call is denied.
+		must(t, failure(c.Agents.Consume(ctx, "watched", 4)))
+	}
+	r.ask("/v1/usage/ages", "/v1/budgets/balance?owner=expiring", "/v1/agents/runs?session=first")
+}
+
+// letExpire makes a reservation, and returns when the prepaid balance lists its expiry.
+func (r *recorder) letExpire(agent string, tokens int) (id string) {
+	request := fromJSON[client.HoldRequest](r.T, fmt.Sprintf(`{"tokens":%d,"ttl_seconds":1}`, tokens))
+	held, err := r.client.Holds.Create(r.Context(), agent, request)
+	must(r.T, err)
+	must(r.T, held.Err())
+	r.retry(func(ctx context.Context) error {
+		balance, err := r.client.Budgets.Balance(ctx, agent, client.BalanceOptions{})
+		if !slices.ContainsFunc(balance.Entries, func(e wire.BalanceEntry) bool { return e.ID == held.ID }) {
+			return fmt.Errorf("the balance lists no expiry: %+v, %w", balance, err)
+		}
+		return nil
+	})
+	return held.ID
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// The report has a header that the last release does not know.
 func TestTheLastReleaseCountsTheCallsThatThisClientReportsAfterAnOutage(t *testing.T) {
 	before, _ := binaries(t, lastRelease(t))
 	f, ctx := cluster.New(before, t.TempDir()), within(t)
