@@ -6316,7 +6316,7 @@ components:
           type: string
           description: |
             The rule that denied: `rate`, `budget`, `holds`, `rights`, `too_large`, `pool`, `queue`, `max_holds`, `max_money`,
-            `stopped`, `model`, `unpriced`, `unbounded` or `uncovered`. Later versions may add causes.
+            `max_sessions`, `max_inline`, `quota`, `stopped`, `model`, `unpriced`, `unbounded` or `uncovered`. Later versions may add causes.
         detail: { type: string, description: "The message that the caller received, if any." }
         from_episode: { type: boolean, description: "Only the time, the limit, the cause and the count are known." }
         passes: { type: boolean, description: "Would the same call pass now? Absent if the limit that denied cannot tell." }

@@ -86,7 +86,7 @@ func (u usage) answer(ctx context.Context, tenant string, events []rating.Event,
 // standings returns the state of the limits of each agent with an accepted event, once per agent and session.
 func (u usage) standings(ctx context.Context, tenant string, events []rating.Event, out []UsageOutcome) ([]wire.Standing, error) {
 	list := make([]wire.Standing, 0, len(events))
-	q := ratelimit.Request{Tenant: tenant} // one for all events, since it is allocated
+	q := ratelimit.Request{Tenant: tenant, IsReport: true} // one for all events, since it is allocated
 	var seen map[[2]string]bool
 	if len(events) > 1 {
 		seen = make(map[[2]string]bool, len(events))

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -311,7 +312,7 @@ func (n *Node) openReplica() error {
 			WaitingBytes: int(memory.WaitingBytes),
 			SpareBytes:   int(memory.SpareBytes),
 			CachedBytes:  int(memory.KeyCacheBytes(memlimit.Bytes())),
-			MaxHolds:     int(memory.HoldBytes / openHoldBytes), MaxEndedHolds: memlimit.Count(endedHoldBytes, 8, maxHolds),
+			MaxHolds:     cmp.Or(t.maxHolds, int(memory.HoldBytes/openHoldBytes)), MaxEndedHolds: memlimit.Count(endedHoldBytes, 8, maxHolds),
 			Setting: n.process.LearnSetting, Quotas: n.guard, Copied: copied, Restored: n.restore.IsRestored(),
 			RolledBack:  func() { rightskeeper.DropOrigin(n.options.DataDir, n.log) },
 			Features:    []func(*replica.Replica){n.home.Attach},

@@ -30,6 +30,7 @@ type tuning struct {
 	disk            storage.DiskLimits
 	gapStorm        int // gaps within a minute that call for an audit
 	revision        int // that gossip announces; tests play other releases
+	maxHolds        int // 0 = as many as the memory allows
 
 	// openStore opens the store in a directory.
 	openStore func(dir string, o storage.Options) (*storage.Store, error)

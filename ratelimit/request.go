@@ -46,7 +46,7 @@ type Request struct {
 	// Age is that of usage which is reported late. It selects what a rate takes.
 	Age Age
 	// IsReport states that a client has granted the call during an outage, so that nothing denies it. In
-	// a batch, all requests are reports, or none is.
+	// a batch, all requests are reports, or none is. A request for the limits after past usage has it, too.
 	IsReport bool
 	// Limits is memory for Decision.Limits.
 	Limits []LimitState

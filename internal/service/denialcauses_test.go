@@ -46,7 +46,8 @@ func TestExplanationAndMetricHaveTheCauseOfEachDenial(t *testing.T) {
 		"unpriced":  {budget("5"), nil, client.ModelCall{Model: "brand-new"}},
 		"unbounded": {budget("5"), nil, client.ModelCall{Model: "m", Unbounded: "a tool"}},
 	}
-	needANode := []string{"rights", "pool", "queue", "uncovered"} // see node/denialcauses_test.go
+	// See denialcauses_test.go and maximums_test.go of package node.
+	needANode := []string{"rights", "pool", "queue", "max_sessions", "max_inline", "quota", "uncovered"}
 	for cause, row := range denial.Rows {
 		if row.Name == "" || slices.Contains(needANode, row.Name) {
 			continue

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/denial"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
+	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -138,6 +140,10 @@ func (s *Service) lastDenial(tenant, agent string, d *telemetry.Denial) (*wire.L
 		again.Holds = ratelimit.Token
 	}
 	v, err := s.replica.Explain(now, &again)
+	if full, ok := errors.AsType[*bucket.TooManySessionsError](err); ok { // The denied call has left no session behind.
+		out.Passes, out.PassesInMS = new(false), new(millisUp(full.Wait))
+		return out, nil
+	}
 	if err != nil {
 		return nil, translate.Error(err)
 	}

@@ -35,6 +35,11 @@ var Rows = [...]Row{
 	ratelimit.CauseUnpriced:  {"unpriced", wire.CauseUnpriced, false},
 	ratelimit.CauseUnbounded: {"unbounded", wire.CauseUnbounded, false},
 	ratelimit.CauseUncovered: {"uncovered", wire.CauseUncovered, false},
+
+	// The response to these is an error, too.
+	ratelimit.CauseMaxSessions: {"max_sessions", "", false},
+	ratelimit.CauseMaxInline:   {"max_inline", "", false},
+	ratelimit.CauseQuota:       {"quota", "", false},
 }
 
 // Named returns the cause with a name, or NoCause. Each wire.Cause is such a name.

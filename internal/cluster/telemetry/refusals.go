@@ -9,13 +9,11 @@ import (
 
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cluster/denial"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // RecentRefusals is the time that Refusals.Recent covers.
 const RecentRefusals = 5 * time.Minute
-
-// causeQuota names the calls that a quota of their tenant has refused.
-const causeQuota = "quota"
 
 // Refusals is the one view of all calls that a node has refused, by cause. Limits count theirs in
 // the Recorder, and keys and quotas in the guard. It is a prometheus.Collector.
@@ -38,7 +36,7 @@ var (
 
 // totals returns the refused calls since the start of the process.
 func (r *Refusals) totals() map[string]uint64 {
-	byCause := map[string]uint64{causeQuota: 0}
+	byCause := make(map[string]uint64)
 	for cause, counter := range r.Recorder.DeniedByCause {
 		if counter != nil {
 			byCause[denial.Rows[cause].Name] = uint64(valueOf(counter))
@@ -47,11 +45,14 @@ func (r *Refusals) totals() map[string]uint64 {
 	for cause, name := range access.RefusalNames {
 		byCause[name] = r.Guard.Refused(access.Refusal(cause))
 	}
+	// The guard's count replaces the Recorder's, because it also has the requests that reach no limit.
+	var byQuotas uint64
 	for _, t := range r.Guard.Tenants() {
 		for _, quota := range access.QuotaNames() {
-			byCause[causeQuota] += t.Refused(quota)
+			byQuotas += t.Refused(quota)
 		}
 	}
+	byCause[denial.Rows[ratelimit.CauseQuota].Name] = byQuotas
 	return byCause
 }
 

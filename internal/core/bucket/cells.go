@@ -178,8 +178,13 @@ func (cs *Cells) Keys(kind crdt.Kind, prefix string) ([]string, error) {
 	sh, hash := cs.locate(name)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
+	listed := make(map[string]bool)
+	stored := keys // in ascending order; an agent may have many thousands, one for each session
 	sh.each(hash, name, func(c *cell) {
-		if key := c.key(); !slices.Contains(keys, key) {
+		key := c.key()
+		_, isStored := slices.BinarySearch(stored, key)
+		if !isStored && !listed[key] {
+			listed[key] = true
 			keys = append(keys, key)
 		}
 	})

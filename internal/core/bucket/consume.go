@@ -23,8 +23,8 @@ import (
 // decidePlanLocked handles that case, even for a single limit. A policy is Limited if its bucket
 // belongs to one limit of a plan, and is not the agent's own.
 
-// mode says how a request is evaluated, beside what it asks for. A decision uses only admitted. The
-// other flags are for reports that take nothing; see standing.go.
+// mode says how a request is evaluated, beside what it asks for. A decision uses only admitted, and
+// past usage adds happened. The other flags are for reports that take nothing; see standing.go.
 type mode uint8
 
 const (
@@ -33,6 +33,7 @@ const (
 	reporting                  // record the due warnings about a limit's use as given, because the caller reports them
 	withPools                  // also check the capacities that several agents share
 	withLocks                  // show which strict budgets have tokens left that no node may spend
+	happened                   // the usage is past, so neither the bound on sessions nor the tenant's quota of agents refuses it
 )
 
 // Outcome is the answer, and what has to happen before it may be given.
@@ -177,7 +178,7 @@ func (t *Table) lockBucket(now crdt.Instant, q *ratelimit.Request, m mode) (*sha
 func (t *Table) bucketLocked(sh *shard, hash uint64, key []byte, now crdt.Instant, q *ratelimit.Request, m mode) (*cell, error) {
 	c := t.editor.residentLocked(sh, hash, key)
 	if m&admitted == 0 {
-		if err := t.admitLocked(sh, hash, key, c, now, q); err != nil {
+		if err := t.admitLocked(sh, hash, key, c, now, q, m); err != nil {
 			return nil, err
 		}
 	}

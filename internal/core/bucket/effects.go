@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"errors"
 	"math"
 	"slices"
 	"strings"
@@ -32,18 +33,42 @@ import (
 // Charge takes what was consumed already: no limit denies it, and what a bucket lacks becomes
 // debt. Usage of an earlier day counts only in the budgets of its time, and late.go has the rule for
 // younger usage. It returns what it took of each bucket. With an error nothing was taken.
+//
+// Nor does a bound on the number of buckets refuse the usage. Charge leaves out each limit whose
+// bucket the node may not create, and takes from all others.
 func (t *Table) Charge(tx commit.Tx, q *ratelimit.Request) (taken []ratelimit.Effect, err error) {
 	return t.charge(tx, q, nil)
 }
 
 // charge is Charge without the limits that spared selects, unless spared is nil.
 func (t *Table) charge(tx commit.Tx, q *ratelimit.Request, spared func(*ratelimit.Rule) bool) (taken []ratelimit.Effect, err error) {
+	taken, err = t.chargeLimits(tx, q, spared)
+	if !errors.Is(err, ErrTooManyInline) {
+		return taken, err
+	}
+	// The inline limit gets no bucket. One of its siblings takes the usage, and shares it with the others.
+	limits, err := t.InlineLimits(q.Tenant, q.Agent)
+	at := slices.IndexFunc(limits, func(l ratelimit.Limit) bool { return l.CountsWith(&q.Inline) })
+	if at < 0 {
+		return nil, err
+	}
+	underSibling := *q
+	underSibling.Inline = limits[at]
+	underSibling.Inline.Independent = q.Inline.Independent
+	return t.chargeLimits(tx, &underSibling, spared)
+}
+
+// chargeLimits is charge for a request whose own bucket exists, or may be created.
+func (t *Table) chargeLimits(tx commit.Tx, q *ratelimit.Request, spared func(*ratelimit.Rule) bool) (taken []ratelimit.Effect, err error) {
 	var space [usualDebits]debit
-	l, debits, err := t.lockLimits(space[:0], tx.Now, q, allLimits)
+	l, debits, err := t.lockLimits(space[:0], tx.Now, q, allLimits|happened)
 	if err != nil {
 		return nil, err
 	}
 	defer l.unlock()
+	if debits, err = t.withoutSurplusAgent(debits, &l, q.Tenant); err != nil {
+		return nil, err
+	}
 	debits = slices.DeleteFunc(debits, func(d debit) bool {
 		if spared != nil && d.rule != nil && spared(d.rule) {
 			return true
@@ -99,7 +124,7 @@ func isBucketOf(rule *ratelimit.Rule, key string) bool {
 // agent's own bucket. If effects is not nil, Refund appends what it gave back to each bucket.
 func (t *Table) Refund(now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect) (given int64, out Outcome, err error) {
 	var space [usualDebits]debit
-	l, debits, err := t.lockLimits(space[:0], now, q, admitted)
+	l, debits, err := t.lockLimits(space[:0], now, q, admitted|happened)
 	if err != nil {
 		return 0, out, err
 	}

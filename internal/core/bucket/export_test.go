@@ -9,7 +9,7 @@ import (
 
 // The tests that run whole replicas are in an external package. This file gives them the private state that they check.
 
-const MaxSessions = maxSessions
+const MaxSessions, MaxSessionRows = maxSessions, maxSessionRows
 
 func (t *Table) StoredKeys(kind crdt.Kind, prefix string) ([]string, error) {
 	return t.Cells.storedKeys(kind, prefix)

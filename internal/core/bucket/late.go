@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/openclaw/clawd/crdt"
@@ -99,7 +100,11 @@ func (t *Table) bookReports(
 // answerReport describes the limits that have just booked a report.
 func (t *Table) answerReport(now crdt.Instant, q *ratelimit.Request, out *Outcome) error {
 	var space [usualDebits]debit
-	l, debits, err := t.lockLimits(space[:0], now, q, allLimits|admitted)
+	l, debits, err := t.lockLimits(space[:0], now, q, allLimits|admitted|happened)
+	if errors.Is(err, ErrTooManyInline) { // The limit has no bucket, so the answer promises nothing.
+		out.Decision = ratelimit.Decision{Allowed: true, Policy: ratelimit.SourceInline, Tokens: q.Tokens, Capacity: q.Inline.Capacity}
+		return nil
+	}
 	if err != nil {
 		return err
 	}

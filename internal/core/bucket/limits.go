@@ -297,8 +297,13 @@ func (t *Table) appendDebits(
 		}
 		if rule.Own() {
 			counted = true
-		} else if err := t.findBucket(&debits[len(debits)-1], hash, owner, now, q); err != nil {
-			return nil, err
+			continue
+		}
+		if err := t.findBucket(&debits[len(debits)-1], hash, owner, now, q); err != nil {
+			if !mayOmitSession(rule, q, m, err) {
+				return nil, err
+			}
+			debits = debits[:len(debits)-1]
 		}
 	}
 	// No rule has made a debit for the own bucket. This debit has no rule, and only counts the

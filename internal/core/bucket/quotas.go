@@ -1,6 +1,8 @@
 package bucket
 
 import (
+	"slices"
+
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/core/quota"
@@ -17,7 +19,7 @@ import (
 
 // admitLocked checks the tenant's quotas for the use of a bucket that may be new, or unchanged
 // since the last flush. c is nil if the bucket is not resident. Called with sh locked.
-func (t *Table) admitLocked(sh *shard, hash uint64, key []byte, c *cell, now crdt.Instant, q *ratelimit.Request) error {
+func (t *Table) admitLocked(sh *shard, hash uint64, key []byte, c *cell, now crdt.Instant, q *ratelimit.Request, m mode) error {
 	bounded := t.opts.Quotas.Of(q.Tenant)
 	if bounded == nil {
 		return nil
@@ -27,16 +29,41 @@ func (t *Table) admitLocked(sh *shard, hash uint64, key []byte, c *cell, now crd
 			return err
 		}
 	}
-	if most := bounded.Quota().Agents; most > 0 && bounded.Agents.Size() >= most && !(c != nil && c.active()) {
-		known, err := t.Cells.knownLocked(sh, hash, key)
-		if err != nil {
-			return err
-		}
-		if !known {
-			return bounded.Exceeds(access.Agents, 0)
-		}
+	if m&happened != 0 {
+		return nil
 	}
-	return nil
+	isSurplus, err := t.isSurplusLocked(bounded, sh, hash, key, c)
+	if isSurplus {
+		return bounded.Exceeds(access.Agents, 0)
+	}
+	return err
+}
+
+// isSurplusLocked reports whether the agent of a bucket would be one more than its tenant may have.
+func (t *Table) isSurplusLocked(bounded *access.Tenant, sh *shard, hash uint64, key []byte, c *cell) (bool, error) {
+	most := bounded.Quota().Agents
+	if most == 0 || bounded.Agents.Size() < most || c != nil && c.active() {
+		return false, nil
+	}
+	known, err := t.Cells.knownLocked(sh, hash, key)
+	return err == nil && !known, err
+}
+
+// withoutSurplusAgent keeps only the debits of shared limits, if past usage belongs to an agent
+// beyond the tenant's quota. A row of its own would make that agent known, so a tenant could add any
+// number of agents by reporting usage for them.
+func (t *Table) withoutSurplusAgent(debits []debit, l *limitLocks, tenant string) ([]debit, error) {
+	bounded := t.opts.Quotas.Of(tenant)
+	if bounded == nil {
+		return debits, nil
+	}
+	var space [keySpace]byte
+	key := l.own.appendKey(space[:0])
+	_, hash := t.Cells.locate(key)
+	if isSurplus, err := t.isSurplusLocked(bounded, l.agent, hash, key, l.own); !isSurplus {
+		return debits, err
+	}
+	return slices.DeleteFunc(debits, func(d debit) bool { return d.rule == nil || d.rule.Scope != ratelimit.ScopeGroup }), nil
 }
 
 // noteChangeLocked lists a change for ReadChanged, and counts the first one of a bucket since the
@@ -94,7 +121,7 @@ func (t *Table) admitBatch(now crdt.Instant, qs []ratelimit.Request) (bad int, e
 // of the earlier requests. No lookup is needed if all n requests could be new agents.
 func (t *Table) admitFresh(bounded *access.Tenant, q *ratelimit.Request, fresh map[string]bool, n int) error {
 	most := bounded.Quota().Agents
-	if most == 0 || bounded.Agents.Size()+int64(n) <= most || fresh[agentName(q.Tenant, q.Agent)] {
+	if most == 0 || q.IsReport || bounded.Agents.Size()+int64(n) <= most || fresh[agentName(q.Tenant, q.Agent)] {
 		return nil
 	}
 	var space [keySpace]byte

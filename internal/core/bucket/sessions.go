@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -14,15 +15,17 @@ import (
 
 // This file bounds the sessions of an agent. Callers choose the names of sessions, so one agent
 // could otherwise create any number of buckets. admitSession refuses a new session beyond the
-// bounds.
+// bounds. Only a new call that needs its session fails then; see mayOmitSession.
 //
-// A limit with the scope session has a bucket for each session of an agent. Two numbers bound them
-// for each agent and limit: active sessions, whose buckets are not full, and sessions whose rows are
-// kept. Under a rate, those are the sessions of the last day.
+// A limit with the scope session has a bucket for each session of an agent. maxSessionRows bounds
+// the sessions whose rows are kept, for each agent and limit. Under a rate, those are the sessions
+// of the last day, and maxSessions also bounds the active ones, whose buckets are not full.
 //
-// A budget keeps the sums of its sessions for weeks, but only those of the present period count. On
-// disk, they lie among all earlier ones, so a node counts them as they arrive instead of reading them
-// there. After a restart, that count begins anew.
+// A budget has no such second bound, because its sums never fill again: each finished run would
+// stay active until the period ends. A budget keeps the sums of its sessions for weeks, but only
+// those since the start of the period and the last reset count. On disk, they lie among all earlier
+// ones, so a node counts them as they arrive instead of reading them there. After a restart, that
+// count begins anew.
 const (
 	maxSessions    = 4096
 	maxSessionRows = 16384
@@ -32,12 +35,17 @@ const (
 
 // TooManySessionsError refuses a new session of an agent.
 type TooManySessionsError struct {
+	Rule *ratelimit.Rule
 	Most int
 	Wait time.Duration // until one of the others may be forgotten
 }
 
 func (e *TooManySessionsError) Error() string {
-	return fmt.Sprintf("too many sessions of this agent: at most %d; use one again, or wait until the limits of others have begun anew", e.Most)
+	remedy := "use one again, or wait until the limits of others have begun anew"
+	if e.Rule.Budget != nil {
+		remedy = "divide them among several agents, reset the agent, or wait for the next period"
+	}
+	return fmt.Sprintf("too many sessions of this agent: limit %s counts at most %d; %s", e.Rule.Label, e.Most, remedy)
 }
 
 // Unwrap returns the kind.
@@ -45,6 +53,15 @@ func (e *TooManySessionsError) Unwrap() error { return errkind.Conflict }
 
 // RetryAfter returns when to retry.
 func (e *TooManySessionsError) RetryAfter() time.Duration { return e.Wait }
+
+// mayOmitSession reports whether a request goes on without the limit of a rule, after findBucket
+// has returned err for it. The bound protects the node from new calls. It must not make an agent's
+// other limits and its bill miss usage that has happened, nor refuse a call that would pass without
+// any session.
+func mayOmitSession(rule *ratelimit.Rule, q *ratelimit.Request, m mode, err error) bool {
+	_, isFull := errors.AsType[*TooManySessionsError](err)
+	return isFull && (m&happened != 0 || !rule.NeedsSession(q))
+}
 
 // sessionCount is the number of an agent's sessions under one limit. It comes from a scan,
 // increases with each new session, and is computed again when it reaches a bound.
@@ -55,8 +72,9 @@ type sessionCount struct {
 	until int64
 	most  int // the bound that was reached
 
-	scanned int64 // mono ns
-	period  int64 // the start of a budget's period that the count is about, unix ms
+	scanned int64    // mono ns
+	period  int64    // the start of the budget's sums that the count is about, unix ms
+	reset   crdt.HLC // the agent's last reset
 }
 
 // admitSession returns an error if an agent has as many sessions as allowed. It runs only before a
@@ -80,12 +98,13 @@ func (t *Table) admitSession(sh *shard, rule *ratelimit.Rule, key string, now cr
 		c.needExtra().sessions = make(map[string]*sessionCount)
 	}
 	n := c.more.sessions[k.Limit.Name]
+	reset := t.binder.lastReset(rule, own)
 	var period int64
 	if rule.Budget != nil {
-		period = rule.Budget.Period(now.Wall).Start
+		period = sumNames{reset}.of(rule.Budget.Period(now.Wall)) * 1000
 	}
-	if n == nil || n.period != period {
-		n = &sessionCount{period: period, fresh: sessionSweep}
+	if n == nil || n.period != period || n.reset != reset {
+		n = &sessionCount{period: period, reset: reset, fresh: sessionSweep}
 	}
 	if n.needsScan(now) {
 		if n, err = t.countSessions(sh, hash, own, rule, n, now); err != nil {
@@ -94,9 +113,11 @@ func (t *Table) admitSession(sh *shard, rule *ratelimit.Rule, key string, now cr
 		c.more.sessions[k.Limit.Name] = n
 	}
 	if n.full() {
-		return &TooManySessionsError{Most: n.most, Wait: time.Duration(n.until - now.Mono)}
+		return &TooManySessionsError{Rule: rule, Most: n.most, Wait: time.Duration(n.until - now.Mono)}
 	}
-	n.used++
+	if rule.Budget == nil {
+		n.used++
+	}
 	n.rows++
 	n.fresh++
 	return nil
@@ -116,7 +137,7 @@ func (n *sessionCount) needsScan(now crdt.Instant) bool {
 func (t *Table) countSessions(
 	sh *shard, hash uint64, own []byte, rule *ratelimit.Rule, earlier *sessionCount, now crdt.Instant,
 ) (n *sessionCount, err error) {
-	n = &sessionCount{period: earlier.period, scanned: now.Mono}
+	n = &sessionCount{period: earlier.period, reset: earlier.reset, scanned: now.Mono}
 	soonest := time.Hour
 	view := t.View()
 	var idle []*cell
@@ -135,7 +156,9 @@ func (t *Table) countSessions(
 			n.rows++
 		}
 		if wait := t.sessionWait(c, &k.Limit, view, now); wait > 0 {
-			n.used++
+			if rule.Budget == nil {
+				n.used++
+			}
 			soonest = min(soonest, wait)
 		} else if t.binder.evictable(c, now, false) {
 			idle = append(idle, c)
@@ -156,7 +179,10 @@ func (t *Table) countSessions(
 	}
 	n.most = maxSessions
 	if n.rows >= maxSessionRows {
-		n.most, soonest = maxSessionRows, time.Hour
+		n.most = maxSessionRows
+		if rule.Budget == nil {
+			soonest = time.Hour
+		}
 	}
 	n.until = now.Mono + max(soonest, time.Second).Nanoseconds()
 	return n, err

@@ -16,7 +16,12 @@ func withRuns(t *testing.T, others ...ratelimit.LimitSpec) (w *World, begin func
 	w = NewWorld(t, 1, PerHour(100))
 	perRun := ratelimit.LimitSpec{Name: "run", Capacity: ratelimit.WholeQuantity(5), PerRun: true}
 	w.Nodes[0].Limit(ratelimit.Policy{Name: "bot", Limits: append(others, perRun)})
+	runs := 0
 	return w, func(run string) (bool, error) {
+		runs++
+		if runs%1000 == 0 { // Otherwise, the new buckets fill the backlog of the disk.
+			w.Nodes[0].Flush()
+		}
 		var out bucket.Outcome
 		err := w.Nodes[0].Buckets.Consume(w.Now, &ratelimit.Request{Tenant: "default", Agent: "bot", Tokens: Token, Session: run}, &out)
 		return out.Decision.Allowed, err
@@ -25,8 +30,8 @@ func withRuns(t *testing.T, others ...ratelimit.LimitSpec) (w *World, begin func
 
 func TestRunsOfEarlierDaysDoNotCountAgainstTheBound(t *testing.T) {
 	w, begin := withRuns(t)
-	for day := range 6 {
-		for i := range bucket.MaxSessions {
+	for day := range 3 {
+		for i := range bucket.MaxSessionRows {
 			if allowed, err := begin(fmt.Sprint(day, "-", i)); err != nil || !allowed {
 				t.Fatalf("run %d of day %d: allowed %t, %v", i, day, allowed, err)
 			}
@@ -50,5 +55,24 @@ func TestRunsThatWereDeniedAtOnceDoNotCountAgainstTheBound(t *testing.T) {
 		if i >= 4000 {
 			w.Pass(20 * time.Millisecond)
 		}
+	}
+}
+
+func TestAResetMakesRoomForRuns(t *testing.T) {
+	w, begin := withRuns(t)
+	a := w.Nodes[0]
+	for round := range 2 {
+		for i := range bucket.MaxSessionRows {
+			if allowed, err := begin(fmt.Sprint(round, "-", i)); err != nil || !allowed {
+				t.Fatalf("run %d after %d resets: allowed %t, %v", i, round, allowed, err)
+			}
+		}
+		if _, err := begin("one more"); !errors.As(err, new(*bucket.TooManySessionsError)) {
+			t.Fatalf("one run too many after %d resets: %v", round, err)
+		}
+		if _, err := a.Buckets.ResetLimits(w.Now, "default", "bot"); err != nil {
+			t.Fatal(err)
+		}
+		a.Flush()
 	}
 }

@@ -20,9 +20,14 @@ import (
 //   - reporting records the warnings that are due as given, because the caller reports them.
 
 // Standing returns the state of an agent's limits, and takes nothing. It leaves out the limits of
-// sessions unless q names a session.
+// sessions unless q names a session. With q.IsReport, it describes the limits after past usage,
+// which neither a quota nor a bound may turn into an error.
 func (t *Table) Standing(now crdt.Instant, q *ratelimit.Request) (out ratelimit.Decision, err error) {
-	_, _, err = t.standing(now, q, allLimits, &out)
+	m := allLimits
+	if q.IsReport {
+		m |= admitted | happened
+	}
+	_, _, err = t.standing(now, q, m, &out)
 	return out, err
 }
 

@@ -55,7 +55,7 @@ func (ic *Calls) SettleDetached(now crdt.Instant, s *hold.Settlement) (out Settl
 	if err != nil {
 		return out, wait, err
 	}
-	// A quota of the tenant can refuse a new agent. That must happen before the bill.
+	// The tenant's quota of changes, or a backlog, can postpone the charge. That must happen before the bill.
 	if _, err := ic.buckets.Charge(tx, &ratelimit.Request{Tenant: s.Tenant, Agent: s.Agent}); err != nil {
 		return out, wait, err
 	}

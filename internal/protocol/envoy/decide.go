@@ -30,7 +30,7 @@ type Limiter interface {
 	PermitCall(tenant, agent string, call *ratelimit.ModelCall) error
 	// Stopped returns the denial of a request if an operator has stopped its agent.
 	Stopped(q *ratelimit.Request) (d api.Decision, stopped bool)
-	// RecordRefusal counts a call that Stopped has denied with d, or that PermitCall has refused with err.
+	// RecordRefusal counts a call that Stopped has denied with d, or that PermitCall or Standing has refused with err.
 	RecordRefusal(q *ratelimit.Request, d *api.Decision, err error)
 	// Standing returns what a call would get now, and takes nothing.
 	Standing(ctx context.Context, q *ratelimit.Request) (api.Decision, error)
@@ -387,10 +387,12 @@ func (s *Server) exhaust(ctx context.Context, it *item) {
 
 func (s *Server) query(ctx context.Context, it *item) error {
 	d, err := s.Limiter.Standing(ctx, &it.request)
-	if err == nil {
-		it.set(d)
+	if err != nil {
+		s.Limiter.RecordRefusal(&it.request, &d, err) // A maximum has refused the call before which Envoy asks.
+		return err
 	}
-	return err
+	it.set(d)
+	return nil
 }
 
 // denyExcess makes a denial of the errors about a forbidden model and about more hits than a limit ever allows, and returns all

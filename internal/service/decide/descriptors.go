@@ -37,8 +37,9 @@ func (s *Decider) Stopped(q *ratelimit.Request) (d ratelimit.Decision, stopped b
 	return d, false
 }
 
-// RecordRefusal counts a call that Stopped has denied with d, or that PermitCall has refused with err.
-// Envoy asks for both before Admit, because they also hold for a descriptor that no limit counts.
+// RecordRefusal counts a call that Stopped has denied with d, or that PermitCall or Standing has
+// refused with err. Envoy asks for the first two before Admit, because they also hold for a descriptor
+// that no limit counts.
 func (s *Decider) RecordRefusal(q *ratelimit.Request, d *ratelimit.Decision, err error) {
 	g := group{now: s.node.Now()}
 	s.record(&api.Call{Request: q, Answer: api.HoldDecision{Decision: *d}}, err, &g)

@@ -8,7 +8,9 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/platform/errkind"
+	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -42,7 +44,7 @@ func (g *group) end(t *telemetry.Recorder) {
 // calls would raise the alert about a lockout.
 func (s *Decider) record(c *api.Call, err error, g *group) {
 	switch {
-	case c.IsTentative && (err != nil || !c.Answer.Allowed):
+	case c.IsTentative && (err != nil || !c.Answer.Allowed) && causeOfMaximum(err) == ratelimit.NoCause:
 	case err != nil && c.Blocking != api.MayBlock: // The caller repeats the call.
 	case err != nil:
 		q := requestOf(c)
@@ -87,11 +89,18 @@ func (s *Decider) recordDecision(g *group, q *ratelimit.Request, d *ratelimit.De
 	}
 }
 
-// recordRefusal counts the error of a request as a denial, if a policy has caused it: by its list of
-// models, or by a limit that is smaller than the call. q is nil for an error of a whole batch.
+// recordRefusal counts the error of a request as a denial, if a maximum, a list of models, or a
+// limit that is smaller than the call has caused it. q is nil for an error of a whole batch.
 func (s *Decider) recordRefusal(g *group, q *ratelimit.Request, err error) {
 	if q == nil {
 		return
+	}
+	if cause := causeOfMaximum(err); cause != ratelimit.NoCause && !q.IsReport { // A report is only postponed.
+		d := ratelimit.Decision{Cause: cause}
+		if sessions, ok := errors.AsType[*bucket.TooManySessionsError](err); ok {
+			d.Policy, d.Binding, d.RetryAfter = sessions.Rule.Label, sessions.Rule, sessions.Wait
+		}
+		s.RecordDenial(g.now, q, &d, err.Error())
 	}
 	if ban, ok := errors.AsType[*ratelimit.FieldError](err); ok && errors.Is(ban, errkind.Forbidden) {
 		s.RecordDenial(g.now, q, &ratelimit.Decision{Cause: ratelimit.CauseModel}, ban.Field+" "+ban.Reason)
@@ -105,6 +114,27 @@ func (s *Decider) recordRefusal(g *group, q *ratelimit.Request, err error) {
 		s.countTraffic(g, q, &d, false)
 		s.recordDecision(g, q, &d, "the call asked for "+limit.Error())
 	}
+}
+
+// causeOfMaximum returns the cause for the error of a maximum, and NoCause for any other error. Such
+// an error is final even for a tentative call, because no lower amount would pass.
+func causeOfMaximum(err error) ratelimit.Cause {
+	if err == nil {
+		return ratelimit.NoCause
+	}
+	_, hasTooManySessions := errors.AsType[*bucket.TooManySessionsError](err)
+	_, exceedsQuota := errors.AsType[*api.QuotaError](translate.Error(err))
+	switch {
+	case hasTooManySessions:
+		return ratelimit.CauseMaxSessions
+	case exceedsQuota:
+		return ratelimit.CauseQuota
+	case errors.Is(err, bucket.ErrTooManyInline):
+		return ratelimit.CauseMaxInline
+	case errors.Is(err, hold.ErrFull):
+		return ratelimit.CauseMaxHolds
+	}
+	return ratelimit.NoCause
 }
 
 // RecordDenial counts a call that was denied before any limit has decided about it.

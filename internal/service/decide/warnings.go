@@ -58,7 +58,7 @@ func (s *Decider) warnAfter(settlement *hold.Settlement, agent string) {
 	if !settlement.Final || !slices.ContainsFunc(policy.Plan.Rules, func(r *ratelimit.Rule) bool { return len(r.WarnAt) > 0 }) {
 		return
 	}
-	q := ratelimit.Request{Tenant: settlement.Tenant, Agent: agent}
+	q := ratelimit.Request{Tenant: settlement.Tenant, Agent: agent, IsReport: true}
 	if settlement.Usage != nil {
 		q.Session = settlement.Usage.Session
 	}

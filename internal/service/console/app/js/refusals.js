@@ -12,7 +12,8 @@ const causeNames = {
   pool: 'pool', queue: 'queue', max_holds: 'too many reservations', max_money: 'maximum cost of a call', stopped: 'stopped',
   model: 'model not allowed', unpriced: 'model without a price', unbounded: 'call without a bound', quota: 'quota of a tenant',
   no_key: 'no API key', unknown_key: 'unknown API key', revoked_key: 'revoked API key', expired_key: 'expired API key',
-  uncovered: 'model call without a policy', forbidden: 'role or scope', expired: 'reservation expired',
+  forbidden: 'role or scope', expired: 'reservation expired', max_sessions: 'too many sessions', max_inline: 'too many limits in requests',
+  uncovered: 'model call without a policy',
 };
 
 export const causeName = (cause) => causeNames[cause] || cause;
