@@ -11,6 +11,47 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// prepareStop lets load balancers and model calls get ready for the stop. It returns how much of
+// Options.DrainTimeout that has taken.
+func (n *Node) prepareStop(ctx context.Context) time.Duration {
+	if n.sidecar != nil && !n.hasAlternative() {
+		paused := n.pauseModelCalls(ctx)
+		return paused + n.announceStop(ctx)
+	}
+	notice := n.announceStop(ctx)
+	n.awaitModelCalls(ctx)
+	return notice
+}
+
+// pauseModelCalls waits until a lone node has no open model call; see sidecar.Server.Pause. The node
+// stays ready meanwhile, because a load balancer has no other node for its calls. Open calls get as
+// much time as on any other node: the drain timeout of the sidecar, and half of the node's. The
+// result is the part of the node's timeout that has passed.
+func (n *Node) pauseModelCalls(ctx context.Context) time.Duration {
+	began := time.Now()
+	ofSidecar, ofNode := n.options.Gateways.Sidecar.DrainTimeout, n.options.DrainTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		ofNode = min(ofNode, time.Until(deadline))
+	}
+	patience := ofSidecar + ofNode/2
+	ctx, cancel := n.whileWorking(ctx, patience)
+	defer cancel()
+	n.log.Info("no other node takes model calls: serving until the open ones have ended, if any", "at_most", patience.String())
+	n.sidecar.Pause(ctx, ofSidecar/2)
+	return max(time.Since(began)-ofSidecar, 0)
+}
+
+// whileWorking returns a context that ends after a time, or when the node fails. A failed node does
+// not wait for model calls, because it could not record them.
+func (n *Node) whileWorking(ctx context.Context, patience time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	forget := context.AfterFunc(n.group.Context(), cancel)
+	return ctx, func() {
+		forget()
+		cancel()
+	}
+}
+
 // announceStop reports that the node is not ready, and serves on while load balancers notice that.
 // It returns how long it has waited.
 func (n *Node) announceStop(ctx context.Context) (notice time.Duration) {
@@ -30,16 +71,14 @@ func (n *Node) announceStop(ctx context.Context) (notice time.Duration) {
 
 // awaitModelCalls serves the calls that load balancers still send, and lets the open ones end. The
 // node still replicates and transfers rights meanwhile.
-// A failed node does not wait, because it could not record the calls.
 func (n *Node) awaitModelCalls(ctx context.Context) {
 	patience := n.options.Gateways.Sidecar.DrainTimeout
 	if n.sidecar == nil || patience == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := n.whileWorking(ctx, patience)
 	defer cancel()
-	defer context.AfterFunc(n.group.Context(), cancel)()
-	if !n.interrupted.Load() && n.hasAlternative() {
+	if !n.interrupted.Load() {
 		notice := n.options.Gateways.Sidecar.notice()
 		n.log.Info("serving model calls until load balancers have noticed the stop", "at_least", notice.least.String())
 		notice.await(ctx, n.sidecar.LateCalls, n.hasAlternative)

@@ -328,19 +328,21 @@ func (n *Node) Ready() <-chan struct{} { return n.health.Ready() }
 // most Options.DrainTimeout plus SidecarGateway.DrainTimeout, and ends with ctx: then Close stops
 // to wait for others, but still flushes and closes the store. The error is that of a task that failed earlier, or of the
 // drain. Later calls return the same error. A node that leaves the cluster may take 20 s longer.
+// If no other node can take its model calls, the node stays ready until they have ended.
 func (n *Node) Close(ctx context.Context) error {
 	n.closeOnce.Do(func() {
 		n.unhook()
 		began := n.options.Now()
-		notice := n.announceStop(ctx)
-		n.awaitModelCalls(ctx)
-		patience := n.options.DrainTimeout - notice
+		patience := n.options.DrainTimeout - n.prepareStop(ctx)
 		if n.leaving.Load() {
 			patience += departTimeout
 		}
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		n.closeErr = n.end(ctx, nil)
+		if n.sidecar != nil {
+			n.sidecar.Close(ctx)
+		}
 		if errors.Is(n.closeErr, storage.ErrFailed) { // A damaged backup or snapshot of a peer does not fail the store.
 			if errors.Is(n.closeErr, storage.ErrCorrupt) {
 				n.options.directory().MarkDamage(n.started() == nil)

@@ -73,6 +73,7 @@ type Server struct {
 	turns     sync.WaitGroup
 	announced atomic.Bool
 	lateCalls atomic.Uint64
+	restart   restart
 
 	// stopping ends when Stop begins, and with it the waits of calls.
 	stopping context.Context
@@ -126,12 +127,13 @@ func Serve(l net.Listener, o Options) (*Server, error) {
 		Rewrite: rewrite, Transport: objectKeeper{lender{s.transport}}, ModifyResponse: answered, ErrorHandler: s.unanswered,
 		BufferPool: new(copyBuffers), ErrorLog: slog.NewLogLogger(o.API.Logger.Handler(), slog.LevelDebug),
 	}
-	var handler http.Handler = http.HandlerFunc(s.serve)
+	s.restart.over = make(chan struct{})
+	var handler http.Handler = http.HandlerFunc(s.serveOrHold)
 	if o.Front != nil {
 		handler = o.Front(handler)
 	}
 	o.Listener.PlainHTTP2 = true // the AWS SDK for JavaScript speaks nothing else to Bedrock
-	s.http = listener.Serve(l, handler, o.Listener)
+	s.http = listener.Serve(l, s.untilParked(handler), o.Listener)
 	return s, nil
 }
 
@@ -148,6 +150,9 @@ func (s *Server) Drain(ctx context.Context) { _ = s.http.Drain(ctx) } // Stop re
 // Stop closes the listener, and returns when the Limiter has the settlements of all calls. Open calls may
 // go on for half of the time until the deadline of ctx: the other half is for storing their usage. Then
 // they are cut off, and cost what was generated. Call it once.
+//
+// After Pause, the calls have had their time, so Stop cuts off any that are open. If there are none,
+// it leaves the listener to Close.
 func (s *Server) Stop(ctx context.Context) error {
 	s.endWaits()
 	drain := ctx
@@ -156,7 +161,12 @@ func (s *Server) Stop(ctx context.Context) error {
 		drain, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
 	}
-	err := s.http.Stop(drain)
+	var err error
+	if s.restart.phase.Load() < holding {
+		err = s.http.Stop(drain)
+	} else if !s.park(drain) {
+		err = s.closePort(ctx)
+	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		s.opts.API.Logger.Warn("the sidecar has cut off open calls: raise drain-timeout to let them end")
 		err = nil

@@ -14,8 +14,10 @@ func TestShutdownLetsStreamsEnd(t *testing.T) {
 		stream := w.openStream("", finish)
 		stopped := make(chan error, 1)
 		go func() { stopped <- w.stopSidecar(time.Minute) }()
-		if !eventually(func() bool { _, err := w.http.Head(w.url); return err != nil }) {
-			t.Error("the sidecar still listens")
+		// A lone node keeps its port, and holds the request.
+		impatient := &http.Client{Transport: w.http.Transport, Timeout: 200 * time.Millisecond}
+		if !eventually(func() bool { _, err := impatient.Head(w.url); return err != nil }) {
+			t.Error("the sidecar still serves")
 		}
 		close(finish)
 		if rest, err := io.ReadAll(stream); err != nil || string(rest) != event {
