@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"math"
-	"slices"
 	"sync"
 	"time"
 
@@ -21,12 +20,11 @@ type outage struct {
 	mode   Unavailable
 	limit  *InlinePolicy
 
+	restart fallback.Restart
+
 	mu        sync.Mutex
 	limits    fallback.Limits
-	usual     wire.Decision // describes the limits of an agent that no node has decided about
-	usualAt   time.Time
 	debts     map[debtor]debt
-	uncounted int64     // calls that were granted when debts had no room for their debtor
 	nextProbe time.Time // zero unless there is an outage
 }
 
@@ -49,17 +47,27 @@ const (
 
 func newOutage(c *Client, options *MiddlewareOptions) *outage {
 	limit := options.Limit
-	o := &outage{client: c, mode: options.OnUnavailable, limit: limit, usualAt: time.Now(), debts: make(map[debtor]debt)}
-	if limit == nil {
-		o.limits.UnknownCallsPerMinute = options.UnknownCallsPerMinute
-	}
-	if isWindow(limit) {
-		o.usual = asWindow(wire.Decision{Limit: limit.Capacity, Remaining: limit.Capacity}, limit.IntervalSeconds.Float())
-	} else if limit != nil && limit.RefillRate > 0 {
-		seconds := float64(limit.Capacity) * float64(limit.IntervalSeconds) / float64(limit.RefillRate)
-		o.usual = wire.Decision{Limit: limit.Capacity, ResetMS: int64(seconds * 1000)}
-	}
+	o := &outage{client: c, mode: options.OnUnavailable, limit: limit, debts: make(map[debtor]debt)}
+	o.limits.AllowsAll = o.mode == Allow
+	o.limits.Stated = unused(limit)
+	o.limits.UnknownCallsPerMinute = options.UnknownCallsPerMinute
 	return o
+}
+
+// unused returns the limit of a middleware as a new agent has it, or nil if there is none.
+func unused(limit *InlinePolicy) []wire.LimitState {
+	if limit == nil {
+		return nil
+	}
+	full := wire.Decision{Limit: limit.Capacity, Remaining: limit.Capacity}
+	if isWindow(limit) {
+		return asWindow(full, limit.IntervalSeconds.Float()).Limits
+	}
+	states := fallback.StatesOf(&full)
+	if limit.RefillRate > 0 {
+		states[0].WindowMS = int64(1000 * float64(limit.Capacity) * float64(limit.IntervalSeconds) / float64(limit.RefillRate))
+	}
+	return states
 }
 
 func isWindow(limit *InlinePolicy) bool {
@@ -118,6 +126,9 @@ func (o *outage) mayAsk(now time.Time) bool {
 func (o *outage) begin(now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if o.nextProbe.IsZero() {
+		o.restart.Begin(now)
+	}
 	o.nextProbe = now.Add(probePause)
 }
 
@@ -127,26 +138,22 @@ func (o *outage) learn(agent string, answer *timedDecision, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.nextProbe = time.Time{}
-	if d.Allowed {
-		o.usual = d
-		o.usualAt = now
-	}
 	o.limits.Observe(agent, &d, now)
 	o.reportDebtsLocked()
 }
 
 func (o *outage) reportDebtsLocked() {
-	if len(o.debts) == 0 && o.uncounted == 0 {
+	if len(o.debts) == 0 {
 		return
 	}
+	var uncounted int64
 	for who, owed := range o.debts {
 		if !o.client.t.background.add(o.payment(who, owed)) {
-			o.uncounted += owed.calls
+			uncounted += owed.calls
 		}
 	}
-	if o.uncounted > 0 {
-		slog.Error("clawd does not count some calls of an outage, because the client had no room for their reports", "calls", o.uncounted)
-		o.uncounted = 0
+	if uncounted > 0 {
+		slog.Error("clawd does not count some calls of an outage, because the client had no room for their reports", "calls", uncounted)
 	}
 	clear(o.debts)
 	o.client.t.background.indebted.Delete(o)
@@ -196,70 +203,43 @@ func (o *outage) payment(who debtor, owed debt) report {
 	}
 }
 
-// unused returns the limits of a decision as a new agent would have them.
-func unused(d *wire.Decision) *wire.Decision {
-	limits := slices.Clone(fallback.StatesOf(d))
-	for i := range limits {
-		l := &limits[i]
-		if l.Scope != ratelimit.ScopeGroup {
-			l.Remaining = l.Limit
-			if l.NextTokenMS > 0 {
-				l.ResetMS = 0
-			}
-		}
-	}
-	return &wire.Decision{Limits: limits}
-}
-
-// assumeUsualLimits gives an unknown agent the limits of the last allowed request, or else those of
-// the middleware. A limit that the program has stated for unknown agents takes precedence.
-func (o *outage) assumeUsualLimits(agent string) {
-	hasUsual := o.usual.Limit > 0 || len(o.usual.Limits) > 0
-	if hasUsual && !o.limits.HasLimits(agent) {
-		o.limits.Observe(agent, unused(&o.usual), o.usualAt)
-	}
-}
-
-func (o *outage) decide(who debtor, need fallback.Amounts, now time.Time) (d timedDecision) {
-	agent := who.agent
+// decide also reports whether a denial is only for want of a node. A call whose report would have no
+// room is not granted.
+func (o *outage) decide(who debtor, need fallback.Amounts, now time.Time) (d timedDecision, needsNode bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.assumeUsualLimits(agent)
-	switch {
-	case o.limits.IsStopped(agent):
+	d.RetryAfterMS = probePause.Milliseconds()
+	if o.limits.IsStopped(who.agent) {
 		d.Cause = wire.CauseStopped
-	case o.limits.NeedsNode(agent), o.mode == Deny:
-		d.Cause = causeUnavailable
-	case o.mode == Allow:
-		d.Allowed = true
-	case !o.limits.HasLimits(agent):
-		d.Cause = causeUnavailable
-	default:
-		if d.Allowed, _ = o.limits.Take(agent, need, now); !d.Allowed {
-			d.Cause = causeFallback
-		}
+		return d, false
 	}
-	if !d.Allowed {
-		d.RetryAfterMS = probePause.Milliseconds()
-	} else if owed, isKnown := o.debts[who]; isKnown || len(o.debts) < fallback.MaxAgents {
-		if len(o.debts) == 0 {
-			o.client.t.background.indebted.Store(o, nil)
-		}
-		owed.tokens += need.Tokens
-		owed.calls++
-		owed.period.Add(now)
-		o.debts[who] = owed
-	} else {
-		o.uncounted++
+	d.Cause = causeUnavailable
+	owed, isIndebted := o.debts[who]
+	hasRoom := isIndebted || len(o.debts) < fallback.MaxAgents
+	if o.mode == Deny || !hasRoom {
+		return d, false
 	}
-	return d
+	switch verdict, _ := o.limits.Decide(who.agent, need, now); {
+	case verdict.NeedsNode():
+		return d, true
+	case verdict != fallback.Granted:
+		d.Cause = causeFallback
+		return d, false
+	}
+	if len(o.debts) == 0 {
+		o.client.t.background.indebted.Store(o, nil)
+	}
+	owed.tokens += need.Tokens
+	owed.calls++
+	owed.period.Add(now)
+	o.debts[who] = owed
+	var granted timedDecision
+	granted.Allowed = true
+	return granted, false
 }
 
 // freeSlot ends a request that decide has admitted with a slot.
 func (o *outage) freeSlot(agent string, now time.Time) {
-	if o.mode != DecideLocally {
-		return
-	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.limits.Settle(agent, fallback.Amounts{Slots: 1}, fallback.Amounts{}, now)
@@ -277,9 +257,7 @@ func (o *outage) replaceEstimate(who debtor, tokens int64, usage *HoldUsage, now
 	if owed.tokens <= 0 {
 		delete(o.debts, who)
 	}
-	if o.mode == DecideLocally {
-		used := fallback.Amounts{Input: int64(usage.InputTokens), Output: int64(usage.OutputTokens)}
-		used.Tokens = used.Input + used.Output
-		o.limits.Settle(who.agent, fallback.Amounts{Tokens: tokens}, used, now)
-	}
+	used := fallback.Amounts{Input: int64(usage.InputTokens), Output: int64(usage.OutputTokens)}
+	used.Tokens = used.Input + used.Output
+	o.limits.Settle(who.agent, fallback.Amounts{Tokens: tokens}, used, now)
 }

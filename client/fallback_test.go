@@ -67,23 +67,19 @@ func TestADebtThatANodeRefusesIsLogged(t *testing.T) {
 	}
 }
 
-func TestCallsWithoutRoomForTheirDebtAreLogged(t *testing.T) {
-	log := captureLog(t)
+func TestACallWithoutRoomForItsDebtIsRefused(t *testing.T) {
 	c := (&fakeNode{t: t}).client(Options{})
 	o := newOutage(c, &MiddlewareOptions{OnUnavailable: Allow})
-	agents := make([]debtor, fallback.MaxAgents+2)
-	for i := range agents {
-		agents[i].agent = fmt.Sprint("agent-", i)
-		o.decide(agents[i], fallback.Amounts{Tokens: 1}, time.Now())
+	passes := func(i int) bool {
+		d, _ := o.decide(debtor{agent: fmt.Sprint("agent-", i)}, fallback.Amounts{Tokens: 1}, time.Now())
+		return d.Allowed
 	}
-	// Events of usage replace the debts that had room, so the node gets no report.
-	for _, who := range agents[:fallback.MaxAgents] {
-		o.replaceEstimate(who, 1, &HoldUsage{}, time.Now())
+	for i := range fallback.MaxAgents + 2 {
+		if hasRoom := i < fallback.MaxAgents; passes(i) != hasRoom {
+			t.Fatalf("the call of agent %d passes: %v", i, !hasRoom)
+		}
 	}
-	if err := c.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if strings.Count(log.String(), "calls=2\n") != 1 {
-		t.Errorf("the log does not name the 2 calls once:\n%s", log)
+	if !passes(0) {
+		t.Error("an agent with a debt is refused")
 	}
 }

@@ -23,9 +23,10 @@ import (
 type Unavailable int
 
 const (
-	// DecideLocally grants half of each limit in this process, and denies a stopped agent. Under a
-	// strict limit, and if no limit is known, it answers 503. After the outage, the nodes count the
-	// granted tokens.
+	// DecideLocally grants half of each limit in this process, and denies a stopped agent. Only a
+	// node can decide under a strict limit, if no limit is known, and with Reserve under a limit of
+	// money. Such a request waits during the first five seconds of an outage, and then gets 503.
+	// After the outage, the nodes count the granted tokens.
 	DecideLocally Unavailable = iota
 	// Deny answers with 429, and says that the limiter is unavailable.
 	Deny
@@ -71,7 +72,7 @@ type MiddlewareOptions struct {
 	OnUnavailable Unavailable
 	// UnknownCallsPerMinute is the limit that DecideLocally applies, in this process, to each agent
 	// that the middleware has not served before. Limit takes precedence. By default, such an agent
-	// gets the limits of the last allowed request, or status 503 if there was none.
+	// gets status 503.
 	UnknownCallsPerMinute int64
 	// OnError answers a request about which nobody has decided, as with a wrong API key. Default:
 	// status 503, and a line in the default logger.
@@ -179,6 +180,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 	need := fallback.Amounts{Tokens: tokens, Requests: 1}
 	if m.Reserve {
 		need.Slots = 1
+		need.IsPaid = true // The handler may bill its usage.
 	}
 	d, err := m.decide(r.Context(), agent, need)
 	if err != nil {
@@ -213,21 +215,29 @@ func (m *middleware) withSession(r *http.Request) *http.Request {
 }
 
 func (m *middleware) decide(ctx context.Context, agent string, need fallback.Amounts) (timedDecision, error) {
-	if !m.outage.mayAsk(time.Now()) {
-		return m.outage.decide(debtor{agent, RequestSession(ctx)}, need, time.Now()), nil
+	for mayAsk := m.outage.mayAsk(time.Now()); ; mayAsk = true {
+		if mayAsk {
+			d, err := m.ask(ctx, agent, need.Tokens)
+			switch refusal, answered := errors.AsType[*Error](err); {
+			case err == nil:
+				m.outage.learn(agent, &d, time.Now())
+				return d, nil
+			case answered && (refusal.Problem.Field == "tokens" || refusal.isAboveLimit()): // The limit can never grant so much.
+				return timedDecision{}, nil
+			case !isUnanswered(err), ctx.Err() != nil, m.OnUnavailable == Fail:
+				return d, err
+			}
+			m.outage.begin(time.Now())
+		}
+		d, needsNode := m.outage.decide(debtor{agent, RequestSession(ctx)}, need, time.Now())
+		if !needsNode || !m.outage.restart.Await(ctx, m.probe) {
+			return d, nil
+		}
 	}
-	d, err := m.ask(ctx, agent, need.Tokens)
-	switch refusal, answered := errors.AsType[*Error](err); {
-	case err == nil:
-		m.outage.learn(agent, &d, time.Now())
-	case answered && (refusal.Problem.Field == "tokens" || refusal.isAboveLimit()): // The limit can never grant so much.
-		return timedDecision{}, nil
-	case !isUnanswered(err), ctx.Err() != nil, m.OnUnavailable == Fail:
-	default:
-		m.outage.begin(time.Now())
-		return m.outage.decide(debtor{agent, RequestSession(ctx)}, need, time.Now()), nil
-	}
-	return d, err
+}
+
+func (m *middleware) probe(ctx context.Context) error {
+	return m.client.Health.Ready(fallback.WithNodeTimeout(ctx, m.Timeout/2))
 }
 
 // ask asks a node, and once more after a failure. Without Reserve, a request whose answer is lost

@@ -72,8 +72,10 @@ func TestAnOutageGrantsItsShareOfAWindow(t *testing.T) {
 		for _, step := range c.Steps {
 			now := start.Add(time.Duration(step[0]) * time.Second)
 			passes := int64(0)
-			for passes < 100 && o.decide(debtor{agent: "a"}, fallback.Amounts{Tokens: 1}, now).Allowed {
-				passes++
+			for range 100 {
+				if d, _ := o.decide(debtor{agent: "a"}, fallback.Amounts{Tokens: 1}, now); d.Allowed {
+					passes++
+				}
 			}
 			if passes != step[1] {
 				t.Errorf("%s: %d calls pass at second %d, want %d", c.Name, passes, step[0], step[1])

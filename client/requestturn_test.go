@@ -182,7 +182,7 @@ func TestTurnsOutlastTheirNode(t *testing.T) {
 		p.release <- struct{}{}
 		p.expectStatus(http.StatusOK)
 	}
-	p.expectPass("new")
+	p.expectPass("long")
 }
 
 func TestRequestsPassWithoutAPool(t *testing.T) {

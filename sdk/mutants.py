@@ -60,7 +60,7 @@ BUGS = [
         "decide",
     ),
     ("an outage grants a strict limit", CLIENT, "if (decision.strict) insert", "if (!decision) insert", "vectors"),
-    ("an outage grants a strict limit", FALLBACK, "if self.local.is_strict(agent)", "if not agent", "limits"),
+    ("an outage grants a strict limit", FALLBACK, "if self._is_strict(key)", "if not agent", "limits"),
     ("a repeated call counts twice", HTTP, "if (call.key) headers", "if (!call) headers", "outage"),
     (
         "a repeated call counts twice",

@@ -40,7 +40,7 @@ func limitOf(s *wire.LimitState, seen time.Time) limit {
 	case s.WindowMS > 0:
 		l.perSecond = l.capacity * 1000 / float64(s.WindowMS)
 	}
-	if s.Limit > 0 && s.Unit != ratelimit.Money {
+	if s.Limit > 0 {
 		l.capacity = max(l.capacity, 1)
 	}
 	return l

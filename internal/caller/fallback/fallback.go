@@ -1,10 +1,11 @@
 // Package fallback decides calls while no node answers. It grants half of each limit that the last
-// decision of a node has listed.
+// decision of a node has listed, and leaves paid calls under a limit of money to the nodes.
 //
-// The package reads no clock. Limits is not safe for concurrent use.
+// Limits reads no clock, and is not safe for concurrent use.
 package fallback
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 	"time"
@@ -27,6 +28,8 @@ const unknownWait = time.Second
 type Amounts struct {
 	Tokens, Input, Output int64
 	Requests, Slots       int64
+	// IsPaid reports that the call may cost money, as any reservation does that is not known to be free.
+	IsPaid bool
 }
 
 func (a Amounts) of(unit ratelimit.Unit) int64 {
@@ -35,8 +38,6 @@ func (a Amounts) of(unit ratelimit.Unit) int64 {
 		return a.Requests
 	case ratelimit.Concurrency:
 		return a.Slots
-	case ratelimit.Money:
-		return 0
 	case ratelimit.InputTokens, ratelimit.CachedTokens:
 		return a.Tokens - a.Output
 	case ratelimit.OutputTokens:
@@ -47,13 +48,17 @@ func (a Amounts) of(unit ratelimit.Unit) int64 {
 
 // Limits has the last decision about each agent. The zero value is empty.
 type Limits struct {
-	// UnknownCallsPerMinute is the limit of each agent about which no node has decided. With 0, such
-	// an agent is denied.
+	// AllowsAll makes Decide grant every call, except of a stopped agent or under a strict limit.
+	AllowsAll bool
+	// Stated are the unused limits that the program states for every agent, if it does.
+	Stated []wire.LimitState
+	// UnknownCallsPerMinute is the limit of each agent about which no node has decided, unless there
+	// are Stated limits. With 0, such an agent is denied.
 	UnknownCallsPerMinute int64
 
-	agents  map[string]*agent
-	unknown map[string]*agent // apart from agents, so that new names displace no stopped agent
-	groups  map[string]*bucket
+	agents  recent[agent]
+	unknown recent[agent] // apart from agents, so that new names displace no stopped agent
+	groups  recent[bucket]
 }
 
 type agent struct {
@@ -62,33 +67,21 @@ type agent struct {
 	stopped  bool
 	seen     time.Time
 	windowMS int64 // the length of a single sliding window, which only a grant shows
-	buckets  map[string]*bucket
+	buckets  recent[bucket]
+	// limitsMoney outlasts later decisions, which omit the limits of other models and of sessions.
+	limitsMoney bool
 }
 
-// entry returns the value of a key, which it adds if necessary. In a map with MaxAgents entries, it
-// first deletes any other key.
-func entry[T any](m *map[string]*T, key string) *T {
-	if found := (*m)[key]; found != nil {
-		return found
-	}
-	if *m == nil {
-		*m = make(map[string]*T)
-	}
-	for other := range *m {
-		if len(*m) < MaxAgents {
-			break
-		}
-		delete(*m, other)
-	}
-	(*m)[key] = new(T)
-	return (*m)[key]
+func hasMoney(limits []wire.LimitState) bool {
+	return slices.ContainsFunc(limits, func(s wire.LimitState) bool { return s.Unit == ratelimit.Money && !s.Shadow && !s.Flagged })
 }
 
 // Observe remembers the decision of a node.
 func (f *Limits) Observe(name string, d *wire.Decision, now time.Time) {
 	known := f.find(name)
-	a := entry(&f.agents, name)
+	a := f.agents.use(name)
 	a.stopped = d.Reason != ""
+	a.limitsMoney = a.limitsMoney || hasMoney(d.Limits)
 	omitsLimits := known != nil && len(known.decision.Limits) > 0 && len(d.Limits) == 0
 	if d.Allowed || !omitsLimits {
 		windowMS := a.windowMS
@@ -101,17 +94,20 @@ func (f *Limits) Observe(name string, d *wire.Decision, now time.Time) {
 	}
 }
 
-// ObserveGrant is Observe for the JSON of a grant, which is decoded only in an outage.
+// ObserveGrant is Observe for the JSON of a grant, which is usually decoded only in an outage.
 func (f *Limits) ObserveGrant(name string, decision []byte, now time.Time) {
-	a := entry(&f.agents, name)
+	a := f.agents.use(name)
 	a.unread = decision
 	a.windowMS = 0
 	a.stopped = false
 	a.seen = now
+	if !a.limitsMoney && bytes.Contains(decision, []byte(`"unit":"money"`)) {
+		a.limitsMoney = hasMoney(f.find(name).decision.Limits)
+	}
 }
 
 func (f *Limits) find(name string) *agent {
-	a := f.agents[name]
+	a := f.agents.get(name)
 	if a != nil && a.unread != nil {
 		a.decision = wire.Decision{}
 		_ = json.Unmarshal(a.unread, &a.decision) // After an error, the limit is 0.
@@ -122,43 +118,91 @@ func (f *Limits) find(name string) *agent {
 
 // limitsOf returns the limits that apply to an agent in an outage, or nil if there are none.
 func (f *Limits) limitsOf(name string, now time.Time) *agent {
-	if a := f.find(name); a != nil || f.UnknownCallsPerMinute <= 0 {
+	if a := f.find(name); a != nil {
 		return a
 	}
-	a := entry(&f.unknown, name)
-	if a.decision.Limits == nil {
+	if f.Stated == nil && f.UnknownCallsPerMinute <= 0 {
+		return nil
+	}
+	a := f.unknown.use(name)
+	if a.decision.Limits != nil {
+		return a
+	}
+	a.seen = now
+	a.decision.Limits = f.Stated
+	if f.Stated == nil {
 		// The program has stated the limit for this process, so all of it is the share.
 		calls := ratelimit.WholeQuantity(int64(float64(min(f.UnknownCallsPerMinute, maxCallsPerMinute)) / share))
 		a.decision.Limits = []wire.LimitState{{Unit: ratelimit.Requests, Limit: calls, Remaining: calls, WindowMS: time.Minute.Milliseconds()}}
-		a.seen = now
 	}
 	return a
 }
 
-// HasLimits reports whether Take can decide about an agent.
-func (f *Limits) HasLimits(name string) bool { return f.Knows(name) || f.UnknownCallsPerMinute > 0 }
-
 // IsStopped reports whether the last decision has said that an agent is stopped.
-func (f *Limits) IsStopped(name string) bool { return f.Knows(name) && f.agents[name].stopped }
+func (f *Limits) IsStopped(name string) bool {
+	a := f.agents.get(name)
+	return a != nil && a.stopped
+}
 
-// Knows reports whether there is a decision about an agent.
-func (f *Limits) Knows(name string) bool { return f.agents[name] != nil }
+// Verdict is the outcome of Decide.
+type Verdict uint8
 
-// NeedsNode reports whether an agent is stopped or has a strict limit.
-func (f *Limits) NeedsNode(name string) bool {
-	a := f.find(name)
-	return a != nil && (a.stopped || HasStrict(a.decision.Limits))
+// The verdicts.
+const (
+	Granted Verdict = iota
+	// Stopped means that an operator has stopped the agent.
+	Stopped
+	// Spent means that the agent has used what this process may grant.
+	Spent
+	// Strict means that the agent has a strict limit.
+	Strict
+	// Unknown means that no limit of the agent is known.
+	Unknown
+	// Paid means that the call may cost money under a limit of money. Each process would otherwise
+	// grant its own share of the same budget.
+	Paid
+)
+
+// NeedsNode reports whether only a node can decide about the call.
+func (v Verdict) NeedsNode() bool { return v == Strict || v == Unknown || v == Paid }
+
+// Decide takes the amounts of a granted call. With Spent, it also returns the time until the call
+// can pass, or 0 if it never can.
+func (f *Limits) Decide(name string, need Amounts, now time.Time) (Verdict, time.Duration) {
+	known := f.find(name)
+	switch {
+	case known != nil && known.stopped:
+		return Stopped, 0
+	case known != nil && HasStrict(known.decision.Limits):
+		return Strict, 0
+	case f.AllowsAll:
+		return Granted, 0
+	case known != nil && known.limitsMoney && need.IsPaid:
+		return Paid, 0
+	}
+	a := f.limitsOf(name, now)
+	if a == nil {
+		return Unknown, 0
+	}
+	var waits []time.Duration
+	f.each(a, now, func(l *limit, b *bucket) {
+		if amount := float64(need.of(l.unit)); amount > max(b.level, 0) {
+			waits = append(waits, b.waitFor(l, amount))
+		}
+	})
+	switch {
+	case len(waits) == 0:
+		f.Settle(name, Amounts{}, need, now)
+		return Granted, 0
+	case slices.Contains(waits, 0):
+		return Spent, 0
+	}
+	return Spent, slices.Max(waits)
 }
 
 // HasStrict reports whether one of the limits is strict.
 func HasStrict(limits []wire.LimitState) bool {
 	return slices.ContainsFunc(limits, func(s wire.LimitState) bool { return s.Mode == ratelimit.ModeStrict })
-}
-
-// LimitsMoney reports whether an agent has a limit of money.
-func (f *Limits) LimitsMoney(name string) bool {
-	a := f.find(name)
-	return a != nil && slices.ContainsFunc(a.decision.Limits, func(s wire.LimitState) bool { return s.Unit == ratelimit.Money && !s.Shadow })
 }
 
 // StatesOf lists the limits of a decision, also for an agent with a single bucket.
@@ -180,9 +224,9 @@ func StatesOf(d *wire.Decision) []wire.LimitState {
 }
 
 // each visits the refilled buckets of the limits that can deny a call of the agent.
-func (f *Limits) each(a *agent, now time.Time, visit func(*wire.LimitState, *limit, *bucket)) {
+func (f *Limits) each(a *agent, now time.Time, visit func(*limit, *bucket)) {
 	for _, s := range StatesOf(&a.decision) {
-		if s.Shadow || s.Flagged {
+		if s.Shadow || s.Flagged || s.Unit == ratelimit.Money {
 			continue
 		}
 		buckets := &a.buckets
@@ -193,42 +237,19 @@ func (f *Limits) each(a *agent, now time.Time, visit func(*wire.LimitState, *lim
 			s.WindowMS = max(s.WindowMS, a.windowMS)
 		}
 		l := limitOf(&s, a.seen)
-		b := entry(buckets, s.Policy+"/"+s.Name)
+		b := buckets.use(s.Policy + "/" + s.Name)
 		b.advance(&l, now)
-		visit(&s, &l, b)
+		visit(&l, b)
 	}
-}
-
-// Take takes the amounts from all limits of an agent, or from none. A denial returns the time until
-// the call can pass, or 0 if it never can. An agent without HasLimits is denied.
-func (f *Limits) Take(name string, need Amounts, now time.Time) (allowed bool, wait time.Duration) {
-	a := f.limitsOf(name, now)
-	if a == nil {
-		return false, unknownWait
-	}
-	var waits []time.Duration
-	f.each(a, now, func(s *wire.LimitState, l *limit, b *bucket) {
-		amount := float64(need.of(l.unit))
-		if s.Unit == ratelimit.Money && !s.WouldAllow {
-			waits = append(waits, unknownWait) // Only a node knows what the call costs.
-		} else if amount > max(b.level, 0) {
-			waits = append(waits, b.waitFor(l, amount))
-		}
-	})
-	switch {
-	case len(waits) == 0:
-		f.Settle(name, Amounts{}, need, now)
-		return true, 0
-	case slices.Contains(waits, 0):
-		return false, 0
-	}
-	return false, slices.Max(waits)
 }
 
 // Settle replaces amounts that were taken by the used ones, into debt if necessary.
 func (f *Limits) Settle(name string, taken, used Amounts, now time.Time) {
+	if f.AllowsAll {
+		return
+	}
 	if a := f.limitsOf(name, now); a != nil {
-		f.each(a, now, func(_ *wire.LimitState, l *limit, b *bucket) {
+		f.each(a, now, func(l *limit, b *bucket) {
 			b.add(l, float64(taken.of(l.unit)-used.of(l.unit)))
 		})
 	}

@@ -3,6 +3,7 @@ package fallback
 import (
 	"encoding/json"
 	"os"
+	"strconv"
 	"testing"
 	"time"
 
@@ -18,11 +19,13 @@ func TestTimelinesOfOutages(t *testing.T) {
 	var timelines []struct {
 		Name    string
 		Limits  []wire.LimitState
-		Unknown int64 `json:"unknown_calls_per_minute"`
+		Later   []wire.LimitState `json:"later_limits"`
+		Unknown int64             `json:"unknown_calls_per_minute"`
 		Steps   []struct {
 			Second, Tokens, Passes int64
 			Agent                  string
-			Ends                   bool
+			Ends, Paid             bool
+			NeedsNode              bool `json:"needs_node"`
 		}
 	}
 	if err := json.Unmarshal(text, &timelines); err != nil || len(timelines) == 0 {
@@ -31,13 +34,24 @@ func TestTimelinesOfOutages(t *testing.T) {
 	for _, timeline := range timelines {
 		f := Limits{UnknownCallsPerMinute: timeline.Unknown}
 		for _, agent := range []string{"a", "b"} {
-			f.Observe(agent, &wire.Decision{Allowed: true, Limits: timeline.Limits}, time.Unix(0, 0))
+			grant, err := json.Marshal(wire.Decision{Allowed: true, Limits: timeline.Limits})
+			if err != nil {
+				t.Fatal(err)
+			}
+			f.ObserveGrant(agent, grant, time.Unix(0, 0))
+			if timeline.Later != nil {
+				f.Observe(agent, &wire.Decision{Allowed: true, Limits: timeline.Later}, time.Unix(0, 0))
+			}
 		}
 		for _, step := range timeline.Steps {
 			now := time.Unix(step.Second, 0)
 			passes := int64(0)
 			for range 100 {
-				if allowed, _ := f.Take(step.Agent, Amounts{Tokens: step.Tokens, Requests: 1, Slots: 1}, now); !allowed {
+				verdict, _ := f.Decide(step.Agent, Amounts{Tokens: step.Tokens, Requests: 1, Slots: 1, IsPaid: step.Paid}, now)
+				if verdict.NeedsNode() != step.NeedsNode {
+					t.Fatalf("%s: the verdict is %d at %+v", timeline.Name, verdict, step)
+				}
+				if verdict != Granted {
 					continue
 				}
 				passes++
@@ -60,11 +74,26 @@ func TestASingleSlidingWindowKeepsItsLengthAfterADenial(t *testing.T) {
 		f.Observe("a", &wire.Decision{Limit: 10, ResetMS: left, NextTokenMS: left}, time.Unix(second, 0))
 	}
 	share := Amounts{Tokens: 5}
-	if allowed, _ := f.Take("a", share, time.Unix(60, 0)); !allowed {
+	if verdict, _ := f.Decide("a", share, time.Unix(60, 0)); verdict != Granted {
 		t.Fatal("the share is denied after the window")
 	}
 	f.Settle("a", share, Amounts{}, time.Unix(61, 0))
-	if allowed, wait := f.Take("a", share, time.Unix(100, 0)); allowed || wait != 20*time.Second {
-		t.Errorf("got %v and a wait of %v, want a denial for 20s", allowed, wait)
+	if verdict, wait := f.Decide("a", share, time.Unix(100, 0)); verdict != Spent || wait != 20*time.Second {
+		t.Errorf("got %v and a wait of %v, want a denial for 20s", verdict, wait)
+	}
+}
+
+func TestTheAgentThatWasIdleForLongestMakesRoom(t *testing.T) {
+	var f Limits
+	now := time.Unix(0, 0)
+	grant := &wire.Decision{Allowed: true, Limit: 10, Remaining: 10}
+	for i := range 2 * MaxAgents {
+		f.Observe(strconv.Itoa(i), grant, now)
+	}
+	for i := range 2 * MaxAgents {
+		verdict, _ := f.Decide(strconv.Itoa(i), Amounts{Tokens: 1}, now)
+		if isRecent := i >= MaxAgents; isRecent != (verdict == Granted) {
+			t.Fatalf("agent %d has the verdict %d", i, verdict)
+		}
 	}
 }

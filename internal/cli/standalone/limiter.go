@@ -45,6 +45,7 @@ type limiter struct {
 	stops    stops
 	leases   lease.Set
 	offline  prometheus.Counter
+	restart  fallback.Restart
 
 	mu    sync.Mutex
 	local fallback.Limits
@@ -61,28 +62,34 @@ func newLimiter(o *Options, registry prometheus.Registerer, group *task.Group) *
 	return &limiter{
 		client: o.Client, stream: stream, mode: o.OnUnavailable, timeout: o.HoldTimeout, log: o.Logger, orphans: orphans,
 		reporter: startReporter(o, stream, orphans, registry, group), offline: offline,
-		local: fallback.Limits{UnknownCallsPerMinute: o.UnknownCallsPerMinute},
+		local: fallback.Limits{AllowsAll: o.OnUnavailable == Allow, UnknownCallsPerMinute: o.UnknownCallsPerMinute},
 	}
 }
 
 // Hold leaves h.ID empty if it decides without the nodes.
 func (l *limiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
-	if l.available() {
-		d, err := l.holdAfterSettlements(ctx, h)
-		if err == nil {
-			l.keepOpen(h.ID, h.Lease)
+	ctx = l.withNodeTimeout(ctx)
+	for mayAsk := l.available(); ; mayAsk = true {
+		if mayAsk {
+			d, err := l.holdAfterSettlements(ctx, h)
+			if err == nil {
+				l.keepOpen(h.ID, h.Lease)
+				return d, nil
+			}
+			if refusal := refusalOf(err); refusal != nil {
+				return explain(refusal)
+			}
+			if h.Patience > 0 && ctx.Err() != nil { // The call was abandoned, which is no outage.
+				return nil, ctx.Err()
+			}
+			l.failed(err)
+		}
+		d, needsNode := l.decideLocally(h)
+		if !needsNode || !l.restart.Await(ctx, l.client.Health.Ready) {
+			l.offline.Inc()
 			return d, nil
 		}
-		if refusal := refusalOf(err); refusal != nil {
-			return explain(refusal)
-		}
-		if h.Patience > 0 && ctx.Err() != nil { // The call was abandoned, which is no outage.
-			return nil, ctx.Err()
-		}
-		l.failed(err)
 	}
-	l.offline.Inc()
-	return l.decideLocally(h), nil
 }
 
 // longestCall ends the renewals of a call that is never settled.

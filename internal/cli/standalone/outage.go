@@ -1,36 +1,42 @@
 package standalone
 
 import (
+	"context"
 	"time"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/caller/fallback"
 	"github.com/openclaw/clawd/sidecar"
 )
 
-// decideLocally returns nil if a call may take place although no node answers.
-func (l *limiter) decideLocally(h *sidecar.Hold) *sidecar.Denial {
+// whyANode completes the message of each verdict that needs a node. The name of the agent follows.
+var whyANode = map[fallback.Verdict]string{
+	fallback.Strict:  "only a node can apply the strict limit of",
+	fallback.Unknown: "this sidecar does not know the limits of",
+	fallback.Paid:    "only a node can apply the limit of money of",
+}
+
+// decideLocally returns no denial if a call may take place although no node answers.
+func (l *limiter) decideLocally(h *sidecar.Hold) (d *sidecar.Denial, needsNode bool) {
 	const outage = "clawd cannot be reached"
-	needsNode := func(why string) *sidecar.Denial {
+	unavailable := func(why string) *sidecar.Denial {
 		return &sidecar.Denial{Message: outage + ", and " + why + " " + h.Agent, Wait: time.Second, Unavailable: true}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
-	case l.mode == Deny || l.local.IsStopped(h.Agent):
-		return &sidecar.Denial{Message: outage, Wait: time.Second}
-	case l.local.NeedsNode(h.Agent):
-		return needsNode("only a node can apply the strict limit of")
-	case l.mode == Allow:
-		return nil
-	case !l.local.HasLimits(h.Agent):
-		return needsNode("this sidecar does not know the limits of")
-	case h.Call != nil && !h.Call.Free && l.local.LimitsMoney(h.Agent):
-		return needsNode("only a node can apply the limit of money of")
+	if l.mode == Deny || l.local.IsStopped(h.Agent) {
+		return &sidecar.Denial{Message: outage, Wait: time.Second}, false
 	}
-	if ok, wait := l.local.Take(h.Agent, amountsOf(h), time.Now()); !ok {
-		return &sidecar.Denial{Message: outage + ", and " + h.Agent + " has no budget left for the time without it", Wait: wait}
+	if l.reporter.pending.Load() >= maxWaiting {
+		return unavailable("this sidecar has no room to remember the usage of"), false
 	}
-	return nil
+	switch verdict, wait := l.local.Decide(h.Agent, amountsOf(h), time.Now()); {
+	case verdict.NeedsNode():
+		return unavailable(whyANode[verdict]), true
+	case verdict != fallback.Granted:
+		return &sidecar.Denial{Message: outage + ", and " + h.Agent + " has no budget left for the time without it", Wait: wait}, false
+	}
+	return nil, false
 }
 
 // amountsOf returns what a call takes from the limits while no node answers.
@@ -39,6 +45,7 @@ func amountsOf(h *sidecar.Hold) fallback.Amounts {
 	if h.Call != nil {
 		need.Input = min(h.Call.InputTokens, h.Tokens)
 		need.Output = h.Tokens - need.Input
+		need.IsPaid = !h.Call.Free
 	}
 	return need
 }
@@ -55,7 +62,21 @@ func (l *limiter) failed(err error) {
 	defer l.mu.Unlock()
 	if l.pause == 0 {
 		l.log.Warn("clawd cannot be reached", "error", err, "mode", l.mode)
+		l.restart.Begin(time.Now())
 	}
 	l.pause = nextPause(l.pause)
 	l.down = time.Now().Add(l.pause)
+}
+
+// withNodeTimeout gives a silent node half of the sidecar's timeout. The rest is for another node.
+func (l *limiter) withNodeTimeout(ctx context.Context) context.Context {
+	return fallback.WithNodeTimeout(ctx, l.timeout/2)
+}
+
+// turnsAtAnyNode lets the turns of a limiter leave a silent node as soon as its holds do.
+type turnsAtAnyNode struct{ limiter *limiter }
+
+// TakeTurn implements api.PoolTurns.
+func (t turnsAtAnyNode) TakeTurn(ctx context.Context, tenant, agent string, turn *wire.Turn) (wire.TurnAnswer, error) {
+	return t.limiter.TakeTurn(t.limiter.withNodeTimeout(ctx), tenant, agent, turn)
 }

@@ -24,11 +24,14 @@ def test_the_fallback_applies_to_each_limit(case: dict[str, Any]) -> None:
     local = LocalBuckets(Fraction(1, 2), 100, case.get("unknown_calls_per_minute", 0))
     for agent in "ab":
         local.observe((agent, None), Listed(case["limits"], 0))
+        local.observe((agent, None), Listed(case.get("later_limits", case["limits"]), 0))
     for step in case["steps"]:
         key = (step["agent"], None)
         now = step["second"] * SECOND
+        need = Need(slots=1, is_paid=step.get("paid", False))
+        assert local.needs_node(key, need) == step.get("needs_node", False), step
         passes = 0
-        while passes < 100 and local.take(key, step["tokens"], now, Need(slots=1)).allowed:
+        while passes < 100 and local.take(key, step["tokens"], now, need).allowed:
             passes += 1
             local.give(key, 0, now, NOTHING._replace(slots=int(step["ends"])))
         assert passes == step["passes"], step

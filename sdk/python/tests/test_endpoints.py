@@ -50,7 +50,7 @@ def test_bad_answers_in_a_row_open_it_and_one_good_one_forgets_them() -> None:
 
 
 def test_a_node_that_asks_for_rest_gets_it() -> None:
-    some = endpoints("a")
+    some = endpoints("a", "b")
     assert some.answered_badly(some.all[0], 0, 2.0)
     assert some.due(2 * SECOND - 1) == []
     assert some.due(2 * SECOND) == some.all
@@ -59,11 +59,12 @@ def test_a_node_that_asks_for_rest_gets_it() -> None:
 def test_probes_come_soon_then_ever_later_up_to_a_bound() -> None:
     some, now, pauses = endpoints("a"), 0, []
     one = some.all[0]
-    for _ in range(15):
+    for _ in range(40):
         some.unreachable(one, now)
         pauses.append(one.probe_at - now)
         now = one.probe_at
     assert pauses[0] <= SECOND // 20
+    assert max(pauses[:20]) <= SECOND // 4  # Calls wait for a restart.
     assert all(pause <= LAST_PROBE for pause in pauses)
     assert pauses[-1] >= LAST_PROBE * 3 // 4
 

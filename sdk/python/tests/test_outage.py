@@ -9,6 +9,7 @@ import statistics
 import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import httpx2
 import pytest
@@ -23,9 +24,10 @@ from openclaw_rating import (
     RateLimitError,
     TokenBucket,
 )
-from openclaw_rating._models import Beside
+from openclaw_rating import _holds as holds
+from openclaw_rating._models import Beside, PricedCall
 from openclaw_rating.testing import ClawdProcess
-from script import World, refused
+from script import World, answer, refused
 from waiting import PATIENT, eventually, eventually_async
 
 WITHIN = 0.050
@@ -333,3 +335,58 @@ def test_a_customer_within_its_rate_is_not_denied_after_an_hour(
         after = [call() for _ in range(30)]
         assert {(one.allowed, one.source) for one in after} == {(True, "node")}
         assert admin.agents.get(key).raw["limits"][1]["remaining"] == 10_000 - 1 - 1440 - 30
+
+
+def under_money(mode: str = "local") -> World:
+    """A client whose node has gone after one paid call of the agent "a"."""
+    spend = {"policy": "p", "name": "spend", "scope": "agent", "unit": "money", "limit": "1", "remaining": "1"}
+    grant = {"id": "h", "limits": [spend], "call": {"money": "0.03"}}
+    world = World(lambda _: answer(201, grant), on_unavailable=mode)
+    call_model(world, "a")
+    world.answer = refused
+    return world
+
+
+def call_model(world: World, agent: str, *, free: bool = False) -> None:
+    call = PricedCall({"model": "m", "input_tokens": 10, "free": free}, 100)
+    world.run(holds.reserve(world.core, agent, 0, None, estimate=call))
+
+
+@pytest.mark.parametrize("agent", ["a", "unseen"])
+def test_a_call_that_needs_a_node_waits_only_at_the_beginning_of_an_outage(agent: str) -> None:
+    world = under_money()
+    for _ in range(2):
+        with pytest.raises(RateLimitError, match="unavailable"):
+            call_model(world, agent)
+        assert sum(world.pauses) == pytest.approx(5, abs=0.1)
+
+
+def test_other_calls_under_a_limit_of_money_pass_at_once() -> None:
+    world = under_money()
+    call_model(world, "a", free=True)
+    assert world.run(world.core.decide("a", 1, None))
+    lenient = under_money("allow")
+    call_model(lenient, "a")
+    assert world.pauses == lenient.pauses == []
+    assert not world.run(world.core.decide("a", 1, None, Beside(money="0.01")))
+
+
+def test_a_call_that_needs_a_node_outlasts_a_restart(clawd: ClawdProcess, key: str) -> None:
+    is_back = threading.Event()
+
+    def connect(request: httpx2.Request) -> None:
+        if not is_back.is_set():
+            raise refused(request)
+
+    with (
+        httpx2.Client(event_hooks={"request": [connect]}, trust_env=False) as http,
+        OpenClawClient(base_url=clawd.url, timeout=PATIENT, http_client=http) as client,
+        ThreadPoolExecutor() as threads,
+    ):
+        bucket = TokenBucket(client)
+        reservation = threads.submit(bucket.reserve, key, 10)
+        eventually(lambda: client.degraded)
+        later = threads.submit(bucket.try_consume, key)
+        is_back.set()
+        assert reservation.result().id
+        assert later.result().source == "node"

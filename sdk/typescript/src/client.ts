@@ -279,6 +279,7 @@ export class OpenClawClient {
       if (wait && this.#http.usable) return denied(agent, tokens, "local", { retryAfterMs: wait });
     }
     const fallsBack = this.mode !== "raise";
+    const needsNode = (): boolean => this.needsNode(bucket, needOf(amounts));
     let wasLost = false;
     for (;;) {
       try {
@@ -286,7 +287,7 @@ export class OpenClawClient {
         // A call that goes alone is sent before anything is awaited, so that the next call sees it as company.
         const shared = sharing && (await sharing);
         if (shared) return this.heard(bucket, tokens, shared, amounts, { window: shared.window_seconds });
-        const answer = await this.#http.execute({ ...call, waitMs }, fallsBack, wasLost ? 0 : undefined);
+        const answer = await this.#http.execute({ ...call, waitMs, needsNode }, fallsBack, wasLost ? 0 : undefined);
         return this.heard(bucket, tokens, answer.body, amounts, timingOf(answer));
       } catch (error) {
         if (tooMuch(error)) return denied(agent, tokens, "node");
@@ -306,25 +307,34 @@ export class OpenClawClient {
     }
   }
 
+  #isStrict({ agent, limit }: Bucket): boolean {
+    const name = keyOf({ agent });
+    return !limit?.independent && (this.#strict.has(name) || this.#strict.has(name + IN_SESSION));
+  }
+
+  /** @internal Whether only a node can decide about a call, so that it waits for one that restarts. */
+  needsNode(bucket: Bucket, need: Need): boolean {
+    const name = keyOf({ agent: bucket.agent });
+    if (this.#stopped.has(name)) return false;
+    if (this.mode !== "local") return this.mode === "allow" && this.#isStrict(bucket);
+    return this.#isStrict(bucket) || this.#local.needsNode(keyOf(bucket), bucket.limit, need, name);
+  }
+
   /** @internal Decide without a node. `note` keeps the call for its report. If it cannot, the call is not granted. */
   decideHere(bucket: Bucket, tokens: number, note: () => unknown, need: Need): Decision {
     const { agent, limit } = bucket;
-    const name = keyOf({ agent });
-    const reason = this.#stopped.get(name);
+    const reason = this.#stopped.get(keyOf({ agent }));
     if (reason !== undefined) return denied(agent, tokens, "local", { reason, retryAfterMs: this.#untilProbe() });
     const outage = { cause: "unavailable", retryAfterMs: this.#untilProbe() };
-    const isStrict = this.#strict.has(name) || this.#strict.has(name + IN_SESSION);
-    if (isStrict && !limit?.independent) {
-      return denied(agent, tokens, "local", { ...outage, strict: true });
-    }
+    if (this.#isStrict(bucket)) return denied(agent, tokens, "local", { ...outage, strict: true });
     if (this.mode === "deny") return denied(agent, tokens, "deny", outage);
     const source = this.mode === "allow" ? "allow" : "local";
+    if (this.needsNode(bucket, need)) return denied(agent, tokens, source, outage);
     let [left, remaining] = [0, 0];
     if (source === "local") {
       const verdict = this.#local.take(keyOf(bucket), limit, tokens, this.#http.now(), need);
       [left, remaining] = [verdict.limit, verdict.remaining];
       if (!verdict.allowed) {
-        if (verdict.lacksLimits) return denied(agent, tokens, source, outage);
         const retryAfterMs = verdict.waitMs ?? outage.retryAfterMs;
         return denied(agent, tokens, source, { cause: "fallback", limit: left, remaining, retryAfterMs });
       }
@@ -368,7 +378,7 @@ export class OpenClawClient {
     const { limits, limit, remaining, resetMs, nextTokenMs } = decision;
     const at = this.#http.now();
     const { refillRate = limit, intervalSeconds = seconds } = bucket.limit ?? {};
-    if (limits?.[0]?.unit) this.#local.observe(keyOf(bucket), { limits, at });
+    if (limits?.[0]?.unit) this.#local.observe(keyOf(bucket), { limits, at }, keyOf({ agent: bucket.agent }));
     else if (intervalSeconds && seconds !== 0) {
       // The node rounds its window up to whole seconds. A window that differs by more belongs to a stored policy.
       const length = seconds && seconds !== Math.ceil(intervalSeconds) ? seconds : intervalSeconds;

@@ -24,6 +24,8 @@ export interface Call {
   readonly key?: string | undefined;
   /** How long the call may wait for tokens on a node. Its answer may take so much longer. */
   readonly waitMs?: number | undefined;
+  /** Whether the call waits for a node that restarts, because its caller cannot decide without one. */
+  readonly needsNode?: () => boolean;
   /** Set once an attempt has ended without a node's answer, although it may have taken effect. */
   isInDoubt?: boolean;
   /** Sends the request and reads its answer, if they are not plain JSON. */
@@ -57,6 +59,10 @@ interface Endpoint {
 const LONGEST_WAIT = 8000;
 const FIRST_PROBE = 50;
 const LAST_PROBE = 5000;
+/** The first part of an outage, in which a call that needs a node waits for one. */
+const RESTART_WAIT = 5000;
+/** The longest pause between two probes in that time. */
+const RESTART_PROBE = 250;
 /** A probe that is overdue by so much will not come: a caller tries the node instead. */
 const ABANDONED = 10_000;
 const ERRORS_UNTIL_DOWN = 3;
@@ -147,6 +153,7 @@ export class Http {
   readonly #timeout: number;
   readonly #retries: number;
   readonly #fetch: typeof fetch | undefined;
+  #restartEnd = 0;
   /** How many requests await their answer. */
   inProgress = 0;
   /** How many calls have succeeded. */
@@ -197,12 +204,18 @@ export class Http {
     const repeatable = call.repeatable || call.key !== undefined;
     let downToo = !atOnce;
     let round = 0;
+    let { needsNode } = call;
     // A lone address may be a balancer, so its first failure proves nothing.
     let spare = isFirst && this.#endpoints.length === 1;
     let error: Error | undefined;
     let doubt: Error | undefined; // of an attempt that may have taken effect
     for (;;) {
       const endpoint = this.#pick(tried, downToo);
+      if (!endpoint && needsNode?.() && (await this.#awaitRestart())) {
+        needsNode = undefined; // A node that only passes its probes begins one outage after the other.
+        tried.clear();
+        continue;
+      }
       if (!endpoint) {
         const pause = error && round < retries ? pauseMs(error, round, atOnce) : undefined;
         if (pause === undefined) throw doubt ?? error ?? new APIConnectionError("no node can be reached");
@@ -253,6 +266,20 @@ export class Http {
       if (!next || (atOnce && postponed)) throw error;
       for (const one of next === "elsewhere" ? [endpoint] : this.#endpoints) tried.add(one);
     }
+  }
+
+  /** How long calls still wait for a node that restarts; at most 0 unless an outage has just begun. */
+  get #restartLeft(): number {
+    return this.usable ? 0 : this.#restartEnd - this.now();
+  }
+
+  /** Wait during the first seconds of an outage. True if a node is back. */
+  async #awaitRestart(): Promise<boolean> {
+    for (let left = this.#restartLeft; left > 0; left = Math.min(left - FIRST_PROBE, this.#restartLeft)) {
+      await sleep(FIRST_PROBE);
+      if (this.usable) return true;
+    }
+    return false;
   }
 
   /** Probe the nodes that are due. */
@@ -332,9 +359,12 @@ export class Http {
 
   #unhealthy(endpoint: Endpoint, wait?: number): void {
     const pause = wait ?? FIRST_PROBE * 2 ** Math.min(endpoint.failures, 20) * (1 - 0.25 * Math.random());
+    // If this was the last healthy node, an outage begins.
+    if (!endpoint.down) this.#restartEnd = this.now() + RESTART_WAIT;
     endpoint.down = true;
-    endpoint.failures++;
-    endpoint.probeAt = this.now() + Math.min(pause, LAST_PROBE);
+    const longest = this.#restartLeft > 0 ? RESTART_PROBE : LAST_PROBE;
+    if (pause < longest) endpoint.failures++;
+    endpoint.probeAt = this.now() + Math.min(pause, longest);
     this.wake();
   }
 }

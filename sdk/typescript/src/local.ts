@@ -23,13 +23,14 @@ interface Listed {
   readonly at: number;
 }
 
-/** What a call takes beside its tokens. Money is in millionths, and NaN if the cost is unknown. */
+/** What a call takes beside its tokens. */
 export interface Need {
   readonly requests?: number;
   /** Only nodes match models, so a call of any model counts. */
   readonly modelRequests?: number | undefined;
   readonly concurrency?: number;
-  readonly money?: number;
+  /** The call may cost money, as any reservation does that is not known to be free. */
+  readonly isPaid?: boolean;
   readonly classes?: TokenClasses | undefined;
 }
 
@@ -38,12 +39,12 @@ function amountOf({ state }: Seen, tokens: number, need: Need): number {
   const unit = state?.unit ?? "tokens";
   if (unit === "tokens") return tokens;
   if (unit === "requests" && state?.models) return need.modelRequests ?? 0;
-  if (unit === "requests" || unit === "concurrency" || unit === "money") return Math.ceil(need[unit] ?? 0);
+  if (unit === "requests" || unit === "concurrency") return need[unit] ?? 0;
   const other = unit === "output_tokens" ? need.classes?.inputTokens : need.classes?.outputTokens;
   return Math.max(0, tokens - (other ?? 0));
 }
 
-const scaleOf = (state?: LimitState): number => (state?.unit === "money" ? 1e6 : 1);
+const isEnforced = ({ shadow, flagged }: LimitState): boolean => !shadow && !flagged;
 
 export const isWindow = (limit: Limit | undefined): boolean => Boolean(limit?.algorithm?.endsWith("window"));
 
@@ -55,8 +56,8 @@ export const windowState = (limit: number, seconds: number, remaining = limit, r
   ({ unit: "tokens", limit, remaining, resetMs, windowMs: seconds * 1000, nextTokenMs: 1 }) as LimitState;
 
 function seenOf(state: LimitState, at: number): Seen {
-  const limit = Math.floor(Number(state.limit) * scaleOf(state));
-  const remaining = Math.floor(Number(state.remaining) * scaleOf(state));
+  const limit = Number(state.limit);
+  const remaining = Number(state.remaining);
   const { windowMs = 0 } = state;
   const isSteady = windowMs > 0 && !state.fixed && !state.nextTokenMs && state.unit !== "concurrency";
   return { limit, remaining, refillRate: isSteady ? limit : 0, intervalSeconds: windowMs / 1000 || 1, at, state };
@@ -75,8 +76,6 @@ export interface Verdict {
   readonly limit: number;
   readonly remaining: number;
   readonly waitMs?: number;
-  /** Set if no limit of the agent is known. */
-  readonly lacksLimits?: true;
 }
 
 /**
@@ -179,10 +178,15 @@ class LocalBucket {
   }
 }
 
-/** The buckets that decide while no node can be reached. Each holds a share of the limit, because others may be cut off too. */
+/**
+ * The buckets that decide while no node can be reached. Each holds a share of the limit, because others may be cut off too.
+ * A limit of money has no share, because each process would spend its own share of the same budget.
+ */
 export class LocalBuckets {
   readonly #buckets = new Map<string, LocalBucket>();
   readonly #seen = new Map<string, Seen | Listed>();
+  /** An agent stays here after later decisions, which omit the limits of other models and of sessions. */
+  readonly #underMoney = new Map<string, true>();
   readonly #unknownCalls: number;
   #share: bigint;
 
@@ -202,20 +206,27 @@ export class LocalBuckets {
     this.#buckets.clear();
   }
 
-  observe(key: string, seen: Seen | Listed): void {
+  /** `agent` is the key of the same agent without a limit of the caller. */
+  observe(key: string, seen: Seen | Listed, agent = key): void {
     insert(this.#seen, key, seen, this.maxKeys);
+    const listsMoney = (seen as Partial<Listed>).limits?.some((one) => one.unit === "money" && isEnforced(one));
+    if (listsMoney || this.#underMoney.has(agent)) insert(this.#underMoney, agent, true, this.maxKeys);
   }
 
-  /** Decide without a node: all limits allow the call, or none is charged. An agent without limits is denied. */
+  /** Whether a call is paid under a limit of money, or has no known limit. */
+  needsNode(key: string, limit: Limit | undefined, need: Need, agent = key): boolean {
+    if (need.isPaid && this.#underMoney.has(agent)) return true;
+    return !limit && !this.#unknownCalls && !this.#seen.has(key);
+  }
+
+  /** Decide about a call that needs no node: all limits allow it, or none is charged. */
   take(key: string, limit: Limit | undefined, tokens: number, now: number, need: Need = {}): Verdict {
     const shares = this.#shares(key, limit, now);
-    if (!shares) return { allowed: false, limit: 0, remaining: 0, lacksLimits: true };
     let shown = shares.find(([{ state }]) => state?.unit === "tokens") ?? shares[0];
     let waitMs = 0;
     for (const share of shares) {
       const [seen, bucket] = share;
-      const least = seen.state?.unit === "money" ? 1 : 0; // A spent budget denies every call.
-      const refill = bucket.waitFor(Math.max(amountOf(seen, tokens, need), least), now);
+      const refill = bucket.waitFor(amountOf(seen, tokens, need), now);
       const wait = Number.isNaN(refill) ? Infinity : Math.min(refill, nextReset(seen, now) - now);
       if (wait > waitMs) {
         waitMs = wait;
@@ -223,24 +234,23 @@ export class LocalBuckets {
       }
     }
     if (!waitMs) this.give(key, limit, tokens, now, need, -1);
-    const whole = (amount = 0): number => Math.floor(amount / scaleOf(shown?.[0].state));
-    const verdict = { allowed: !waitMs, limit: whole(shown?.[1].capacity), remaining: whole(shown?.[1].remaining) };
+    const verdict = { allowed: !waitMs, limit: shown?.[1].capacity ?? 0, remaining: shown?.[1].remaining ?? 0 };
     return waitMs === Infinity ? verdict : { ...verdict, waitMs };
   }
 
   /** Return the amounts of a call. With the sign -1, take them, into debt if necessary. */
   give(key: string, limit: Limit | undefined, tokens: number, now: number, need: Need = {}, sign = 1): void {
-    for (const [seen, bucket] of this.#shares(key, limit, now) ?? []) {
-      bucket.give(sign * amountOf(seen, tokens, need) || 0, now);
+    for (const [seen, bucket] of this.#shares(key, limit, now)) {
+      bucket.give(sign * amountOf(seen, tokens, need), now);
     }
   }
 
-  /** The bucket of each limit that can deny a call; undefined if no limit is known. */
-  #shares(key: string, limit: Limit | undefined, now: number): [Seen, LocalBucket][] | undefined {
+  /** The bucket of each limit that can deny a call. */
+  #shares(key: string, limit: Limit | undefined, now: number): [Seen, LocalBucket][] {
     const last = this.#seen.get(key);
     let all: Seen[] | undefined;
     if (last && "limits" in last) {
-      all = last.limits.filter(({ shadow, flagged }) => !shadow && !flagged).map((state) => seenOf(state, last.at));
+      all = last.limits.filter((one) => one.unit !== "money" && isEnforced(one)).map((state) => seenOf(state, last.at));
     } else if (limit && isWindow(limit)) {
       all = [seenOf(windowState(limit.capacity, limit.intervalSeconds), -1)];
     } else if (limit) {
@@ -249,7 +259,7 @@ export class LocalBuckets {
     } else all = last && [last];
     if (all) return all.map((seen) => [seen, this.#bucket(key, seen, now, this.#share)]);
     const calls = this.#unknownCalls;
-    if (!calls) return undefined;
+    if (!calls) return [];
     const stated = seenOf({ unit: "requests", limit: calls, remaining: calls, windowMs: 60_000 } as LimitState, -1);
     return [[stated, this.#bucket(key, stated, now, MILLION)]];
   }

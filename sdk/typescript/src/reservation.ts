@@ -4,7 +4,7 @@ import { type Answer, type Call, newKey } from "./http.js";
 import { Lease } from "./lease.js";
 import { type Bucket, logLost, reportOf } from "./ledger.js";
 import { whole } from "./limit.js";
-import { insert, type Need } from "./local.js";
+import type { Need } from "./local.js";
 import { requestSession } from "./requestsession.js";
 import type { Amounts, Decision, Settlement, TokenClasses, TokenUsage } from "./types.js";
 import { totalOf } from "./usage.js";
@@ -40,17 +40,12 @@ export interface SettleOptions {
   readonly consume?: true | undefined;
 }
 
-/** What a token of each model has cost in its last hold, in millionths. Only nodes have prices. */
-const prices = new Map<string, number>();
-const MOST_PRICES = 1000;
-
 /** What a reservation takes from the limits beside its tokens, while no node answers. */
 function needOfHold(tokens: number, amounts: Amounts, call: Answer["body"]): Need {
-  const need = { ...needOf(amounts), concurrency: 1 };
+  const need = { ...needOf(amounts), concurrency: 1, isPaid: !call?.free };
   if (!call) return need;
   const inputTokens = Math.min(call.input_tokens ?? 0, tokens);
-  const money = call.free ? 0 : tokens * (prices.get(call.model) ?? Number.NaN);
-  return { ...need, money, classes: { inputTokens, outputTokens: tokens - inputTokens } };
+  return { ...need, classes: { inputTokens, outputTokens: tokens - inputTokens } };
 }
 
 export interface BillOptions {
@@ -115,7 +110,9 @@ export async function reserve(
     waitMs,
     frequent: true,
     sharedFor: waitMs ? undefined : agent,
+    needsNode: () => client.needsNode(bucket, neededHere()),
   };
+  const neededHere = (): Need => ({ ...needOfHold(most, amounts, body.call), modelRequests });
   let need: Need | undefined;
   let decision: Decision;
   let granted: Answer["body"];
@@ -124,13 +121,11 @@ export async function reserve(
     const answer = await client.http.execute(call, client.mode !== "raise");
     granted = answer.body;
     decision = client.heard(bucket, granted.tokens ?? most, granted, amounts, timingOf(answer));
-    if (granted.call?.money > 0)
-      insert(prices, body.call.model, (granted.call.money * 1e6) / granted.tokens, MOST_PRICES);
   } catch (error) {
     if (tooMuch(error)) throw new RateLimitError(denied(agent, most, "node"));
     if (client.mode === "raise" || !unavailable(error)) throw error;
     // Nothing is reported before the actual cost is known.
-    need = { ...needOfHold(most, amounts, body.call), modelRequests };
+    need = neededHere();
     decision = client.decideHere(bucket, Math.max(most, 1), () => !client.ledger.full, need);
   } finally {
     if (call.isInDoubt && !granted?.id) client.orphans.add(call);
@@ -280,10 +275,8 @@ export class Reservation {
     this.#lease?.end();
     const need = this.#need;
     if (!need) return;
-    const stated = used ? this.#options.money : "0";
-    const money = stated === undefined ? ((need.money ?? 0) * used) / this.tokens : Number(stated) * 1e6;
     const classes = this.#options.classes ?? this.#options.usage ?? need.classes;
-    this.client.giveBack(this.bucket, used, { money, classes }, -1);
+    this.client.giveBack(this.bucket, used, { classes }, -1);
     this.client.giveBack(this.bucket, this.tokens, { ...need, requests: 0, modelRequests: 0 });
   }
 

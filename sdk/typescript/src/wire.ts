@@ -14,7 +14,7 @@ export function timingOf({ headers }: Answer): Timing {
 /** What a call takes from the limits beside its tokens, while no node answers. */
 export const needOf = ({ requests = 1, money, classes }: Amounts): Need => ({
   requests,
-  money: Number(money ?? 0) * 1e6,
+  isPaid: Number(money) > 0,
   classes,
 });
 

@@ -23,20 +23,22 @@ const outcomeOf = (client: OpenClawClient, agent: string, tokens: number): Promi
     (error: Error) => error.constructor.name,
   );
 
-for (const { name, limits, steps, unknown_calls_per_minute: unknownCalls } of JSON.parse(
+for (const { name, limits, later_limits: later = limits, steps, unknown_calls_per_minute: unknownCalls } of JSON.parse(
   readFileSync("../fallback.json", "utf8"),
 )) {
   test(`fallback: ${name}`, () => {
     const local = new LocalBuckets(0.5, 100, unknownCalls);
-    const listed = decisionOf("a", 1, { allowed: true, limits }).limits ?? [];
-    for (const agent of "ab") local.observe(agent, { limits: listed, at: 0 });
+    for (const stated of [limits, later]) {
+      const listed = decisionOf("a", 1, { allowed: true, limits: stated }).limits ?? [];
+      for (const agent of "ab") local.observe(agent, { limits: listed, at: 0 });
+    }
     for (const step of steps) {
       const now = step.second * 1000;
+      const need = { requests: 1, concurrency: 1, isPaid: step.paid };
+      const needsNode = local.needsNode(step.agent, undefined, need);
+      assert.equal(needsNode, step.needs_node ?? false, JSON.stringify(step));
       let passes = 0;
-      while (
-        passes < 100 &&
-        local.take(step.agent, undefined, step.tokens, now, { requests: 1, concurrency: 1 }).allowed
-      ) {
+      while (!needsNode && passes < 100 && local.take(step.agent, undefined, step.tokens, now, need).allowed) {
         passes++;
         if (step.ends) local.give(step.agent, undefined, 0, now, { concurrency: 1 });
       }

@@ -269,3 +269,31 @@ test("closing right after an outage reports all of its calls", async () => {
   await client.close();
   assert.equal(client.unreported, 0);
 });
+
+test("a paid call under a limit of money waits for a restart, and is refused in a longer outage", async () => {
+  const client = new OpenClawClient({ baseUrl: node.url });
+  const bucket = new TokenBucket(client);
+  const spend = { name: "spend", unit: "money", capacity: "1", window: { unit: "day" } };
+  await client.policies.put("paid", { match: "a", limits: [spend] });
+  await (await bucket.reserve("a", 10)).cancel();
+  await node.stop();
+  const began = performance.now();
+  const refused = await bucket.reserve("a", 10).catch((error) => error.decision);
+  assert.equal(refused.cause, "unavailable");
+  assert.ok(performance.now() - began > 4000);
+  assert.equal((await bucket.tryConsume("a", 1, { money: "0.01" })).cause, "unavailable");
+  assert.ok(await bucket.consume("a"));
+  await client.close(0);
+
+  await node.start();
+  let isDown = false;
+  const link: typeof fetch = (input, init) =>
+    isDown ? Promise.reject(Object.assign(new Error(), { code: "ECONNREFUSED" })) : fetch(input, init);
+  const second = new OpenClawClient({ baseUrl: node.url, fetch: link });
+  isDown = true;
+  const waiting = new TokenBucket(second).reserve("a", 10);
+  await eventually(() => second.degraded);
+  isDown = false;
+  assert.equal((await waiting).decision.source, "node");
+  await second.close();
+});

@@ -140,7 +140,12 @@ class Core:
             return replace(asked, key=call.key, repeatable=True)
 
         try:
-            decision = yield from self.nodes.execute(asked, at_once=falls_back, again=again if falls_back else None)
+            decision = yield from self.nodes.execute(
+                asked,
+                at_once=falls_back,
+                again=again if falls_back else None,
+                needs_node=lambda: self.fallback.needs_node(key, need_of(beside, slots)),
+            )
         except AboveLimitError as exc:
             never_allowed(exc, key[0], tokens)
             raise

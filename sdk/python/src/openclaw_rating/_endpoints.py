@@ -23,6 +23,10 @@ ABANDONED = 10 * SECOND
 """How long a probe may be overdue before a caller tries the endpoint itself: then nothing probes."""
 ERRORS_TO_OPEN = 3
 """How many answers of 500 and above in a row put an endpoint out of use."""
+RESTART_WAIT = 5 * SECOND
+"""The first part of an outage, in which a call that needs a node waits for one."""
+RESTART_PROBE = SECOND // 4
+"""The longest pause between two probes in that time."""
 
 
 class Endpoint:
@@ -54,6 +58,7 @@ class Endpoints:
         self._rng = rng or random.Random()
         self._lock = threading.Lock()
         self.any_open = False
+        self._restart_end = 0
 
     def pick(self, now: int, tried: Collection[Endpoint] = (), *, even_open: bool = False) -> Endpoint | None:
         """The endpoint to ask, or None when all are out of use or were tried."""
@@ -70,6 +75,10 @@ class Endpoints:
     def usable(self) -> bool:
         """Whether any endpoint is in use."""
         return not self.any_open or not all(one.open for one in self.all)
+
+    def restart_left(self, now: int) -> int:
+        """How long calls still wait for a node that restarts; 0 unless an outage has just begun."""
+        return 0 if self.usable() else max(0, self._restart_end - now)
 
     def _claim_abandoned(self, endpoint: Endpoint, now: int) -> bool:
         """Let one caller try what should have been probed long ago."""
@@ -102,7 +111,12 @@ class Endpoints:
     def _open(self, endpoint: Endpoint, now: int, pause: int) -> bool:
         news = not endpoint.open
         endpoint.open = self.any_open = True
-        endpoint.failures += 1
+        if news:  # If this was the last endpoint in use, an outage begins.
+            self._restart_end = now + RESTART_WAIT
+        if pause > RESTART_PROBE and self.restart_left(now):
+            pause = RESTART_PROBE
+        else:
+            endpoint.failures += 1
         endpoint.probe_at = now + pause
         return news
 

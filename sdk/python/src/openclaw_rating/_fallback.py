@@ -11,7 +11,7 @@ from typing import Any
 
 from . import _calls as calls
 from ._ledger import Ledger
-from ._local import ONE_REQUEST, SECOND, BucketKey, Listed, LocalBuckets, Need, Seen, nanos, per_second
+from ._local import ONE_REQUEST, SECOND, BucketKey, Listed, LocalBuckets, Need, Seen, per_second
 from ._models import Beside, Decision, InlinePolicy, Source
 from ._nodes import Nodes
 from ._replaced import ReplacedLimits
@@ -29,8 +29,6 @@ class Fallback:
         settings = nodes.settings
         share = settings.local_share or DEFAULT_SHARE
         self.local = LocalBuckets(share, settings.max_local_keys, settings.unknown_calls_per_minute)
-        # What a token of each model has last cost in a hold, as the money and the tokens of that hold.
-        self.prices: dict[str, tuple[str, int]] = {}
         self._replaced = ReplacedLimits()
         self._stopped: dict[str, str] = {}  # agents, with the reason that the nodes last gave
 
@@ -66,6 +64,16 @@ class Fallback:
         if rate is not None:
             self.local.observe(key, Seen(decision.remaining, decision.limit, rate, self._nodes.now()))
 
+    def needs_node(self, key: BucketKey, need: Need) -> bool:
+        """Whether only a node can decide about a call, so that it waits for one that restarts."""
+        mode = self._nodes.settings.on_unavailable
+        if mode not in ("local", "allow") or key[0] in self._stopped:
+            return False
+        return self._is_strict(key) or (mode == "local" and self.local.needs_node(key, need))
+
+    def _is_strict(self, key: BucketKey) -> bool:
+        return self.local.is_strict(key[0]) and not _is_independent(key)
+
     def decide(
         self,
         key: BucketKey,
@@ -82,7 +90,7 @@ class Fallback:
         agent, mode = key[0], self._nodes.settings.on_unavailable
         if reason := self._stopped.get(agent):
             return replace(self._denial(agent, tokens, "local"), reason=reason, cause="")
-        if self.local.is_strict(agent) and not _is_independent(key):
+        if self._is_strict(key):
             return replace(self._denial(agent, tokens, "local"), strict=True)
         if mode == "deny":
             return self._denial(agent, tokens, "deny")
@@ -96,7 +104,7 @@ class Fallback:
             if not verdict.allowed:
                 wait = None if verdict.wait is None else verdict.wait / SECOND
                 denial = self._denial(agent, tokens, "local", limit, remaining, wait)
-                return replace(denial, cause="fallback") if verdict.has_limits else denial
+                return denial if verdict.needs_node else replace(denial, cause="fallback")
         kept = told_later or (call is not None and self._ledger.add(call, [(key, tokens)]))
         if not kept and not self._ledger.owe(key, tokens, calls=1):  # What cannot be reported later is not granted.
             self.local.give(key, tokens, now, need)
@@ -119,9 +127,11 @@ def _is_independent(key: BucketKey) -> bool:
 
 def need_of(beside: Beside | None, slots: int = 0) -> Need:
     """What a call takes from the limits beside its tokens, while no node answers."""
+    is_reservation = slots > 0  # Its settlement may cost money.
     if beside is None:
-        return Need(slots=slots)
-    return Need(1 if beside.requests is None else beside.requests, slots, nanos(beside.money or 0), beside.classes)
+        return Need(slots=slots, is_paid=is_reservation)
+    is_paid = is_reservation or Fraction(beside.money or 0) > 0
+    return Need(1 if beside.requests is None else beside.requests, slots, is_paid, beside.classes)
 
 
 @lru_cache(maxsize=1024)

@@ -29,13 +29,15 @@ from ._fallback import need_of
 from ._flow import Pause
 from ._held import Held
 from ._labels import current_labels
-from ._local import SECOND, Need, nanos
+from ._local import SECOND, Need
 from ._models import Beside, PricedCall, Settlement, TokenUsage
 from ._observe import log
 from ._slots import Slot, slot_of
 from ._turns import Turn, kind_of
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from ._core import Core
     from ._flow import Flow
     from ._local import BucketKey
@@ -69,6 +71,8 @@ def reserve(
         beside = yield from _join_request(core, slot, beside or Beside(), names_model=estimate is not None)
     if estimate is not None:
         tokens = estimate.most
+    if not core.endpoints.usable() and core.fallback.needs_node(key, _need_of_hold(tokens, beside, estimate)):
+        yield from core.nodes.await_restart()
     if core.ledger.owed(key):
         yield from core.reports.pay_first(key, tokens)
     if not core.ledger.owed(key) and core.endpoints.usable():
@@ -162,13 +166,12 @@ def _reserve_in_turn(
     return held
 
 
-def _end(core: Core, held: Held, used: int, money: str | None = None) -> None:
+def _end(core: Core, held: Held, used: int) -> None:
     """End what the call has in this process: its lease, its part of the local limits, and its turn in a pool."""
     core.leases.end(held.id)
     if (need := held.need) is not None:
         held.need = None
-        cost = (need.money or 0) * used // held.tokens if money is None else nanos(money)
-        spent = need._replace(slots=0, money=cost, classes=held.classes() if held.classes else need.classes)
+        spent = need._replace(slots=0, classes=held.classes() if held.classes else need.classes)
         core.fallback.local.settle(held.key, (held.tokens, need), (used, spent), core.now())
     if held.call is not None and held.call.turn is not None:
         held.call.turn.end(held.call.classes() if used else TokenUsage())
@@ -179,12 +182,15 @@ def _told_later(beside: Beside | None, estimate: Estimate | PricedCall | None) -
     return beside is not None or isinstance(estimate, PricedCall)
 
 
-def _need_of_call(core: Core, call: PricedCall, tokens: int) -> Need:
-    """Only a node has prices. A token is assumed to cost what it did in the last hold for the model."""
-    prompt = min(call.call.get("input_tokens", 0), tokens)
-    last = ("0", 1) if call.call.get("free") else core.fallback.prices.get(call.call.get("model", ""))
-    money = None if last is None else nanos(last[0]) * tokens // last[1]
-    return Need(slots=1, money=money, classes=TokenUsage(prompt, tokens - prompt))
+def _need_of_hold(tokens: int, beside: Beside | None, estimate: Estimate | PricedCall | None) -> Need:
+    """What a reservation takes from the limits beside its tokens, while no node answers."""
+    need = need_of(beside, slots=1)
+    if estimate is not None:
+        need = need._replace(model_requests=max(need.requests, beside.model_requests if beside else 0))
+    if isinstance(estimate, PricedCall):
+        prompt = min(estimate.call.get("input_tokens", 0), tokens)
+        need = need._replace(is_paid=not estimate.call.get("free"), classes=TokenUsage(prompt, tokens - prompt))
+    return need
 
 
 def _reserve_here(
@@ -192,10 +198,7 @@ def _reserve_here(
 ) -> Held:
     """Keep in an outage what could not be given back if a node knew of it."""
     started = core.now()
-    need = _need_of_call(core, estimate, tokens) if isinstance(estimate, PricedCall) else need_of(beside, slots=1)
-    need = need._replace(requests=need_of(beside).requests)
-    if estimate is not None:
-        need = need._replace(model_requests=max(need.requests, beside.model_requests if beside else 0))
+    need = _need_of_hold(tokens, beside, estimate)
     decision = core.fallback.decide(key, tokens, told_later=True, need=need)
     core.note_decision(decision, started)
     if not decision.allowed:
@@ -203,10 +206,12 @@ def _reserve_here(
     return Held(key, tokens, decision, "untold", beside=beside, need=need)
 
 
-def _ask_for_hold(core: Core, call: calls.Call[calls.Reserved]) -> Flow[calls.Reserved]:
+def _ask_for_hold(core: Core, call: calls.Call[calls.Reserved], needs_node: Callable[[], bool]) -> Flow[calls.Reserved]:
     """Make the call. If it brings no hold, whatever a node may have reserved for it is cancelled later."""
     try:
-        answer = yield from core.nodes.execute(call, at_once=core.settings.on_unavailable != "raise")
+        answer = yield from core.nodes.execute(
+            call, at_once=core.settings.on_unavailable != "raise", needs_node=needs_node
+        )
     except BaseException as error:
         is_interrupted = not isinstance(error, OpenClawError)  # as when a task is cancelled during the request
         if call.is_in_doubt or is_interrupted:
@@ -233,7 +238,9 @@ def _reserve_at_node(
     call.wait_ms = wait_ms
     started = core.now()
     try:
-        answer = yield from _ask_for_hold(core, call)
+        answer = yield from _ask_for_hold(
+            core, call, lambda: core.fallback.needs_node(key, _need_of_hold(tokens, beside, estimate))
+        )
     except AboveLimitError as exc:
         never_allowed(exc, agent, tokens)
         raise
@@ -250,10 +257,6 @@ def _reserve_at_node(
     held = Held(key, decision.tokens, decision, "hold", answer.id, beside, priced=answer.priced)
     if answer.lease_seconds:
         core.leases.keep(held, answer.lease_seconds)
-    if isinstance(estimate, PricedCall) and answer.priced and float(answer.priced.get("money", 0)):
-        if len(core.fallback.prices) >= core.settings.max_local_keys:
-            core.fallback.prices.clear()
-        core.fallback.prices[estimate.call.get("model", "")] = answer.priced["money"], max(decision.tokens, 1)
     return held
 
 
@@ -276,7 +279,7 @@ def settle(
     reported = held.used
     held.used = used
     if final:
-        _end(core, held, used, money)
+        _end(core, held, used)
     if final and usage is None:
         usage = held.billed(used)
     if held.kind == "hold":

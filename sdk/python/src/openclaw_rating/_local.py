@@ -155,11 +155,6 @@ class LocalWindow(LocalBucket):
         return None
 
 
-def nanos(money: str | float) -> int:
-    """An amount of money in billionths of its currency."""
-    return int(Fraction(money) * 10**9)
-
-
 class Seen(NamedTuple):
     """What a node last said of one limit, and when.
 
@@ -211,13 +206,16 @@ class Listed(NamedTuple):
     at: int
 
     def read(self) -> list[Seen]:
-        """The limits that can deny a call."""
-        return [self._seen(one) for one in self.limits if not one.get("shadow") and not one.get("flagged")]
+        """The limits of which this process grants a share."""
+        return [self._seen(one) for one in self.limits if one["unit"] != "money" and _is_enforced(one)]
+
+    def has_money(self) -> bool:
+        """Whether a limit of money can deny a call."""
+        return any(one["unit"] == "money" and _is_enforced(one) for one in self.limits)
 
     def _seen(self, state: Mapping[str, Any]) -> Seen:
-        whole = nanos if state["unit"] == "money" else int
-        limit = whole(state["limit"])
-        remaining = whole(state["remaining"])
+        limit = int(state["limit"])
+        remaining = int(state["remaining"])
         reset = state["reset_ms"] * _MILLISECOND
         window = state.get("window_ms", 0) * _MILLISECOND
         name = f"{state['policy']}/{state['name']}"
@@ -232,23 +230,22 @@ class Listed(NamedTuple):
         return seen
 
 
+def _is_enforced(limit: Mapping[str, Any]) -> bool:
+    return not limit.get("shadow") and not limit.get("flagged")
+
+
 class Need(NamedTuple):
-    """What a call takes beside its tokens. `money` is in billionths, and None if the cost is unknown."""
+    """What a call takes beside its tokens. It `is_paid` if it may cost money, as most reservations do."""
 
     requests: int = 1
     slots: int = 0
-    money: int | None = 0
+    is_paid: bool = False
     classes: TokenUsage | None = None
     model_requests: int = 0  # Only nodes match models, so a call of any model counts.
 
-    def of(self, unit: str, tokens: int) -> int | None:
+    def of(self, unit: str, tokens: int) -> int:
         """The amount for a limit. Tokens of no known class count in each class."""
-        other = {
-            "requests": self.requests,
-            "model_requests": self.model_requests,
-            "concurrency": self.slots,
-            "money": self.money,
-        }
+        other = {"requests": self.requests, "model_requests": self.model_requests, "concurrency": self.slots}
         if unit == "tokens" or unit in other or self.classes is None:
             return other.get(unit, tokens)
         return max(0, tokens - (self.classes.input_tokens if unit == "output_tokens" else self.classes.output_tokens))
@@ -266,7 +263,7 @@ class Verdict:
     limit: int
     remaining: int
     wait: int | None
-    has_limits: bool = True
+    needs_node: bool = False
 
 
 class LocalBuckets:
@@ -275,6 +272,8 @@ class LocalBuckets:
     Of what a node has and refills a local bucket has `share`, since other callers may be cut off as well. It never
     begins with more than its share of what the node last said was left. An agent without a known limit gets
     `unknown_calls_per_minute` in whole, because the program has stated that limit for this process.
+
+    A limit of money has no share, because each process would spend its own share of the same budget.
     """
 
     def __init__(self, share: Fraction, max_keys: int, unknown_calls_per_minute: int = 0) -> None:
@@ -286,6 +285,8 @@ class LocalBuckets:
         self._buckets: OrderedDict[tuple[BucketKey | None, str], tuple[LocalBucket, int]] = OrderedDict()
         self._seen: OrderedDict[BucketKey, Seen | Listed] = OrderedDict()
         self._strict: OrderedDict[tuple[str, bool], None] = OrderedDict()
+        # An agent stays here after later decisions, which omit the limits of other models and of sessions.
+        self._under_money: OrderedDict[str, None] = OrderedDict()
 
     def note_mode(self, agent: str, *, in_session: bool, strict: bool) -> None:
         """Remember whether a call met a strict limit. Only a call in a session meets the limits of sessions."""
@@ -309,21 +310,33 @@ class LocalBuckets:
             self._seen.move_to_end(key)
             if len(self._seen) > self._max_keys:
                 self._seen.popitem(last=False)
+            if key[0] in self._under_money:
+                self._under_money.move_to_end(key[0])
+            elif isinstance(seen, Listed) and seen.has_money():
+                self._under_money[key[0]] = None
+                if len(self._under_money) > self._max_keys:
+                    self._under_money.popitem(last=False)
+
+    def needs_node(self, key: BucketKey, need: Need) -> bool:
+        """Whether a call is paid under a limit of money, or has no known limit."""
+        agent, policy = key
+        if need.is_paid and agent in self._under_money:
+            return True
+        return policy is None and self._unknown is None and key not in self._seen
 
     def take(self, key: BucketKey, tokens: int, now: int, need: Need = ONE_REQUEST) -> Verdict:
-        """Decide without a node: all limits allow the call, or none is charged. An agent without limits is denied."""
+        """Decide without a node: all limits allow the call, or none is charged."""
         with self._lock:
+            if self.needs_node(key, need):
+                return Verdict(allowed=False, limit=0, remaining=0, wait=None, needs_node=True)
             shares = self._shares(key, now)
-            if shares is None:
-                return Verdict(allowed=False, limit=0, remaining=0, wait=None, has_limits=False)
             waits = [(_wait(seen, bucket, need.of(seen.unit, tokens), now), seen, bucket) for seen, bucket in shares]
             if not waits:
                 return Verdict(allowed=True, limit=0, remaining=0, wait=0)
-            wait, shown, bucket = max(waits, key=lambda one: (one[0] is None, one[0] or 0, one[1].unit == "tokens"))
+            wait, _, bucket = max(waits, key=lambda one: (one[0] is None, one[0] or 0, one[1].unit == "tokens"))
             if wait == 0:
                 self.settle(key, (0, NOTHING), (tokens, need), now)
-            scale = nanos(1) if shown.unit == "money" else 1
-            return Verdict(wait == 0, bucket.capacity // scale, bucket.remaining(now) // scale, wait)
+            return Verdict(wait == 0, bucket.capacity, bucket.remaining(now), wait)
 
     def give(self, key: BucketKey, tokens: int, now: int, need: Need = NOTHING) -> None:
         """Give back what was taken here."""
@@ -332,8 +345,8 @@ class LocalBuckets:
     def settle(self, key: BucketKey, taken: tuple[int, Need], used: tuple[int, Need], now: int) -> None:
         """Replace amounts that were taken here by the used ones, into debt if necessary."""
         with self._lock:
-            for seen, bucket in self._shares(key, now) or ():
-                before, after = (need.of(seen.unit, tokens) or 0 for tokens, need in (taken, used))
+            for seen, bucket in self._shares(key, now):
+                before, after = (need.of(seen.unit, tokens) for tokens, need in (taken, used))
                 bucket.give(before - after, now)
 
     def set_share(self, share: Fraction) -> None:
@@ -343,8 +356,8 @@ class LocalBuckets:
                 self.share = share
                 self._buckets.clear()
 
-    def _shares(self, key: BucketKey, now: int) -> list[tuple[Seen, LocalBucket]] | None:
-        """The bucket of each limit; None if no limit is known."""
+    def _shares(self, key: BucketKey, now: int) -> list[tuple[Seen, LocalBucket]]:
+        """The bucket of each known limit."""
         seen = self._seen.get(key)
         if isinstance(seen, Listed):
             return [(one, self._bucket(key, one, now, self.share)) for one in seen.read()]
@@ -357,7 +370,7 @@ class LocalBuckets:
             seen = seen._replace(limit=min(seen.limit, policy.capacity), refill_per_second=per_second(policy))
         if seen is not None:
             return [(seen, self._bucket(key, seen, now, self.share))]
-        return None if self._unknown is None else [(self._unknown, self._bucket(key, self._unknown, now, Fraction(1)))]
+        return [] if self._unknown is None else [(self._unknown, self._bucket(key, self._unknown, now, Fraction(1)))]
 
     def _bucket(self, key: BucketKey, seen: Seen, now: int, share: Fraction) -> LocalBucket:
         name = None if seen.shared else key, seen.name
@@ -390,11 +403,11 @@ def _is_outdated(bucket: LocalBucket, seen: Seen, now: int) -> bool:
     return not seen.limit or (bool(seen.name) and seen.at > bucket.used_at)
 
 
-def _wait(seen: Seen, bucket: LocalBucket, amount: int | None, now: int) -> int | None:
+def _wait(seen: Seen, bucket: LocalBucket, amount: int, now: int) -> int | None:
     """Nanoseconds until a limit allows an amount; None if that is unknown, or never happens."""
-    if amount is None or amount > bucket.capacity:
+    if amount > bucket.capacity:
         return None
-    wait = bucket.wait_for(max(amount, 1) if seen.unit == "money" else amount, now)
+    wait = bucket.wait_for(amount, now)
     return seen.next_reset(now) - now if wait is None and seen.window else wait
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import random
 from contextlib import suppress
 from dataclasses import replace
@@ -19,6 +20,7 @@ from ._errors import (
     is_postponed,
 )
 from ._flow import Answer, Close, Flow, Pause, Post, Send
+from ._local import SECOND
 from ._messages import Messages, connection_error, is_answer, status_error
 from ._observe import Observers
 from ._session import AFTER, Position, Session, text_of
@@ -39,6 +41,9 @@ QUICK_SILENCE = 4.0
 """The same for a node that sends a heartbeat every second. In the first round, a node has as long to open a stream."""
 
 HEARTBEAT = "Clawd-Heartbeat"
+
+RESTART_STEP = 0.05
+"""Seconds after which a call that waits for a restart looks whether a probe has found the node."""
 
 
 class Nodes:
@@ -101,13 +106,16 @@ class Nodes:
         max_retries: int | None = None,
         at_once: bool = False,
         again: Callable[[], calls.Call[T]] | None = None,
+        needs_node: Callable[[], bool] = lambda: False,
     ) -> Flow[T]:
         """Make a call: another node at once when one is out of reach, the same again when its answer says so.
 
         With `at_once`, nodes that are known to be out of reach are left alone, and there is no second round over
         them: the caller has something better to do than to wait. `again` returns the call to make after a lost answer.
+        A call that `needs_node` waits for one that restarts.
         """
         retries_left = self.settings.max_retries if max_retries is None else max_retries
+        has_awaited_restart = False
         retry = 0
         tried: list[Endpoint] = []
         even_open = not at_once
@@ -117,6 +125,11 @@ class Nodes:
         unknown_outcome: APIConnectionError | None = None  # of an attempt that may have taken effect
         while True:
             endpoint = self.endpoints.pick(self.now(), tried, even_open=even_open)
+            if endpoint is None and not has_awaited_restart and needs_node():
+                has_awaited_restart = True  # A node that only passes its probes begins one outage after the other.
+                if (yield from self.await_restart()):
+                    tried.clear()
+                    continue
             if endpoint is None:  # all were tried
                 if error is None:
                     raise APIConnectionError(
@@ -161,6 +174,16 @@ class Nodes:
             if remedy is None or (at_once and is_postponed(error)):
                 raise error
             tried.extend([endpoint] if remedy == "elsewhere" else self.endpoints.all)
+
+    def await_restart(self) -> Flow[bool]:
+        """Wait during the first seconds of an outage. True if a node is back."""
+        for _ in range(math.ceil(self.endpoints.restart_left(self.now()) / SECOND / RESTART_STEP)):
+            yield Pause(RESTART_STEP)
+            if self.endpoints.usable():
+                return True
+            if not self.endpoints.restart_left(self.now()):
+                break
+        return False
 
     def open_stream(
         self, call: calls.Call[Any], *, again: bool = False, first: Endpoint | None = None
