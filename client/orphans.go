@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
+	"time"
 
 	"github.com/openclaw/clawd/internal/caller/fallback"
 	"github.com/openclaw/clawd/internal/caller/orphan"
@@ -29,7 +30,7 @@ func noteDoubt(ctx context.Context, err error) {
 
 // searchOrphan cancels the reservation that the attempts of a call may have opened under a key.
 func (h *Holds) searchOrphan(c call, key string) {
-	c.query, c.patience, c.slow = nil, 0, false // The search waits for no limit.
+	c.waitEnd = time.Time{} // The search waits for no limit.
 	h.t.orphans.Add(func(ctx context.Context) orphan.Result {
 		ans, err := h.t.do(fallback.WithReplayOnly(WithIdempotencyKey(ctx, key)), c)
 		if errors.Is(err, ErrNotFound) || errors.Is(err, ErrConflict) { // The first attempt may be in progress.

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 )
@@ -72,9 +73,9 @@ func (p *Pools) Feedback(ctx context.Context, reports ...FeedbackReport) (int, e
 // Turn sends the state of a call to its pool, and returns its state in the queue; see wire.Turn.
 func (p *Pools) Turn(ctx context.Context, agent string, t *wire.Turn) (wire.TurnAnswer, error) {
 	var out wire.TurnAnswer
-	c := call{method: http.MethodPut, path: agentPath(agent, "/turns"), patience: t.Wait}
-	if ms := t.Wait.Milliseconds(); ms > 0 {
-		c.query = url.Values{"wait_ms": {strconv.FormatInt(ms, 10)}}
+	c := call{method: http.MethodPut, path: agentPath(agent, "/turns"), repeatable: true}
+	if t.Wait > 0 {
+		c.waitEnd = time.Now().Add(t.Wait)
 	}
 	err := p.t.json(ctx, c, t, &out)
 	return out, err

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	"github.com/openclaw/clawd/internal/caller/fallback"
 )
 
 // timeoutSteps is the number of timers in a row that make a timeout. A frozen process uses up only
@@ -14,6 +16,17 @@ const timeoutSteps = 4
 
 // errTimedOut tells the client's own timeout from the deadline of a caller.
 var errTimedOut = fmt.Errorf("%w", context.DeadlineExceeded)
+
+// timeoutOf returns how long a node may be silent. A caller may want less, so that another node can
+// still answer in time.
+func (t *transport) timeoutOf(ctx context.Context) time.Duration {
+	if len(t.addresses.urls) > 1 {
+		if own := fallback.NodeTimeout(ctx); own > 0 {
+			return own
+		}
+	}
+	return t.opts.Timeout
+}
 
 // withTimeout bounds the wait for a node.
 func withTimeout(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {

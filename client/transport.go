@@ -37,6 +37,7 @@ type transport struct {
 	background     background
 	orphans        orphan.List
 	sharing        sharing
+	lines          lines
 	replaced       replacedLimits
 	lockAddress    atomic.Int64 // see lockRoute
 }
@@ -62,6 +63,8 @@ type call struct {
 	store bool
 	// patience is how long the node may wait for other nodes, in addition to the time limit.
 	patience time.Duration
+	// waitEnd is until when the call may wait in the line of a node; see waitInLine.
+	waitEnd time.Time
 }
 
 // response is a complete response.
@@ -81,7 +84,11 @@ func (t *transport) do(ctx context.Context, c call) (response, error) {
 func (t *transport) exchange(ctx context.Context, c call) (response, error) {
 	if !c.slow {
 		var cancel context.CancelFunc
-		ctx, cancel = withTimeout(ctx, t.opts.Timeout+c.patience)
+		if c.waitEnd.IsZero() {
+			ctx, cancel = withTimeout(ctx, t.timeoutOf(ctx)+c.patience)
+		} else {
+			ctx, cancel = t.waitInLine(ctx, &c)
+		}
 		defer cancel()
 	}
 	resp, err := t.attempt(ctx, c)
