@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 import httpx2
 
 from openclaw_rating._core import Core
-from openclaw_rating._flow import Close, Flow, Pause, Send
+from openclaw_rating._flow import Close, Flow, Pause, Send, Watch
 from openclaw_rating._settings import Settings
 
 T = TypeVar("T")
@@ -53,6 +53,8 @@ class World:
             effect = flow.send(None)
             while True:
                 outcome: httpx2.Response | None = None
+                if isinstance(effect, Watch):  # Each answer comes at once.
+                    effect = effect.request
                 if isinstance(effect, Send):
                     self.requests.append(effect.request)
                     given = self.answer(effect.request)

@@ -53,7 +53,7 @@ def test_a_node_that_asks_for_rest_gets_it() -> None:
     some = endpoints("a", "b")
     assert some.answered_badly(some.all[0], 0, 2.0)
     assert some.due(2 * SECOND - 1) == []
-    assert some.due(2 * SECOND) == some.all
+    assert some.due(2 * SECOND) == some.all[:1]
 
 
 def test_probes_come_soon_then_ever_later_up_to_a_bound() -> None:

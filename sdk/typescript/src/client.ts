@@ -21,6 +21,7 @@ import type {
   Timing,
   UsageEvent,
 } from "./types.js";
+import { FIRST_WAIT } from "./waiting.js";
 import {
   bodyOf,
   camel,
@@ -270,7 +271,8 @@ export class OpenClawClient {
     const { agent, limit } = bucket;
     const path = `/v1/agents/${segment(agent)}/consume`;
     const body = bodyOf(tokens, limit, amounts);
-    let call: Call = { method: "POST", path, body, key: this.#exactlyOnce ? newKey() : undefined, frequent: true };
+    const isKeyed = this.#exactlyOnce || (waitMs ?? 0) > FIRST_WAIT; // A longer wait may move to another node.
+    let call: Call = { method: "POST", path, body, key: isKeyed ? newKey() : undefined, frequent: true };
     const owed = this.#ledger.waitFor(bucket);
     if (owed !== undefined && this.#http.usable) {
       // Debts are paid before more is granted.

@@ -4,7 +4,7 @@
  * Whatever this file does not recognise goes through `fetch`, which only costs time.
  */
 import type { Answer } from "./http.js";
-import { startTimeout } from "./timeout.js";
+import type { Timer } from "./timeout.js";
 
 interface Dispatcher {
   dispatch(request: object, handler: object): void;
@@ -55,14 +55,14 @@ export const parsed = (text: string, headers: Answer["headers"]): unknown =>
 type Abort = (cause: Error) => void;
 
 /** Send a request, and read its whole answer. */
-export function dispatch(dispatcher: Dispatcher, request: object, timeoutMs: number): Promise<Answer> {
+export function dispatch(dispatcher: Dispatcher, request: object, timer: Timer): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const parts: Uint8Array[] = [];
     let status = 0;
     let headers: Answer["headers"];
     let late: Error | undefined;
     let abort: Abort | undefined;
-    const stop = startTimeout(timeoutMs, (error) => {
+    const stop = timer((error) => {
       late = error;
       abort?.(late);
       reject(late);

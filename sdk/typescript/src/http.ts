@@ -2,7 +2,7 @@ import { dispatch, dispatcherOfFetch, isUnobserved, parsed } from "./dispatch.js
 import { APIConnectionError, APIStatusError, ConfigurationError } from "./errors.js";
 import { type ClientOptions, secret, urls } from "./settings.js";
 import { SharedHolds } from "./sharedholds.js";
-import { startTimeout } from "./timeout.js";
+import { startTimeout, type Timer } from "./timeout.js";
 
 /** One call of the REST API. However often it is sent, it keeps its idempotency key. */
 export interface Call {
@@ -23,7 +23,7 @@ export interface Call {
   readonly repeatable?: boolean;
   readonly key?: string | undefined;
   /** How long the call may wait for tokens on a node. Its answer may take so much longer. */
-  readonly waitMs?: number | undefined;
+  waitMs?: number | undefined;
   /** Whether the call waits for a node that restarts, because its caller cannot decide without one. */
   readonly needsNode?: () => boolean;
   /** Set once an attempt has ended without a node's answer, although it may have taken effect. */
@@ -49,6 +49,8 @@ interface Endpoint {
   /** The path of the URL, without a slash at the end. */
   readonly prefix: string;
   shared?: SharedHolds;
+  /** The probe that the calls share which wait at this node. */
+  silence?: Promise<Error | undefined> | undefined;
   down: boolean;
   failures: number;
   errors: number;
@@ -86,14 +88,17 @@ export function sleep(ms: number, background = false): Promise<void> {
   });
 }
 
-/** Do work that a signal cancels after so long. On Fastly, which has no signals, the work goes on, but nobody waits. */
-function inTime<T>(ms: number, work: (signal?: AbortSignal) => Promise<T>): Promise<T> {
-  if (typeof AbortSignal !== "undefined") {
-    const controller = new AbortController();
-    return work(controller.signal).finally(startTimeout(ms, (error) => controller.abort(error)));
-  }
-  const late = sleep(ms).then(() => Promise.reject(new Error(`no answer after ${ms} ms`)));
-  return Promise.race([work(), late]);
+/** Do work that a timer cancels. On Fastly, which has no signals, the work goes on, but nobody waits. */
+function inTime<T>(timer: Timer, work: (signal?: AbortSignal) => Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const controller = typeof AbortSignal === "undefined" ? undefined : new AbortController();
+    const answer = work(controller?.signal);
+    const stop = timer((error) => {
+      controller?.abort(error);
+      reject(error);
+    });
+    answer.then(resolve, reject).finally(stop);
+  });
 }
 
 /** How long to wait before the same request, as the answer says; nonsense counts as not said. */
@@ -205,6 +210,7 @@ export class Http {
     let downToo = !atOnce;
     let round = 0;
     let { needsNode } = call;
+    const waitEnd = call.waitMs && this.now() + call.waitMs;
     // A lone address may be a balancer, so its first failure proves nothing.
     let spare = isFirst && this.#endpoints.length === 1;
     let error: Error | undefined;
@@ -225,6 +231,8 @@ export class Http {
         downToo ||= error instanceof APIStatusError;
         continue;
       }
+      // A repetition has only the rest of the wait.
+      if (waitEnd && error) call.waitMs = Math.max(1, Math.floor(waitEnd - this.now()));
       let answer: Answer;
       try {
         answer = await (call.sharedFor ? this.#sendShared(endpoint, call) : this.#send(endpoint, call));
@@ -329,16 +337,16 @@ export class Http {
     }
     this.inProgress++;
     try {
-      const timeoutMs = this.#timeout + (call.waitMs ?? 0);
+      const timer: Timer = (giveUp) => this.#startTimer(endpoint, call, giveUp);
       const dispatcher = call.frequent && this.dispatcher;
       if (dispatcher) {
         headers["user-agent"] = "node"; // as in `fetch`: some firewalls demand the header
         headers["accept-encoding"] = "identity"; // Only `fetch` can decompress.
         const { origin, prefix } = endpoint;
         const request = { origin, path: prefix + path, method: call.method, headers, body: init.body };
-        return await dispatch(dispatcher, request, timeoutMs);
+        return await dispatch(dispatcher, request, timer);
       }
-      return await inTime(timeoutMs, (signal) => {
+      return await inTime(timer, (signal) => {
         const send: Send = (init) => (this.#fetch ?? fetch)(endpoint.url + path, init);
         if (signal) init.signal = signal;
         return call.exchange?.(send, init) ?? send(init).then(answerOf);
@@ -350,6 +358,37 @@ export class Http {
     } finally {
       this.inProgress--;
     }
+  }
+
+  /**
+   * A node sends nothing while a call waits in its line, so a paused node looks like a healthy one. Short requests would
+   * tell them apart, but each would begin at the end of the line, so a probe does. A single address is not probed: its
+   * calls have nowhere to go, and a balancer would lead the probe anywhere.
+   */
+  #startTimer(endpoint: Endpoint, { waitMs = 0 }: Call, giveUp: (error: Error) => void): () => void {
+    const stop = startTimeout(this.#timeout + waitMs, giveUp);
+    if (waitMs <= this.#timeout || this.#endpoints.length === 1) return stop;
+    const watch = setInterval(async () => {
+      endpoint.silence ??= this.#silenceOf(endpoint);
+      const timeout = await endpoint.silence;
+      if (timeout) giveUp(timeout);
+    }, this.#timeout / 4);
+    return () => {
+      stop();
+      clearInterval(watch);
+    };
+  }
+
+  /** The timeout of a probe. A node that drains refuses connections, but still answers its waiting calls. */
+  async #silenceOf(endpoint: Endpoint): Promise<Error | undefined> {
+    const cause = await this.#send(endpoint, { method: "GET", path: "/livez" }).then(
+      () => {},
+      (error) => error.cause,
+    );
+    sleep(this.#timeout / 8, true).then(() => {
+      endpoint.silence = undefined;
+    });
+    return cause?.name === "TimeoutError" ? cause : undefined;
   }
 
   #healthy(endpoint: Endpoint): void {

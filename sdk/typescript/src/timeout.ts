@@ -1,6 +1,9 @@
 /** A timeout consists of so many timers in a row. A paused process uses up only one, so its pause is no node's failure. */
 const STEPS = 4;
 
+/** Calls `giveUp` when a request must end. The returned function prevents that. */
+export type Timer = (giveUp: (error: Error) => void) => () => void;
+
 /** Call `giveUp` after so long. The returned function prevents that. */
 export function startTimeout(ms: number, giveUp: (error: Error) => void): () => void {
   let left = STEPS;

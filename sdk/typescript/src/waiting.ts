@@ -2,7 +2,7 @@ import { RateLimitError } from "./errors.js";
 import { type Http, sleep } from "./http.js";
 
 /** How long a call waits on a node before any node has answered it: a node that hangs looks like one that waits. */
-const FIRST_WAIT = 1000;
+export const FIRST_WAIT = 1000;
 /** How long one request waits on a node. Load balancers close connections that are silent for a minute. */
 const LONGEST_WAIT = 30_000;
 /** A waiting caller asks again after so long at most, because others may return tokens. */

@@ -37,6 +37,7 @@ from ._orphans import Orphans
 from ._reports import Reports
 from ._settings import DEFAULT_SHARE, Settings
 from ._turns import Pools
+from ._waiting import FIRST_WAIT
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -99,7 +100,7 @@ class Core:
         agent = calls.agent_of(agent)
         key = agent, policy
         started = self.now()
-        keyed = self.settings.exactly_once
+        keyed = self.settings.exactly_once or wait_ms > FIRST_WAIT * 1000  # A longer wait may move to another node.
         parse = lambda response: self._decision(response, key, beside)  # noqa: E731
         call = calls.consume(agent, tokens, policy, parse, keyed=keyed, beside=beside)
         decision = None

@@ -9,12 +9,14 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Generator
+from concurrent.futures import Future, wait
 from contextlib import contextmanager, suppress
+from contextvars import copy_context
 from typing import TYPE_CHECKING, TypeVar
 
 import httpx2
 
-from ._flow import Answer, Close, Flow, Pause, Post, Send
+from ._flow import SILENT, Answer, Close, Flow, Pause, Post, Send, Watch
 from ._http import Http, connect
 from ._light import Light
 from ._observe import log
@@ -110,6 +112,8 @@ class Driver:
                         outcome = light.post(effect)
                     elif type(effect) is Send:
                         outcome = self._send(http, effect.request, stream=effect.stream)
+                    elif type(effect) is Watch:
+                        outcome = self._watch(effect)
                     elif type(effect) is Pause:
                         (pause or time.sleep)(effect.seconds)
                     elif type(effect) is Close:
@@ -121,6 +125,22 @@ class Driver:
         except StopIteration as stop:
             value: T = stop.value
             return value
+
+    def _watch(self, watch: Watch) -> Answer:
+        """Nothing interrupts a blocking read, so the request has a thread. At a silent node, it ends by its timeout."""
+        answer: Future[Answer] = Future()
+
+        def send() -> None:
+            try:
+                answer.set_result(self._carry(watch.unwatched()))
+            except BaseException as exc:  # noqa: BLE001 - the caller raises it
+                answer.set_exception(exc)
+
+        threading.Thread(target=copy_context().run, args=(send,), name="openclaw-rating-wait", daemon=True).start()
+        while not wait([answer], watch.pause).done:
+            if self._carry(watch.is_silent()) and not answer.done():
+                raise httpx2.ReadTimeout(SILENT)
+        return answer.result()
 
     @contextmanager
     def beside(self, flow: Flow[None]) -> Generator[None, None, None]:

@@ -19,7 +19,7 @@ import httpx2
 from ._closing import Deadline
 from ._core import Core
 from ._drive import ROUND_AFTER_FAULT, Driver
-from ._flow import Answer, Close, Flow, Pause, Post, Send
+from ._flow import SILENT, Answer, Close, Flow, Pause, Post, Send, Watch
 from ._http import IDLE_SECONDS, AsyncHttp, connect_async
 from ._light_async import AsyncLight
 from ._observe import log
@@ -171,6 +171,8 @@ class AsyncDriver:
                         outcome = await connections.light.post(effect)
                     elif type(effect) is Send:
                         outcome = await connections.send(effect)
+                    elif type(effect) is Watch:
+                        outcome = await self._watch(effect)
                     elif type(effect) is Pause:
                         await asyncio.sleep(effect.seconds)
                     elif type(effect) is Close:
@@ -182,6 +184,16 @@ class AsyncDriver:
         except StopIteration as stop:
             value: T = stop.value
             return value
+
+    async def _watch(self, watch: Watch) -> Answer:
+        answer = asyncio.create_task(self.run(watch.unwatched()), name="openclaw-rating-wait")
+        try:
+            while not (await asyncio.wait([answer], timeout=watch.pause))[0]:
+                if await self.run(watch.is_silent()) and not answer.done():
+                    raise httpx2.ReadTimeout(SILENT)
+            return answer.result()
+        finally:
+            answer.cancel()
 
     @asynccontextmanager
     async def beside(self, flow: Flow[None]) -> AsyncGenerator[None, None]:

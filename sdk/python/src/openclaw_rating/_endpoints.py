@@ -36,7 +36,7 @@ class Endpoint:
         name: the URL as it is shown, without a user and a password.
     """
 
-    __slots__ = ("errors", "failures", "name", "open", "probe_at", "url")
+    __slots__ = ("alive_until", "errors", "failures", "name", "open", "probe_at", "url")
 
     def __init__(self, url: str) -> None:
         self.url = url
@@ -45,6 +45,7 @@ class Endpoint:
         self.failures = 0  # probes that failed since it was opened
         self.errors = 0  # bad answers in a row while closed
         self.probe_at = 0
+        self.alive_until = 0  # the calls that wait there need no further probe before
 
     def __repr__(self) -> str:
         return f"Endpoint({self.name!r}, {'open' if self.open else 'closed'})"

@@ -7,7 +7,7 @@ is suspended.
 
 from __future__ import annotations
 
-from collections.abc import Generator, Mapping
+from collections.abc import Callable, Generator, Mapping
 from typing import Any, NamedTuple, Protocol, TypeVar
 
 import httpx2
@@ -55,5 +55,24 @@ class Close(NamedTuple):
     response: httpx2.Response
 
 
-Effect = Send | Post | Pause | Close
+class Watch(NamedTuple):
+    """Send a request that waits in the line of a node, and give it up as soon as that node `is_silent`.
+
+    A node sends nothing while a call waits, so a paused node looks like a healthy one. Short requests would tell them
+    apart, but each would begin at the end of the line. The driver therefore asks `is_silent` after each `pause`.
+    """
+
+    request: Send | Post
+    pause: float
+    is_silent: Callable[[], Flow[bool]]
+
+    def unwatched(self) -> Flow[Answer]:
+        """The request alone."""
+        answer: Answer = yield self.request
+        return answer
+
+
+SILENT = "the node has become silent while the call waited there"
+
+Effect = Send | Post | Watch | Pause | Close
 Flow = Generator[Effect, Any, T]

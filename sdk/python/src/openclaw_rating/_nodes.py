@@ -19,7 +19,7 @@ from ._errors import (
     class_of,
     is_postponed,
 )
-from ._flow import Answer, Close, Flow, Pause, Post, Send
+from ._flow import Answer, Close, Flow, Pause, Post, Send, Watch
 from ._local import SECOND
 from ._messages import Messages, connection_error, is_answer, status_error
 from ._observe import Observers
@@ -41,6 +41,8 @@ QUICK_SILENCE = 4.0
 """The same for a node that sends a heartbeat every second. In the first round, a node has as long to open a stream."""
 
 HEARTBEAT = "Clawd-Heartbeat"
+
+_MILLISECOND = SECOND // 1000
 
 RESTART_STEP = 0.05
 """Seconds after which a call that waits for a restart looks whether a probe has found the node."""
@@ -73,8 +75,28 @@ class Nodes:
     def _send(self, call: calls.Call[Any], endpoint: Endpoint, timeout: httpx2.Timeout | None) -> Flow[Answer]:
         if call.store:
             return (yield from self._send_in_session(call, endpoint, timeout))
-        answer: Answer = yield self._effect(call, endpoint, timeout)
+        request = self._effect(call, endpoint, timeout)
+        answer: Answer = yield self._watched(request, call.wait_ms, endpoint) if call.wait_ms else request
         return answer
+
+    def _watched(self, request: Send | Post, wait_ms: int, endpoint: Endpoint) -> Send | Post | Watch:
+        """A single address is not watched: its calls have nowhere to go, and a balancer would lead a probe anywhere."""
+        timeout = self.settings.timeout.read
+        if len(self.endpoints.all) == 1 or timeout is None or wait_ms <= 1000 * timeout:
+            return request
+        pause = timeout / 4
+        return Watch(request, pause, lambda: self._is_silent(endpoint, pause))
+
+    def _is_silent(self, endpoint: Endpoint, pause: float) -> Flow[bool]:
+        """Only silence counts: a node that drains refuses connections, but still answers its waiting calls."""
+        if self.now() < endpoint.alive_until:
+            return False
+        try:
+            yield self._effect(calls.Call("GET", "/livez", lambda _: None, frequent=True), endpoint, None)
+        except httpx2.TransportError as exc:
+            return isinstance(exc, (httpx2.ConnectTimeout, httpx2.ReadTimeout))
+        endpoint.alive_until = self.now() + int(pause * SECOND)
+        return False
 
     def _send_in_session(
         self, call: calls.Call[Any], endpoint: Endpoint, timeout: httpx2.Timeout | None, *, stream: bool = False
@@ -116,6 +138,7 @@ class Nodes:
         """
         retries_left = self.settings.max_retries if max_retries is None else max_retries
         has_awaited_restart = False
+        wait_end = self.now() + call.wait_ms * _MILLISECOND if call.wait_ms else 0
         retry = 0
         tried: list[Endpoint] = []
         even_open = not at_once
@@ -143,6 +166,8 @@ class Nodes:
                 tried.clear()
                 even_open = even_open or isinstance(error, APIStatusError)  # it said when to come back
                 continue
+            if wait_end and error is not None:  # A repetition has only the rest of the wait.
+                call.wait_ms = max(1, (wait_end - self.now()) // _MILLISECOND)
             try:
                 response = yield from self._send(call, endpoint, timeout)
             except httpx2.TransportError as exc:

@@ -1,0 +1,62 @@
+"""Calls that wait in the line of a node."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import httpx2
+import pytest
+
+from openclaw_rating import AsyncOpenClawClient, AsyncTokenBucket, OpenClawClient, Reservation, TokenBucket
+from openclaw_rating.testing import ClawdProcess
+from waiting import PATIENT, eventually
+
+
+def waiting_calls(node: ClawdProcess) -> int:
+    metrics = httpx2.get(f"{node.url}/metrics", timeout=PATIENT, trust_env=False).text
+    return int(metrics.partition("\nclawd_limiter_waiting_calls ")[2].split()[0])
+
+
+def take_the_only_slot(admin: OpenClawClient, key: str) -> Reservation:
+    admin.policies.put("slot", match=key, limits=[{"name": "parallel", "unit": "concurrency", "capacity": 1}])
+    return TokenBucket(admin).reserve(key, 5)
+
+
+def wait_blocking(urls: list[str], key: str) -> None:
+    with OpenClawClient(base_url=urls, timeout=2) as client:
+        TokenBucket(client).reserve(key, 7, wait=120).settle()
+
+
+def wait_awaiting(urls: list[str], key: str) -> None:
+    async def wait() -> None:
+        async with AsyncOpenClawClient(base_url=urls, timeout=2) as client:
+            await (await AsyncTokenBucket(client).reserve(key, 7, wait=120)).settle()
+
+    asyncio.run(wait())
+
+
+@pytest.mark.parametrize("awaits", [False, True])
+def test_a_waiting_call_leaves_a_paused_node_and_costs_once(
+    three_nodes: list[ClawdProcess], key: str, awaits: bool
+) -> None:
+    first, second, _ = three_nodes
+    with OpenClawClient(base_url=second.url, timeout=PATIENT) as admin, ThreadPoolExecutor() as threads:
+        running = take_the_only_slot(admin, key)
+        holds_at_first = f"{first.url}/v1/agents/{key}/reservations"
+        eventually(lambda: bool(httpx2.get(holds_at_first, trust_env=False).json().get("holds")))
+        call = threads.submit(wait_awaiting if awaits else wait_blocking, [one.url for one in three_nodes], key)
+        eventually(lambda: waiting_calls(first) == 1)
+        long_wait = time.monotonic() + 1.5  # The first request waits for only a second.
+        eventually(lambda: time.monotonic() > long_wait and waiting_calls(first) == 1)
+        first.pause()
+        try:
+            eventually(lambda: waiting_calls(second) == 1, 20)
+            running.settle()
+            call.result()
+        finally:
+            first.resume()
+        eventually(lambda: waiting_calls(first) == 0)
+        with OpenClawClient(base_url=first.url, timeout=PATIENT) as at_first:
+            eventually(lambda: (agent := at_first.agents.get(key)).consumed - agent.refunded == 5 + 7)
