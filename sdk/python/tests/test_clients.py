@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import inspect
 import re
@@ -434,3 +435,57 @@ async def test_an_awaiting_object_like_a_client_is_metered(abucket: AsyncTokenBu
         assert opened_stream == "a stream"
     agent = await abucket.client.agents.get(key)
     assert agent.consumed - agent.refunded == 14 + 52  # the second says nothing of its usage: the estimate
+
+
+# --- calls that their program gives up --------------------------------------------------------------------------------
+
+
+def failing(*errors: type[httpx2.TransportError]) -> openai.OpenAI:
+    """A client whose attempts fail in these ways, and then succeed with 14 tokens."""
+    left = list(errors)
+
+    def attempt(request: httpx2.Request) -> httpx2.Response:
+        if left:
+            raise left.pop(0)("failed", request=request)
+        return httpx2.Response(200, json={"usage": {"prompt_tokens": 9, "completion_tokens": 5}})
+
+    return openai.OpenAI(api_key="k", http_client=httpx2.Client(transport=httpx2.MockTransport(attempt)), max_retries=1)
+
+
+@pytest.mark.parametrize(
+    ("errors", "outputs"),
+    [
+        ([httpx2.ReadTimeout, httpx2.ReadTimeout], [50, 50]),
+        ([httpx2.ReadTimeout, httpx2.ConnectError], [50]),
+        ([httpx2.ReadTimeout], [50, 5]),
+        ([httpx2.ConnectTimeout, httpx2.PoolTimeout], []),
+    ],
+)
+def test_each_attempt_that_times_out_costs_an_estimate(
+    errors: list[type[httpx2.TransportError]], outputs: list[int], large: TokenBucket, key: str
+) -> None:
+    with failing(*errors) as provider, contextlib.suppress(openai.APIConnectionError):
+        wrap_openai(provider, large, key).chat.completions.create(**SAY)
+    assert large.client.flush()
+    lines = large.client.usage.get(key).items
+    assert sum(line["output_tokens"] for line in lines) == sum(outputs)
+    assert sum(outputs) <= used(large.client, key) <= sum(outputs) + 20 * len(outputs)
+
+
+@pytest.mark.parametrize("streams", [False, True])
+async def test_a_cancelled_call_costs_an_estimate(
+    streams: bool, abucket: AsyncTokenBucket, upstream: FakeUpstream, key: str
+) -> None:
+    async def has_arrived() -> bool:
+        return bool(upstream.requests)
+
+    upstream.gate.clear()
+    async with openai.AsyncOpenAI(api_key="sk", base_url=upstream.url) as provider:
+        call = asyncio.create_task(wrap_openai(provider, abucket, key).chat.completions.create(**SAY, stream=streams))
+        await eventually_async(has_arrived)
+        call.cancel()
+        await asyncio.wait([call])
+    assert await abucket.client.flush()
+    [line] = (await abucket.client.usage.get(key)).items
+    assert line["input_tokens"] > 0
+    assert line["output_tokens"] == (0 if streams else 50)

@@ -5,12 +5,24 @@ from __future__ import annotations
 import asyncio
 import time
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 import httpx2
 import pytest
 
-from openclaw_rating import AsyncOpenClawClient, AsyncTokenBucket, OpenClawClient, Reservation, TokenBucket
+from openclaw_rating import (
+    AsyncOpenClawClient,
+    AsyncTokenBucket,
+    OpenClawClient,
+    RateLimitError,
+    Reservation,
+    TokenBucket,
+)
+from openclaw_rating import _holds as holds
+from openclaw_rating._models import PricedCall
+from openclaw_rating._usage import Progress
 from openclaw_rating.testing import ClawdProcess
+from script import World, answer
 from waiting import PATIENT, eventually
 
 
@@ -60,3 +72,47 @@ def test_a_waiting_call_leaves_a_paused_node_and_costs_once(
         eventually(lambda: waiting_calls(first) == 0)
         with OpenClawClient(base_url=first.url, timeout=PATIENT) as at_first:
             eventually(lambda: (agent := at_first.agents.get(key)).consumed - agent.refunded == 5 + 7)
+
+
+def denied_by_holds(**more: Any) -> httpx2.Response:
+    return answer(429, {"allowed": False, "cause": "holds", "detail": "open calls", "retry_after_ms": 1000, **more})
+
+
+def call_model(world: World) -> None:
+    call = PricedCall({"model": "m", "input_tokens": 10}, 100)
+    world.run(holds.reserve_call(world.core, "a", None, call, Progress(call)))
+
+
+def waits_of(world: World) -> list[int]:
+    assert all(one.headers["Clawd-Patience"] == "0" for one in world.requests)
+    return [int(one.url.params.get("wait_ms", 0)) for one in world.requests]
+
+
+@pytest.mark.parametrize(
+    ("denial", "wait_ms"),
+    [({"wait_ms": 20_000}, 20_000), ({"wait_ms": 90_000}, 49_990), ({"limits": [{"mode": "strict"}]}, 49_990)],
+    ids=["offered", "beyond the limit of a call", "strict at a node of 0.11.0"],
+)
+def test_a_model_call_waits_once_in_the_line_of_its_node(denial: dict[str, Any], wait_ms: int) -> None:
+    world = World(lambda _: denied_by_holds(**denial))
+    with pytest.raises(RateLimitError):
+        call_model(world)
+    assert waits_of(world) == [0, wait_ms]
+
+
+def test_a_denial_without_an_offer_is_final() -> None:
+    world = World(lambda _: denied_by_holds())
+    with pytest.raises(RateLimitError):
+        call_model(world)
+    assert waits_of(world) == [0]
+
+
+def test_a_call_without_a_place_asks_again_until_its_time_is_over() -> None:
+    world = World(lambda _: denied_by_holds(wait_ms=50_000))
+    while world.core.waiting_places.acquire(blocking=False):
+        pass
+    with pytest.raises(RateLimitError):
+        call_model(world)
+    *earlier, last = waits_of(world)
+    assert (set(earlier), last) == ({0}, 1)
+    assert 50 <= sum(world.pauses) <= 51

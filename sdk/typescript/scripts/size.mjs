@@ -4,15 +4,17 @@ import { build } from "esbuild";
 
 const LIMIT = 10_000;
 // The whole client, with its leases, its search for lost reservations, its fallback and its transport for Node.js.
-const CLIENT = 16_340;
+const CLIENT = 16_470;
 // The client with the store, its lock and its watch.
-const KV = 16_710;
+const KV = 16_800;
+// The metering of model calls, with their waiting.
+const FETCH = 10_200;
 // The limit is for code that programs bundle. Only the gateway loads the plugin, from disk. It consists of the entry
 // points `index` and `fetch`, and of 5000 bytes of its own.
-const PLUGIN = CLIENT + LIMIT + 5000;
+const PLUGIN = CLIENT + FETCH + 5000;
 const entries = {
   index: CLIENT,
-  fetch: LIMIT,
+  fetch: FETCH,
   sidecar: LIMIT,
   ai: LIMIT,
   store: LIMIT,

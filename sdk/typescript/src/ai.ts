@@ -57,7 +57,7 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
         call.settle(true);
         return result;
       } catch (error) {
-        fail(call, error);
+        fail(call, error, params.abortSignal);
         throw error;
       }
     },
@@ -84,7 +84,7 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
         });
         return { stream: stream.pipeThrough(metered), ...rest };
       } catch (error) {
-        fail(call, error);
+        fail(call, error, params.abortSignal);
         throw error;
       }
     },
@@ -92,10 +92,11 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
 }
 
 /** An error of a provider has the status and the headers of its answer. */
-function fail(call: ModelCall, error: unknown): void {
+function fail(call: ModelCall, error: unknown, signal: AbortSignal | undefined): void {
   const answer = Object(error) as { statusCode?: number; responseHeaders?: HeadersInit; responseBody?: string };
   call.turn?.answered(answer.statusCode, answer.responseHeaders, answer.responseBody);
-  call.cancel();
+  if (answer.statusCode) call.cancel();
+  else call.fail(error, signal);
 }
 
 /** Add the usage as the provider has stated it, which has its cost and its models, or else as the AI SDK has read it. */

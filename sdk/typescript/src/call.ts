@@ -6,7 +6,7 @@ import { RateLimitError } from "./errors.js";
 import { sleep } from "./http.js";
 import { insert } from "./local.js";
 import { requestSession } from "./requestsession.js";
-import type { Reservation } from "./reservation.js";
+import type { Reservation, ReserveOptions } from "./reservation.js";
 import { Turn } from "./turn.js";
 import type { TokenUsage } from "./types.js";
 import { BYTES_PER_TOKEN, generatedBytes, type Json, size, totalOf } from "./usage.js";
@@ -16,8 +16,8 @@ const DEFAULT_OUTPUT = 512;
 const MAX_TAG_BYTES = 64;
 /** The lifetime of a hold, which is long enough for a slow answer. */
 const CALL_SECONDS = 3600;
-/** How long a call waits if only the upper bounds of open calls keep it from a strict limit. */
-const WAIT_FOR_HOLDS_MS = 60_000;
+/** How long a call waits for the open calls of its budgets. Proxies close a silent connection after a minute. */
+const WAIT_FOR_HOLDS_MS = 50_000;
 /** A node accepts a body of 64 KiB. */
 const LARGEST_EXCERPTS = 48_000;
 
@@ -61,6 +61,8 @@ export class ModelCall {
   // These count if the answer states no usage.
   readonly #input: number;
   readonly #output: number;
+  readonly #defaultOutput: number;
+  #streams = false;
   #session: string | undefined;
   #tag: string | undefined;
   // From the answer:
@@ -93,6 +95,7 @@ export class ModelCall {
     this.#bound = Object.fromEntries(Object.entries(all).filter(([, value]) => value)) as CallBound;
     this.#output = bound.noOutput ? 0 : usualOutput || (bound.maxOutputTokens || defaultOutput) * (bound.choices || 1);
     this.estimate = Math.max(1, bound.inputTokens + this.#output);
+    this.#defaultOutput = defaultOutput;
     this.#input = Math.max(1, bound.inputTokens);
   }
 
@@ -112,56 +115,74 @@ export class ModelCall {
   }
 
   /**
-   * A call in a pool waits for its turn without a hold. The first hold of its kind tells that there is a pool.
-   * @throws RateLimitError if the call may not take place.
+   * Wait until the call may take place.
+   * @throws RateLimitError if it may not, or the reason of `signal`.
    */
   async reserve(bucket: TokenBucket, agent: string, stream = false, signal?: AbortSignal | null): Promise<void> {
-    const { provider: upstream, model } = this.#bound;
-    const kind = `${agent} ${upstream} ${model}`;
-    if (!pooled.has(kind)) {
-      await this.#hold(bucket, agent);
-      if (!this.reservation?.call?.pool) return;
-      insert(pooled, kind, true, MOST_POOLED);
-    }
-    const turn = new Turn(bucket.client, agent, { upstream, model, stream, input_tokens: this.#input });
-    this.turn = turn;
-    try {
-      if (this.reservation && /waiting|busy/.test((await turn.send()).state)) {
-        await this.reservation.cancel();
-        this.reservation = undefined;
+    const { client } = bucket;
+    const deadline = client.http.now() + WAIT_FOR_HOLDS_MS;
+    let earlier = settlements.get(client);
+    let inLine: ReserveOptions["inLine"];
+    this.#streams = stream;
+    for (;;) {
+      try {
+        signal?.throwIfAborted();
+        await this.#reserveInTurn(bucket, agent, signal, inLine);
+        signal?.throwIfAborted(); // A request that is never sent costs nothing.
+        return;
+      } catch (error) {
+        this.cancel();
+        if (!(error instanceof RateLimitError)) throw error;
+        const { cause = "rate", detail, rightsElsewhere, strict, retryAfterMs = WAIT_FOR_POOL_MS } = error.decision;
+        if (detail && !/rate|stopped/.test(cause) && !rightsElsewhere) error.message = detail;
+        if (inLine || cause === "pool") throw error;
+        const left = Math.ceil(deadline - client.http.now());
+        // A node of 0.11.0 offers no wait, but has the line.
+        const wait = error.decision.offeredWaitMs ?? (cause === "holds" && strict && left);
+        const refillsSoon = /rate|fallback/.test(cause) && retryAfterMs < WAIT_FOR_POOL_MS;
+        // Any stated wait makes the answer final.
+        if (wait) inLine = { waitMs: Math.max(1, Math.min(wait, left)), signal };
+        // The previous call may still hold its estimate.
+        else if (earlier) earlier = await earlier.then(() => undefined);
+        else if (this.turn && refillsSoon && left > 0) await sleep(retryAfterMs);
+        else throw error;
       }
-      if (!this.reservation && !(await turn.wait(signal))) pooled.delete(kind);
-      turn.run();
-      await this.#hold(bucket, agent);
-    } catch (error) {
-      turn.end();
-      throw error;
     }
   }
 
-  async #hold(bucket: TokenBucket, agent: string): Promise<void> {
-    const { client } = bucket;
+  /**
+   * A call in a pool waits for its turn without a hold. The first hold of its kind tells that there is a pool.
+   *
+   * A call that waits for its limits takes its hold first, and keeps it. If it kept a turn meanwhile, one agent could keep
+   * the slots of a whole pool idle.
+   */
+  async #reserveInTurn(
+    bucket: TokenBucket,
+    agent: string,
+    signal: AbortSignal | null | undefined,
+    inLine: ReserveOptions["inLine"],
+  ): Promise<void> {
+    const { provider: upstream, model } = this.#bound;
+    const kind = `${agent} ${upstream} ${model}`;
     const request = { ttl_seconds: CALL_SECONDS, tokens: undefined, call: renamed(this.#bound, snake) };
-    const deadline = client.http.now() + WAIT_FOR_HOLDS_MS;
-    let earlier = settlements.get(client);
-    for (let pause = 10; !this.reservation; pause = Math.min(2 * pause, 1000)) {
-      try {
-        this.reservation = await bucket.reserve(agent, this.estimate, { request, session: this.#session });
-      } catch (error) {
-        if (!(error instanceof RateLimitError)) throw error;
-        if (earlier) {
-          // The previous call may still hold its estimate.
-          earlier = await earlier.then(() => undefined);
-          continue;
-        }
-        const { cause = "rate", detail, rightsElsewhere, strict, retryAfterMs = WAIT_FOR_POOL_MS } = error.decision;
-        if (detail && !/rate|stopped/.test(cause) && !rightsElsewhere) error.message = detail;
-        const refills = cause === "rate" || cause === "fallback";
-        const soon = this.turn && refills && retryAfterMs < WAIT_FOR_POOL_MS;
-        if (!(soon || (cause === "holds" && strict)) || client.http.now() > deadline) throw error;
-        await sleep(soon ? retryAfterMs : pause);
-      }
+    const hold = (): Promise<Reservation> =>
+      bucket.reserve(agent, this.estimate, { request, session: this.#session, inLine });
+    this.turn = undefined;
+    this.reservation = undefined;
+    if (inLine || !pooled.has(kind)) {
+      this.reservation = await hold();
+      if (!this.reservation.call?.pool) return;
+      insert(pooled, kind, true, MOST_POOLED);
     }
+    const turn = new Turn(bucket.client, agent, { upstream, model, stream: this.#streams, input_tokens: this.#input });
+    this.turn = turn;
+    if (this.reservation && !inLine && /waiting|busy/.test((await turn.send()).state)) {
+      await this.reservation.cancel();
+      this.reservation = undefined;
+    }
+    if ((inLine || !this.reservation) && !(await turn.wait(signal))) pooled.delete(kind);
+    turn.run();
+    this.reservation ??= await hold();
   }
 
   /** The preferences with which a router chooses no host with higher prices than are held; undefined if it needs none. */
@@ -216,8 +237,11 @@ export class ModelCall {
     return bounded && !this.#bound.maxOutputTokens ? shown : Math.min(shown, this.#output);
   }
 
-  /** Settle in the background, and bill the usage. `complete` tells whether the model has generated the whole answer. */
-  async settle(complete: boolean): Promise<void> {
+  /**
+   * Settle in the background, and bill the usage. `complete` tells whether the model has generated the whole answer.
+   * `unseen` is the output that it generates although nobody reads it.
+   */
+  async settle(complete: boolean, unseen = 0): Promise<void> {
     const { reservation } = this;
     if (!reservation || reservation.settlement) return;
     if (this.#failed && !this.#usage && !this.#bytes) return this.cancel();
@@ -230,7 +254,7 @@ export class ModelCall {
       ...(this.#usage ?? { serviceTier: tierOf({ service_tier: serviceTier }) }),
     };
     usage.inputTokens ||= this.#input;
-    usage.outputTokens += this.#unstated(complete, bounded);
+    usage.outputTokens += unseen + this.#unstated(complete, bounded);
     if (outputClass) usage[outputClass] ||= usage.outputTokens - usage.reasoningTokens;
     for (const [unit, usual] of Object.entries(units)) {
       usage[unit] ||= (unit === "seconds" && this.#seconds) || usual;
@@ -258,6 +282,19 @@ export class ModelCall {
     });
     settlements.set(client, all);
     await all;
+  }
+
+  /**
+   * End a call that has thrown. A provider charges for a request that only its caller has given up: it ends a stream, but
+   * finishes any other answer. A bound is never a bill, so a strict hold does not say how long that answer is.
+   */
+  fail(error: Json, signal: AbortSignal | null | undefined): Promise<void> {
+    const names = `${error?.name} ${error?.cause?.name} ${error?.cause?.cause?.name}`;
+    if (!signal?.aborted && !/\b(Abort|Timeout|HeadersTimeout|BodyTimeout)Error/.test(names)) return this.cancel();
+    const held = this.reservation?.call;
+    const isLikely = held && !held.bounded && !held.allowance;
+    const output = isLikely ? held.output_tokens : Math.min(this.#output, this.#defaultOutput);
+    return this.settle(false, this.#streams ? 0 : output);
   }
 
   /** Return everything in the background: the call did not take place. */

@@ -71,9 +71,10 @@ export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions =
     const rejects = body.data_sources || /^\S*(mistral|azure.*stral)/i.test(`${provider} ${body.model}`);
     const asks = body.stream === true && path.endsWith("/completions") && !streamOptions?.include_usage && !rejects;
 
+    const signal = (request ?? init)?.signal;
     try {
       const streams = Boolean(body.stream ?? /^\/api\/(chat|generate)$/.test(path));
-      await call.reserve(bucket, agent, streams, (request ?? init)?.signal);
+      await call.reserve(bucket, agent, streams, signal);
     } catch (error) {
       // The clients would report a thrown error as a lost connection, and try again.
       const isRefusedModel = error instanceof APIStatusError && error.status === 403 && error.field === "model";
@@ -93,7 +94,7 @@ export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions =
       response = await (request ? send(new Request(request, { body: asked })) : send(input, { ...init, body: asked }));
       call.turn?.answered(response.status, response.headers, response.ok ? "" : await response.clone().text());
     } catch (error) {
-      call.cancel();
+      call.fail(error, signal);
       throw error;
     }
     if (!response.ok || !response.body) {

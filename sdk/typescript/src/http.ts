@@ -24,6 +24,8 @@ export interface Call {
   readonly key?: string | undefined;
   /** How long the call may wait for tokens on a node. Its answer may take so much longer. */
   waitMs?: number | undefined;
+  /** Ends the call, which then throws the reason. */
+  readonly signal?: AbortSignal | null | undefined;
   /** Whether the call waits for a node that restarts, because its caller cannot decide without one. */
   readonly needsNode?: () => boolean;
   /** Set once an attempt has ended without a node's answer, although it may have taken effect. */
@@ -77,6 +79,9 @@ export const isPostponed = (error: unknown): boolean =>
 /** Whether a node may have carried out a call despite its error. */
 export const mayHaveCounted = (error: unknown): boolean =>
   error instanceof APIStatusError ? error.status === 502 || error.status === 504 : Object(error).maybeDone === true;
+
+/** Says that a model call can wait for the open calls of a tight budget. The value is how long it can wait for a rate. */
+export const PATIENCE = { "clawd-patience": "0" };
 
 export const newKey = (): string => crypto.randomUUID().replaceAll("-", "");
 
@@ -318,7 +323,7 @@ export class Http {
   /** Make an attempt together with other calls. A call without company does not wait for the end of the turn. */
   async #sendShared(endpoint: Endpoint, call: Call): Promise<Answer> {
     if (!this.inProgress || !isUnobserved(this.dispatcher)) return this.#send(endpoint, call);
-    const batch = { method: "POST", path: "/v1/hold-batch", frequent: true };
+    const batch = { method: "POST", path: "/v1/hold-batch", headers: PATIENCE, frequent: true };
     endpoint.shared ??= new SharedHolds((json) => this.#send(endpoint, batch, json), this.now);
     return (await endpoint.shared.send(call)) ?? this.#send(endpoint, call);
   }
@@ -352,6 +357,10 @@ export class Http {
         return call.exchange?.(send, init) ?? send(init).then(answerOf);
       });
     } catch (cause) {
+      if (call.signal?.aborted) {
+        call.isInDoubt = true;
+        throw call.signal.reason;
+      }
       const reason = (cause as { cause?: { code?: string } }).cause?.code ?? (cause as { code?: string }).code;
       const text = `${endpoint.url}: ${reason ?? (cause as Error).message}`;
       throw new APIConnectionError(text, !NOT_SENT.test(String(reason)), { cause });
@@ -365,17 +374,21 @@ export class Http {
    * tell them apart, but each would begin at the end of the line, so a probe does. A single address is not probed: its
    * calls have nowhere to go, and a balancer would lead the probe anywhere.
    */
-  #startTimer(endpoint: Endpoint, { waitMs = 0 }: Call, giveUp: (error: Error) => void): () => void {
+  #startTimer(endpoint: Endpoint, { waitMs = 0, signal }: Call, giveUp: (error: Error) => void): () => void {
     const stop = startTimeout(this.#timeout + waitMs, giveUp);
-    if (waitMs <= this.#timeout || this.#endpoints.length === 1) return stop;
+    const isWatched = waitMs > this.#timeout && this.#endpoints.length > 1;
+    if (!isWatched && !signal) return stop;
+    const abort = (): void => giveUp(signal?.reason);
+    signal?.addEventListener("abort", abort);
     const watch = setInterval(async () => {
-      endpoint.silence ??= this.#silenceOf(endpoint);
+      if (isWatched) endpoint.silence ??= this.#silenceOf(endpoint);
       const timeout = await endpoint.silence;
       if (timeout) giveUp(timeout);
     }, this.#timeout / 4);
     return () => {
       stop();
       clearInterval(watch);
+      signal?.removeEventListener("abort", abort);
     };
   }
 

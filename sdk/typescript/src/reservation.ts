@@ -1,6 +1,6 @@
 import type { OpenClawClient } from "./client.js";
 import { APIStatusError, RateLimitError } from "./errors.js";
-import { type Answer, type Call, newKey } from "./http.js";
+import { type Answer, type Call, newKey, PATIENCE } from "./http.js";
 import { Lease } from "./lease.js";
 import { type Bucket, logLost, reportOf } from "./ledger.js";
 import { whole } from "./limit.js";
@@ -21,6 +21,8 @@ export interface ReserveOptions extends Amounts {
   readonly estimate?: { readonly model: string; readonly inputTokens: number; readonly maxTokens: number };
   /** @internal Further members for the request of the hold. */
   readonly request?: object;
+  /** @internal One attempt, which waits so long in the line of a node, unless the signal ends it. */
+  readonly inLine?: { readonly waitMs: number; readonly signal: Call["signal"] } | undefined;
 }
 
 export interface SettleOptions {
@@ -82,10 +84,10 @@ export async function reserve(
   bucket: Bucket,
   tokens: number,
   options: Omit<ReserveOptions, "waitMs">,
-  waitMs?: number,
+  waitMs = options.inLine?.waitMs,
 ): Promise<Reservation> {
   const { agent, limit } = bucket;
-  const { ttlSeconds, onExpiry, estimate, request, ...amounts } = options;
+  const { ttlSeconds, onExpiry, estimate, request, inLine, ...amounts } = options;
   amounts.session ??= requestSession.current?.();
   const modelRequests = (estimate ?? request) && (amounts.requests ?? 1);
   const replacing = enclosing.replace?.(agent);
@@ -107,7 +109,9 @@ export async function reserve(
     body,
     // The key covers only the attempts of this call. Its prefix lets the nodes forget it after ten minutes.
     key: `clawd-retry:${newKey()}`,
+    headers: request && PATIENCE,
     waitMs,
+    signal: inLine?.signal,
     frequent: true,
     sharedFor: waitMs ? undefined : agent,
     needsNode: () => client.needsNode(bucket, neededHere()),

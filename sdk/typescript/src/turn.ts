@@ -45,7 +45,9 @@ export class Turn {
     } while (answer.state === "waiting");
     if (answer.state !== "busy") return answer.state === "running";
     const retryAfterMs = answer.retry_after_ms;
-    const error = new RateLimitError(denied(this.#agent, this.#state.input_tokens, "node", { retryAfterMs }));
+    const error = new RateLimitError(
+      denied(this.#agent, this.#state.input_tokens, "node", { retryAfterMs, cause: "pool" }),
+    );
     error.message = answer.detail;
     throw error;
   }

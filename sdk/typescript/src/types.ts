@@ -95,6 +95,8 @@ export interface Decision {
    */
   readonly cause?: string;
   readonly detail?: string;
+  /** @internal How long a denied call of a model may wait in the node's line. Such a denial is not final. */
+  readonly offeredWaitMs?: number;
 }
 
 /** One limit of an agent. Amounts of money are decimal strings. */

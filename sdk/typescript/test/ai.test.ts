@@ -5,7 +5,7 @@ import { generateText, streamText, wrapLanguageModel } from "ai";
 import { rateLimitMiddleware } from "../src/ai.js";
 import { OpenClawClient, RateLimitError, TokenBucket } from "../src/index.js";
 import { MockModel, USAGE } from "./model.js";
-import { ClawdNode, eventually, settled } from "./support.js";
+import { ClawdNode, eventually, serve, settled } from "./support.js";
 
 let node: ClawdNode;
 let mock: MockModel;
@@ -83,4 +83,17 @@ test("a denied stream has its error before its first step", async () => {
   };
   assert.equal(await (await respond(100)).text(), "12345678".repeat(4));
   await assert.rejects(respond(20_000), RateLimitError);
+});
+
+test("a call that its program gives up costs an estimate", async () => {
+  const program = new AbortController();
+  const silent = await serve(() => program.abort());
+  const model = wrapLanguageModel({
+    model: createOpenAI({ apiKey: "k", baseURL: silent.url }).chat("gpt-4o"),
+    middleware: rateLimitMiddleware(bucket, { agent: "gives-up" }),
+  });
+  await assert.rejects(generateText({ model, prompt: "Hi", maxOutputTokens: 50, abortSignal: program.signal }));
+  await settled(client, "gives-up");
+  assert.equal((await client.usage.get("gives-up")).items[0]?.outputTokens, 50);
+  await silent.close();
 });

@@ -5,7 +5,7 @@ import OpenAI from "openai";
 import { meteredFetch } from "../src/fetch.js";
 import { OpenClawClient, TokenBucket } from "../src/index.js";
 import { MockModel, USAGE } from "./model.js";
-import { ClawdNode, eventually, settled } from "./support.js";
+import { ClawdNode, eventually, serve, settled } from "./support.js";
 
 const CAPACITY = 10_000;
 const messages = [{ role: "user" as const, content: "Hello" }];
@@ -183,4 +183,35 @@ test("the own routes of Ollama cost what it reports", async () => {
     assert.equal(await answer.text(), text);
   }
   await charged(2 * 311);
+});
+
+test("a call that its program gives up costs an estimate", async () => {
+  let arrived = 0;
+  const silent = await serve(() => arrived++);
+  const slow = openai.withOptions({ baseURL: silent.url });
+  for (const stream of [false, true]) {
+    agent = `gives-up-${stream}`;
+    arrived = 0;
+    const program = new AbortController();
+    const call = slow.chat.completions.create(
+      { model: "m", messages, max_tokens: 50, stream },
+      { signal: program.signal },
+    );
+    await eventually(() => arrived > 0);
+    program.abort();
+    await assert.rejects(call);
+    await settled(client, agent);
+    const [item] = (await client.usage.get(agent)).items;
+    assert.ok(item?.inputTokens);
+    assert.equal(item.outputTokens, stream ? 0 : 50);
+  }
+  await silent.close();
+});
+
+test("a call that reaches no provider costs nothing", async () => {
+  const gone = await serve(() => {});
+  await gone.close();
+  const unreachable = openai.withOptions({ baseURL: gone.url, maxRetries: 0 });
+  await assert.rejects(unreachable.chat.completions.create({ model: "m", messages }));
+  await charged(0);
 });

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { meteredFetch } from "../src/fetch.js";
 import { OpenClawClient, TokenBucket } from "../src/index.js";
-import { type ClawdNode, eventually, threeNodes } from "./support.js";
+import { ClawdNode, eventually, threeNodes } from "./support.js";
 
 async function waitingCalls({ url }: ClawdNode): Promise<number> {
   const metrics = await (await fetch(`${url}/metrics`)).text();
@@ -34,4 +35,47 @@ test("a waiting call leaves a paused node, and costs once", async (t) => {
     return (await waitingCalls(first)) === 0 && consumed - Number(refunded) === 5 + 7;
   });
   await Promise.all([admin, atFirst, client].map((one) => one.close()));
+});
+
+/** Make a model call at a node that denies it for open calls. The result has the `wait_ms` of each request. */
+async function waitsAfter(denial: object): Promise<number[]> {
+  const waits: number[] = [];
+  const node: typeof fetch = async (url, init) => {
+    assert.equal(new Headers(init?.headers).get("clawd-patience"), "0");
+    waits.push(Number(new URL(String(url)).searchParams.get("wait_ms")));
+    return Response.json({ allowed: false, cause: "holds", ...denial }, { status: 429 });
+  };
+  const client = new OpenClawClient({ baseUrl: "http://node", fetch: node, clock: () => 0 });
+  const call = meteredFetch(new TokenBucket(client), { agent: "a" });
+  const { status } = await call("http://model/v1/responses", { method: "POST", body: '{"model":"m"}' });
+  assert.equal(status, 429);
+  return waits;
+}
+
+test("a model call waits once in the line of its node, for at most 50 seconds", async () => {
+  assert.deepEqual(await waitsAfter({ wait_ms: 20_000 }), [0, 20_000]);
+  assert.deepEqual(await waitsAfter({ wait_ms: 90_000 }), [0, 50_000]);
+  assert.deepEqual(await waitsAfter({ limits: [{ mode: "strict" }] }), [0, 50_000]); // a node of 0.11.0
+  assert.deepEqual(await waitsAfter({}), [0]);
+});
+
+test("a model call leaves the line with its program", async (t) => {
+  const node = await ClawdNode.start();
+  t.after(() => node.remove());
+  const client = new OpenClawClient({ baseUrl: node.url, timeoutMs: 60_000 });
+  const bucket = new TokenBucket(client);
+  await client.policies.put("tight", {
+    match: "a",
+    limits: [{ name: "daily", capacity: 1000, window: { unit: "day" }, mode: "strict" }],
+  });
+  await bucket.reserve("a", 990);
+  const program = new AbortController();
+  const init = { method: "POST", body: '{"model":"m","max_output_tokens":9}', signal: program.signal };
+  const call = meteredFetch(bucket, { agent: "a", fetch: () => assert.fail() })("http://model/v1/responses", init);
+  await eventually(async () => (await waitingCalls(node)) === 1);
+  program.abort();
+  await assert.rejects(call, { name: "AbortError" });
+  await eventually(async () => (await waitingCalls(node)) === 0);
+  assert.equal(client.degraded, false);
+  await client.close();
 });

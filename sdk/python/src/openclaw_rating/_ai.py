@@ -21,7 +21,7 @@ from ._local import SECOND
 from ._models import Completion, InlinePolicy, PricedCall, TokenUsage, UsageEvent
 from ._observe import ModelCall
 from ._settings import shown
-from ._usage import Progress, member, usage_of
+from ._usage import Progress, is_given_up, member, usage_of
 
 if TYPE_CHECKING:
     from ._core import Core
@@ -111,13 +111,8 @@ def invoke(core: Core, call: Ask) -> Flow[Completion]:
     try:
         response = yield from _send(meter.routed(request, stream=False), meter, stream=False)
         completion = _completion(response)
-    except UpstreamError as exc:
-        if held is not None:
-            yield from holds.cancel(core, held)
-        meter.ended(error=exc)
-        raise
     except BaseException as exc:
-        meter.broken_off(exc)
+        yield from meter.failed(exc)
         raise
     meter.saw(completion["raw"])
     meter.ended()
@@ -131,16 +126,10 @@ def open_stream(core: Core, call: Ask) -> Flow[tuple[httpx2.Response, Meter]]:
     """Ask a model; the answer is read by the caller, and each line of it goes to the meter."""
     request = _request(core, call, stream=True)
     meter = yield from _reserve(core, call, request, stream=True)
-    held = meter.held
     try:
         response = yield from _send(meter.routed(request, stream=True), meter, stream=True)
-    except UpstreamError as exc:
-        if held is not None:
-            yield from holds.cancel(core, held)
-        meter.ended(error=exc)
-        raise
     except BaseException as exc:
-        meter.broken_off(exc)
+        yield from meter.failed(exc)
         raise
     meter.answers()
     return response, meter
@@ -294,6 +283,16 @@ class Meter:
             pooled=self._progress.turn is not None,
             status=self._status,
         )
+
+    def failed(self, error: BaseException) -> Flow[None]:
+        """The call has no answer. A provider charges for a request that only its caller has given up."""
+        self.ended(error)
+        if self.held is None:
+            return
+        if is_given_up(error):
+            holds.abandon(self._core, self.held, self._progress.abandon())
+        else:
+            yield from holds.cancel(self._core, self.held)
 
     def broken_off(self, error: BaseException | None = None) -> None:
         """The caller went away: settle what came so far, without waiting for anything."""

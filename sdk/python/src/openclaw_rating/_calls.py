@@ -35,6 +35,7 @@ class Call(Generic[T]):
         repeatable: doing it twice is the same as doing it once, whether or not the node knows the idempotency key.
         missing_means: a 404 says that the server does not have this route, since the route knows no other.
         wait_ms: how long the call may wait for tokens on a node; its answer may take so much longer.
+        is_patient: the caller can wait for the open calls of a tight budget, if a node offers that.
         store: the call belongs to the session with the key-value store.
         frequent: the call may take the light connections.
         is_bill: closing the client waits for the answer, and the call counts as unbilled until a node accepts it.
@@ -53,6 +54,7 @@ class Call(Generic[T]):
     key: str | None = None
     missing_means: str | None = None
     wait_ms: int = 0
+    is_patient: bool = False
     store: bool = False
     frequent: bool = False
     is_bill: bool = False

@@ -11,6 +11,7 @@ without a bill, so that its slot becomes free. In both cases, the call counts as
 
 from __future__ import annotations
 
+import math
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
@@ -33,7 +34,7 @@ from ._local import SECOND, Need
 from ._models import Beside, PricedCall, Settlement, TokenUsage
 from ._observe import log
 from ._slots import Slot, slot_of
-from ._turns import Turn, kind_of
+from ._turns import Turn, kind_of, seconds_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -41,7 +42,7 @@ if TYPE_CHECKING:
     from ._core import Core
     from ._flow import Flow
     from ._local import BucketKey
-    from ._models import Estimate, InlinePolicy, UsageEvent
+    from ._models import Decision, Estimate, InlinePolicy, UsageEvent
     from ._usage import Progress
 
 CALL_SECONDS = 3600
@@ -49,8 +50,8 @@ CALL_SECONDS = 3600
 WAIT_FOR_POOL = 5.0
 """The longest pause, in seconds, after which a call in a pool asks for a rate again."""
 
-WAIT_FOR_HOLDS = 60
-"""Seconds that a call waits if only the upper bounds of open calls keep it from a strict limit."""
+WAIT_FOR_HOLDS = 50
+"""Seconds that a call waits for the open calls of its budgets. Proxies close a silent connection after a minute."""
 
 
 def reserve(
@@ -117,40 +118,64 @@ def reserve_call(
     core: Core, agent: str, policy: InlinePolicy | None, call: PricedCall, progress: Progress
 ) -> Flow[Held]:
     """Keep what a call of a model may cost. Its settlement bills what `progress` has seen."""
-    deadline, pause = core.now() + WAIT_FOR_HOLDS * SECOND, 0.01
+    deadline = core.now() + min(WAIT_FOR_HOLDS, seconds_of(progress.timeout)) * SECOND
+    pause = 0.01
+    wait = 0.0  # in the line of a node
     while True:
+        places = core.waiting_places
+        left = (deadline - core.now()) / SECOND
+        has_place = wait > 0 and places.acquire(blocking=False)
+        # A request that states a wait gets a final answer. A call without a place asks again and again instead.
+        is_final = has_place or (wait > 0 and left <= 0)
+        wait_ms = max(1, int(1000 * min(wait, left))) if is_final else 0
         try:
-            held = yield from _reserve_in_turn(core, agent, policy, call, progress)
+            held = yield from _reserve_in_turn(core, agent, policy, call, progress, wait_ms)
         except RateLimitError as denial:
             decision = denial.decision
-            if decision is None or core.now() > deadline:
+            if decision is None or is_final:
                 raise
-            soon = denial.retry_after is not None and denial.retry_after <= WAIT_FOR_POOL
-            if decision.cause == "rate" and soon and kind_of(agent, call) in core.pools.kinds:
+            wait = _wait_after(decision)
+            refills_soon = decision.cause == "rate" and (denial.retry_after or math.inf) <= WAIT_FOR_POOL
+            is_pooled = kind_of(agent, call) in core.pools.kinds
+            if not wait and not (refills_soon and is_pooled and left > 0):
+                raise
+            if not wait:
                 pause = denial.retry_after or pause
-            elif decision.cause != "holds" or not decision.strict:
-                raise
         else:
             held.call, held.classes = progress, progress.classes
             progress.held(held.priced or {})
             return held
+        finally:
+            if has_place:
+                places.release()
         yield Pause(pause)
         pause = min(2 * pause, 1.0)
 
 
+def _wait_after(denial: Decision) -> float:
+    """Seconds that a denied call waits in the line of a node. A node of 0.11.0 offers none, but has the line."""
+    return denial.offered_wait or (WAIT_FOR_HOLDS if denial.cause == "holds" and denial.strict else 0)
+
+
 def _reserve_in_turn(
-    core: Core, agent: str, policy: InlinePolicy | None, call: PricedCall, progress: Progress
+    core: Core, agent: str, policy: InlinePolicy | None, call: PricedCall, progress: Progress, wait_ms: int
 ) -> Flow[Held]:
-    """A call in a pool waits for its turn without a hold. The first hold of its kind tells that there is a pool."""
+    """A call in a pool waits for its turn without a hold. The first hold of its kind tells that there is a pool.
+
+    A call that waits for its limits takes its hold first, and keeps it. If it kept a turn meanwhile, one agent could
+    keep the slots of a whole pool idle.
+    """
     held = None
     beside = Beside.of(None, None, progress.session)
-    if kind_of(agent, call) not in core.pools.kinds:
-        held = yield from reserve(core, agent, call.most, policy, CALL_SECONDS, beside, call)
+    if wait_ms or kind_of(agent, call) not in core.pools.kinds:
+        held = yield from reserve(core, agent, call.most, policy, CALL_SECONDS, beside, call, wait_ms)
         if not (held.priced or {}).get("pool"):
             return held
     turn = Turn(core.pools, agent, call, progress)
     try:
-        if held is not None and not (yield from turn.is_due()):
+        if wait_ms:
+            yield from turn.wait()
+        elif held is not None and not (yield from turn.is_due()):
             yield from cancel(core, held)
             held = None
         if held is None:
@@ -236,6 +261,7 @@ def _reserve_at_node(
     lease = ttl_seconds is None or isinstance(estimate, PricedCall)  # A lifetime that the program states stays.
     call = calls.reserve(agent, tokens, policy, ttl_seconds, beside, estimate, lease=lease)
     call.wait_ms = wait_ms
+    call.is_patient = isinstance(estimate, PricedCall)
     started = core.now()
     try:
         answer = yield from _ask_for_hold(
@@ -251,7 +277,8 @@ def _reserve_at_node(
         return _reserve_here(core, key, max(tokens, 1), beside, estimate) if _told_later(beside, estimate) else None
     decision = core.fallback.remember(answer.decision, key, beside)
     core.fallback.note_level(decision, key, answer.quota)
-    core.note_decision(decision, started)
+    if not decision.offered_wait:
+        core.note_decision(decision, started)
     if not decision.allowed:
         raise RateLimitError.of(decision)
     held = Held(key, decision.tokens, decision, "hold", answer.id, beside, priced=answer.priced)

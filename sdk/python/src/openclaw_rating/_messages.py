@@ -27,6 +27,8 @@ from ._version import __version__
 T = TypeVar("T")
 
 _NOT_SENT = (httpx2.ConnectError, httpx2.ConnectTimeout, httpx2.PoolTimeout, httpx2.UnsupportedProtocol)
+_PATIENCE = ("Clawd-Patience", "0")
+"""The value is how long a call can wait for a rate."""
 _USER_AGENT = f"openclaw-rating-sdk/{__version__} python/{platform.python_version()}"
 
 
@@ -47,6 +49,8 @@ class Messages:
         headers = [*self._headers, *call.headers]
         if call.key is not None:
             headers.append(("Idempotency-Key", f'"{call.key}"'))
+        if call.is_patient:
+            headers.append(_PATIENCE)
         params = {name: _param(value) for name, value in call.params.items() if value is not None}
         timeouts = (timeout or self.settings.timeout).as_dict()
         waits = call.wait_ms / 1000
@@ -71,9 +75,10 @@ class Messages:
         content = call.content or b""
         query = f"?wait_ms={call.wait_ms}" if call.wait_ms else ""
         key = "" if call.key is None else f'Idempotency-Key: "{call.key}"\r\n'
+        patience = ": ".join(_PATIENCE) + "\r\n" if call.is_patient else ""
         head = (
             f"{call.method} {target.prefix}{call.path}{query} HTTP/1.1\r\nHost: {target.authority}\r\n{self._head}"
-            f"Content-Type: application/json\r\n{key}Content-Length: {len(content)}\r\n\r\n"
+            f"Content-Type: application/json\r\n{key}{patience}Content-Length: {len(content)}\r\n\r\n"
         )
         return Post(endpoint.url, head.encode() + content, timeout or self.settings.timeout, call.wait_ms / 1000)
 

@@ -134,6 +134,7 @@ class Decision:
         detail: the node's explanation of `cause`.
         next_token_after: seconds until `remaining` rises. Only a sliding window that is not full has a value.
         rate_field: the node's header `RateLimit`, or empty.
+        offered_wait: seconds that a denied call of a model may wait in the node's line. Such a denial is not final.
     """
 
     allowed: bool
@@ -154,6 +155,7 @@ class Decision:
     detail: str = field(default="", repr=False, compare=False)
     next_token_after: float | None = field(default=None, repr=False)
     rate_field: str = field(default="", repr=False, compare=False)
+    offered_wait: float = field(default=0.0, repr=False, compare=False)
 
     def __bool__(self) -> bool:
         return self.allowed
@@ -188,6 +190,7 @@ class Decision:
             body.get("detail", "") if "cause" in body else "",
             _next_token_after(body),
             rate_field,
+            body.get("wait_ms", 0) / 1000,
         )
 
 

@@ -107,7 +107,7 @@ class Turn(BaseTurn):
             "input_tokens": call.call.get("input_tokens", 0),
         }
         super().__init__(pools, agent, members, progress)
-        self._patience = _seconds_of(progress.timeout)
+        self._patience = seconds_of(progress.timeout)
         self._kind = kind_of(agent, call)
         if len(pools.kinds) >= MOST_KINDS:
             pools.kinds.clear()
@@ -156,7 +156,7 @@ class Turn(BaseTurn):
         self._change(state="ended", input_tokens=uncached, output_tokens=usage.output_tokens)
 
 
-def _seconds_of(timeout: object) -> float:
+def seconds_of(timeout: object) -> float:
     """How long a client waits for the first byte. A timeout is a number, or has the form of httpx."""
     seconds = getattr(timeout, "read", timeout)
     return seconds if isinstance(seconds, (int, float)) and seconds > 0 else math.inf

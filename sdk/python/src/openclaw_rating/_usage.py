@@ -188,7 +188,8 @@ class Progress:
         # These count if the answer states no usage.
         self._input = max(1, request.call.get("input_tokens", 0))
         self._output = max(0, request.most - self._input)
-        self._bounded = False
+        self._likely_output = min(self._output, request.call.get("default_output_tokens", self._output))
+        self._bounded = self._is_abandoned = False
         self._bytes_since = self._seconds = self._answer_bytes = 0
         self._excerpts: list[JSON] = []  # of the first and of the last chunk with usage
         self._most_prices: JSON = {}
@@ -201,6 +202,8 @@ class Progress:
     def held(self, call: JSON) -> None:
         """Take in how a node has priced the call."""
         self._bounded = bool(call.get("bounded") or call.get("allowance"))
+        if not self._bounded and "output_tokens" in call:
+            self._likely_output = call["output_tokens"]
         if call.get("model") == "unknown-route":
             self._billed_model = call["model"]
         if self._request.routable and call.get("max_input_price"):
@@ -249,6 +252,11 @@ class Progress:
         self.complete = True
         return self.tokens
 
+    def abandon(self) -> int:
+        """The program has given up before any answer; returns the tokens that the provider probably charges."""
+        self._is_abandoned = True
+        return self.tokens
+
     @property
     def tokens(self) -> int:
         """Tokens of the prompt and of everything that was generated."""
@@ -260,6 +268,8 @@ class Progress:
         if self.failed:
             if stated is None and not unstated:
                 return TokenUsage()
+        elif self._is_abandoned and not self.streams:  # A provider ends a stream, but finishes any other answer.
+            unstated = self._likely_output
         elif stated is None and self.complete and not unstated:
             unstated = self._unstated_output()
         elif stated is None and self.complete and self._request.call.get("max_output_tokens"):
@@ -302,6 +312,20 @@ class Progress:
             names["provider_usage"] = json.loads(excerpts)
             names["partial_usage"] = cut_off or (self.usage is not None and self._bytes_since > 0)
         return {name: value for name, value in names.items() if value}
+
+
+def is_given_up(error: BaseException | None) -> bool:
+    """Whether an error is a timeout or a cancellation of a request that may have been sent, whatever its library."""
+    if error is not None and not isinstance(error, Exception):
+        return True
+    names: set[str] = set()
+    for _ in range(8):
+        names.update(kind.__name__ for kind in type(error).__mro__)
+        error = getattr(error, "__cause__", None)
+    return names.isdisjoint(_NOT_SENT) and any("Timeout" in name for name in names)
+
+
+_NOT_SENT = frozenset({"ConnectTimeout", "ConnectionTimeoutError", "PoolTimeout", "WriteTimeout"})
 
 
 def _excerpt(answer: Any) -> JSON:

@@ -397,6 +397,16 @@ class Reservation:
         """Settle for a wrapper, which logs a refusal instead of raising it."""
         self._run(holds.settle_or_end(self._core, self._held, tokens, money=money))
 
+    def _fail(self, call: MeteredCall, error: BaseException) -> None:
+        """End the reservation of a wrapper's call that has raised. After a cancellation, nothing may wait."""
+        tokens = call.failed(error)
+        if not isinstance(error, Exception):
+            self.abandon(tokens)
+        elif tokens:
+            self._settle_or_end(tokens)
+        else:
+            self.cancel()
+
     def _event(self) -> UsageEvent | None:
         if self._usage is None:
             return None

@@ -11,6 +11,7 @@ import copy
 import inspect
 import re
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Any, cast
 
@@ -189,36 +190,51 @@ def _takes_stream_options(arguments: Mapping[str, Any], meter: Meter, host: str)
     return not (arguments.get("data_sources") or on_azure or "mistral" in server)
 
 
-def _watched(client: Any, call: MeteredCall) -> Any:
-    """A client whose responses reach the turn of a call in a pool: also those that it retries or parses at once."""
-    turn = call.progress.turn
-    if turn is None or "_client" not in vars(client):
-        return client
+@contextmanager
+def _watched(client: Any, call: MeteredCall) -> Iterator[Any]:
+    """A client that shows each attempt to the call: also those that it repeats, or whose response it parses at once."""
+    if "_client" not in vars(client):
+        yield client
+        return
     watched = copy.copy(client)
-    watched._client = _WatchedHttp(client._client, turn.answered)
-    return watched
+    watched._client = _WatchedHttp(client._client, call)
+    before = dict(vars(watched))
+    try:
+        yield watched
+    finally:  # A client keeps what it learns in a call, such as its platform or a fresh token.
+        vars(client).update({name: one for name, one in vars(watched).items() if one is not before.get(name)})
 
 
 class _WatchedHttp:
-    """An HTTP client, blocking or awaiting, that shows each response to a function."""
+    """An HTTP client, blocking or awaiting, that reports its attempts."""
 
-    def __init__(self, http: Any, see: Callable[[Any], None]) -> None:
+    def __init__(self, http: Any, call: MeteredCall) -> None:
         self._http = http
-        self._see = see
+        self._call = call
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._http, name)
 
     def send(self, *args: Any, **kwargs: Any) -> Any:
-        response = self._http.send(*args, **kwargs)
-        if inspect.isawaitable(response):
-            return self._later(response)
-        self._see(response)
-        return response
+        self._call.attempts()
+        try:
+            response = self._http.send(*args, **kwargs)
+        except BaseException as exc:
+            self._call.attempt_failed(exc)
+            raise
+        return self._later(response) if inspect.isawaitable(response) else self._seen(response)
 
     async def _later(self, coming: Any) -> Any:
-        response = await coming
-        self._see(response)
+        try:
+            response = await coming
+        except BaseException as exc:
+            self._call.attempt_failed(exc)
+            raise
+        return self._seen(response)
+
+    def _seen(self, response: Any) -> Any:
+        if (turn := self._call.progress.turn) is not None:
+            turn.answered(response)
         return response
 
 
@@ -231,14 +247,10 @@ class _Client(_Metered):
         reservation = bucket._reserve_call(call)
         try:
             request.route(call, options)
-            answer = _watched(self._openclaw_client, call).request(cast_to, options, *args, **kwargs)
-        except Exception as exc:
-            reservation.cancel()
-            call.ended(exc)
-            raise
+            with _watched(self._openclaw_client, call) as client:
+                answer = client.request(cast_to, options, *args, **kwargs)
         except BaseException as exc:
-            reservation.abandon()
-            call.ended(exc)
+            reservation._fail(call, exc)
             raise
         if (response := unread(answer)) is not None:
             meter_body(response, call, reservation, hide_usage=request.hide_usage)
@@ -257,14 +269,10 @@ class _AsyncClient(_Metered):
         reservation = await bucket._reserve_call(call)
         try:
             request.route(call, options)
-            answer = await _watched(self._openclaw_client, call).request(cast_to, options, *args, **kwargs)
-        except Exception as exc:
-            await reservation.cancel()
-            call.ended(exc)
-            raise
+            with _watched(self._openclaw_client, call) as client:
+                answer = await client.request(cast_to, options, *args, **kwargs)
         except BaseException as exc:
-            reservation.abandon()
-            call.ended(exc)
+            await reservation._fail(call, exc)
             raise
         if (response := unread(answer)) is not None:
             meter_async_body(response, call, reservation, hide_usage=request.hide_usage)

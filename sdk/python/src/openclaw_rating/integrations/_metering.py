@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from copy import copy
 from typing import TYPE_CHECKING, Any
 
 from .._bound import priced
 from .._calls import name_of
 from .._errors import ConfigurationError
 from .._feedback import status_of
+from .._holds import charge
 from .._labels import current_labels
 from .._local import SECOND
 from .._names import checked_tag
 from .._observe import ModelCall
-from .._usage import Progress
+from .._usage import Progress, is_given_up
 
 if TYPE_CHECKING:
     from .._async.bucket import AsyncTokenBucket
@@ -86,6 +88,8 @@ class MeteredCall:
 
     def __init__(self, meter: Meter, agent: str, call: PricedCall, *, streams: bool = False) -> None:
         self._core = meter.bucket.client._core
+        self._policy = meter.bucket.policy
+        self._is_given_up: bool | None = None  # the last attempt, if the client shows its attempts
         self._started = self._core.now()
         self._model = call.call.get("model", "")
         self.priced = call
@@ -111,6 +115,26 @@ class MeteredCall:
     def total(self) -> int:
         """Tokens of a stream that came to its end. One that said nothing that is understood costs the estimate."""
         return self.progress.finish()
+
+    def attempts(self) -> None:
+        """The client sends the request. If it has given up an earlier attempt, the provider charges for that, too."""
+        if self._is_given_up:
+            earlier = copy(self.progress)
+            tokens = earlier.abandon()
+            event = None if self.priced.call.get("free") else earlier.event(self.agent)
+            charge(self._core, (self.agent, self._policy), tokens, event)
+            self._core.note_usage(self.agent, tokens)
+        self._is_given_up = False
+
+    def attempt_failed(self, error: BaseException) -> None:
+        """An attempt has ended without a response."""
+        self._is_given_up = is_given_up(error)
+
+    def failed(self, error: BaseException) -> int:
+        """The call has raised. Returns its tokens: an estimate if the program has given up a request, or else 0."""
+        self.ended(error)
+        is_charged = is_given_up(error) if self._is_given_up is None else self._is_given_up
+        return self.progress.abandon() if is_charged else 0
 
     def ended(self, error: BaseException | None = None) -> None:
         """Tell those who watch, once."""

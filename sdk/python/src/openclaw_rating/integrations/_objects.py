@@ -127,13 +127,8 @@ def _blocking(
             if inspect.isawaitable(answer):
                 _drop(answer)
                 raise TypeError("this client awaits: meter it with an AsyncTokenBucket")
-        except Exception as exc:
-            metered.ended(exc)
-            reservation.cancel()
-            raise
         except BaseException as exc:
-            reservation.abandon()
-            metered.ended(exc)
+            reservation._fail(metered, exc)
             raise
         if (response := unread(answer)) is not None:
             meter_body(response, metered, reservation, hide_usage=hide_usage)
@@ -158,13 +153,8 @@ def _awaiting(
             answer = function(*args, **kwargs)
             if inspect.isawaitable(answer):
                 answer = await answer
-        except Exception as exc:
-            metered.ended(exc)
-            await reservation.cancel()
-            raise
         except BaseException as exc:
-            reservation.abandon()
-            metered.ended(exc)
+            await reservation._fail(metered, exc)
             raise
         if (response := unread(answer)) is not None:
             meter_async_body(response, metered, reservation, hide_usage=hide_usage)

@@ -23,7 +23,7 @@ from .._holds import charge
 from .._models import PricedCall
 from .._observe import log
 from .._sync.bucket import TokenBucket
-from .._usage import Progress, member, usage_of
+from .._usage import Progress, is_given_up, member, usage_of
 from ._bodies import Body
 from ._http import retry_after_seconds
 from ._metering import Meter
@@ -114,16 +114,16 @@ class LiteLLMHooks:
     async def async_post_call_failure_hook(
         self, request_data: dict[str, Any], original_exception: Exception, user_api_key_dict: Any, *_: Any, **__: Any
     ) -> None:
-        """Give everything back."""
-        await self._cancel(request_data)
+        """Give everything back, unless the call has timed out."""
+        await self._fail(request_data, original_exception)
 
     async def async_log_success_event(self, kwargs: dict[str, Any], response_obj: Any, *_: Any, **__: Any) -> None:
         """Settle what is still open with the whole answer, a stream's included."""
         await self._settle(kwargs, response_obj)
 
     async def async_log_failure_event(self, kwargs: dict[str, Any], response_obj: Any, *_: Any, **__: Any) -> None:
-        """Give back what is still open."""
-        await self._cancel(kwargs)
+        """Give back what is still open, unless the call has timed out."""
+        await self._fail(kwargs, kwargs.get("exception"))
 
     def log_success_event(self, kwargs: dict[str, Any], response_obj: Any, *_: Any, **__: Any) -> None:
         """Charge a call for which nothing was reserved."""
@@ -141,12 +141,15 @@ class LiteLLMHooks:
         else:
             await opened.reservation._settle_or_end(opened.call.cost(response))
 
-    async def _cancel(self, data: Mapping[str, Any]) -> None:
-        """Give back what was reserved. The call may still be made again, and is then charged when it ends."""
+    async def _fail(self, data: Mapping[str, Any], error: BaseException | None) -> None:
+        """End the reservation. The call may still be made again, and is then charged when it ends."""
         if (opened := self._take(data)) is not None:
             with self._lock:
                 self._calls.pop(_id(data), None)
-            await opened.reservation.cancel()
+            if is_given_up(error):
+                await opened.reservation._settle_or_end(opened.call.progress.abandon())
+            else:
+                await opened.reservation.cancel()
 
     def _charge(self, data: Mapping[str, Any], response: Any) -> None:
         """Charge what was used, into debt if need be, unless that was done: it was used already."""
