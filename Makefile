@@ -81,9 +81,9 @@ TEST_STEPS    := "core-test smoke-test"
 LONG_STEPS    := "unit" "e2e doc ledger"
 CI_STEPS      := "test:long" \
 	+ "sdk-typescript sdk-python compat-test bench-test" "lint ui-test doc-redis sim" \
-	+ "race e2e-root chaos upgrade-test failover"
+	+ "race e2e-root chaos upgrade-test failover budget-test"
 RELEASE_STEPS := "mutants sim:long scenes reach bench-test:long lint:long build-test" \
-	  "api-test sdk-platforms clients-test gateway-test agents-test calls-test prices-check install-test package-test aws-test" \
+	  "api-test sdk-platforms clients-test gateway-test agents-test budget-test:long calls-test prices-check install-test package-test aws-test" \
 	+ "servers-test" + "mac-test" \
 	+ "observe-test abuse ui-test:long" "deploy-test image-test terraform-test" "restart-test ledger:long" + "upgrade-test:long"
 SEARCH_STEPS  := "sim:search unit:search fuzz sdk-mutants" "sdk-python:search calls-test:search api-test:search wine-test sdk-fastly" \

@@ -202,6 +202,10 @@ else
 	@test/agents/run.sh "claude $(FRAMEWORKS)" -q -k "$(USUAL_AGENTS) or test_frameworks" $(AGENTSARGS)
 endif
 
+budget-test: build ## The README's budget for agents, with its commands and its program: 300 mixed runs in each scene (root). long: 5,000
+	@tools/need.sh python3=python3 openssl=openssl unshare=util-linux ip=iproute2 mount=mount
+	@AGENTS_TESTS=test/agents/laws.py test/agents/run.sh "" -q -rP --show-capture=stdout $(if $(FORM),--runs 5000) $(AGENTSARGS)
+
 calls-test: build ## The sidecar and both SDKs refuse and bill the same 300 calls (root). long: 10,000 calls. search: the routes in the providers' newest SDKs
 	@tools/need.sh node=nodejs npm=npm python3=python3 git=git openssl=openssl unshare=util-linux ip=iproute2
 ifeq ($(FORM),search)

@@ -23,6 +23,10 @@ NO_METADATA_SERVICES = {
 RESULTS = Results()
 
 
+def pytest_addoption(parser):
+    parser.addoption("--runs", type=int, default=300, help="number of runs in each scene of laws.py")
+
+
 def pytest_terminal_summary(terminalreporter):
     for line in RESULTS.table():
         terminalreporter.write_line(line)
