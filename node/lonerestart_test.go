@@ -38,7 +38,7 @@ func newLoneGateway(t *testing.T, drain time.Duration) *loneGateway {
 		}
 	}))
 	t.Cleanup(model.Close)
-	g.options.DrainTimeout = DefaultDrainTimeout
+	g.options.DrainTimeout, g.options.DefaultPolicy = DefaultDrainTimeout, coveringPolicy
 	g.options.Gateways.Sidecar = SidecarGateway{Addr: reserved(t, "127.0.0.1:0"), DrainTimeout: drain, SelfService: true}
 	g.options.Gateways.Sidecar.Models = []string{"openai=" + model.URL}
 	return g

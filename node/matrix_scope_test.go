@@ -12,6 +12,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/test/virtual"
 )
 
@@ -218,12 +219,16 @@ func withAllListeners(t *testing.T, upstream http.HandlerFunc, changes ...func(*
 	for _, gw := range o.Gateways.list() {
 		*gw.addr = "127.0.0.1:0"
 	}
+	o.DefaultPolicy = coveringPolicy
 	o.Gateways.Sidecar.Models, o.Gateways.Sidecar.Services = []string{"openai=" + server.URL}, []string{"search=" + server.URL}
 	for _, change := range changes {
 		change(&o)
 	}
 	return gatedOn(t, o)
 }
+
+// coveringPolicy is a default policy under which a sidecar admits paid calls.
+var coveringPolicy = ratelimit.Policy{Name: "default", Capacity: 10_000, RefillRate: ratelimit.Whole(1000), IntervalSeconds: ratelimit.Whole(3600)}
 
 func answerAsModel(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "application/json")

@@ -42,6 +42,7 @@ func TestADrainingGatewayServesNewCalls(t *testing.T) {
 		other := open(t, peered(t, "a"))
 		o := peered(t, "b", other)
 		o.Gateways.Sidecar.Addr = "127.0.0.1:0"
+		o.Gateways.Sidecar.Free = []string{"openai"}
 		o.Gateways.Sidecar.Models = []string{"openai=" + model.URL}
 		o.Gateways.Sidecar.DrainTimeout = time.Hour
 		n := open(t, o)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
@@ -48,12 +50,14 @@ const (
 	reserves
 	namesAgentAtEnd // a settlement can therefore do without its reservation
 	waits
+	knowsNodes // it has the addresses of several nodes
 	takesTurns // in the pool of an upstream
 )
 
 // wayCall is one call on a way.
 type wayCall struct {
 	*crossroads
+	remote
 	t            *testing.T
 	agent, model string
 }
@@ -62,8 +66,14 @@ type wayCall struct {
 type crossroads struct {
 	node, peer, edge *Node
 	router           string // the address of the first node's router, without the fast path
-	alone            *standalone.Sidecar
+	settings         sidecar.Settings
 	running          sync.Map // a *runningCall by the value of the header runningHeader
+}
+
+// remote is a client of the nodes, and a standalone sidecar that uses it.
+type remote struct {
+	client *client.Client
+	alone  *standalone.Sidecar
 }
 
 // runningCall is a model call that the provider answers when the test lets it.
@@ -75,12 +85,12 @@ func newCrossroads(t *testing.T) *crossroads {
 	x := new(crossroads)
 	provider := startServer(t, http.HandlerFunc(x.answerAsProvider))
 	t.Cleanup(provider.Close)
-	settings := sidecar.Settings{Models: []string{"openai=" + provider.URL}}
+	x.settings = sidecar.Settings{Models: []string{"openai=" + provider.URL}}
 	o := peered(t, "a")
 	for _, gw := range o.Gateways.list() {
 		*gw.addr = "127.0.0.1:0"
 	}
-	o.Gateways.Sidecar.Settings = settings
+	o.Gateways.Sidecar.Settings = x.settings
 	x.node = openReady(t, o)
 	x.peer = openReady(t, peered(t, "b", x.node))
 	meet(t, x.node, x.peer)
@@ -90,26 +100,31 @@ func newCrossroads(t *testing.T) *crossroads {
 	router := startServer(t, x.node.handler)
 	t.Cleanup(router.Close)
 	x.router = router.Listener.Addr().String()
+	return x
+}
 
+// newRemote returns callers of the nodes with the addresses. They give a silent node the timeout.
+func (x *crossroads) newRemote(t *testing.T, addresses string, timeout time.Duration) (r remote) {
 	transport := new(http.Transport)
 	t.Cleanup(transport.CloseIdleConnections)
-	cl, err := client.New("http://"+x.node.HTTPAddr(), client.Options{HTTPClient: &http.Client{Transport: transport}, Timeout: patience})
+	var err error
+	r.client, err = client.New(addresses, client.Options{HTTPClient: &http.Client{Transport: transport}, Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
-	x.alone, err = standalone.Open(t.Context(), standalone.Options{
-		Settings: settings, Client: cl, HoldTimeout: patience, Addr: "127.0.0.1:0", AdminAddr: "127.0.0.1:0",
+	r.alone, err = standalone.Open(t.Context(), standalone.Options{
+		Settings: x.settings, Client: r.client, HoldTimeout: timeout, Addr: "127.0.0.1:0", AdminAddr: "127.0.0.1:0",
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := x.alone.Close(context.Background()); err != nil {
+		if err := r.alone.Close(context.Background()); err != nil {
 			t.Error(err)
 		}
 	})
-	x.awaitSidecar(t, "clawd_sidecar_stream_open 1")
-	return x
+	r.awaitSidecar(t, "clawd_sidecar_stream_open 1")
+	return r
 }
 
 func (x *crossroads) answerAsProvider(w http.ResponseWriter, r *http.Request) {
@@ -130,10 +145,10 @@ func (x *crossroads) answerAsProvider(w http.ResponseWriter, r *http.Request) {
 }
 
 // awaitSidecar returns when the metrics of the standalone sidecar have a line.
-func (x *crossroads) awaitSidecar(t *testing.T, line string) {
+func (r *remote) awaitSidecar(t *testing.T, line string) {
 	t.Helper()
 	eventually(t, line, func() bool {
-		_, page := edgeCaller{t: t}.send(x.alone.AdminAddr(), "GET /metrics")
+		_, page := edgeCaller{t: t}.send(r.alone.AdminAddr(), "GET /metrics")
 		return strings.Contains(page, "\n"+line+"\n")
 	})
 }
@@ -170,7 +185,8 @@ var ways = []way{
 	{name: "message batch", routes: []string{"PUT /v1/message-batches/{id}"}, can: reservesInREST, begin: (*wayCall).sendMessageBatch},
 	{name: "hold stream", routes: []string{"GET /v1/hold-stream"}, can: reservesInREST, begin: (*wayCall).reserveOnStream},
 	{name: "gateway", listener: "sidecar", can: reservesInREST | waits | takesTurns, begin: (*wayCall).callGateway},
-	{name: "standalone sidecar", can: reservesInREST | waits | takesTurns, begin: (*wayCall).callStandalone},
+	{name: "standalone sidecar", can: reservesInREST | waits | takesTurns | knowsNodes, begin: (*wayCall).callStandalone},
+	{name: "Go client", can: reservesInREST | waits | knowsNodes, begin: (*wayCall).reserveWithClient},
 	{name: "check", listener: "check", can: namesUnicode, begin: (*wayCall).check},
 	{name: "Envoy", listener: "envoy", prefix: envoyPrefix, can: namesModels, begin: (*wayCall).askEnvoy},
 	{name: "reservation of Envoy", listener: "envoy", prefix: envoyPrefix, can: namesModels | reserves, begin: (*wayCall).reserveForEnvoy},
@@ -214,7 +230,7 @@ func endIf(hasPassed bool) (end func()) {
 // passed reports whether a status lets a call pass. It fails the test if the status is no decision.
 func (c *wayCall) passed(status int, body string) bool {
 	c.t.Helper()
-	isRefusal := status == http.StatusForbidden || status == http.StatusTooManyRequests
+	isRefusal := status == http.StatusPaymentRequired || status == http.StatusForbidden || status == http.StatusTooManyRequests
 	if status >= http.StatusMultipleChoices && !isRefusal {
 		c.t.Fatalf("status %d: %s", status, body)
 	}
@@ -298,6 +314,18 @@ func reserveAt(addr func(*crossroads) string, query string) func(*wayCall) func(
 		}
 		return func() { c.settle(addr(c.crossroads), id) }
 	}
+}
+
+func (c *wayCall) reserveWithClient() func() {
+	call := &client.ModelCall{Model: c.model, InputTokens: 100, MaxOutputTokens: 20}
+	d, err := c.client.Holds.CreateWithin(c.t.Context(), c.agent, 30*time.Second, client.HoldRequest{Call: call})
+	if err != nil && !errors.Is(err, client.ErrForbidden) {
+		c.t.Fatal(err)
+	}
+	if !d.Allowed {
+		return nil
+	}
+	return func() { c.settle(c.node.HTTPAddr(), d.ID) }
 }
 
 // reservePatiently waits only when the node tells it to, as the SDKs do.

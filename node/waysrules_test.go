@@ -2,11 +2,15 @@ package node
 
 import (
 	"fmt"
+	"io"
 	"net/http"
+	"net/http/httputil"
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -26,9 +30,10 @@ type wayRule struct {
 }
 
 const (
-	oneADay    = `"limits":[{"name":"calls","unit":"requests","capacity":1,"refill_rate":1,"interval_seconds":86400}]`
-	twoASecond = `"limits":[{"name":"calls","unit":"requests","capacity":1,"refill_rate":2,"interval_seconds":1}]`
-	ample      = `"capacity":1000000,"refill_rate":1,"interval_seconds":86400`
+	oneADay         = `"limits":[{"name":"calls","unit":"requests","capacity":1,"refill_rate":1,"interval_seconds":86400}]`
+	twoASecond      = `"limits":[{"name":"calls","unit":"requests","capacity":1,"refill_rate":2,"interval_seconds":1}]`
+	oneInTwoSeconds = `"limits":[{"name":"calls","unit":"requests","capacity":1,"refill_rate":1,"interval_seconds":2}]`
+	ample           = `"capacity":1000000,"refill_rate":1,"interval_seconds":86400`
 )
 
 var wayRules = []wayRule{
@@ -104,6 +109,13 @@ var wayRules = []wayRule{
 			c.t.Errorf("the pool has counted %d starts of 3 calls", started)
 		}
 	}},
+	{"a paused node is no outage, also while a call waits there", knowsNodes | waits, oneInTwoSeconds, func(c *wayCell) {
+		c.remote = c.newRemote(c.t, c.pausingNode()+",http://"+c.node.HTTPAddr(), 2*time.Second)
+		for range 2 {
+			c.passes()()
+		}
+		c.hasHistory(2, 0)
+	}},
 	{"a limit warns", 0, `"capacity":200,"window":{"unit":"month"},"warn_at":[0.5]`, func(c *wayCell) {
 		c.passes()()
 		key := wire.WarningPrefix + c.policy + "/capacity/" + c.stored
@@ -139,6 +151,7 @@ var wayRules = []wayRule{
 func TestAllWaysAgreeOnAllRules(t *testing.T) {
 	t.Parallel()
 	x := newCrossroads(t)
+	callers := x.newRemote(t, "http://"+x.node.HTTPAddr(), patience)
 	putJSON(t, x.node, "/v1/prices/m", `{"currency":"USD","input_per_million":"1000","output_per_million":"1000"}`)
 	for row, w := range ways {
 		for column, rule := range wayRules {
@@ -147,7 +160,7 @@ func TestAllWaysAgreeOnAllRules(t *testing.T) {
 				continue
 			}
 			t.Run(name, func(t *testing.T) {
-				c := &wayCell{wayCall: wayCall{crossroads: x, t: t, model: "m"}, way: w, policy: fmt.Sprintf("cell-%d-%d", row, column)}
+				c := &wayCell{wayCall: wayCall{crossroads: x, remote: callers, t: t, model: "m"}, way: w, policy: fmt.Sprintf("cell-%d-%d", row, column)}
 				c.stored = w.prefix + c.policy
 				if rule.needs&namesUnicode != 0 {
 					c.stored += "-josé"
@@ -278,10 +291,38 @@ func (c *wayCell) consumed() uint64 {
 // usePool gives the calls a model and a pool of their own.
 func (c *wayCell) usePool(members string) {
 	c.model = c.policy
-	putJSON(c.t, c.node, "/v1/pools/"+c.policy, fmt.Sprintf(`{"upstream":"openai","models":[%q],%s}`, c.model, members))
+	putJSON(c.t, c.node, "/v1/pools/"+c.policy, fmt.Sprintf(`{"upstream":"openai","models":%q,%s}`, c.model, members))
 	agree(c.t, c.node, c.peer)
 }
 
 func (c *wayCell) poolQueue() *wire.PoolQueue {
 	return c.node.service.Queues.Status(c.t.Context(), poolqueue.Pool{Tenant: api.DefaultTenant, Name: c.policy}, 0)
+}
+
+// pausingNode returns a URL of the first node that falls silent when a reservation is about to wait there.
+func (c *wayCell) pausingNode() string {
+	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.node.HTTPAddr()})
+	transport := new(http.Transport)
+	node.Transport = transport
+	var isPaused atomic.Bool
+	server := startServer(c.t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/reservations") && r.URL.Query().Has("wait_ms") && c.consumed() > 0 {
+			isPaused.Store(true)
+		}
+		if !isPaused.Load() {
+			node.ServeHTTP(w, r)
+			return
+		}
+		_, _ = io.Copy(io.Discard, r.Body)
+		<-r.Context().Done()
+	}))
+	c.t.Cleanup(func() {
+		server.CloseClientConnections()
+		server.Close()
+		transport.CloseIdleConnections()
+		if !isPaused.Load() {
+			c.t.Error("no call has waited at the node")
+		}
+	})
+	return server.URL
 }

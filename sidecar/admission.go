@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -57,8 +56,8 @@ func (s *Server) decide(ctx context.Context, h *Hold, try func() (*Denial, error
 
 // askFinally follows a tentative refusal, which is d or err.
 func (s *Server) askFinally(ctx context.Context, h *Hold, d *Denial, err error) (*Denial, error) {
-	isOfNode := d != nil && d.Cause != "" || err != nil && api.HTTPStatus(err) < http.StatusInternalServerError
-	if !isOfNode || errors.Is(err, errDescribeAgain) || ctx.Err() != nil {
+	isUncounted := d != nil && d.Cause != "" || errors.Is(err, ratelimit.ErrModelNotAllowed)
+	if !isUncounted || ctx.Err() != nil {
 		return d, err
 	}
 	delay := cmp.Or(s.opts.MaxDelay, defaultMaxDelay)

@@ -166,12 +166,13 @@ func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold, wait time.Dur
 	if granted {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.pause = 0
+		l.pause, l.down = 0, time.Time{}
 		l.local.ObserveGrant(h.Agent, answer, time.Now())
 		return nil, false, nil
 	}
 	var problem wire.Problem
-	if json.Unmarshal(answer, &problem) == nil && problem.Field != "" { // A request would be refused, and counted, again.
+	isProblem := json.Unmarshal(answer, &problem) == nil
+	if isProblem && (problem.Field != "" || problem.Status == http.StatusConflict) { // A request would be refused, and counted, again.
 		return nil, false, &client.Error{Status: problem.Status, Problem: problem}
 	}
 	var d client.HoldDecision
@@ -181,7 +182,7 @@ func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold, wait time.Dur
 		}
 	}
 	l.mu.Lock()
-	l.pause = 0
+	l.pause, l.down = 0, time.Time{}
 	l.local.Observe(h.Agent, &d.Decision.Decision, time.Now())
 	l.mu.Unlock()
 	if d.Allowed {
@@ -266,6 +267,8 @@ func explain(refusal *client.Error) (*sidecar.Denial, error) {
 		return &sidecar.Denial{Message: refusal.Error(), Wait: refusal.RetryAfter, Fields: &wire.ModelDenial{Cause: wire.CauseRate}}, nil
 	case refusal.Status == http.StatusForbidden && field == "model": // an allow list
 		return nil, errkind.New(ratelimit.ErrModelNotAllowed, refusal.Problem.Detail)
+	case refusal.Status == http.StatusConflict: // a maximum
+		return nil, errkind.New(errkind.Conflict, refusal.Problem.Detail)
 	case field != "":
 		return nil, api.Invalid(field, "%s", strings.TrimPrefix(refusal.Problem.Detail, field+" "))
 	}
@@ -342,5 +345,9 @@ func (l *limiter) TakeTurn(ctx context.Context, _, agent string, t *wire.Turn) (
 	if t.Counts {
 		ctx = headers.With(ctx, wire.HeaderTurnCounts, "true")
 	}
-	return l.client.Pools.Turn(ctx, agent, t)
+	answer, err := l.client.Pools.Turn(l.withNodeTimeout(ctx), agent, t)
+	if err != nil && t.State == wire.TurnWaiting && refusalOf(err) == nil && ctx.Err() == nil {
+		l.failed(err) // The call's hold would wait for the same silent nodes.
+	}
+	return answer, err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/caller/fallback"
 	"github.com/openclaw/clawd/sidecar"
 )
@@ -71,12 +70,4 @@ func (l *limiter) failed(err error) {
 // withNodeTimeout gives a silent node half of the sidecar's timeout. The rest is for another node.
 func (l *limiter) withNodeTimeout(ctx context.Context) context.Context {
 	return fallback.WithNodeTimeout(ctx, l.timeout/2)
-}
-
-// turnsAtAnyNode lets the turns of a limiter leave a silent node as soon as its holds do.
-type turnsAtAnyNode struct{ limiter *limiter }
-
-// TakeTurn implements api.PoolTurns.
-func (t turnsAtAnyNode) TakeTurn(ctx context.Context, tenant, agent string, turn *wire.Turn) (wire.TurnAnswer, error) {
-	return t.limiter.TakeTurn(t.limiter.withNodeTimeout(ctx), tenant, agent, turn)
 }

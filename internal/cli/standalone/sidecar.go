@@ -92,7 +92,7 @@ func (s *Sidecar) serveProxy(ctx context.Context) (err error) {
 	}
 	s.proxy, err = sidecar.Serve(l, sidecar.Options{
 		Settings: o.Settings, Limiter: limiter, Listener: serving, API: api.Options{Gate: guard, Logger: o.Logger, Registerer: s.registry},
-		Batches: s.limiter, Turns: turnsAtAnyNode{s.limiter}, Front: o.Front, Transport: o.Transport,
+		Batches: s.limiter, Turns: s.limiter, Front: o.Front, Transport: o.Transport,
 	})
 	if err != nil {
 		return errors.Join(err, l.Close())

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"log/slog"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -77,6 +78,9 @@ func (s *stream) connect(ctx context.Context) error {
 	return c.Err()
 }
 
+// refusalStatuses end a call. Its key is new, so a conflict can only be a maximum.
+var refusalStatuses = []int{http.StatusBadRequest, http.StatusForbidden, http.StatusConflict, http.StatusTooManyRequests}
+
 // hold asks for a hold, and returns the JSON of the decision or the refusal, or nil. If the hold is granted, it records that in h. lost reports
 // that a node may have opened the hold, although no answer has arrived.
 func (s *stream) hold(h *sidecar.Hold, key string, timeout time.Duration) (decision []byte, granted, lost bool) {
@@ -94,7 +98,7 @@ func (s *stream) hold(h *sidecar.Hold, key string, timeout time.Duration) (decis
 	switch {
 	case a.Status == http.StatusCreated:
 		return a.Body, readGrant(a.Body, h), false
-	case a.Status == http.StatusTooManyRequests, a.Status == http.StatusForbidden, a.Status == http.StatusBadRequest:
+	case slices.Contains(refusalStatuses, a.Status):
 		return a.Body, false, false
 	case err != nil:
 		s.client.Avoid(address)
