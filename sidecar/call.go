@@ -201,10 +201,15 @@ func (s *Server) admitRecognised(ctx context.Context, c *call, r *http.Request, 
 // errDescribeAgain reports that a call was denied for a description that is outdated now.
 var errDescribeAgain = errors.New("the description of the call is outdated")
 
-// provesSelfHosted reports whether a model that lacks a price or a budget runs on the upstream's own server.
+// provesSelfHosted reports whether a model that lacks a price runs on the upstream's own server.
 func (c *call) provesSelfHosted(ctx context.Context, d *Denial) bool {
 	mayBeFree := c.description.Unmetered == "" && c.description.Model != "" && !c.selfHosted.Load()
-	if d.Cause != wire.CauseUnpriced && d.Cause != wire.CauseUncovered || !mayBeFree {
+	lacksPrice := d.Cause == wire.CauseUnpriced
+	if d.Cause == wire.CauseUncovered { // The node has not looked at the price.
+		_, isListed := catalog.Included.Find(cmp.Or(c.description.Host, c.description.Provider), c.description.Model)
+		lacksPrice = !isListed
+	}
+	if !lacksPrice || !mayBeFree {
 		return false
 	}
 	c.recognise(ctx)

@@ -98,7 +98,7 @@ func TestOnlyAPaidCallNeedsCover(t *testing.T) {
 				t.Errorf("the denial names no remedy: %s", text)
 			}
 		}
-		if last := w.last.Load(); last != nil && last.Method == http.MethodPost { // The sidecar may ask what kind of server it is.
+		if last := w.last.Load(); last != nil {
 			t.Errorf("%s has reached the provider", last.URL)
 		}
 		must(w.cl.Pools.Put(t.Context(), client.Pool{Name: "gpu", Upstream: "pooled"}))
