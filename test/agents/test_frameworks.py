@@ -145,6 +145,36 @@ def test_recipe(providers: Provider, recipe: str) -> None:
     assert not any("ock_" in head or "x-clawd" in head.lower() for head in providers.headers)
 
 
+APOLOGISING = """
+async def polite(user, question):
+    try:
+        await answer(user, question)
+    except Exception as error:
+        raise RuntimeError(apology(error)) from None
+"""
+NODE_CAUSE = """
+import { denialOf } from "openclaw-rating-sdk/denial";
+const polite = (user, question) => answer(user, question).catch((error) => { throw new Error(denialOf(error)?.cause); });
+"""
+
+
+@pytest.mark.parametrize("recipe", [name for name in RECIPES if name != "Claude Agent SDK"])
+def test_a_program_finds_the_cause_in_the_error_of_its_framework(providers: Provider, recipe: str) -> None:
+    Assistant(providers, recipe)
+    type_command("clawd policy set daily --match user:daily --limit money=0.10,window=day")
+    type_command("clawd policy set credit --match user:credit --limit money=0,prepaid")
+    type_command("clawd agents stop user:stopped")
+    runs = [("polite", user, f"loop-{user}") for user in ("ada", "daily", "credit", "stopped")]
+    is_node = RECIPES[recipe] == "ai-sdk"
+    handler = NODE_CAUSE if is_node else blocks("Tell your user why", "python")[0] + APOLOGISING
+
+    endings, _ = endings_of(RECIPES[recipe], recipe_of(recipe) + handler, runs)
+
+    messages = "This task has become too large", "You have used your allowance. It renews on", "Your credit", "Your account"
+    for ending, start in zip(endings.values(), ("run", "budget", "credit", "stopped") if is_node else messages, strict=True):
+        assert ending.startswith(start)
+
+
 def test_a_deep_agent_pays_for_its_built_in_sub_agent(providers: Provider) -> None:
     task = {"description": "Topic of <deep>", "subagent_type": "general-purpose"}
     providers.plan, providers.output = iter([("task", task)]), 1000
