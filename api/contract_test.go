@@ -247,6 +247,7 @@ func TestContractSchemas(t *testing.T) {
 		"Amounts": wire.Amounts{}, "LimitState": wire.LimitState{}, "RightsHolder": wire.RightsHolder{},
 		"Weights": ratelimit.Weights{}, "TokenClasses": wire.TokenClasses{}, "Limit": ratelimit.LimitSpec{}, "Window": ratelimit.Window{},
 		"WindowAnchor": ratelimit.WindowAnchor{}, "MessageBatch": wire.MessageBatch{}, "ToolUse": rating.ToolUse{},
+		"ModelDenial": wire.ModelDenial{},
 	}
 	for name, v := range types {
 		ref := c.doc.Components.Schemas[name]

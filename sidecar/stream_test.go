@@ -69,6 +69,7 @@ func (w *world) billed(agent string, requests uint64) {
 
 func TestTheStreamCarriesHoldsDenialsAndSettlementsInOrder(t *testing.T) {
 	w, link := streaming(t, setup{})
+	w.call(http.StatusOK, "first", chat) // asks in a request whether the model is in a pool
 	link.onlyStream.Store(true)
 	const agent = "team a/bot%"
 	for range 5 { // each estimate fits only after the settlement of the call before it
