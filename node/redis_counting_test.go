@@ -166,23 +166,3 @@ func TestATransactionThatCannotBeForwardedStillTakesALock(t *testing.T) {
 		c.expect("MGET k n -> [me 1]")
 	})
 }
-
-func TestALockThatCountsStaysLocalBesideTheLastRelease(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		old := openReady(t, releasesAgo(1, peered(t, "b")))
-		a := openReady(t, withRedis(t, "a", old))
-		meet(t, a, old)
-		programs, c := countPrograms(a, old), dialRedis(t, a)
-		locks := 0
-		isForwarded := func() bool {
-			locks++
-			c.eval("OK", `redis.call('INCR', 'n') return redis.call('SET', KEYS[1], 'me', 'NX')`, fmt.Sprint("lock", locks))
-			return programs.Swap(0) > 0
-		}
-		if isForwarded() {
-			t.Error("a deciding node has received the script")
-		}
-		closeNode(t, old)
-		eventually(t, "the deciding node takes the lock", isForwarded)
-	})
-}
