@@ -25,7 +25,7 @@ func samplesOf(q *wire.PoolQueue) []sample {
 		{"running_calls", "Calls that are open at the upstream.", gauge, float64(q.Running)},
 		{"waiting_calls", "Calls that wait for their turn.", gauge, float64(q.Waiting)},
 		{"longest_wait_seconds", "How long the oldest waiting call has waited.", gauge, float64(q.LongestWaitMS) / 1000},
-		{"started_calls_total", "Calls that have got their turn.", counter, float64(q.Started)},
+		{"started_calls_total", "Calls that have started at the upstream.", counter, float64(q.Started)},
 		{"waited_seconds_total", "Time for which those calls have waited.", counter, q.WaitedSeconds},
 		{"refused_calls_total", "Calls that could not start in time, or found the queue full.", counter, float64(q.Refused)},
 		{"rejected_calls_total", "Calls that the upstream has answered with 429 or 503.", counter, float64(q.Rejected)},
