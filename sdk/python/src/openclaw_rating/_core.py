@@ -37,7 +37,6 @@ from ._orphans import Orphans
 from ._reports import Reports
 from ._settings import DEFAULT_SHARE, Settings
 from ._turns import Pools
-from ._waiting import FIRST_WAIT
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -92,15 +91,16 @@ class Core:
         *,
         reserves: bool = False,
         wait_ms: int = 0,
+        may_move: bool = False,
     ) -> Flow[Decision]:
         """Ask for tokens. In an outage the answer comes from here, as `on_unavailable` says.
 
-        Tokens that a call `reserves` are not used yet.
+        Tokens that a call `reserves` are not used yet. A call that `may_move` to another node while it waits has a key.
         """
         agent = calls.agent_of(agent)
         key = agent, policy
         started = self.now()
-        keyed = self.settings.exactly_once or wait_ms > FIRST_WAIT * 1000  # A longer wait may move to another node.
+        keyed = self.settings.exactly_once or may_move
         parse = lambda response: self._decision(response, key, beside)  # noqa: E731
         call = calls.consume(agent, tokens, policy, parse, keyed=keyed, beside=beside)
         decision = None

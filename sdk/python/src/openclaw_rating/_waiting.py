@@ -38,7 +38,8 @@ def acquire(
     """Ask until the tokens are granted or the time is over."""
 
     def attempt(wait_ms: int) -> Flow[Decision]:
-        decision = yield from core.decide(agent, tokens, policy, beside, wait_ms=wait_ms)
+        may_move = wait_ms > 1000 * FIRST_WAIT
+        decision = yield from core.decide(agent, tokens, policy, beside, wait_ms=wait_ms, may_move=may_move)
         if not decision.allowed:
             raise RateLimitError.of(decision)
         return decision
