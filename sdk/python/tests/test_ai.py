@@ -196,7 +196,7 @@ def test_awaiting(clawd: ClawdProcess, upstream: FakeUpstream, key: str) -> None
                 await task
             assert await ai.flush()
             agent = await ai.agents.get(key)
-            assert agent.consumed - agent.refunded == 28
+            assert agent.consumed - agent.refunded == 28 + 2 + 512  # The provider finishes the answer.
 
     asyncio.run(run())
 

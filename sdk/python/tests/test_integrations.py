@@ -303,10 +303,10 @@ async def test_litellms_proxy(abucket: AsyncTokenBucket, key: str) -> None:
     await hooks.async_post_call_failure_hook(data, ValueError(), None)
     await hooks.async_log_failure_event(data, None, None, None)
     assert await net(abucket, key) == 28
-    data["max_tokens"] = 2000 - 1030
+    assert await abucket.consume(key, (await abucket.try_consume(key)).remaining)
     data["litellm_call_id"] = "4"
     with pytest.raises(RateLimitError) as caught:
-        await hooks.async_pre_call_hook(None, None, {**data, "max_tokens": 971}, "completion")
+        await hooks.async_pre_call_hook(None, None, data, "completion")
     assert caught.value.status_code == 429
 
 

@@ -37,5 +37,5 @@ def test_an_agent_that_loops_ends_at_the_budget_of_its_run(upstream: FakeUpstrea
 
         upstream.reply = Reply("Again.", input_tokens=100_000)
         looping = run(program.replace("    answer = ", "    for _ in range(10): answer = "))
-        assert "RateLimitError" in looping.stderr
+        assert "Error code: 402" in looping.stderr
         assert "$0.50" in looping.stderr

@@ -161,6 +161,7 @@ def labels_of_usage(client: OpenClawClient, agent: str) -> set[tuple[str, str]]:
 def test_the_sidecar_bills_by_the_labels(
     clawd: ClawdProcess, client: OpenClawClient, upstream: FakeUpstream, key: str
 ) -> None:
+    client.policies.put("labelled", match=key, capacity=10_000, refill_rate=1, interval_seconds=3600)
     with running_sidecar(clawd.url, upstream) as url, metered(agent=key, session="run/1 é"):
         use_sidecar(url)
         with openai.OpenAI(api_key="k") as ai:

@@ -12,7 +12,7 @@ import httpx2
 import openai
 import pytest
 
-from openclaw_rating import OpenClawClient
+from openclaw_rating import OpenClawClient, TokenBucket
 from openclaw_rating.testing import ClawdProcess, FakeUpstream, Reply
 from openclaw_rating.testing._process import _free_port
 from waiting import eventually
@@ -55,8 +55,9 @@ def test_clients(sidecar: str, client: OpenClawClient, upstream: FakeUpstream, k
     claude.messages.create(model="claude", max_tokens=50, messages=[question])  # type: ignore[list-item]
     eventually(lambda: client.agents.get(key).level == 1000 - 3 * 14)
     asked = len(upstream.requests)
-    with pytest.raises(openai.RateLimitError):
-        ai.chat.completions.create(model="gpt-4o", messages=[question], max_tokens=990)  # type: ignore[list-item]
+    assert TokenBucket(client).consume(key, 900)
+    with pytest.raises(openai.APIStatusError, match="402"):
+        ai.chat.completions.create(model="gpt-4o", messages=[question])  # type: ignore[list-item]
     assert len(upstream.requests) == asked
 
 

@@ -82,7 +82,8 @@ test("a denied stream has its error before its first step", async () => {
     throw new Error("the stream has no step");
   };
   assert.equal(await (await respond(100)).text(), "12345678".repeat(4));
-  await assert.rejects(respond(20_000), RateLimitError);
+  await client.request("POST", "/v1/agents/peeks/stop", { body: { reason: "it loops" } });
+  await assert.rejects(respond(100), RateLimitError);
 });
 
 test("a call that its program gives up costs an estimate", async () => {

@@ -63,8 +63,8 @@ test("another base URL is enough to limit the clients of OpenAI and Anthropic", 
   await charged("a", 4 * USAGE);
 
   model.calls = 0;
-  await assert.rejects(openai.chat.completions.create({ model: "gpt-4o", messages }), { status: 429 });
-  await assert.rejects(anthropic.messages.create({ model: "claude", max_tokens: 50, messages }), { status: 429 });
+  await assert.rejects(openai.chat.completions.create({ model: "gpt-4o", messages }), { status: 402 });
+  await assert.rejects(anthropic.messages.create({ model: "claude", max_tokens: 50, messages }), { status: 402 });
   assert.equal(model.calls, 0);
 });
 
@@ -80,8 +80,10 @@ test("a stream that the client leaves is settled", async () => {
 test("inside a node, with a slow, failing and unreachable model", async (t) => {
   let leave: AbortController | undefined;
   const faulty = await serve(async (_, response) => {
-    if (leave) leave.abort();
-    else response.writeHead(500).end();
+    if (!leave) return void response.writeHead(500).end();
+    leave.abort();
+    response.writeHead(200, { "content-type": "application/json" });
+    response.end('{"usage":{"input_tokens":7,"output_tokens":3}}');
   });
   t.after(faulty.close);
   const addr = `127.0.0.1:${await freePort()}`;
@@ -100,12 +102,12 @@ test("inside a node, with a slow, failing and unreachable model", async (t) => {
     leave = undefined;
     await assert.rejects(call, { status: 500 });
   }
-  const onlyPrompts = async (): Promise<boolean> => {
+  const onlyAbandoned = async (): Promise<boolean> => {
     const agent = (await (await fetch(`${own.url}/v1/agents/default`)).json()) as { level: number };
-    return agent.level === CAPACITY - 2 * 3;
+    return agent.level === CAPACITY - 2 * 10;
   };
-  await eventually(onlyPrompts, "a charge of the abandoned prompts");
+  await eventually(onlyAbandoned, "a charge of the abandoned calls");
   await faulty.close();
   for (const call of calls) await assert.rejects(call, { status: 502 });
-  assert.ok(await onlyPrompts());
+  assert.ok(await onlyAbandoned());
 });
