@@ -11,9 +11,10 @@ from typing import Any
 
 import pytest
 
-from openclaw_rating import AsyncOpenClawClient, AsyncTokenBucket, OpenClawClient, TokenBucket
+from openclaw_rating import AsyncOpenClawClient, AsyncTokenBucket, OpenClawClient, TokenBucket, denial_of
 from openclaw_rating.integrations import litellm_callback
 from openclaw_rating.testing import ClawdProcess, FakeUpstream
+from test_sidecar import running_sidecar
 from waiting import PATIENT, eventually, eventually_async
 
 pytestmark = pytest.mark.filterwarnings("ignore")  # of a package that is not ours
@@ -78,3 +79,25 @@ async def test_awaited_calls_are_charged(litellm: Any, ask: dict[str, Any], claw
         await charged(28)
         await litellm.aembedding(**{**ask, "input": ["Hi"], "messages": None})
         await charged(37)
+
+
+async def test_a_call_that_times_out_costs_an_estimate(litellm: Any, clawd: ClawdProcess, key: str) -> None:
+    async with AsyncOpenClawClient(base_url=clawd.url, timeout=PATIENT) as client:
+        hooks = litellm_callback(AsyncTokenBucket(client), key)
+        request = {"model": "m", "messages": MESSAGES, "max_tokens": 50, "litellm_call_id": "1"}
+        data = await hooks.async_pre_call_hook(None, None, request, "completion")
+        await hooks.async_post_call_failure_hook(data, litellm.Timeout("late", "m", "openai"), None)
+        assert [item["output_tokens"] for item in (await client.usage.get(key)).items] == [50]
+
+
+@pytest.mark.parametrize(
+    ("model", "path"), [("openai/gpt-4o", "openai/v1"), ("anthropic/claude-haiku-4-5", "anthropic")]
+)
+def test_its_error_has_the_denial_of_the_sidecar(
+    litellm: Any, ask: dict[str, Any], clawd: ClawdProcess, upstream: FakeUpstream, key: str, model: str, path: str
+) -> None:
+    with running_sidecar(clawd.url, upstream) as url, pytest.raises(Exception, match=key) as caught:
+        litellm.completion(**ask | {"model": model, "api_base": f"{url}/agent/{key}/{path}"})
+    denial = denial_of(caught.value)
+    assert denial is not None
+    assert (denial.cause, denial.agent) == ("uncovered", key)

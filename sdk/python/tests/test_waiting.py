@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import httpx2
+import openai
 import pytest
 
 from openclaw_rating import (
@@ -17,11 +18,13 @@ from openclaw_rating import (
     RateLimitError,
     Reservation,
     TokenBucket,
+    denial_of,
 )
 from openclaw_rating import _holds as holds
 from openclaw_rating._models import PricedCall
 from openclaw_rating._usage import Progress
-from openclaw_rating.testing import ClawdProcess
+from openclaw_rating.integrations import wrap_openai
+from openclaw_rating.testing import ClawdProcess, FakeUpstream, Reply
 from script import World, answer
 from waiting import PATIENT, eventually
 
@@ -116,3 +119,35 @@ def test_a_call_without_a_place_asks_again_until_its_time_is_over() -> None:
     *earlier, last = waits_of(world)
     assert (set(earlier), last) == ({0}, 1)
     assert 50 <= sum(world.pauses) <= 51
+
+
+@pytest.mark.parametrize("is_pooled", [False, True])
+@pytest.mark.parametrize(("output_tokens", "least", "most"), [(100, 50, 50), (12_000, 5, 8)])
+def test_fifty_parallel_calls_wait_for_each_other_under_a_tight_budget(
+    fresh_clawd: ClawdProcess, upstream: FakeUpstream, output_tokens: int, least: int, most: int, is_pooled: bool
+) -> None:
+    upstream.reply = Reply(output_tokens=output_tokens)
+    upstream.gate.clear()
+    with (
+        OpenClawClient(base_url=fresh_clawd.url, timeout=PATIENT) as client,
+        httpx2.Client(base_url=fresh_clawd.url, trust_env=False) as http,
+        openai.OpenAI(api_key="k", base_url=upstream.url) as plain,
+        ThreadPoolExecutor(50) as threads,
+    ):
+        http.put("/v1/prices/m", json={"currency": "USD", "output_per_million": "10"}).raise_for_status()
+        if is_pooled:
+            http.put("/v1/pools/gpu", json={"upstream": "gpu", "max_calls": 50}).raise_for_status()
+        day = {"name": "day", "unit": "money", "capacity": "0.5", "window": {"unit": "day"}}
+        client.policies.put("tight", match="a", limits=[day])
+        ai = wrap_openai(plain, TokenBucket(client), "a", provider="gpu")
+        calls = [
+            threads.submit(ai.responses.create, model="m", input="Hi", max_output_tokens=12_000) for _ in range(50)
+        ]
+        try:
+            eventually(lambda: len(upstream.requests) + waiting_calls(fresh_clawd) == 50, 30)
+            assert len(upstream.requests) == 5
+        finally:
+            upstream.gate.set()
+        denials = [denial_of(error) for call in calls if (error := call.exception())]
+    assert least <= len(upstream.requests) <= most
+    assert [denial and denial.cause for denial in denials] == ["budget"] * (50 - len(upstream.requests))

@@ -292,7 +292,7 @@ export class OpenClawClient {
         const answer = await this.#http.execute({ ...call, waitMs, needsNode }, fallsBack, wasLost ? 0 : undefined);
         return this.heard(bucket, tokens, answer.body, amounts, timingOf(answer));
       } catch (error) {
-        if (tooMuch(error)) return denied(agent, tokens, "node");
+        if (tooMuch(error)) return denied(agent, tokens, "node", { cause: "too_large" });
         if (!fallsBack || !unavailable(error)) throw error;
         wasLost ||= mayHaveCounted(error);
         const asksAgain = wasLost && !call.key;
@@ -325,18 +325,19 @@ export class OpenClawClient {
   /** @internal Decide without a node. `note` keeps the call for its report. If it cannot, the call is not granted. */
   decideHere(bucket: Bucket, tokens: number, note: () => unknown, need: Need): Decision {
     const { agent, limit } = bucket;
-    const reason = this.#stopped.get(keyOf({ agent }));
+    const name = keyOf({ agent });
+    const reason = this.#stopped.get(name);
     if (reason !== undefined) return denied(agent, tokens, "local", { reason, retryAfterMs: this.#untilProbe() });
     const outage = { cause: "unavailable", retryAfterMs: this.#untilProbe() };
     if (this.#isStrict(bucket)) return denied(agent, tokens, "local", { ...outage, strict: true });
     if (this.mode === "deny") return denied(agent, tokens, "deny", outage);
     const source = this.mode === "allow" ? "allow" : "local";
-    if (this.needsNode(bucket, need)) return denied(agent, tokens, source, outage);
     let [left, remaining] = [0, 0];
     if (source === "local") {
-      const verdict = this.#local.take(keyOf(bucket), limit, tokens, this.#http.now(), need);
+      const verdict = this.#local.take(keyOf(bucket), limit, tokens, this.#http.now(), need, name);
       [left, remaining] = [verdict.limit, verdict.remaining];
       if (!verdict.allowed) {
+        if (verdict.needsNode) return denied(agent, tokens, source, outage);
         const retryAfterMs = verdict.waitMs ?? outage.retryAfterMs;
         return denied(agent, tokens, source, { cause: "fallback", limit: left, remaining, retryAfterMs });
       }

@@ -1,6 +1,7 @@
 import type { Length } from "./bound.js";
 import type { TokenBucket } from "./bucket.js";
 import { type CallOptions, type Labels, ModelCall } from "./call.js";
+import { fieldsOf } from "./denialfields.js";
 import { APIStatusError, RateLimitError } from "./errors.js";
 import { encoder } from "./usage.js";
 
@@ -79,7 +80,7 @@ export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions =
       // The clients would report a thrown error as a lost connection, and try again.
       const isRefusedModel = error instanceof APIStatusError && error.status === 403 && error.field === "model";
       if (isRefusedModel && !options.onDenied)
-        return refusal(403, { type: "permission_error", message: error.message });
+        return refusal(403, { type: "permission_error", message: error.message, clawd: { cause: "model" } });
       if (!(error instanceof RateLimitError)) throw error;
       return options.onDenied?.(error) ?? denial(error, headers.has("anthropic-version"));
     }
@@ -139,8 +140,13 @@ function withUsage(answer: Record<string, unknown>): object {
   return done === false ? { ...answer, delta: message ?? response } : answer;
 }
 
-function denial({ message, retryAfterMs }: RateLimitError, anthropic: boolean): Response {
-  const error = { type: anthropic ? "rate_limit_error" : "tokens", code: "rate_limit_exceeded", message };
+function denial({ message, retryAfterMs, decision }: RateLimitError, anthropic: boolean): Response {
+  const error = {
+    type: anthropic ? "rate_limit_error" : "tokens",
+    code: "rate_limit_exceeded",
+    message,
+    clawd: fieldsOf(decision),
+  };
   if (retryAfterMs === undefined) return refusal(429, error);
   return refusal(429, error, {
     "retry-after-ms": String(Math.ceil(retryAfterMs)),

@@ -76,6 +76,7 @@ export interface Verdict {
   readonly limit: number;
   readonly remaining: number;
   readonly waitMs?: number;
+  readonly needsNode?: true;
 }
 
 /**
@@ -219,8 +220,9 @@ export class LocalBuckets {
     return !limit && !this.#unknownCalls && !this.#seen.has(key);
   }
 
-  /** Decide about a call that needs no node: all limits allow it, or none is charged. */
-  take(key: string, limit: Limit | undefined, tokens: number, now: number, need: Need = {}): Verdict {
+  /** Decide without a node: all limits allow the call, or none is charged. */
+  take(key: string, limit: Limit | undefined, tokens: number, now: number, need: Need = {}, agent = key): Verdict {
+    if (this.needsNode(key, limit, need, agent)) return { allowed: false, limit: 0, remaining: 0, needsNode: true };
     const shares = this.#shares(key, limit, now);
     let shown = shares.find(([{ state }]) => state?.unit === "tokens") ?? shares[0];
     let waitMs = 0;

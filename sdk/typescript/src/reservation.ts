@@ -126,7 +126,7 @@ export async function reserve(
     granted = answer.body;
     decision = client.heard(bucket, granted.tokens ?? most, granted, amounts, timingOf(answer));
   } catch (error) {
-    if (tooMuch(error)) throw new RateLimitError(denied(agent, most, "node"));
+    if (tooMuch(error)) throw new RateLimitError(denied(agent, most, "node", { cause: "too_large" }));
     if (client.mode === "raise" || !unavailable(error)) throw error;
     // Nothing is reported before the actual cost is known.
     need = neededHere();

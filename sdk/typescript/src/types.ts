@@ -97,6 +97,8 @@ export interface Decision {
   readonly detail?: string;
   /** @internal How long a denied call of a model may wait in the node's line. Such a denial is not final. */
   readonly offeredWaitMs?: number;
+  /** @internal The node's fields for a denied call of a model. */
+  readonly modelDenial?: { readonly cause: string };
 }
 
 /** One limit of an agent. Amounts of money are decimal strings. */

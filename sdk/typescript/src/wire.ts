@@ -53,7 +53,7 @@ export function decisionOf(agent: string, tokens: number, body: Answer["body"]):
   if (body.next_token_ms) decision.nextTokenMs = body.next_token_ms;
   if (binding) decision.binding = binding;
   if (reason !== undefined) decision.reason = reason;
-  if (cause) Object.assign(decision, { cause, detail, offeredWaitMs: body.wait_ms });
+  if (cause) Object.assign(decision, { cause, detail, offeredWaitMs: body.wait_ms, modelDenial: body.model_denial });
   for (const { mode, elsewhere } of decision.limits ?? []) {
     if (mode === "strict") decision.strict = true;
     for (const { node } of elsewhere ?? []) decision.rightsElsewhere = [...new Set(decision.rightsElsewhere).add(node)];

@@ -38,7 +38,7 @@ for (const { name, limits, later_limits: later = limits, steps, unknown_calls_pe
       const needsNode = local.needsNode(step.agent, undefined, need);
       assert.equal(needsNode, step.needs_node ?? false, JSON.stringify(step));
       let passes = 0;
-      while (!needsNode && passes < 100 && local.take(step.agent, undefined, step.tokens, now, need).allowed) {
+      while (passes < 100 && local.take(step.agent, undefined, step.tokens, now, need).allowed) {
         passes++;
         if (step.ends) local.give(step.agent, undefined, 0, now, { concurrency: 1 });
       }

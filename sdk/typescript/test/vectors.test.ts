@@ -61,6 +61,7 @@ for (const { name, calls, granted } of vectors.strict_outages ?? []) {
       const answers = calls.map(({ allowed, mode }: Case) => decision(allowed, { limits: [{ mode }] }));
       const client = new OpenClawClient({
         onUnavailable,
+        clock: () => 100 * performance.now(), // A strict call waits for a restart.
         fetch: async () => answers.shift() ?? Promise.reject(new Error()),
       });
       const bucket = new TokenBucket(client, { capacity: 100 });

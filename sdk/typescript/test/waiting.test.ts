@@ -79,3 +79,37 @@ test("a model call leaves the line with its program", async (t) => {
   assert.equal(client.degraded, false);
   await client.close();
 });
+
+for (const [outputTokens, least, most] of [
+  [100, 50, 50],
+  [12_000, 5, 8],
+] as const) {
+  test(`fifty parallel calls of ${outputTokens} tokens wait for each other under a tight budget`, async (t) => {
+    const node = await ClawdNode.start();
+    t.after(() => node.remove());
+    const client = new OpenClawClient({ baseUrl: node.url, timeoutMs: 60_000 });
+    await client.prices.put("m", { currency: "USD", inputPerMillion: "0", outputPerMillion: "10" });
+    const day = { name: "day", unit: "money", capacity: "0.5", window: { unit: "day" } };
+    await client.policies.put("tight", { match: "a", limits: [day] });
+    let started = 0;
+    let answer = (): void => {};
+    const answered = new Promise<void>((resolve) => {
+      answer = resolve;
+    });
+    const provider = async (): Promise<Response> => {
+      started++;
+      await answered;
+      return Response.json({ model: "m", usage: { input_tokens: 1, output_tokens: outputTokens } });
+    };
+    const send = meteredFetch(new TokenBucket(client), { agent: "a", fetch: provider });
+    const init = { method: "POST", body: '{"model":"m","max_output_tokens":12000}' };
+    const calls = Array.from({ length: 50 }, async () => (await send("http://model/v1/responses", init)).json());
+    await eventually(async () => started + (await waitingCalls(node)) === 50);
+    assert.equal(started, 5);
+    answer();
+    const denials = (await Promise.all(calls)).flatMap(({ error }) => error?.clawd.cause ?? []);
+    assert.ok(started >= least && started <= most, `${started} calls have run`);
+    assert.deepEqual(denials, Array(50 - started).fill("budget"));
+    await client.close();
+  });
+}

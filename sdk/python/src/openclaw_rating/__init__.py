@@ -13,6 +13,7 @@ have the same methods for asyncio.
 
 from ._async.bucket import AsyncReservation, AsyncTokenBucket
 from ._async.client import AsyncOpenClawClient
+from ._denial import Denial, denial_of
 from ._errors import (
     AboveLimitError,
     APIConnectionError,
@@ -109,6 +110,7 @@ __all__ = [
     "ConflictError",
     "Correction",
     "Decision",
+    "Denial",
     "Entry",
     "FeatureUnavailableError",
     "Health",
@@ -147,6 +149,7 @@ __all__ = [
     "UsageReport",
     "__version__",
     "current_labels",
+    "denial_of",
     "metered",
     "sidecar_env",
     "usage_of",

@@ -135,6 +135,7 @@ class Decision:
         next_token_after: seconds until `remaining` rises. Only a sliding window that is not full has a value.
         rate_field: the node's header `RateLimit`, or empty.
         offered_wait: seconds that a denied call of a model may wait in the node's line. Such a denial is not final.
+        model_denial: the node's fields for a denied call of a model, as JSON. `denial_of` reads them.
     """
 
     allowed: bool
@@ -156,6 +157,7 @@ class Decision:
     next_token_after: float | None = field(default=None, repr=False)
     rate_field: str = field(default="", repr=False, compare=False)
     offered_wait: float = field(default=0.0, repr=False, compare=False)
+    model_denial: Mapping[str, Any] | None = field(default=None, repr=False, compare=False)
 
     def __bool__(self) -> bool:
         return self.allowed
@@ -191,6 +193,7 @@ class Decision:
             _next_token_after(body),
             rate_field,
             body.get("wait_ms", 0) / 1000,
+            body.get("model_denial"),
         )
 
 
