@@ -154,7 +154,7 @@ func TestARatePoolCountsWhatCallsUseBesideBudgetsAndThroughParents(t *testing.T)
 		f.expect(f.chat(agent, `"model":"gpt-4o","max_tokens":16000`), "200", "usage")
 	}
 	f.expect(f.send(http.MethodPost, baseOf(f.Node)+"/v1/agents/bob/consume?wait_ms=20000", "", `{"tokens":50000}`), "200", "")
-	f.expect(f.chat("ada", `"model":"gpt-4o"`), "429", "the server is busy")
+	f.expect(f.chat("ada", `"model":"gpt-4o"`), "402", "the server is busy") // for more than five minutes
 }
 
 func TestOllamaIsRecognisedUnderAnyName(t *testing.T) {
@@ -179,7 +179,7 @@ func TestOllamaIsRecognisedUnderAnyName(t *testing.T) {
 		f.expect(f.send(http.MethodGet, baseOf(f.Node)+"/v1/agents/ada/usage?group_by=model", "", ""), "200", "free/"+model)
 	}
 	for _, model := range []string{"big:120b-cloud", "alias"} {
-		f.expect(f.chat("ada", `"model":"`+model+`"`), "429", "price")
+		f.expect(f.chat("ada", `"model":"`+model+`"`), "402", "price")
 	}
 
 	f.expect(f.send(http.MethodPost, f.sidecar+"/v1/messages", "bob", `{"model":"m","max_tokens":9,"stream":true,"messages":[]}`), "200", "")
@@ -227,7 +227,7 @@ func TestLlamaCppGetsANewConnectionForEachCallAndStopsWithItsClient(t *testing.T
 	for range 3 {
 		f.expect(f.chat("ada", `"model":"m","max_tokens":9,"stream":true`), "200", "Hi")
 	}
-	f.expect(f.chat("ada", `"model":"m","max_tokens":9000`), "429", "money") // the own price applies
+	f.expect(f.chat("ada", `"model":"m","max_tokens":9000`), "402", "money") // the own price applies
 
 	resp, err := f.open(t.Context(), http.MethodPost, f.sidecar+"/v1/chat/completions", "ada",
 		`{"model":"m","max_tokens":900,"stream":true,"user":"endless","messages":[]}`)

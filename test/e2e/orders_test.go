@@ -57,7 +57,8 @@ func newOffice(t *testing.T) *office {
 	o.gateway, err = process.FreeAddr()
 	o.check(err)
 	nodes := cluster.New(o.bin, o.dir, "--gateway", "--sidecar-addr", o.gateway, "--sidecar-model", "openai="+provider.URL,
-		"--sidecar-credential", "openai=file:"+o.write("openai.key", "sk-example"), "--sidecar-contact", "the IT desk")
+		"--sidecar-credential", "openai=file:"+o.write("openai.key", "sk-example"), "--sidecar-contact", "the IT desk",
+		"--advertise-sidecar", "http://"+o.gateway)
 	t.Cleanup(func() { o.check(nodes.Close()) })
 	n, err := nodes.Add("a")
 	o.check(err)

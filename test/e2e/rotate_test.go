@@ -74,8 +74,9 @@ func startGuarded(t *testing.T) *guarded {
 	}
 	admin := g.read(t, "admin.key")
 	// With the default of two idle connections, each further request in progress would cost a handshake. On a busy machine, the
-	// handshakes then delay the answers, which leads to more handshakes.
-	g.load = &bearer{RoundTripper: &http.Transport{TLSClientConfig: g.trust(t), MaxIdleConnsPerHost: 256, IdleConnTimeout: 10 * time.Second}}
+	// handshakes then delay the answers, which leads to more handshakes. The transport also dials connections that it then does not need.
+	// It must drop them well before a node does, which waits 10 s for the first request.
+	g.load = &bearer{RoundTripper: &http.Transport{TLSClientConfig: g.trust(t), MaxIdleConnsPerHost: 256, IdleConnTimeout: 3 * time.Second}}
 	g.load.use(admin)
 	for _, n := range g.nodes {
 		n.Client, err = client.New("https://"+n.HTTP, client.Options{HTTPClient: &http.Client{Transport: g.load}, MaxRetries: -1, Timeout: patience})
