@@ -83,7 +83,8 @@ func (s *settings) register(f *pflag.FlagSet) {
 	f.StringVar(&s.advHTTP, "advertise-http", "", "host:port at which others reach http-addr, if it differs")
 	f.StringVar(&s.advPeer, "advertise-peer", "", "host:port at which others reach peer-addr, if it differs")
 	f.StringVar(&s.advGossip, "advertise-gossip", "", "ip:port at which others reach gossip-addr, if it differs")
-	f.StringVar(&s.gateways.Sidecar.Advertise, "advertise-sidecar", "", "URL at which people reach sidecar-addr, for the files with their keys")
+	f.StringVar(&s.gateways.Sidecar.Advertise, "advertise-sidecar", "",
+		"URL at which people reach sidecar-addr, for the files with their keys and the links in denials")
 
 	f.StringSliceVar(&s.allowedHosts, "allowed-hosts", nil,
 		"additional host names that callers without an API key may use, such as clawd.example.com or .example.com")
