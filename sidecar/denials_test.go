@@ -81,7 +81,8 @@ func TestAProgramCanTellAllDenialsApart(t *testing.T) {
 		}
 		status, got := w.denial("rate", short)
 		wait := time.Until(time.UnixMilli(int64(got.RenewsAt)))
-		if status != http.StatusTooManyRequests || got.Cause != wire.CauseRate || got.Unit != "requests" || wait <= 0 || wait > 50*time.Second {
+		if status != http.StatusTooManyRequests || got.Cause != wire.CauseRate || got.Unit != "requests" || got.Left != "0" ||
+			wait <= 0 || wait > 50*time.Second {
 			t.Errorf("a rate: got %d %+v", status, got)
 		}
 	})

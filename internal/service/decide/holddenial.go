@@ -58,7 +58,11 @@ func (s *Decider) describeDenial(q *hold.Request, d *api.HoldDecision, limit *ra
 	if rule != nil {
 		unit, out.Limit = rule.Unit, rule.Label
 	}
-	out.Unit, out.Left = unit.String(), unit.Quantity(limit.Remaining).String()
+	left := limit.Remaining
+	if unit != ratelimit.Money { // A refill adds fractions of tokens and requests.
+		left -= left % unit.Scale()
+	}
+	out.Unit, out.Left = unit.String(), unit.Quantity(left).String()
 	switch {
 	case out.Cause != wire.CauseBudget || rule == nil || rule.Budget == nil:
 	case rule.Prepaid():
