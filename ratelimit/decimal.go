@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/openclaw/clawd/internal/format/decimal"
 )
 
 // ErrInvalidDecimal is the kind of every error of ParseDecimal.
@@ -37,80 +39,23 @@ func ParseDecimal(s string) (Decimal, error) {
 
 // parseFixed reads a non-negative number in JSON's grammar as a multiple of
 // 10^-places. kind is the kind of its errors.
-func parseFixed(s string, places int64, kind error) (int64, error) {
+func parseFixed(s string, places int, kind error) (int64, error) {
 	if len(s) > maxDecimalText {
 		return 0, fmt.Errorf("%w: longer than %d characters", kind, maxDecimalText)
 	}
-	digits, point, ok := splitNumber(s)
-	if !ok {
+	n, ok := decimal.Parse(s)
+	hasLeadingZero := len(s) > 1 && s[0] == '0' && s[1] >= '0' && s[1] <= '9'
+	if !ok || n.IsNegative || hasLeadingZero {
 		return 0, fmt.Errorf("%w: %q is not a non-negative decimal number", kind, s)
 	}
-	digits = strings.TrimLeft(digits, "0")
-	trimmed := strings.TrimRight(digits, "0")
-	point += int64(len(digits) - len(trimmed))
-	if trimmed == "" {
-		return 0, nil
-	}
-	// The value is trimmed × 10^point; zeros is how many digits the places add.
-	zeros := point + places
-	if zeros < 0 {
+	scaled, err := n.Scaled(places)
+	switch {
+	case errors.Is(err, decimal.ErrPlaces):
 		return 0, fmt.Errorf("%w: %q has more than %d digits after the point", kind, s, places)
-	}
-	const maxDigits = 19 // of an int64
-	if zeros > maxDigits || int64(len(trimmed))+zeros > maxDigits {
+	case err != nil:
 		return 0, fmt.Errorf("%w: %q is too large", kind, s)
 	}
-	n, err := strconv.ParseInt(trimmed+strings.Repeat("0", int(zeros)), 10, 64)
-	if err != nil {
-		return 0, fmt.Errorf("%w: %q is too large", kind, s)
-	}
-	return n, nil
-}
-
-// splitNumber takes an unsigned JSON number apart: its digits without the
-// point, and the power of ten they are to be multiplied with.
-func splitNumber(s string) (digits string, power int64, ok bool) {
-	mantissa, exponent, hasExponent := cutAny(s, "eE")
-	whole, fraction, hasPoint := strings.Cut(mantissa, ".")
-	if !allDigits(whole) || len(whole) > 1 && whole[0] == '0' || hasPoint && !allDigits(fraction) {
-		return "", 0, false
-	}
-	if hasExponent {
-		unsigned := strings.TrimPrefix(exponent, "-")
-		if unsigned == exponent {
-			unsigned = strings.TrimPrefix(exponent, "+")
-		}
-		if !allDigits(unsigned) {
-			return "", 0, false
-		}
-		// At most 64 characters, so an exponent can be out of range of an
-		// int64 only by being absurd; both ends then mean "does not fit".
-		n, err := strconv.ParseInt(exponent, 10, 32)
-		if err != nil {
-			n = 1 << 31
-			if exponent[0] == '-' {
-				n = -n
-			}
-		}
-		power = n
-	}
-	return whole + fraction, power - int64(len(fraction)), true
-}
-
-func cutAny(s, chars string) (before, after string, found bool) {
-	if i := strings.IndexAny(s, chars); i >= 0 {
-		return s[:i], s[i+1:], true
-	}
-	return s, "", false
-}
-
-func allDigits(s string) bool {
-	for i := range len(s) {
-		if s[i] < '0' || s[i] > '9' {
-			return false
-		}
-	}
-	return s != ""
+	return scaled, nil
 }
 
 // String is the shortest text of d.

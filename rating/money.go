@@ -6,7 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
+
+	"github.com/openclaw/clawd/internal/format/decimal"
 )
 
 // Nano is an amount of money in 10⁻⁹ of one unit of a currency. Its JSON form
@@ -34,40 +35,18 @@ func ParseMoney(s string) (Nano, error) {
 	if len(s) > maxMoneyText {
 		return 0, fmt.Errorf("%w: longer than %d characters", ErrInvalidMoney, maxMoneyText)
 	}
-	text, negative := strings.CutPrefix(s, "-")
-	exponent := 0
-	if i := strings.IndexAny(text, "eE"); i >= 0 {
-		n, err := strconv.Atoi(text[i+1:])
-		if err != nil {
-			return 0, fmt.Errorf("%w: %q is not a decimal number", ErrInvalidMoney, s)
-		}
-		text, exponent = text[:i], min(max(n, -2*maxMoneyText), 2*maxMoneyText)
-	}
-	whole, fraction, pointed := strings.Cut(text, ".")
-	if !allDigits(whole) || pointed && !allDigits(fraction) {
+	n, ok := decimal.Parse(s)
+	if !ok {
 		return 0, fmt.Errorf("%w: %q is not a decimal number", ErrInvalidMoney, s)
 	}
-	all := strings.TrimLeft(whole+fraction, "0")
-	digits := strings.TrimRight(all, "0")
-	if digits == "" {
-		return 0, nil
-	}
-	zeros := moneyPlaces + exponent - len(fraction) + len(all) - len(digits)
-	if zeros < 0 {
+	scaled, err := n.Scaled(moneyPlaces)
+	switch amount := Nano(scaled); {
+	case errors.Is(err, decimal.ErrPlaces):
 		return 0, fmt.Errorf("%w: %q has more than %d digits after the point", ErrInvalidMoney, s, moneyPlaces)
-	}
-	n, err := strconv.ParseInt(digits+strings.Repeat("0", zeros), 10, 64)
-	if err != nil || Nano(n) > MaxAmount {
+	case err != nil || amount > MaxAmount || amount < -MaxAmount:
 		return 0, fmt.Errorf("%w: %q is more than %v", ErrInvalidMoney, s, MaxAmount)
 	}
-	if negative {
-		n = -n
-	}
-	return Nano(n), nil
-}
-
-func allDigits(s string) bool {
-	return s != "" && strings.Trim(s, "0123456789") == ""
+	return Nano(scaled), nil
 }
 
 // String is the shortest decimal of n.

@@ -60,7 +60,7 @@ expired, and lists the lines that it rejects.`,
 		}
 		return nil
 	})
-	cmd.Flags().StringVar(&encoding, "encoding", "", "encoding of the file, such as windows-1252 (default: UTF-8 or UTF-16)")
+	cmd.Flags().StringVar(&encoding, "encoding", "", "encoding of the file, such as windows-1252 (default: UTF-8, or what a byte order mark says)")
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "only read the file; the node may still reject names, large sets, and keys of another kind")
 	return cmd
 }

@@ -28,7 +28,7 @@ type inputFlags struct {
 func (f *inputFlags) defineColumns(s *pflag.FlagSet, example, columns string) {
 	s.StringToStringVar(&f.columns, "columns", nil,
 		"names of columns that are not detected, as in "+example+": "+columns+"; - is none")
-	s.StringVar(&f.encoding, "encoding", "", "encoding of the file, such as windows-1252 (default: UTF-8 or UTF-16)")
+	s.StringVar(&f.encoding, "encoding", "", "encoding of the file, such as windows-1252 (default: UTF-8, or what a byte order mark says)")
 }
 
 func (f *inputFlags) checkColumns(known []string) error {

@@ -3,7 +3,8 @@ package main
 import (
 	"io"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/mattn/go-runewidth"
 )
 
 // colour is an ANSI colour number; 0 means no colour.
@@ -27,7 +28,7 @@ func text(s string) cell             { return cell{text: printable(s)} }
 func num(s string) cell              { return cell{text: s, right: true} }
 func tinted(s string, c colour) cell { return cell{text: printable(s), colour: c} }
 
-// table aligns rows under headers. It computes widths in characters before it adds colours,
+// table aligns rows under headers. It computes widths in cells of the screen before it adds colours,
 // because escape sequences have no width.
 type table struct {
 	header []string
@@ -48,7 +49,7 @@ func (t *table) write(w io.Writer, colours bool) error {
 	widths := make([]int, len(t.header))
 	for _, line := range lines {
 		for i, c := range line {
-			widths[i] = max(widths[i], utf8.RuneCountInString(c.text))
+			widths[i] = max(widths[i], runewidth.StringWidth(c.text))
 		}
 	}
 	var b strings.Builder
@@ -67,7 +68,7 @@ func (t *table) rightColumn(i int) bool {
 func writeLine(b *strings.Builder, line []cell, widths []int, colours bool) {
 	for i, c := range line {
 		last := i == len(line)-1
-		pad := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(c.text))
+		pad := strings.Repeat(" ", widths[i]-runewidth.StringWidth(c.text))
 		if i > 0 {
 			b.WriteString("  ")
 		}

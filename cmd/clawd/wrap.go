@@ -2,7 +2,8 @@ package main
 
 import (
 	"strings"
-	"unicode/utf8"
+
+	"github.com/mattn/go-runewidth"
 )
 
 // wrap breaks a line at spaces into lines of at most width characters. A longer word stays
@@ -12,7 +13,7 @@ func wrap(line string, width int) []string {
 	var now strings.Builder
 	used := 0
 	for _, word := range strings.Fields(line) {
-		w := utf8.RuneCountInString(word)
+		w := runewidth.StringWidth(word)
 		if used > 0 && used+1+w > width {
 			out = append(out, now.String())
 			now.Reset()

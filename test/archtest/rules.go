@@ -344,7 +344,7 @@ var packages = []packageRule{
 		"internal/format/textfile",
 	}},
 	{path: "internal/cli/launch/environ", job: "reads the variables and the files from which programs take their settings", imports: []string{
-		"internal/platform/atomicfile",
+		"internal/format/textfile", "internal/platform/atomicfile",
 	}},
 	{path: "internal/cli/launch/plaintext", job: "fits texts that a program has chosen into names and terminals"},
 	{path: "internal/cli/launch/proc", job: "follows the processes of a run", imports: []string{
@@ -386,9 +386,9 @@ var packages = []packageRule{
 		path: "crdt", job: "the replicated counter rows and registers, their join, and their encoding for disk and network", pure: true,
 		stdlib: true,
 	},
-	{path: "ratelimit", job: "policies, token buckets, calendars and decisions", imports: []string{"internal/format/glob", "internal/llm/modelname"}, pure: true, stdlib: true},
+	{path: "ratelimit", job: "policies, token buckets, calendars and decisions", imports: []string{"internal/format/decimal", "internal/format/glob", "internal/llm/modelname"}, pure: true, stdlib: true},
 	{
-		path: "rating", job: "prices and tiers: turns usage into charges, in integers", imports: []string{"internal/format/glob", "internal/llm/modelname"}, pure: true,
+		path: "rating", job: "prices and tiers: turns usage into charges, in integers", imports: []string{"internal/format/decimal", "internal/format/glob", "internal/llm/modelname"}, pure: true,
 		stdlib: true,
 	},
 	{path: "internal/catalog", job: "the included prices of public providers", imports: []string{"rating", "internal/llm/modelname", "internal/format/glob"}, pure: true, stdlib: true},
@@ -438,18 +438,21 @@ var packages = []packageRule{
 		imports: []string{"internal/cli/tabular"}, stdlib: true,
 	},
 	{path: "internal/cli/tabular", job: "reads tables from files as people save them: CSV, JSON and access logs", imports: []string{
-		"internal/format/jsonlex", "internal/format/literal",
+		"internal/format/jsonlex", "internal/format/literal", "internal/format/textfile",
 	}},
 	{path: "internal/cli/progress", job: "the progress line of long commands", stdlib: true},
 	{path: "internal/platform/atomicfile", job: "replaces a file in one step", stdlib: true},
 	{path: "internal/platform/errkind", job: "the kinds of errors; every package may import it", pure: true, stdlib: true},
 	{path: "internal/format/jsonlex", job: "finds the tokens of JSON text", pure: true, stdlib: true},
 	{path: "internal/format/glob", job: "matches names against patterns", pure: true},
-	{path: "internal/format/textfile", job: "reads the short texts that users pass: keys, addresses, PEM files, variables", stdlib: true},
+	{path: "internal/format/textfile", job: "reads the short texts that users pass: keys, addresses, PEM files, variables"},
 	{path: "internal/format/shell", job: "quotes the names in commands that people paste; every package may import it", pure: true, stdlib: true},
 	{path: "internal/format/jsondiff", job: "finds the fields in which two JSON values differ", pure: true, stdlib: true},
 	{path: "internal/format/keyfile", job: "defines the file with a member's key", imports: []string{"internal/format/textfile"}, stdlib: true},
-	{path: "internal/format/literal", job: "parses the values that users write: numbers, sizes, durations, rates, dates", pure: true, stdlib: true},
+	{path: "internal/format/literal", job: "parses the values that users write: numbers, sizes, durations, rates, dates", imports: []string{
+		"internal/format/decimal",
+	}, pure: true, stdlib: true},
+	{path: "internal/format/decimal", job: "parses decimal numbers exactly", pure: true, stdlib: true},
 	{path: "internal/format/document", job: "reads YAML and JSON files and says where an error is", imports: []string{
 		"internal/format/jsonlex", "internal/format/literal", "internal/format/textfile",
 	}},

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -20,6 +19,7 @@ import (
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cli/tabular"
 	"github.com/openclaw/clawd/internal/format/literal"
+	"github.com/openclaw/clawd/internal/format/textfile"
 )
 
 // filedKey is a key of a file. It is a counter, a set, or else a register.
@@ -69,7 +69,7 @@ func (f *keyFile) seekObject() error {
 			return err
 		case r == '\n':
 			f.line++
-		case unicode.IsSpace(r) || strings.ContainsRune(",[]\ufeff\x00\x1a\x1e", r):
+		case textfile.IsBlank(r) || strings.ContainsRune(",[]\x00\x1a\x1e", r):
 		default:
 			second, _ := f.text.Peek(1)
 			line, comment := f.line, r == '#' || r == '`' || r == '/' && string(second) == "/"

@@ -16,6 +16,7 @@ import (
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/cli/hint"
 	"github.com/openclaw/clawd/internal/format/document"
+	"github.com/openclaw/clawd/internal/format/textfile"
 	"github.com/openclaw/clawd/rating"
 )
 
@@ -120,11 +121,7 @@ func isTable(path string, content []byte) bool {
 	if ext := strings.ToLower(filepath.Ext(strings.TrimSuffix(path, ".gz"))); ext == ".csv" || ext == ".tsv" {
 		return true
 	}
-	head := content[:min(len(content), 4<<10)]
-	if bytes.HasPrefix(head, []byte("\xff\xfe")) || bytes.HasPrefix(head, []byte("\xfe\xff")) {
-		head = bytes.ReplaceAll(head[2:], []byte{0}, nil)
-	}
-	head = bytes.TrimLeft(head, "\ufeff \t\r\n")
+	head := bytes.TrimSpace(textfile.ToUTF8(content[:min(len(content), 4<<10)]))
 	line, _, _ := bytes.Cut(head, []byte("\n"))
 	return len(line) > 0 && !bytes.ContainsAny(line, ":{}[]") && line[0] != '-' && line[0] != '#' && bytes.ContainsAny(line, ",;\t|")
 }

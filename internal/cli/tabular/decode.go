@@ -14,6 +14,9 @@ import (
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
 	textunicode "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"github.com/openclaw/clawd/internal/format/textfile"
 )
 
 // maxWindow bounds the memory of a zstd decoder. Files written with --long=27 fit.
@@ -50,23 +53,22 @@ func decode(r io.Reader, name string) (text io.Reader, about []string, err error
 			return nil, nil, errors.New("the file " + u.advice)
 		}
 	}
-	e, label, err := encodingOf(head, name)
+	e, err := encodingNamed(name)
 	if err != nil {
 		return nil, nil, err
 	}
-	text = b
-	if e != nil {
-		about = append(about, label)
-		text = e.NewDecoder().Reader(b)
-		head, _ = e.NewDecoder().Bytes(head)
+	if e != encoding.Nop {
+		about = append(about, fmt.Sprint(e))
 	}
-	if bytes.HasPrefix(head, []byte("\ufeff")) {
-		_, err = io.CopyN(io.Discard, text, int64(len("\ufeff")))
+	text = transform.NewReader(b, textfile.ByMark(e.NewDecoder()))
+	head, _, _ = transform.Bytes(textfile.ByMark(e.NewDecoder()), head) // The decoders replace what they cannot read.
+	if bytes.IndexByte(head[:min(len(head), 2)], 0) >= 0 {
+		return nil, nil, errors.New("the text is not UTF-8: save the file as UTF-8, or name its encoding, as in --encoding utf-16")
 	}
 	if bytes.IndexByte(head, '\r') >= 0 && bytes.IndexByte(head, '\n') < 0 {
 		text = lineFeeds{text}
 	}
-	return text, about, err
+	return text, about, nil
 }
 
 func decompress(b *bufio.Reader) (r io.Reader, name string, err error) {
@@ -84,42 +86,26 @@ func decompress(b *bufio.Reader) (r io.Reader, name string, err error) {
 	return b, "", nil
 }
 
-// encodingOf returns the encoding of a text and its name, or nil for UTF-8.
-func encodingOf(head []byte, name string) (encoding.Encoding, string, error) {
-	little := textunicode.UTF16(textunicode.LittleEndian, textunicode.IgnoreBOM)
-	big := textunicode.UTF16(textunicode.BigEndian, textunicode.IgnoreBOM)
-	if name != "" {
-		switch Key(name) {
-		case "utf8":
-			return nil, "", nil
-		case "utf16", "utf16le":
-			return little, "UTF-16", nil
-		case "utf16be":
-			return big, "UTF-16", nil
-		}
-		for _, e := range charmap.All {
-			known := Key(fmt.Sprint(e))
-			if given := Key(name); given == known || given == strings.Replace(known, "windows", "cp", 1) ||
-				given == "latin1" && e == charmap.ISO8859_1 {
-				return e, fmt.Sprint(e), nil
-			}
-		}
-		return nil, "", fmt.Errorf("unknown encoding %q: want one such as utf-8, utf-16, windows-1252 or iso-8859-1", name)
+// encodingNamed returns the encoding of a text without a byte order mark. The default leaves the bytes
+// as they are, so that the readers can tell which row is not UTF-8.
+func encodingNamed(name string) (encoding.Encoding, error) {
+	given := Key(name)
+	switch given {
+	case "", "utf8":
+		return encoding.Nop, nil
+	case "utf16", "utf16le":
+		return textunicode.UTF16(textunicode.LittleEndian, textunicode.IgnoreBOM), nil
+	case "utf16be":
+		return textunicode.UTF16(textunicode.BigEndian, textunicode.IgnoreBOM), nil
+	case "latin1":
+		return charmap.ISO8859_1, nil
 	}
-	// Text has few zero bytes, and UTF-16 has one beside every Latin character.
-	var zeros [2]int
-	for i, c := range head {
-		if c == 0 {
-			zeros[i%2]++
+	for _, e := range charmap.All {
+		if known := Key(fmt.Sprint(e)); given == known || given == strings.Replace(known, "windows", "cp", 1) {
+			return e, nil
 		}
 	}
-	switch {
-	case bytes.HasPrefix(head, []byte("\xff\xfe")), zeros[1] > len(head)/4 && zeros[0] == 0:
-		return little, "UTF-16", nil
-	case bytes.HasPrefix(head, []byte("\xfe\xff")), zeros[0] > len(head)/4 && zeros[1] == 0:
-		return big, "UTF-16", nil
-	}
-	return nil, "", nil
+	return nil, fmt.Errorf("unknown encoding %q: want one such as utf-8, utf-16, windows-1252 or iso-8859-1", name)
 }
 
 // lineFeeds replaces carriage returns, for files whose lines end with nothing else.

@@ -279,80 +279,11 @@ func (c *Instants) UnitName() string {
 	return "units of " + c.Unit.String()
 }
 
-// iso reads the forms of ISO 8601 and its relatives: 2026-01-31T12:00:00.5Z, 2026/01/31
-// 12:00:00,5 +0100, 2026-01-31 12:00.
+// iso reads the forms of literal.DayAndTime.
 func (c *Instants) iso(s string) (t time.Time, ok bool) {
-	if len(s) < 16 || s[4] != s[7] || s[4] != '-' && s[4] != '/' && s[4] != '.' || s[13] != ':' {
-		return t, false
-	}
-	number := func(from, to int) int {
-		n, rest, _ := digits(s[from:to], to-from)
-		if rest != "" {
-			ok = false
-		}
-		return n
-	}
-	ok = s[10] == 'T' || s[10] == ' ' || s[10] == 't' || s[10] == '_'
-	year := number(0, 4)
-	month := number(5, 7)
-	day := number(8, 10)
-	hour := number(11, 13)
-	minute := number(14, 16)
-	second := 0
-	nano := 0
-	rest := s[16:]
-	if len(rest) >= 3 && rest[0] == ':' {
-		second = number(17, 19)
-		rest = s[19:]
-		if len(rest) > 1 && (rest[0] == '.' || rest[0] == ',') {
-			unit := 1_000_000_000
-			for rest = rest[1:]; rest != "" && rest[0] >= '0' && rest[0] <= '9'; rest = rest[1:] {
-				unit /= 10
-				nano += int(rest[0]-'0') * unit
-			}
-		}
-	}
-	if !ok || month < 1 || month > 12 || day < 1 || day > 31 || hour > 23 || minute > 59 || second > 60 {
-		return t, false
-	}
-	zone, ok := c.zone(strings.TrimSpace(rest))
-	if !ok {
-		return t, false
-	}
-	t = time.Date(year, time.Month(month), day, hour, minute, second, nano, zone)
-	return t, t.Day() == day || zone != time.UTC || second == 60
-}
-
-// zone reads what follows a time: nothing, Z, UTC, GMT or an offset. Other abbreviations are
-// ambiguous.
-func (c *Instants) zone(s string) (*time.Location, bool) {
-	switch s {
-	case "":
-		c.Zoneless = true
-		if c.Zone == nil {
-			return time.UTC, true
-		}
-		return c.Zone, true
-	case "Z", "z", "UTC", "GMT", "+0000", "+00:00", "+00", "+0000 UTC":
-		return time.UTC, true
-	}
-	if s[0] != '+' && s[0] != '-' {
-		return nil, false
-	}
-	plain := strings.Replace(s[1:], ":", "", 1)
-	if len(plain) != 2 && len(plain) != 4 {
-		return nil, false
-	}
-	hours, rest, _ := digits(plain, 2)
-	minutes, rest, _ := digits(rest, 2)
-	if rest != "" || hours > 14 || minutes > 59 {
-		return nil, false
-	}
-	offset := hours*3600 + minutes*60
-	if s[0] == '-' {
-		offset = -offset
-	}
-	return time.FixedZone("", offset), true
+	t, hasZone, err := literal.DayAndTime(s, cmp.Or(c.Zone, time.UTC))
+	c.Zoneless = c.Zoneless || err == nil && !hasZone
+	return t, err == nil
 }
 
 // textLayouts are other forms that programs write. Fractions of a second need no layout.

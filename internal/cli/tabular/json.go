@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/internal/format/jsonlex"
+	"github.com/openclaw/clawd/internal/format/textfile"
 )
 
 // maxDepth is how deep members of members become columns, such as usage.prompt_tokens.
@@ -114,7 +115,7 @@ func (s *jsonLines) next() (Row, error) {
 		if err != nil {
 			return Row{}, err
 		}
-		line = bytes.TrimPrefix(bytes.TrimSpace(line), []byte("\ufeff"))
+		line = bytes.TrimFunc(line, textfile.IsBlank)
 		if line = element(line); len(line) == 0 {
 			continue
 		}

@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
+
+	"github.com/openclaw/clawd/internal/format/textfile"
 )
 
 // Kinds of files.
@@ -38,7 +40,7 @@ const (
 type Options struct {
 	// Kind is one of Kinds. Default: determined from the content.
 	Kind string
-	// Encoding is the name of the encoding, such as windows-1252. Default: UTF-8 or UTF-16.
+	// Encoding is the name of the encoding, such as windows-1252. Default: UTF-8, unless a byte order mark says otherwise.
 	Encoding string
 }
 
@@ -257,13 +259,13 @@ func (t *Reader) Values(column int) (values []string) {
 	return values
 }
 
-// Clean removes spaces and byte-order marks around a value, and composes accented letters, which
+// Clean removes blank characters around a value, and composes accented letters, which
 // macOS writes as two characters.
 func Clean(s string) string {
 	if i := strings.IndexFunc(s, func(r rune) bool { return r <= ' ' || r >= 0x7f }); i < 0 {
 		return s
 	}
-	s = strings.TrimFunc(s, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' || r == 0 })
+	s = strings.TrimFunc(s, func(r rune) bool { return textfile.IsBlank(r) || r == 0 })
 	return norm.NFC.String(s)
 }
 

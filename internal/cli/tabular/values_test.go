@@ -49,6 +49,16 @@ func TestInstants(t *testing.T) {
 }
 
 // One unmistakable date decides about the others.
+func TestAnImpossibleDateIsRejectedInEveryZone(t *testing.T) {
+	for _, zone := range []*time.Location{nil, time.FixedZone("", 3600)} {
+		for _, text := range []string{"2026-02-31T12:00:00Z", "2026-02-31T12:00:00+01:00", "2026-11-31 12:00", "31/11/2026 12:00:00"} {
+			if ns, err := (&Instants{Zone: zone}).Parse(text); err == nil {
+				t.Errorf("%s is read as %v", text, time.Unix(0, ns))
+			}
+		}
+	}
+}
+
 func TestOrderOfDayAndMonth(t *testing.T) {
 	i := Instants{}
 	if err := i.Learn("date", []string{"05/06/2026 10:00", "13/06/2026 10:00"}); err != nil || i.Order != DayFirst {

@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode"
 
-	"golang.org/x/text/width"
+	"github.com/mattn/go-runewidth"
 )
 
 // style is an ANSI style; an empty one means no style.
@@ -33,52 +33,20 @@ func paint(s string, st style, colours bool) string {
 	return "\x1b[" + string(st) + "m" + s + "\x1b[0m"
 }
 
-// runeWidth returns the number of screen cells of a rune.
-func runeWidth(r rune) int {
-	if unicode.Is(unicode.Mn, r) || unicode.Is(unicode.Me, r) {
-		return 0
-	}
-	switch width.LookupRune(r).Kind() {
-	case width.EastAsianWide, width.EastAsianFullwidth:
-		return 2
-	}
-	return 1
-}
-
-func screenWidth(s string) (n int) {
-	for _, r := range s {
-		n += runeWidth(r)
-	}
-	return n
-}
-
 // fit makes s exactly n cells wide: truncated with an ellipsis, or padded on one side.
 func fit(s string, n int, right bool) string {
 	if n <= 0 {
 		return ""
 	}
-	w := screenWidth(s)
-	if w > n {
-		s = cut(s, n-1) + "…"
-		w = screenWidth(s)
-	}
-	pad := strings.Repeat(" ", max(n-w, 0))
+	s = runewidth.Truncate(s, n, "…")
 	if right {
-		return pad + s
+		return runewidth.FillLeft(s, n)
 	}
-	return s + pad
+	return runewidth.FillRight(s, n)
 }
 
 // cut returns the longest prefix of s that is at most n cells wide.
-func cut(s string, n int) string {
-	used := 0
-	for i, r := range s {
-		if used += runeWidth(r); used > n {
-			return s[:i]
-		}
-	}
-	return s
-}
+func cut(s string, n int) string { return runewidth.Truncate(s, n, "") }
 
 // printable returns a name in a form that cannot move the cursor, because names may come from
 // anybody.

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mattn/go-runewidth"
+
 	"github.com/openclaw/clawd/client"
 )
 
@@ -84,7 +86,7 @@ func (sc *Screen) parts(list ...field) string {
 	var b strings.Builder
 	used := 0
 	for _, f := range list {
-		w := screenWidth(f.text)
+		w := runewidth.StringWidth(f.text)
 		lead := 0
 		if used > 0 {
 			lead = gap
@@ -301,14 +303,14 @@ func wrap(line string, width int) []string {
 	var out []string
 	now := ""
 	for _, word := range strings.Fields(printable(line)) {
-		if now != "" && screenWidth(now)+1+screenWidth(word) > width {
+		if now != "" && runewidth.StringWidth(now)+1+runewidth.StringWidth(word) > width {
 			out = append(out, now)
 			now = "  "
 		} else if now != "" {
 			now += " "
 		}
 		now += word
-		if screenWidth(now) > width {
+		if runewidth.StringWidth(now) > width {
 			now = cut(now, width)
 		}
 	}

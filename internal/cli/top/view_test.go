@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/mattn/go-runewidth"
 )
 
 var escapes = regexp.MustCompile("\x1b\\[[0-9;]*m")
@@ -78,7 +80,7 @@ func TestOutputFitsScreen(t *testing.T) {
 		}
 		for _, line := range lines {
 			bare := escapes.ReplaceAllString(line, "")
-			if w := screenWidth(bare); w > sc.Width {
+			if w := runewidth.StringWidth(bare); w > sc.Width {
 				t.Fatalf("%d columns on a screen of %d: %q", w, sc.Width, bare)
 			}
 			if strings.ContainsAny(bare, "\x1b\n\r") {

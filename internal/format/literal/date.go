@@ -35,43 +35,52 @@ func Day(s string) (time.Time, error) {
 	return time.Time{}, ErrDay
 }
 
-// Instant parses a time with a time zone, in the forms of RFC 3339 and ISO 8601. A day is its first
-// instant in UTC. The plus sign of an offset may be a space, which it becomes in a query string that
-// was not escaped.
+// Instant parses a time with a time zone; see DayAndTime. A day is its first instant in UTC.
 func Instant(s string) (time.Time, error) {
+	t, hasZone, err := DayAndTime(s, time.UTC)
+	switch {
+	case err == nil && !hasZone: // A time of day needs a zone, even at midnight.
+		return time.Time{}, ErrNoZone
+	case err == nil || strings.Contains(s, ":"):
+		return t, err
+	}
+	if t, err = Day(s); err != nil {
+		return t, ErrInstant
+	}
+	return t, nil
+}
+
+// zoneLayouts are the layouts of a time zone, by its length.
+var zoneLayouts = map[int]string{len("Z"): "Z07", len("+01"): "Z07", len("+0100"): "Z0700", len("+01:00"): "Z07:00"}
+
+// DayAndTime parses the forms of RFC 3339, ISO 8601 and their relatives, such as
+// 2026-01-31T12:00:00.5Z, 2026/01/31 12:00:00,5 +0100 and 2026-01-31 12:00. A time without a zone is
+// in the given one. The plus sign of an offset may be a space, which it becomes in a query string that
+// was not escaped.
+func DayAndTime(s string, in *time.Location) (t time.Time, hasZone bool, err error) {
+	const minutes = len("2006-01-02T15:04")
 	s = strings.ToUpper(trim(s))
-	if t, err := time.Parse(time.RFC3339, s); err == nil {
-		return t, nil
+	if len(s) < minutes || !strings.Contains("-/.", s[4:5]) || !strings.Contains("T _", s[10:11]) {
+		return t, false, ErrInstant
 	}
-	const date, clock = len(time.DateOnly), len("2006-01-02T15:04")
-	if t, err := Day(s); err == nil && !strings.Contains(s, ":") { // A time of day needs a zone, even at midnight.
-		return t, nil
+	end := zone(s[minutes:])
+	layout := "2006" + s[4:5] + "01" + s[4:5] + "02T15:04"
+	if strings.HasPrefix(end, ":") {
+		layout += ":05"
 	}
-	if len(s) <= date {
-		return time.Time{}, ErrInstant
+	if at := strings.IndexAny(end, "Z+-"); at >= 0 {
+		layout += zoneLayouts[len(end)-at]
+		hasZone = true
 	}
-	if s[date] == ' ' {
-		s = s[:date] + "T" + s[date+1:]
+	if t, err = time.ParseInLocation(layout, s[:10]+"T"+s[11:minutes]+end, in); err != nil {
+		return t, false, ErrInstant
 	}
-	if len(s) > clock {
-		s = s[:clock] + zone(s[clock:])
-	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07", "2006-01-02T15:04Z07:00"} {
-		if t, err := time.Parse(layout, s); err == nil {
-			return t, nil
-		}
-	}
-	for _, layout := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04"} {
-		if _, err := time.Parse(layout, s); err == nil {
-			return time.Time{}, ErrNoZone
-		}
-	}
-	return time.Time{}, ErrInstant
+	return t, hasZone, nil
 }
 
 // zone repairs the end of a time: the seconds and the time zone.
 func zone(s string) string {
-	for _, utc := range []string{" UTC", " GMT", " Z"} {
+	for _, utc := range []string{" +0000 UTC", " UTC", " GMT", " Z", "UTC", "GMT"} {
 		if before, ok := strings.CutSuffix(s, utc); ok {
 			return before + "Z"
 		}

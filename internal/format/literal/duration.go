@@ -3,9 +3,12 @@ package literal
 import (
 	"errors"
 	"math/big"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/openclaw/clawd/internal/format/decimal"
 )
 
 // The kinds of errors of durations and rates.
@@ -54,7 +57,7 @@ func Duration(s string) (time.Duration, error) {
 		if end <= 0 {
 			return 0, ErrDuration
 		}
-		n, err := parse(rest[:end])
+		n, _, err := parse(rest[:end])
 		if err != nil {
 			return 0, ErrDuration
 		}
@@ -66,7 +69,7 @@ func Duration(s string) (time.Duration, error) {
 		if !known {
 			return 0, ErrDuration
 		}
-		amount, _ := new(big.Rat).SetString(n.text())
+		amount, _ := new(big.Rat).SetString(n.String())
 		sum.Add(&sum, amount.Mul(amount, new(big.Rat).SetInt64(int64(length))))
 		rest = strings.TrimLeft(rest[end:], " ")
 	}
@@ -113,10 +116,6 @@ func Rate(s string) (amount string, per time.Duration, err error) {
 
 // Seconds returns a duration as a decimal number of seconds, to the microsecond.
 func Seconds(d time.Duration) string {
-	n := number{digits: new(big.Int).SetInt64(int64(d / time.Microsecond)).String(), exponent: -6}
-	text := n.text()
-	if strings.Contains(text, ".") {
-		text = strings.TrimRight(strings.TrimRight(text, "0"), ".")
-	}
-	return text
+	n, _ := decimal.Parse(strconv.FormatInt(d.Microseconds(), 10) + "e-6")
+	return n.String()
 }

@@ -3,8 +3,11 @@ package literal
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/openclaw/clawd/internal/format/decimal"
 )
 
 // The kinds of errors of numbers.
@@ -19,63 +22,31 @@ var (
 // nothing.
 const maxDigits = 40
 
-// number is digits × 10^exponent. digits has no zeros at its ends; "" is 0.
-type number struct {
-	negative bool
-	digits   string
-	exponent int
-	places   int // digits after the point, if there is no exponent
-}
+// written is a number as people, YAML and TOML write it: the sign may be a plus, one side of the point
+// may be empty, and underscores may group the digits before it.
+var written = regexp.MustCompile(`^(?:\+|(-))?(\d+(?:_\d+)*)?(?:\.(\d*))?([eE].*)?$`)
 
-// parse reads a decimal number. Leading zeros have no meaning, and digits may be grouped with
-// underscores, as in YAML and TOML.
-func parse(s string) (n number, err error) {
+// parse reads a decimal number. Leading zeros have no meaning. places counts the digits after the
+// point, if there is no exponent.
+func parse(s string) (n decimal.Number, places int, err error) {
 	s = trim(s)
-	rest := strings.TrimPrefix(s, "+")
-	if rest == s {
-		rest, n.negative = strings.CutPrefix(s, "-")
+	parts := written.FindStringSubmatch(s)
+	if parts == nil && separated(strings.TrimLeft(s, "+-")) {
+		return n, 0, ErrSeparator
 	}
-	mantissa, exponent, scientific := cutAny(rest, "eE")
-	if scientific {
-		if n.exponent, err = strconv.Atoi(exponent); err != nil || n.exponent > maxDigits || n.exponent < -maxDigits {
-			return n, ErrNumber
-		}
+	if parts == nil {
+		return n, 0, ErrNumber
 	}
-	whole, fraction, _ := strings.Cut(mantissa, ".")
-	if whole, err = ungrouped(whole); err != nil {
-		return n, err
+	sign, whole, fraction, exponent := parts[1], strings.ReplaceAll(parts[2], "_", ""), parts[3], parts[4]
+	n, ok := decimal.Parse(sign + "0" + whole + "." + fraction + "0" + exponent)
+	digits := len(whole) + len(fraction)
+	if !ok || digits == 0 || digits > maxDigits || max(n.Exponent, -n.Exponent) > 2*maxDigits {
+		return n, 0, ErrNumber
 	}
-	if !digitsOnly(whole+fraction) || len(whole+fraction) > maxDigits {
-		if separated(rest) {
-			return n, ErrSeparator
-		}
-		return n, ErrNumber
+	if exponent == "" {
+		places = len(fraction)
 	}
-	if !scientific {
-		n.places = len(fraction)
-	}
-	n.exponent -= len(fraction)
-	all := strings.TrimLeft(whole+fraction, "0")
-	n.digits = strings.TrimRight(all, "0")
-	n.exponent += len(all) - len(n.digits)
-	if n.digits == "" {
-		n.exponent = 0
-	}
-	return n, nil
-}
-
-// ungrouped removes underscores between digits.
-func ungrouped(digits string) (string, error) {
-	if !strings.Contains(digits, "_") {
-		return digits, nil
-	}
-	groups := strings.Split(digits, "_")
-	for _, g := range groups {
-		if g == "" {
-			return "", ErrNumber
-		}
-	}
-	return strings.Join(groups, ""), nil
+	return n, places, nil
 }
 
 // separated reports whether s consists of digits with the separators of some language. Whether 1,000
@@ -85,33 +56,14 @@ func separated(s string) bool {
 	return s != "" && s[0] >= '0' && s[0] <= '9' && strings.ContainsAny(s, separators) && strings.Trim(s, "0123456789"+separators) == ""
 }
 
-// text returns n in the grammar of JSON, without an exponent.
-func (n number) text() string {
-	digits, zeros := n.digits, n.exponent
-	switch {
-	case digits == "":
-		return "0"
-	case zeros >= 0:
-		digits += strings.Repeat("0", zeros)
-	case -zeros < len(digits):
-		digits = digits[:len(digits)+zeros] + "." + digits[len(digits)+zeros:]
-	default:
-		digits = "0." + strings.Repeat("0", -zeros-len(digits)) + digits
-	}
-	if n.negative {
-		return "-" + digits
-	}
-	return digits
-}
-
 // Number returns a decimal number in the grammar of JSON, and keeps all of its digits: 010, +10 and
 // 1e1 are 10.
 func Number(s string) (string, error) {
-	n, err := parse(s)
+	n, _, err := parse(s)
 	if err != nil {
 		return "", err
 	}
-	return n.text(), nil
+	return n.String(), nil
 }
 
 // Whole parses a whole number. 010 is 10, because only a prefix such as 0x changes the base. It rejects 1.000,
@@ -126,16 +78,16 @@ func Whole(s string) (int64, error) {
 		}
 		return 0, ErrWhole
 	}
-	n, err := parse(s)
+	n, places, err := parse(s)
 	switch {
 	case errors.Is(err, ErrSeparator):
 		return 0, err
-	case err != nil || n.exponent < 0:
+	case err != nil || n.Exponent < 0:
 		return 0, ErrWhole
-	case n.places == 3:
+	case places == 3:
 		return 0, ErrSeparator
 	}
-	whole, err := strconv.ParseInt(n.text(), 10, 64)
+	whole, err := n.Scaled(0)
 	if err != nil {
 		return 0, fmt.Errorf("%w of at most 19 digits", ErrWhole)
 	}
@@ -163,16 +115,7 @@ func Word(s string, options ...string) (string, bool) {
 	return "", false
 }
 
-// trim removes white space, also that of word processors, and byte order marks.
+// trim removes white space, also that of word processors.
 func trim(s string) string {
-	return strings.Trim(strings.TrimSpace(s), "\ufeff\u200b \t\r\n\u00a0")
-}
-
-func digitsOnly(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
-
-func cutAny(s, chars string) (before, after string, found bool) {
-	if i := strings.IndexAny(s, chars); i >= 0 {
-		return s[:i], s[i+1:], true
-	}
-	return s, "", false
+	return strings.Trim(strings.TrimSpace(s), "\u200b \t\r\n\u00a0")
 }

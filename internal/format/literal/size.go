@@ -44,14 +44,14 @@ func Size(s string) (int64, error) {
 		if !ok {
 			continue
 		}
-		n, err := parse(amount)
+		n, _, err := parse(amount)
 		if errors.Is(err, ErrSeparator) {
 			return 0, err
 		}
-		if err != nil || n.negative && n.digits != "" {
+		if err != nil || n.IsNegative && n.Digits != "" {
 			return 0, ErrSize
 		}
-		bytes, _ := new(big.Rat).SetString(n.text())
+		bytes, _ := new(big.Rat).SetString(n.String())
 		bytes.Mul(bytes, new(big.Rat).SetInt64(u.bytes))
 		if !bytes.IsInt() || bytes.Cmp(new(big.Rat).SetInt64(math.MaxInt64)) > 0 {
 			return 0, ErrSize

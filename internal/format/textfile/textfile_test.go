@@ -24,12 +24,10 @@ func encoded(text string, order binary.AppendByteOrder) string {
 
 // encodings are the forms in which programs save a text.
 var encodings = map[string]func(string) string{
-	"UTF-8":                       func(s string) string { return s },
-	"UTF-8 with a mark":           func(s string) string { return "\ufeff" + s },
-	"UTF-16 of Windows":           func(s string) string { return encoded("\ufeff"+s, binary.LittleEndian) },
-	"UTF-16, big-endian":          func(s string) string { return encoded("\ufeff"+s, binary.BigEndian) },
-	"UTF-16 without a mark":       func(s string) string { return encoded(s, binary.LittleEndian) },
-	"UTF-16, big-endian, no mark": func(s string) string { return encoded(s, binary.BigEndian) },
+	"UTF-8":              func(s string) string { return s },
+	"UTF-8 with a mark":  func(s string) string { return "\ufeff" + s },
+	"UTF-16 of Windows":  func(s string) string { return encoded("\ufeff"+s, binary.LittleEndian) },
+	"UTF-16, big-endian": func(s string) string { return encoded("\ufeff"+s, binary.BigEndian) },
 }
 
 // However a value was saved, it is the same.
@@ -58,10 +56,11 @@ func TestDecode(t *testing.T) {
 		}
 	}
 	for content, want := range map[string]string{
-		"a\nzo\xeb\n":                "line 2 has the byte 0xeb; save the file as UTF-8",
+		"a\nzo\xeb\n":                "line 2 has bytes that are no character; save the file as UTF-8",
 		"a\nb\x00c\n":                "line 2 has a zero byte",
-		"\xff\xfea\x00b":             "odd number of bytes",
-		"\xff\xfea\x00\x00\xd8a\x00": "half of a character",
+		"\xff\xfea\x00b":             "no character",
+		"\xff\xfea\x00\x00\xd8a\x00": "no character",
+		"a\x00b\x00":                 "save the file as UTF-8",
 		"\x30\x82\x01\x0a":           "not a text file",
 	} {
 		if _, err := Decode([]byte(content)); !errors.Is(err, ErrNotText) || !strings.Contains(err.Error(), want) {

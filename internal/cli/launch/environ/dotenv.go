@@ -93,7 +93,7 @@ var reference = regexp.MustCompile(`\$\{?(\w+)`)
 func ParseDotenv(text string, environment Variables) Variables {
 	const maxValueBytes = 4096 // Otherwise, references could double a value with each line.
 	file := Variables{}
-	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
+	for line := range strings.Lines(text) {
 		if len(line) > maxValueBytes {
 			continue
 		}

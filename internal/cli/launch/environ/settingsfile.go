@@ -9,6 +9,7 @@ import (
 
 	"github.com/titanous/json5"
 
+	"github.com/openclaw/clawd/internal/format/textfile"
 	"github.com/openclaw/clawd/internal/platform/atomicfile"
 )
 
@@ -22,7 +23,7 @@ func ReadFile(path string) []byte {
 		return nil
 	}
 	text, _ := os.ReadFile(path) // The program cannot read the file either.
-	return bytes.TrimPrefix(text, []byte("\ufeff"))
+	return textfile.ToUTF8(text)
 }
 
 // ReplaceFile changes a file of the user in one step. The file keeps its permissions, and a link

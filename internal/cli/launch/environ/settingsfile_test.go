@@ -26,7 +26,7 @@ func FuzzCommentsDoNotChangeSettings(f *testing.F) {
 }
 
 func TestParseDotenv(t *testing.T) {
-	got := ParseDotenv("\ufeffA=1\r\n  export B = \"https://b.test/?x=1\" # comment\n# C=3\nD=\nan invalid line!\nE='5'\nF=${HOST}/v${A}", Variables{"HOST": "https://h.test"})
+	got := ParseDotenv("A=1\r\n  export B = \"https://b.test/?x=1\" # comment\n# C=3\nD=\nan invalid line!\nE='5'\nF=${HOST}/v${A}", Variables{"HOST": "https://h.test"})
 	if want := (Variables{"A": "1", "B": "https://b.test/?x=1", "E": "5", "F": "https://h.test/v1"}); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

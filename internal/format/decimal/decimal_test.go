@@ -1,0 +1,43 @@
+package decimal
+
+import (
+	"errors"
+	"math/big"
+	"regexp"
+	"testing"
+)
+
+var grammar = regexp.MustCompile(`^-?[0-9]+(\.[0-9]+)?([eE][-+]?[0-9]+)?$`)
+
+// FuzzParse compares the parser with math/big.
+func FuzzParse(f *testing.F) {
+	for _, s := range []string{
+		"0", "-0.0", "007", "0.06", "5e-05", "1E+3", "1.", ".5", "+1", "1e", "1_0", "1e1_0", "0e999999999999999999999",
+		"9223372036.854775807", "9223372036.854775808", "-9223372036.854775808", "0.0000000001", "120e-10",
+	} {
+		f.Add(s)
+	}
+	f.Fuzz(func(t *testing.T, s string) {
+		n, ok := Parse(s)
+		if ok != grammar.MatchString(s) {
+			t.Fatalf("%q is accepted: %v", s, ok)
+		}
+		if !ok || len(s) > 64 || max(n.Exponent, -n.Exponent) > maxExponent/2 || n.Digits == "" {
+			return
+		}
+		want, _ := new(big.Rat).SetString(s)
+		if got, _ := new(big.Rat).SetString(n.String()); got.Cmp(want) != 0 {
+			t.Fatalf("%q is read as %s", s, n)
+		}
+		want.Mul(want, big.NewRat(1e9, 1))
+		var wantErr error
+		if !want.IsInt() {
+			wantErr = ErrPlaces
+		} else if !want.Num().IsInt64() {
+			wantErr = ErrRange
+		}
+		if got, err := n.Scaled(9); !errors.Is(err, wantErr) || err == nil && got != want.Num().Int64() {
+			t.Fatalf("%q has %d billionths, %v; want %s, %v", s, got, err, want, wantErr)
+		}
+	})
+}
