@@ -6,7 +6,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/cluster/deciding"
+	"github.com/openclaw/clawd/internal/cluster/conditional"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/cluster/poolqueue"
@@ -23,9 +23,9 @@ var _ api.PeerDecider = peerBackend{}
 // Decide implements api.PeerDecider.
 func (b peerBackend) Decide(ctx context.Context, r api.PeerRequest) ([]byte, error) {
 	if b.n.started() != nil {
-		return peering.AnswerJSON(ctx, r, new(deciding.Question), deciding.AnswerWhileLoading)
+		return peering.AnswerJSON(ctx, r, new(conditional.Question), conditional.AnswerWhileLoading)
 	}
-	return peering.AnswerJSON(ctx, r, new(deciding.Question), b.n.service.Store.Conditions.Answer)
+	return peering.AnswerJSON(ctx, r, new(conditional.Question), b.n.service.Store.Conditions.Answer)
 }
 
 // Queue implements api.PeerDecider. A node that starts or stops leaves the queues to the next one.

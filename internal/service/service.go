@@ -13,7 +13,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/cluster/deciding"
+	"github.com/openclaw/clawd/internal/cluster/conditional"
 	"github.com/openclaw/clawd/internal/cluster/edge"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/poolqueue"
@@ -79,7 +79,7 @@ type Options struct {
 	WantConfirmations func(mono int64) (coming []crdt.NodeID, answered <-chan struct{})
 
 	// Deciders reaches the deciding nodes. Default: this node decides everything.
-	Deciders deciding.Cluster
+	Deciders conditional.Cluster
 
 	// FarthestPeer returns the longest round trip to a peer. Default: all peers are near.
 	FarthestPeer func() time.Duration

@@ -37,7 +37,7 @@ var packages = []packageRule{
 	},
 	{path: "node", job: "the process: it assembles, starts and stops the parts of a node", imports: []string{
 		"api", "api/wire", "crdt", "internal/access", "internal/platform/atomicfile", "internal/cluster/clock", "internal/cluster/collector",
-		"internal/cluster/deciding", "internal/cluster/discovery", "internal/cluster/edge", "internal/cluster/edge/tunnel",
+		"internal/cluster/conditional", "internal/cluster/discovery", "internal/cluster/edge", "internal/cluster/edge/tunnel",
 		"internal/cluster/traffic",
 		"internal/cluster/episode", "internal/cluster/flush", "internal/cluster/health", "internal/cluster/membership", "internal/cluster/peering",
 		"internal/cluster/poolqueue", "internal/cluster/rebuild", "internal/cluster/rightskeeper", "internal/cluster/telemetry",
@@ -55,7 +55,7 @@ var packages = []packageRule{
 	{path: "node/listener", job: "the released import path of types in `node.Options`", imports: []string{"internal/net/listener"}},
 	{path: "node/webhook", job: "the released name of the type of `node.Options.Webhook`", imports: []string{"internal/service/webhook"}},
 	{path: "internal/service", job: "implements the interfaces of `api` for agents and pools, and assembles the packages with the others", imports: []string{
-		"api", "api/wire", "crdt", "internal/access", "internal/cluster/deciding", "internal/cluster/denial", "internal/cluster/edge",
+		"api", "api/wire", "crdt", "internal/access", "internal/cluster/conditional", "internal/cluster/denial", "internal/cluster/edge",
 		"internal/cluster/traffic",
 		"internal/cluster/episode", "internal/cluster/health", "internal/cluster/membership", "internal/cluster/poolqueue",
 		"internal/cluster/telemetry", "internal/cluster/waiting", "internal/core/bucket", "internal/core/commit", "internal/core/control",
@@ -74,7 +74,7 @@ var packages = []packageRule{
 		"internal/service/packed", "internal/service/shadow", "internal/service/sizing", "internal/service/translate", "ratelimit", "rating",
 	}},
 	{path: "internal/service/kvstore", job: "implements the interfaces of `api` for the key-value store", imports: []string{
-		"api", "api/wire", "crdt", "internal/cluster/deciding", "internal/core/bucket", "internal/core/commit", "internal/core/decider",
+		"api", "api/wire", "crdt", "internal/cluster/conditional", "internal/core/bucket", "internal/core/commit", "internal/core/rendezvous",
 		"internal/core/replication", "internal/feature/claim", "internal/feature/keyvalue", "internal/feature/replica",
 		"internal/service/translate", "internal/platform/task",
 	}},
@@ -138,19 +138,19 @@ var packages = []packageRule{
 		"internal/cluster/clock", "internal/feature/repair",
 		"internal/access", "api", "internal/net/readloop", "api/wire", "crdt", "internal/core/antientropy", "internal/core/bucket", "internal/core/commit", "internal/cluster/health", "internal/net/listener",
 		"internal/cluster/membership", "internal/net/network", "internal/core/refill", "internal/feature/keyvalue", "internal/feature/replica", "internal/core/replication", "internal/platform/report", "internal/core/rights", "internal/platform/task",
-		"internal/cluster/telemetry", "internal/net/pki", "ratelimit", "storage", "internal/cluster/deciding", "internal/core/decider",
+		"internal/cluster/telemetry", "internal/net/pki", "ratelimit", "storage", "internal/cluster/conditional", "internal/core/rendezvous",
 	}},
 	{path: "internal/cluster/rebuild", job: "replaces the store of a node that is too old or damaged", imports: []string{
 		"crdt", "storage", "internal/cluster/health", "internal/cluster/membership", "internal/cluster/peering", "internal/core/antientropy",
 		"internal/cluster/datadir", "internal/feature/repair", "internal/platform/report", "internal/platform/task",
 	}},
-	{path: "internal/cluster/deciding", job: "brings conditional writes to the deciding nodes of their keys", imports: []string{
-		"api", "crdt", "internal/core/decider", "internal/platform/task",
+	{path: "internal/cluster/conditional", job: "brings conditional writes to the deciding nodes of their keys", imports: []string{
+		"api", "crdt", "internal/core/rendezvous", "internal/platform/task",
 	}},
 	{path: "internal/cluster/poolqueue", job: "keeps the queue of a pool on its deciding node", imports: []string{
-		"api/wire", "mlrefill", "internal/cluster/deciding", "internal/core/decider", "internal/platform/task", "internal/cluster/waiting",
+		"api/wire", "mlrefill", "internal/cluster/conditional", "internal/core/rendezvous", "internal/platform/task", "internal/cluster/waiting",
 	}},
-	{path: "internal/core/decider", job: "chooses the deciding node of a name", pure: true, stdlib: true},
+	{path: "internal/core/rendezvous", job: "chooses the deciding node of a name", pure: true, stdlib: true},
 	{path: "internal/cluster/flush", job: "commits the flushes of the replica, and wakes the callers that wait for them", imports: []string{
 		"crdt", "internal/core/antientropy", "internal/core/bucket", "internal/cluster/health", "internal/feature/replica", "internal/core/replication", "internal/platform/task", "internal/cluster/telemetry", "storage",
 	}},
@@ -248,7 +248,7 @@ var packages = []packageRule{
 		imports: []string{"crdt", "ratelimit", "rating"}, pure: true, stdlib: true,
 	},
 	{
-		path: "internal/core/refill", job: "pools and adaptive refill rates of one node", imports: []string{"ratelimit", "mlrefill", "internal/core/decider"}, pure: true,
+		path: "internal/core/refill", job: "pools and adaptive refill rates of one node", imports: []string{"ratelimit", "mlrefill", "internal/core/rendezvous"}, pure: true,
 		stdlib: true,
 	},
 	{

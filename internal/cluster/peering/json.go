@@ -10,7 +10,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/antientropy"
-	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/core/rendezvous"
 )
 
 // askJSON sends a question to a peer, and decodes the answer.
@@ -32,7 +32,7 @@ func (c *Client) askJSON(ctx context.Context, m membership.Member, path string, 
 
 // Question is a request of a peer in JSON.
 type Question interface {
-	Sender() decider.Member
+	Sender() rendezvous.Member
 }
 
 // AnswerJSON decodes the question of a peer into q, checks its sender, and encodes the answer.

@@ -12,9 +12,9 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/membership"
-	"github.com/openclaw/clawd/internal/core/decider"
 	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/internal/core/peerqueue"
+	"github.com/openclaw/clawd/internal/core/rendezvous"
 	"github.com/openclaw/clawd/internal/core/rights"
 )
 
@@ -72,7 +72,7 @@ type rightsQuestion struct {
 }
 
 // Sender implements Question.
-func (q *rightsQuestion) Sender() decider.Member { return decider.Member{Node: uint64(q.Node)} }
+func (q *rightsQuestion) Sender() rendezvous.Member { return rendezvous.Member{Node: uint64(q.Node)} }
 
 // Transfer asks the other nodes for rights, and passes what they give to the replica.
 func (x *Exchange) Transfer(ctx context.Context, self crdt.NodeID, g *escrow.Transfer) {

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/cluster/deciding"
+	"github.com/openclaw/clawd/internal/cluster/conditional"
 	"github.com/openclaw/clawd/internal/cluster/waiting"
-	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/core/rendezvous"
 	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/mlrefill"
 )
@@ -27,19 +27,19 @@ type Pool struct {
 // Question has the state of a call, or news for the receiver's calls. With neither, it asks for the
 // status, unless it has Standby.
 type Question struct {
-	From    decider.Member   `json:"from"`
-	Pool    Pool             `json:"pool"`
-	Agent   string           `json:"agent,omitempty"`
-	Turn    *wire.Turn       `json:"turn,omitempty"`
-	Learned waiting.Learned  `json:"learned,omitzero"`
-	News    []waiting.CallID `json:"news,omitempty"`
-	Top     int              `json:"top,omitempty"`
+	From    rendezvous.Member `json:"from"`
+	Pool    Pool              `json:"pool"`
+	Agent   string            `json:"agent,omitempty"`
+	Turn    *wire.Turn        `json:"turn,omitempty"`
+	Learned waiting.Learned   `json:"learned,omitzero"`
+	News    []waiting.CallID  `json:"news,omitempty"`
+	Top     int               `json:"top,omitempty"`
 	// Standby marks a question of the deciding node, which only exchanges Learned.
 	Standby bool `json:"standby,omitempty"`
 }
 
 // Sender returns who asks.
-func (q *Question) Sender() decider.Member { return q.From }
+func (q *Question) Sender() rendezvous.Member { return q.From }
 
 // Answer answers a Question.
 type Answer struct {
@@ -51,17 +51,17 @@ type Answer struct {
 // Members is the record of silent members that pools share with conditional writes.
 type Members interface {
 	// Candidates returns this node and the members that answer, in their order for a name.
-	Candidates(name string) []decider.Member
+	Candidates(name string) []rendezvous.Member
 	// PassOver removes a member from the candidates until it answers again.
-	PassOver(decider.Member)
+	PassOver(rendezvous.Member)
 }
 
 // Node is the part of one node in the queues. Set its fields before the first call.
 type Node struct {
-	Self    decider.Member
+	Self    rendezvous.Member
 	Name    func() string
-	Cluster deciding.Cluster // nil = this node keeps all queues
-	Members Members          // required with Cluster
+	Cluster conditional.Cluster // nil = this node keeps all queues
+	Members Members             // required with Cluster
 	// Bounds returns what a pool states, or false if it has no queue.
 	Bounds func(Pool) (waiting.Bounds, bool)
 	// Shares returns the teams of an agent, the outermost one first, and then the agent.
@@ -151,7 +151,7 @@ func (n *Node) ask(ctx context.Context, q *Question) Answer {
 }
 
 // membersBefore returns the members that keep the queue of a pool rather than this node, in their order.
-func (n *Node) membersBefore(pool Pool) []decider.Member {
+func (n *Node) membersBefore(pool Pool) []rendezvous.Member {
 	if n.Cluster == nil {
 		return nil
 	}
@@ -159,11 +159,11 @@ func (n *Node) membersBefore(pool Pool) []decider.Member {
 	return members[:slices.Index(members, n.Self)]
 }
 
-func (n *Node) candidates(pool Pool) []decider.Member {
+func (n *Node) candidates(pool Pool) []rendezvous.Member {
 	return n.Members.Candidates(pool.Tenant + "\x00" + pool.Name)
 }
 
-func (n *Node) askPeer(ctx context.Context, m decider.Member, q *Question) (a Answer, answered bool) {
+func (n *Node) askPeer(ctx context.Context, m rendezvous.Member, q *Question) (a Answer, answered bool) {
 	// The question goes on without its caller, whose next question must not overtake it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), n.Cluster.Timeout(answerTimeout))
 	defer cancel()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/waiting"
-	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/core/rendezvous"
 	"github.com/openclaw/clawd/internal/platform/task"
 )
 
@@ -121,7 +121,7 @@ func (n *Node) tell(pool Pool, news []waiting.News) {
 		n.Go("news of a pool", func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 			defer cancel()
-			_ = n.Cluster.Ask(ctx, decider.Member{Run: run}, Path, &Question{From: n.Self, Pool: pool, News: calls}, new(Answer))
+			_ = n.Cluster.Ask(ctx, rendezvous.Member{Run: run}, Path, &Question{From: n.Self, Pool: pool, News: calls}, new(Answer))
 			return nil
 		})
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/waiting"
-	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/core/rendezvous"
 	"github.com/openclaw/clawd/internal/platform/task"
 )
 
@@ -57,7 +57,7 @@ func (k *keptQueue) learnedSince(now, windows int64) (known waiting.Learned, isN
 // askStandby returns what the first other member with that pool knows. If none answers, this node is
 // alone, and has nobody to leave the queue to.
 func (n *Node) askStandby(ctx context.Context, q *Question) waiting.Learned {
-	ask := func(m decider.Member) (a Answer, err error) {
+	ask := func(m rendezvous.Member) (a Answer, err error) {
 		ctx, cancel := context.WithTimeout(ctx, n.Cluster.Timeout(answerTimeout))
 		defer cancel()
 		err = n.Cluster.Ask(ctx, m, Path, q, &a)

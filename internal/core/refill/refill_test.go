@@ -7,7 +7,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/core/rendezvous"
 	"github.com/openclaw/clawd/mlrefill"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -260,7 +260,7 @@ func TestOwnerDecidesRate(t *testing.T) {
 		r.c.SetMembers(r.now, members)
 	}
 	owner := 0
-	if decider.Choose(members.Ready, "t\x00a") == 2 {
+	if rendezvous.Choose(members.Ready, "t\x00a") == 2 {
 		owner = 1
 	}
 	other := nodes[1-owner]

@@ -3,7 +3,7 @@ package refill
 import (
 	"math"
 
-	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/core/rendezvous"
 	"github.com/openclaw/clawd/mlrefill"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -117,7 +117,7 @@ func (r *planRound) rateOf(a *Agent, o *agentForecast, capacity float64) (rate f
 	static := r.bounds.static
 	// All nodes choose the owner among the members that they reach, by a hash of the agent's name.
 	// The result is 0 if that list is empty, and this node then decides.
-	if owner := decider.Choose(r.members.Ready, a.name); owner != r.self && owner != 0 {
+	if owner := rendezvous.Choose(r.members.Ready, a.name); owner != r.self && owner != 0 {
 		rate, source = static, SourcePolicy
 		if peer := r.peers[owner]; peer != nil {
 			if told, decided := peer.rates[a.name]; decided {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/cluster/deciding"
+	"github.com/openclaw/clawd/internal/cluster/conditional"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
 	"github.com/openclaw/clawd/internal/service/translate"
 )
@@ -57,7 +57,7 @@ func (s *Store) leadingConditions(ops []api.Operation) int {
 
 // decideAll executes conditional writes of different keys. After an error, none has begun.
 func (s *Store) decideAll(ctx context.Context, tenant string, ops []api.Operation, out []api.Outcome) error {
-	writes := make([]deciding.Write, len(ops))
+	writes := make([]conditional.Write, len(ops))
 	keys := make([][]string, len(ops))
 	for i := range ops {
 		writes[i] = writeOf(ops[i].Op, &ops[i].Put)
@@ -71,15 +71,15 @@ func (s *Store) decideAll(ctx context.Context, tenant string, ops []api.Operatio
 	return err
 }
 
-func writeOf(op string, put *api.Put) deciding.Write {
-	return deciding.Write{
+func writeOf(op string, put *api.Put) conditional.Write {
+	return conditional.Write{
 		Op: op, Key: put.Key, Value: put.Value, ContentType: put.ContentType, TTL: put.TTL, Match: put.Cond.Match, NoneMatch: put.Cond.NoneMatch,
 	}
 }
 
 // decideWrites sends writes to their deciding nodes at once. Those nodes first learn what this node
 // knows of the keys, which has a list for each write. After an error, no write has begun.
-func (s *Store) decideWrites(ctx context.Context, tenant string, writes []deciding.Write, keys [][]string) ([]deciding.Result, error) {
+func (s *Store) decideWrites(ctx context.Context, tenant string, writes []conditional.Write, keys [][]string) ([]conditional.Result, error) {
 	tickets, err := s.lines.joinForwarded(tenant, forwardingsOf(writes, keys))
 	if err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func (s *Store) decideWrites(ctx context.Context, tenant string, writes []decidi
 		return nil, err
 	}
 	after := sess.Position()
-	results := make([]deciding.Result, len(writes))
+	results := make([]conditional.Result, len(writes))
 	decide := func(i int) {
 		w := &writes[i]
 		w.Tenant, w.Replicas, w.After = tenant, sess.replicas, after
@@ -114,12 +114,12 @@ func (s *Store) decideWrites(ctx context.Context, tenant string, writes []decidi
 	return results, nil
 }
 
-func forwardingsOf(writes []deciding.Write, keys [][]string) []forwarding {
+func forwardingsOf(writes []conditional.Write, keys [][]string) []forwarding {
 	list := make([]forwarding, len(writes))
 	for i := range writes {
 		w := &writes[i]
 		list[i] = forwarding{decidingKey: w.Key, keys: keys[i], kind: forwardedWrite}
-		if w.Op == deciding.OpSetNew || slices.Contains(w.NoneMatch, "*") {
+		if w.Op == conditional.OpSetNew || slices.Contains(w.NoneMatch, "*") {
 			list[i].kind = forwardedCreation
 		}
 	}
@@ -160,7 +160,7 @@ func (s *Store) noteKeys(ctx context.Context, tenant string, keys []string, p *k
 
 // leaveAfter ends the turn of a forwarded write. A write whose client has gone may still be on its
 // way, and then keeps its turn until it has ended.
-func (s *Store) leaveAfter(tenant string, r *deciding.Result, t *ticket) {
+func (s *Store) leaveAfter(tenant string, r *conditional.Result, t *ticket) {
 	leave := func() {
 		// A running transaction may have read the key before the result arrived. It must still
 		// find the line, or it would commit what it has made of the old value.
@@ -180,12 +180,12 @@ func (s *Store) leaveAfter(tenant string, r *deciding.Result, t *ticket) {
 }
 
 // decideWrite executes a write on its deciding node, or else on this one.
-func (s *Store) decideWrite(ctx context.Context, w *deciding.Write) deciding.Result {
+func (s *Store) decideWrite(ctx context.Context, w *conditional.Write) conditional.Result {
 	r := s.Conditions.Write(ctx, w)
 	switch {
-	case r.Verdict == deciding.Decided:
+	case r.Verdict == conditional.Decided:
 	case ctx.Err() != nil:
-		r.Failure = deciding.FailureOf(errors.Join(api.ErrUnavailable, ctx.Err()))
+		r.Failure = conditional.FailureOf(errors.Join(api.ErrUnavailable, ctx.Err()))
 	default:
 		batch := decidedStore{s}.Begin(ctx)
 		batch.Apply(w, &r, func() bool { return true })
@@ -202,13 +202,13 @@ func (s *session) WantReplicas(want api.Replicas) { s.replicas = want }
 // Decided implements api.ConditionalSession.
 func (s *session) Decided() string { return s.decided }
 
-func (s *session) noteResult(r *deciding.Result) {
+func (s *session) noteResult(r *conditional.Result) {
 	_ = s.position.Parse(r.Position) // a node has written the text
 	if !r.Replicated && r.Failure == nil && r.Stands != nil {
 		s.provisional = append(s.provisional, r.Stands)
 	}
 	s.unreplicated = s.unreplicated || !r.Replicated
-	if r.Verdict != deciding.Decided {
+	if r.Verdict != conditional.Decided {
 		s.decided = wire.DecidedLocally
 	}
 	s.decided = cmp.Or(s.decided, wire.DecidedByCluster)
@@ -217,14 +217,14 @@ func (s *session) noteResult(r *deciding.Result) {
 // Decide executes the writes of a Redis client on their deciding nodes. Their keys differ.
 func (s *Store) Decide(ctx context.Context, tenant string, list []api.DecidedWrite) []api.DecidedOutcome {
 	sess := s.sessionOf(ctx)
-	writes := make([]deciding.Write, len(list))
+	writes := make([]conditional.Write, len(list))
 	keys := make([][]string, len(list))
 	for i := range list {
 		if w := &list[i]; w.Program == nil {
-			writes[i] = writeOf(deciding.OpSetNew, &w.Put)
+			writes[i] = writeOf(conditional.OpSetNew, &w.Put)
 			keys[i] = []string{w.Put.Key}
 		} else {
-			writes[i] = deciding.Write{Op: deciding.OpProgram, Key: w.Put.Key, Value: w.Program, ReplyBytes: w.ReplyBytes}
+			writes[i] = conditional.Write{Op: conditional.OpProgram, Key: w.Put.Key, Value: w.Program, ReplyBytes: w.ReplyBytes}
 			keys[i] = w.Keys
 		}
 	}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/cluster/deciding"
+	"github.com/openclaw/clawd/internal/cluster/conditional"
 	"github.com/openclaw/clawd/internal/core/commit"
-	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/core/rendezvous"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
 	"github.com/openclaw/clawd/internal/platform/errkind"
 )
@@ -18,7 +18,7 @@ import (
 // decidedStore is the store as a deciding node uses it.
 type decidedStore struct{ s *Store }
 
-var _ deciding.Store = decidedStore{}
+var _ conditional.Store = decidedStore{}
 
 const (
 	// pushTimeout is how long a node expects a push that is on its way, before it pulls.
@@ -29,12 +29,12 @@ const (
 	relayTimeout = 4 * time.Second
 )
 
-// Reach implements deciding.Store.
-func (d decidedStore) Reach(ctx context.Context, from decider.Member, position string) bool {
+// Reach implements conditional.Store.
+func (d decidedStore) Reach(ctx context.Context, from rendezvous.Member, position string) bool {
 	return d.reach(ctx, from, position, d.s.FarTimeout(positionTimeout))
 }
 
-func (d decidedStore) reach(ctx context.Context, from decider.Member, position string, patience time.Duration) bool {
+func (d decidedStore) reach(ctx context.Context, from rendezvous.Member, position string, patience time.Duration) bool {
 	var p keyvalue.Position
 	if p.Parse(position) != nil {
 		return false
@@ -58,9 +58,9 @@ func (d decidedStore) reach(ctx context.Context, from decider.Member, position s
 	return true
 }
 
-// CatchUp implements deciding.Store. The pull is needed because the text of a position leaves out
+// CatchUp implements conditional.Store. The pull is needed because the text of a position leaves out
 // what all members had before this node joined.
-func (d decidedStore) CatchUp(ctx context.Context, from decider.Member, position string) error {
+func (d decidedStore) CatchUp(ctx context.Context, from rendezvous.Member, position string) error {
 	pulling, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 	if err := d.s.node.Pull(pulling, crdt.NodeID(from.Node)); err != nil {
@@ -71,7 +71,7 @@ func (d decidedStore) CatchUp(ctx context.Context, from decider.Member, position
 	return nil
 }
 
-// Save implements deciding.Store.
+// Save implements conditional.Store.
 func (d decidedStore) Save(ctx context.Context) error {
 	if flush := d.s.decidedFlush.Load(); flush > d.s.replica.Node.Durable() {
 		return d.s.node.Wait(ctx, commit.Wait{Flush: flush})
@@ -79,42 +79,42 @@ func (d decidedStore) Save(ctx context.Context) error {
 	return nil
 }
 
-// Position implements deciding.Store.
+// Position implements conditional.Store.
 func (d decidedStore) Position() string {
 	var p keyvalue.Position
 	d.s.replica.KV.NoteComplete(&p)
 	return d.s.replica.KV.Text(&p)
 }
 
-// Disk implements deciding.Store.
+// Disk implements conditional.Store.
 func (d decidedStore) Disk() (slow, fails bool) {
 	return d.s.node.WritesAreSlow(), d.s.node.FlushFails()
 }
 
-// Suffice implements deciding.Store. A lease needs only most of the live members, which a minority
+// Suffice implements conditional.Store. A lease needs only most of the live members, which a minority
 // has while gossip drops the others one by one. A write that the minority executed would not be
 // confirmed, but its later version would undo a write that the majority has confirmed.
-func (d decidedStore) Suffice(grantors []decider.Member, w *deciding.Write) bool {
+func (d decidedStore) Suffice(grantors []rendezvous.Member, w *conditional.Write) bool {
 	if w.Replicas != api.ReplicasMajority && w.Replicas != api.ReplicasAll {
 		return true
 	}
 	hasGranted := func(n crdt.NodeID) bool {
-		return slices.ContainsFunc(grantors, func(m decider.Member) bool { return crdt.NodeID(m.Node) == n })
+		return slices.ContainsFunc(grantors, func(m rendezvous.Member) bool { return crdt.NodeID(m.Node) == n })
 	}
 	return d.s.census().MissingVotes(hasGranted) <= 0
 }
 
-// Begin implements deciding.Store.
-func (d decidedStore) Begin(ctx context.Context) deciding.Batch {
+// Begin implements conditional.Store.
+func (d decidedStore) Begin(ctx context.Context) conditional.Batch {
 	return &decidedBatch{s: d.s, session: session{Context: ctx, store: d.s.replica.KV}}
 }
 
-// decidedBatch implements deciding.Batch.
+// decidedBatch implements conditional.Batch.
 type decidedBatch struct {
 	s       *Store
 	session session
 	wait    commit.Wait
-	results []*deciding.Result
+	results []*conditional.Result
 	wanted  []api.Replicas // by result
 }
 
@@ -124,14 +124,14 @@ var (
 	errUndone     = errors.New("the program has failed, and its reply has the cause")
 )
 
-// Apply implements deciding.Batch.
-func (b *decidedBatch) Apply(w *deciding.Write, r *deciding.Result, inTime func() bool) bool {
+// Apply implements conditional.Batch.
+func (b *decidedBatch) Apply(w *conditional.Write, r *conditional.Result, inTime func() bool) bool {
 	err := b.s.checkDisk()
 	if err == nil && w.Replicas != 0 {
 		err = b.s.CheckReplicas(w.Replicas) // members may have failed while the write waited
 	}
 	if err != nil {
-		r.Failure = deciding.FailureOf(errkind.New(errkind.Unavailable, err.Error()))
+		r.Failure = conditional.FailureOf(errkind.New(errkind.Unavailable, err.Error()))
 		return true
 	}
 	var out api.Outcome
@@ -142,9 +142,9 @@ func (b *decidedBatch) Apply(w *deciding.Write, r *deciding.Result, inTime func(
 		put.Cond = api.Condition{Match: w.Match, NoneMatch: w.NoneMatch}
 		commits := true
 		switch w.Op {
-		case deciding.OpSetNew:
+		case conditional.OpSetNew:
 			out.Err = setNew(transaction{t}, w)
-		case deciding.OpProgram:
+		case conditional.OpProgram:
 			t.Decided = true
 			reply, commits, out.Err = b.s.RunProgram(w.Tenant, w.Value, transaction{t})
 		default:
@@ -167,7 +167,7 @@ func (b *decidedBatch) Apply(w *deciding.Write, r *deciding.Result, inTime func(
 	r.Reply = reply
 	r.Version = out.Written.Version
 	r.Created = out.Written.Created
-	r.Failure = deciding.FailureOf(err)
+	r.Failure = conditional.FailureOf(err)
 	b.s.noteDecidedFlush(wait.Flush)
 	b.wait = b.wait.Join(wait)
 	b.results = append(b.results, r)
@@ -181,7 +181,7 @@ func (s *Store) noteDecidedFlush(flush uint64) {
 	}
 }
 
-func setNew(t transaction, w *deciding.Write) error {
+func setNew(t transaction, w *conditional.Write) error {
 	_, found, err := t.Get(w.Key)
 	if err != nil {
 		return err
@@ -196,7 +196,7 @@ func setNew(t transaction, w *deciding.Write) error {
 	return t.Set(w.Key, w.Value, expiresAt)
 }
 
-// Finish implements deciding.Batch. A write whose replicas take longer waits for them on the node
+// Finish implements conditional.Batch. A write whose replicas take longer waits for them on the node
 // that has its client, so that it does not delay the others.
 func (b *decidedBatch) Finish() string {
 	if len(b.results) == 0 {
@@ -206,7 +206,7 @@ func (b *decidedBatch) Finish() string {
 	replicated := make(map[api.Replicas]bool)
 	for i, r := range b.results {
 		if failed != nil && r.Failure == nil {
-			r.Failure = deciding.FailureOf(errkind.New(errkind.Unknown, failed.Error()))
+			r.Failure = conditional.FailureOf(errkind.New(errkind.Unknown, failed.Error()))
 		}
 		want := b.wanted[i]
 		if want == 0 || r.Failure != nil {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/cluster/deciding"
+	"github.com/openclaw/clawd/internal/cluster/conditional"
 	"github.com/openclaw/clawd/internal/core/commit"
-	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/core/rendezvous"
 	"github.com/openclaw/clawd/internal/feature/replica"
 )
 
@@ -31,7 +31,7 @@ type Node struct {
 	HasPeers          func() bool
 	Pull              func(context.Context, crdt.NodeID) error
 	WantConfirmations func(mono int64) (coming []crdt.NodeID, answered <-chan struct{})
-	Deciders          deciding.Cluster
+	Deciders          conditional.Cluster
 	// AllDecideCountingLocks is Store.AllDecideCountingLocks.
 	AllDecideCountingLocks func() bool
 }
@@ -46,7 +46,7 @@ type Store struct {
 	RunProgram api.ProgramRunner
 
 	// Conditions has the part of this node in conditional writes.
-	Conditions   *deciding.Node
+	Conditions   *conditional.Node
 	decidedFlush atomic.Uint64 // the flush with the last conditional write
 	lines        lines
 	sessionless  sharedPosition
@@ -58,8 +58,8 @@ type Store struct {
 func New(n Node, r *replica.Replica) *Store {
 	s := &Store{node: n, replica: r, watchMemory: newWatchMemory(defaultWatchMemory)}
 	s.lines.logger = n.Logger
-	s.Conditions = deciding.New(deciding.Options{
-		Self: decider.Member{Node: uint64(r.Node.ID), Run: uint64(r.Node.Run)}, Cluster: n.Deciders, Store: decidedStore{s},
+	s.Conditions = conditional.New(conditional.Options{
+		Self: rendezvous.Member{Node: uint64(r.Node.ID), Run: uint64(r.Node.Run)}, Cluster: n.Deciders, Store: decidedStore{s},
 		Ready: n.BecameReady, Now: n.Now, Go: n.Go,
 	})
 	return s

@@ -15,10 +15,10 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/cluster/deciding"
+	"github.com/openclaw/clawd/internal/cluster/conditional"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/core/commit"
-	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/core/rendezvous"
 	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/internal/service"
@@ -51,17 +51,17 @@ const (
 	ended      fault = "end of a process"
 )
 
-// process is one run of a machine. It implements deciding.Cluster.
+// process is one run of a machine. It implements conditional.Cluster.
 type process struct {
 	*kvstore.Store
 	net     *network
 	machine *machine
-	member  decider.Member
+	member  rendezvous.Member
 	ctx     context.Context
 	end     context.CancelFunc
 
 	fault fault
-	alive []decider.Member // what gossip has told this process
+	alive []rendezvous.Member // what gossip has told this process
 }
 
 // locked runs a step of the world at the present time.
@@ -79,7 +79,7 @@ func (n *network) upTo(most time.Duration) (d time.Duration) {
 
 // serveLocked gives a started machine its service.
 func (n *network) serveLocked(m *machine) {
-	p := &process{net: n, machine: m, member: decider.Member{Node: uint64(m.ID), Run: uint64(m.Run)}}
+	p := &process{net: n, machine: m, member: rendezvous.Member{Node: uint64(m.ID), Run: uint64(m.Run)}}
 	p.ctx, p.end = context.WithCancel(context.Background())
 	ready := make(chan struct{})
 	close(ready)
@@ -149,7 +149,7 @@ func (p *process) flush(ctx context.Context, _ commit.Wait) (err error) {
 	return err
 }
 
-func (p *process) Peers() (peers []decider.Member) {
+func (p *process) Peers() (peers []rendezvous.Member) {
 	p.net.locked(func() { peers = slices.Clone(p.alive) })
 	return peers
 }
@@ -167,7 +167,7 @@ func (p *process) call(ctx context.Context, node uint64, mayBeLate bool, serve f
 		}
 	})
 	if peer == nil || peer.has(ended) || p.has(ended) {
-		return deciding.ErrNotSent
+		return conditional.ErrNotSent
 	}
 	travel := func() {
 		task.Sleep(peer.ctx, p.net.upTo(10*time.Millisecond))
@@ -195,9 +195,9 @@ func (p *process) call(ctx context.Context, node uint64, mayBeLate bool, serve f
 	}
 }
 
-func (p *process) Ask(ctx context.Context, to decider.Member, _ string, question, answer any) error {
-	var q deciding.Question
-	var a deciding.Answer
+func (p *process) Ask(ctx context.Context, to rendezvous.Member, _ string, question, answer any) error {
+	var q conditional.Question
+	var a conditional.Answer
 	if err := recode(question, &q); err != nil {
 		return err
 	}
@@ -238,5 +238,5 @@ func (p *process) pull(ctx context.Context, from crdt.NodeID) error {
 	})
 }
 
-// Timeout implements deciding.Cluster.
+// Timeout implements conditional.Cluster.
 func (*process) Timeout(near time.Duration) time.Duration { return near }

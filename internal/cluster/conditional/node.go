@@ -1,4 +1,4 @@
-package deciding
+package conditional
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/core/rendezvous"
 )
 
 // ErrNotSent is the error of Cluster.Ask if the peer has certainly not worked on the question.
@@ -19,9 +19,9 @@ var ErrNotSent = errors.New("the node has not received the question")
 // Cluster is how a node reaches the others.
 type Cluster interface {
 	// Peers returns the other live members that have authenticated themselves.
-	Peers() []decider.Member
+	Peers() []rendezvous.Member
 	// Ask sends a question to a route of a peer, and decodes the answer. Both are JSON.
-	Ask(ctx context.Context, to decider.Member, path string, question, answer any) error
+	Ask(ctx context.Context, to rendezvous.Member, path string, question, answer any) error
 	// Timeout returns the timeout of a question to any peer, given the timeout for a neighbour.
 	Timeout(near time.Duration) time.Duration
 }
@@ -29,9 +29,9 @@ type Cluster interface {
 // Store is the key-value store of a node.
 type Store interface {
 	// Reach waits a short time until the node has reached a position that a member has.
-	Reach(ctx context.Context, from decider.Member, position string) bool
+	Reach(ctx context.Context, from rendezvous.Member, position string) bool
 	// CatchUp fetches all that a member has, which includes a position.
-	CatchUp(ctx context.Context, from decider.Member, position string) error
+	CatchUp(ctx context.Context, from rendezvous.Member, position string) error
 	// Save waits until the writes of all batches so far are on disk.
 	Save(ctx context.Context) error
 	// Position covers all that the node has stored or acknowledged.
@@ -39,7 +39,7 @@ type Store interface {
 	// Disk reports whether writes are slow to reach the disk, and whether they fail.
 	Disk() (slow, fails bool)
 	// Suffice reports whether a lease from these members allows this node to execute a write.
-	Suffice(grantors []decider.Member, w *Write) bool
+	Suffice(grantors []rendezvous.Member, w *Write) bool
 	// Begin returns a batch without writes.
 	Begin(ctx context.Context) Batch
 }
@@ -55,7 +55,7 @@ type Batch interface {
 
 // Options are what a Node uses. All fields are required.
 type Options struct {
-	Self    decider.Member
+	Self    rendezvous.Member
 	Cluster Cluster
 	Store   Store
 	Ready   <-chan struct{} // is closed when the node has caught up
@@ -69,27 +69,27 @@ type Node struct {
 
 	// running is held for reading from the check that this node decides a key until the write.
 	running   sync.RWMutex
-	greetings sharedWork[*decider.Round]
+	greetings sharedWork[*rendezvous.Round]
 
 	mu            sync.Mutex
-	table         *decider.Table
+	table         *rendezvous.Table
 	updated       crdt.Instant
 	stopped       bool
 	refused       bool  // the last round was not accepted
 	standsInUntil int64 // mono ns; see standInTerm
-	probed        map[decider.Member]bool
-	outboxes      map[decider.Member]*outbox
-	fetches       map[decider.Member]*sharedWork[bool]
+	probed        map[rendezvous.Member]bool
+	outboxes      map[rendezvous.Member]*outbox
+	fetches       map[rendezvous.Member]*sharedWork[bool]
 }
 
 // New returns a node without a lease.
 func New(o Options) *Node {
 	return &Node{
 		Options:  o,
-		table:    decider.NewTable(o.Self),
-		probed:   make(map[decider.Member]bool),
-		outboxes: make(map[decider.Member]*outbox),
-		fetches:  make(map[decider.Member]*sharedWork[bool]),
+		table:    rendezvous.NewTable(o.Self),
+		probed:   make(map[rendezvous.Member]bool),
+		outboxes: make(map[rendezvous.Member]*outbox),
+		fetches:  make(map[rendezvous.Member]*sharedWork[bool]),
 	}
 }
 
@@ -99,7 +99,7 @@ func (n *Node) lock() int64 {
 	now := n.Now()
 	// The monotonic clock of a suspended machine may stand still.
 	unmeasured := time.Duration(now.Wall-n.updated.Wall)*time.Millisecond - time.Duration(now.Mono-n.updated.Mono)
-	if unmeasured.Nanoseconds() > decider.Term/2 {
+	if unmeasured.Nanoseconds() > rendezvous.Term/2 {
 		n.table.Revoke()
 	}
 	n.updated = now
@@ -109,14 +109,14 @@ func (n *Node) lock() int64 {
 }
 
 func (n *Node) updateCandidacyLocked(now int64) {
-	phase := decider.Starting
+	phase := rendezvous.Starting
 	select {
 	case <-n.Ready:
-		phase = decider.Deciding
+		phase = rendezvous.Deciding
 	default:
 	}
 	if n.stopped {
-		phase = decider.Stopped
+		phase = rendezvous.Stopped
 	}
 	n.table.SetCandidacy(phase, n.refused || !n.canStoreLocked(now))
 }

@@ -1,4 +1,4 @@
-package deciding
+package conditional
 
 import (
 	"context"

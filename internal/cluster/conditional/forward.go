@@ -1,4 +1,4 @@
-package deciding
+package conditional
 
 import (
 	"context"
@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/core/rendezvous"
 	"github.com/openclaw/clawd/internal/platform/task"
 )
 
@@ -31,7 +31,7 @@ type forwarded struct {
 	result chan Result
 }
 
-func (n *Node) send(ctx context.Context, to decider.Member, w *Write) Result {
+func (n *Node) send(ctx context.Context, to rendezvous.Member, w *Write) Result {
 	if to == n.Self {
 		a := n.decide(ctx, &Question{From: to, To: to, Writes: []*Write{w}})
 		a.Results[0].Position = a.Position
@@ -67,7 +67,7 @@ func (n *Node) send(ctx context.Context, to decider.Member, w *Write) Result {
 // reachResult waits a short time for the effect of a write. It does so even if the client has gone,
 // because the next writes of other clients must follow that effect. If the effect does not arrive,
 // the client's position still covers it.
-func (n *Node) reachResult(ctx context.Context, from decider.Member, r *Result) {
+func (n *Node) reachResult(ctx context.Context, from rendezvous.Member, r *Result) {
 	if r.Verdict == Decided {
 		n.Store.Reach(context.WithoutCancel(ctx), from, r.Position)
 	}
@@ -84,7 +84,7 @@ func (n *Node) withdraw(box *outbox, f *forwarded) bool {
 	return i >= 0
 }
 
-func (n *Node) enqueue(to decider.Member, f *forwarded) *outbox {
+func (n *Node) enqueue(to rendezvous.Member, f *forwarded) *outbox {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	box := n.outboxes[to]
@@ -106,7 +106,7 @@ func (n *Node) enqueue(to decider.Member, f *forwarded) *outbox {
 }
 
 // take returns the writes of the next question. Without any, the sender ends.
-func (n *Node) take(to decider.Member, box *outbox) (list []*forwarded) {
+func (n *Node) take(to rendezvous.Member, box *outbox) (list []*forwarded) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	bytes := 0
@@ -128,7 +128,7 @@ func (n *Node) take(to decider.Member, box *outbox) (list []*forwarded) {
 	return list
 }
 
-func (n *Node) ask(ctx context.Context, to decider.Member, list []*forwarded) {
+func (n *Node) ask(ctx context.Context, to rendezvous.Member, list []*forwarded) {
 	q := &Question{From: n.Self, To: to}
 	for _, f := range list {
 		q.Writes = append(q.Writes, f.write)
@@ -172,7 +172,7 @@ func (n *Node) exchange(ctx context.Context, q *Question) (a Answer, err error) 
 }
 
 // epochOf returns 0 for a member that is passed over.
-func (n *Node) epochOf(m decider.Member) uint64 {
+func (n *Node) epochOf(m rendezvous.Member) uint64 {
 	n.lock()
 	defer n.mu.Unlock()
 	if n.table.IsSilent(m) {

@@ -1,11 +1,11 @@
-package deciding
+package conditional
 
 import (
 	"context"
 	"slices"
 	"time"
 
-	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/core/rendezvous"
 	"github.com/openclaw/clawd/internal/platform/task"
 )
 
@@ -18,7 +18,7 @@ type decision struct {
 	question *Question
 	batch    Batch
 	greeted  bool
-	lease    *decider.Lease // of the first executed write
+	lease    *rendezvous.Lease // of the first executed write
 }
 
 // decide executes the writes whose keys this node decides.
@@ -40,7 +40,7 @@ func (n *Node) decide(ctx context.Context, q *Question) Answer {
 		}
 	}
 	if slices.ContainsFunc(a.Results, Result.isUnknown) {
-		task.Sleep(ctx, decider.Skew) // no position orders the client's next write after this one
+		task.Sleep(ctx, rendezvous.Skew) // no position orders the client's next write after this one
 	}
 	n.lock()
 	defer n.mu.Unlock()
@@ -92,7 +92,7 @@ func (d *decision) abstention() Verdict {
 	now := d.lock()
 	defer d.mu.Unlock()
 	switch {
-	case d.candidacyLocked(d.question).Phase != decider.Deciding:
+	case d.candidacyLocked(d.question).Phase != rendezvous.Deciding:
 		return skipped
 	case !d.canStoreLocked(now):
 		return unable
@@ -123,7 +123,7 @@ func (d *decision) applyIfFirst(w *Write, r *Result) Verdict {
 }
 
 // leaseFor returns the lease under which this node may execute a write, or else a verdict.
-func (d *decision) leaseFor(w *Write) (*decider.Lease, Verdict) {
+func (d *decision) leaseFor(w *Write) (*rendezvous.Lease, Verdict) {
 	now := d.lock()
 	defer d.mu.Unlock()
 	if !d.table.Candidacy().Claims() {
@@ -133,7 +133,7 @@ func (d *decision) leaseFor(w *Write) (*decider.Lease, Verdict) {
 	if lease == nil || !lease.Admits(d.question.From, d.question.Epoch) || !d.table.IsFirst(w.name()) {
 		return nil, Again
 	}
-	if lease.Until()-now < decider.Term/2 {
+	if lease.Until()-now < rendezvous.Term/2 {
 		d.greetSoon()
 	}
 	return lease, Decided

@@ -1,4 +1,4 @@
-package decider
+package rendezvous
 
 import (
 	"cmp"

@@ -1,11 +1,11 @@
-package deciding
+package conditional
 
 import (
 	"context"
 	"sync"
 	"time"
 
-	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/core/rendezvous"
 )
 
 const (
@@ -17,14 +17,14 @@ const (
 
 // greet returns the last round of an attempt to get a lease, or nil if ctx ends first. The attempt
 // begins after the call.
-func (n *Node) greet(ctx context.Context) *decider.Round {
+func (n *Node) greet(ctx context.Context) *rendezvous.Round {
 	return n.greetings.join(n.Go, "greeting", n.runRounds).wait(ctx)
 }
 
 // greetSoon starts an attempt, unless one is running.
 func (n *Node) greetSoon() { n.greetings.start(n.Go, "greeting", n.runRounds) }
 
-func (n *Node) runRounds(ctx context.Context) (round *decider.Round) {
+func (n *Node) runRounds(ctx context.Context) (round *rendezvous.Round) {
 	for range maxRounds {
 		now := n.lock()
 		round = n.table.BeginRound(now)
@@ -37,9 +37,9 @@ func (n *Node) runRounds(ctx context.Context) (round *decider.Round) {
 }
 
 // runRound reports false if the round is outdated at its end.
-func (n *Node) runRound(ctx context.Context, round *decider.Round) bool {
+func (n *Node) runRound(ctx context.Context, round *rendezvous.Round) bool {
 	answers := make([]Answer, len(round.With))
-	n.withEach(round.With, func(i int, m decider.Member) (err error) {
+	n.withEach(round.With, func(i int, m rendezvous.Member) (err error) {
 		answers[i], err = n.askBriefly(ctx, &Question{To: m, Greeting: round.Greeting})
 		if err == nil {
 			n.lock()
@@ -52,7 +52,7 @@ func (n *Node) runRound(ctx context.Context, round *decider.Round) bool {
 		return current
 	}
 	if !round.Renewal {
-		n.withEach(round.With, func(i int, m decider.Member) error { return n.catchUp(ctx, m, &answers[i]) })
+		n.withEach(round.With, func(i int, m rendezvous.Member) error { return n.catchUp(ctx, m, &answers[i]) })
 	}
 	now := n.lock()
 	defer n.mu.Unlock()
@@ -62,7 +62,7 @@ func (n *Node) runRound(ctx context.Context, round *decider.Round) bool {
 
 // judge lets this node rest while its rounds are not accepted. It reports whether the round is
 // still current after that.
-func (n *Node) judge(round *decider.Round) bool {
+func (n *Node) judge(round *rendezvous.Round) bool {
 	now := n.lock()
 	defer n.mu.Unlock()
 	if n.table.IsCurrent(round) {
@@ -73,7 +73,7 @@ func (n *Node) judge(round *decider.Round) bool {
 }
 
 // withEach calls all members at once, and passes over the members whose call fails.
-func (n *Node) withEach(members []decider.Member, call func(int, decider.Member) error) {
+func (n *Node) withEach(members []rendezvous.Member, call func(int, rendezvous.Member) error) {
 	var calls sync.WaitGroup
 	for i, m := range members {
 		calls.Go(func() {
@@ -94,7 +94,7 @@ func (n *Node) askBriefly(ctx context.Context, q *Question) (a Answer, err error
 	return a, err
 }
 
-func (n *Node) catchUp(ctx context.Context, m decider.Member, a *Answer) error {
+func (n *Node) catchUp(ctx context.Context, m rendezvous.Member, a *Answer) error {
 	if a.Position == "" {
 		return nil // the member is still loading its store
 	}
@@ -121,10 +121,10 @@ func (n *Node) hear(ctx context.Context, q *Question) (a Answer, err error) {
 }
 
 // candidacyLocked returns the candidacy of the process that a question is meant for.
-func (n *Node) candidacyLocked(q *Question) decider.Candidacy {
+func (n *Node) candidacyLocked(q *Question) rendezvous.Candidacy {
 	candidacy := n.table.Candidacy()
 	if q.To != n.Self {
-		candidacy.Phase = decider.Stopped // that process had this address before
+		candidacy.Phase = rendezvous.Stopped // that process had this address before
 	}
 	return candidacy
 }

@@ -1,4 +1,4 @@
-package deciding
+package conditional
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/core/rendezvous"
 	"github.com/openclaw/clawd/internal/platform/errkind"
 )
 
@@ -16,23 +16,23 @@ const Path = "/v1/decide"
 
 // Question has writes for their deciding node. Without any, it is a greeting.
 type Question struct {
-	From   decider.Member `json:"from"`
-	To     decider.Member `json:"to"`
-	Writes []*Write       `json:"writes,omitempty"`
+	From   rendezvous.Member `json:"from"`
+	To     rendezvous.Member `json:"to"`
+	Writes []*Write          `json:"writes,omitempty"`
 	// Epoch lets the receiver recognise writes for which the sender has stopped waiting.
 	Epoch uint64 `json:"epoch,omitempty"`
 
-	decider.Greeting
+	rendezvous.Greeting
 	// Probe asks for the answer to a greeting, but for no promise.
 	Probe bool `json:"probe,omitempty"`
 }
 
 // Sender returns who asks.
-func (q *Question) Sender() decider.Member { return q.From }
+func (q *Question) Sender() rendezvous.Member { return q.From }
 
 // Answer answers a Question.
 type Answer struct {
-	decider.Reply
+	rendezvous.Reply
 	Position string   `json:"position,omitempty"` // covers the results, or all decisions after a greeting
 	Results  []Result `json:"results,omitempty"`
 }

@@ -1,4 +1,4 @@
-package deciding
+package conditional
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/core/rendezvous"
 	"github.com/openclaw/clawd/internal/platform/task"
 )
 
@@ -48,10 +48,10 @@ func (n *Node) Fetch(ctx context.Context, suffice func(peers []crdt.NodeID) bool
 	return true
 }
 
-func (n *Node) fetchesOf(members []decider.Member) map[decider.Member]*sharedWork[bool] {
+func (n *Node) fetchesOf(members []rendezvous.Member) map[rendezvous.Member]*sharedWork[bool] {
 	n.lock()
 	defer n.mu.Unlock()
-	maps.DeleteFunc(n.fetches, func(m decider.Member, _ *sharedWork[bool]) bool { return !slices.Contains(members, m) })
+	maps.DeleteFunc(n.fetches, func(m rendezvous.Member, _ *sharedWork[bool]) bool { return !slices.Contains(members, m) })
 	for _, m := range members {
 		if n.fetches[m] == nil {
 			n.fetches[m] = new(sharedWork[bool])
@@ -60,7 +60,7 @@ func (n *Node) fetchesOf(members []decider.Member) map[decider.Member]*sharedWor
 	return maps.Clone(n.fetches)
 }
 
-func (n *Node) fetchFrom(ctx context.Context, m decider.Member) bool {
+func (n *Node) fetchFrom(ctx context.Context, m rendezvous.Member) bool {
 	a, err := n.askPosition(ctx, m)
-	return err == nil && a.Phase != decider.Starting && n.Store.Reach(ctx, m, a.Position)
+	return err == nil && a.Phase != rendezvous.Starting && n.Store.Reach(ctx, m, a.Position)
 }

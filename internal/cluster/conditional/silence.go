@@ -1,11 +1,11 @@
-package deciding
+package conditional
 
 import (
 	"context"
 	"sync"
 	"time"
 
-	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/core/rendezvous"
 	"github.com/openclaw/clawd/internal/platform/task"
 )
 
@@ -13,7 +13,7 @@ const probePause = 250 * time.Millisecond
 
 // Candidates returns the members to ask about a name, in their order. They include this node, but
 // no member that is passed over.
-func (n *Node) Candidates(name string) []decider.Member {
+func (n *Node) Candidates(name string) []rendezvous.Member {
 	n.lock()
 	defer n.mu.Unlock()
 	return n.table.Candidates(name)
@@ -21,10 +21,10 @@ func (n *Node) Candidates(name string) []decider.Member {
 
 // PassOver notes that a member has not answered. Only probes go to the member until it answers
 // one, so no further call waits for it.
-func (n *Node) PassOver(m decider.Member) { n.passOver(m) }
+func (n *Node) PassOver(m rendezvous.Member) { n.passOver(m) }
 
 // passOver returns the time after which the member executes no write that was sent so far.
-func (n *Node) passOver(m decider.Member) time.Duration {
+func (n *Node) passOver(m rendezvous.Member) time.Duration {
 	now := n.lock()
 	defer n.mu.Unlock()
 	if !n.probed[m] {
@@ -40,13 +40,13 @@ func (n *Node) passOver(m decider.Member) time.Duration {
 }
 
 // probe reports whether a member can do all that a greeting needs.
-func (n *Node) probe(ctx context.Context, m decider.Member) bool {
+func (n *Node) probe(ctx context.Context, m rendezvous.Member) bool {
 	a, err := n.askBriefly(ctx, &Question{To: m, Probe: true})
 	return err == nil && n.catchUp(ctx, m, &a) == nil
 }
 
 // endProbes reports whether the probes can stop: the member has answered, or has left.
-func (n *Node) endProbes(m decider.Member, answered bool) bool {
+func (n *Node) endProbes(m rendezvous.Member, answered bool) bool {
 	n.lock()
 	defer n.mu.Unlock()
 	if answered {
@@ -77,6 +77,6 @@ func (n *Node) RollCall(ctx context.Context) (silent []uint64) {
 }
 
 // askPosition is a probe that does not wait for the member's disk.
-func (n *Node) askPosition(ctx context.Context, m decider.Member) (Answer, error) {
-	return n.askBriefly(ctx, &Question{To: m, Probe: true, Greeting: decider.Greeting{Renewal: true}})
+func (n *Node) askPosition(ctx context.Context, m rendezvous.Member) (Answer, error) {
+	return n.askBriefly(ctx, &Question{To: m, Probe: true, Greeting: rendezvous.Greeting{Renewal: true}})
 }
