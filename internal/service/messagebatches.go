@@ -99,7 +99,7 @@ func (s *Service) billBatch(ctx context.Context, tenant string, b *wire.MessageB
 	}
 	change := billing.UsageChange{EventID: st.ID.String(), Reason: "results of the batch"}
 	if st.Usage != nil {
-		if err := s.PriceUsage(st); err != nil {
+		if err := s.pricer.PriceUsage(st); err != nil {
 			return translate.Error(err)
 		}
 		change.Usage = st.Usage.Usage

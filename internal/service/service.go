@@ -27,6 +27,7 @@ import (
 	"github.com/openclaw/clawd/internal/service/auditlog"
 	"github.com/openclaw/clawd/internal/service/decide"
 	"github.com/openclaw/clawd/internal/service/kvstore"
+	"github.com/openclaw/clawd/internal/service/pricing"
 	"github.com/openclaw/clawd/internal/service/shadow"
 	"github.com/openclaw/clawd/internal/service/statements"
 	"github.com/openclaw/clawd/internal/service/translate"
@@ -129,6 +130,7 @@ func (p *Process) WaitingCalls() (now int, refused uint64) { return p.lines.Coun
 type Service struct {
 	*Process
 	*decide.Decider
+	pricer  *pricing.Pricer
 	node    crdt.NodeID
 	replica *replica.Replica
 	refill  *refill.Controller
@@ -143,7 +145,7 @@ type Service struct {
 
 // Load returns the service of a loaded replica. Call it once.
 func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controller) *Service {
-	s := &Service{Process: p, node: node, replica: r, refill: f}
+	s := &Service{Process: p, node: node, replica: r, refill: f, pricer: pricing.New(r, p.Now)}
 	s.Store = kvstore.New(kvstore.Node{
 		Now: p.Now, Wait: p.Wait, Logger: p.Logger, Go: p.Go, BecameReady: p.BecameReady,
 		FlushFails: p.FlushFails, WritesAreSlow: p.WritesAreSlow,
@@ -152,7 +154,7 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 	}, r)
 	s.Decider = decide.New(decide.Node{
 		Now: p.Now, Wait: p.Wait, FlushFails: p.FlushFails, Guard: p.Guard, Telemetry: p.Telemetry, Shadows: p.Shadows,
-		Logger: p.Logger, LogsDenials: p.LogsDenials, Edge: p.Edge,
+		Logger: p.Logger, LogsDenials: p.LogsDenials, Edge: p.Edge, Pricer: s.pricer,
 		Lines: p.lines, Report: s.report, CoverReplay: s.Store.CoverReplay,
 	}, r, f)
 	s.Statements = statements.New(statements.Node{NotUpgraded: p.membersWithoutAges, Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger}, r)

@@ -12,7 +12,7 @@ import (
 
 // RecordUsage implements api.Billing.
 func (s *Service) RecordUsage(ctx context.Context, tenant string, events []rating.Event, out []api.UsageOutcome) error {
-	if err := s.PublishPricesOf(tenant, events); err != nil {
+	if err := s.pricer.PublishPricesOf(tenant, events); err != nil {
 		return err
 	}
 	if s.replica.Rights.RowsStandStill(s.Now()) {

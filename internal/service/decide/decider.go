@@ -13,6 +13,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/internal/service/pricing"
 	"github.com/openclaw/clawd/internal/service/shadow"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -24,6 +25,7 @@ type Node struct {
 	FlushFails  func() bool
 	Guard       *access.Guard
 	Telemetry   *telemetry.Recorder
+	Pricer      *pricing.Pricer
 	Shadows     *shadow.Denials
 	Logger      *slog.Logger
 	LogsDenials bool
@@ -46,13 +48,12 @@ type Decider struct {
 
 	orders       sync.Map // a *waiting.Order for each poolqueue.Pool without an upstream
 	once         underWay
-	sizes        *holdSizes
 	holdsAwaited *access.Shares // bounds the calls about holds that this node does not know yet
 }
 
 // New returns the decider of a loaded replica.
 func New(n Node, r *replica.Replica, f *refill.Controller) *Decider {
-	s := &Decider{node: n, replica: r, refill: f, sizes: newHoldSizes(), holdsAwaited: access.NewShares(maxHoldsAwaited)}
+	s := &Decider{node: n, replica: r, refill: f, holdsAwaited: access.NewShares(maxHoldsAwaited)}
 	tx := r.Node.Begin(n.Now())
 	defer tx.End()
 	r.Holds.WatchExpiries(tx, s.recordExpiry)

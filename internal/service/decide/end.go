@@ -10,6 +10,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/waiting"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/control"
+	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
@@ -52,12 +53,25 @@ func (s *Decider) applyEnding(ctx context.Context, e *api.Ending) (out replica.S
 	if mayDetach {
 		patience /= 2
 	}
-	err = s.withHold(ctx, st.Tenant, st.ID, e.Blocking, patience, func() (err error) {
-		out, wait, err = s.applyToHold(e)
-		return err
-	})
-	if mayDetach && (replica.LacksHold(err) || errors.Is(err, errHoldOnItsWay)) {
-		out, wait, err = s.replica.Calls.SettleDetached(s.node.Now(), st) // applyToHold has priced the usage
+	detaches := func(err error) bool { return mayDetach && (replica.LacksHold(err) || errors.Is(err, errHoldOnItsWay)) }
+	before, err := s.loadHold(ctx, st.Tenant, st.ID, e.Blocking, patience)
+	if err != nil && !detaches(err) {
+		return out, wait, err
+	}
+	if !e.Cancels {
+		if err := s.node.Pricer.PriceSettlement(st, &before); err != nil {
+			return out, wait, err
+		}
+	}
+	if err == nil { // If the nodes have cancelled the hold as a duplicate, the other one may still be on its way.
+		err = s.withHold(ctx, st.Tenant, st.ID, e.Blocking, patience, func() (err error) {
+			out, wait, err = s.applyToHold(e)
+			return err
+		})
+		s.settleDraw(&before, &out.Hold, st)
+	}
+	if detaches(err) {
+		out, wait, err = s.replica.Calls.SettleDetached(s.node.Now(), st)
 		e.Answer.Detached = err == nil
 	}
 	return out, wait, err
@@ -65,14 +79,11 @@ func (s *Decider) applyEnding(ctx context.Context, e *api.Ending) (out replica.S
 
 func (s *Decider) applyToHold(e *api.Ending) (out replica.SettleOutcome, wait commit.Wait, err error) {
 	st := e.Settlement
-	draw := s.poolDrawOf(st.Tenant, st.ID)
 	if e.Cancels {
 		out.Hold, wait, err = s.replica.Holds.Cancel(s.node.Now(), st.Tenant, st.ID)
-	} else if err = s.priceSettlement(st); err == nil {
-		out, wait, err = s.replica.Holds.Settle(s.node.Now(), st)
+		return out, wait, err
 	}
-	s.settleDraw(draw, &out.Hold, st)
-	return out, wait, err
+	return s.replica.Holds.Settle(s.node.Now(), st)
 }
 
 // confirm waits until an ending is on the disk, and until the peers know that a strict slot is free.
@@ -109,6 +120,16 @@ func (s *Decider) conclude(e *api.Ending, out *replica.SettleOutcome) {
 	e.Answer.Repeated = out.Again
 	if st.Usage != nil {
 		e.Answer.Usage = new(translate.UsageResult(out.EventID, &out.Usage))
+	}
+}
+
+func (s *Decider) learnSize(st *hold.Settlement, out *replica.SettleOutcome) {
+	hasLearned, isCovered := s.node.Pricer.Learn(st, out)
+	if hasLearned {
+		s.node.Telemetry.HoldEstimates.Inc()
+	}
+	if isCovered {
+		s.node.Telemetry.HoldEstimatesCovered.Inc()
 	}
 }
 

@@ -79,9 +79,9 @@ func (s *Decider) describeDenial(q *hold.Request, d *api.HoldDecision, limit *ra
 func (s *Decider) explainLimits(q *hold.Request, d *api.HoldDecision, needs func(*ratelimit.Rule) int64) *ratelimit.LimitState {
 	worst, cause := worstLimit(d.Limits, needs)
 	if worst == nil {
+		text := func(n int64) string { return s.node.Pricer.AmountText(q.Tenant, d.Unit, n) }
 		d.Detail = fmt.Sprintf("%s has reached its rate limit: limit %s has %s of %s left, and the call needs %s; try again in %s",
-			q.Agent, d.Policy, s.amountText(q.Tenant, d.Unit, d.Remaining), s.amountText(q.Tenant, d.Unit, d.Capacity),
-			s.amountText(q.Tenant, d.Unit, d.Decision.Tokens), waitText(d.RetryAfter))
+			q.Agent, d.Policy, text(d.Remaining), text(d.Capacity), text(d.Decision.Tokens), waitText(d.RetryAfter))
 		return new(stateOf(&d.Decision, d.Policy))
 	}
 	d.Decision.Cause = cause
@@ -139,7 +139,7 @@ var periodNames = map[ratelimit.CalendarUnit]string{
 
 func (s *Decider) denialText(q *hold.Request, cause ratelimit.Cause, l *ratelimit.LimitState, need int64) string {
 	r := l.Rule
-	text := func(n int64) string { return s.amountText(q.Tenant, r.Unit, n) }
+	text := func(n int64) string { return s.node.Pricer.AmountText(q.Tenant, r.Unit, n) }
 	state := fmt.Sprintf("limit %s has %s of %s left", r.Label, text(l.Remaining), text(l.Capacity))
 	if need > 0 {
 		state += ", and the call may use " + text(need)
@@ -176,9 +176,4 @@ func (s *Decider) denialText(q *hold.Request, cause ratelimit.Cause, l *ratelimi
 
 func waitText(d time.Duration) string {
 	return (min(d, ratelimit.Never-time.Second) + time.Second - 1).Truncate(time.Second).String()
-}
-
-// amountText formats an amount of a limit with its unit.
-func (s *Decider) amountText(tenant string, u ratelimit.Unit, n int64) string {
-	return u.Text(n, s.replica.Billing.Currency(tenant))
 }

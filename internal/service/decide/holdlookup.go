@@ -29,11 +29,7 @@ func (s *Decider) FindHold(ctx context.Context, tenant, text string, b api.Block
 	if err != nil {
 		return wire.Hold{}, err
 	}
-	var v hold.View
-	err = s.withHold(ctx, tenant, id, b, holdTimeout, func() (err error) {
-		v, err = s.replica.Holds.Get(s.node.Now(), tenant, id)
-		return err
-	})
+	v, err := s.loadHold(ctx, tenant, id, b, holdTimeout)
 	if err != nil {
 		return wire.Hold{}, translate.Error(err)
 	}
@@ -62,6 +58,15 @@ func parseID(text string) (id hold.ID, err error) {
 		return id, fmt.Errorf("%w: hold %q", api.ErrNotFound, text)
 	}
 	return id, nil
+}
+
+// loadHold returns a hold, for which it waits as withHold does. After an error, the hold is zero.
+func (s *Decider) loadHold(ctx context.Context, tenant string, id hold.ID, b api.Blocking, patience time.Duration) (v hold.View, err error) {
+	err = s.withHold(ctx, tenant, id, b, patience, func() (err error) {
+		v, err = s.replica.Holds.Get(s.node.Now(), tenant, id)
+		return err
+	})
+	return v, err
 }
 
 // withHold calls do, which works on a hold. If another node may just have opened that hold, withHold

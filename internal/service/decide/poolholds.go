@@ -14,6 +14,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/waiting"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/core/refill"
+	"github.com/openclaw/clawd/internal/service/pricing"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -61,7 +62,7 @@ func (s *Decider) openPooledHold(ctx context.Context, q *hold.Request, once *api
 	}
 	order, shares := s.orderOf(q.Tenant, q.Agent, pool)
 	if !order.Enter(s.node.Now().Mono, shares) {
-		out, err := s.refuse(ctx, q, refusal{cause: ratelimit.CauseQueue, detail: busyText(pool.Name(), waiting.OrderPoll)})
+		out, err := s.refuse(ctx, q, pricing.Refusal{Cause: ratelimit.CauseQueue, Detail: busyText(pool.Name(), waiting.OrderPoll)})
 		out.RetryAfter = waiting.OrderPoll
 		out.Denial = &wire.ModelDenial{Cause: wire.CausePool, Agent: strings.Clone(q.Agent), Limit: pool.Name()}
 		return out, err
@@ -82,44 +83,25 @@ func busyText(pool string, wait time.Duration) string {
 	return fmt.Sprintf("the server is busy: the pool %s has no room for the call; try again in %s", pool, waitText(wait))
 }
 
-// poolDraw is an open hold that has drawn from a pool.
-type poolDraw struct {
-	tenant string
-	hold   hold.View
-	pool   *refill.Pool
-}
-
-// poolDrawOf returns the draw of a hold, or nil. Call it before the hold ends: only the first end counts.
-func (s *Decider) poolDrawOf(tenant string, id hold.ID) *poolDraw {
-	if s.refill == nil || !s.refill.HasPools() {
-		return nil
-	}
-	h, err := s.replica.Holds.Get(s.node.Now(), tenant, id)
-	pool := s.RatePool(tenant, h.Agent)
-	if err != nil || h.State != hold.Open || pool == nil {
-		return nil
-	}
-	return &poolDraw{tenant, h, pool}
-}
-
-// settleDraw corrects a draw, if there is one and its hold has ended.
-func (s *Decider) settleDraw(d *poolDraw, after *hold.View, st *hold.Settlement) {
-	if d == nil || after.ID != d.hold.ID || after.State == hold.Open {
+// settleDraw corrects what a hold has drawn from a pool, if the hold has just ended. Only its first end counts.
+func (s *Decider) settleDraw(before, after *hold.View, st *hold.Settlement) {
+	pool := s.RatePool(st.Tenant, before.Agent)
+	if pool == nil || before.State != hold.Open || after.ID != before.ID || after.State == hold.Open {
 		return
 	}
 	cached := st.Classes.Cached // the server has not worked on these tokens
 	if st.Usage != nil {
 		cached = micro(int64(min(st.Usage.CachedInputTokens, ratelimit.MaxTokens)))
 	}
-	more := max(after.Used-cached, 0) - drawOf(d.hold.Model, d.hold.Input, d.hold.Tokens)
+	more := max(after.Used-cached, 0) - drawOf(before.Model, before.Input, before.Tokens)
 	now := s.node.Now().Mono
 	if after.Used == 0 {
-		d.pool.ReturnUnused(now, -more)
+		pool.ReturnUnused(now, -more)
 	} else {
-		d.pool.Correct(now, more)
+		pool.Correct(now, more)
 	}
-	if d.hold.Model != "" {
-		order, shares := s.orderOf(d.tenant, d.hold.Agent, d.pool)
+	if before.Model != "" {
+		order, shares := s.orderOf(st.Tenant, before.Agent, pool)
 		order.Correct(now, shares, float64(more/ratelimit.Token))
 	}
 }
@@ -193,7 +175,7 @@ func (s *Decider) leaveToPool(q *hold.Request) (pool string) {
 	if pool = s.UpstreamPool(q.Tenant, q.Call.Provider, q.Call.Model); pool == "" {
 		return ""
 	}
-	if s.hasOnlyBuiltInLimit(q) {
+	if s.node.Pricer.HasOnlyBuiltInLimit(q) {
 		q.Inline = ratelimit.LeftToPool
 	}
 	return pool

@@ -47,11 +47,7 @@ func (w *waitingCall) preview(now int64) (q ratelimit.Request, mayWait bool) {
 	c := w.call
 	if c.Hold != nil && isModelCall(c.Hold) {
 		w.leaveToPool(c.Hold)
-		p, offer, err := w.sizeModelCall(c.Hold)
-		if err != nil {
-			return q, false
-		}
-		if w.refusalOf(&p, &offer).cause != ratelimit.NoCause {
+		if p, err := w.node.Pricer.Size(c.Hold); err != nil || p.Refusal().Cause != ratelimit.NoCause {
 			return q, false
 		}
 	}

@@ -34,7 +34,7 @@ type session struct {
 	replicas     api.Replicas
 	decided      string
 	unreplicated bool                         // the session has a write whose replicas no deciding node has confirmed
-	provisional  []func(context.Context) bool // deciding.Result.Stands of those writes
+	provisional  []func(context.Context) bool // conditional.Result.Stands of those writes
 }
 
 type sessionKey struct{}

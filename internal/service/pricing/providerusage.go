@@ -1,4 +1,4 @@
-package decide
+package pricing
 
 import (
 	"github.com/openclaw/clawd/api"

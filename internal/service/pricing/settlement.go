@@ -1,4 +1,4 @@
-package decide
+package pricing
 
 import (
 	"cmp"
@@ -12,22 +12,18 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
-// priceSettlement completes the usage that a settlement bills. For a settlement of tokens alone, it prices these if the node has
-// priced the hold, which would otherwise cost all of its bound.
-func (s *Decider) priceSettlement(st *hold.Settlement) error {
+// PriceSettlement completes the usage that a settlement bills. For a settlement of tokens alone, it prices these if the node has
+// priced the hold, which would otherwise cost all of its bound. h is the hold, or zero if the node lacks it.
+func (s *Pricer) PriceSettlement(st *hold.Settlement, h *hold.View) error {
 	if st.Usage != nil {
 		st.Usage.Agent = cmp.Or(st.Agent, st.Usage.Agent)
-		if err := s.recognizeRepetition(st); err != nil || st.Restated {
+		if err := s.recognizeRepetition(st, h); err != nil || st.Restated {
 			return err
 		}
-		return s.PriceUsage(st)
+		return s.priceUsage(st, h)
 	}
-	if !st.ID.Has(hold.Priced) || !st.Final || st.MoneyGiven {
+	if !st.ID.Has(hold.Priced) || !st.Final || st.MoneyGiven || h.Model == "" || h.State == hold.Settled {
 		return nil
-	}
-	h, err := s.replica.Holds.Get(s.node.Now(), st.Tenant, st.ID)
-	if err != nil || h.Model == "" || h.State == hold.Settled {
-		return err
 	}
 	t, err := s.tariff(st.Tenant, rating.ModelNames{Requested: h.Model}, false)
 	if err != nil {
@@ -47,11 +43,10 @@ func (s *Decider) priceSettlement(st *hold.Settlement) error {
 }
 
 // recognizeRepetition sets st.Restated before the present prices can make the usage look different.
-func (s *Decider) recognizeRepetition(st *hold.Settlement) error {
-	h, err := s.replica.Holds.Get(s.node.Now(), st.Tenant, st.ID)
-	mayBeDetached := st.Agent != "" && (err != nil || h.State != hold.Open)
+func (s *Pricer) recognizeRepetition(st *hold.Settlement, h *hold.View) (err error) {
+	mayBeDetached := st.Agent != "" && (h.Agent == "" || h.State != hold.Open)
 	if h.State != hold.Settled && !mayBeDetached {
-		return nil // the settlement reports a missing hold
+		return nil
 	}
 	if _, err := s.applyFacts(st); err != nil {
 		return err
@@ -64,7 +59,7 @@ func (s *Decider) recognizeRepetition(st *hold.Settlement) error {
 }
 
 // applyFacts completes the usage of a settlement with all that does not depend on prices.
-func (s *Decider) applyFacts(st *hold.Settlement) (catalog.Facts, error) {
+func (s *Pricer) applyFacts(st *hold.Settlement) (catalog.Facts, error) {
 	st.Names.Requested = cmp.Or(st.Names.Requested, st.Usage.Model)
 	if st.Names.Host == rating.SelfHosted && s.isFreeOnOwnServer(st.Tenant, st.Names) {
 		st.Names.Provider = rating.FreeProvider
@@ -77,16 +72,22 @@ func (s *Decider) applyFacts(st *hold.Settlement) (catalog.Facts, error) {
 	return facts, nil
 }
 
-// PriceUsage applies the facts about the model to the usage of a settlement, and chooses the name under which to bill it.
+// PriceUsage prices usage that names its agent, and that may have outlived its hold, as that of a batch.
+func (s *Pricer) PriceUsage(st *hold.Settlement) error {
+	h, _ := s.replica.Holds.Get(s.now(), st.Tenant, st.ID) // After an error, h is zero.
+	return s.priceUsage(st, &h)
+}
+
+// priceUsage applies the facts about the model to the usage of a settlement, and chooses the name under which to bill it.
 // Repeating it changes nothing.
-func (s *Decider) PriceUsage(st *hold.Settlement) error {
+func (s *Pricer) priceUsage(st *hold.Settlement, h *hold.View) error {
 	e := st.Usage
 	facts, err := s.applyFacts(st)
 	if err != nil {
 		return err
 	}
 	free := st.Names.Provider == rating.FreeProvider
-	t, err := s.tariffOfUsage(st)
+	t, err := s.tariff(st.Tenant, st.Names, st.ID.Has(hold.Priced) || h.Money.Limited)
 	if err != nil {
 		return err
 	}
@@ -96,12 +97,7 @@ func (s *Decider) PriceUsage(st *hold.Settlement) error {
 		return nil // the provider or the caller has stated the cost
 	}
 	lacksPrice := !t.Priced() || e.Searches > 0 && modelcall.LacksSearchPrice(t) || modelcall.LacksUnits(t, &e.Usage)
-	assumes := false
-	if lacksPrice && st.ID.Has(hold.Priced) {
-		if assumes, err = s.assumesPrice(st); err != nil {
-			return err
-		}
-	}
+	assumes := lacksPrice && st.ID.Has(hold.Priced) && s.assumesPrice(st, cmp.Or(e.Agent, h.Agent))
 	if assumes && !t.Priced() {
 		if t, err = s.assumedTariff(st.Tenant, st.Names, t); err != nil {
 			return err
@@ -127,7 +123,7 @@ func (s *Decider) PriceUsage(st *hold.Settlement) error {
 }
 
 // billOf finds the prices of all models that a call has run. The hour is that of the hold, so that a repeated settlement costs the same.
-func (s *Decider) billOf(st *hold.Settlement, t *rating.Tariff, facts *catalog.Facts) (modelcall.Bill, error) {
+func (s *Pricer) billOf(st *hold.Settlement, t *rating.Tariff, facts *catalog.Facts) (modelcall.Bill, error) {
 	began := time.UnixMilli(st.ID.Opened())
 	bill := modelcall.Bill{Rate: modelcall.RateOf(t, facts.PercentAt(began)), Usage: st.Usage.Usage, Tools: st.Tools}
 	runs := st.Tools.ListRuns()
@@ -150,39 +146,15 @@ func (s *Decider) billOf(st *hold.Settlement, t *rating.Tariff, facts *catalog.F
 }
 
 // dated returns an event with the time at which it is billed.
-func (s *Decider) dated(e rating.Event) *rating.Event {
-	e.OccurredAt = cmp.Or(e.OccurredAt, rating.UnixMS(s.node.Now().Wall))
+func (s *Pricer) dated(e rating.Event) *rating.Event {
+	e.OccurredAt = cmp.Or(e.OccurredAt, rating.UnixMS(s.now().Wall))
 	return &e
-}
-
-// tariffOfUsage returns the tariff of a settlement. It publishes an included price if the hold counts in a limit of money.
-func (s *Decider) tariffOfUsage(st *hold.Settlement) (*rating.Tariff, error) {
-	t, err := s.tariff(st.Tenant, st.Names, st.ID.Has(hold.Priced))
-	if err != nil || len(t.Unpublished()) == 0 {
-		return t, err
-	}
-	h, err := s.replica.Holds.Get(s.node.Now(), st.Tenant, st.ID)
-	if err != nil && st.Usage.Agent != "" { // The usage of a batch or of a detached settlement has no hold.
-		return t, nil
-	}
-	if err != nil || !h.Money.Limited {
-		return t, err
-	}
-	return s.tariff(st.Tenant, st.Names, true)
 }
 
 // assumesPrice reports whether a limit that counts the call of a settlement has unknown_cost=assume. The call has taken place, so
 // other limits no longer have a say.
-func (s *Decider) assumesPrice(st *hold.Settlement) (bool, error) {
-	agent := st.Usage.Agent // Usage that can outlive its hold names the agent.
-	if agent == "" {
-		h, err := s.replica.Holds.Get(s.node.Now(), st.Tenant, st.ID)
-		if err != nil {
-			return false, err
-		}
-		agent = h.Agent
-	}
+func (s *Pricer) assumesPrice(st *hold.Settlement, agent string) bool {
 	call := ratelimit.Request{Provider: st.Names.Server(), ModelName: st.Names.Requested, PricedAs: st.Names.Answered}
 	policy, _ := s.replica.Buckets.Policies().Table(st.Tenant).Lookup(agent)
-	return slices.ContainsFunc(policy.Plan.Rules, func(r *ratelimit.Rule) bool { return r.Assumes && r.AppliesTo(&call) }), nil
+	return slices.ContainsFunc(policy.Plan.Rules, func(r *ratelimit.Rule) bool { return r.Assumes && r.AppliesTo(&call) })
 }

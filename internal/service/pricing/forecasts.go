@@ -1,4 +1,4 @@
-package decide
+package pricing
 
 import (
 	"sync"
@@ -46,12 +46,12 @@ func (s *holdSizes) learn(tenant, agent, model string, output, forecast int64) {
 	s.book.Observe(sizing.Kind{Tenant: tenant, Agent: agent, Model: model}, output, forecast)
 }
 
-// learnSize adds the output of a call to the history from which holds are estimated. Repeated and late settlements do not
-// count, and neither do holds whose amount was given.
-func (s *Decider) learnSize(settlement *hold.Settlement, out *replica.SettleOutcome) {
+// Learn adds the output of a call to the history from which holds are estimated. Repeated and late settlements do not
+// count, and neither do holds whose amount was given. isCovered reports that the output was within the estimate.
+func (s *Pricer) Learn(settlement *hold.Settlement, out *replica.SettleOutcome) (hasLearned, isCovered bool) {
 	h := &out.Hold
 	if h.Model == "" || !settlement.Final || out.Again || h.Late || settlement.AsHeld {
-		return
+		return false, false
 	}
 	output := (h.Used - h.Input) / ratelimit.Token
 	if settlement.Usage != nil {
@@ -59,8 +59,5 @@ func (s *Decider) learnSize(settlement *hold.Settlement, out *replica.SettleOutc
 	}
 	forecast := (h.Tokens - h.Input) / ratelimit.Token
 	s.sizes.learn(settlement.Tenant, h.Agent, h.Model, output, forecast)
-	s.node.Telemetry.HoldEstimates.Inc()
-	if output <= forecast {
-		s.node.Telemetry.HoldEstimatesCovered.Inc()
-	}
+	return true, output <= forecast
 }

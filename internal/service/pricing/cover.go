@@ -1,4 +1,4 @@
-package decide
+package pricing
 
 import (
 	"fmt"
@@ -18,17 +18,17 @@ var builtInLimit = new(ratelimit.DefaultPolicy()).Limit()
 // missingBudget stands for the refusal when enforcement is off, which spares limits of money by default.
 var missingBudget = ratelimit.Rule{Policy: ratelimit.SourceDefault, Unit: ratelimit.Money, Size: 1}
 
-// hasOnlyBuiltInLimit reports whether neither a policy nor the request states a limit for a call.
-func (s *Decider) hasOnlyBuiltInLimit(q *hold.Request) bool {
+// HasOnlyBuiltInLimit reports whether neither a policy nor the request states a limit for a call.
+func (s *Pricer) HasOnlyBuiltInLimit(q *hold.Request) bool {
 	table := s.replica.Buckets.Policies().Table(q.Tenant)
 	own, _ := table.Lookup(q.Agent)
 	return q.Inline.Capacity == 0 && own == table.Default() && own.Single && own.Limit == builtInLimit
 }
 
-// isUncovered reports whether nothing covers the paid call of a sidecar. Call it after leaveToPool.
-func (s *Decider) isUncovered(p *pricedCall) bool {
+// isUncovered reports whether nothing covers the paid call of a sidecar. A pool has put its limit into the request.
+func (s *Pricer) isUncovered(p *Call) bool {
 	q := p.request
-	if q.Call == nil || !isOfSidecar(q) || p.free || q.Call.MaxMoney > 0 || !s.hasOnlyBuiltInLimit(q) {
+	if q.Call == nil || !isOfSidecar(q) || p.free || q.Call.MaxMoney > 0 || !s.HasOnlyBuiltInLimit(q) {
 		return false
 	}
 	return !s.replica.Buckets.Waivers.Covers(q.Tenant, &missingBudget) && !s.hasPriceOfZero(p)
@@ -37,7 +37,7 @@ func (s *Decider) isUncovered(p *pricedCall) bool {
 func isOfSidecar(q *hold.Request) bool { return q.Marks&(hold.ByNode|hold.ByStandalone) != 0 }
 
 // hasPriceOfZero reports whether the tenant has a price for the model of a call, and tokens cost nothing at that price.
-func (s *Decider) hasPriceOfZero(p *pricedCall) bool {
+func (s *Pricer) hasPriceOfZero(p *Call) bool {
 	t, err := s.tariff(p.request.Tenant, p.names, false)
 	if err != nil || t.Unit() != "" {
 		return false
