@@ -55,6 +55,11 @@ type Call struct {
 	Atomic  bool // the batch takes nothing unless all of its requests pass
 	Hold    *hold.Request
 
+	// Purpose applies to a Request without Once and Patience.
+	Purpose Purpose
+	// Refusal is the error that has denied a call whose Purpose is IsDenied, or nil.
+	Refusal error
+
 	Once     *Once // nil without an idempotency key
 	Blocking Blocking
 	// IsTentative states that the caller asks again if the call is refused, so a refusal does not count.
@@ -82,6 +87,20 @@ type Call struct {
 	// Binding is the index of the denied request of a Batch that can pass last, or -1.
 	Binding int
 }
+
+// Purpose says what a call wants of its limits.
+type Purpose uint8
+
+const (
+	// Takes is the usual call, which takes its amounts if it passes.
+	Takes Purpose = iota
+	// Asks passes if the limits have its amounts, and takes nothing, because its cost is reported afterwards.
+	Asks
+	// UsesUp takes what a denied call has left of a window. It does not count, because that call has.
+	UsesUp
+	// IsDenied asks no limit, and only counts. Its caller has put the denial into Call.Answer.
+	IsDenied
+)
 
 // StatedPatience is wire.HeaderPatience. The zero value states nothing.
 type StatedPatience struct {

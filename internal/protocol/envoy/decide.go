@@ -30,9 +30,7 @@ type Limiter interface {
 	PermitCall(tenant, agent string, call *ratelimit.ModelCall) error
 	// Stopped returns the denial of a request if an operator has stopped its agent.
 	Stopped(q *ratelimit.Request) (d api.Decision, stopped bool)
-	// RecordRefusal counts a call that Stopped has denied with d, or that PermitCall or Standing has refused with err.
-	RecordRefusal(q *ratelimit.Request, d *api.Decision, err error)
-	// Standing returns what a call would get now, and takes nothing.
+	// Standing returns what a call would get now. It takes nothing, and counts no call.
 	Standing(ctx context.Context, q *ratelimit.Request) (api.Decision, error)
 	// Charge takes what was used already, as debt if necessary.
 	Charge(ctx context.Context, q *ratelimit.Request) error
@@ -65,8 +63,8 @@ type answer struct {
 	decision api.Decision
 	hold     string // ID
 
-	// isBarred reports that a stop or an allow list has denied the call before its limits. forbidden
-	// is the error of the list.
+	// isBarred reports that a stop, an allow list or a limit of 0 has denied the call, so that no
+	// bucket need be asked. forbidden is the error of the list.
 	isBarred  bool
 	forbidden error
 
@@ -119,11 +117,13 @@ func (s *Server) decide(ctx context.Context, caller *access.Caller, tenant strin
 			it.answer = answer{}
 			it.refuse()
 		}
-		if it.isBarred && it.op != opQuery {
-			s.Limiter.RecordRefusal(&it.request, &it.decision, it.forbidden)
-		}
 	}
 	replace(items)
+	for i := range items {
+		if it := &items[i]; it.isBarred && it.result == denied {
+			s.countBarred(ctx, it)
+		}
+	}
 	together := s.Atomic && len(items) > 1
 	for i := range items {
 		if it := &items[i]; it.result == undecided && (!together || it.op != opConsume) {
@@ -256,7 +256,8 @@ func (it *item) forbid(window time.Duration) {
 		it.result = unlimited
 		return
 	}
-	it.set(api.Decision{Policy: ratelimit.AlwaysDeny, RetryAfter: ratelimit.Never, Window: window})
+	it.set(api.Decision{Policy: ratelimit.AlwaysDeny, Cause: ratelimit.CauseTooLarge, RetryAfter: ratelimit.Never, Window: window})
+	it.isBarred = true
 }
 
 // replace answers the descriptors whose policy that of another descriptor replaces.
@@ -281,7 +282,11 @@ func (s *Server) run(ctx context.Context, caller *access.Caller, it *item) (err 
 	case opConsume:
 		return s.consume(ctx, it)
 	case opQuery:
-		return s.query(ctx, it)
+		d, err := s.admitHits(ctx, q, api.Asks)
+		if err == nil {
+			it.set(d)
+		}
+		return err
 	case opHold:
 		request := it.opening()
 		if caller == nil || caller.May(access.Adjust) { // like a sidecar, the gateway meters the agent, which must not end the hold
@@ -343,9 +348,9 @@ var admissions = sync.Pool{New: func() any { return new(api.Call) }}
 
 // admitHits asks the limits for the hits of one descriptor. An edge node has checked beforehand that
 // it may decide all descriptors of the request.
-func (s *Server) admitHits(ctx context.Context, q *ratelimit.Request, isTentative bool) (api.Decision, error) {
+func (s *Server) admitHits(ctx context.Context, q *ratelimit.Request, purpose api.Purpose) (api.Decision, error) {
 	call := admissions.Get().(*api.Call)
-	*call = api.Call{Request: q, StaysAtEdge: true, IsTentative: isTentative}
+	*call = api.Call{Request: q, StaysAtEdge: true, Purpose: purpose}
 	err := s.Limiter.Admit(ctx, call)
 	d := call.Answer.Decision
 	*call = api.Call{} // do not keep policies alive
@@ -354,7 +359,7 @@ func (s *Server) admitHits(ctx context.Context, q *ratelimit.Request, isTentativ
 }
 
 func (s *Server) consume(ctx context.Context, it *item) error {
-	if d, err := s.admitHits(ctx, &it.request, false); err == nil {
+	if d, err := s.admitHits(ctx, &it.request, api.Takes); err == nil {
 		it.set(d)
 	} else if err := s.denyExcess(ctx, it, err); err != nil {
 		return err
@@ -374,7 +379,7 @@ func (s *Server) exhaust(ctx context.Context, it *item) {
 			return
 		}
 		q.Tokens = d.Remaining - d.Remaining%ratelimit.Token
-		rest, err := s.admitHits(ctx, q, true) // The descriptor has counted as a denial already.
+		rest, err := s.admitHits(ctx, q, api.UsesUp)
 		if err != nil || !rest.Allowed && (!rest.Fixed || rest.Unit != ratelimit.Tokens) {
 			return
 		}
@@ -385,14 +390,23 @@ func (s *Server) exhaust(ctx context.Context, it *item) {
 	}
 }
 
-func (s *Server) query(ctx context.Context, it *item) error {
-	d, err := s.Limiter.Standing(ctx, &it.request)
-	if err != nil {
-		s.Limiter.RecordRefusal(&it.request, &d, err) // A maximum has refused the call before which Envoy asks.
-		return err
+// countBarred passes on a call that match has denied.
+func (s *Server) countBarred(ctx context.Context, it *item) {
+	call := api.Call{Request: &it.request, StaysAtEdge: true, Purpose: api.IsDenied, Refusal: it.forbidden}
+	call.Answer.Decision = it.decision
+	if it.policy != nil {
+		call.Answer.Policy = it.policy.Name
 	}
-	it.set(d)
-	return nil
+	_ = s.Limiter.Admit(ctx, &call) // It can only repeat the refusal.
+}
+
+// describe gives a descriptor the state of its limit, after its request has been refused as a whole.
+func (s *Server) describe(ctx context.Context, it *item) error {
+	d, err := s.Limiter.Standing(ctx, &it.request)
+	if err == nil {
+		it.set(d)
+	}
+	return err
 }
 
 // denyExcess makes a denial of the errors about a forbidden model and about more hits than a limit ever allows, and returns all
@@ -402,7 +416,7 @@ func (s *Server) denyExcess(ctx context.Context, it *item, err error) error {
 		it.refuse()
 		return nil
 	}
-	if errors.Is(err, api.ErrInvalid) && s.query(ctx, it) == nil && it.result == denied {
+	if errors.Is(err, api.ErrInvalid) && s.describe(ctx, it) == nil && it.result == denied {
 		return nil
 	}
 	return err
@@ -433,8 +447,8 @@ func (s *Server) consumeTogether(ctx context.Context, items []item) (err error) 
 		return nil
 	}
 	for _, it := range batch {
-		if queryErr := s.query(ctx, it); err == nil {
-			err = queryErr
+		if describeErr := s.describe(ctx, it); err == nil {
+			err = describeErr
 		}
 	}
 	var field *api.FieldError

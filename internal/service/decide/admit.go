@@ -34,13 +34,7 @@ func (s *Decider) admit(ctx context.Context, c *api.Call, g *group) (err error) 
 	default:
 		err = s.attempt(ctx, c, &g.now)
 	}
-	switch {
-	case err == nil && c.Answer.Wait > 0: // The call comes back to wait, and counts then.
-	case err == nil && c.TurnCounts && c.Answer.Allowed: // RecordTurn counts the call.
-		s.recordLimits(requestOf(c), &c.Answer.Decision)
-	default:
-		s.record(c, err, g)
-	}
+	s.record(c, err, g)
 	if err != nil {
 		return errorOf(c, err)
 	}
@@ -57,6 +51,10 @@ func (s *Decider) attempt(ctx context.Context, c *api.Call, now *crdt.Instant) (
 		c.Binding, err = s.attemptBatch(ctx, now, c)
 	case c.Once != nil:
 		c.Answer.Decision, err = s.consumeOnce(ctx, c.Once, c.Request)
+	case c.Purpose == api.Asks:
+		c.Answer.Decision, err = s.replica.Buckets.Standing(*now, c.Request)
+	case c.Purpose == api.IsDenied:
+		err = c.Refusal
 	default:
 		err = s.consume(ctx, now, c.Request, &c.Answer.Decision)
 	}

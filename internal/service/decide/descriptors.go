@@ -3,7 +3,6 @@ package decide
 import (
 	"context"
 
-	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -37,19 +36,16 @@ func (s *Decider) Stopped(q *ratelimit.Request) (d ratelimit.Decision, stopped b
 	return d, false
 }
 
-// RecordRefusal counts a call that Stopped has denied with d, or that PermitCall or Standing has
-// refused with err. Envoy asks for the first two before Admit, because they also hold for a descriptor
-// that no limit counts.
-func (s *Decider) RecordRefusal(q *ratelimit.Request, d *ratelimit.Decision, err error) {
-	g := group{now: s.node.Now()}
-	s.record(&api.Call{Request: q, Answer: api.HoldDecision{Decision: *d}}, err, &g)
-	g.end(s.node.Telemetry)
-}
 
 // Charge takes what was used already, as debt if necessary. It is durable with the next flush: nobody waits for the answer.
 func (s *Decider) Charge(_ context.Context, q *ratelimit.Request) error {
-	tx := s.replica.Node.Begin(s.node.Now())
-	defer tx.End()
+	now := s.node.Now()
+	tx := s.replica.Node.Begin(now)
 	_, err := s.replica.Buckets.Charge(tx, q)
-	return translate.Error(err)
+	tx.End()
+	if err != nil {
+		return translate.Error(err)
+	}
+	s.countLateTokens(q, s.replica.Buckets.Policies().Table(q.Tenant).InlineApplies(q))
+	return nil
 }

@@ -45,6 +45,7 @@ func (g *group) end(t *telemetry.Recorder) {
 func (s *Decider) record(c *api.Call, err error, g *group) {
 	switch {
 	case c.IsTentative && (err != nil || !c.Answer.Allowed) && causeOfMaximum(err) == ratelimit.NoCause:
+	case c.Purpose == api.UsesUp && (err != nil || !c.Answer.Allowed):
 	case err != nil && c.Blocking != api.MayBlock: // The caller repeats the call.
 	case err != nil:
 		q := requestOf(c)
@@ -52,6 +53,11 @@ func (s *Decider) record(c *api.Call, err error, g *group) {
 			q = &c.Batch[inBatch.Index]
 		}
 		s.recordRefusal(g, q, err)
+	case c.Answer.Wait > 0: // The call comes back to wait, and counts then.
+	case c.Answer.Allowed && (c.TurnCounts || c.Purpose == api.UsesUp): // The call counts with its turn, or has counted.
+		s.recordLimits(requestOf(c), &c.Answer.Decision)
+	case c.Answer.Allowed && c.Purpose == api.Asks:
+		s.recordQuestion(g, *c.Request, &c.Answer.Decision)
 	case c.Batch == nil:
 		s.countTraffic(g, requestOf(c), &c.Answer.Decision, c.Hold != nil)
 		s.recordDecision(g, requestOf(c), &c.Answer.Decision, c.Answer.Detail)
@@ -61,6 +67,13 @@ func (s *Decider) record(c *api.Call, err error, g *group) {
 			s.recordDecision(g, &c.Batch[i], &c.Decisions[i], "")
 		}
 	}
+}
+
+// recordQuestion counts an allowed call that has taken nothing. Charge counts its tokens.
+func (s *Decider) recordQuestion(g *group, q ratelimit.Request, d *ratelimit.Decision) {
+	q.Tokens = 0
+	s.countTraffic(g, &q, d, false)
+	s.recordDecision(g, &q, d, "")
 }
 
 // recordDecision counts the decision about one request. detail is the message of a denial, if any.
@@ -100,10 +113,10 @@ func (s *Decider) recordRefusal(g *group, q *ratelimit.Request, err error) {
 		if sessions, ok := errors.AsType[*bucket.TooManySessionsError](err); ok {
 			d.Policy, d.Binding, d.RetryAfter = sessions.Rule.Label, sessions.Rule, sessions.Wait
 		}
-		s.RecordDenial(g.now, q, &d, err.Error())
+		s.recordEarlyDenial(g, q, &d, err.Error())
 	}
 	if ban, ok := errors.AsType[*ratelimit.FieldError](err); ok && errors.Is(ban, errkind.Forbidden) {
-		s.RecordDenial(g.now, q, &ratelimit.Decision{Cause: ratelimit.CauseModel}, ban.Field+" "+ban.Reason)
+		s.recordEarlyDenial(g, q, &ratelimit.Decision{Cause: ratelimit.CauseModel}, ban.Field+" "+ban.Reason)
 	}
 	if limit, ok := errors.AsType[*bucket.LimitError](err); ok {
 		rule := limit.Rule
@@ -137,12 +150,10 @@ func causeOfMaximum(err error) ratelimit.Cause {
 	return ratelimit.NoCause
 }
 
-// RecordDenial counts a call that was denied before any limit has decided about it.
-func (s *Decider) RecordDenial(now crdt.Instant, q *ratelimit.Request, d *ratelimit.Decision, detail string) {
-	g := group{now: now}
-	s.countTraffic(&g, q, d, false)
-	g.end(s.node.Telemetry)
-	s.recordDenial(now, q, d, detail)
+// recordEarlyDenial counts a call that was denied before any limit has decided about it.
+func (s *Decider) recordEarlyDenial(g *group, q *ratelimit.Request, d *ratelimit.Decision, detail string) {
+	s.countTraffic(g, q, d, false)
+	s.recordDenial(g.now, q, d, detail)
 }
 
 // recordDenial counts a denial by its cause, and keeps it for ExplainAgent. Every denial passes here.

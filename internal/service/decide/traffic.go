@@ -72,27 +72,26 @@ func (s *Decider) countTokens(now crdt.Instant, p *pendingTraffic, q *ratelimit.
 // countEndedHold counts the tokens that a reservation was charged.
 func (s *Decider) countEndedHold(tenant string, v *hold.View) {
 	q := ratelimit.Request{Tenant: tenant, Agent: v.Agent, Tokens: v.Charged}
-	var ended pendingTraffic
-	if key, err := crdt.ParseBucketKey(v.Bucket); err == nil && isSentLimit(key.Inline) {
-		name, _ := ratelimit.CutInlineName(key.Inline)
-		ended.series = inlineSeries(tenant, name)
-	} else {
-		ended.policy = s.policyOf(&q)
-		ended.series = seriesOf(tenant, v.Agent, ended.policy)
+	if key, err := crdt.ParseBucketKey(v.Bucket); err == nil && key.Inline != "" {
+		q.Inline, _ = ratelimit.ParseInline(key.Inline) // After an error, the tokens count under the policy.
 	}
-	now := s.node.Now()
-	s.countTokens(now, &ended, &q)
-	ended.flush(now, s.node.Telemetry.Traffic)
+	s.countLateTokens(&q, q.Inline.Capacity > 0 && !q.Inline.IsLeftToPool())
 }
 
-// isSentLimit reports whether the inline part of a bucket's key is a limit that a caller has sent.
-func isSentLimit(inline string) bool {
-	if inline == "" {
-		return false
+// countLateTokens counts the tokens of a call that has counted without them.
+func (s *Decider) countLateTokens(q *ratelimit.Request, isInline bool) {
+	var late pendingTraffic
+	if isInline {
+		late.series = inlineSeries(q.Tenant, q.Inline.Name)
+	} else {
+		late.policy = s.policyOf(q)
+		late.series = seriesOf(q.Tenant, q.Agent, late.policy)
 	}
-	limit, _ := ratelimit.ParseInline(inline) // An invalid limit is not that of a pool.
-	return !limit.IsLeftToPool()
+	now := s.node.Now()
+	s.countTokens(now, &late, q)
+	late.flush(now, s.node.Telemetry.Traffic)
 }
+
 
 func inlineSeries(tenant, name string) traffic.Series {
 	return traffic.Series{Tenant: tenant, Kind: traffic.Inline, Name: name}
