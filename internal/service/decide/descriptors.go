@@ -36,7 +36,6 @@ func (s *Decider) Stopped(q *ratelimit.Request) (d ratelimit.Decision, stopped b
 	return d, false
 }
 
-
 // Charge takes what was used already, as debt if necessary. It is durable with the next flush: nobody waits for the answer.
 func (s *Decider) Charge(_ context.Context, q *ratelimit.Request) error {
 	now := s.node.Now()

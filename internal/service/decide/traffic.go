@@ -92,7 +92,6 @@ func (s *Decider) countLateTokens(q *ratelimit.Request, isInline bool) {
 	late.flush(now, s.node.Telemetry.Traffic)
 }
 
-
 func inlineSeries(tenant, name string) traffic.Series {
 	return traffic.Series{Tenant: tenant, Kind: traffic.Inline, Name: name}
 }
