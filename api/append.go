@@ -1,7 +1,6 @@
 package api
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -226,12 +225,11 @@ func appendBatch(b []byte, status int, checks []ratelimit.Request, decisions []D
 	return append(b, '}')
 }
 
-// appendString appends a JSON string. Nearly all names need no escapes; encoding/json writes the others.
+// appendString appends a JSON string. Nearly all names need no escapes; the codec writes the others.
 func appendString(b []byte, s string) []byte {
 	for i := 0; i < len(s); i++ {
 		if c := s[i]; c < 0x20 || c == '"' || c == '\\' || c >= utf8.RuneSelf {
-			quoted, _ := json.Marshal(s) // a string always has a JSON form
-			return append(b, quoted...)
+			return appendJSON(b, s)
 		}
 	}
 	b = append(b, '"')

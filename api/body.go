@@ -5,11 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"mime"
 	"net/http"
-	"reflect"
 	"strconv"
 	"strings"
 	"sync"
@@ -215,11 +213,8 @@ func readObject[T any](w http.ResponseWriter, r *http.Request) (v T, err error) 
 	if err := readJSON(w, r, maxJSONBody, &raw, false); err != nil {
 		return v, err
 	}
-	if err := decodeJSON(raw, &v); err != nil {
+	if err := decodeObject(raw, &v); err != nil {
 		return v, err
-	}
-	if !bytes.HasPrefix(raw, []byte("{")) {
-		return v, Invalid("body", "must be a JSON object")
 	}
 	if err := checkNoSecret("body", string(raw)); err != nil {
 		return v, err
@@ -229,68 +224,6 @@ func readObject[T any](w http.ResponseWriter, r *http.Request) (v T, err error) 
 	}
 	return v, err
 }
-
-// decodeJSON decodes exactly one JSON value, by the rules of strict. It rejects unknown fields. Its errors name the invalid
-// field.
-func decodeJSON(data []byte, v any) error {
-	if !utf8.Valid(data) {
-		return Invalid("body", "is not valid UTF-8")
-	}
-	if json.Valid(data) { // otherwise the decoder reports the syntax error
-		var err error
-		if data, err = strict(data, reflect.TypeOf(v)); err != nil {
-			return err
-		}
-	}
-	d := json.NewDecoder(bytes.NewReader(data))
-	d.DisallowUnknownFields()
-	if err := d.Decode(v); err != nil {
-		return jsonFault(data, v, err)
-	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return Invalid("body", "has something after its JSON value")
-	}
-	return nil
-}
-
-// jsonFault converts an error of encoding/json into a FieldError.
-func jsonFault(data []byte, v any, err error) error {
-	var syntax *json.SyntaxError
-	switch {
-	case errors.As(err, &syntax):
-		return Invalid("body", "is not JSON: %s, at byte %d", strings.TrimPrefix(syntax.Error(), "json: "), syntax.Offset)
-	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
-		return Invalid("body", "is not JSON: it ends too early")
-	}
-	if fault := misfit(data, reflect.TypeOf(v)); fault != nil {
-		return fault
-	}
-	return fmt.Errorf("%w: %w", Invalid("body", "is not valid"), err)
-}
-
-// typeText describes the JSON form of a Go type.
-func typeText(t reflect.Type) string {
-	switch t.Kind() {
-	case reflect.Pointer:
-		return typeText(t.Elem())
-	case reflect.Bool:
-		return "true or false"
-	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
-		return "a whole number within its range"
-	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		return "a whole number from 0 on"
-	case reflect.Float32, reflect.Float64:
-		return "a number"
-	case reflect.Slice, reflect.Array:
-		return "an array"
-	case reflect.Map, reflect.Struct:
-		return "an object"
-	}
-	return "a string"
-}
-
-// notADecimal is the reason for rejecting a number that is not a ratelimit.Decimal.
-const notADecimal = "must be a number, not negative, with at most six digits after the point"
 
 // detachedGrace is how long a call may go on after its client has ended the connection.
 const detachedGrace = 30 * time.Second

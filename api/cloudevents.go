@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/format/wirejson"
 	"github.com/openclaw/clawd/rating"
 )
 
@@ -29,7 +30,7 @@ type attribute struct {
 // UnmarshalJSON reads an event in structured mode. It ignores extension attributes, as the specification requires.
 func (e *cloudEvent) UnmarshalJSON(b []byte) error {
 	var members map[string]json.RawMessage
-	if err := json.Unmarshal(b, &members); err != nil || members == nil {
+	if err := wirejson.Unmarshal(b, &members); err != nil || members == nil {
 		return Invalid("body", "must be a JSON object")
 	}
 	for name := range members {
@@ -48,7 +49,7 @@ func (e *cloudEvent) UnmarshalJSON(b []byte) error {
 		{"datacontenttype", &contentType},
 		{"data_base64", &base64Data},
 	} {
-		if value, ok := members[a.name]; ok && json.Unmarshal(value, a.into) != nil {
+		if value, ok := members[a.name]; ok && wirejson.Unmarshal(value, a.into) != nil {
 			return Invalid(a.name, "must be a string")
 		}
 	}
@@ -71,7 +72,7 @@ func (e *cloudEvent) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// readTime reads the attribute time. RFC 3339 allows T and Z in lower case, encoding/json does not.
+// readTime reads the attribute time. RFC 3339 allows T and Z in lower case, the codec does not.
 func (e *cloudEvent) readTime(value []byte) error {
 	if value == nil {
 		return nil
@@ -79,7 +80,7 @@ func (e *cloudEvent) readTime(value []byte) error {
 	if value[0] == '"' {
 		value = []byte(strings.ToUpper(string(value)))
 	}
-	if err := json.Unmarshal(value, &e.time); err != nil {
+	if err := e.time.UnmarshalJSON(value); err != nil {
 		return Invalid("time", "is %s", err)
 	}
 	return nil
@@ -121,8 +122,7 @@ func readBinary(h http.Header, body []byte) (u rating.Event, err error) {
 		err = checkEnvelope(version, kind, "")
 	}
 	if err == nil && instant != "" {
-		quoted, _ := json.Marshal(instant) // a string can always be encoded
-		err = e.readTime(quoted)
+		err = e.readTime(appendJSON(nil, instant))
 	}
 	if err != nil {
 		return u, err

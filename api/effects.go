@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -122,7 +121,7 @@ func effectsHeader(effects []wire.Effect) string {
 
 // asciiJSON encodes an effect in printable ASCII, because clients decode other bytes of a header in different ways.
 func asciiJSON(e *wire.Effect) string {
-	text, _ := json.Marshal(e) // an effect has a JSON form
+	text := appendJSON(nil, e)
 	var b strings.Builder
 	for _, r := range string(text) {
 		if r < 0x7f {

@@ -3,7 +3,6 @@ package api
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -120,11 +119,7 @@ func (e *eventWriter) event(token, name string, data any) {
 		e.buf.WriteString("id: " + token + "\n")
 	}
 	e.buf.WriteString("event: " + name + "\ndata: ")
-	text, err := json.Marshal(data)
-	if err != nil {
-		panic(err) // wire types always have a JSON form
-	}
-	e.buf.Write(text)
+	e.buf.Write(appendJSON(e.buf.AvailableBuffer(), data))
 	e.buf.WriteString("\n\n")
 }
 

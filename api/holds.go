@@ -106,7 +106,7 @@ func (h holds) answerOpening(ctx context.Context, call *holdCall) error {
 // readOpening validates the body and the caller's rights, and prepares call.admission.
 func (h holds) readOpening(call *holdCall) error {
 	body := &call.opening
-	if err := decodeScanned(call.body, body, scanHold); err != nil {
+	if err := decodeObject(call.body, body); err != nil {
 		return err
 	}
 	q := &call.open
@@ -360,7 +360,7 @@ func (h holds) end(ctx context.Context, call *holdCall) error {
 // readSettlement validates the body and copies it to call.settlement.
 func (call *holdCall) readSettlement() (err error) {
 	body, s := &call.settling, &call.settlement
-	if err := decodeScanned(call.body, body, scanSettlement); err != nil {
+	if err := decodeObject(call.body, body); err != nil {
 		return err
 	}
 	s.Tenant, s.Final = call.tenant, body.Final == nil || *body.Final

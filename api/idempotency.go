@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -276,9 +275,5 @@ func replay(w http.ResponseWriter, stored []byte) error {
 
 // jsonAnswer is the stored form of what writeJSON writes.
 func jsonAnswer(status int, v any) []byte {
-	body, err := json.Marshal(v)
-	if err != nil {
-		panic(fmt.Errorf("encode %T: %w", v, err)) // a wire type without a JSON form
-	}
-	return encodeAnswer(status, http.Header{"Content-Type": typeJSON}, append(body, '\n'))
+	return encodeAnswer(status, http.Header{"Content-Type": typeJSON}, appendLine(nil, v))
 }

@@ -1,9 +1,7 @@
 package api
 
 import (
-	"bytes"
 	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -89,9 +87,7 @@ var unkeptAnswer = sync.OnceValue(func() []byte {
 	p.Field = "Idempotency-Key"
 	p.Detail = fmt.Sprintf("the batch with this Idempotency-Key has taken effect, but its response exceeded the %d bytes that "+
 		"are stored: read the keys to learn the results", maxOnceAnswer)
-	var body bytes.Buffer
-	_ = json.NewEncoder(&body).Encode(p) // a problem has a JSON form
-	return encodeAnswer(p.Status, http.Header{"Content-Type": typeProblem}, body.Bytes())
+	return encodeAnswer(p.Status, http.Header{"Content-Type": typeProblem}, appendLine(nil, p))
 })
 
 // operation validates one operation, and rejects members that belong to other kinds of operations.

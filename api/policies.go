@@ -7,6 +7,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/format/wirejson"
 )
 
 // Policies reads and writes policies. Writes return after the change is on disk.
@@ -86,7 +87,7 @@ func readCapacities(raw []byte, p *wire.Policy) error {
 		Capacity *json.RawMessage
 		Limits   []struct{ Capacity *json.RawMessage }
 	}
-	if err := json.Unmarshal(raw, &stated); err != nil {
+	if err := wirejson.Unmarshal(raw, &stated); err != nil {
 		return err
 	}
 	return p.ReadCapacities(stated.Capacity != nil, func(i int) bool { return stated.Limits[i].Capacity != nil })

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -99,10 +98,7 @@ func inCheck(i int, err error) error {
 func RefusedConnection() []byte {
 	p := blank(http.StatusServiceUnavailable)
 	p.Detail = "too many connections are open already (max-connections, max-connections-per-address)"
-	body, err := json.Marshal(p)
-	if err != nil {
-		panic(err) // a problem always has a JSON form
-	}
+	body := appendJSON(nil, p)
 	return fmt.Appendf(nil, "HTTP/1.1 503 Service Unavailable\r\nContent-Type: %s\r\nRetry-After: 1\r\nConnection: "+
 		"close\r\nContent-Length: %d\r\n\r\n%s",
 		typeProblem[0], len(body), body)

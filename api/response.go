@@ -2,13 +2,13 @@ package api
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strconv"
 	"sync"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/format/wirejson"
 )
 
 // Refuse responds with the problem for an error. It is for handlers outside this package.
@@ -58,30 +58,37 @@ func writeBody(w http.ResponseWriter, status int, v any) {
 		status = problem.Status
 		w.Header()["Content-Type"] = typeProblem
 		w.Header().Set("Retry-After", "1")
-		_ = buf.enc.Encode(problem) // a problem has a JSON form
+		buf.encode(problem)
 	}
 	w.Header()["Content-Length"] = []string{strconv.Itoa(buf.Len())}
 	w.WriteHeader(status)
 	_, _ = w.Write(buf.Bytes()) // the client may be gone
 }
 
-// jsonBuffer is an encoder with its buffer.
-type jsonBuffer struct {
-	bytes.Buffer
-	enc *json.Encoder
-}
+type jsonBuffer struct{ bytes.Buffer }
 
-var jsonBuffers = sync.Pool{New: func() any {
-	b := new(jsonBuffer)
-	b.enc = json.NewEncoder(&b.Buffer)
-	b.enc.SetEscapeHTML(false) // keep <, > and & in names readable
-	return b
-}}
+var jsonBuffers = sync.Pool{New: func() any { return new(jsonBuffer) }}
 
+// encode writes the JSON of v, and a line break.
 func (b *jsonBuffer) encode(v any) {
-	if err := b.enc.Encode(v); err != nil {
+	if err := wirejson.Write(&b.Buffer, v); err != nil {
 		panic(fmt.Errorf("encode %T: %w", v, err)) // a programming error: wire types have a JSON form
 	}
+	b.WriteByte('\n')
+}
+
+// appendLine appends the JSON of v, and a line break.
+func appendLine(b []byte, v any) []byte {
+	buf := jsonBuffers.Get().(*jsonBuffer)
+	defer buf.release()
+	buf.encode(v)
+	return append(b, buf.Bytes()...)
+}
+
+// appendJSON appends the JSON of v.
+func appendJSON(b []byte, v any) []byte {
+	b = appendLine(b, v)
+	return b[:len(b)-1]
 }
 
 func (b *jsonBuffer) release() {

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/format/decimal"
 	"github.com/openclaw/clawd/internal/format/jsonlex"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -529,7 +530,7 @@ func (s *scanner) integer(field string) (int64, error) {
 		return 0, err
 	}
 	if !plain {
-		n, ok := parseWhole(text)
+		n, ok := decimal.ParseWhole(string(text))
 		if !ok {
 			return 0, Invalid(field, "must be a whole number within its range")
 		}

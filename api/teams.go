@@ -13,6 +13,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/format/keyfile"
+	"github.com/openclaw/clawd/internal/format/wirejson"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -315,7 +316,7 @@ func readChange(raw []byte) (in wire.Change, err error) {
 		return in, checkReset(&in)
 	}
 	var texts struct{ Put []json.RawMessage }
-	if err := json.Unmarshal(raw, &texts); err != nil {
+	if err := wirejson.Unmarshal(raw, &texts); err != nil {
 		return in, err
 	}
 	for i := range in.Put {

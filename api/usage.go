@@ -168,13 +168,6 @@ func readEvents(w http.ResponseWriter, r *http.Request) (events []rating.Event, 
 
 // decodeEvents reads one event or an object with a list of events.
 func decodeEvents(data []byte) (events []rating.Event, several bool, err error) {
-	one := make([]rating.Event, 1)
-	if scanEvent(data, &one[0]) {
-		return one, false, checkEvent(&one[0])
-	}
-	if events, ok := scanEvents(data); ok {
-		return events, true, checkEvents(events)
-	}
 	var body struct {
 		rating.Event
 		Events *[]rating.Event `json:"events"`

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"iter"
 	"net/http"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/format/wirejson"
 )
 
 // The types of package wire, under the names that callers use.
@@ -128,7 +128,7 @@ func (a response) denial(c call) (Decision, error) {
 		wire.Denial
 		Allowed *bool `json:"allowed"`
 	}
-	if err := json.Unmarshal(a.body, &body); err != nil || body.Allowed == nil {
+	if err := wirejson.Unmarshal(a.body, &body); err != nil || body.Allowed == nil {
 		return Decision{}, &Error{
 			Method: c.method, Path: c.path, Status: a.status,
 			Problem: body.Problem, RetryAfter: retryAfter(a.header),
@@ -147,7 +147,7 @@ func (a *Agents) ConsumeBatch(ctx context.Context, in BatchRequest) (BatchResult
 		return BatchResult{}, err
 	}
 	var out BatchResult
-	err = json.Unmarshal(ans.body, &out)
+	err = wirejson.Unmarshal(ans.body, &out)
 	if ans.status == http.StatusTooManyRequests && (err != nil || out.Results == nil) {
 		return BatchResult{}, &Error{Method: c.method, Path: c.path, Status: ans.status, RetryAfter: retryAfter(ans.header)}
 	}

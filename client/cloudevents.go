@@ -2,11 +2,11 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/format/wirejson"
 )
 
 // CloudEvent is a usage event in the envelope of CloudEvents 1.0. The source and the ID together
@@ -23,7 +23,7 @@ type CloudEvent struct {
 func (u *Usage) RecordCloudEvents(ctx context.Context, events []CloudEvent) (UsageResponse, error) {
 	var out UsageResponse
 	c := call{method: http.MethodPost, path: "/v1/usage", idempotent: true}
-	body, err := json.Marshal(events)
+	body, err := wirejson.Marshal(events)
 	if err != nil {
 		return out, fmt.Errorf("POST /v1/usage: %w", err)
 	}

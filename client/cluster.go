@@ -3,7 +3,6 @@ package client
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"io"
 	"net/http"
 	"net/url"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/format/wirejson"
 )
 
 // The types of package wire, under the names that callers use.
@@ -151,7 +151,7 @@ func (h *Health) Check(ctx context.Context) (HealthInfo, error) {
 		return HealthInfo{}, err
 	}
 	var out HealthInfo
-	if err := json.Unmarshal(a.body, &out); err != nil || out.Status == "" {
+	if err := wirejson.Unmarshal(a.body, &out); err != nil || out.Status == "" {
 		if a.status == http.StatusServiceUnavailable {
 			return HealthInfo{}, &Error{Method: c.method, Path: c.path, Status: a.status, RetryAfter: retryAfter(a.header)}
 		}

@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -15,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/format/wirejson"
 )
 
 // The types of package wire, under the names that callers use.
@@ -108,7 +108,7 @@ func (k *KV) Get(ctx context.Context, key string) (Entry, error) {
 	}
 	if e.ETag == "" { // only registers have an ETag
 		var n Counter
-		if err := json.Unmarshal(a.body, &n); err == nil && n.Key == key {
+		if err := wirejson.Unmarshal(a.body, &n); err == nil && n.Key == key {
 			e.Counter = &n.Value
 		}
 	}
@@ -228,7 +228,7 @@ func (k *KV) Members(ctx context.Context, key string) (members []string, err err
 	case e.ContentType != ContentTypeSet:
 		return nil, fmt.Errorf("%w: the key %q is not a set", ErrConflict, key)
 	}
-	err = json.Unmarshal(e.Value, &members)
+	err = wirejson.Unmarshal(e.Value, &members)
 	return members, err
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/caller/fallback"
+	"github.com/openclaw/clawd/internal/format/wirejson"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -307,5 +307,5 @@ func (m *middleware) writeDenial(w http.ResponseWriter, d *Decision, cause wire.
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(problem) // The caller may have gone.
+	_ = wirejson.Write(w, problem) // The caller may have gone.
 }

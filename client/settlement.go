@@ -2,10 +2,10 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 
+	"github.com/openclaw/clawd/internal/format/wirejson"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -59,7 +59,7 @@ func (h *Holds) finish(id string, s Settlement, err error, reportOf func(string,
 		return err // The program can try again.
 	}
 	var kept Settlement // shares no memory with the program
-	if body, invalid := json.Marshal(s); invalid != nil || json.Unmarshal(body, &kept) != nil {
+	if body, invalid := wirejson.Marshal(s); invalid != nil || wirejson.Unmarshal(body, &kept) != nil {
 		return err
 	}
 	if !h.t.background.add(reportOf(id, kept)) {

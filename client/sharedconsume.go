@@ -2,13 +2,13 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/format/wirejson"
 )
 
 // maxSharedChecks bounds a batch of consume calls.
@@ -56,7 +56,7 @@ func clone[T any](p *T) *T {
 
 // sendChecks makes one attempt. Calls that are sent alone have their own repetitions.
 func (t *transport) sendChecks(ctx context.Context, b *consumeBatch) {
-	body, err := json.Marshal(wire.BatchRequest{Shared: true, Checks: b.calls})
+	body, err := wirejson.Marshal(wire.BatchRequest{Shared: true, Checks: b.calls})
 	if err != nil {
 		return
 	}

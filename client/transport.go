@@ -3,7 +3,6 @@ package client
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -20,7 +19,7 @@ import (
 	"github.com/openclaw/clawd/internal/caller/fallback"
 	"github.com/openclaw/clawd/internal/caller/headers"
 	"github.com/openclaw/clawd/internal/caller/orphan"
-	"github.com/openclaw/clawd/internal/caller/wirescan"
+	"github.com/openclaw/clawd/internal/format/wirejson"
 )
 
 // maxAnswerBytes limits the size of a response in memory. The largest valid one is a batch of
@@ -152,7 +151,7 @@ func decisionCall(path string, in any) (call, error) {
 
 // withJSON returns the call with a body.
 func (c call) withJSON(in any) (_ call, err error) {
-	if c.body, err = json.Marshal(in); err != nil {
+	if c.body, err = wirejson.Marshal(in); err != nil {
 		return c, c.wrap(err)
 	}
 	c.header = withHeader(c.header, "Content-Type", wire.ContentTypeJSON)
@@ -161,10 +160,7 @@ func (c call) withJSON(in any) (_ call, err error) {
 
 // decode accepts unknown fields, because a newer node may send more.
 func (a response) decode(c call, out any) error {
-	if wirescan.Read(a.body, out) {
-		return nil
-	}
-	if err := json.Unmarshal(a.body, out); err != nil {
+	if err := wirejson.Unmarshal(a.body, out); err != nil {
 		return fmt.Errorf("%s %s: the response does not come from a clawd node (is this the right address?): %w", c.method, c.path, err)
 	}
 	return nil
@@ -289,7 +285,7 @@ func errorFrom(c call, resp *http.Response) *Error {
 	if strings.Contains(resp.Header.Get("Content-Type"), "json") {
 		body, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
 		if err == nil {
-			_ = json.Unmarshal(body, &e.Problem) // optional: the status alone is sufficient
+			_ = wirejson.Unmarshal(body, &e.Problem) // optional: the status alone is sufficient
 		}
 	}
 	return e

@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/format/wirejson"
 )
 
 // Types of an Event.
@@ -334,5 +334,5 @@ func decodeEvent(raw sseEvent) (Event, error) {
 	if len(raw.data) == 0 {
 		return e, nil
 	}
-	return e, json.Unmarshal(raw.data, &e.Event)
+	return e, wirejson.Unmarshal(raw.data, &e.Event)
 }

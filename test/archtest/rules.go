@@ -290,6 +290,7 @@ var packages = []packageRule{
 	{path: "api", job: "the REST interface, also over the hold stream: routes, parsing, errors and the OpenAPI document", imports: []string{
 		"internal/access", "internal/net/fastpath", "internal/net/holdstream", "api/wire", "internal/format/jsonlex", "internal/format/literal", "internal/format/textfile", "internal/core/hold",
 		"internal/catalog", "internal/format/keyfile", "ratelimit", "rating", "internal/format/glob", "internal/format/jsondiff",
+		"internal/format/decimal", "internal/format/wirejson",
 	}},
 	{
 		path: "internal/net/fastpath", job: "serves the most frequent calls on the raw connection and passes all others to `net/http`",
@@ -316,13 +317,10 @@ var packages = []packageRule{
 	},
 	{path: "api/wire", job: "the JSON types that server and Go client share", imports: []string{"ratelimit", "rating"}, stdlib: true},
 	{path: "client", job: "the Go client, for the command line and for programs", imports: []string{
-		"api/wire", "ratelimit", "internal/caller/fallback", "internal/caller/lease", "internal/caller/orphan", "internal/caller/wirescan",
+		"api/wire", "ratelimit", "internal/caller/fallback", "internal/caller/lease", "internal/caller/orphan", "internal/format/wirejson",
 		"internal/caller/headers",
 	}, stdlib: true},
-	{path: "internal/caller/wirescan", job: "reads the most frequent responses without reflection", imports: []string{
-		"api/wire", "internal/format/jsonlex", "ratelimit", "rating",
-	}, pure: true, stdlib: true},
-	{path: "internal/caller/fallback", job: "decides calls while no node answers", imports: []string{"api/wire", "ratelimit"}, stdlib: true},
+	{path: "internal/caller/fallback", job: "decides calls while no node answers", imports: []string{"internal/format/wirejson", "api/wire", "ratelimit"}, stdlib: true},
 	{path: "internal/caller/headers", job: "passes header fields of the sidecar to the Go client", stdlib: true},
 	{path: "internal/caller/lease", job: "renews holds while their calls run", stdlib: true},
 	{path: "internal/caller/orphan", job: "searches for reservations whose answer was lost", stdlib: true},
@@ -334,6 +332,7 @@ var packages = []packageRule{
 		},
 	},
 	{path: "internal/cli/standalone", job: "runs the sidecar as a process of its own, which reaches the nodes through the API", imports: []string{
+		"internal/format/wirejson",
 		"internal/access", "api", "internal/net/holdstream", "api/wire", "client", "ratelimit", "rating", "sidecar", "internal/net/connlimit", "internal/net/listener",
 		"internal/net/network", "internal/platform/report", "internal/platform/task", "internal/caller/fallback", "internal/caller/lease",
 		"internal/caller/orphan", "internal/caller/headers",
@@ -449,6 +448,7 @@ var packages = []packageRule{
 	{path: "internal/platform/atomicfile", job: "replaces a file in one step", stdlib: true},
 	{path: "internal/platform/errkind", job: "the kinds of errors; every package may import it", pure: true, stdlib: true},
 	{path: "internal/format/jsonlex", job: "finds the tokens of JSON text", pure: true, stdlib: true},
+	{path: "internal/format/wirejson", job: "the JSON codec of the API and of its Go clients", imports: []string{"internal/format/decimal"}},
 	{path: "internal/format/glob", job: "matches names against patterns", pure: true},
 	{path: "internal/format/textfile", job: "reads the short texts that users pass: keys, addresses, PEM files, variables"},
 	{path: "internal/format/shell", job: "quotes the names in commands that people paste; every package may import it", pure: true, stdlib: true},

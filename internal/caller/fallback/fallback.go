@@ -6,11 +6,11 @@ package fallback
 
 import (
 	"bytes"
-	"encoding/json"
 	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/format/wirejson"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -110,7 +110,7 @@ func (f *Limits) find(name string) *agent {
 	a := f.agents.get(name)
 	if a != nil && a.unread != nil {
 		a.decision = wire.Decision{}
-		_ = json.Unmarshal(a.unread, &a.decision) // After an error, the limit is 0.
+		_ = wirejson.Unmarshal(a.unread, &a.decision) // After an error, the limit is 0.
 		a.unread = nil
 	}
 	return a

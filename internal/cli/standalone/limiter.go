@@ -3,7 +3,6 @@ package standalone
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -22,6 +21,7 @@ import (
 	"github.com/openclaw/clawd/internal/caller/fallback"
 	"github.com/openclaw/clawd/internal/caller/headers"
 	"github.com/openclaw/clawd/internal/caller/lease"
+	"github.com/openclaw/clawd/internal/format/wirejson"
 	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/ratelimit"
@@ -171,12 +171,12 @@ func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold, wait time.Dur
 		return nil, false, nil
 	}
 	var problem wire.Problem
-	isProblem := json.Unmarshal(answer, &problem) == nil
+	isProblem := wirejson.Unmarshal(answer, &problem) == nil
 	if isProblem && (problem.Field != "" || problem.Status == http.StatusConflict) { // A request would be refused, and counted, again.
 		return nil, false, &client.Error{Status: problem.Status, Problem: problem}
 	}
 	var d client.HoldDecision
-	if json.Unmarshal(answer, &d) != nil || d.Agent == "" { // the rejection by a quota of the tenant names no agent
+	if wirejson.Unmarshal(answer, &d) != nil || d.Agent == "" { // the rejection by a quota of the tenant names no agent
 		if d, err = l.request(ctx, h, key, lost, wait, deadline); err != nil {
 			return nil, false, err
 		}

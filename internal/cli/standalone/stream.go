@@ -2,7 +2,6 @@ package standalone
 
 import (
 	"context"
-	"encoding/json"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/format/wirejson"
 	"github.com/openclaw/clawd/internal/net/holdstream"
 	"github.com/openclaw/clawd/internal/platform/task"
 	"github.com/openclaw/clawd/sidecar"
@@ -90,7 +90,7 @@ func (s *stream) hold(h *sidecar.Hold, key string, timeout time.Duration) (decis
 	}
 	// The client encodes a request in the same way. A node compares the bytes when a request repeats a call of the stream.
 	address := *s.address.Load()
-	body, err := json.Marshal(holdRequest(h))
+	body, err := wirejson.Marshal(holdRequest(h))
 	if err != nil {
 		return nil, false, false
 	}
@@ -115,7 +115,7 @@ func readGrant(answer []byte, h *sidecar.Hold) bool {
 		Call         *wire.HeldCall `json:"call"`
 		LeaseSeconds int64          `json:"lease_seconds"`
 	}
-	if json.Unmarshal(answer, &grant) != nil || grant.ID == "" || (grant.Call == nil) != (h.Call == nil) {
+	if wirejson.Unmarshal(answer, &grant) != nil || grant.ID == "" || (grant.Call == nil) != (h.Call == nil) {
 		return false
 	}
 	h.Grant(grant.ID, grant.Tokens, grant.Call)
@@ -130,7 +130,7 @@ func (s *stream) end(settlement *settlement, done func(stored bool)) {
 		done(false)
 		return
 	}
-	body, err := json.Marshal(settlement.request())
+	body, err := wirejson.Marshal(settlement.request())
 	answered := func(a holdstream.Answer, _ error) { done(a.Status == http.StatusNoContent) }
 	if err != nil || !c.Send(holdstream.Call{Operation: holdstream.End, Name: settlement.hold.ID, Body: body}, answered) {
 		done(false)

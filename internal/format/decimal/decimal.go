@@ -4,6 +4,7 @@ package decimal
 
 import (
 	"errors"
+	"math"
 	"strconv"
 	"strings"
 )
@@ -47,6 +48,13 @@ func Parse(s string) (n Number, ok bool) {
 	return n, true
 }
 
+// ParseWhole reads a whole number in any notation: 5, 5.0 or 5e0.
+func ParseWhole(s string) (whole int64, ok bool) {
+	n, ok := Parse(s)
+	whole, err := n.Scaled(0)
+	return whole, ok && err == nil
+}
+
 func isDigits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
 // Scaled returns n as a multiple of 10^-places.
@@ -62,11 +70,17 @@ func (n Number) Scaled(places int) (int64, error) {
 	case len(n.Digits)+n.Exponent > int64Digits:
 		return 0, ErrRange
 	}
-	scaled, err := strconv.ParseInt(n.String(), 10, 64)
-	if err != nil {
-		return 0, ErrRange
+	size, _ := strconv.ParseUint(n.Digits, 10, 64) // 19 digits always fit.
+	for range n.Exponent {
+		size *= 10
 	}
-	return scaled, nil
+	switch {
+	case n.IsNegative && size <= -math.MinInt64:
+		return int64(-size), nil
+	case size <= math.MaxInt64:
+		return int64(size), nil
+	}
+	return 0, ErrRange
 }
 
 // String returns n in the grammar of JSON, without an exponent.

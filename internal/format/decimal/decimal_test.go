@@ -41,3 +41,18 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestAWholeNumberHasAnyNotation(t *testing.T) {
+	for text, want := range map[string]int64{
+		"0": 0, "-0.0": 0, "0e5": 0, "5.0": 5, "-5.00": -5, "1e2": 100, "1.5e1": 15, "1500e-2": 15, "0.0005e4": 5, "1E+3": 1000, "999999999999999999": 999999999999999999,
+	} {
+		if got, ok := ParseWhole(text); !ok || got != want {
+			t.Errorf("%s is %d %v, want %d", text, got, ok, want)
+		}
+	}
+	for _, text := range []string{"5.5", "1e-1", "15e-2", "1e19", "1e999999999999999999999", "1e999999", "1e-999999", "9999999999999999999", "0.1e0"} {
+		if got, ok := ParseWhole(text); ok {
+			t.Errorf("%s is taken for %d", text, got)
+		}
+	}
+}

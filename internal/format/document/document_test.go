@@ -109,7 +109,7 @@ func TestErrors(t *testing.T) {
 		"{\"name\": \"a\", // x\n\"count\": 1}":      `f.yaml:1: is not JSON: invalid character '/' looking for beginning of object key string`,
 		"a: &a [*a]":                                 `f.yaml:1: has aliases that contain themselves, or too much of each other`,
 		"a:\u00a0b\nc: d":                            `f.yaml:2: is not YAML: mapping values are not allowed in this context; the file has no-break spaces, which are no spaces in YAML`,
-		"zo\xeb: 1":                                  `f.yaml: is not a text file in UTF-8: line 1 has the byte 0xeb; save the file as UTF-8`,
+		"zo\xeb: 1":                                  `f.yaml: is not a text file: line 1 has bytes that are no character; save the file as UTF-8`,
 		"{\"name\": \"a\",\n\"count\" 1}":            `f.yaml:2: is not JSON: invalid character '1' after object key`,
 		"{\"name\": \"a\",\n\"name\": \"b\"}":        `f.yaml:2 name is given twice`,
 		"{\"name\": \"\\ud83e\"}":                    `f.yaml:1: has a string with half of a surrogate pair (\ud800 to \udfff)`,

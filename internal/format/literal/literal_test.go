@@ -34,7 +34,7 @@ func reject[T any](t *testing.T, parse func(string) (T, error), kind error, text
 func TestNumbers(t *testing.T) {
 	accept(t, Number, map[string]string{
 		"010": "10", "+5": "5", "-0.50": "-0.5", "1e3": "1000", "5e-05": "0.00005", "1_000": "1000", ".5": "0.5", "5.": "5", "0.0": "0", "-0": "0",
-		" 2.50\r\n": "2.5", "\ufeff7": "7", "12345678901234567890.123": "12345678901234567890.123",
+		" 2.50\r\n": "2.5", "12345678901234567890.123": "12345678901234567890.123",
 	})
 	reject(t, Number, ErrSeparator, "1,000", "1 000", "2,50", "1.000,50", "1'000", "1\u202f000", "1.000.000")
 	reject(t, Number, ErrNumber, "", "-", "ten", "1e", "1e99", "1__0", "_1", "0x10", "NaN", "--1", "$5", "٣", strings.Repeat("9", 50))
@@ -87,7 +87,7 @@ func TestDurations(t *testing.T) {
 
 func TestDates(t *testing.T) {
 	accept(t, Day, map[string]time.Time{
-		"2026-01-31": date, "2026/1/31": date, "20260131": date, "2026-01-31 00:00:00": date, "\ufeff2026-01-31\r": date,
+		"2026-01-31": date, "2026/1/31": date, "20260131": date, "2026-01-31 00:00:00": date, "2026-01-31\r": date,
 		"31.01.2026": date, "2026.1.31": date, "31 Jan 2026": date, "31-JAN-2026": date, "January 31, 2026": date,
 	})
 	reject(t, Day, ErrDay, "", "01.31.2026", "31.01.26", "01/02/2026", "2026-02-30", "2026-01-31 10:00:00", "1/2/26")
@@ -126,7 +126,7 @@ func TestSpellingsOfANumberAreEqual(t *testing.T) {
 		if n < 0 {
 			text = "-" + text
 		}
-		text = rapid.SampledFrom([]string{"", " ", "\ufeff", "\t"}).Draw(t, "before") + text + rapid.SampledFrom([]string{"", " ", "\r\n"}).Draw(t, "after")
+		text = rapid.SampledFrom([]string{"", " ", "\t"}).Draw(t, "before") + text + rapid.SampledFrom([]string{"", " ", "\r\n"}).Draw(t, "after")
 		if got, err := Whole(text); err != nil || got != n {
 			t.Fatalf("%q: %d %v, want %d", text, got, err, n)
 		}

@@ -2,13 +2,14 @@ package api
 
 import (
 	"encoding/json"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// All bodies keep to one set of rules, which encoding/json does not have.
-func TestStrict(t *testing.T) {
+func TestAllBodiesKeepToOneSetOfRules(t *testing.T) {
 	for _, c := range []struct {
 		into any
 		body string
@@ -49,25 +50,37 @@ func TestStrict(t *testing.T) {
 		} else {
 			got = string(b)
 		}
-		if got != c.want && c.want != "" {
+		if got != c.want && c.want != "" && (c.want != halfPairText || !strings.HasPrefix(got, c.want)) {
 			t.Errorf("%s: %s, want %s", c.body, got, c.want)
 		}
 	}
 }
 
-const halfPairText = `body has half of a surrogate pair (\ud800 to \udfff) in a string`
+// halfPairText begins the error, which goes on with the text and its place.
+const halfPairText = "body is not JSON: invalid surrogate pair"
 
-func TestWhole(t *testing.T) {
-	for text, want := range map[string]int64{
-		"0": 0, "-0.0": 0, "0e5": 0, "5.0": 5, "-5.00": -5, "1e2": 100, "1.5e1": 15, "1500e-2": 15, "0.0005e4": 5, "1E+3": 1000, "999999999999999999": 999999999999999999,
-	} {
-		if got, ok := parseWhole([]byte(text)); !ok || got != want {
-			t.Errorf("%s is %d %v, want %d", text, got, ok, want)
+func TestListsAreBounded(t *testing.T) {
+	list := func(element string, n int) string { return "[" + strings.Repeat(","+element, n)[1:] + "]" }
+	object := func(n int) string {
+		members := make([]string, n)
+		for i := range members {
+			members[i] = `"` + strconv.Itoa(i) + `":1`
 		}
+		return "{" + strings.Join(members, ",") + "}"
 	}
-	for _, text := range []string{"5.5", "1e-1", "15e-2", "1e19", "1e999999999999999999999", "1e999999", "1e-999999", "9999999999999999999", "0.1e0"} {
-		if got, ok := parseWhole([]byte(text)); ok {
-			t.Errorf("%s is taken for %d", text, got)
+	for name, c := range map[string]struct{ body, want string }{
+		"the longest list":   {list("{}", maxListElements), ""},
+		"a longer list":      {list("{}", maxListElements+1), "has a list of more than"},
+		"the largest map":    {object(maxListElements), ""},
+		"a larger map":       {object(maxListElements + 1), "has a list of more than"},
+		"numbers":            {list("1", maxBodyElements+1), ""},
+		"many short lists":   {list(list(`""`, 1000), 100), "elements in its lists"},
+		"commas in a text":   {`"` + strings.Repeat(",", maxBodyElements) + `"`, ""},
+		"a list without end": {strings.TrimSuffix(list("1", maxBodyElements), "]"), "ends too early"},
+	} {
+		err := decodeJSON([]byte(c.body), new(any))
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
 	}
 }
