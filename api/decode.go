@@ -53,12 +53,8 @@ func checkLists(data []byte) error {
 	}
 	d := jsontext.NewDecoder(bytes.NewBuffer(data), jsontext.AllowDuplicateNames(true))
 	for all := 0; ; {
-		switch holder, tokens := d.StackIndex(d.StackDepth()); {
-		case holder == '[' && d.PeekKind() != '0' && d.PeekKind() != ']', holder == '{' && tokens%2 == 1 && tokens/2 > maxPlainMembers:
-			if holder == '{' {
-				tokens /= 2
-			}
-			if tokens >= maxListElements {
+		if before, counts := nextElement(d); counts {
+			if before >= maxListElements {
 				return Invalid("body", "has a list of more than %d elements", maxListElements)
 			}
 			if all++; all > maxBodyElements {
@@ -72,6 +68,17 @@ func checkLists(data []byte) error {
 			return nil
 		}
 	}
+}
+
+// nextElement reports whether the next token begins an element of a list or a map, and how many precede it. Numbers in a list do not
+// count, because they stay small.
+func nextElement(d *jsontext.Decoder) (before int64, counts bool) {
+	holder, tokens := d.StackIndex(d.StackDepth())
+	if holder == '{' {
+		return tokens / 2, tokens%2 == 1 && tokens/2 > maxPlainMembers
+	}
+	next := d.PeekKind()
+	return tokens, holder == '[' && next != jsontext.KindNumber && next != jsontext.KindEndArray && next != jsontext.KindInvalid
 }
 
 // jsonFault converts an error of the codec into a FieldError.

@@ -160,6 +160,34 @@ func TestCostsThatEnvoyReportsAfterwardsCount(t *testing.T) {
 	})
 }
 
+func TestEachCallOfEnvoyCountsOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		calls []string
+		want  wire.TrafficCounts
+	}{
+		"a question under a spent limit": {
+			[]string{"u=a +0", "u=a +10", "u=a +0", "u=a +0"}, wire.TrafficCounts{Allowed: 2, Denied: 2, AllowedTokens: 10},
+		},
+		"a limit of 0":                {[]string{"none=a", "none=a +0"}, wire.TrafficCounts{Denied: 2}},
+		"a denial that uses the rest": {[]string{"u=a +7", "u=a +7"}, wire.TrafficCounts{Allowed: 1, Denied: 1, AllowedTokens: 7}},
+		"a cost after the call":       {[]string{"u=a +0", "u=a clawd.charge=1 +25"}, wire.TrafficCounts{Allowed: 1, AllowedTokens: 25}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				n, _ := envoyNode(t, withEnvoy(t, "a"), tenAMinute+"- {key: none, rate_limit: {unit: minute, requests_per_unit: 0}}")
+				envoy := dialEnvoy(t, n)
+				for _, call := range c.calls {
+					envoy.send(envoyRequest(call))
+				}
+				got := trafficAt(t, n, "").Total
+				if got.DeniedTokens = 0; got != c.want {
+					t.Errorf("the history has %+v, want %+v", got, c.want)
+				}
+			})
+		})
+	}
+}
+
 func TestLongDescriptorsHaveALimitEach(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		route := "httproute/shop/checkout/rule/0/match/0/*_shop_example_com"
