@@ -170,34 +170,23 @@ func (c *Client) reportDebts() {
 	}
 }
 
-// payment reports a debt, with the time of its calls.
-//
-// A node of 0.10.0 ignores that time, and may deny the report or refuse it as too large. The payment
-// then consumes as many tokens as the limits have left. It logs the tokens that no node accepts.
+// payment reports a debt, with the time of its calls. A node never denies such a report.
 func (o *outage) payment(who debtor, owed debt) report {
-	part := owed.tokens
 	requests := min(owed.calls, wire.MaxRequests)
+	check := BatchCheck{Agent: who.agent, Tokens: &owed.tokens, Policy: o.limit, Session: who.session, Amounts: &Amounts{Requests: &requests}}
 	key := rand.Text()
 	return func(ctx context.Context) error {
-		ctx = fallback.WithPeriod(ctx, owed.period)
-		for part > 0 {
-			check := BatchCheck{Agent: who.agent, Tokens: &part, Policy: o.limit, Session: who.session, Amounts: &Amounts{Requests: &requests}}
-			result, err := o.client.Agents.ConsumeBatch(WithIdempotencyKey(ctx, key), BatchRequest{Checks: []BatchCheck{check}})
-			switch {
-			case result.Allowed:
-				owed.tokens -= part
-				part = min(part, owed.tokens)
-			case err != nil && !errors.Is(err, ErrInvalid):
-				return err
-			case requests == 0:
-				part /= 2
-			}
-			if part == 0 && owed.tokens > 0 {
-				slog.ErrorContext(ctx, "clawd does not count some tokens of an outage, because a node has denied or refused their report",
-					"agent", who.agent, "tokens", owed.tokens, "error", err)
-			}
-			requests = 0
-			key = rand.Text()
+		if owed.tokens <= 0 {
+			return nil
+		}
+		ctx = fallback.WithPeriod(WithIdempotencyKey(ctx, key), owed.period)
+		result, err := o.client.Agents.ConsumeBatch(ctx, BatchRequest{Checks: []BatchCheck{check}})
+		if err != nil && !errors.Is(err, ErrInvalid) {
+			return err
+		}
+		if !result.Allowed {
+			slog.ErrorContext(ctx, "clawd does not count some tokens of an outage, because a node has refused their report",
+				"agent", who.agent, "tokens", owed.tokens, "error", err)
 		}
 		return nil
 	}

@@ -17,6 +17,13 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 )
 
+// ErrLockLost reports that another holder may have a lock.
+var ErrLockLost = errors.New("the lock is lost: stop its work, and take it again")
+
+// renewals is how often a holder renews its lock within one lifetime. The holder gives up one such
+// step before the end, so that it stops before the next holder starts.
+const renewals = 5
+
 // ErrLockBusy reports that another holder has kept a lock for the whole wait.
 var ErrLockBusy = errors.New("the lock has another holder")
 

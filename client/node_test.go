@@ -295,3 +295,14 @@ func TestAHoldOutlivesItsClient(t *testing.T) {
 		t.Errorf("the hold lasts %v, want five minutes: %v", lifetime, err)
 	}
 }
+
+func putPolicy(t *testing.T, c *client.Client, text string) {
+	t.Helper()
+	var p client.Policy
+	if err := json.Unmarshal([]byte(text), &p); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Policies.Put(t.Context(), p); err != nil {
+		t.Fatal(err)
+	}
+}

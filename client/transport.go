@@ -228,7 +228,6 @@ func (t *transport) send(ctx context.Context, c call, after position) (*http.Res
 	}
 	if id, found := ctx.Value(requestID{}).(string); found {
 		req.Header.Set(wire.HeaderRequestID, id)
-		req.Header.Set("X-Request-Id", id) // for nodes of 0.10.0
 	}
 	if len(after) > 0 {
 		req.Header.Set(wire.HeaderAfter, after.String())

@@ -47,10 +47,6 @@ type WatchOptions struct {
 	Initial bool
 	// GiveUp is how long the client tries to restore a broken stream. Default: 1 min.
 	GiveUp time.Duration
-	// Idle is how long a stream of a node of 0.10.0 can be silent before the client regards it as
-	// broken. It must exceed that node's heartbeat interval of 15 s. Default: 1 min. Later nodes
-	// send a heartbeat every second, and may be silent for at most 4 s.
-	Idle time.Duration
 	// Opened, if set, is called for each connection when the node starts to send changes; id
 	// resumes at this point.
 	Opened func(id string)
@@ -66,9 +62,6 @@ type WatchOptions struct {
 func (k *KV) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, error] {
 	if o.GiveUp <= 0 {
 		o.GiveUp = time.Minute
-	}
-	if o.Idle <= 0 {
-		o.Idle = time.Minute
 	}
 	return func(yield func(Event, error) bool) {
 		w := watch{t: k.t, options: o, lastID: o.After}
@@ -103,9 +96,12 @@ type watch struct {
 	hasWarned      bool // that no better node is known
 }
 
-// maxSilence is how long a node with quick heartbeats may be silent. A node has as long to open a
-// stream, unless all nodes have failed to do so.
-const maxSilence = 4 * wire.HeartbeatInterval
+const (
+	// maxSilence is how long a node may be silent. It has as long to open a stream, unless all nodes
+	// have failed to do so.
+	maxSilence     = 4 * wire.HeartbeatInterval
+	longestOpening = time.Minute
+)
 
 // request returns the call that opens the next connection.
 func (w *watch) request() call {
@@ -199,14 +195,13 @@ var (
 type connection struct {
 	base     string
 	response *http.Response
-	idle     time.Duration
 	silent   *time.Timer // cancels the request
 	cancel   context.CancelFunc
 }
 
 // Read bounds only the wait for the node, so a slow consumer does not make the node seem silent.
 func (c *connection) Read(p []byte) (int, error) {
-	c.silent.Reset(c.idle)
+	c.silent.Reset(maxSilence)
 	n, err := c.response.Body.Read(p)
 	if !c.silent.Stop() {
 		return n, errIdle
@@ -222,9 +217,9 @@ func (c *connection) close() {
 // open establishes the first connection with the usual retries. For later ones, resume controls
 // the retries.
 func (w *watch) open(ctx context.Context, c call) (*connection, error) {
-	opening, cancel := withTimeout(ctx, w.options.Idle)
+	opening, cancel := withTimeout(ctx, longestOpening)
 	defer cancel()
-	deadline := time.Now().Add(w.options.Idle)
+	deadline := time.Now().Add(longestOpening)
 	attempt := func(_ context.Context, c call) (*connection, error) {
 		patience := time.Until(deadline)
 		if w.timeouts < len(w.t.addresses.urls) {
@@ -254,11 +249,7 @@ func (w *watch) connect(ctx context.Context, c call, patience time.Duration) (*c
 		return nil, err
 	}
 	w.timeouts = 0
-	conn := &connection{base: c.base, response: resp, idle: w.options.Idle, silent: silent, cancel: cancel}
-	if resp.Header.Get(wire.HeaderHeartbeat) != "" {
-		conn.idle = min(conn.idle, maxSilence)
-	}
-	return conn, nil
+	return &connection{base: c.base, response: resp, silent: silent, cancel: cancel}, nil
 }
 
 // searchTimeout bounds the question about the state of one node.
@@ -288,7 +279,7 @@ func (w *watch) search(ctx context.Context, stale string) string {
 	return ""
 }
 
-// isCurrent asks a node for its state. A node of 0.10.0 tells none, and gets the benefit of doubt.
+// isCurrent asks a node for its state.
 func (w *watch) isCurrent(ctx context.Context, base string) bool {
 	ctx, cancel := withTimeout(ctx, searchTimeout)
 	defer cancel()

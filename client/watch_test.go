@@ -104,7 +104,7 @@ func TestWatchGivesUpOnASilentNode(t *testing.T) {
 			node := &fakeNode{t: t, replies: replies}
 			start := time.Now()
 			var last error
-			for _, err := range node.client(Options{}).KV.Watch(context.Background(), WatchOptions{Idle: 20 * time.Second, GiveUp: 30 * time.Second}) {
+			for _, err := range node.client(Options{}).KV.Watch(context.Background(), WatchOptions{GiveUp: 30 * time.Second}) {
 				last = err
 			}
 			if took := time.Since(start); !errors.Is(last, errIdle) || took > time.Minute+5*time.Second {

@@ -25,7 +25,7 @@ func installClients(ctx context.Context) (clientTools, error) {
 // environment leads the SDKs of a repository to the node.
 func (n *keyedNode) environment(source string) []string {
 	return []string{
-		"OPENCLAW_URL=" + n.url, "OPENCLAW_API_KEY=" + n.key, "OPENCLAW_CA_FILE=" + n.authority, "NODE_EXTRA_CA_CERTS=" + n.authority,
+		"CLAWD_ADDR=" + n.url, "OPENCLAW_API_KEY=" + n.key, "OPENCLAW_CA_FILE=" + n.authority, "NODE_EXTRA_CA_CERTS=" + n.authority,
 		"PYTHONPATH=" + source + "/sdk/python/src",
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,10 +12,10 @@ import (
 	"github.com/openclaw/clawd/internal/format/textfile"
 )
 
-// keyVariables can supply the API key, and the first that is set wins. The older names come first,
-// so that a script that sets one keeps its key in any shell. The key is not a flag, because the list
+// keyVariables can supply the API key, and the first that is set wins. OPENCLAW_API_KEY comes first,
+// so that a script that sets it keeps its key in any shell. The key is not a flag, because the list
 // of processes shows flags.
-var keyVariables = []string{"OPENCLAW_API_KEY", "OPENCLAW_API_KEY_FILE", client.APIKeyVariable, envKeyFile}
+var keyVariables = []string{"OPENCLAW_API_KEY", client.APIKeyVariable, envKeyFile}
 
 // envKeyFile names the default of --api-key-file.
 const envKeyFile = client.APIKeyVariable + "_FILE"
@@ -45,6 +46,10 @@ func apiKey() string {
 func (c *cli) key() (string, error) {
 	path := c.keyFile
 	if path == "" {
+		// A command that ignored the variable would run with the rights of another key, or of none.
+		if former := textfile.Getenv("OPENCLAW_API_KEY_FILE"); former != "" && former != textfile.Getenv(envKeyFile) {
+			return "", errors.New("OPENCLAW_API_KEY_FILE is not read: put the path into " + envKeyFile + ", and unset OPENCLAW_API_KEY_FILE")
+		}
 		switch value := textfile.Getenv(keyVariable()); {
 		case value == "":
 			return c.memberKey, nil
@@ -66,7 +71,7 @@ func (c *cli) key() (string, error) {
 	return "", fmt.Errorf("API key file %s has no key: a command needs the key itself, not its hash", path)
 }
 
-// noteIgnoredKey says so if an older variable hides the key that the user has set. Otherwise, the
+// noteIgnoredKey says so if OPENCLAW_API_KEY hides the key that the user has set. Otherwise, the
 // user would try a new key with the rights of the old one.
 func (c *cli) noteIgnoredKey() {
 	winner := keyVariable()

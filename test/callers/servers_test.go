@@ -73,7 +73,7 @@ func (w *world) startServers() (all []*worker) {
 	_, broker := start("redis-server --bind 127.0.0.1 --port PORT")
 	w.t.Setenv("CELERY_BROKER_URL", "redis://"+broker)
 	w.t.Setenv("CELERY_RESULT_BACKEND", "redis://"+broker)
-	w.t.Setenv("OPENCLAW_URL", w.routes["list"])
+	w.t.Setenv("CLAWD_ADDR", w.routes["list"])
 	w.t.Setenv("OPENAI_BASE_URL", w.modelURL+"/v1")
 	w.t.Setenv("OPENAI_API_KEY", "made-up")
 	for _, s := range servers {

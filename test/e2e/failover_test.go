@@ -179,7 +179,6 @@ func (o *outage) judge(feature string, calls []timedCall, failed time.Duration) 
 // run returns the column of a failure.
 func (o *outage) run(begin func(*outage) func() error) (column []string) {
 	w := newWorkload(o.t, o.Cluster)
-	w.useStrictLocks(o.sick)
 	ctx, stop := context.WithCancel(o.t.Context())
 	var healthy, sick sync.WaitGroup
 	defer healthy.Wait()
@@ -201,7 +200,7 @@ func (o *outage) run(begin func(*outage) func() error) (column []string) {
 	task.Sleep(ctx, failoverTime+period)
 	stop()
 	healthy.Wait()
-	spent, locks := w.spendBudget(o.Nodes()[:2]), w.countStrictLocks(o.Nodes()[0])
+	spent := w.spendBudget(o.Nodes()[:2])
 	must(o.t, end())
 	sick.Wait()
 	must(o.t, o.Assembled(within(o.t, patience), o.Nodes()...))
@@ -215,7 +214,7 @@ func (o *outage) run(begin func(*outage) func() error) (column []string) {
 	for i, f := range features {
 		column = append(column, o.judge(f.name, calls[i], failed))
 	}
-	return append(column, fmt.Sprintf("%d %%", 100*spent/smallBudget), fmt.Sprintf("%d of %d", locks, strictLocks))
+	return append(column, fmt.Sprintf("%d %%", 100*spent/smallBudget))
 }
 
 func TestAnyOneNodeOfThreeMayFail(t *testing.T) {
@@ -240,7 +239,7 @@ func failureTable(columns [][]string) string {
 	for _, f := range features {
 		rows = append(rows, "| "+f.name+" |")
 	}
-	rows = append(rows, "| Usable part of an unused strict budget |", "| Deprecated locks that can be taken, if the third node has granted them last |")
+	rows = append(rows, "| Usable part of an unused strict budget |")
 	for i, column := range columns {
 		for row, cell := range slices.Concat([]string{nodeFailures[i].name, "--:"}, column) {
 			rows[row] += " " + cell + " |"

@@ -22,7 +22,6 @@ import (
 
 const (
 	smallBudget = 30
-	strictLocks = 12
 	// spreadNames is how many keys or pools a feature uses, so that each node decides some.
 	spreadNames = 9
 )
@@ -62,7 +61,7 @@ func newWorkload(t *testing.T, f *cluster.Cluster) *workload {
 	}
 	const budget = `"unit":"tokens","window":{"unit":"month"},"capacity":`
 	for name, limit := range map[string]string{
-		"large": budget + "1000000", "small": fmt.Sprint(budget, smallBudget), "lock": `"unit":"concurrency","capacity":1`,
+		"large": budget + "1000000", "small": fmt.Sprint(budget, smallBudget),
 	} {
 		var p client.Policy
 		text := fmt.Appendf(nil, `{"name":%q,"match":"%[1]s*","limits":[{"name":"limit","mode":"strict",%s}]}`, name, limit)
@@ -220,24 +219,4 @@ func (w *workload) spendBudget(nodes []*cluster.Node) (spent int) {
 	return spent
 }
 
-// useStrictLocks takes and releases each lock on one node, as a client with its first address does.
-func (w *workload) useStrictLocks(n *cluster.Node) {
-	for i := range strictLocks {
-		must(w.t, cluster.Until(within(w.t, patience), func(ctx context.Context) error {
-			id, err := w.openHold(n, fmt.Sprint("lock", i))
-			if err == nil {
-				_, err = n.Client.Holds.Cancel(ctx, id)
-			}
-			return err
-		}))
-	}
-}
 
-func (w *workload) countStrictLocks(n *cluster.Node) (taken int) {
-	for i := range strictLocks {
-		if _, err := w.openHold(n, fmt.Sprint("lock", i)); err == nil {
-			taken++
-		}
-	}
-	return taken
-}

@@ -31,7 +31,7 @@ with OpenClawClient(timeout=60) as client:
 `
 	typeScriptProgram = `
 import { OpenClawClient, TokenBucket } from "./dist/index.js";
-const client = new OpenClawClient({ baseUrl: process.env.OPENCLAW_URL, timeoutMs: 60_000, onUnavailable: "raise" });
+const client = new OpenClawClient({ baseUrl: process.env.CLAWD_ADDR, timeoutMs: 60_000, onUnavailable: "raise" });
 const bucket = new TokenBucket(client);
 if (!(await bucket.consume("typescript", 5))) process.exit(3);
 await (await bucket.reserve("typescript", 500)).settle(70);
@@ -58,7 +58,7 @@ func TestTheClientsOfEachReleaseWorkWithThisVersion(t *testing.T) {
 		must(t, err)
 		must(t, n.Start(within(t)))
 		must(t, ask(t.Context(), n, "PUT /v1/policies/all", `{"match":"*","capacity":10000,"window":{"unit":"month"}}`))
-		environment := []string{"OPENCLAW_URL=" + n.Client.BaseURL(), "CLAWD_ADDR=" + n.Client.BaseURL()}
+		environment := []string{"CLAWD_ADDR=" + n.Client.BaseURL()}
 		shell := func(script string, args ...string) {
 			runIn(t, source, environment, "sh", append([]string{"-ec", "cd; " + script, "sh"}, args...)...)
 		}

@@ -26,7 +26,7 @@ type load struct {
 }
 
 func main() {
-	c, err := client.New(os.Getenv("OPENCLAW_URL"), client.Options{APIKey: os.Getenv("OPENCLAW_API_KEY")})
+	c, err := client.New(os.Getenv("CLAWD_ADDR"), client.Options{APIKey: os.Getenv("OPENCLAW_API_KEY")})
 	must(err)
 	options, err := redis.ParseURL(os.Getenv("REDIS_URL"))
 	must(err)

@@ -101,7 +101,7 @@ class Gateway:
         return subprocess.run(["clawd", *words, *flags], cwd=self.dir, capture_output=True, text=True, check=False)
 
     def people(self, *arguments):
-        admin = {"CLAWD_ADDR": f"https://{self.hosts['a']}:8080", "CLAWD_CA_FILE": "tls.crt", "OPENCLAW_API_KEY_FILE": "admin.key"}
+        admin = {"CLAWD_ADDR": f"https://{self.hosts['a']}:8080", "CLAWD_CA_FILE": "tls.crt", "CLAWD_API_KEY_FILE": "admin.key"}
         output(pathlib.Path(__file__).absolute().with_name("people.sh"), *arguments, cwd=self.dir, env=os.environ | admin)
 
     def await_ready(self, name):

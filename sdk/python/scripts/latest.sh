@@ -11,25 +11,12 @@ if unshare -n true 2>/dev/null; then
 	offline=(unshare -n sh -c 'ip link set lo up && exec "$@"' sh)
 fi
 
-NO_TESTS=5 # the status of pytest when the arguments select no test, which is right for one of the two environments
-status=$NO_TESTS
-test_with() { # REQUIREMENTS PYTEST_ARGUMENT...
-	local venv=.venvs/latest-$1 result=0
-	python3 -m venv "$venv"
-	"$venv/bin/python" -m pip install --quiet --upgrade uv
-	"$venv/bin/uv" pip install --quiet --upgrade --python "$venv/bin/python" -r requirements-dev.in -r "requirements-$1.in"
-	"$venv/bin/uv" pip list --python "$venv/bin/python" 2>/dev/null |
-		grep -E '^(anthropic|claude-agent-sdk|crewai|flask-limiter|google-adk|httpx2|langchain|limits|litellm|openai|slowapi) '
-	# Frameworks leave their connections open; test.sh looks for those of the SDK.
-	# LiteLLM's proxy takes minutes to start on a busy machine.
-	"${offline[@]}" "$venv/bin/python" -m pytest -p no:cacheprovider -m "" -W ignore::ResourceWarning -o faulthandler_timeout=900 "${@:2}" ||
-		result=$?
-	if ((result != NO_TESTS && (status == 0 || status == NO_TESTS))); then
-		status=$result
-	fi
-}
-
-# The frameworks have an environment of their own, because CrewAI excludes the newest openai and mcp.
-test_with proxy --ignore tests/test_frameworks.py "$@"
-test_with frameworks tests/test_frameworks.py "$@"
-exit "$status"
+venv=.venvs/latest
+python3 -m venv "$venv"
+"$venv/bin/python" -m pip install --quiet --upgrade uv
+"$venv/bin/uv" pip install --quiet --upgrade --python "$venv/bin/python" -r requirements-dev.in -r requirements-latest.in
+"$venv/bin/uv" pip list --python "$venv/bin/python" 2>/dev/null |
+	grep -E '^(anthropic|flask-limiter|httpx2|langchain-core|limits|litellm|openai|slowapi) '
+# Frameworks leave their connections open; test.sh looks for those of the SDK.
+# LiteLLM's proxy takes minutes to start on a busy machine.
+exec "${offline[@]}" "$venv/bin/python" -m pytest -p no:cacheprovider -m "" -W ignore::ResourceWarning -o faulthandler_timeout=900 "$@"

@@ -13,7 +13,7 @@ import griffe
 
 ROOT = Path(__file__).resolve().parent.parent
 PAGE = ROOT / "docs" / "reference.md"
-MODULES = ["", "metrics", "otel", "locks", "integrations", "testing"]
+MODULES = ["", "metrics", "otel", "integrations", "testing"]
 RESOURCES = ["Agents", "Budgets", "Policies", "KV", "Usage", "Prices", "Pools", "ClusterView"]
 INTRO = """# API reference
 

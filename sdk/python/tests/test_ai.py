@@ -272,5 +272,5 @@ def test_usage_is_billed_with_the_settlement(key: str) -> None:
         httpx2.Client(transport=httpx2.MockTransport(node)) as http,
         OpenClawClient(base_url="http://node", ai_base_url="http://model/v1", http_client=http) as ai,
     ):
-        assert ai.invoke_ai(prompt="Hi", model="m", agent=key, record_usage=True)["charged"] == 7
+        assert ai.invoke_ai(prompt="Hi", model="m", agent=key)["charged"] == 7
     assert events == [{"model": "m", "input_tokens": 3, "output_tokens": 4}]

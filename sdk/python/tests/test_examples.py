@@ -21,7 +21,7 @@ EXAMPLES = Path(__file__).parents[1] / "examples"
 
 @pytest.fixture(autouse=True)
 def _configured(clawd: ClawdProcess, upstream: FakeUpstream, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("OPENCLAW_URL", clawd.url)
+    monkeypatch.setenv("CLAWD_ADDR", clawd.url)
     monkeypatch.setenv("OPENCLAW_AI_URL", upstream.url)
 
 

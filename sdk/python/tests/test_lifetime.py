@@ -248,4 +248,4 @@ def sources_after_a_late_patch(**env: str) -> list[str]:
 def test_a_late_patch_of_gevent_survives_an_outage() -> None:
     with socket.socket() as refusing:
         refusing.bind(("127.0.0.1", 0))
-        assert sources_after_a_late_patch(OPENCLAW_URL=f"http://127.0.0.1:{refusing.getsockname()[1]}") == ["local"]
+        assert sources_after_a_late_patch(CLAWD_ADDR=f"http://127.0.0.1:{refusing.getsockname()[1]}") == ["local"]

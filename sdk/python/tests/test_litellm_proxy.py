@@ -54,7 +54,7 @@ def proxy(clawd: ClawdProcess, upstream: FakeUpstream, tmp_path_factory: pytest.
     (place / "config.yaml").write_text(json.dumps(settings))
     (place / "limits.py").write_text(CALLBACK)
     source = Path(__file__).parents[1] / "src"
-    environment = {**os.environ, "OPENCLAW_URL": clawd.url, "PYTHONPATH": f"{source}{os.pathsep}{place}"}
+    environment = {**os.environ, "CLAWD_ADDR": clawd.url, "PYTHONPATH": f"{source}{os.pathsep}{place}"}
     command = [str(Path(sys.executable).with_name("litellm")), "--config", "config.yaml", "--host", "127.0.0.1"]
     with (place / "log").open("w") as log:
         process = subprocess.Popen(

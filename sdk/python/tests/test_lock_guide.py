@@ -39,7 +39,7 @@ lead(step, ttl_seconds=3)
 @contextmanager
 def running(node: ClawdProcess, program: str, *arguments: str) -> Generator[subprocess.Popen[str], None, None]:
     command = [sys.executable, "-u", "-c", RECIPES + program, *arguments]
-    environment = {**os.environ, "OPENCLAW_URL": node.url, "PYTHONPATH": str(Path(__file__).parents[1] / "src")}
+    environment = {**os.environ, "CLAWD_ADDR": node.url, "PYTHONPATH": str(Path(__file__).parents[1] / "src")}
     with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True) as process:
         try:
             yield process

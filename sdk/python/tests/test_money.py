@@ -56,7 +56,7 @@ def caller(kind: str, bucket: TokenBucket, key: str, upstream: FakeUpstream) -> 
         "openai": lambda: gpt.chat.completions.create(**ASK),
         "stream": lambda: list(gpt.chat.completions.create(**ASK, stream=True)),
         "anthropic": lambda: claude.messages.create(**ASK),
-        "invoke_ai": lambda: bucket.client.invoke_ai(**ASK, agent=key, record_usage=True),
+        "invoke_ai": lambda: bucket.client.invoke_ai(**ASK, agent=key),
     }
     with plain_gpt, plain_claude:
         yield calls[kind]

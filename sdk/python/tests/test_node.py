@@ -289,7 +289,7 @@ def test_a_client_that_was_given_stays_open(clawd: ClawdProcess, key: str) -> No
 
 
 def test_the_environment_configures(clawd: ClawdProcess, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("OPENCLAW_URL", f"http://127.0.0.1:9, {clawd.url}/")
+    monkeypatch.setenv("CLAWD_ADDR", f"http://127.0.0.1:9, {clawd.url}/")
     monkeypatch.setenv("OPENCLAW_API_KEY", "from-the-environment")
     with OpenClawClient() as client:
         assert client.cluster.get().members

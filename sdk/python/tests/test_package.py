@@ -93,11 +93,16 @@ def test_it_installs_and_works(dist: Path, tmp_path: Path, clawd: ClawdProcess, 
     run(python, "-I", "-W", "error", "-c", TRY, clawd.url, __version__, key)
 
 
-def test_the_modules_of_the_core_import_only_downwards() -> None:
-    imports: dict[str, set[str]] = {}
-    for path in (Path(__file__).parents[1] / "src" / "openclaw_rating").glob("_*.py"):
-        nodes = ast.walk(ast.parse(path.read_text("utf-8")))
-        relative = [node for node in nodes if isinstance(node, ast.ImportFrom) and node.level]
-        imports[path.stem] = {node.module or name.name for node in relative for name in node.names}
+def test_the_modules_import_only_downwards() -> None:
+    root = Path(__file__).parents[1] / "src" / "openclaw_rating"
+    imports: dict[Path, set[Path]] = {}
+    for path in root.rglob("*.py"):
+        imports[path] = set()
+        for node in ast.walk(ast.parse(path.read_text("utf-8"))):
+            if isinstance(node, ast.ImportFrom) and node.level:
+                source = path.parents[node.level - 1].joinpath(*(node.module or "").split("."))
+                for name in node.names:
+                    places = source / f"{name.name}.py", source.with_suffix(".py"), source / "__init__.py"
+                    imports[path].add(next(filter(Path.exists, places)))
     order = list(graphlib.TopologicalSorter(imports).static_order())  # A cycle raises an error.
-    assert order.index("_nodes") < order.index("_reports") < order.index("_core")
+    assert order.index(root / "_nodes.py") < order.index(root / "_reports.py") < order.index(root / "_core.py")

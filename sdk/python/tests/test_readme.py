@@ -17,7 +17,7 @@ README = Path(__file__).parents[1] / "README.md"
 def test_the_examples_run(
     clawd: ClawdProcess, upstream: FakeUpstream, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setenv("OPENCLAW_URL", clawd.url)
+    monkeypatch.setenv("CLAWD_ADDR", clawd.url)
     monkeypatch.setenv("OPENAI_BASE_URL", upstream.url)
     monkeypatch.setenv("OPENAI_API_KEY", "sk")
     monkeypatch.setattr(prometheus_client.registry, "REGISTRY", prometheus_client.CollectorRegistry())

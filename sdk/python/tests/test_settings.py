@@ -33,7 +33,7 @@ def test_a_key_from_a_file_is_trimmed(around: str, monkeypatch: pytest.MonkeyPat
     assert OpenClawClient(wrapped)._core.settings.api_key == KEY
     assert OpenClawClient(ai_base_url="http://m", ai_api_key=wrapped)._core.settings.ai_key == KEY
     monkeypatch.setenv("OPENCLAW_API_KEY", wrapped)
-    monkeypatch.setenv("OPENCLAW_URL", '"http://127.0.0.1:8081"')
+    monkeypatch.setenv("CLAWD_ADDR", '"http://127.0.0.1:8081"')
     settings = OpenClawClient()._core.settings
     assert (settings.api_key, settings.urls) == (KEY, ("http://127.0.0.1:8081",))
 
@@ -47,8 +47,6 @@ def test_the_certificates_of_the_commands_belong_to_their_address(
     with pytest.raises(ConfigurationError, match="cannot be used"):
         OpenClawClient()
     assert OpenClawClient(base_url="https://b")._core.settings.tls is None
-    monkeypatch.setenv("OPENCLAW_URL", "https://b")
-    assert OpenClawClient()._core.settings.tls is None
 
 
 def test_a_nodes_own_key_file_works(tmp_path: Path) -> None:

@@ -46,7 +46,7 @@ def test_the_guide(upstream: FakeUpstream, monkeypatch: pytest.MonkeyPatch) -> N
 
     paid_on = datetime.now(timezone.utc).date()
     with ClawdProcess() as node:
-        monkeypatch.setenv("OPENCLAW_URL", node.url)
+        monkeypatch.setenv("CLAWD_ADDR", node.url)
         monkeypatch.setenv("OPENAI_BASE_URL", upstream.url)
         monkeypatch.setenv("OPENAI_API_KEY", "made-up")
         for block in re.findall(r"^```python\n(.*?)^```$", GUIDE.read_text(), re.DOTALL | re.MULTILINE):

@@ -139,7 +139,7 @@ async def test_awaiting_too(secured: Secured, key: str, monkeypatch: pytest.Monk
 
 @pytest.mark.parametrize("variable", ["SSL_CERT_FILE", "OPENCLAW_CA_FILE"])
 def test_gevent_patches_ssl_after_the_fork(secured: Secured, variable: str) -> None:
-    assert sources_after_a_late_patch(OPENCLAW_URL=secured.url, **{variable: str(secured.authority)}) == ["node"]
+    assert sources_after_a_late_patch(CLAWD_ADDR=secured.url, **{variable: str(secured.authority)}) == ["node"]
 
 
 @pytest.mark.parametrize(("name", "source"), [("localhost", "node"), ("other.localhost", "local")])

@@ -39,7 +39,7 @@ class HTTPException(Exception):
 @pytest.fixture
 def program(clawd: ClawdProcess, upstream: FakeUpstream, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
     """A module made of the snippets."""
-    monkeypatch.setenv("OPENCLAW_URL", clawd.url)
+    monkeypatch.setenv("CLAWD_ADDR", clawd.url)
     monkeypatch.setenv("OPENCLAW_API_KEY", "claw_test_key")
     monkeypatch.setenv("OPENCLAW_AI_URL", upstream.url)
     module = types.ModuleType("tutorial")

@@ -130,6 +130,10 @@ def test_addresses(case: dict[str, Any]) -> None:
 def test_environments(case: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
     for name, value in case["env"].items():
         monkeypatch.setenv(name, value)
+    if case.get("error"):
+        with pytest.raises(ConfigurationError, match="put the address into CLAWD_ADDR"):
+            OpenClawClient()
+        return
     settings = OpenClawClient(base_url=case.get("base_url"))._core.settings
     assert (list(settings.urls), settings.api_key) == (case["urls"], case["key"])
 

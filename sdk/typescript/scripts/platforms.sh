@@ -26,11 +26,11 @@ cp scripts/smoke.mjs "$work"
 
 "$OPENCLAW_CLAWD_BIN" serve --http-addr=127.0.0.1:0 --peer-addr=127.0.0.1:0 --gossip-addr=127.0.0.1:0 --data-dir="$work/data" 2>"$work/log" &
 clawd=$!
-until OPENCLAW_URL=$(sed -n 's/.*"msg":"serving".*"http":"\([^"]*\)".*/http:\/\/\1/p' "$work/log") && [ -n "$OPENCLAW_URL" ]; do
+until CLAWD_ADDR=$(sed -n 's/.*"msg":"serving".*"http":"\([^"]*\)".*/http:\/\/\1/p' "$work/log") && [ -n "$CLAWD_ADDR" ]; do
 	kill -0 "$clawd"
 	sleep 0.1
 done
-export OPENCLAW_URL
+export CLAWD_ADDR
 cd "$work"
 "$("$root/sdk/typescript/scripts/node.sh" 20.20.2)/node" smoke.mjs
 "$("$root/sdk/typescript/scripts/node.sh" 22.24.0)/node" smoke.mjs

@@ -1,5 +1,6 @@
 import { ConfigurationError, OpenClawError } from "./errors.js";
-import { type Answer, type Call, Http, mayHaveCounted, newKey, positive, sleep } from "./http.js";
+import type { Answer, Call } from "./exchange.js";
+import { Http, mayHaveCounted, newKey, positive, sleep } from "./http.js";
 import { type Bucket, keyOf, Ledger, lineOf, reportOf } from "./ledger.js";
 import { whole } from "./limit.js";
 import { insert, isWindow, LocalBuckets, type Need, windowState } from "./local.js";
@@ -273,13 +274,7 @@ export class OpenClawClient {
     const body = bodyOf(tokens, limit, amounts);
     const isKeyed = this.#exactlyOnce || (waitMs ?? 0) > FIRST_WAIT; // A longer wait may move to another node.
     let call: Call = { method: "POST", path, body, key: isKeyed ? newKey() : undefined, frequent: true };
-    const owed = this.#ledger.waitFor(bucket);
-    if (owed !== undefined && this.#http.usable) {
-      // Debts are paid before more is granted.
-      if (!owed) await this.#ledger.pay();
-      const wait = this.#ledger.waitFor(bucket);
-      if (wait && this.#http.usable) return denied(agent, tokens, "local", { retryAfterMs: wait });
-    }
+    if (this.#ledger.owes(bucket) && this.#http.usable) await this.#ledger.pay();
     const fallsBack = this.mode !== "raise";
     const needsNode = (): boolean => this.needsNode(bucket, needOf(amounts));
     let wasLost = false;

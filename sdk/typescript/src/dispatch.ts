@@ -3,7 +3,7 @@
  * directly to the dispatcher that `fetch` uses. Connections, proxies, certificates and tracing stay the same.
  * Whatever this file does not recognise goes through `fetch`, which only costs time.
  */
-import type { Answer } from "./http.js";
+import type { Answer } from "./exchange.js";
 import type { Timer } from "./timeout.js";
 
 interface Dispatcher {

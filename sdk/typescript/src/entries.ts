@@ -1,5 +1,5 @@
 // Entries of the key-value store.
-import type { Answer } from "./http.js";
+import type { Answer } from "./exchange.js";
 
 /** The content type of a set, whose value is the JSON array of its members. */
 export const SET = "application/vnd.clawd.set+json";

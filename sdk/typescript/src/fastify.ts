@@ -1,6 +1,5 @@
 import { ifPossible } from "./agentstate.js";
 import { Blocks } from "./blocks.js";
-import type { TokenBucket } from "./bucket.js";
 import { BucketHits } from "./buckethits.js";
 import type { OpenClawClient } from "./client.js";
 import { type Count, type Hits, WindowHits } from "./hits.js";
@@ -18,8 +17,6 @@ type Method = (key: string, callback: Callback, timeWindow: number, max: number)
 
 /** What @fastify/rate-limit calls. */
 export interface FastifyStore {
-  /** @deprecated It stays empty. */
-  readonly buckets: Map<string, TokenBucket>;
   incr: Method;
   read: Method;
   decr: Method;
@@ -64,7 +61,6 @@ export function fastifyStore(
   options?: object,
 ) => FastifyStore {
   return class Store implements FastifyStore {
-    readonly buckets = new Map<string, TokenBucket>();
     readonly #hits = new Map<string, Hits>();
     readonly #options: Options;
     readonly #legacyNames: LegacyNames;

@@ -3,6 +3,7 @@ import type { TokenBucket } from "./bucket.js";
 import { type CallOptions, type Labels, ModelCall } from "./call.js";
 import { fieldsOf } from "./denialfields.js";
 import { APIStatusError, RateLimitError } from "./errors.js";
+import { EventReader, fieldsOf } from "./events.js";
 import { encoder } from "./usage.js";
 
 export { usageOf } from "./answer.js";
@@ -199,8 +200,9 @@ class BodyMeter {
   /** Each line is an event, as in the streams of Ollama. */
   readonly #lines: boolean;
   readonly #decoder = new TextDecoder();
+  readonly #reader: EventReader;
+  /** Of a body that is no stream. */
   #text = "";
-  #searched = 0;
   #complete = false;
 
   constructor(type: string, call: ModelCall, hideUsage: boolean) {
@@ -208,40 +210,33 @@ class BodyMeter {
     this.#hideUsage = hideUsage;
     this.#lines = type.includes("ndjson");
     this.#events = this.#lines || type.includes("event-stream");
+    this.#reader = new EventReader(this.#lines ? /\n/g : undefined);
   }
 
   /** Add bytes. The result is what the caller gets now. */
   add(data: Uint8Array): Uint8Array {
-    if (this.#text.length < LARGEST_ANSWER) this.#text += this.#decoder.decode(data, { stream: true });
-    if (!this.#events) return data;
-    const passed = this.#take(this.#lines ? /\n/g : /\r\n\r\n|\n\n|\r\r/g);
+    if (!this.#events) {
+      if (this.#text.length < LARGEST_ANSWER) this.#text += this.#decoder.decode(data, { stream: true });
+      return data;
+    }
+    const passed = this.#take(this.#reader.rest.length < LARGEST_ANSWER ? this.#reader.read(data) : []);
     return this.#hideUsage ? passed : data;
   }
 
   /** The body has ended. The result is what the caller has yet to get. */
   end(): Uint8Array {
     this.#complete = true;
-    const passed = this.#events && this.#take(/$/g);
-    return (this.#hideUsage && passed) || new Uint8Array();
+    const passed = this.#take([this.#reader.rest].filter(Boolean));
+    return this.#hideUsage ? passed : new Uint8Array();
   }
 
-  /** Read all complete events, and return those that the caller gets. */
-  #take(end: RegExp): Uint8Array {
-    let passed = "";
-    let start = 0;
-    end.lastIndex = this.#searched;
-    while (start < this.#text.length && end.exec(this.#text)) {
-      const event = this.#text.slice(start, end.lastIndex);
-      start += event.length;
-      if (!this.#onlyUsage(event)) passed += event;
-    }
-    this.#text = this.#text.slice(start);
-    this.#searched = this.#text.length - 3; // the end of an event may be split between two chunks
-    return encoder.encode(passed);
+  /** Read events, and return those that the caller gets. */
+  #take(events: string[]): Uint8Array {
+    return encoder.encode(events.filter((event) => !this.#onlyUsage(event)).join(""));
   }
 
   #onlyUsage(event: string): boolean {
-    const data = [...event.matchAll(/^data: ?(.*)$/gm)].map((match) => match[1]).join("\n");
+    const { data = "" } = fieldsOf(event);
     const body = withUsage(parsed(this.#lines ? event : data)) as { type?: string; choices?: unknown[] };
     if (data.trim() === "[DONE]" || LAST_EVENT.test(body.type ?? "")) this.#complete = true;
     return this.#call.add(body) !== undefined && body.choices?.length === 0;

@@ -1,7 +1,8 @@
 // Counts hits for limiters that compare the count with a limit which the store does not know.
 import type { OpenClawClient } from "./client.js";
 import { APIConnectionError, APIStatusError } from "./errors.js";
-import { type Call, newKey, positive } from "./http.js";
+import type { Call } from "./exchange.js";
+import { newKey, positive } from "./http.js";
 import { insert } from "./local.js";
 import { segment, unavailable } from "./wire.js";
 

@@ -2,7 +2,8 @@
 import { OpenClawClient as Client } from "./client.js";
 import { type Entry, entryOf, SET } from "./entries.js";
 import { APIStatusError, ConfigurationError } from "./errors.js";
-import { type Answer, answerOf, type Call, type Http, newKey, type Send } from "./http.js";
+import type { Answer, Call, Send } from "./exchange.js";
+import { answerOf, type Http, newKey } from "./http.js";
 import { hold, type KVLock, type KVLockOptions } from "./kvlock.js";
 import { Nodes } from "./nodes.js";
 import type { ClientOptions } from "./settings.js";

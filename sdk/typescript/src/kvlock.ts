@@ -1,7 +1,8 @@
 // The lock in the store. docs/internals/locks.md explains the protocol: each step reads the key from a majority, and then
 // changes exactly the version that it has read.
 import { APIConnectionError, APIStatusError, OpenClawError } from "./errors.js";
-import { type Answer, type Call, mayHaveCounted, newKey, sleep } from "./http.js";
+import type { Answer, Call } from "./exchange.js";
+import { mayHaveCounted, newKey, sleep } from "./http.js";
 import { whole } from "./limit.js";
 import { mayPass, type Nodes } from "./nodes.js";
 import { segment } from "./wire.js";

@@ -1,16 +1,8 @@
 // Whose model calls the running code makes: the labels of the blocks that enclose it.
-import { requestSession } from "./requestsession.js";
+import { type Labels, requestSession } from "./requestsession.js";
 import { newStorage, type Storage } from "./storage.js";
 
-/** Whose calls these are. */
-export interface Labels {
-  /** Who pays, such as a user. */
-  readonly agent?: string | undefined;
-  /** The run, for limits such as `money=0.50/run`. */
-  readonly session?: string | undefined;
-  /** A name by which statements can group the calls, such as a sub-agent. It has at most 64 bytes. */
-  readonly tag?: string | undefined;
-}
+export type { Labels };
 
 /** HTTP drops the spaces around a header's value, so the agent "ada " would spend the budget of "ada". */
 const INVALID = /^$|^ | $|\p{Cc}/u;

@@ -1,5 +1,6 @@
 import { APIConnectionError, type APIStatusError } from "./errors.js";
-import { type Answer, type Call, type Http, isPostponed, newKey } from "./http.js";
+import type { Answer, Call } from "./exchange.js";
+import { type Http, isPostponed, newKey } from "./http.js";
 import type { Limit } from "./types.js";
 import { bodyOf } from "./wire.js";
 
@@ -36,16 +37,6 @@ interface Part extends Bucket {
 /** A part whose defaults are filled in. */
 type Dated = Required<Part>;
 
-interface Debt extends Dated {
-  /** The bucket was empty: not before this instant. */
-  notBefore: number;
-  /**
-   * The most tokens for the next report, or Infinity if only the capacity bounds them. It is set once a node has denied
-   * or refused the debt, as 0.10.0 does. From then on, each part must fit into the bucket.
-   */
-  ask?: number;
-}
-
 interface Report {
   readonly call: Call;
   /** One for each check. A call without checks, such as a settlement, has one part without tokens, for its age. */
@@ -57,7 +48,6 @@ const MAX_CHECKS = 256;
 /** The most requests that one check may state. */
 const MAX_REQUESTS = 1_000_000;
 const ROUNDS = 20;
-const LONGEST_DEBT_PAUSE = 5000;
 const NO_ROOM = "too many reports wait";
 
 /** The call that reports checks which have happened. */
@@ -88,7 +78,7 @@ function attemptOf({ call, parts }: Report, now: number): Call {
  * whose answer was lost, which keep their idempotency keys. The ledger logs whatever it gives up.
  */
 export class Ledger {
-  readonly #debts = new Map<string, Debt>();
+  readonly #debts = new Map<string, Dated>();
   /** A report stays the first one until its attempt has ended, so that it still counts as waiting. */
   readonly #calls: Report[] = [];
   #sending: Promise<void> | undefined;
@@ -126,30 +116,27 @@ export class Ledger {
 
   /** When there is something to report; Infinity if there is nothing. */
   get nextDue(): number {
-    if (this.#calls.length) return this.#closedUntil;
-    return Math.max(Math.min(...[...this.#debts.values()].map((debt) => debt.notBefore)), this.#closedUntil);
+    return this.empty ? Infinity : this.#closedUntil;
   }
 
-  /** Note consumption, and return the bucket's debt. The result is nothing if there is no room for another debt. */
-  owe(part: Part): Debt | undefined {
+  /** Note consumption. The result is false if there is no room for another debt. */
+  owe(part: Part): boolean {
     const key = keyOf(part);
-    if (!this.#debts.has(key) && this.#debts.size >= this.maxKeys) return undefined;
+    if (!this.#debts.has(key) && this.#debts.size >= this.maxKeys) return false;
     const added = this.#dated(part);
-    const debt = this.#debts.get(key) ?? { ...added, tokens: 0, calls: 0, notBefore: 0 };
+    const debt = this.#debts.get(key) ?? { ...added, tokens: 0, calls: 0 };
     debt.tokens += added.tokens;
     debt.calls += added.calls;
     debt.first = Math.min(debt.first, added.first);
     debt.last = Math.max(debt.last, added.last);
     this.#debts.set(key, debt);
     this.http.wake();
-    return debt;
+    return true;
   }
 
   /** Like `owe`, for calls that have already been granted. If there is no room, their report is logged. */
-  charge(part: Part): Debt | undefined {
-    const debt = this.owe(part);
-    if (!debt) this.#giveUp(reportOf(checkOf(part)), NO_ROOM);
-    return debt;
+  charge(part: Part): void {
+    if (!this.owe(part)) this.#giveUp(reportOf(checkOf(part)), NO_ROOM);
   }
 
   #dated(part: Part | undefined): Dated {
@@ -173,10 +160,9 @@ export class Ledger {
     logLost(cause, call);
   }
 
-  /** How long the bucket's debt keeps it from being asked; undefined without a debt. */
-  waitFor(bucket: Bucket): number | undefined {
-    const debt = this.#debts.size ? this.#debts.get(keyOf(bucket)) : undefined;
-    return debt && Math.max(0, debt.notBefore - this.http.now());
+  /** Whether the bucket has a debt, which must be reported before the bucket is asked for more. */
+  owes(bucket: Bucket): boolean {
+    return this.#debts.size > 0 && this.#debts.has(keyOf(bucket));
   }
 
   /** Report what is due, as far as the nodes accept it. One report is made at a time. */
@@ -206,51 +192,34 @@ export class Ledger {
 
   /** Take out amounts for one batch. */
   #batch(): Report | undefined {
-    const parts: Debt[] = [];
+    const parts: Dated[] = [];
     for (const [key, debt] of this.#debts) {
-      if (debt.notBefore > this.http.now()) continue;
-      const tokens = debt.ask ? Math.min(debt.tokens, debt.ask, debt.limit?.capacity ?? Infinity) : debt.tokens;
-      parts.push({ ...debt, tokens });
-      debt.tokens -= tokens;
-      debt.calls = 0;
-      if (debt.ask) debt.ask = Infinity;
-      if (!debt.tokens) this.#debts.delete(key);
+      parts.push(debt);
+      this.#debts.delete(key);
       if (parts.length === MAX_CHECKS) break;
     }
     return parts.length ? batchOf(parts) : undefined;
   }
 
-  #reported({ parts }: Report, { body }: Answer): void {
-    const decisions = body?.results ?? [body];
-    parts.forEach((part, index) => {
-      const { allowed, remaining, retry_after_ms: wait = 1000 } = decisions[index] ?? {};
-      if (allowed !== false || !part.tokens) return;
-      if (remaining) this.#owed(part, 0, remaining);
-      else this.#owed(part, this.http.now() + Math.min(wait, LONGEST_DEBT_PAUSE), Infinity);
-    });
-  }
-
-  #owed(part: Part, notBefore: number, ask: number): void {
-    const debt = this.charge({ ...part, calls: 0 });
-    if (debt) Object.assign(debt, { notBefore, ask });
+  /** A node never denies a batch of reports. It can deny a repeated call whose first attempt it has not seen. */
+  #reported({ call, parts: [part] }: Report, { body }: Answer): void {
+    if (body?.allowed !== false) return;
+    if (call.path === BATCH_PATH) this.#giveUp(call, "let your proxy pass the header Clawd-Usage-Age");
+    else if (part?.tokens) this.charge(part);
   }
 
   #failed(report: Report, error: unknown): void {
     const { call, parts } = report;
-    const { status, field } = error as Partial<APIStatusError>;
+    const { status } = error as Partial<APIStatusError>;
     if (!status || status >= 500 || status === 429) {
       // Queue the next attempt. As the last one, a call that waits for another node blocks no other call.
       this.#calls[isPostponed(error) ? "push" : "unshift"](report);
       if (status) this.#closedUntil = this.http.now() + 1000;
       return;
     }
-    const part = parts[0] as Dated;
     if (parts.length > 1) {
       // A node refuses a whole batch for one invalid check, so each check gets an attempt of its own.
       for (const one of parts) this.#calls.push(batchOf([one]));
-    } else if (status === 400 && part.tokens > 1 && !field?.endsWith("agent")) {
-      // More than the capacity, for example: smaller amounts may pass. No amount helps if the agent's name is invalid.
-      this.#owed(part, 0, Math.ceil(part.tokens / 2));
     } else this.#giveUp(call, error);
     if (call.afterRefusal) this.report(call.afterRefusal());
   }

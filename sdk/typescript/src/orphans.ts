@@ -1,5 +1,6 @@
 import { APIStatusError } from "./errors.js";
-import { type Call, type Http, sleep } from "./http.js";
+import type { Call } from "./exchange.js";
+import { type Http, sleep } from "./http.js";
 
 /** Further reservations expire. */
 const MOST = 10_000;

@@ -1,6 +1,7 @@
 import type { OpenClawClient } from "./client.js";
 import { APIStatusError, RateLimitError } from "./errors.js";
-import { type Answer, type Call, newKey, PATIENCE } from "./http.js";
+import type { Answer, Call } from "./exchange.js";
+import { newKey, PATIENCE } from "./http.js";
 import { Lease } from "./lease.js";
 import { type Bucket, logLost, reportOf } from "./ledger.js";
 import { whole } from "./limit.js";
@@ -121,7 +122,7 @@ export async function reserve(
   let decision: Decision;
   let granted: Answer["body"];
   try {
-    if (client.ledger.waitFor(bucket) !== undefined && client.http.usable) await client.ledger.pay();
+    if (client.ledger.owes(bucket) && client.http.usable) await client.ledger.pay();
     const answer = await client.http.execute(call, client.mode !== "raise");
     granted = answer.body;
     decision = client.heard(bucket, granted.tokens ?? most, granted, amounts, timingOf(answer));
@@ -176,7 +177,6 @@ export class Reservation {
       readonly bounded?: boolean;
       readonly allowance?: boolean;
       readonly pool?: string;
-      readonly reads_usage?: boolean;
       readonly max_input_price?: string;
       readonly max_output_price?: string;
       readonly input_tokens: number;

@@ -44,8 +44,8 @@ export function plain(text: string): string {
   return quoted ? trim(quoted[2] as string) : trimmed;
 }
 
-/** A variable that the commands read, too. Under Deno, a program may be allowed to read only the older names. */
-function sharedEnv(name: string): string {
+/** Under Deno, a program may be allowed to read only the variables that it sets. */
+function optionalEnv(name: string): string {
   try {
     return plain(env(name) ?? "");
   } catch {
@@ -53,26 +53,24 @@ function sharedEnv(name: string): string {
   }
 }
 
-/** The URLs in `CLAWD_ADDR`. As for the commands, the scheme is optional, and the word `run` names no node. */
-function sharedUrls(): string[] {
-  const text = sharedEnv("CLAWD_ADDR");
-  const addresses = text === "run" ? [] : text.split(",").map(plain).filter(Boolean);
-  return addresses.map((address) => (address.includes("://") ? address : `http://${address}`).replace(/\/+$/, ""));
+/** The URLs in a variable. As for the commands, the scheme is optional, and the word `run` names no node. */
+function addresses(text: string): string[] {
+  const parts = text === "run" ? [] : text.split(",").map(plain).filter(Boolean);
+  return parts.map((address) => (address.includes("://") ? address : `http://${address}`).replace(/\/+$/, ""));
 }
 
-/** The API key of a client that was given none. */
-function keyOfEnvironment(baseUrl: ClientOptions["baseUrl"]): string {
-  const older = plain(env("OPENCLAW_API_KEY") ?? "");
-  if (older) return older;
-  // OPENCLAW_URL can lead the client to other nodes than those for which the key was set.
-  const shared = baseUrl === undefined ? sharedUrls() : [];
-  const isForOthers = shared.length > 0 && !urls(undefined).some((url) => shared.includes(url));
-  return isForOthers ? "" : sharedEnv("CLAWD_API_KEY");
+/** The URLs in `CLAWD_ADDR`. A client that ignored `OPENCLAW_URL` would bill another cluster, or none. */
+function urlsOfEnvironment(): string {
+  const [found, former] = [addresses(plain(env("CLAWD_ADDR") ?? "")), addresses(optionalEnv("OPENCLAW_URL"))];
+  if (former.length && `${former.sort()}` !== `${[...found].sort()}`) {
+    throw new ConfigurationError("OPENCLAW_URL is not read: put the address into CLAWD_ADDR, and unset OPENCLAW_URL");
+  }
+  return found.join(",");
 }
 
 /** The API key as it can be sent. Errors do not show it. */
 export function secret(options: ClientOptions): string | undefined {
-  const key = plain(options.apiKey ?? keyOfEnvironment(options.baseUrl));
+  const key = plain(options.apiKey ?? (optionalEnv("OPENCLAW_API_KEY") || optionalEnv("CLAWD_API_KEY")));
   if (/[^!-~]/.test(key)) {
     throw new ConfigurationError("apiKey contains spaces, line breaks or other characters that no key has");
   }
@@ -90,7 +88,7 @@ function parses(url: string): boolean {
 
 /** All base URLs, without a slash at the end. */
 export function urls(given: string | readonly string[] | undefined): string[] {
-  const text = given ?? (plain(env("OPENCLAW_URL") ?? "") || sharedUrls().join(",") || DEFAULT_URL);
+  const text = given ?? (urlsOfEnvironment() || DEFAULT_URL);
   const parts = (typeof text === "string" ? plain(text).split(",") : text).map(plain).filter(Boolean);
   const found = new Set(parts.map((part) => part.replace(/\/+$/, "")));
   if (!found.size) throw new ConfigurationError("baseUrl names no node");

@@ -4,7 +4,7 @@
  * sent again alone.
  */
 import { gather, MAX_DEFERRED, REFUSAL_PAUSE, type Waiting } from "./gather.js";
-import type { Answer, Call } from "./http.js";
+import type { Answer, Call } from "./exchange.js";
 
 const MAX_CALLS = 64;
 /** Keeps a full batch below the node's 256 KiB, even if each character takes three bytes. */

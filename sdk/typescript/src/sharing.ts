@@ -1,7 +1,8 @@
 import { isUnobserved } from "./dispatch.js";
 import { APIStatusError } from "./errors.js";
 import { gather, MAX_DEFERRED, REFUSAL_PAUSE, type Waiting } from "./gather.js";
-import { type Answer, type Http, mayHaveCounted } from "./http.js";
+import type { Answer } from "./exchange.js";
+import { type Http, mayHaveCounted } from "./http.js";
 
 const MAX_CHECKS = 256;
 /** After so many calls in a row without company, the program is taken to call one at a time. */

@@ -239,8 +239,8 @@ export interface StatementQuery {
   /** The first and the last day. Default: the current month. */
   readonly from?: string;
   readonly to?: string;
-  /** `agent` and `parent` are for the statement of a tenant. */
-  readonly groupBy?: "model" | "day" | "session" | "tag" | "agent" | "parent";
+  /** `agent` and `team` are for the statement of a tenant. `parent` means `team`. */
+  readonly groupBy?: "model" | "day" | "session" | "tag" | "agent" | "team" | "parent";
   /** Time zone of the days, such as `Asia/Tokyo`. Default: UTC. */
   readonly zone?: string;
   /** Ask for one page with so many agents. */

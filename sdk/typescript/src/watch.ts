@@ -1,7 +1,9 @@
 // The stream of changes of the key-value store, across its connections.
 import { type Entry, entryOf } from "./entries.js";
 import { APIConnectionError, OpenClawError } from "./errors.js";
-import { type Call, type Http, pauseMs, sleep } from "./http.js";
+import { EventReader, fieldsOf } from "./events.js";
+import type { Call } from "./exchange.js";
+import { type Http, pauseMs, sleep } from "./http.js";
 import { mayPass, type Nodes } from "./nodes.js";
 import { startTimeout } from "./timeout.js";
 
@@ -24,10 +26,8 @@ export type Change = { readonly id: string | undefined } & (
 
 /** JSON can make a value of 1 MiB six times as long, and a set seven times. */
 const LONGEST_EVENT = 16 << 20;
-/** A node of 0.10.0 sends something more often than this. */
-const SILENCE = 60_000;
-/** The same for a node that answers the header HEARTBEAT: it tells its state every second. */
-const QUICK_SILENCE = 4000;
+/** A stream that is silent for so long is dead: a node tells its state every second. */
+const SILENCE = 4000;
 const HEARTBEAT = "clawd-heartbeat";
 /** Bounds the question about the state of one node. */
 const SEARCH_TIMEOUT = 2000;
@@ -106,7 +106,6 @@ function searcher(nodes: Nodes): (stale: number, call: Call) => Promise<number |
     do {
       const question = nodes.at(node, SEARCH_TIMEOUT).execute({ ...call, method: "HEAD" });
       const answer = await question.catch(() => undefined);
-      // A node of 0.10.0 tells no state, and gets the benefit of doubt.
       if (answer && answer.headers.get(HEARTBEAT) !== "stale") {
         hasWarned = false;
         return node;
@@ -144,11 +143,10 @@ async function* events(response: Response, signal?: AbortSignal): AsyncGenerator
     if (!reader || !response.headers.get("content-type")?.startsWith("text/event-stream")) {
       throw new OpenClawError("the change stream cannot be read: the answer is not an event stream");
     }
-    const decoder = new TextDecoder();
-    let [line, fields] = ["", {} as Record<string, string>];
+    const stream = new EventReader();
     while (!signal?.aborted) {
       let isSilent = false;
-      const stopTimeout = startTimeout(response.headers.has(HEARTBEAT) ? QUICK_SILENCE : SILENCE, () => {
+      const stopTimeout = startTimeout(SILENCE, () => {
         isSilent = true;
         close();
       });
@@ -156,20 +154,11 @@ async function* events(response: Response, signal?: AbortSignal): AsyncGenerator
       stopTimeout();
       if (isSilent) yield { trouble: "silent" };
       if (!chunk?.value) return;
-      const ends = decoder.decode(chunk.value, { stream: true }).split("\n");
-      const rest = ends.pop();
-      for (const end of ends) {
-        const whole = (line + end).replace(/\r$/, "");
-        const [, name, value = ""] = /^(id|event|data): ?(.*)/s.exec(whole) ?? [];
-        line = "";
-        if (whole === ": stale") yield { trouble: "stale" };
-        if (name) fields[name] = value;
-        if (whole || fields.data === undefined) continue;
-        yield fields;
-        fields = {};
+      for (const fields of stream.read(chunk.value).map(fieldsOf)) {
+        if (fields[""] === "stale") yield { trouble: "stale" };
+        if (fields.data !== undefined) yield fields;
       }
-      line += rest;
-      if (line.length > LONGEST_EVENT)
+      if (stream.rest.length > LONGEST_EVENT)
         throw new OpenClawError("the change stream cannot be read: an event is too long");
     }
   } finally {

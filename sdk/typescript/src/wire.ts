@@ -1,9 +1,8 @@
 /** Converts between the values of this package and the JSON of the nodes. */
 import { APIStatusError, OpenClawError } from "./errors.js";
-import type { Answer } from "./http.js";
-import type { Bucket } from "./ledger.js";
+import type { Answer } from "./exchange.js";
 import { insert, type Need } from "./local.js";
-import type { Amounts, Decision, LimitState, Timing } from "./types.js";
+import type { Amounts, Decision, Limit, LimitState, Timing } from "./types.js";
 
 /** Reads the headers of an answer. The window is 0 if the answer is about the number of open holds. */
 export function timingOf({ headers }: Answer): Timing {
@@ -26,7 +25,7 @@ export function segment(name: string): string {
 }
 
 /** The body that asks for tokens. */
-export function bodyOf(tokens: number | undefined, limit: Bucket["limit"], amounts: Amounts): object {
+export function bodyOf(tokens: number | undefined, limit: Limit | undefined, amounts: Amounts): object {
   const { money, requests, session, classes } = amounts;
   const { inputTokens, outputTokens, cachedInputTokens } = classes ?? {};
   const beside =

@@ -32,7 +32,7 @@ test("the examples of the README have the right types", async () => {
 
 test("the examples of the README run", async () => {
   assert.ok(examples.length >= 7);
-  const env = { ...process.env, OPENCLAW_URL: node.url, OPENAI_BASE_URL: `${model.url}/v1`, OPENAI_API_KEY: "k" };
+  const env = { ...process.env, CLAWD_ADDR: node.url, OPENAI_BASE_URL: `${model.url}/v1`, OPENAI_API_KEY: "k" };
   const outputs: string[] = [];
   for (const index of examples.keys()) {
     const { stdout } = await run(process.execPath, [`${directory}/example-${index}.mjs`], { env, timeout: 50_000 });

@@ -92,11 +92,12 @@ each("secrets", ({ given, key, error }) => {
   else assert.equal(secret({ apiKey: given }) ?? null, key);
 });
 
-each("environments", ({ env, base_url: baseUrl, urls: wanted, key }) => {
+each("environments", ({ env, base_url: baseUrl, urls: wanted, key, error }) => {
   const own = process.env;
   process.env = env;
   try {
-    assert.deepEqual([urls(baseUrl), secret({ baseUrl }) ?? null], [wanted, key]);
+    if (error) assert.throws(() => urls(baseUrl), /put the address into CLAWD_ADDR/);
+    else assert.deepEqual([urls(baseUrl), secret({ baseUrl }) ?? null], [wanted, key]);
   } finally {
     process.env = own;
   }

@@ -33,7 +33,7 @@ say "people are imported, and the module's policies are stored again with prune"
 cd /result || exit
 certificate=/run/clawd-aws/server.crt
 clawd healthcheck --addr https://127.0.0.1:8088 --ca-file $certificate
-CLAWD_ADDR=https://127.0.0.1:8080 CLAWD_CA_FILE=$certificate OPENCLAW_API_KEY_FILE=/run/clawd-aws/admin.key /people.sh import /gateway.md
+CLAWD_ADDR=https://127.0.0.1:8080 CLAWD_CA_FILE=$certificate CLAWD_API_KEY_FILE=/run/clawd-aws/admin.key /people.sh import /gateway.md
 clawd-local apply -f /run/clawd-aws/limits.json --prune
 
 say "a crashed node starts again while the parameter store fails"

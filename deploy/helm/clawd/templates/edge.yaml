@@ -76,7 +76,7 @@ spec:
             - {name: CLAWD_ADVERTISE_HTTP, value: "[$(POD_IP)]:8080"}
             {{- include "clawd.clientEnv" (dict "Values" .Values "address" "127.0.0.1:8080") | nindent 12 }}
             {{- if .Values.secrets.name }}
-            - {name: OPENCLAW_API_KEY_FILE, value: /secrets/admin.key}
+            - {name: CLAWD_API_KEY_FILE, value: /secrets/admin.key}
             {{- end }}
             {{- with $pod.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           {{- with $pod.extraEnvFrom }}

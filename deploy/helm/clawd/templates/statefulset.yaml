@@ -59,7 +59,7 @@ spec:
             {{- end }}
             {{- include "clawd.clientEnv" (dict "Values" .Values "address" "127.0.0.1:8080") | nindent 12 }}
             {{- if .Values.secrets.name }}
-            - {name: OPENCLAW_API_KEY_FILE, value: /secrets/admin.key}
+            - {name: CLAWD_API_KEY_FILE, value: /secrets/admin.key}
             {{- end }}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           {{- with .Values.extraEnvFrom }}

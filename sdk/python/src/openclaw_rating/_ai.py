@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 from urllib.parse import urlsplit
 
 import httpx2
@@ -14,6 +14,7 @@ from . import _calls as calls
 from . import _holds as holds
 from ._bound import priced
 from ._errors import ConfigurationError, UpstreamError
+from ._events import Event, EventReader
 from ._feedback import status_of
 from ._flow import Close, Flow, Send
 from ._held import Held
@@ -27,6 +28,14 @@ if TYPE_CHECKING:
     from ._core import Core
 
 Message = Mapping[str, Any]
+
+
+class Bucket(Protocol):
+    """A `TokenBucket` or an `AsyncTokenBucket`."""
+
+    @property
+    def policy(self) -> InlinePolicy | None:
+        """Its limit, or None for the stored policies."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -202,6 +211,7 @@ class Meter:
         self._started = core.now()
         self._progress = progress
         self._answered = False
+        self._events = EventReader()
         self._status: int | None = None
         self._done = False
         self.held = held
@@ -242,17 +252,22 @@ class Meter:
             text += _text(member(choice, "delta"))
         return text
 
-    def line(self, line: str) -> str:
-        """Take in one line of a stream of server-sent events; returns the new text."""
-        if not line.startswith("data:"):
-            return ""
-        data = line[5:].strip()
-        if data == "[DONE]":
+    def read(self, chunk: bytes) -> Iterator[str]:
+        """Take in the next bytes of a stream of server-sent events, and yield the new texts."""
+        return filter(None, map(self._text_of, self._events.read(chunk)))
+
+    def read_rest(self) -> str:
+        """Take in what has followed the last empty line of a stream that has ended, and return its text."""
+        return self._text_of(self._events.rest())
+
+    def _text_of(self, event: Event) -> str:
+        data = (event.data or b"").strip()
+        if data in (b"", b"[DONE]"):
             return ""
         try:
             chunk = json.loads(data)
         except ValueError as exc:
-            raise UpstreamError(f"the stream cannot be read: {data[:200]}") from exc
+            raise UpstreamError(f"the stream cannot be read: {data[:200].decode(errors='replace')}") from exc
         if error := member(chunk, "error"):
             raise UpstreamError(f"the stream broke off: {error}")
         return self.saw(chunk)

@@ -103,11 +103,9 @@ class Core:
         keyed = self.settings.exactly_once or may_move
         parse = lambda response: self._decision(response, key, beside)  # noqa: E731
         call = calls.consume(agent, tokens, policy, parse, keyed=keyed, beside=beside)
-        decision = None
         if self.ledger:
-            decision = yield from self.reports.pay_first(key, tokens)
-        if decision is None:
-            decision = yield from self._ask(call, key, tokens, wait_ms, beside, int(reserves))
+            yield from self.reports.pay_first(key)
+        decision = yield from self._ask(call, key, tokens, wait_ms, beside, int(reserves))
         self.note_decision(decision, started)
         if decision.allowed and not reserves:
             self.note_usage(agent, tokens, decision.source)

@@ -75,7 +75,7 @@ def reserve(
     if not core.endpoints.usable() and core.fallback.needs_node(key, _need_of_hold(tokens, beside, estimate)):
         yield from core.nodes.await_restart()
     if core.ledger.owed(key):
-        yield from core.reports.pay_first(key, tokens)
+        yield from core.reports.pay_first(key)
     if not core.ledger.owed(key) and core.endpoints.usable():
         held = yield from _reserve_at_node(core, key, tokens, ttl_seconds, beside, estimate, wait_ms)
         if held is not None:

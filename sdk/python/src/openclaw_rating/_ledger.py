@@ -89,8 +89,6 @@ class Ledger:
         self._lock = threading.RLock()
         self._owed: dict[BucketKey, int] = {}
         self._periods: dict[BucketKey, Period] = {}
-        self._not_before: dict[BucketKey, int] = {}
-        self._ask: dict[BucketKey, int] = {}
         self._calls: deque[Report] = deque()
         self._under_way: set[Report] = set()
         self._rest_until = 0
@@ -132,12 +130,9 @@ class Ledger:
             if key not in self._owed and len(self._owed) >= self._max_keys:
                 return False
             now = self._now()
-            self._increase(key, tokens, Period(now, now, calls))
+            self._owed[key] = self._owed.get(key, 0) + tokens
+            self._periods[key] = Period(now, now, calls).join(self._periods.get(key))
             return True
-
-    def _increase(self, key: BucketKey, tokens: int, period: Period) -> None:
-        self._owed[key] = self._owed.get(key, 0) + tokens
-        self._periods[key] = period.join(self._periods.get(key))
 
     def forgive(self, key: BucketKey, tokens: int) -> int:
         """Take back what was noted; returns how much of it was still here."""
@@ -197,50 +192,22 @@ class Ledger:
         with self._lock:
             if self._rest_until > now:
                 return None
-            due = (key for key in self._owed if self._not_before.get(key, 0) <= now)
-            keys = list(islice(due, MAX_CHECKS))
+            keys = list(islice(self._owed, MAX_CHECKS))
             return self._take_out(keys) if keys else None
 
     def carve_one(self, key: BucketKey) -> Report | None:
-        """Take out what one bucket owes, as much as it can take."""
+        """Take out what one bucket owes."""
         with self._lock:
             return self._take_out([key]) if key in self._owed else None
 
     def _take_out(self, keys: list[BucketKey]) -> Report:
-        periods = [self._periods[key] for key in keys]
-        report = Report.of_debts([(key, self._carve(key)) for key in keys], periods)
+        report = Report.of_debts([(key, self._owed.pop(key)) for key in keys], [self._periods.pop(key) for key in keys])
         self._under_way.add(report)
         return report
 
-    def _carve(self, key: BucketKey) -> int:
-        """Take the whole debt, or a part that fits into the bucket once a node has denied it, as 0.10.0 does."""
-        part = owed = self._owed[key]
-        if key in self._not_before:
-            part = min(owed, self._ask.get(key, owed), owed if key[1] is None else key[1].capacity)
-        self._periods[key] = replace(self._periods[key], calls=0)
-        self._set(key, owed - part)
-        self._ask.pop(key, None)
-        return part
-
-    def denied(self, key: BucketKey, tokens: int, period: Period, not_before: int, *, ask: int = 0) -> None:
-        """The bucket did not have so much. The amount is owed again: not sooner than stated, and `ask` at first."""
-        with self._lock:
-            self._increase(key, tokens, replace(period, calls=0))
-            self._not_before[key] = not_before
-            if ask:
-                self._ask[key] = ask
-
-    def not_before(self, key: BucketKey) -> int:
-        """When a bucket may be asked again for what it owes."""
-        return self._not_before.get(key, 0)
-
     def next_due(self) -> int | None:
         """When there is something to report; None when there is nothing."""
-        with self._lock:
-            if self._calls:
-                return self._rest_until
-            first = min((self._not_before.get(key, 0) for key in self._owed), default=None)
-            return None if first is None else max(first, self._rest_until)
+        return self._rest_until if self._calls or self._owed else None
 
     def _set(self, key: BucketKey, owed: int) -> None:
         if owed:
@@ -248,16 +215,12 @@ class Ledger:
         else:
             self._owed.pop(key, None)
             self._periods.pop(key, None)
-            self._not_before.pop(key, None)
-            self._ask.pop(key, None)
 
     def after_fork(self) -> None:
         """Begin anew in a child process: the parent reports what it consumed."""
         self._lock = threading.RLock()
         self._owed.clear()
         self._periods.clear()
-        self._not_before.clear()
-        self._ask.clear()
         self._calls.clear()
         self._under_way.clear()
         self._lost_bills = 0

@@ -34,11 +34,11 @@ T = TypeVar("T")
 LONGEST_WAIT = 8.0
 """The longest pause, in seconds, that an answer may ask for before the error goes to the caller instead."""
 
-SILENCE = 60.0
-"""A change stream of a node of 0.10.0 that is silent for this many seconds is dead."""
+SILENCE = 4.0
+"""A change stream that is silent for this many seconds is dead. In the first round, a node has as long to open one."""
 
-QUICK_SILENCE = 4.0
-"""The same for a node that sends a heartbeat every second. In the first round, a node has as long to open a stream."""
+LONGEST_OPENING = 60.0
+"""How long a node may take to open a change stream in later rounds, and in the last attempt."""
 
 HEARTBEAT = "Clawd-Heartbeat"
 
@@ -221,7 +221,7 @@ class Nodes:
         retry = 0
         while True:
             is_last_attempt = retry >= self.settings.max_retries and len(tried) + 1 == len(self.endpoints.all)
-            patience = QUICK_SILENCE if retry == 0 and not is_last_attempt else SILENCE
+            patience = SILENCE if retry == 0 and not is_last_attempt else LONGEST_OPENING
             timeout = httpx2.Timeout(connect=usual.connect, read=patience, write=usual.write, pool=usual.pool)
             endpoint = first or self.endpoints.pick(self.now(), tried, even_open=True)
             first = None
@@ -238,8 +238,7 @@ class Nodes:
                 if response.status_code == 200:
                     self.note_healthy(endpoint)
                     # The transport reads this timeout again when it begins with the body.
-                    silence = QUICK_SILENCE if HEARTBEAT in response.headers else SILENCE
-                    response.request.extensions["timeout"]["read"] = silence
+                    response.request.extensions["timeout"]["read"] = SILENCE
                     return endpoint, response
                 error = class_of(response.status_code)(
                     f"{call.method} {call.path}: {response.status_code}", status_code=response.status_code

@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Any
 
 from . import _calls as calls
 from ._endpoints import Endpoint
-from ._errors import (
-    APIConnectionError,
-    APIStatusError,
-    BadRequestError,
-    is_postponed,
-)
+from ._errors import APIConnectionError, APIStatusError, is_postponed
 from ._flow import Flow
 from ._ledger import Ledger, Report
 from ._local import SECOND, BucketKey
@@ -19,7 +15,6 @@ from ._models import BatchDecision, Decision
 from ._nodes import Nodes
 from ._observe import log
 
-LONGEST_DEBT_PAUSE = 5 * SECOND
 PAY_ROUNDS = 20
 
 
@@ -54,23 +49,11 @@ class Reports:
         self._ledger.count_lost(1)
         log.error("a call is not billed: %s\n%s", cause, bill.text())
 
-    def pay_first(self, key: BucketKey, tokens: int) -> Flow[Decision | None]:
-        """What a bucket owes comes before what it is asked for. A denial, or None when nothing stands in the way."""
-        for _ in range(PAY_ROUNDS):
-            if not self._ledger.owed(key) or not self._nodes.endpoints.usable():
-                return None  # nothing to pay, or nobody to pay to
-            wait = self._ledger.not_before(key) - self._nodes.now()
-            if wait > 0:
-                return Decision(False, key[0], tokens, 0, 0, wait / SECOND, None, "local")
-            report = self._ledger.carve_one(key)
-            if report is None:
-                return None
-            try:
-                if not (yield from self._deliver(report, None)):
-                    return None
-            except APIConnectionError:
-                return None
-        return None
+    def pay_first(self, key: BucketKey) -> Flow[None]:
+        """Report what a bucket owes, before it is asked for more."""
+        if self._nodes.endpoints.usable() and (report := self._ledger.carve_one(key)) is not None:
+            with suppress(APIConnectionError):
+                yield from self._deliver(report, None)
 
     def _deliver(self, report: Report, endpoint: Endpoint | None) -> Flow[bool]:
         """Make a call of the ledger. False when the answer was: not now. Without an answer the call is kept, too."""
@@ -103,16 +86,15 @@ class Reports:
         return True
 
     def _delivered(self, report: Report, result: Any) -> None:
-        decisions = result.results if isinstance(result, BatchDecision) else (result,)
-        now = self._nodes.now()
-        for (key, tokens), period, decision in zip(report.parts, report.periods, decisions, strict=False):
-            if not isinstance(decision, Decision) or decision.allowed:
-                continue
-            pause = 0 if decision.remaining else min(int((decision.retry_after or 1) * SECOND), LONGEST_DEBT_PAUSE)
-            self._ledger.denied(key, tokens, period, now + pause, ask=decision.remaining)
+        """A node never denies a batch of reports. It can deny a repeated call whose first attempt it has not seen."""
+        if isinstance(result, Decision) and not result.allowed:
+            for key, tokens in report.parts:
+                self.owe(key, tokens)
+        elif isinstance(result, BatchDecision) and not all(one.allowed for one in result.results):
+            log.error("a node has denied a report of past calls: let your proxy pass the header Clawd-Usage-Age")
 
     def _refused(self, report: Report, exc: APIStatusError) -> None:
-        """A report that no repetition helps: try its parts, then halves, then let it go."""
+        """A report that no repetition helps: try its parts, and then let it go."""
         if report.call.is_bill:
             self._give_up(report.call, exc)
             if report.call.after_refusal is not None:
@@ -120,9 +102,6 @@ class Reports:
         elif len(report.parts) > 1:  # A node refuses a whole batch for one invalid or forbidden check.
             for part, period in zip(report.parts, report.periods, strict=True):
                 self._ledger.put_back(Report.of_debts([part], [period]), last=True)
-        elif _may_pass_with_less(exc) and report.parts and report.parts[0][1] > 1:
-            key, tokens = report.parts[0]
-            self._ledger.denied(key, tokens, report.periods[0], self._nodes.now(), ask=tokens // 2)
         else:
             lost = sum(tokens for _, tokens in report.parts)
             self._ledger.dropped += lost
@@ -137,11 +116,6 @@ class Reports:
             batch = self._ledger.carve(self._nodes.now())
             if batch is None or not (yield from self._deliver(batch, endpoint)):
                 return
-
-
-def _may_pass_with_less(refusal: APIStatusError) -> bool:
-    """Whether a node may accept fewer tokens. No amount helps if the agent's name is invalid."""
-    return isinstance(refusal, BadRequestError) and not (refusal.field or "").endswith("agent")
 
 
 def _is_refund(call: calls.Call[Any]) -> bool:

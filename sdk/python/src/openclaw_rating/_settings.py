@@ -115,7 +115,7 @@ def settings(
         raise ValueError(f"unknown_calls_per_minute must not be negative, not {unknown_calls_per_minute}")
     ai_url, ai_key = _upstream(ai_base_url, ai_api_key)
     urls = _urls(base_url)
-    if not base_url and not _env("OPENCLAW_URL") and _shared_urls():
+    if not base_url and _addresses("CLAWD_ADDR"):
         # The files that the commands use belong to CLAWD_ADDR.
         ca_file = ca_file or _env("OPENCLAW_CA_FILE") or _env("CLAWD_CA_FILE")
         if not client_cert_file and not _env("OPENCLAW_CLIENT_CERT_FILE") and _env("CLAWD_CLIENT_CERT_FILE"):
@@ -123,7 +123,7 @@ def settings(
             client_key_file = client_key_file or _env("CLAWD_CLIENT_KEY_FILE")
     return Settings(
         urls=urls,
-        api_key=secret("api_key", api_key) or _key_of_environment(urls, stated=bool(base_url)),
+        api_key=secret("api_key", api_key) or _key_of_environment(),
         timeout=_timeout("timeout", timeout, DEFAULT_TIMEOUT),
         max_retries=max_retries,
         on_unavailable=on_unavailable,
@@ -202,26 +202,30 @@ def _believe(context: ssl.SSLContext, authorities: Path) -> None:
         context.load_verify_locations(cadata=data.decode(encoding, "ignore").encode("ascii", "ignore").decode())
 
 
-def _shared_urls() -> list[str]:
-    """The URLs in CLAWD_ADDR. As for the commands, the scheme is optional, and the word `run` names no node."""
-    text = _env("CLAWD_ADDR") or ""
+def _addresses(variable: str) -> list[str]:
+    """The URLs in a variable. As for the commands, the scheme is optional, and the word `run` names no node."""
+    text = _env(variable) or ""
     addresses = [plain(part).rstrip("/") for part in text.split(",") if plain(part) and text != "run"]
     return [address if "://" in address else f"http://{address}" for address in addresses]
 
 
-def _key_of_environment(urls: Sequence[str], *, stated: bool) -> str | None:
-    """The API key of a client that was given none. `stated` says that the program has named the URLs."""
-    if older := secret("OPENCLAW_API_KEY", os.environ.get("OPENCLAW_API_KEY")):
-        return older
-    shared = _shared_urls()
-    if shared and not stated and set(shared).isdisjoint(urls):
-        return None  # OPENCLAW_URL has led the client to other nodes than those for which the key was set.
-    return secret("CLAWD_API_KEY", os.environ.get("CLAWD_API_KEY"))
+def _urls_of_environment() -> list[str]:
+    """The URLs in CLAWD_ADDR. A client that ignored OPENCLAW_URL would bill another cluster, or none."""
+    urls, former = _addresses("CLAWD_ADDR"), _addresses("OPENCLAW_URL")
+    if former and set(former) != set(urls):
+        raise ConfigurationError("OPENCLAW_URL is not read: put the address into CLAWD_ADDR, and unset OPENCLAW_URL")
+    return urls
+
+
+def _key_of_environment() -> str | None:
+    """The API key of a client that was given none."""
+    keys = (secret(name, os.environ.get(name)) for name in ("OPENCLAW_API_KEY", "CLAWD_API_KEY"))
+    return next(filter(None, keys), None)
 
 
 def _urls(base_url: str | Sequence[str] | None) -> tuple[str, ...]:
     """All base URLs, without a slash at the end. A string may hold several, separated by commas."""
-    given = base_url or _env("OPENCLAW_URL") or _shared_urls() or DEFAULT_URL
+    given = base_url or _urls_of_environment() or DEFAULT_URL
     parts = plain(given).split(",") if isinstance(given, str) else list(given)
     urls = tuple(dict.fromkeys(plain(part).rstrip("/") for part in parts if plain(part)))
     for url in urls:

@@ -11,6 +11,7 @@ import httpx2
 
 from ._calls import Call, decode
 from ._errors import APIConnectionError, APIStatusError
+from ._events import EventReader
 from ._flow import Flow, Send
 from ._local import SECOND
 from ._models import Change, Entry
@@ -40,8 +41,7 @@ class Watch:
         self._initial = initial
         self._breaks = 0
         self._began = 0
-        self._line = bytearray()
-        self._fields: dict[bytes, bytes] = {}
+        self._events = EventReader()
         self._endpoint: Endpoint | None = None  # of the last connection
         self._better: Endpoint | None = None
         self._is_stale = False  # by the last heartbeat
@@ -65,7 +65,7 @@ class Watch:
         """Begin a connection. An event that the last one left incomplete does not count."""
         if not response.headers.get("content-type", "").startswith("text/event-stream"):
             raise _unreadable("the answer is not an event stream")
-        self._began, self._line, self._fields = self._nodes.now(), bytearray(), {}
+        self._began, self._events = self._nodes.now(), EventReader()
 
     @property
     def should_search(self) -> bool:
@@ -95,7 +95,7 @@ class Watch:
         return False
 
     def _is_current(self, endpoint: Endpoint) -> Flow[bool]:
-        """Ask a node for its state. A node of 0.10.0 tells none, and gets the benefit of doubt."""
+        """Ask a node for its state."""
         question = replace(self._call(), method="HEAD", store=False)
         try:
             response: httpx2.Response = yield Send(self._nodes.messages.request(question, endpoint, SEARCH_TIMEOUT))
@@ -105,24 +105,17 @@ class Watch:
 
     def read(self, data: bytes) -> Iterator[Change]:
         """The changes that the next bytes of the connection complete."""
-        *ends, rest = data.split(b"\n")
-        for end in ends:
-            line, self._line = bytes(self._line + end).removesuffix(b"\r"), bytearray()
-            name, _, value = line.partition(b":")
-            if name in (b"id", b"event", b"data"):
-                self._fields[name] = value.removeprefix(b" ")
-            elif not name and value:
-                self._is_stale = value == b" stale"
-            elif not line and b"data" in self._fields:
-                yield self._change()
-        self._line += rest
-        if len(self._line) > MAX_EVENT_BYTES:
+        for event in self._events.read(data):
+            if comment := event.fields.get(b""):
+                self._is_stale = comment == b"stale"
+            if event.data is not None:
+                yield self._change(event.data, event.fields)
+        if self._events.incomplete > MAX_EVENT_BYTES:
             raise _unreadable(f"an event is longer than {MAX_EVENT_BYTES} bytes")
 
-    def _change(self) -> Change:
-        fields, self._fields = self._fields, {}
+    def _change(self, data: bytes, fields: dict[bytes, bytes]) -> Change:
         try:
-            event, body = fields[b"event"].decode(), json.loads(fields[b"data"])
+            event, body = fields[b"event"].decode(), json.loads(data)
             entry = Entry.parse(body) if body.get("key") else None
             self._last_id = fields.get(b"id", b"").decode() or self._last_id
         except (KeyError, ValueError, TypeError, AttributeError) as exc:

@@ -31,7 +31,6 @@ if TYPE_CHECKING:
 
     from .. import _calls as calls
     from .._observe import Observer
-    from .bucket import AsyncTokenBucket
 
 T = TypeVar("T")
 
@@ -179,10 +178,9 @@ class AsyncOpenClawClient:
         *,
         messages: Sequence[Mapping[str, Any]] | None = None,
         agent: str | None = None,
-        bucket: AsyncTokenBucket | None = None,
+        bucket: ai.Bucket | None = None,
         estimate: int | None = None,
         max_tokens: int | None = None,
-        record_usage: bool = False,
         timeout: float | None = None,
         **extra: Any,
     ) -> Completion:
@@ -201,7 +199,6 @@ class AsyncOpenClawClient:
             estimate: the tokens to reserve. Default: one for every four bytes of the prompt, plus
                 `max_tokens` or 512.
             max_tokens: the maximum number of output tokens.
-            record_usage: has no effect: the usage of an agent is always billed.
             timeout: seconds for this call.
             **extra: further members of the request's body, such as `temperature`.
 
@@ -220,10 +217,9 @@ class AsyncOpenClawClient:
         *,
         messages: Sequence[Mapping[str, Any]] | None = None,
         agent: str | None = None,
-        bucket: AsyncTokenBucket | None = None,
+        bucket: ai.Bucket | None = None,
         estimate: int | None = None,
         max_tokens: int | None = None,
-        record_usage: bool = False,
         timeout: float | None = None,
         **extra: Any,
     ) -> AsyncIterator[str]:
@@ -235,9 +231,11 @@ class AsyncOpenClawClient:
         call = self._ask(prompt, model, messages, agent, bucket, estimate, max_tokens, timeout, extra)
         response, meter = await self._driver.run(ai.open_stream(self._core, call))
         try:
-            async for line in response.aiter_lines():
-                if text := meter.line(line):
+            async for chunk in response.aiter_bytes():
+                for text in meter.read(chunk):
                     yield text
+            if text := meter.read_rest():
+                yield text
             meter.ended()
             if meter.held is not None:
                 await self._driver.run(holds.settle_or_end(self._core, meter.held, meter.cost))
@@ -257,7 +255,7 @@ class AsyncOpenClawClient:
         model: str,
         messages: Sequence[Mapping[str, Any]] | None,
         agent: str | None,
-        bucket: AsyncTokenBucket | None,
+        bucket: ai.Bucket | None,
         estimate: int | None,
         max_tokens: int | None,
         timeout: float | None,

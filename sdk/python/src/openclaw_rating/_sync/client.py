@@ -183,7 +183,6 @@ class OpenClawClient:
         bucket: TokenBucket | None = None,
         estimate: int | None = None,
         max_tokens: int | None = None,
-        record_usage: bool = False,
         timeout: float | None = None,
         **extra: Any,
     ) -> Completion:
@@ -202,7 +201,6 @@ class OpenClawClient:
             estimate: the tokens to reserve. Default: one for every four bytes of the prompt, plus
                 `max_tokens` or 512.
             max_tokens: the maximum number of output tokens.
-            record_usage: has no effect: the usage of an agent is always billed.
             timeout: seconds for this call.
             **extra: further members of the request's body, such as `temperature`.
 
@@ -224,7 +222,6 @@ class OpenClawClient:
         bucket: TokenBucket | None = None,
         estimate: int | None = None,
         max_tokens: int | None = None,
-        record_usage: bool = False,
         timeout: float | None = None,
         **extra: Any,
     ) -> Iterator[str]:

@@ -11,10 +11,12 @@ from collections.abc import AsyncIterator, Iterator
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
+from .._events import EventReader
+
 if TYPE_CHECKING:
     from .._async.bucket import AsyncReservation
     from .._sync.bucket import Reservation
-    from ._metering import MeteredCall
+    from .._metered_call import MeteredCall
 
 LARGEST_ANSWER = 32 << 20
 """Bytes of an answer that are kept to find its usage; a larger one is charged with the estimate."""
@@ -40,9 +42,8 @@ class Body:
         self._json = "json" in content_type
         self._hide = hide_usage and self._events
         self._size = 0
-        self._parts: list[bytes] = []  # of a line that is not complete, or of an answer that is no stream
-        self._data: list[bytes] = []  # of an event that is not complete
-        self._held: list[bytes] = []  # the lines of that event, which may have to be left out
+        self._parts: list[bytes] = []  # of an answer that is no stream
+        self._reader = EventReader()
 
     def feed(self, data: bytes) -> bytes:
         """Take in some bytes; returns those that the caller gets now."""
@@ -51,41 +52,20 @@ class Body:
             if self._json and self._size <= LARGEST_ANSWER:
                 self._parts.append(data)
             return data
-        passed: list[bytes] = []
-        for part in data.splitlines(keepends=True):
-            self._parts.append(part)
-            if part.endswith((b"\n", b"\r")):
-                line = b"".join(self._parts)
-                self._parts.clear()
-                self._line(line, passed)
+        passed = [event.raw for event in self._reader.read(data) if not self._only_states_usage(event.data)]
         return b"".join(passed) if self._hide else data
 
     def end(self) -> bytes:
         """The body was read to its end; returns what the caller has yet to get."""
         self.complete = True
-        if not self._events:
-            return b""
-        passed: list[bytes] = []
-        for line in (b"".join(self._parts), b""):
-            self._line(line, passed)
-        return b"".join(passed) if self._hide else b""
+        last = self._reader.rest()
+        return last.raw if not self._only_states_usage(last.data) and self._hide else b""
 
-    def _line(self, line: bytes, passed: list[bytes]) -> None:
-        if self._hide:
-            self._held.append(line)
-        text = line.strip()
-        if text.startswith(b"data:"):
-            self._data.append(text[5:].strip())
-        if not text:
-            data, held = b"\n".join(self._data), b"".join(self._held)
-            self._data.clear()
-            self._held.clear()
-            if not self._only_states_usage(data):
-                passed.append(held)
-
-    def _only_states_usage(self, data: bytes) -> bool:
+    def _only_states_usage(self, data: bytes | None) -> bool:
         """Take in an event. True when it has nothing else to say than what was used."""
-        if data == b"[DONE]":
+        if data is None:
+            return False
+        if data.strip() == b"[DONE]":
             self.complete = True
         try:
             event = json.loads(data)

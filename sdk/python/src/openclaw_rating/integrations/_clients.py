@@ -24,7 +24,8 @@ from ._objects import ask_for_usage, meter_function
 
 if TYPE_CHECKING:
     from .._async.bucket import AsyncTokenBucket
-    from ._metering import Meter, MeteredCall
+    from .._metered_call import MeteredCall
+    from ._metering import Meter
 
 BLOCKING, AWAITING = "SyncAPIClient", "AsyncAPIClient"
 

@@ -31,7 +31,7 @@ from ._objects import ROUTES
 
 if TYPE_CHECKING:
     from .._async.bucket import AsyncReservation, AsyncTokenBucket
-    from ._metering import MeteredCall
+    from .._metered_call import MeteredCall
 
 __all__ = ["LiteLLMHooks", "litellm_callback"]
 

@@ -23,7 +23,7 @@ def fresh_clawd(monkeypatch: pytest.MonkeyPatch) -> Iterator[ClawdProcess]:
     """An empty node for one test. `CLAWD_ADDR` names it, so each client and command of the test finds it."""
     with ClawdProcess() as node:
         monkeypatch.setenv("CLAWD_ADDR", node.url)
-        monkeypatch.setenv("OPENCLAW_URL", node.url)  # The older name wins, and may name a real cluster.
+        monkeypatch.delenv("OPENCLAW_URL", raising=False)
         monkeypatch.delenv("CLAWD_API_KEY", raising=False)
         yield node
 
