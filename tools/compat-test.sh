@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Fails if a program that was written against the last release would break: it compares the stable Go packages, the Python and the
-# TypeScript SDK, and the OpenAPI contract. tools/compat-test.txt lists the differences that are not breaks.
+# TypeScript SDK, and the OpenAPI contract. tools/compat-test.txt lists the exceptions, each with its upgrade step.
 set -euo pipefail
 
 cd "$(dirname "$0")/.."
@@ -79,8 +79,23 @@ compare_schemas() {
 for part in go python typescript contract schemas; do
 	"compare_$part"
 done >"$old/changes"
-if grep -v -E -f <(grep -v -E '^(#|$)' tools/compat-test.txt) "$old/changes"; then
-	echo "compat: these changes break programs that were written against $release; keep the old form beside the new one" >&2
-	exit 1
+
+exceptions=tools/compat-test.txt
+grep -v -E '^(#|step: |$)' "$exceptions" >"$old/patterns"
+status=0
+complain() {
+	echo "compat: $*" >&2
+	status=1
+}
+if grep -v -E -f "$old/patterns" "$old/changes"; then
+	complain "these changes break programs that were written against $release: undo them, or list them in $exceptions"
 fi
-echo "compat: the Go packages, both SDKs and the contract are compatible with $release"
+while read -r pattern; do
+	grep -q -E -e "$pattern" "$old/changes" || complain "no change matches $pattern: remove it from $exceptions"
+done <"$old/patterns"
+steps=$(sed -n '/^## \[Unreleased\]/,/^## \[[0-9]/p' CHANGELOG.md)
+while read -r step; do
+	grep -q -F -e "- **$step" <<<"$steps" || complain "CHANGELOG.md has no upgrade step that begins with: $step"
+done < <(sed -n 's/^step: //p' "$exceptions")
+((status)) || echo "compat: the Go packages, both SDKs and the contract differ from $release only as its upgrade steps say"
+exit "$status"

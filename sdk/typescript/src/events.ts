@@ -1,7 +1,7 @@
 // Reads server-sent events.
 
 /** The fields of an event. A comment has the empty name. */
-export function fieldsOf(event: string): Partial<Record<string, string>> {
+export function eventFields(event: string): Partial<Record<string, string>> {
   const fields: Record<string, string> = {};
   for (const [, name = "", value = ""] of event.matchAll(/(?<![^\r\n])(data|event|id|): ?([^\r\n]*)/g)) {
     fields[name] = name === "data" && "data" in fields ? `${fields.data}\n${value}` : value;

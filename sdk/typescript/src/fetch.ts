@@ -3,7 +3,7 @@ import type { TokenBucket } from "./bucket.js";
 import { type CallOptions, type Labels, ModelCall } from "./call.js";
 import { fieldsOf } from "./denialfields.js";
 import { APIStatusError, RateLimitError } from "./errors.js";
-import { EventReader, fieldsOf } from "./events.js";
+import { EventReader, eventFields } from "./events.js";
 import { encoder } from "./usage.js";
 
 export { usageOf } from "./answer.js";
@@ -236,7 +236,7 @@ class BodyMeter {
   }
 
   #onlyUsage(event: string): boolean {
-    const { data = "" } = fieldsOf(event);
+    const { data = "" } = eventFields(event);
     const body = withUsage(parsed(this.#lines ? event : data)) as { type?: string; choices?: unknown[] };
     if (data.trim() === "[DONE]" || LAST_EVENT.test(body.type ?? "")) this.#complete = true;
     return this.#call.add(body) !== undefined && body.choices?.length === 0;

@@ -3,8 +3,9 @@
  * repeated without harm, so a shared request is just one way to make an attempt: whatever happens to it, its calls can be
  * sent again alone.
  */
-import { gather, MAX_DEFERRED, REFUSAL_PAUSE, type Waiting } from "./gather.js";
+
 import type { Answer, Call } from "./exchange.js";
+import { gather, MAX_DEFERRED, REFUSAL_PAUSE, type Waiting } from "./gather.js";
 
 const MAX_CALLS = 64;
 /** Keeps a full batch below the node's 256 KiB, even if each character takes three bytes. */

@@ -1,7 +1,7 @@
 import { isUnobserved } from "./dispatch.js";
 import { APIStatusError } from "./errors.js";
-import { gather, MAX_DEFERRED, REFUSAL_PAUSE, type Waiting } from "./gather.js";
 import type { Answer } from "./exchange.js";
+import { gather, MAX_DEFERRED, REFUSAL_PAUSE, type Waiting } from "./gather.js";
 import { type Http, mayHaveCounted } from "./http.js";
 
 const MAX_CHECKS = 256;

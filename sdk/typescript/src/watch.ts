@@ -1,7 +1,7 @@
 // The stream of changes of the key-value store, across its connections.
 import { type Entry, entryOf } from "./entries.js";
 import { APIConnectionError, OpenClawError } from "./errors.js";
-import { EventReader, fieldsOf } from "./events.js";
+import { EventReader, eventFields } from "./events.js";
 import type { Call } from "./exchange.js";
 import { type Http, pauseMs, sleep } from "./http.js";
 import { mayPass, type Nodes } from "./nodes.js";
@@ -154,7 +154,7 @@ async function* events(response: Response, signal?: AbortSignal): AsyncGenerator
       stopTimeout();
       if (isSilent) yield { trouble: "silent" };
       if (!chunk?.value) return;
-      for (const fields of stream.read(chunk.value).map(fieldsOf)) {
+      for (const fields of stream.read(chunk.value).map(eventFields)) {
         if (fields[""] === "stale") yield { trouble: "stale" };
         if (fields.data !== undefined) yield fields;
       }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EventReader, fieldsOf } from "../src/events.js";
+import { EventReader, eventFields } from "../src/events.js";
 
 test("no division of a stream changes its events", () => {
   for (const end of ["\n", "\r\n", "\r"]) {
@@ -12,7 +12,11 @@ test("no division of a stream changes its events", () => {
         const chunks = [bytes.slice(0, first), bytes.slice(first, second), bytes.slice(second)];
         const events = [...chunks.flatMap((chunk) => reader.read(chunk)), reader.rest];
         assert.equal(events.join(""), text);
-        assert.deepEqual(events.map(fieldsOf), [{ "": "stale" }, { id: "1", data: "é\u2028data: a\nb" }, { data: "last" }]);
+        assert.deepEqual(events.map(eventFields), [
+          { "": "stale" },
+          { id: "1", data: "é\u2028data: a\nb" },
+          { data: "last" },
+        ]);
       }
     }
   }

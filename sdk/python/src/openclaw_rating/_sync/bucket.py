@@ -22,7 +22,7 @@ from .._waiting import acquire, until_granted
 if TYPE_CHECKING:
     from types import TracebackType
 
-    from ..integrations._metering import MeteredCall
+    from .._metered_call import MeteredCall
     from .client import OpenClawClient
 
 P = ParamSpec("P")

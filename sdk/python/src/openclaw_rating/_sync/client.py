@@ -32,7 +32,6 @@ if TYPE_CHECKING:
 
     from .. import _calls as calls
     from .._observe import Observer
-    from .bucket import TokenBucket
 
 T = TypeVar("T")
 
@@ -180,7 +179,7 @@ class OpenClawClient:
         *,
         messages: Sequence[Mapping[str, Any]] | None = None,
         agent: str | None = None,
-        bucket: TokenBucket | None = None,
+        bucket: ai.Bucket | None = None,
         estimate: int | None = None,
         max_tokens: int | None = None,
         timeout: float | None = None,
@@ -219,7 +218,7 @@ class OpenClawClient:
         *,
         messages: Sequence[Mapping[str, Any]] | None = None,
         agent: str | None = None,
-        bucket: TokenBucket | None = None,
+        bucket: ai.Bucket | None = None,
         estimate: int | None = None,
         max_tokens: int | None = None,
         timeout: float | None = None,
@@ -233,9 +232,11 @@ class OpenClawClient:
         call = self._ask(prompt, model, messages, agent, bucket, estimate, max_tokens, timeout, extra)
         response, meter = self._driver.run(ai.open_stream(self._core, call))
         try:
-            for line in response.iter_lines():
-                if text := meter.line(line):
+            for chunk in response.iter_bytes():
+                for text in meter.read(chunk):
                     yield text
+            if text := meter.read_rest():
+                yield text
             meter.ended()
             if meter.held is not None:
                 self._driver.run(holds.settle_or_end(self._core, meter.held, meter.cost))
@@ -255,7 +256,7 @@ class OpenClawClient:
         model: str,
         messages: Sequence[Mapping[str, Any]] | None,
         agent: str | None,
-        bucket: TokenBucket | None,
+        bucket: ai.Bucket | None,
         estimate: int | None,
         max_tokens: int | None,
         timeout: float | None,

@@ -7,7 +7,7 @@ from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import date, datetime
 from secrets import token_hex
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 import httpx2
 
@@ -50,13 +50,23 @@ from .._session import text_of
 from .._watch import Watch
 
 if TYPE_CHECKING:
-    from .client import OpenClawClient
+    from .._core import Core
+    from .._drive import Driver
 
 T = TypeVar("T")
 
 
+class _Caller(Protocol):
+    """What a group of routes needs of its client."""
+
+    _core: Core
+    _driver: Driver
+
+    def _call(self, call: calls.Call[T]) -> T: ...
+
+
 class _Resource:
-    def __init__(self, client: OpenClawClient) -> None:
+    def __init__(self, client: _Caller) -> None:
         self._client = client
         self._call = client._call
 
@@ -531,7 +541,7 @@ class Usage(_Resource):
         """Return the statement of an agent or the whole tenant between two days, inclusive. Default: this month.
 
         A time selects its whole day. `group_by` is `model`, `day`, `session` or `tag`, and for the
-        tenant also `agent` or `parent`. Days are in UTC, or in a `zone` such as `Asia/Tokyo`.
+        tenant also `agent` or `team`. Days are in UTC, or in a `zone` such as `Asia/Tokyo`.
 
         For the bill of one period, pass a budget's `period_start` and `period_end` instead of `start`
         and `end`. That end is excluded, and both must be midnights in the zone.

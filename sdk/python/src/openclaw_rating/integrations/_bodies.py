@@ -15,8 +15,8 @@ from .._events import EventReader
 
 if TYPE_CHECKING:
     from .._async.bucket import AsyncReservation
-    from .._sync.bucket import Reservation
     from .._metered_call import MeteredCall
+    from .._sync.bucket import Reservation
 
 LARGEST_ANSWER = 32 << 20
 """Bytes of an answer that are kept to find its usage; a larger one is charged with the estimate."""

@@ -3,24 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from copy import copy
 from typing import TYPE_CHECKING, Any
 
 from .._bound import priced
 from .._calls import name_of
 from .._errors import ConfigurationError
-from .._feedback import status_of
-from .._holds import charge
 from .._labels import current_labels
-from .._local import SECOND
 from .._metered_call import MeteredCall
 from .._names import checked_tag
-from .._observe import ModelCall
-from .._usage import Progress, is_given_up
 
 if TYPE_CHECKING:
     from .._async.bucket import AsyncTokenBucket
-    from .._models import PricedCall
     from .._sync.bucket import TokenBucket
 
 Agent = str | Callable[[Mapping[str, Any]], str]

@@ -16,8 +16,8 @@ from ._bodies import meter_async_body, meter_body, unread, whole
 
 if TYPE_CHECKING:
     from .._async.bucket import AsyncReservation, AsyncTokenBucket
-    from .._sync.bucket import Reservation
     from .._metered_call import MeteredCall
+    from .._sync.bucket import Reservation
     from ._metering import Meter
 
 FREE = frozenset(
