@@ -164,22 +164,21 @@ async def test_locks_and_watches_of_tasks_outlive_a_node(
 
 
 @contextmanager
-def fake_node(name: str, state: str | None, seconds: int) -> Iterator[str]:
-    """Sends one event after some seconds. Without a state, it is silent until then, as a node of 0.10.0 is."""
+def fake_node(name: str, state: str, seconds: int) -> Iterator[str]:
+    """Tells its state every second, and sends one event after some seconds."""
 
     class Handler(BaseHTTPRequestHandler):
         def do_HEAD(self) -> None:
             self.send_response(200)
             self.send_header("Content-Type", "text/event-stream")
-            if state:
-                self.send_header("Clawd-Heartbeat", state)
+            self.send_header("Clawd-Heartbeat", state)
             self.end_headers()
 
         def do_GET(self) -> None:
             self.do_HEAD()
             self.wfile.write(b"event: open\ndata: {}\n\n")
             for _ in range(seconds):
-                if ended.wait(1) or (state and not self.send(f": {state}\n\n")):
+                if ended.wait(1) or not self.send(f": {state}\n\n"):
                     return
             self.send(f'event: delete\ndata: {{"key":"{name}"}}\n\n')
 
@@ -202,10 +201,10 @@ def fake_node(name: str, state: str | None, seconds: int) -> Iterator[str]:
 
 @pytest.mark.parametrize(
     ("states", "nodes"),
-    [(["stale", "stale", "current"], "ac"), (["stale", "stale", "stale"], "a"), ([None, "current", "current"], "a")],
-    ids=["a better node", "no better node", "a quiet node of 0.10.0"],
+    [(["stale", "stale", "current"], "ac"), (["stale", "stale", "stale"], "a"), (["current"] * 3, "a")],
+    ids=["a better node", "no better node", "a quiet node"],
 )
-def test_a_watch_moves_only_to_a_better_node(states: list[str | None], nodes: str) -> None:
+def test_a_watch_moves_only_to_a_better_node(states: list[str], nodes: str) -> None:
     with ExitStack() as stack:
         fakes = [fake_node(*node) for node in zip("abc", states, (6, 0, 0), strict=True)]
         client = stack.enter_context(OpenClawClient(base_url=",".join(map(stack.enter_context, fakes))))

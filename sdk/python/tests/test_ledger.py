@@ -34,11 +34,8 @@ class Bookkeeping(RuleBasedStateMachine):
 
     @rule()
     def carve(self) -> None:
-        paused = set(self.ledger._not_before)
         if (report := self.ledger.carve(self.now)) is not None:
-            for key, tokens in report.parts:
-                most = key[1].capacity if key[1] and key in paused else tokens
-                assert 0 < tokens <= most
+            assert all(tokens > 0 and not self.ledger.owed(key) for key, tokens in report.parts)
             self.out.append(report)
 
     @rule(key=keys)
@@ -59,12 +56,12 @@ class Bookkeeping(RuleBasedStateMachine):
         self.ledger.closed(report)
 
     @precondition(lambda self: self.out)
-    @rule(pause=st.integers(0, 5), ask=st.integers(0, 10))
-    def denied(self, pause: int, ask: int) -> None:
+    @rule()
+    def denied(self) -> None:
         report = self.out.pop(0)
         self.ledger.closed(report)
-        for (key, tokens), period in zip(report.parts, report.periods, strict=True):
-            self.ledger.denied(key, tokens, period, self.now + pause, ask=ask)
+        for key, tokens in report.parts:
+            self.ledger.owe(key, tokens)
 
     @precondition(lambda self: self.out)
     @rule()

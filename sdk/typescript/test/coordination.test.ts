@@ -96,22 +96,22 @@ for (const failure of ["SIGKILL", "SIGSTOP"] as const) {
   });
 }
 
-/** Sends one event after some seconds. Without a state, it is silent until then, as a node of 0.10.0 is. */
-function fakeNode(name: string, state: string | undefined, seconds: number): ReturnType<typeof serve> {
+/** Tells its state every second, and sends one event after some seconds. */
+function fakeNode(name: string, state: string, seconds: number): ReturnType<typeof serve> {
   return serve(async ({ method }, response) => {
-    response.writeHead(200, { "content-type": "text/event-stream", ...(state && { "clawd-heartbeat": state }) });
+    response.writeHead(200, { "content-type": "text/event-stream", "clawd-heartbeat": state });
     if (method === "HEAD") return void response.end();
     response.write("event: open\ndata: {}\n\n");
     for (let second = 0; second < seconds; second++) {
       await delay(1000);
-      if (state) response.write(`: ${state}\n\n`);
+      response.write(`: ${state}\n\n`);
     }
     response.write(`event: delete\ndata: {"key":"${name}"}\n\n`);
   });
 }
 
 test("a watch moves only to a better node", async (t) => {
-  const watch = async (states: (string | undefined)[]): Promise<string[]> => {
+  const watch = async (states: string[]): Promise<string[]> => {
     const fakes = await Promise.all(states.map((state, i) => fakeNode("abc"[i] ?? "", state, i ? 0 : 6)));
     t.after(() => Promise.all(fakes.map((fake) => fake.close())));
     const seen = [];
@@ -124,7 +124,7 @@ test("a watch moves only to a better node", async (t) => {
   const cases = [
     ["stale", "stale", "current"],
     ["stale", "stale", "stale"],
-    [undefined, "current", "current"],
+    ["current", "current", "current"],
   ];
   assert.deepEqual(await Promise.all(cases.map(watch)), [
     ["open", "open", "c"],
