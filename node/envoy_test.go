@@ -180,7 +180,8 @@ func TestEachCallOfEnvoyCountsOnce(t *testing.T) {
 					envoy.send(envoyRequest(call))
 				}
 				got := trafficAt(t, n, "").Total
-				if got.DeniedTokens = 0; got != c.want {
+				got.DeniedTokens = 0
+				if got != c.want {
 					t.Errorf("the history has %+v, want %+v", got, c.want)
 				}
 			})
