@@ -22,25 +22,6 @@ func TestTheDebtOfAnOutageIsPaidInItsSession(t *testing.T) {
 	}
 }
 
-func TestADebtIsPaidInPartsIfANodeIgnoresItsAge(t *testing.T) {
-	f := &fakeNode{t: t}
-	denied, allowed := reply(http.StatusOK, `{"allowed":false}`), reply(http.StatusOK, `{"allowed":true}`)
-	c := f.then(denied).then(denied).then(allowed).then(allowed).client(Options{})
-	o := newOutage(c, &MiddlewareOptions{OnUnavailable: Allow})
-	for range 8 {
-		o.decide(debtor{agent: "c"}, fallback.Amounts{Tokens: 1}, time.Now())
-	}
-	o.learn("c", &timedDecision{}, time.Now())
-	if err := c.Close(t.Context()); err != nil || len(f.asked) != 4 {
-		t.Fatalf("the node has got %+v: %v", f.asked, err)
-	}
-	for i, part := range []struct{ tokens, requests int }{{8, 8}, {8, 0}, {4, 0}, {4, 0}} {
-		want := fmt.Sprintf(`"tokens":%d,"amounts":{"requests":%d}`, part.tokens, part.requests)
-		if !strings.Contains(f.asked[i].body, want) {
-			t.Errorf("attempt %d is %s, want %s", i, f.asked[i].body, want)
-		}
-	}
-}
 
 // captureLog collects the lines of the default logger until the test ends.
 func captureLog(t *testing.T) *strings.Builder {

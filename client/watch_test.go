@@ -107,7 +107,7 @@ func TestWatchGivesUpOnASilentNode(t *testing.T) {
 			for _, err := range node.client(Options{}).KV.Watch(context.Background(), WatchOptions{GiveUp: 30 * time.Second}) {
 				last = err
 			}
-			if took := time.Since(start); !errors.Is(last, errIdle) || took > time.Minute+5*time.Second {
+			if took := time.Since(start); !errors.Is(last, errIdle) || took > 30*time.Second+longestOpening {
 				t.Errorf("%s: %v after %v", name, last, took)
 			}
 		}
@@ -148,7 +148,7 @@ func TestWatchSilence(t *testing.T) {
 			context.AfterFunc(r.Context(), func() { w.CloseWithError(r.Context().Err()) })
 			go func() {
 				for range 3 {
-					<-time.After(40 * time.Second) // in virtual time, before the next heartbeat is overdue
+					<-time.After(3 * time.Second) // in virtual time, before the next heartbeat is overdue
 					_, _ = io.WriteString(w, ":\n\n")
 				}
 			}()
@@ -163,8 +163,8 @@ func TestWatchSilence(t *testing.T) {
 			}
 			break
 		}
-		if took := time.Since(start); took < 3*time.Minute || took > 3*time.Minute+time.Second {
-			t.Errorf("took %v, want 3m: two minutes of heartbeats and one of silence", took)
+		if took := time.Since(start); took < 13*time.Second || took > 14*time.Second {
+			t.Errorf("took %v, want 13s: nine seconds of heartbeats and four of silence", took)
 		}
 	})
 }
