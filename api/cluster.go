@@ -26,9 +26,6 @@ type Cluster interface {
 	// Forget removes a failed member permanently. Errors: ErrNotFound, ErrConflict (it is alive, is this node, or may have
 	// passed its rights to a member that this node does not know).
 	Forget(ctx context.Context, r wire.ForgetRequest) (wire.ForgetResponse, error)
-	// FinishUpgrade makes the cluster write the formats of this release, which ends the possibility of a rollback. Errors:
-	// ErrConflict (a member runs an outdated release), ErrUnavailable.
-	FinishUpgrade(ctx context.Context) error
 	// GossipKeys returns which members have which keys. Errors: ErrConflict (gossip is not encrypted), ErrUnavailable.
 	GossipKeys(ctx context.Context) (wire.GossipKeys, error)
 	// RotateGossipKey distributes a new key and removes the others. Errors: ErrConflict (gossip is not encrypted, or a
@@ -54,7 +51,6 @@ func (c cluster) routes() []route {
 		{http.MethodPost, "/v1/cluster/join", needs(access.Operate), membersOnly | whileLoading, c.join},
 		{http.MethodPost, "/v1/cluster/leave", needs(access.Operate), membersOnly, c.leave},
 		{http.MethodPost, "/v1/cluster/forget", needs(access.Operate).forRescue(), forwarded, c.forget},
-		{http.MethodPost, "/v1/cluster/finish-upgrade", needs(access.Operate), forwarded, c.finishUpgrade},
 		{http.MethodGet, "/v1/cluster/gossip-keys", needs(access.Operate), forwarded | whileLoading, c.gossipKeys},
 		{http.MethodPost, "/v1/cluster/gossip-keys", needs(access.Operate), forwarded | whileLoading, c.rotateGossipKey},
 		{http.MethodPost, "/v1/backup", needs(access.Operate), membersOnly, c.backUp},
@@ -129,18 +125,6 @@ func (c cluster) forget(w http.ResponseWriter, r *http.Request) error {
 	auditAs(w, body.Member, detail)
 	answer, err := c.Forget(r.Context(), wire.ForgetRequest{Member: body.Member, AcceptRisk: body.AcceptRisk})
 	return respond(w, http.StatusOK, answer, err)
-}
-
-// finishUpgrade answers POST /v1/cluster/finish-upgrade.
-func (c cluster) finishUpgrade(w http.ResponseWriter, r *http.Request) error {
-	if err := nothingElse(w, r); err != nil {
-		return err
-	}
-	if err := c.FinishUpgrade(r.Context()); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
 }
 
 // backUp answers POST /v1/backup.

@@ -531,12 +531,6 @@ func (d *double) Join(_ context.Context, addresses []string) (int, error) {
 	return len(addresses), err
 }
 
-func (d *double) FinishUpgrade(context.Context) error {
-	leave, err := d.enter(true)
-	defer leave()
-	return err
-}
-
 func (d *double) Leave(context.Context) error {
 	leave, err := d.enter(true)
 	defer leave()

@@ -2814,25 +2814,6 @@ paths:
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
-  /v1/cluster/finish-upgrade:
-    post:
-      operationId: finishUpgrade
-      tags: [cluster]
-      summary: Make the cluster write the compact formats, which ends the possibility of a rollback to 0.9.0.
-      description: |
-        The node answers 409 while a member runs release 0.10.0 or an older one. A repetition changes nothing.
-      responses:
-        "204":
-          description: This node writes the new formats, and the other members follow it.
-        "400": { $ref: "#/components/responses/Invalid" }
-        "409": { $ref: "#/components/responses/Conflict" }
-        "413": { $ref: "#/components/responses/TooLarge" }
-        "415": { $ref: "#/components/responses/Unsupported" }
-        "401": { $ref: "#/components/responses/Unauthorized" }
-        "403": { $ref: "#/components/responses/Denied" }
-        "429": { $ref: "#/components/responses/Quota" }
-        "500": { $ref: "#/components/responses/Internal" }
-        "503": { $ref: "#/components/responses/Unavailable" }
   /v1/cluster/forget:
     post:
       operationId: forgetMember
@@ -6676,7 +6657,6 @@ components:
         name: { type: string }
         self: { type: string, description: "Name of this node. An edge node returns the view of its home, which is the first member." }
         unpriced_usage: { type: integer, format: int64, description: "Usage events that this node has recorded without a price since its start." }
-        upgrade_unfinished: { type: boolean, description: "This node still writes the formats of release 0.9.0, so that a rollback to it is possible. See `finishUpgrade`." }
         members:
           type: array
           items: { $ref: "#/components/schemas/Member" }

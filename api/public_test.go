@@ -262,7 +262,6 @@ func TestCluster(t *testing.T) {
 			`"state":"ready","http_addr":"127.0.0.1:8080","peer_addr":"127.0.0.1:8081","staleness_ms":0,"clock_skew_ms":0,"lag_rows":0}]}`},
 		{"POST /v1/cluster/join", `{"addresses":["127.0.0.1:7946","[::1]:7946"]}`, nil, 200, `{"joined":2}`},
 		{"POST /v1/cluster/leave", "", nil, 202, `{"state":"leaving"}`},
-		{"POST /v1/cluster/finish-upgrade", "", nil, 204, ""},
 		{"POST /v1/cluster/forget", `{"member":"n2"}`, nil, 200, `{"member":"n2","node":"0000000000000002"}`},
 		{"POST /v1/cluster/forget", `{"member":"n1"}`, nil, 409, `{"type":"about:blank","title":"Conflict","status":409,"detail":"conflict: n1 is this node",…`},
 		{

@@ -69,12 +69,6 @@ func (c *Cluster) Leave(ctx context.Context) error {
 	return c.t.json(ctx, call{method: http.MethodPost, path: "/v1/cluster/leave", patience: time.Minute}, nil, nil)
 }
 
-// FinishUpgrade makes the cluster write the formats of its present release, which the previous one
-// cannot read. It returns ErrConflict while a member runs that release, or is absent and may do so.
-func (c *Cluster) FinishUpgrade(ctx context.Context) error {
-	return c.t.json(ctx, call{method: http.MethodPost, path: "/v1/cluster/finish-upgrade", patience: 10 * time.Second}, nil, nil)
-}
-
 // Forget permanently removes a failed member (name or node ID). The other nodes no longer wait
 // for it and reject it if it returns.
 func (c *Cluster) Forget(ctx context.Context, member string) (Forgotten, error) {

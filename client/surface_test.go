@@ -347,12 +347,6 @@ func TestSurface(t *testing.T) {
 			answer: `{"state":"leaving"}`,
 		},
 		{
-			name:   "finish the upgrade",
-			call:   func(c *Client) (any, error) { return nil, c.Cluster.FinishUpgrade(ctx) },
-			line:   "POST /v1/cluster/finish-upgrade",
-			status: 204,
-		},
-		{
 			name:   "forget",
 			call:   func(c *Client) (any, error) { return c.Cluster.Forget(ctx, "n9") },
 			line:   "POST /v1/cluster/forget",

@@ -128,8 +128,7 @@ func (n *Node) beginLater(begin func(context.Context) error) {
 }
 
 func (n *Node) loadAndBegin(ctx context.Context) (err error) {
-	bootstrap, loaded, founds := n.newBootstrap(), false, false
-	bootstrap.OnFounding = func() { founds = true }
+	bootstrap, loaded := n.newBootstrap(), false
 	if datadir.Lost.IsIn(n.options.DataDir) {
 		bootstrap.Vet = n.keeper.VetDonors
 	}
@@ -144,9 +143,6 @@ func (n *Node) loadAndBegin(ctx context.Context) (err error) {
 	}
 	if err != nil || ctx.Err() != nil {
 		return err
-	}
-	if founds && !loaded && !n.restore.IsRestored() {
-		n.membership.SetCompact()
 	}
 	n.time.Learn(ctx)
 	if err := n.firstOfItsName(); err != nil {
@@ -193,12 +189,7 @@ func (n *Node) newBootstrap() *peering.Bootstrap {
 			}
 			return err
 		},
-		OnLoaded: func(donor membership.Member) {
-			if donor.Compact {
-				n.membership.SetCompact()
-			}
-			n.clusterID.Adopt(donor.ClusterID)
-		},
+		OnLoaded: func(donor membership.Member) { n.clusterID.Adopt(donor.ClusterID) },
 	}
 }
 
@@ -299,9 +290,6 @@ func (n *Node) openReplica() error {
 		return err
 	}
 	n.membership.SetCopied(copied)
-	if err := n.keepFormats(); err != nil {
-		return err
-	}
 	n.guard.Load(func() { // by LearnSetting
 		n.replica, err = replica.Open(replica.Options{
 			Cluster: n.options.Cluster, Node: n.id.node, Name: n.id.name, Run: n.id.run,

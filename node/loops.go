@@ -40,7 +40,6 @@ func (n *Node) tickLoop(ctx context.Context) error {
 		}
 		n.auditor.Sync()
 		n.clusterID.Follow(now)
-		n.followFormats()
 		n.health.Note(health.ReasonUDP, describeBlockedUDP(n.membership.WithoutUDP()))
 		n.health.Degrade(health.ReasonReferences, describeBrokenReferences(n.replica.Buckets.Policies().CountBreaks()))
 		n.health.Note(health.ReasonRedis, n.refusals.Warning(n.options.Now()))

@@ -49,9 +49,6 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.openStore(); err != nil {
 		return err
 	}
-	if err := n.beginFormatsOfFounder(ctx); err != nil {
-		return err
-	}
 	if err := n.openAuditor(); err != nil {
 		return err
 	}
@@ -207,7 +204,6 @@ func (n *Node) openGossip(s *sockets) error {
 			Cluster: membership.ClusterHash(n.options.Cluster), ClusterID: n.clusterID.Get(), Node: n.id.node, Run: n.id.run,
 			Phase: health.Joining.String(), HTTP: n.advertise.http, Peer: n.advertise.peer,
 			Version: n.options.Version, Defaults: peering.DefaultsHash(n.options.DefaultPolicy), Revision: n.options.tuning.revision,
-			Compact: n.store.HasCompactFormats(),
 		},
 	})
 	if err != nil {

@@ -60,11 +60,7 @@ func (s *Store) backup(e checkpointer, dir string, now time.Time) (BackupManifes
 	if err := privateCheckpoint(e, dir, data); err != nil {
 		return BackupManifest{}, err
 	}
-	schema, err := s.neededSchema()
-	if err != nil {
-		return BackupManifest{}, errors.Join(err, fsys.RemoveAll(data))
-	}
-	m := BackupManifest{Version: backupVersion, Schema: int(schema), Cluster: self.Cluster, Created: now.UTC().Truncate(time.Second)}
+	m := BackupManifest{Version: backupVersion, Schema: SchemaVersion, Cluster: self.Cluster, Created: now.UTC().Truncate(time.Second)}
 	if found {
 		m.Node = self.Node.String()
 	}

@@ -113,9 +113,9 @@ func parseManifest(fsys vfs.FS, body, sum []byte) (m BackupManifest, err error) 
 	if err := json.Unmarshal(body, &m); err != nil {
 		return m, fmt.Errorf("%s: %w: %w", backupManifest, ErrCorrupt, err)
 	}
-	if m.Version != backupVersion || m.Schema > SchemaVersion && !isKnownSchema(uint64(m.Schema)) {
+	if m.Version != backupVersion || m.Schema > firstSchema && !isKnownSchema(uint64(m.Schema)) {
 		return m, fmt.Errorf("%s has version %d and schema %d, this version of clawd reads version %d and schemas %d, %d and %d: %w",
-			backupManifest, m.Version, m.Schema, backupVersion, SchemaVersion, assignmentSchema, compactSchema, ErrUnreadable)
+			backupManifest, m.Version, m.Schema, backupVersion, firstSchema, assignmentSchema, SchemaVersion, ErrUnreadable)
 	}
 	return m, m.check(fsys)
 }

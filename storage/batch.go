@@ -38,7 +38,6 @@ type Batch struct {
 	indexOpCount uint32
 	entryCount   int    // number of indexOpCount that add an entry
 	unbuffered   bool   // bypasses the write buffer: see bufferedEngine
-	assigns      bool   // has an assignment: see assignmentSchema
 	self         []byte // encoded Self that the batch writes
 }
 
@@ -70,7 +69,6 @@ func (b *Batch) Reset() {
 	b.indexOpCount = 0
 	b.entryCount = 0
 	b.unbuffered = false
-	b.assigns = false
 	b.self = nil
 }
 
@@ -80,7 +78,6 @@ func (b *Batch) Join(o *Batch) {
 	b.ops += o.ops
 	b.indexOpCount += o.indexOpCount
 	b.unbuffered = b.unbuffered || o.unbuffered
-	b.assigns = b.assigns || o.assigns
 	if o.self != nil {
 		b.self = o.self
 	}

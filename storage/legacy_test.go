@@ -47,7 +47,7 @@ func startOldRelease(t *testing.T, disk *vfs.MemFS) *oldRelease {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { mustClose(t, db) })
-	return &oldRelease{t: t, disk: disk, db: db, self: Self{Node: 8, Cluster: "main"}.append(nil, SchemaVersion)}
+	return &oldRelease{t: t, disk: disk, db: db, self: Self{Node: 8, Cluster: "main"}.append(nil, firstSchema)}
 }
 
 type quietLog struct{ pebble.Logger }

@@ -26,7 +26,6 @@ func (b *Batch) PutRegister(key string, r crdt.Register) {
 	if r.Omitted != 0 {
 		panic("storage: the head of a register would replace its value")
 	}
-	b.assigns = b.assigns || key != "" && key[0] == crdt.SpaceAssignment
 	if !IsLarge(key, &r) {
 		b.putNamed(registerSpace, key, appendRegister(b.value[:0], r))
 		return

@@ -18,8 +18,8 @@ type Store struct {
 
 	tainted atomic.Bool
 
-	schema  atomic.Uint64 // at most that on the disk, or that which InitSelf will write
-	raising sync.Mutex    // is held while the schema changes
+	hasSchema atomic.Bool // the disk has SchemaVersion, or InitSelf will write it
+	raising   sync.Mutex  // is held while the schema changes
 
 	written   atomic.Int64 // bytes since the last call of onWritten
 	stride    int64
@@ -46,13 +46,8 @@ func (s *Store) InitSelf(self Self) error {
 	if len(self.Cluster) > maxClusterBytes {
 		return fmt.Errorf("storage: cluster name has %d bytes, want at most %d", len(self.Cluster), maxClusterBytes)
 	}
-	schema, err := s.neededSchema()
-	if err != nil {
-		return err
-	}
-	s.schema.Store(schema)
 	b := NewBatch()
-	b.putSelf(self, schema)
+	b.putSelf(self, SchemaVersion)
 	return s.Commit(b, true)
 }
 
@@ -77,8 +72,8 @@ func (s *Store) Commit(b *Batch, sync bool) error {
 }
 
 func (s *Store) apply(b *Batch, sync bool) error {
-	if b.assigns && s.schema.Load() < assignmentSchema {
-		if err := s.raiseSchema(assignmentSchema, false); err != nil {
+	if b.Len() > 0 && !s.hasSchema.Load() {
+		if err := s.raiseSchema(); err != nil {
 			return err
 		}
 	}

@@ -189,7 +189,6 @@ func (in *importer) apply(chunk []byte) error {
 	b := NewBatch()
 	b.unbuffered = true
 	err := in.eachPair(chunk, func(k, v []byte) error {
-		b.assigns = b.assigns || hasSpace(k, registerSpace+string(crdt.SpaceAssignment))
 		if isHead(v) && hasSpace(k, registerSpace) {
 			return fmt.Errorf("%w: the donor has gone back to release 0.6.0, which omits large values: upgrade the donor", ErrUnreadable)
 		}

@@ -9,10 +9,6 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// SchemaVersion is the layout of the keys and values that this version writes. New rejects a
-// store with an unknown one. See also assignmentSchema.
-const SchemaVersion = 1
-
 // Version bytes at the start of each value. An index value starts with the kind of its target
 // instead; it has only the engine's checksums, because it can be rebuilt from the cells and
 // registers.

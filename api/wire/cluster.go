@@ -30,9 +30,6 @@ type Cluster struct {
 	// ToleratedFailures is how many further members may fail before majority writes do. It is
 	// negative while they fail, and nil on a loading node and up to 0.8.0.
 	ToleratedFailures *int `json:"tolerated_failures,omitempty"`
-	// UpgradeUnfinished reports that the node still writes the formats of release 0.9.0, so that a
-	// rollback is possible. POST /v1/cluster/finish-upgrade ends that.
-	UpgradeUnfinished bool `json:"upgrade_unfinished,omitempty"`
 }
 
 // StrictState shows which parts of the strict limits no node can use. Parts are from 0 to 1.

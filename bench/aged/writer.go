@@ -81,7 +81,7 @@ func (w *writer) open() (err error) {
 // found starts the replica of a new store, with the formats of a new cluster, and sells the plan to all customers.
 func (w *writer) found() (err error) {
 	self := storage.Self{Node: nodeID, Cluster: node.Options{}.WithDefaults().Cluster, CreatedMS: w.now.Wall}
-	if err := errors.Join(w.store.InitSelf(self), w.store.BeginCompactFormats(), w.open()); err != nil {
+	if err := errors.Join(w.store.InitSelf(self), w.open()); err != nil {
 		return err
 	}
 	price := rating.Price{Model: model, Currency: "USD", InputPerMillion: 3 * rating.Unit, OutputPerMillion: 15 * rating.Unit}

@@ -21,7 +21,7 @@ func (c *cli) membersCommand() *cobra.Command {
 		}
 		return show(cmd, args)
 	}
-	list.AddCommand(c.membersListCommand("list"), c.membersJoinCommand(), c.membersLeaveCommand(), c.membersForgetCommand(), c.membersFinishUpgradeCommand())
+	list.AddCommand(c.membersListCommand("list"), c.membersJoinCommand(), c.membersLeaveCommand(), c.membersForgetCommand())
 	return list
 }
 
@@ -113,25 +113,6 @@ func (c *cli) membersLeaveCommand() *cobra.Command {
 				return err
 			}
 			return c.showResult(map[string]any{"state": client.StateLeaving}, "leaving  %s", cl.BaseURL())
-		}),
-	})
-}
-
-func (c *cli) membersFinishUpgradeCommand() *cobra.Command {
-	return c.nodeCommand(&cobra.Command{
-		Use:   "finish-upgrade",
-		Short: "Switch a cluster from the formats of 0.9.0 to the compact ones",
-		Long: `Switch a cluster from the formats of 0.9.0 to the compact ones, in which a
-metered call costs less. Afterwards, you can still roll back to 0.10.0, but not
-to 0.9.0. Run the command once, against any node.
-
-It refuses while a member runs 0.10.0 or an older release. A cluster that 0.10.0
-or a later release has founded uses the compact formats already.`,
-		RunE: c.withClient(func(ctx context.Context, cl *client.Client, _ []string) error {
-			if err := cl.Cluster.FinishUpgrade(ctx); err != nil {
-				return err
-			}
-			return c.showResult(map[string]any{"finished": true}, "finished  the cluster writes the formats of this release")
 		}),
 	})
 }

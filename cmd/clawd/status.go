@@ -91,10 +91,6 @@ func (c *cli) writeStatus(w io.Writer, s status) error {
 		fmt.Fprintf(w, "%s  usage events without a price since this node started: %d; clawd usage names the models\n",
 			c.coloured("note", yellow), n)
 	}
-	if s.Cluster.UpgradeUnfinished {
-		fmt.Fprintf(w, "%s  this node still writes the formats of 0.9.0; once you need no rollback to it, run clawd members finish-upgrade\n",
-			c.coloured("note", yellow))
-	}
 	fmt.Fprintln(w)
 	if err := c.showTable(memberTable(s.Cluster)); err != nil || len(s.Cluster.Edges) == 0 {
 		return err

@@ -29,7 +29,6 @@ func (p *Process) Cluster(context.Context) (wire.Cluster, error) {
 	if s := p.service.Load(); s != nil {
 		c.UnpricedUsage = s.replica.Stats(s.Now()).Billing.Unpriced
 		c.Strict = s.strictState()
-		c.UpgradeUnfinished = !s.replica.Node.Store.HasCompactFormats()
 		census := s.replica.Peers.Members(s.Now())
 		c.ToleratedFailures = new(census.Tolerated())
 		setStanding(&c.Members[0], &census[0])

@@ -32,7 +32,6 @@ type withoutProcess struct {
 type processOperations interface {
 	api.Health
 	Leave(ctx context.Context) error
-	FinishUpgrade(ctx context.Context) error
 	Backup(ctx context.Context, directory string) (wire.BackupResponse, error)
 	WriteBackup(ctx context.Context, w io.Writer) error
 	Pulses(ctx context.Context, after uint64, all bool) (string, []wire.Pulse, <-chan struct{})

@@ -191,9 +191,6 @@ func (w *world) failOneNode(workers []*worker, prefix string, failure nodeFailur
 	ctx := w.t.Context()
 	w.serve(workers, prefix, "One node fails: calls served", func(*worker) bool { return true }, func() {
 		task.Sleep(ctx, time.Duration(1000+random.IntN(2000))*time.Millisecond)
-		if failure.name == "killed" { // Calls are open while the formats change.
-			w.finishUpgrade.Do(func() { w.must(w.FinishUpgrade(ctx)) })
-		}
 		w.must(failure.begin(victim))
 		task.Sleep(ctx, shortly(20*time.Second, 5*time.Second))
 		w.must(failure.end(victim, ctx))

@@ -97,8 +97,6 @@ func (m *model) delay(customer string, gate chan struct{}) {
 
 // world has three nodes, a balancer and a model.
 type world struct {
-	finishUpgrade sync.Once
-
 	*cluster.Cluster
 	t        *testing.T
 	model    *model
@@ -144,7 +142,7 @@ func newWorld(t *testing.T) *world {
 		list = append(list, "http://"+n.HTTP)
 		config += fmt.Sprintf(" server %s %s check\n", name, n.HTTP)
 	}
-	w.must(w.StartAllBeforeTheUpgrade(t.Context()))
+	w.must(w.StartAll(t.Context()))
 	w.must(os.WriteFile("haproxy.cfg", []byte(config), 0o600))
 	w.start(balancer, "haproxy", "-db", "-f", "haproxy.cfg")
 	w.routes = map[string]string{"list": strings.Join(list, ","), "balancer": "http://" + balancer}

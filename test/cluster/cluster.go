@@ -106,9 +106,9 @@ func (f *Cluster) StartAll(ctx context.Context) error {
 	return f.Assembled(ctx, f.nodes...)
 }
 
-// StartAllBeforeTheUpgrade is StartAll for a cluster that writes the formats of release 0.9.0,
-// until Cluster.FinishUpgrade is called. Its first node expects a peer, but starts without one.
-func (f *Cluster) StartAllBeforeTheUpgrade(ctx context.Context) error {
+// StartAllWithSchema5 is StartAll for a cluster that writes no compact formats. The nodes must run
+// 0.10.0 or 0.11.0, which keep schema 5 if the first node expects a peer, but starts without one.
+func (f *Cluster) StartAllWithSchema5(ctx context.Context) error {
 	first, last := f.nodes[0], f.nodes[len(f.nodes)-1]
 	if err := first.Launch("--join", last.Gossip, "--start-alone", "--sync-wait=500ms"); err != nil {
 		return err
@@ -122,19 +122,6 @@ func (f *Cluster) StartAllBeforeTheUpgrade(ctx context.Context) error {
 		}
 	}
 	return f.Assembled(ctx, f.nodes...)
-}
-
-// FinishUpgrade switches a cluster to the compact formats. It fails if the cluster has them already.
-func (f *Cluster) FinishUpgrade(ctx context.Context) error {
-	c := f.nodes[0].Client.Cluster
-	view, err := c.Get(ctx)
-	if err != nil {
-		return err
-	}
-	if !view.UpgradeUnfinished {
-		return errors.New("cluster: the formats have changed before the upgrade was finished")
-	}
-	return c.FinishUpgrade(ctx)
 }
 
 // Close kills what still runs.

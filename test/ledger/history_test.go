@@ -56,10 +56,7 @@ func TestGeneratedHistoriesLoseNothing(t *testing.T) {
 				first.earlier = true
 				first.SetBinary(earlier)
 			}
-			for number, s := range steps {
-				if number >= len(steps)/3 {
-					h.tryToFinishUpgrade()
-				}
+			for _, s := range steps {
 				t.Log(time.Now().Format(time.TimeOnly), s)
 				for _, at := range s.Machines {
 					h.happen(s, h.machines[at])
@@ -78,16 +75,6 @@ func newHistory(t *testing.T, binary string, count int) *history {
 		h.machines = append(h.machines, &machine{Node: n})
 	}
 	return h
-}
-
-// tryToFinishUpgrade changes the formats at the first node that serves.
-func (h *history) tryToFinishUpgrade() {
-	for _, m := range h.machines {
-		if m.serves(h.t.Context()) {
-			_ = m.Client.Cluster.FinishUpgrade(h.t.Context()) // A node that fails meanwhile leaves it to the next step.
-			return
-		}
-	}
 }
 
 func (h *history) happen(s operation.Step, m *machine) {

@@ -71,11 +71,7 @@ func newSite(t *testing.T, binary string, seed uint64, names []string, flags ...
 	s := newStoppedSite(t, binary, seed, names, flags...)
 	var traffic sync.WaitGroup
 	t.Cleanup(traffic.Wait)
-	if len(names) > 1 {
-		must(t, s.StartAllBeforeTheUpgrade(within(t)))
-	} else {
-		must(t, s.StartAll(within(t)))
-	}
+	must(t, s.StartAll(within(t)))
 	s.serving = s.Nodes()
 	s.client = s.serving[0].Client
 	s.putBudgets()

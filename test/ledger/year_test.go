@@ -37,7 +37,7 @@ func accidents() []accident {
 		{"all nodes are off for 8 days", func(s *site) { s.shutDown(8 * day) }},
 		{"a node returns from an old backup", (*site).restoreOldBackup},
 		{"a block is damaged", (*site).damageBlock},
-		{"the formats change, and all nodes are killed", (*site).changeFormats},
+		{"all nodes are killed", (*site).killEachNode},
 	}
 	for _, horizon := range []time.Duration{day, 2 * day, 30 * day, 35 * day, 60 * day} {
 		for _, d := range []time.Duration{horizon - 2*time.Hour, horizon + time.Hour} {
@@ -166,9 +166,8 @@ func (s *site) shutDown(d time.Duration) {
 	}
 }
 
-// changeFormats finishes the upgrade between two batches of work.
-func (s *site) changeFormats() {
-	must(s.t, s.FinishUpgrade(within(s.t)))
+// killEachNode kills and starts the nodes after a batch of work.
+func (s *site) killEachNode() {
 	s.work()
 	for _, n := range s.Nodes() {
 		s.route(n, false)

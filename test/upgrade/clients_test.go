@@ -39,8 +39,11 @@ if (await bucket.consume("typescript", 9950)) process.exit(4);
 `
 )
 
+// oldestClientRelease is the number of the first release whose clients must work with this version.
+const oldestClientRelease = 11
+
 // The command line of a release is built on that release's Go client.
-func TestTheClientsOfEachReleaseWorkWithThisVersion(t *testing.T) {
+func TestTheClientsOfSupportedReleasesWorkWithThisVersion(t *testing.T) {
 	root, err := filepath.Abs("../..")
 	must(t, err)
 	prepare := exec.CommandContext(t.Context(), "sh", "-ec", "sdk/python/scripts/venv.sh >&2; sdk/typescript/scripts/install.sh")
@@ -50,7 +53,7 @@ func TestTheClientsOfEachReleaseWorkWithThisVersion(t *testing.T) {
 	must(t, err)
 	nodeJS := filepath.Join(strings.TrimSpace(string(nodeDirectory)), "node")
 
-	forReleasesSince(t, 1, func(t *testing.T, r release) {
+	forReleasesSince(t, oldestClientRelease, func(t *testing.T, r release) {
 		before, now := binaries(t, r)
 		f, source := cluster.New(now, t.TempDir()), t.TempDir()
 		t.Cleanup(func() { end(t, f) })
@@ -66,15 +69,11 @@ func TestTheClientsOfEachReleaseWorkWithThisVersion(t *testing.T) {
 
 		shell(`"$1" consume cli --tokens 75`, before)
 		shell(`PYTHONPATH=sdk/python/src "$1/sdk/python/.venv/bin/python" -c "$2"`, root, pythonProgram)
-		want := map[string]int64{"cli": tokensOfAProgram, "python": tokensOfAProgram}
-		if r.number >= 2 { // 0.1.0 had neither the SDK for TypeScript nor a standalone sidecar
-			shell(`cd sdk/typescript; ln -s "$1/sdk/typescript/node_modules" .
-				PATH=$(dirname "$2"):$PATH node_modules/.bin/tsc -p tsconfig.build.json --noCheck
-				"$2" --input-type=module -e "$3"`, root, nodeJS, typeScriptProgram)
-			callThroughSidecar(t, before, n)
-			want["typescript"] = tokensOfAProgram
-			want["sidecar"] = tokensOfACall
-		}
+		shell(`cd sdk/typescript; ln -s "$1/sdk/typescript/node_modules" .
+			PATH=$(dirname "$2"):$PATH node_modules/.bin/tsc -p tsconfig.build.json --noCheck
+			"$2" --input-type=module -e "$3"`, root, nodeJS, typeScriptProgram)
+		callThroughSidecar(t, before, n)
+		want := map[string]int64{"cli": tokensOfAProgram, "python": tokensOfAProgram, "typescript": tokensOfAProgram, "sidecar": tokensOfACall}
 		for agent, tokens := range want {
 			must(t, cluster.Until(within(t), func(ctx context.Context) error {
 				got, err := n.Consumed(ctx, agent)

@@ -22,6 +22,7 @@ import (
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/node"
+	"github.com/openclaw/clawd/rating"
 	"github.com/openclaw/clawd/test/cluster"
 )
 
@@ -155,7 +156,7 @@ func clusterContinues(t *testing.T, d *dataSet) {
 			t.Errorf("the history of calls has %+v, but had %+v", got, d.Traffic)
 		}
 	}
-	d.finishUpgrade(t, clients)
+	d.repeatEvents(t, clients)
 	for _, c := range clients {
 		must(t, cluster.Until(within(t), func(ctx context.Context) error {
 			return failure(c.KV.WithReplicas("all").Put(ctx, "new", []byte("1"), client.PutOptions{}))
@@ -181,37 +182,29 @@ func clusterContinues(t *testing.T, d *dataSet) {
 	}
 }
 
-// finishUpgrade checks that the start has kept the formats of the set. It then switches to the
-// compact formats, which must change no answer.
-func (d *dataSet) finishUpgrade(t *testing.T, clients []*client.Client) {
-	t.Helper()
-	for i, c := range clients {
-		if isCompact(t, c) != d.isCompact {
-			t.Errorf("node %s has other formats than its data set", members[i])
-		}
-	}
-	must(t, clients[0].Cluster.FinishUpgrade(t.Context()))
-	for _, c := range clients {
-		awaitCompact(t, c)
-		d.compareAnswers(t, c)
-	}
-}
+// meteredUsage is the usage of each metered call in these tests.
+var meteredUsage = rating.Usage{InputTokens: 10, CachedInputTokens: 3, OutputTokens: 5, Requests: 1}
 
-func isCompact(t *testing.T, c *client.Client) bool {
+// repeatEvents reports the metered call of the set again, as a client does that has lost the answer
+// to its settlement. The node must find the claim under the key that the release has used.
+func (d *dataSet) repeatEvents(t *testing.T, clients []*client.Client) {
 	t.Helper()
-	view, err := c.Cluster.Get(t.Context())
-	must(t, err)
-	return !view.UpgradeUnfinished
-}
-
-func awaitCompact(t *testing.T, c *client.Client) {
-	t.Helper()
-	must(t, cluster.Until(within(t), func(context.Context) error {
-		if !isCompact(t, c) {
-			return fmt.Errorf("%s still writes the old formats", c.BaseURL())
+	repeated := 0
+	for path, answer := range d.Answers {
+		id, isHold := strings.CutPrefix(path, "/v1/reservations/")
+		if !isHold || fromJSON[wire.Hold](t, answer).Agent != "bot-0" {
+			continue
 		}
-		return nil
-	}))
+		event := client.UsageEvent{EventID: id, Agent: "bot-0", Model: "flat", Usage: meteredUsage}
+		if result, err := clients[1].Usage.Record(t.Context(), event); err != nil || !result.Duplicate {
+			t.Errorf("the event of the reservation %s gets %+v, %v", id, result, err)
+		}
+		repeated++
+	}
+	if repeated == 0 && d.number >= compactRelease {
+		t.Error("the set has no metered call")
+	}
+	d.compareAnswers(t, clients[1])
 }
 
 func episodesOf(t *testing.T, c *client.Client) []wire.Episode {
@@ -357,7 +350,7 @@ func differences(path string, was, is any) (lines []string) {
 		}
 		return lines
 	}
-	// Since 0.2.0, a version also names its writer. Conditions accept both forms.
+	// Since 0.2.0, a version also names its writer.
 	isLongerTag := strings.HasSuffix(path, ".etag") && strings.HasPrefix(fmt.Sprint(is), strings.TrimSuffix(fmt.Sprint(was), `"`)+"-")
 	if was != is && !isLongerTag {
 		return []string{fmt.Sprintf("%s is %.80v, but was %.80v", path, is, was)}

@@ -6,7 +6,7 @@
 //   - The last release must work in one cluster with this version. `make upgrade-test` builds it, and
 //     upgrades real processes one by one under load, as docs/operate/upgrade.md describes. No
 //     acknowledged write may be lost, and no call may fail if it is repeated at another node.
-//   - The clients of every release must work with this version, and the nodes of older releases must
+//   - The clients since 0.11.0 must work with this version, and the nodes of older releases must
 //     be refused. `make upgrade-test FORM=long` builds all releases for that. It also lets each of
 //     them write more data than we want to commit.
 package upgrade

@@ -4,6 +4,7 @@ package upgrade
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 
@@ -27,8 +28,6 @@ func (m *meter) reserve(n *cluster.Node, key string) string {
 	return d.ID
 }
 
-var meteredUsage = rating.Usage{InputTokens: 10, CachedInputTokens: 3, OutputTokens: 5, Requests: 1}
-
 func (m *meter) settle(n *cluster.Node, id string) {
 	m.t.Helper()
 	usage := client.HoldUsage{Model: "m", Usage: meteredUsage}
@@ -42,7 +41,7 @@ func (m *meter) expectBill(nodes ...*cluster.Node) {
 	for _, n := range nodes {
 		must(m.t, cluster.Until(within(m.t), func(ctx context.Context) error {
 			bill, err := n.Client.Usage.Statement(ctx, "payer", client.StatementOptions{From: statementsFrom, To: statementsFrom.AddDate(0, 0, 395)})
-			if want := rating.Nano(m.billed) * 15 * 1000; err != nil || bill.Total != want {
+			if want := rating.Nano(m.billed) * costOfACall; err != nil || bill.Total != want {
 				return fmt.Errorf("%s bills %v, want %v: %w", n.Name, bill.Total, want, err)
 			}
 			return nil
@@ -57,17 +56,37 @@ func putPrice(t *testing.T, n *cluster.Node) {
 		`{"model":"m","currency":"USD","effective_from":"2020-01-01T00:00:00Z","input_per_million":"1","output_per_million":"1"}`))))
 }
 
+// hasSchema5 reports whether a node of 0.11.0 writes no compact formats.
+func hasSchema5(t *testing.T, n *cluster.Node) bool {
+	t.Helper()
+	return fromJSON[struct {
+		Unfinished bool `json:"upgrade_unfinished"`
+	}](t, get(t, n.Client, "/v1/cluster")).Unfinished
+}
+
+// startWithSchema5 starts a cluster of 0.11.0 that writes no compact formats.
+func startWithSchema5(t *testing.T, before string, names ...string) *cluster.Cluster {
+	t.Helper()
+	f := cluster.New(before, t.TempDir())
+	t.Cleanup(func() { end(t, f) })
+	for _, name := range names {
+		must(t, failure(f.Add(name)))
+	}
+	must(t, f.StartAllWithSchema5(within(t)))
+	for _, n := range f.Nodes() {
+		if !hasSchema5(t, n) {
+			t.Fatalf("%s writes the compact formats", n.Name)
+		}
+	}
+	putPrice(t, f.Nodes()[0])
+	return f
+}
+
 func TestBillsLastThroughTheChangeOfTheFormats(t *testing.T) {
 	t.Parallel()
 	before, now := binaries(t, lastRelease(t))
-	f, m := cluster.New(before, t.TempDir()), meter{t: t}
-	t.Cleanup(func() { end(t, f) })
-	a, err := f.Add("a")
-	must(t, err)
-	b, err := f.Add("b")
-	must(t, err)
-	must(t, f.StartAllBeforeTheUpgrade(within(t)))
-	putPrice(t, a)
+	f, m := startWithSchema5(t, before, "a", "b"), meter{t: t}
+	a, b := f.Nodes()[0], f.Nodes()[1]
 	restart := func(n *cluster.Node, binary string) {
 		must(t, failure(cluster.Converged(within(t), a, b)))
 		must(t, n.Kill())
@@ -75,31 +94,32 @@ func TestBillsLastThroughTheChangeOfTheFormats(t *testing.T) {
 		must(t, n.Start(within(t)))
 		must(t, f.Assembled(within(t), a, b))
 	}
-	ofRelease := m.reserve(a, "release")
+	unmarked := m.reserve(a, "unmarked")
 	m.settle(a, m.reserve(a, "1"))
 
 	restart(a, now)
 	m.settle(a, m.reserve(a, "2"))
 	m.expectBill(a, b)
-
-	// The member of the last release follows the change.
-	ofOldFormats := m.reserve(a, "old")
-	must(t, f.FinishUpgrade(t.Context()))
-	awaitCompact(t, b.Client)
+	must(t, cluster.Until(within(t), func(context.Context) error {
+		if hasSchema5(t, b) {
+			return errors.New("the member of the last release has not followed")
+		}
+		return nil
+	}))
 	compact := m.reserve(a, "compact")
-	if compact[0] != 'u' || ofOldFormats[0] == 'u' {
-		t.Fatalf("the reservations are %s before the change and %s after it", ofOldFormats, compact)
+	if compact[0] != 'u' || unmarked[0] == 'u' {
+		t.Fatalf("the reservations are %s before the upgrade and %s after it", unmarked, compact)
 	}
 	m.settle(a, m.reserve(a, "3"))
 	restart(a, now)
-	for key, id := range map[string]string{"release": ofRelease, "old": ofOldFormats, "compact": compact} {
+	for key, id := range map[string]string{"unmarked": unmarked, "compact": compact} {
 		for _, n := range f.Nodes() {
 			if again := m.reserve(n, key); again != id {
 				t.Errorf("%s answers the key %s with %s, want %s", n.Name, key, again, id)
 			}
 		}
 		m.settle(b, id)
-		// Released clients report a reservation that they have lost as an event with its ID.
+		// Clients report a reservation that they have lost as an event with its ID.
 		must(t, failure(cluster.Converged(within(t), a, b)))
 		result, err := a.Client.Usage.Record(t.Context(), client.UsageEvent{EventID: id, Agent: "payer", Model: "m", Usage: meteredUsage})
 		if err != nil || !result.Duplicate {
@@ -130,32 +150,11 @@ func TestANewClusterAcceptsAMemberOfTheLastRelease(t *testing.T) {
 	must(t, f.StartAll(within(t)))
 	putPrice(t, a)
 	must(t, failure(cluster.Converged(within(t), a, b)))
+	if hasSchema5(t, b) {
+		t.Error("the member of the last release writes no compact formats")
+	}
 	for _, n := range f.Nodes() {
-		if !isCompact(t, n.Client) {
-			t.Errorf("%s writes the old formats", n.Name)
-		}
 		m.settle(n, m.reserve(n, n.Name))
 	}
 	m.expectBill(a, b)
-}
-
-// The old formats exist for release 0.9.0, which only the long form builds.
-func TestReleasesReadTheBillsOfAnUnfinishedUpgrade(t *testing.T) {
-	forReleasesSince(t, compactRelease-1, func(t *testing.T, r release) {
-		before, now := binaries(t, r)
-		f, m := cluster.New(now, t.TempDir()), meter{t: t}
-		t.Cleanup(func() { end(t, f) })
-		n, err := f.Add("a")
-		must(t, err)
-		must(t, f.StartAllBeforeTheUpgrade(within(t)))
-		putPrice(t, n)
-		m.settle(n, m.reserve(n, "settled"))
-		open := m.reserve(n, "open")
-
-		must(t, n.Stop())
-		n.SetBinary(before)
-		must(t, n.Start(within(t)))
-		m.settle(n, open)
-		m.expectBill(n)
-	})
 }

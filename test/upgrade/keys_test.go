@@ -15,14 +15,13 @@ import (
 
 func TestARepeatedReservationCountsOnceThroughAnUpgradeAndARollback(t *testing.T) {
 	before, now := binaries(t, lastRelease(t))
-	f, ctx := cluster.New(now, t.TempDir()), within(t)
+	f, ctx := cluster.New(before, t.TempDir()), within(t)
 	t.Cleanup(func() { end(t, f) })
 	a, err := f.Add("a")
 	must(t, err)
 	b, err := f.Add("b")
 	must(t, err)
-	b.SetBinary(before)
-	must(t, f.StartAllBeforeTheUpgrade(ctx))
+	must(t, f.StartAllWithSchema5(ctx))
 	restart := func(n *cluster.Node, binary string) {
 		must(t, n.Stop())
 		n.SetBinary(binary)
@@ -48,6 +47,7 @@ func TestARepeatedReservationCountsOnceThroughAnUpgradeAndARollback(t *testing.T
 	}
 
 	call(b, "clawd-retry:of-the-last-release")
+	restart(a, now)
 	call(a, "clawd-retry:beside-the-last-release")
 	repeat(a.Client, "clawd-retry:of-the-last-release")
 	repeat(b.Client, "clawd-retry:beside-the-last-release")

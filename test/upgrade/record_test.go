@@ -74,7 +74,7 @@ func recordDataSet(t *testing.T, r origin, dir string) {
 		n.Client = adminClient(t, n.Client.BaseURL())
 	}
 	if r.founder.number >= compactRelease && !r.isCompact {
-		must(t, f.StartAllBeforeTheUpgrade(within(t)))
+		must(t, f.StartAllWithSchema5(within(t)))
 	} else {
 		must(t, f.StartAll(within(t)))
 	}
@@ -174,7 +174,7 @@ func (r *recorder) restart(n *cluster.Node) {
 	must(r.T, r.cluster.Assembled(within(r.T), r.cluster.Nodes()...))
 }
 
-// upgradeTo makes a rolling upgrade, and does not finish it.
+// upgradeTo makes a rolling upgrade.
 func (r *recorder) upgradeTo(next release) {
 	r.release = next
 	r.binary = binaryOf(r.T, next)

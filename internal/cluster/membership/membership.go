@@ -51,7 +51,6 @@ type Member struct {
 	Defaults  string // hash of its default policy
 	Revision  int    // see Revision
 	Copied    bool   // see Tags.Copied
-	Compact   bool   // see Tags.Compact
 }
 
 // Membership is the view that this node has of the cluster.
@@ -278,7 +277,7 @@ func (m *Membership) describe(s serf.Member) (Member, error) {
 	}
 	o := Member{
 		Node: t.Node, Name: s.Name, Run: t.Run, ClusterID: t.ClusterID, Phase: t.Phase, HTTP: t.HTTP, Peer: t.Peer, Version: t.Version,
-		Defaults: t.Defaults, Revision: t.Revision, Copied: t.Copied, Compact: t.Compact,
+		Defaults: t.Defaults, Revision: t.Revision, Copied: t.Copied,
 		Gossip:   net.JoinHostPort(s.Addr.String(), strconv.Itoa(int(s.Port))),
 		Presence: Failed,
 	}

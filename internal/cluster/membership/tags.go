@@ -34,7 +34,7 @@ const (
 	tagDefaults  = "d" // hash of the default policy
 	tagRevision  = "f" // see Revision
 	tagCopied    = "k" // see Tags.Copied; absent otherwise
-	tagCompact   = "m" // see Tags.Compact; absent otherwise
+	tagCompact   = "m" // always "1"; see Encode
 )
 
 var (
@@ -65,8 +65,6 @@ type Tags struct {
 	// Copied states that the member has started on a copy or a backup, so it has no rights to strict
 	// limits. Releases up to 0.9.0 never state it.
 	Copied bool
-	// Compact states that the member writes the compact formats, which release 0.9.0 cannot read.
-	Compact bool
 }
 
 // maxVersion is the length to which the version of a build is cut.
@@ -92,9 +90,9 @@ func (t Tags) Encode() map[string]string {
 	if t.Copied {
 		m[tagCopied] = "1"
 	}
-	if t.Compact {
-		m[tagCompact] = "1"
-	}
+	// A member of 0.11.0 with schema 5 stores the compact records of this node. The tag makes it
+	// raise its schema, so that 0.9.0 refuses that store instead of showing too small a bill.
+	m[tagCompact] = "1"
 	return m
 }
 
@@ -109,7 +107,6 @@ func parseTags(m map[string]string, cluster string) (Tags, error) {
 	}
 	t.Revision = revisionOf(m)
 	t.Copied = m[tagCopied] != ""
-	t.Compact = m[tagCompact] != ""
 	var err error
 	if t.Node, err = crdt.ParseNodeID(m[tagNode]); err != nil || t.Node == 0 {
 		return Tags{}, fmt.Errorf("%w: node id %q", errTags, m[tagNode])

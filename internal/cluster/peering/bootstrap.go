@@ -31,7 +31,6 @@ type Bootstrap struct {
 	// ErrNoStore ends the bootstrap.
 	Import     func(donor crdt.NodeID, snapshot io.Reader, progress func(bytes int64)) error
 	OnLoaded   func(donor membership.Member)
-	OnFounding func()                                      // is called if all peers are as new as this node, which goes first; may be nil
 	Progress   func(donor string, bytes int64, ended bool) // may be nil
 	StartAlone bool                                        // start without a peer even if an address is silent
 	// Vet is for a node that has lost its store; nil for others. It returns the live peers from which
@@ -92,9 +91,6 @@ func (b *Bootstrap) Run(ctx context.Context) (loaded bool, err error) {
 			b.Health.WaitFor("no peer is ready: see the status of the other members")
 			if waited >= settleTime && len(inPhase(alive, health.Joining)) == len(alive) && b.leads(alive) {
 				b.Log.Info("all peers are as new as this node; beginning a new cluster")
-				if b.OnFounding != nil {
-					b.OnFounding()
-				}
 				return false, nil
 			}
 		case waited >= b.SyncWait && b.mayStartAlone(ctx):

@@ -35,10 +35,9 @@ func (cn *Counters) AddUsage(tx commit.Tx, keys []crdt.UsageKey, amounts []int64
 		return cn.editor.cellLocked(sh, cn.cells.hashOwner(name), name, tx.Now, lookup{create: true})
 	}
 	line, isLine := lineOf(amounts)
-	// A line row packs all quantities into one cell, which belongs to this process alone. Without
-	// the compact formats, or if an amount does not fit into that row, each quantity goes into its
-	// own cell: the meters that follow the key's meter, in the order of amounts.
-	isLine = isLine && cn.node.Store.HasCompactFormats()
+	// A line row packs all quantities into one cell, which belongs to this process alone. If an
+	// amount does not fit into that row, each quantity goes into its own cell: the meters that
+	// follow the key's meter, in the order of amounts.
 	changes := make([]usageChange, 0, 16)
 	for _, key := range keys {
 		if isLine {

@@ -64,9 +64,8 @@ func (id ID) text() (text [idText]byte) {
 	return text
 }
 
-// The compact formats store a billed call in fewer records, and a cluster begins them when its
-// operator finishes the upgrade; see docs/internals/billing.md. A node that writes them marks the
-// IDs of its holds.
+// The compact formats store a billed call in fewer records; see docs/internals/billing.md. Every
+// new hold has their mark in its ID. The holds and claims of earlier releases may lack it.
 //
 // The usage of a hold is billed as an event that is named after the hold, and the key of the
 // event's record follows from that name. All nodes must derive the same key, or two of them could

@@ -24,8 +24,7 @@ import (
 // claim. Such a claim wins against a carried key, because its node may not look for duplicates
 // among the holds.
 //
-// An ID is compact if its opener writes the compact formats; see id.go. Only such a hold can carry
-// a key.
+// A hold whose ID lacks the compact mark carries no key; see id.go.
 
 // RetryLife is how long after its opening a hold answers for its retry key.
 const RetryLife = 10 * time.Minute
@@ -146,7 +145,7 @@ func (t *Table) ForgetRetries(wall int64) {
 func (t *Table) MayCarry(id ID, r *Retry) bool {
 	h := t.byID[id]
 	isUnwritten := h != nil && h.dirty
-	return isUnwritten && id.IsCompact() && t.retries.count < t.MaxEnded && len(r.Answer) > 0 && len(r.Answer) <= maxRetryAnswer
+	return isUnwritten && t.retries.count < t.MaxEnded && len(r.Answer) > 0 && len(r.Answer) <= maxRetryAnswer
 }
 
 // Carry adds a retry key to a hold for which MayCarry is true. The table keeps r.

@@ -51,8 +51,6 @@ type Config struct {
 	GroupsOf func(tenant, agent string) []string
 	// LimitsPlaces reports whether an agent has a strict limit of concurrency.
 	LimitsPlaces func(tenant, agent string) bool
-	// IsCompact reports whether new holds get the mark of the compact formats. It may be nil.
-	IsCompact func() bool
 	// OnExpiry gets each hold that this node has opened, when it expires without a settlement. It
 	// may be nil.
 	OnExpiry func(tenant string, v *View)
@@ -211,9 +209,7 @@ func (t *Table) Open(now crdt.Instant, terms Terms, bucket string, ttl time.Dura
 		ungrouped: ungrouped,
 		charged:   terms.Held, tracked: true,
 	}
-	if t.IsCompact != nil && t.IsCompact() {
-		h.ID[0] |= compactBit
-	}
+	h.ID[0] |= compactBit
 	// The marks have moved into the ID.
 	h.Opener, h.Marks = t.Node, 0
 	h.Parts = h.onePart[:]

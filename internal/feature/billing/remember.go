@@ -45,11 +45,6 @@ func (b *Ledger) writeClaim(tx commit.Tx, part *countedPart) error {
 		return nil
 	}
 	c := &part.claim
-	if c.Charge != nil && !b.node.Store.HasCompactFormats() {
-		if err := b.writeChargeApart(tx, part); err != nil {
-			return err
-		}
-	}
 	if part.isFresh {
 		return b.claims.WriteFirst(tx, &part.lookup, c.Encode(), c.Detail, c.ForgetAt())
 	}

@@ -31,6 +31,19 @@ func TestKeys(t *testing.T) {
 	}
 }
 
+func TestOnlyTheMarkOfAHoldSortsItsEventByTime(t *testing.T) {
+	const opened, compactMark = 1_700_000_000_000, 1 << 47
+	for id, isSorted := range map[hold.ID]bool{hold.NewID(opened, 1, 1): false, hold.NewID(opened|compactMark, 1, 1): true} {
+		want := hash(id.String())
+		if isSorted {
+			want = "~" + id.String()[1:10] + want
+		}
+		if got := ForEvent("default", id.String()).Hash; got != want {
+			t.Errorf("the event %s has the key %q, want %q", id, got, want)
+		}
+	}
+}
+
 func TestEventRoundTrip(t *testing.T) {
 	c := Event{
 		Header: Header{Node: 7, At: 1 << 40, Applied: true}, Price: PriceRef{"gpt-*", 1_600_000_000_000},

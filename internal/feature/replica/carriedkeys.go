@@ -7,14 +7,14 @@ import (
 	"github.com/openclaw/clawd/internal/feature/claim"
 )
 
-// Under the compact formats, a hold carries its retry key, which then needs no claim; see
-// internal/core/hold/retry.go. This file connects those keys with the ones that have a claim.
+// A hold carries its retry key, which then needs no claim; see internal/core/hold/retry.go. This
+// file connects those keys with the ones that have a claim.
 
 func retryKeyOf(id claim.ID) hold.RetryKey { return hold.RetryKeyOf(id.Tenant, id.Hash) }
 
 // carry lets the hold of a call carry its key. If it reports false, the key needs a claim.
 func (ic *Calls) carry(now crdt.Instant, once *Once, call *claim.Call) bool {
-	if !call.Hold.IsCompact() || once.lookup.ID == (claim.ID{}) {
+	if call.Hold == (hold.ID{}) || once.lookup.ID == (claim.ID{}) {
 		return false
 	}
 	retry := &hold.Retry{Key: retryKeyOf(once.lookup.ID), Digest: once.Digest, Answer: call.Answer}

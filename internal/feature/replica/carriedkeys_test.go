@@ -17,15 +17,10 @@ import (
 
 const retryKey = "clawd-retry:1"
 
-func compactWorld(t *testing.T, nodes int, tune func(*replica.Options)) *replicatest.World {
+func tunedWorld(t *testing.T, nodes int, tune func(*replica.Options)) *replicatest.World {
 	w := replicatest.NewWorld(t, nodes, replicatest.PerHour(1000))
 	for _, h := range w.Nodes {
-		h.Configure(func(o *replica.Options) {
-			if err := o.Store.BeginCompactFormats(); err != nil {
-				t.Fatal(err)
-			}
-			tune(o)
-		})
+		h.Configure(tune)
 	}
 	w.Agree()
 	return w
@@ -40,7 +35,7 @@ func stateOfHold(h *replicatest.Host, id hold.ID) hold.State {
 }
 
 func TestAMeteredCallSendsFewRecords(t *testing.T) {
-	w := compactWorld(t, 2, func(*replica.Options) {})
+	w := tunedWorld(t, 2, func(*replica.Options) {})
 	a := w.Nodes[0]
 	a.Limit(ratelimit.Policy{Name: "bots", Match: "bot-*", Limits: []ratelimit.LimitSpec{replicatest.PerDay("spend", ratelimit.Money, 100)}})
 	a.Price(priceOfModel("m", 3))
@@ -64,7 +59,7 @@ func TestAMeteredCallSendsFewRecords(t *testing.T) {
 }
 
 func TestACarriedKeyAnswersForTenMinutesOnEachNodeAndAfterACrash(t *testing.T) {
-	w := compactWorld(t, 2, func(o *replica.Options) { o.HoldTimes.Late = time.Second })
+	w := tunedWorld(t, 2, func(o *replica.Options) { o.HoldTimes.Late = time.Second })
 	a, b := w.Nodes[0], w.Nodes[1]
 	first, _, _ := reserveOnce(a, "bot", retryKey)
 	expectFirst := func(when string) {
@@ -117,7 +112,7 @@ func TestACarriedKeyAnswersForTenMinutesOnEachNodeAndAfterACrash(t *testing.T) {
 }
 
 func TestTheLaterHoldOfAKeyIsCancelledAfterAPartition(t *testing.T) {
-	w := compactWorld(t, 3, func(*replica.Options) {})
+	w := tunedWorld(t, 3, func(*replica.Options) {})
 	var ids []hold.ID
 	for _, h := range []*replicatest.Host{w.Nodes[1], w.Nodes[2], w.Nodes[0]} {
 		w.Pass(time.Second)
@@ -135,7 +130,7 @@ func TestTheLaterHoldOfAKeyIsCancelledAfterAPartition(t *testing.T) {
 }
 
 func TestTheDuplicateOfAForgottenMemberIsCancelled(t *testing.T) {
-	w := compactWorld(t, 2, func(*replica.Options) {})
+	w := tunedWorld(t, 2, func(*replica.Options) {})
 	a, b := w.Nodes[0], w.Nodes[1]
 	original, _, _ := reserveOnce(a, "bot", retryKey)
 	w.Pass(time.Second)
@@ -155,7 +150,7 @@ func TestTheDuplicateOfAForgottenMemberIsCancelled(t *testing.T) {
 
 func TestAWithdrawnKeyOpensANewHoldOnEachNode(t *testing.T) {
 	for _, wasSent := range []bool{false, true} {
-		w := compactWorld(t, 2, func(*replica.Options) {})
+		w := tunedWorld(t, 2, func(*replica.Options) {})
 		a, b := w.Nodes[0], w.Nodes[1]
 		first, once, _ := reserveOnce(a, "bot", retryKey)
 		if wasSent {
@@ -177,7 +172,7 @@ func TestAWithdrawnKeyOpensANewHoldOnEachNode(t *testing.T) {
 
 func TestKeysBeyondTheBoundOfTheMemoryGetClaims(t *testing.T) {
 	const most = 5
-	w := compactWorld(t, 1, func(o *replica.Options) { o.MaxEndedHolds = most })
+	w := tunedWorld(t, 1, func(o *replica.Options) { o.MaxEndedHolds = most })
 	a := w.Nodes[0]
 	var ids []hold.ID
 	for i := range 4 * most {
@@ -196,6 +191,24 @@ func TestKeysBeyondTheBoundOfTheMemoryGetClaims(t *testing.T) {
 	for i, want := range ids {
 		if id, _, _ := reserveOnce(a, "bot", fmt.Sprint("clawd-retry:", i)); id != want {
 			t.Errorf("key %d gets %s, want %s", i, id, want)
+		}
+	}
+}
+
+// A node with schema 5 gives each key a claim, and so does a node whose index of keys is full.
+func TestTheClaimOfAKeyWinsAgainstAnEarlierHoldThatCarriesIt(t *testing.T) {
+	w := tunedWorld(t, 2, func(*replica.Options) {})
+	a, b := w.Nodes[0], w.Nodes[1]
+	b.Configure(func(o *replica.Options) { o.MaxEndedHolds = 1 })
+	reserveOnce(b, "bot", "clawd-retry:fills the index")
+	carrier, _, _ := reserveOnce(a, "bot", retryKey)
+	w.Pass(time.Second)
+	claimed, _, _ := reserveOnce(b, "bot", retryKey)
+	w.Agree()
+	for _, h := range w.Nodes {
+		answer, _, _ := reserveOnce(h, "bot", retryKey)
+		if states := fmt.Sprint(stateOfHold(h, carrier), stateOfHold(h, claimed)); answer != claimed || states != "cancelled open" {
+			t.Errorf("node %d answers %s, want %s, and the holds are %s", h.ID, answer, claimed, states)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 func TestACallWithTwoHoldsCostsOne(t *testing.T) {
 	worlds := map[string]func(*testing.T) *World{
 		"claims":       func(t *testing.T) *World { return NewWorld(t, 3, PerHour(1000)) },
-		"carried keys": func(t *testing.T) *World { return compactWorld(t, 3, func(*replica.Options) {}) },
+		"carried keys": func(t *testing.T) *World { return tunedWorld(t, 3, func(*replica.Options) {}) },
 	}
 	endings := map[string]func(*Host, hold.ID) (used int64, err error){
 		"settlement": func(h *Host, id hold.ID) (int64, error) { return 30, settleAs(h, "bot", id, true) },
@@ -67,7 +67,7 @@ func openTwice(w *World) (ids [2]hold.ID) {
 }
 
 func TestRenewalsOfAReplacedDuplicateKeepTheOriginalOpen(t *testing.T) {
-	w := compactWorld(t, 3, func(*replica.Options) {})
+	w := tunedWorld(t, 3, func(*replica.Options) {})
 	ids := openTwice(w)
 	w.Agree()
 	for range 30 { // The nodes forget the duplicate meanwhile.

@@ -44,7 +44,7 @@ func (b *Holds) init(r *Replica, o *Options, now crdt.Instant) {
 		quotas: quota.Tenants{Source: o.Quotas}, startMono: now.Mono,
 		table: hold.NewTable(hold.Config{
 			Node: o.Node, Run: o.Run, Times: o.HoldTimes, Max: o.MaxHolds, MaxEnded: o.MaxEndedHolds,
-			GroupsOf: b.holdGroups, LimitsPlaces: b.hasPlaces, IsCompact: o.Store.HasCompactFormats,
+			GroupsOf: b.holdGroups, LimitsPlaces: b.hasPlaces,
 		}),
 	}
 	b.regs.Add(register.Space{
