@@ -42,8 +42,4 @@ type Page struct {
 type Written struct {
 	Version string // opaque: no quotes, spaces or control characters; the ETag contains it
 	Created bool   // the name did not exist before
-	// Edit is ignored.
-	//
-	// Deprecated: A backend tells the audit log what differs with NoteChanges.
-	Edit string
 }

@@ -16,6 +16,9 @@ type Billing interface {
 	// events are on disk. An error (ErrUnavailable) is about all events: some may be billed, and the caller may send all of
 	// them again.
 	RecordUsage(ctx context.Context, tenant string, events []rating.Event, out []UsageOutcome) error
+	// MayChooseCurrency returns an error if a reported cost in the currency would change what the
+	// budgets of other agents mean. Only keys with a scope need this check.
+	MayChooseCurrency(tenant, currency string) error
 	// Standing returns the state of an agent's limits without consuming anything. It uses the agent and the session of q;
 	// without a session, it leaves out limits that count sessions.
 	Standing(ctx context.Context, q *ratelimit.Request) (Decision, error)

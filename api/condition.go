@@ -15,10 +15,10 @@ type Condition struct {
 
 // Check returns ErrPrecondition unless the current state meets the condition. Backends call it with the write lock held.
 func (c Condition) Check(exists bool, version string) error {
-	if c.Match != nil && !(exists && (matches(c.Match, version) || matches(c.Match, withoutWriter(version)))) {
+	if c.Match != nil && !(exists && matches(c.Match, version)) {
 		return fmt.Errorf("%w: If-Match does not hold", ErrPrecondition)
 	}
-	if c.NoneMatch != nil && exists && (matchesWeakly(c.NoneMatch, version) || matchesWeakly(c.NoneMatch, withoutWriter(version))) {
+	if c.NoneMatch != nil && exists && matchesWeakly(c.NoneMatch, version) {
 		return fmt.Errorf("%w: If-None-Match does not hold", ErrPrecondition)
 	}
 	return nil
@@ -51,7 +51,7 @@ func etag(version string) string { return `"` + version + `"` }
 // and that the response was written. It ignores malformed headers.
 func unmodified(w http.ResponseWriter, r *http.Request, version string) (done bool, err error) {
 	match, err := parseTags("If-Match", r.Header["If-Match"])
-	if err == nil && match != nil && !matches(match, version) && !matches(match, withoutWriter(version)) {
+	if err == nil && match != nil && !matches(match, version) {
 		return false, fmt.Errorf("%w: If-Match does not hold", ErrPrecondition)
 	}
 	none, err := parseTags("If-None-Match", r.Header["If-None-Match"])

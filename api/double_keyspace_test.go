@@ -22,6 +22,12 @@ func (s doubleSession) Position() string {
 	return fmt.Sprintf("run.%d", s.d.writes)
 }
 
+func (doubleSession) WantReplicas(api.Replicas) {}
+
+func (doubleSession) Decided() string { return "" }
+
+func (d *double) FetchMajority(context.Context) error { return nil }
+
 func (d *double) BeginSession(ctx context.Context, after string) (api.Session, error) {
 	switch {
 	case strings.Contains(after, "ahead."):

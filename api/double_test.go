@@ -20,6 +20,7 @@ import (
 // double is a minimal backend in memory, with a stopped clock.
 type double struct {
 	api.PublicBackend // nil, so that a new method of the backend needs no double until a test calls it
+	api.PeerBackend   // likewise
 
 	mu       sync.Mutex
 	consumed map[string]int64 // whole tokens by bucket: agent, or agent + inline policy
@@ -531,6 +532,12 @@ func (d *double) Join(_ context.Context, addresses []string) (int, error) {
 	return len(addresses), err
 }
 
+func (d *double) MayChooseCurrency(_, _ string) error { return nil }
+
+func (d *double) TakeTurn(context.Context, string, string, *wire.Turn) (wire.TurnAnswer, error) {
+	return wire.TurnAnswer{State: wire.TurnNoPool}, nil
+}
+
 func (d *double) Leave(context.Context) error {
 	leave, err := d.enter(true)
 	defer leave()
@@ -634,10 +641,6 @@ func (d *double) Snapshot(_ context.Context, r api.PeerRequest, w io.Writer) err
 }
 
 func (d *double) Digest(_ context.Context, r api.PeerRequest, w io.Writer) error {
-	return d.stream(r, w)
-}
-
-func (d *double) Bucket(_ context.Context, r api.PeerRequest, w io.Writer) error {
 	return d.stream(r, w)
 }
 

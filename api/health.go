@@ -20,7 +20,7 @@ type Health interface {
 // health answers probes. Their body is one shape whether the node is well or not, 200 or 503.
 type health struct{ Health }
 
-// live answers /livez and /healthz: 503 means that only a restart helps.
+// live answers /livez: 503 means that only a restart helps.
 func (h health) live(w http.ResponseWriter, r *http.Request) error {
 	q, verbose, err := probe(r)
 	if err != nil {

@@ -72,6 +72,7 @@ type HoldWithdrawer interface {
 type holdBackend interface {
 	Decider
 	Holds
+	Billing
 }
 
 // holds serves holds, whose paths name them reservations.

@@ -7,12 +7,9 @@ import (
 
 // Bounds of the key-value store. A call above one of them fails with ErrTooLarge and has no effect.
 const (
-	MaxSetMembers       = 10_000
-	MaxSetBytes         = 1 << 20 // of all members of a set
-	MaxMemberBytes      = 64 << 10
-	MaxPrefixDeletion   = 10_000 // keys
-	MaxTransactionKeys  = 10_000
-	MaxTransactionBytes = 16 << 20 // of the values that a transaction reads and writes
+	MaxSetBytes       = 1 << 20 // of all members of a set
+	MaxMemberBytes    = 64 << 10
+	MaxPrefixDeletion = 10_000 // keys
 )
 
 // Transactor runs transactions on the keys of one tenant, on this node.
@@ -69,6 +66,10 @@ type Session interface {
 	// Position covers the positions with which the session began, and all that its calls have read and written. It is never empty.
 	// Commas separate its items, which have the form NAME.NUMBER; of two items with one name, the higher number (base 36) covers both.
 	Position() string
+	// WantReplicas announces the argument of a later AwaitReplicas to the deciding nodes of conditional writes.
+	WantReplicas(want Replicas)
+	// Decided returns the value of wire.HeaderDecided, or "" if no write needed a deciding node.
+	Decided() string
 }
 
 // Replicas is a number of nodes, this one included, or one of the constants below.
@@ -91,6 +92,9 @@ type Sessions interface {
 	// AwaitReplicas waits until want nodes have on disk what this node has written so far, and returns how many do. After patience
 	// (0 = 5 seconds), it returns their number with ErrUnavailable; the writes stay.
 	AwaitReplicas(ctx context.Context, want Replicas, patience time.Duration) (have int, err error)
+	// FetchMajority returns when this node has each write that a majority had confirmed at the time
+	// of the call. Errors: ErrUnavailable.
+	FetchMajority(ctx context.Context) error
 }
 
 // Keyspace has the calls of the key-value store that Store lacks. All return after the change is on disk.

@@ -226,8 +226,7 @@ func TestConditions(t *testing.T) {
 		{api.Condition{NoneMatch: []string{"W/v1"}}, true, "v1", false},
 		{api.Condition{Match: []string{"v1-b"}}, true, "v1-a", false}, // two nodes wrote at the same instant
 		{api.Condition{Match: []string{"v1-a"}}, true, "v1-a", true},
-		{api.Condition{Match: v1}, true, "v1-a", true}, // a tag from a node of the first release
-		{api.Condition{NoneMatch: v1}, true, "v1-a", false},
+		{api.Condition{Match: v1}, true, "v1-a", false},
 	} {
 		if err := c.cond.Check(c.exists, c.version); (err == nil) != c.want {
 			t.Errorf("%+v against exists=%v version=%q: %v, want ok=%v", c.cond, c.exists, c.version, err, c.want)

@@ -18,21 +18,6 @@ const replicasParam = "replicas"
 // errUnconfirmed reports that a write has taken effect, but that too few nodes have confirmed it.
 var errUnconfirmed = errors.New("too few replicas")
 
-// ConditionalSession is a Session whose conditional writes go to deciding nodes.
-type ConditionalSession interface {
-	// WantReplicas announces the argument of a later AwaitReplicas.
-	WantReplicas(want Replicas)
-	// Decided returns the value of wire.HeaderDecided, or "" if no write needed a deciding node.
-	Decided() string
-}
-
-// MajorityReader is a KeyValueStore with several nodes.
-type MajorityReader interface {
-	// FetchMajority returns when this node has each write that a majority had confirmed at the time
-	// of the call. Errors: ErrUnavailable.
-	FetchMajority(ctx context.Context) error
-}
-
 // fetchAsked prepares a read that asks for a majority.
 func (k keys) fetchAsked(ctx context.Context, q url.Values) error {
 	if !q.Has(replicasParam) {
@@ -45,11 +30,7 @@ func (k keys) fetchAsked(ctx context.Context, q url.Values) error {
 }
 
 func (k keys) fetchMajority(ctx context.Context) error {
-	store, hasPeers := k.KeyValueStore.(MajorityReader)
-	if !hasPeers {
-		return nil
-	}
-	if err := store.FetchMajority(ctx); err != nil {
+	if err := k.FetchMajority(ctx); err != nil {
 		return &FieldError{Field: replicasParam, Kind: ErrUnavailable, Reason: "is out of reach: " + err.Error()}
 	}
 	return nil
@@ -91,9 +72,7 @@ func (k keys) replicated(h handler) handler {
 		if want == 0 {
 			return h(w, r)
 		}
-		if s, ok := r.Context().(ConditionalSession); ok {
-			s.WantReplicas(want)
-		}
+		recorderOf(w).session.WantReplicas(want)
 		held := &capture{ResponseWriter: w}
 		refusal := h(held, r)
 		if refusal != nil && !errors.Is(refusal, ErrNotFound) { // a deletion or an expiry also applies to a key that arrives later

@@ -77,9 +77,9 @@ func (rec *recorder) begin(status int) {
 	rec.turn.End()
 	if rec.session != nil {
 		rec.Header()[wire.HeaderPosition] = []string{rec.session.Position()}
-	}
-	if s, ok := rec.session.(ConditionalSession); ok && s.Decided() != "" {
-		rec.Header()[wire.HeaderDecided] = []string{s.Decided()}
+		if decided := rec.session.Decided(); decided != "" {
+			rec.Header()[wire.HeaderDecided] = []string{decided}
+		}
 	}
 }
 

@@ -1995,8 +1995,8 @@ paths:
       tags: [rating]
       summary: Set those ages for all tenants, on all nodes.
       description: |
-        If the ages delete any usage at once, the answer is 409 unless `accept_deletion` is set. Shorter ages than the defaults also get
-        409 while a member runs an earlier release. A longer age does not bring deleted usage back.
+        If the ages delete any usage at once, the answer is 409 unless `accept_deletion` is set.
+        A longer age does not bring deleted usage back.
       parameters:
         - $ref: "#/components/parameters/dry_run"
       requestBody:
@@ -2329,7 +2329,7 @@ paths:
           description: Keys in order, or a stream of events.
           headers:
             Clawd-Heartbeat:
-              description: The state of the node, if a change stream was asked for heartbeats. Nodes of 0.10.0 do not send it.
+              description: The state of the node, if a change stream was asked for heartbeats.
               schema: { type: string, enum: [current, stale] }
             Clawd-Position: { $ref: "#/components/headers/Clawd-Position" }
           content:
@@ -3204,13 +3204,6 @@ paths:
       summary: Should this node get traffic? A degraded node should.
       parameters: *probe
       responses: *health
-  /healthz:
-    get:
-      operationId: healthz
-      tags: [operations]
-      summary: Former name of /livez.
-      parameters: *probe
-      responses: *health
   /metrics:
     get:
       operationId: metrics
@@ -3436,14 +3429,6 @@ paths:
       operationId: digest
       tags: [peers]
       summary: Get the digest of all rows by bucket, with the version vector it was taken at.
-      responses: *answers
-  /v1/bucket:
-    servers: *peer
-    post:
-      operationId: bucket
-      tags: [peers]
-      summary: Ask for all rows of one bucket of the digest.
-      requestBody: { $ref: "#/components/requestBodies/Message" }
       responses: *answers
   /v1/snapshot:
     servers: *peer
@@ -5447,7 +5432,6 @@ components:
         allowance: { type: boolean, description: "`money` is an allowance, which the call can exceed." }
         priced_like: { type: string, description: "The model whose price replaces a missing one." }
         pool: { type: string, description: "The pool of the call, which then needs a turn." }
-        reads_usage: { type: boolean, description: "The settlement may have `provider_usage`, `partial_usage`, `tools` and `estimated`. Only SDKs up to 0.9.0 read this." }
     HoldEstimate:
       type: object
       required: [output_tokens, source, samples]

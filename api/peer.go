@@ -15,7 +15,7 @@ import (
 	"github.com/openclaw/clawd/internal/access"
 )
 
-// PeerBackend answers the other nodes. Pull, Snapshot, Digest and Bucket write their answer to w in the request's
+// PeerBackend answers the other nodes. A method with a Writer writes its answer in the request's
 // encoding. The first Write commits to status 200: an error before it becomes a problem, one after it closes the connection.
 type PeerBackend interface {
 	// Merge applies a whole pushed page or none of it, and returns the answer in the request's encoding: the
@@ -26,11 +26,33 @@ type PeerBackend interface {
 	Pull(ctx context.Context, r PeerRequest, w io.Writer) error
 	// Snapshot streams the state for a bootstrapping node from one consistent view.
 	Snapshot(ctx context.Context, r PeerRequest, w io.Writer) error
-	// Digest and Bucket serve the consistency check of earlier releases.
+	// Digest sums the data of the node, so that a program can see whether two nodes have converged.
 	Digest(ctx context.Context, r PeerRequest, w io.Writer) error
-	Bucket(ctx context.Context, r PeerRequest, w io.Writer) error
 	// PeerPulses returns the samples with a number above after, for consoles that are open on other nodes.
 	PeerPulses(after uint64) wire.PeerPulses
+
+	// History tells a node whether a pull can bring all that the node lacks. Like Priority and
+	// Compare, it has only the binary form.
+	History(ctx context.Context, r PeerRequest, w io.Writer) error
+	// Priority is Pull for API keys, stops and policies alone.
+	Priority(ctx context.Context, r PeerRequest, w io.Writer) error
+	// Compare returns the records of a range of keys that differ from the node's records.
+	Compare(ctx context.Context, r PeerRequest, w io.Writer) error
+
+	// AuditLog returns a page of the audit log of this node.
+	AuditLog(ctx context.Context, r PeerRequest, w io.Writer) error
+	// PeerTraffic tells how many calls this node has decided.
+	PeerTraffic(ctx context.Context, r PeerRequest, w io.Writer) error
+	// Refusals tells which calls this node has refused.
+	Refusals(ctx context.Context, r PeerRequest, w io.Writer) error
+
+	// Rights answers a question for rights to strict limits, or for tokens of pools. Like Decide
+	// and Queue, it takes and returns JSON.
+	Rights(ctx context.Context, r PeerRequest) (answer []byte, err error)
+	// Decide executes conditional writes on their deciding node.
+	Decide(ctx context.Context, r PeerRequest) (answer []byte, err error)
+	// Queue takes the state of a call in a pool.
+	Queue(ctx context.Context, r PeerRequest) (answer []byte, err error)
 }
 
 // Encoding is the form of a message between peers.
@@ -79,10 +101,6 @@ func (p peer) merge(w http.ResponseWriter, r *http.Request) error {
 
 func (p peer) pull(w http.ResponseWriter, r *http.Request) error {
 	return withMessage(w, r, func(m PeerRequest) error { return p.stream(w, r, m, p.Pull) })
-}
-
-func (p peer) bucket(w http.ResponseWriter, r *http.Request) error {
-	return withMessage(w, r, func(m PeerRequest) error { return p.stream(w, r, m, p.Bucket) })
 }
 
 func (p peer) digest(w http.ResponseWriter, r *http.Request) error {
@@ -247,55 +265,11 @@ func (l *lateHeader) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// PeerRecovery answers nodes that catch up or check their data. A [PeerBackend] may implement it.
-// The messages have only the binary form.
-type PeerRecovery interface {
-	// History tells a node whether a pull can bring all that the node lacks.
-	History(ctx context.Context, r PeerRequest, w io.Writer) error
-	// Priority is Pull for API keys, stops and policies alone.
-	Priority(ctx context.Context, r PeerRequest, w io.Writer) error
-	// Compare returns the records of a range of keys that differ from the node's records.
-	Compare(ctx context.Context, r PeerRequest, w io.Writer) error
-}
-
-func (p peer) recoveryRoutes(b PeerRecovery) []route {
-	return []route{p.post("/v1/history", b.History), p.post("/v1/priority", b.Priority), p.post("/v1/compare", b.Compare)}
-}
-
 // post returns a route that answers a message with what a source writes.
 func (p peer) post(path string, source func(context.Context, PeerRequest, io.Writer) error) route {
 	return route{http.MethodPost, path, needs(access.Open), everywhere, func(w http.ResponseWriter, r *http.Request) error {
 		return withMessage(w, r, func(m PeerRequest) error { return p.stream(w, r, m, source) })
 	}}
-}
-
-// PeerAudit gives other nodes a page of the audit log. A [PeerBackend] may implement it.
-type PeerAudit interface {
-	AuditLog(ctx context.Context, r PeerRequest, w io.Writer) error
-}
-
-// PeerTraffic tells other nodes how many calls this one has decided. A [PeerBackend] may implement it.
-type PeerTraffic interface {
-	Traffic(ctx context.Context, r PeerRequest, w io.Writer) error
-}
-
-// PeerRefusals tells other nodes which calls this one has refused. A [PeerBackend] may implement it.
-type PeerRefusals interface {
-	Refusals(ctx context.Context, r PeerRequest, w io.Writer) error
-}
-
-// PeerRights answers the questions of other nodes for rights to strict limits and for tokens of pools. A [PeerBackend] may implement it.
-type PeerRights interface {
-	// Rights returns the answer to a question, both as JSON.
-	Rights(ctx context.Context, r PeerRequest) (answer []byte, err error)
-}
-
-// PeerDecider answers the questions of other nodes to a deciding node, all in JSON. A [PeerBackend] may implement it.
-type PeerDecider interface {
-	// Decide executes conditional writes.
-	Decide(ctx context.Context, r PeerRequest) (answer []byte, err error)
-	// Queue takes the state of a call in a pool.
-	Queue(ctx context.Context, r PeerRequest) (answer []byte, err error)
 }
 
 // questionRoute returns the route for one kind of such questions.

@@ -169,19 +169,10 @@ func outsideStore(c *access.Caller) error {
 	return fmt.Errorf("%w: the scope of this API key does not include the store: create one with --kv-prefix", ErrForbidden)
 }
 
-// Currencies is a backend that keeps a key with a scope from choosing the currency of its tenant.
-type Currencies interface {
-	// MayChooseCurrency returns an error if a reported cost in the currency would change what the budgets of other agents mean.
-	MayChooseCurrency(tenant, currency string) error
-}
-
 // permitCost checks the cost that a caller reports.
-func permitCost(c *access.Caller, backend any, cost rating.Cost) error {
+func permitCost(c *access.Caller, billing Billing, cost rating.Cost) error {
 	if !c.Scoped() || cost.Currency == "" {
 		return nil
 	}
-	if currencies, ok := backend.(Currencies); ok {
-		return currencies.MayChooseCurrency(c.TenantName(), cost.Currency)
-	}
-	return nil
+	return billing.MayChooseCurrency(c.TenantName(), cost.Currency)
 }

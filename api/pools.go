@@ -19,6 +19,8 @@ type Pools interface {
 	// Feedback accepts a report, and ignores one about an agent whose policy does not use it. Errors: ErrNotFound (no such
 	// pool), ErrUnavailable.
 	Feedback(ctx context.Context, tenant string, r Reported) error
+	// TakeTurn takes the state of a model call, and returns its state in the queue of its pool.
+	TakeTurn(ctx context.Context, tenant, agent string, t *wire.Turn) (wire.TurnAnswer, error)
 }
 
 // Reported is a caller's observation of the downstream of a pool or an agent, with validated numbers.

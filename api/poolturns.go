@@ -2,18 +2,11 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"net/http"
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 )
-
-// PoolTurns decides when model calls go to the upstream of a pool. A [Pools] may implement it.
-type PoolTurns interface {
-	// TakeTurn takes the state of a call, and returns its state in the queue of its pool.
-	TakeTurn(ctx context.Context, tenant, agent string, t *wire.Turn) (wire.TurnAnswer, error)
-}
 
 const turnTemplate = "/v1/agents/{agent}/turns"
 
@@ -45,11 +38,8 @@ func (p pools) turn(w http.ResponseWriter, r *http.Request) error {
 	if err := checkTurn(&t); err != nil {
 		return err
 	}
-	answer := wire.TurnAnswer{State: wire.TurnNoPool}
-	if turns, ok := p.Pools.(PoolTurns); ok {
-		recorderOf(w).stream = t.Wait > 0 // its duration says nothing about the node
-		answer, err = turns.TakeTurn(r.Context(), tenantOf(w), agent, &t)
-	}
+	recorderOf(w).stream = t.Wait > 0 // its duration says nothing about the node
+	answer, err := p.TakeTurn(r.Context(), tenantOf(w), agent, &t)
 	return respond(w, http.StatusOK, answer, err)
 }
 

@@ -290,7 +290,7 @@ func TestHealth(t *testing.T) {
 	disk := `{"name":"disk","status":"degraded","detail":"4 % left"}`
 	b.run([]exchange{
 		{"GET /livez", "", nil, 200, `{"status":"ok"}`},
-		{"GET /healthz?verbose", "", nil, 200, `{"status":"ok","checks":[{"name":"process","status":"ok"}]}`},
+		{"GET /livez?verbose", "", nil, 200, `{"status":"ok","checks":[{"name":"process","status":"ok"}]}`},
 		{"GET /readyz", "", nil, 200, `{"status":"degraded"}`},
 		{"GET /readyz?verbose", "", nil, 200, `{"status":"degraded","checks":[` + store + `,` + disk + `]}`},
 		{"GET /readyz?verbose=1&exclude=disk", "", nil, 200, `{"status":"ok","checks":[` + store + `]}`},
@@ -308,7 +308,7 @@ func TestHealth(t *testing.T) {
 		{"GET /readyz?exclude=sync", "", nil, 200, `{"status":"degraded"}`},
 		{"GET /livez", "", nil, 503, `{"status":"failed","checks":[{"name":"process","status":"failed","detail":"http: Server closed"}]}`},
 	})
-	for _, path := range []string{"/livez", "/readyz", "/healthz"} {
+	for _, path := range []string{"/livez", "/readyz"} {
 		if res, _ := b.do("GET "+path, ""); res.Header.Get("Cache-Control") != "no-store" {
 			t.Errorf("%s may be cached", path)
 		}

@@ -113,7 +113,6 @@ func probes(b Health) []route {
 	return []route{
 		{http.MethodGet, "/livez", needs(access.Open), everywhere, h.live},
 		{http.MethodGet, "/readyz", needs(access.Open).atGateway(), everywhere, h.ready},
-		{http.MethodGet, "/healthz", needs(access.Open), everywhere, h.live}, // former name of /livez
 	}
 }
 
@@ -158,27 +157,17 @@ func NewPeer(o Options) (http.Handler, error) {
 		{http.MethodPost, "/v1/merge", needs(access.Open), everywhere, p.merge},
 		{http.MethodPost, "/v1/pull", needs(access.Open), everywhere, p.pull},
 		{http.MethodGet, "/v1/digest", needs(access.Open), everywhere, p.digest},
-		{http.MethodPost, "/v1/bucket", needs(access.Open), everywhere, p.bucket},
 		{http.MethodGet, "/v1/snapshot", needs(access.Open), everywhere, p.snapshot},
 		{http.MethodGet, "/v1/pulse", needs(access.Open), everywhere, p.pulse},
-	}
-	if b, ok := o.Peer.(PeerRecovery); ok {
-		table = append(table, p.recoveryRoutes(b)...)
-	}
-	if b, ok := o.Peer.(PeerAudit); ok {
-		table = append(table, p.post("/v1/audit-log", b.AuditLog))
-	}
-	if b, ok := o.Peer.(PeerRefusals); ok {
-		table = append(table, p.post("/v1/refusals", b.Refusals))
-	}
-	if b, ok := o.Peer.(PeerTraffic); ok {
-		table = append(table, p.post("/v1/traffic", b.Traffic))
-	}
-	if b, ok := o.Peer.(PeerRights); ok {
-		table = append(table, questionRoute("/v1/rights", b.Rights))
-	}
-	if b, ok := o.Peer.(PeerDecider); ok {
-		table = append(table, questionRoute("/v1/decide", b.Decide), questionRoute("/v1/queue", b.Queue))
+		p.post("/v1/history", p.History),
+		p.post("/v1/priority", p.Priority),
+		p.post("/v1/compare", p.Compare),
+		p.post("/v1/audit-log", p.AuditLog),
+		p.post("/v1/refusals", p.Refusals),
+		p.post("/v1/traffic", p.PeerTraffic),
+		questionRoute("/v1/rights", p.Rights),
+		questionRoute("/v1/decide", p.Decide),
+		questionRoute("/v1/queue", p.Queue),
 	}
 	return newServer(o, table)
 }

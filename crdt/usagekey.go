@@ -46,9 +46,6 @@ func (k UsageKey) Append(b []byte) []byte {
 	return b
 }
 
-// MeterOffset is the position of the meter in the key's bytes.
-func (k UsageKey) MeterOffset() int { return len(k.Tenant) + 1 + len(k.Agent) + 1 + 4 }
-
 // Encode returns the key's bytes as a string, fit for a map.
 func (k UsageKey) Encode() string { return string(k.Append(nil)) }
 

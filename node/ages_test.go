@@ -10,7 +10,6 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 
-	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/test/virtual"
 )
 
@@ -78,24 +77,6 @@ func TestShorterAgesDeleteOnlyOlderUsageOnAllNodes(t *testing.T) {
 					t.Errorf("%s: the row of %s should be on the disk: %v", n.Name(), tag, isKept)
 				}
 			}
-		}
-	})
-}
-
-func TestShorterAgesWaitForAllMembers(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		a := open(t, peered(t, "a"))
-		o := peered(t, "older", a)
-		older := open(t, o)
-		waitReady(t, a, older)
-		meet(t, a, older)
-		agree(t, a, older)
-		closeNode(t, older)
-		o.tuning.revision = membership.RevisionAges - 1
-		open(t, o)
-		eventually(t, "gossip lists the outdated member", func() bool { return len(a.membership.Outdated()) == 1 })
-		if refusal := (edgeCaller{t: t}).want(http.StatusConflict, a, `PUT /v1/usage/ages {"bill_days":90}`); !strings.Contains(refusal, ": older;") {
-			t.Error(refusal)
 		}
 	})
 }

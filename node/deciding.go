@@ -18,9 +18,9 @@ type peerBackend struct {
 	n *Node
 }
 
-var _ api.PeerDecider = peerBackend{}
+var _ api.PeerBackend = peerBackend{}
 
-// Decide implements api.PeerDecider.
+// Decide implements api.PeerBackend.
 func (b peerBackend) Decide(ctx context.Context, r api.PeerRequest) ([]byte, error) {
 	if b.n.started() != nil {
 		return peering.AnswerJSON(ctx, r, new(conditional.Question), conditional.AnswerWhileLoading)
@@ -28,7 +28,7 @@ func (b peerBackend) Decide(ctx context.Context, r api.PeerRequest) ([]byte, err
 	return peering.AnswerJSON(ctx, r, new(conditional.Question), b.n.service.Store.Conditions.Answer)
 }
 
-// Queue implements api.PeerDecider. A node that starts or stops leaves the queues to the next one.
+// Queue implements api.PeerBackend. A node that starts or stops leaves the queues to the next one.
 func (b peerBackend) Queue(ctx context.Context, r api.PeerRequest) ([]byte, error) {
 	if b.n.health.Phase() != health.Ready {
 		return nil, api.ErrUnavailable
@@ -54,7 +54,7 @@ func (n *Node) stopDeciding(ctx context.Context) {
 	}
 }
 
-// AuditLog implements api.PeerAudit.
+// AuditLog implements api.PeerBackend.
 func (b peerBackend) AuditLog(_ context.Context, r api.PeerRequest, w io.Writer) error {
 	if err := b.Started(); err != nil {
 		return err

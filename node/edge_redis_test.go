@@ -28,7 +28,7 @@ func edgeWithRedis(t *testing.T, o Options) (*Node, *redisConn) {
 // rightly gets TRYAGAIN if a busy machine takes longer than reportTimeout.
 func openTunnel(t *testing.T, e *Node) {
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "/healthz", http.NoBody)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "/livez", http.NoBody)
 	if err != nil {
 		t.Fatal(err)
 	}

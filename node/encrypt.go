@@ -35,7 +35,7 @@ func (n *Node) encrypt(s *sockets, o api.Options) error {
 func onlyProbes(probes http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
-		case "/livez", "/readyz", "/healthz":
+		case "/livez", "/readyz":
 			probes.ServeHTTP(statusOnly{w}, r)
 		default:
 			api.Refuse(w, fmt.Errorf("%w: this node requires a client certificate of its authority", api.ErrForbidden))

@@ -171,7 +171,6 @@ var matrix = map[string]attempt{
 	"GET /metrics":                  {"/metrics", "", scrapers, wholeTenant},
 	"GET /livez":                    {"/livez", "", everybody, nameless},
 	"GET /readyz":                   {"/readyz", "", everybody, nameless},
-	"GET /healthz":                  {"/healthz", "", everybody, nameless},
 	"GET /openapi.yaml":             {"/openapi.yaml", "", everybody, nameless},
 }
 

@@ -40,11 +40,7 @@ const (
 	DefaultMaxConnections = 10_000
 	DefaultMaxWatchers    = 1000
 	DefaultMaxHeldBytes   = 256 << 20
-	DefaultMaxHeaderBytes = listener.DefaultHeaderBytes
 	DefaultHeaderTimeout  = listener.DefaultHeader
-	DefaultBodyTimeout    = listener.DefaultBody
-	DefaultAnswerTimeout  = listener.DefaultAnswer
-	DefaultIdleTimeout    = listener.DefaultIdle
 )
 
 // ErrInvalidOptions is wrapped by every error of Options.Validate.
@@ -154,7 +150,7 @@ type Options struct {
 	// The node exports requests whose traceparent has the sampled flag. Default none.
 	OTLPEndpoint string
 	// Webhook receives the warnings of limits. Default none.
-	Webhook webhook.Endpoint
+	Webhook Webhook
 
 	// TopAgents is how many agents openclaw_tokens_used_total names; the others are summed up as
 	// "other". Default 50; a negative value disables the metric.
@@ -271,6 +267,9 @@ type Patience = listener.Patience
 
 // TLSFiles names the PEM files of a listener.
 type TLSFiles = listener.TLSFiles
+
+// Webhook is where a node sends the warnings of limits.
+type Webhook = webhook.Endpoint
 
 // Network is how a node opens sockets.
 type Network = network.Network

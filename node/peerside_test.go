@@ -175,9 +175,6 @@ func TestTheProtocolCanBeSpokenInJSON(t *testing.T) {
 		if err := json.NewDecoder(resp.Body).Decode(&digest); err != nil || len(digest.Buckets) != 1 {
 			t.Errorf("the digest has %d buckets, %v", len(digest.Buckets), err)
 		}
-		if status, answer := postPeer(t, n, "/v1/bucket", wire.ContentTypeJSON, []byte("1024")); status != http.StatusBadRequest {
-			t.Errorf("a bucket that does not exist answered %d %s", status, answer)
-		}
 	})
 }
 

@@ -119,7 +119,7 @@ func (n *Node) episodesLoop(ctx context.Context) error {
 	return task.Every(ctx, saveEpisodesEvery, save)
 }
 
-// Refusals implements api.PeerRefusals.
+// Refusals implements api.PeerBackend.
 func (b peerBackend) Refusals(_ context.Context, r api.PeerRequest, w io.Writer) error {
 	if err := b.n.started(); err != nil {
 		return err

@@ -34,8 +34,8 @@ func (n *Node) trafficLoop(ctx context.Context) error {
 	})
 }
 
-// Traffic implements api.PeerTraffic.
-func (b peerBackend) Traffic(_ context.Context, r api.PeerRequest, w io.Writer) error {
+// PeerTraffic implements api.PeerBackend.
+func (b peerBackend) PeerTraffic(_ context.Context, r api.PeerRequest, w io.Writer) error {
 	if err := b.n.started(); err != nil {
 		return err
 	}

@@ -153,11 +153,6 @@ func (t *Table) PlanBelow(team string) *Plan {
 	return plan
 }
 
-// HasGroup reports whether a policy of another name has a GroupName.
-func (t *Table) HasGroup(group string) bool {
-	return t.groups[group] != nil && t.groups[group].Name != group
-}
-
 // HasParents reports whether any policy is a team.
 func (t *Table) HasParents() bool { return len(t.planner.parents) > 0 }
 

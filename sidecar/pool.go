@@ -20,6 +20,12 @@ import (
 // limits, one agent could keep the slots of a whole pool idle. It then keeps its hold while it waits
 // for a new turn, or it would have to wait for its limits again.
 
+// Turns decides when model calls go to the upstream of a pool.
+type Turns interface {
+	// TakeTurn takes the state of a call, and returns its state in the queue of its pool.
+	TakeTurn(ctx context.Context, tenant, agent string, t *wire.Turn) (wire.TurnAnswer, error)
+}
+
 // callKind is what decides whether a call is in the pool of an upstream.
 type callKind struct{ tenant, upstream, model string }
 

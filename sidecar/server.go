@@ -30,7 +30,7 @@ type Options struct {
 	// Batches lets sidecars bill each other's batches. Default: a batch that outlives its sidecar costs its estimate.
 	Batches api.MessageBatches
 	// Turns lets calls wait in the queues of pools. Default: no call waits for a pool.
-	Turns api.PoolTurns
+	Turns Turns
 	// API admits and counts requests. Gate, Logger and Registerer are required; Now and MaxHeldBytes apply, too.
 	API api.Options
 	// Listener has the time limits and bounds of connections.

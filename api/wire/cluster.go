@@ -148,7 +148,7 @@ const (
 	HealthFailed   = "failed"   // makes the node unready
 )
 
-// Health answers /livez, /readyz and /healthz. Checks is complete only with ?verbose.
+// Health answers /livez and /readyz. Checks is complete only with ?verbose.
 type Health struct {
 	Status string        `json:"status"` // the worst of the checks
 	Checks []HealthCheck `json:"checks,omitempty"`

@@ -87,9 +87,6 @@ type HeldCall struct {
 	Assumed    string `json:"assumed,omitempty"`
 	Allowance  bool   `json:"allowance,omitempty"`
 	PricedLike string `json:"priced_like,omitempty"`
-	// ReadsUsage tells a caller other than a sidecar that the settlement may have ProviderUsage, PartialUsage, Tools and
-	// Estimated.
-	ReadsUsage bool `json:"reads_usage,omitempty"`
 	// Pool names the pool of the call, which then needs a Turn.
 	Pool string `json:"pool,omitempty"`
 }

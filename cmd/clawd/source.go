@@ -140,7 +140,7 @@ func isNode(ctx context.Context, url string) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var health client.HealthInfo
-	probe(ctx, url+"/healthz?verbose", &health)
+	probe(ctx, url+"/livez?verbose", &health)
 	if len(health.Checks) > 0 && health.Checks[0].Name == "process" {
 		return true
 	}

@@ -169,7 +169,6 @@ func TestTheAPIPricesHolds(t *testing.T) {
 			{Money: 1e9, InputTokens: 150_000, OutputTokens: 2500, MaxOutputTokens: 2500}: {InputTokens: 150_000, MinOutputTokens: 1},
 		} {
 			call.Model, want.Model, want.Bounded = "m", "m", true
-			want.ReadsUsage = true
 			d := c.hold(client.HoldRequest{Call: &call})
 			if !d.Allowed || *d.Call != want {
 				t.Fatalf("%+v: got %+v %s, want %+v", call, d.Call, d.Detail, want)

@@ -3,14 +3,11 @@ package service
 import (
 	"context"
 
-	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/poolqueue"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/mlrefill"
 )
-
-var _ api.PoolTurns = Public{}
 
 func (s *Service) newQueues() *poolqueue.Node {
 	return &poolqueue.Node{
@@ -19,7 +16,7 @@ func (s *Service) newQueues() *poolqueue.Node {
 	}
 }
 
-// TakeTurn implements api.PoolTurns.
+// TakeTurn implements api.Pools.
 func (p Public) TakeTurn(ctx context.Context, tenant, agent string, t *wire.Turn) (wire.TurnAnswer, error) {
 	agent = p.Spelling(tenant, agent)
 	answer := wire.TurnAnswer{State: wire.TurnNoPool}

@@ -150,14 +150,13 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 		Now: p.Now, Wait: p.Wait, Logger: p.Logger, Go: p.Go, BecameReady: p.BecameReady,
 		FlushFails: p.FlushFails, WritesAreSlow: p.WritesAreSlow,
 		HasPeers: p.HasPeers, Pull: p.Pull, WantConfirmations: p.WantConfirmations, Deciders: p.Deciders,
-		AllDecideCountingLocks: p.allDecideCountingLocks,
 	}, r)
 	s.Decider = decide.New(decide.Node{
 		Now: p.Now, Wait: p.Wait, FlushFails: p.FlushFails, Guard: p.Guard, Telemetry: p.Telemetry, Shadows: p.Shadows,
 		Logger: p.Logger, LogsDenials: p.LogsDenials, Edge: p.Edge, Pricer: s.pricer,
 		Lines: p.lines, Report: s.report, CoverReplay: s.Store.CoverReplay,
 	}, r, f)
-	s.Statements = statements.New(statements.Node{NotUpgraded: p.membersWithoutAges, Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger}, r)
+	s.Statements = statements.New(statements.Node{Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger}, r)
 	s.Admin = admin.New(admin.Node{
 		ID: node, Name: p.Name, Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger, Random: p.Random,
 		Audit:      func(e wire.AuditEntry) { p.Audit(e) },

@@ -257,7 +257,7 @@ func strangersPages(s *stage, _ time.Duration) (string, error) {
 	tries := 0
 	for _, body := range []string{"", "{}", strings.Repeat("\xff", 100), strings.Repeat("\x00", 1<<20), `{"from":"0000000000000001","rows":[]}`} {
 		for _, kind := range []string{"application/json", "application/vnd.clawd.merge; v=1", "application/vnd.clawd.merge; v=99"} {
-			for _, line := range []string{"POST /v1/merge", "POST /v1/pull", "POST /v1/bucket", "GET /v1/digest", "GET /v1/snapshot", "GET /metrics", "GET /v1/keys"} {
+			for _, line := range []string{"POST /v1/merge", "POST /v1/pull", "GET /v1/digest", "GET /v1/snapshot", "GET /metrics", "GET /v1/keys"} {
 				tries++
 				c, err := dial(enemyAt, s.peer)
 				if err != nil {

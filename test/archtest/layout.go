@@ -9,7 +9,6 @@ import (
 // importable are the packages of the product outside internal/: the stable ones, and the main parts of a node.
 var importable = []string{
 	"api", "api/wire", "client", "cmd/clawd", "crdt", "mlrefill", "node", "ratelimit", "rating", "sidecar", "storage",
-	"node/backup", "node/listener", "node/network", "node/webhook", // only aliases of the types that node.Options exposes
 }
 
 func onlyStablePackagesAreImportable() rule {

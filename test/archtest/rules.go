@@ -50,10 +50,6 @@ var packages = []packageRule{
 		"internal/service/shadow", "internal/service/webhook", "internal/platform/task", "internal/format/tflite", "mlrefill", "ratelimit", "rating",
 		"sidecar", "storage",
 	}},
-	{path: "node/backup", job: "the released import path of types in `node.Options`", imports: []string{"internal/service/backup"}},
-	{path: "node/network", job: "the released import path of types in `node.Options`", imports: []string{"internal/net/network"}},
-	{path: "node/listener", job: "the released import path of types in `node.Options`", imports: []string{"internal/net/listener"}},
-	{path: "node/webhook", job: "the released name of the type of `node.Options.Webhook`", imports: []string{"internal/service/webhook"}},
 	{path: "internal/service", job: "implements the interfaces of `api` for agents and pools, and assembles the packages with the others", imports: []string{
 		"api", "api/wire", "crdt", "internal/access", "internal/cluster/conditional", "internal/cluster/denial", "internal/cluster/edge",
 		"internal/cluster/traffic",

@@ -337,7 +337,7 @@ func (l *limiter) askForAnyStop() error {
 	return nil
 }
 
-// TakeTurn implements api.PoolTurns. The key of the sidecar names the tenant.
+// TakeTurn implements sidecar.Turns. The key of the sidecar names the tenant.
 func (l *limiter) TakeTurn(ctx context.Context, _, agent string, t *wire.Turn) (wire.TurnAnswer, error) {
 	if t.State == wire.TurnWaiting && !l.available() {
 		return wire.TurnAnswer{}, client.ErrUnreachable

@@ -34,13 +34,6 @@ const (
 	oldestRelease  = "0.11.0"
 )
 
-// RevisionCountingLocks is the first revision that decides every Redis script that takes a lock and
-// also increments a key.
-const RevisionCountingLocks = 7
-
-// RevisionAges is the first revision that deletes usage at the ages which an operator has set.
-const RevisionAges = 7
-
 // ErrOutdated reports a running node of a release that this one cannot work beside.
 var ErrOutdated = errors.New("this version works only beside release " + oldestRelease + " or later")
 

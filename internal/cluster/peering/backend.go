@@ -1,14 +1,11 @@
 package peering
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
@@ -18,13 +15,8 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// Backend answers the requests of other nodes.
+// Backend is the part of an api.PeerBackend that exchanges data and rights.
 type Backend struct{ *Exchange }
-
-var (
-	_ api.PeerBackend  = Backend{}
-	_ api.PeerRecovery = Backend{}
-)
 
 // Merge implements api.PeerBackend. A binary body is one framed page or
 // several; a JSON body is one page.
@@ -265,37 +257,6 @@ func (p Backend) Digest(_ context.Context, r api.PeerRequest, w io.Writer) error
 	_, err = w.Write(d.Append(nil))
 	return err
 }
-
-// Bucket implements api.PeerBackend.
-func (p Backend) Bucket(_ context.Context, r api.PeerRequest, w io.Writer) error {
-	if err := p.Started(); err != nil {
-		return err
-	}
-	bucket, err := decodeBucket(r)
-	if err != nil {
-		return peerError(err)
-	}
-	out := framer{w: w, json: r.Encoding == api.JSON}
-	return peerError(p.Replica.Peers.DigestBucket(p.Now(), bucket, out.page))
-}
-
-// decodeBucket reads which bucket of the digest a peer asks for: its number.
-func decodeBucket(r api.PeerRequest) (int, error) {
-	if r.Encoding == api.JSON {
-		bucket, err := strconv.ParseUint(string(bytes.TrimSpace(r.Body)), 10, 16)
-		if err != nil || bucket >= storage.DigestBuckets {
-			return 0, errBucket
-		}
-		return int(bucket), nil
-	}
-	bucket, n := binary.Uvarint(r.Body)
-	if n != len(r.Body) || bucket >= storage.DigestBuckets {
-		return 0, errBucket
-	}
-	return int(bucket), nil
-}
-
-var errBucket = fmt.Errorf("%w: no such bucket", antientropy.ErrMalformed)
 
 // PeerPulses implements api.PeerBackend.
 func (p Backend) PeerPulses(after uint64) wire.PeerPulses {

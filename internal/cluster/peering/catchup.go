@@ -83,7 +83,7 @@ func (x *Exchange) catchUpWith(ctx context.Context, m membership.Member, wait ti
 	}
 }
 
-// Priority implements api.PeerRecovery.
+// Priority implements api.PeerBackend.
 func (p Backend) Priority(_ context.Context, r api.PeerRequest, w io.Writer) error {
 	return p.answerPull(r, w, func(q *antientropy.Pull, emit func(*antientropy.Page) error) error {
 		return p.Replica.Peers.AnswerPriority(p.Now(), q, replica.PrioritySpaces, emit)

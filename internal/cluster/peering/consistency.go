@@ -305,7 +305,7 @@ func (x *Exchange) checkComparable() error {
 	return nil
 }
 
-// Compare implements api.PeerRecovery.
+// Compare implements api.PeerBackend.
 func (p Backend) Compare(_ context.Context, r api.PeerRequest, w io.Writer) error {
 	if err := p.checkComparable(); err != nil {
 		return err

@@ -116,7 +116,7 @@ func (x *Exchange) checkAge(ctx context.Context, m membership.Member) error {
 	return err
 }
 
-// History implements api.PeerRecovery.
+// History implements api.PeerBackend.
 func (p Backend) History(_ context.Context, r api.PeerRequest, w io.Writer) error {
 	if err := p.Started(); err != nil {
 		return err

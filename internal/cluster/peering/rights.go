@@ -35,9 +35,7 @@ func (x *Exchange) rightsTimeout() time.Duration {
 	return max(min(8*time.Duration(x.rightsRoundTrip.Load()), maxRightsTimeout), x.Client.Distances.TimeoutForAll(minRightsTimeout))
 }
 
-var _ api.PeerRights = Backend{}
-
-// Rights implements api.PeerRights. The answer about a strict limit leaves when the deduction is on disk.
+// Rights implements api.PeerBackend. The answer about a strict limit leaves when the deduction is on disk.
 func (p Backend) Rights(ctx context.Context, r api.PeerRequest) ([]byte, error) {
 	if err := p.Started(); err != nil {
 		return nil, err

@@ -36,9 +36,8 @@ import (
 
 // The times of holds.
 const (
-	MinTTL     = time.Second
-	MaxTTL     = 24 * time.Hour
-	DefaultTTL = 5 * time.Minute
+	MinTTL = time.Second
+	MaxTTL = 24 * time.Hour
 	// LeaseTTL is the lifetime of a lease. Callers renew a lease after a fifth of that time, so it
 	// outlasts an outage of a minute, and the slot of a dead caller is free within two minutes.
 	LeaseTTL = 100 * time.Second

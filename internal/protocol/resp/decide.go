@@ -21,9 +21,6 @@ import (
 type Decider interface {
 	// Decide executes writes of different keys, and returns when the results are on disk.
 	Decide(ctx context.Context, tenant string, writes []api.DecidedWrite) []api.DecidedOutcome
-	// AllDecideCountingLocks reports false while a live member runs 0.10.0. As a deciding node, that
-	// member would refuse some scripts that take a lock and count, although they run locally.
-	AllDecideCountingLocks() bool
 }
 
 // hasDeciders reports false on a node without peers, which decides everything itself.

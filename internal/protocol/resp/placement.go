@@ -261,10 +261,7 @@ func (e *evaluation) checkTaken() error {
 	if !slices.ContainsFunc(e.taken, isLock) || !e.c.mayForwardAfterAll() {
 		return nil
 	}
-	if e.c.server.Store.(Decider).AllDecideCountingLocks() {
-		return errNeedsDecider
-	}
-	return nil
+	return errNeedsDecider
 }
 
 // answerIfNumberExists answers a script on this node if all that the script does is to find with

@@ -41,7 +41,7 @@ type Node struct {
 
 	// Undo reads the audit log, and writes pools and prices, through these.
 	FindChange func(ctx context.Context, by *access.Caller, request string) (LoggedChange, error)
-	Pools      api.Pools
+	Pools      Pools
 	PutPrice   func(ctx context.Context, tenant string, price wire.Price) (wire.Price, bool, error)
 
 	// These belong to the limiter.

@@ -9,6 +9,12 @@ import (
 	"github.com/openclaw/clawd/internal/service/translate"
 )
 
+// Pools is the part of api.Pools with which an undo writes pools.
+type Pools interface {
+	PutPool(ctx context.Context, tenant string, p wire.Pool, cond api.Condition) (api.Written, error)
+	DeletePool(ctx context.Context, tenant, name string, cond api.Condition) error
+}
+
 // planPools restores each pool under the condition that nobody changes it in the meantime.
 func (u *undo) planPools(_ context.Context, objects []wire.AuditObject) error {
 	for i := range objects {

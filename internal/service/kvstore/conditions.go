@@ -194,12 +194,10 @@ func (s *Store) decideWrite(ctx context.Context, w *conditional.Write) condition
 	return r
 }
 
-var _ api.ConditionalSession = (*session)(nil)
-
-// WantReplicas implements api.ConditionalSession.
+// WantReplicas implements api.Session.
 func (s *session) WantReplicas(want api.Replicas) { s.replicas = want }
 
-// Decided implements api.ConditionalSession.
+// Decided implements api.Session.
 func (s *session) Decided() string { return s.decided }
 
 func (s *session) noteResult(r *conditional.Result) {
@@ -244,10 +242,6 @@ func (s *Store) Decide(ctx context.Context, tenant string, list []api.DecidedWri
 	}
 	return out
 }
-
-// AllDecideCountingLocks reports whether each live member can be the deciding node of a Redis script
-// that takes a lock and counts.
-func (s *Store) AllDecideCountingLocks() bool { return s.node.AllDecideCountingLocks() }
 
 // sharedPosition covers what other nodes have written for the clients of this node that have no
 // session. WAIT of Redis includes these writes.

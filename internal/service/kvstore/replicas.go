@@ -53,7 +53,7 @@ func checkVoters(c replication.Census) error {
 	return nil
 }
 
-// FetchMajority implements api.MajorityReader. Any two majorities have a member in common.
+// FetchMajority implements api.Sessions. Any two majorities have a member in common.
 func (s *Store) FetchMajority(ctx context.Context) error {
 	c := s.census()
 	need := c.Majority()

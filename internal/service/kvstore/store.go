@@ -32,8 +32,6 @@ type Node struct {
 	Pull              func(context.Context, crdt.NodeID) error
 	WantConfirmations func(mono int64) (coming []crdt.NodeID, answered <-chan struct{})
 	Deciders          conditional.Cluster
-	// AllDecideCountingLocks is Store.AllDecideCountingLocks.
-	AllDecideCountingLocks func() bool
 }
 
 // Store is the key-value store of one node.

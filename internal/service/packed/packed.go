@@ -26,7 +26,8 @@ var phrases = []string{
 	`,"would_allow":true,"window_ms":`, `,"would_allow":true`, `,"fixed":true`, `,"currency":"`, `,"mode":"strict"`,
 	`,"expires_at":"20`, `Z","on_expiry":"estimate"`, `,"lease_seconds":`,
 	`,"call":{"model":"`, `"money":"`, `","input_tokens":`, `,"output_tokens":`, `,"bounded":true`,
-	`,"max_output_tokens":`, `,"reads_usage":true`, "000000", "000",
+	`,"max_output_tokens":`, `,"reads_usage":true`, // only stored answers have it, but later codes depend on its place
+	"000000", "000",
 }
 
 // codesByStart has the codes of the phrases that begin with each byte, in the order of phrases.

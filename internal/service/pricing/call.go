@@ -71,11 +71,7 @@ func (p *Call) Needs(r *ratelimit.Rule) int64 {
 }
 
 // Held describes the present amounts to a caller that has described its call.
-func (p *Call) Held() *wire.HeldCall {
-	held := p.quote.Describe(&p.offer)
-	held.ReadsUsage = !isOfSidecar(p.request)
-	return held
-}
+func (p *Call) Held() *wire.HeldCall { return p.quote.Describe(&p.offer) }
 
 // Estimate describes them to a caller that has only asked for an estimate.
 func (p *Call) Estimate() *wire.HoldEstimate { return estimateOf(&p.forecast, p.offer.OutputTokens) }

@@ -29,11 +29,6 @@ func (s *Statements) SetUsageAges(ctx context.Context, in wire.UsageAgesRequest,
 		return out, translate.Error(err)
 	}
 	out = wire.ChangedUsageAges{UsageAges: describeAges(next), Deletes: []string{}}
-	// An earlier release would keep the usage, and go on showing it.
-	if lagging := s.node.NotUpgraded(); len(lagging) > 0 && out.UsageAges != describeAges(billing.Ages{}) {
-		return out, fmt.Errorf("%w: shorter ages need this release on all members, and these run an earlier one or do not answer: %s; "+
-			"upgrade and start them, or remove them with clawd members forget", api.ErrConflict, strings.Join(lagging, ", "))
-	}
 	bills, details, err := ledger.LossesUnder(s.node.Now(), next, ctx.Err)
 	if err != nil {
 		return out, translate.Error(err)

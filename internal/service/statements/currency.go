@@ -9,7 +9,7 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// MayChooseCurrency implements api.Currencies. The first reported cost fixes the currency of a tenant without prices. With another
+// MayChooseCurrency implements api.Billing. The first reported cost fixes the currency of a tenant without prices. With another
 // currency than theirs, the included prices stop applying, and the budgets of other agents would deny all calls of models.
 func (s *Statements) MayChooseCurrency(tenant, currency string) error {
 	if currency == catalog.Currency || s.replica.Billing.Book(tenant).Currency() != "" {

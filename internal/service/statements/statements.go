@@ -21,8 +21,6 @@ type Node struct {
 	Durably func(context.Context, commit.Wait, error) error
 	Guard   *access.Guard
 	Logger  *slog.Logger
-	// NotUpgraded returns the names of the members that may not know billing.Ages.
-	NotUpgraded func() []string
 }
 
 // Statements has the bills of all tenants.

@@ -194,7 +194,7 @@ func (p *process) onMajority(write func(context.Context) error) error {
 	if err != nil {
 		return err
 	}
-	session.(api.ConditionalSession).WantReplicas(api.ReplicasMajority)
+	session.WantReplicas(api.ReplicasMajority)
 	if err = write(session); err == nil {
 		if _, unconfirmed := p.AwaitReplicas(session, api.ReplicasMajority, 0); unconfirmed != nil {
 			err = errors.Join(api.ErrOutcomeUnknown, unconfirmed)
