@@ -26,8 +26,9 @@ type billClaim struct {
 // claim has the fields of a claim's register that decide a conflict.
 type claim struct {
 	at     crdt.HLC
-	billed bool // the node's rows contain its amounts
-	rows   []claimRow
+	billed bool       // the node's rows contain its amounts
+	rows   []claimRow // of buckets
+	lines  []claimLine
 	what   string // the contents of the event, or the response to the call
 	digest nodeclaim.Digest
 	about  string           // the event that is billed or corrected
@@ -35,9 +36,25 @@ type claim struct {
 }
 
 type claimRow struct {
-	kind crdt.Kind
-	key  string
-	n    int64
+	key string
+	n   int64
+}
+
+// claimLine is what a claim adds to a line of the bill. The meter of its key names only the table.
+type claimLine struct {
+	key     crdt.UsageKey
+	amounts [len(crdt.Line{})]int64
+}
+
+// singleRows returns the amounts under the keys of the rows of single quantities.
+func (l claimLine) singleRows() (rows []claimRow) {
+	for _, n := range l.amounts {
+		l.key.Meter++
+		if n != 0 {
+			rows = append(rows, claimRow{l.key.Encode(), n})
+		}
+	}
+	return rows
 }
 
 func (w *world) billOf(space byte, id string) *bill {
@@ -72,18 +89,118 @@ func (w *world) claimedBy(p *process, b *bill, name crdt.RegisterKey) {
 
 // addBill records the change that a bill or its reversal makes to the rows of a process.
 func (w *world) addBill(p *process, c *claim, more bool) {
-	for _, r := range c.rows {
-		k := w.ledger.key(r.kind, r.key)
-		if k < 0 {
-			w.fail("X5", "%s bills under %q: expected a sum that was billed under before", p.m.name, r.key)
-			return
-		}
-		n := r.n
-		if !more {
-			n = -n
-		}
-		w.accept(p, k, change(n))
+	sign := int64(-1)
+	if more {
+		sign = 1
 	}
+	for _, l := range c.lines {
+		for i := range l.amounts {
+			l.amounts[i] *= sign
+		}
+		w.addLine(p, l)
+	}
+	for _, r := range c.rows {
+		w.acceptBilled(p, crdt.KindBucket, r.key, change(sign*r.n))
+	}
+}
+
+// addLine expects a line in the line row of the process, unless it subtracts something. The amounts
+// of a schedule are too small to fill such a row.
+func (w *world) addLine(p *process, l claimLine) {
+	if slices.Min(l.amounts[:]) < 0 || slices.Max(l.amounts[:]) == 0 {
+		for _, r := range l.singleRows() {
+			w.acceptBilled(p, crdt.KindUsage, r.key, change(r.n))
+		}
+		return
+	}
+	var line crdt.Line
+	for i, n := range l.amounts {
+		line[i] = uint64(n)
+	}
+	packed, _ := crdt.Total{}.AddToLine(line)
+	l.key.Meter |= crdt.LineMeter
+	l.key.Run = w.ledger.runs[p.run].origin
+	w.acceptBilled(p, crdt.KindUsage, l.key.Encode(), amount{packed.Consumed, packed.Refunded})
+}
+
+func (w *world) acceptBilled(p *process, kind crdt.Kind, key string, a amount) {
+	k := w.ledger.key(kind, key)
+	if k < 0 {
+		w.fail("X5", "%s bills under %q: expected a key for which the ledger has room", p.m.name, key)
+		return
+	}
+	w.accept(p, k, a)
+}
+
+// billedSums has sums by the keys of buckets and of single quantities.
+type billedSums map[billedKey]int64
+
+type billedKey struct {
+	kind crdt.Kind
+	key  string
+}
+
+func (s billedSums) addLine(l claimLine) {
+	for _, r := range l.singleRows() {
+		s[billedKey{crdt.KindUsage, r.key}] += r.n
+	}
+}
+
+// addClaim adds what a claim bills. c may be nil.
+func (s billedSums) addClaim(c *claim) {
+	if c == nil || !c.billed {
+		return
+	}
+	for _, l := range c.lines {
+		s.addLine(l)
+	}
+	for _, r := range c.rows {
+		s[billedKey{crdt.KindBucket, r.key}] += r.n
+	}
+}
+
+// addTotal adds the total of some rows with one key. A line row counts as its single quantities.
+func (s billedSums) addTotal(key *ledgerKey, total amount) {
+	usage, err := crdt.ParseUsageKey(key.key)
+	if key.kind != crdt.KindUsage || err != nil || !crdt.IsLineMeter(usage.Meter) {
+		s[billedKey{key.kind, key.key}] += total.net()
+		return
+	}
+	usage.Meter &= crdt.MeterTables
+	usage.Run = 0
+	l := claimLine{key: usage}
+	var packed crdt.Total
+	packed.Consumed.Lo, packed.Refunded.Lo = total.consumed, total.refunded
+	for i, n := range packed.Line() {
+		l.amounts[i] = int64(n)
+	}
+	s.addLine(l)
+}
+
+// firstDifference compares the rows that only claims contribute to with the sums of those claims.
+// total returns the sum of the rows with a key of the ledger.
+func (w *world) firstDifference(want billedSums, total func(k int) amount) (name string, wanted, got int64, differs bool) {
+	sums := make(billedSums)
+	for k := range w.ledger.keys {
+		if key := &w.ledger.keys[k]; w.billedOnly(key) && !w.withoutClaims(key) {
+			sums.addTotal(key, total(k))
+		}
+	}
+	for key := range want {
+		if key.kind == crdt.KindUsage {
+			sums[key] += 0 // A quantity may be missing from all rows.
+		}
+	}
+	var first billedKey
+	for key, n := range sums {
+		if n != want[key] && (!differs || key.key < first.key) {
+			first, differs = key, true
+		}
+	}
+	if !differs {
+		return "", 0, 0, false
+	}
+	return entryName(first.kind, first.key), want[first], sums[first], true
 }
 
 // change converts a number to consumption, or to a refund if it is negative.
@@ -121,22 +238,21 @@ func readClaim(name crdt.RegisterKey, reg *crdt.Register) (*claim, bool) {
 		}
 		c := &claim{at: call.At, billed: call.Applied, digest: call.Digest, what: string(call.Answer)}
 		for _, e := range call.Effects {
-			c.rows = append(c.rows, claimRow{crdt.KindBucket, e.Bucket, e.Tokens})
+			c.rows = append(c.rows, claimRow{e.Bucket, e.Tokens})
 		}
 		return c, true
 	}
 	event, ok := nodeclaim.DecodeEvent(node, reg)
 	c := &claim{at: event.At, billed: event.Applied, what: usageText(&event.Event), about: aboutEvent(&event.Event, event.Price)}
 	for _, row := range event.AppendRowKeys(nil, id.Tenant) {
-		for _, n := range event.Event.Quantities() {
-			row.Meter++
-			if n > 0 {
-				c.rows = append(c.rows, claimRow{crdt.KindUsage, row.Encode(), int64(n)})
-			}
+		l := claimLine{key: row}
+		for i, n := range event.Event.Quantities() {
+			l.amounts[i] = int64(n)
 		}
+		c.lines = append(c.lines, l)
 	}
 	for _, e := range event.Effects {
-		c.rows = append(c.rows, claimRow{crdt.KindBucket, e.Bucket, e.Tokens})
+		c.rows = append(c.rows, claimRow{e.Bucket, e.Tokens})
 	}
 	return c, ok
 }
@@ -235,36 +351,24 @@ func (w *world) checkOwnBills(p *process, d *disk) {
 	if len(w.bills) == 0 || d.know.lossy {
 		return
 	}
-	want := make(map[string]int64)
+	want := make(billedSums)
 	for _, b := range w.bills {
 		for _, at := range b.claims {
 			if v := w.ledger.regs.value(d.regs, at.key); v != nil && at.node == d.node {
-				addRows(want, v.claim(at.name))
+				want.addClaim(v.claim(at.name))
 			}
 		}
 	}
-	for k := range w.ledger.keys {
-		if key := &w.ledger.keys[k]; w.billedOnly(key) && !w.withoutClaims(key) {
-			var got amount
-			for i, run := range w.ledger.runs {
-				if at := d.know.get(i, k); at > 0 && run.node == d.node {
-					got = got.plus(run.rows[k][at-1].sum)
-				}
-			}
-			if got.net() != want[key.key] {
-				w.fail("X5", "%s, its rows of %s: expected %d, which its claims bill, got %d", p.m.name, w.keyName(k), want[key.key], got.net())
-				return
+	ownRows := func(k int) (total amount) {
+		for i, run := range w.ledger.runs {
+			if at := d.know.get(i, k); at > 0 && run.node == d.node {
+				total = total.plus(run.rows[k][at-1].sum)
 			}
 		}
+		return total
 	}
-}
-
-func addRows(sums map[string]int64, c *claim) {
-	if c == nil || !c.billed {
-		return
-	}
-	for _, r := range c.rows {
-		sums[r.key] += r.n
+	if name, wanted, got, differs := w.firstDifference(want, ownRows); differs {
+		w.fail("X5", "%s, its rows of %s: expected %d, which its claims bill, got %d", p.m.name, name, wanted, got)
 	}
 }
 
@@ -286,24 +390,19 @@ func (w *world) checkBills() {
 		}
 	}
 	best, regs := w.union()
-	want := make(map[string]int64)
+	want := make(billedSums)
 	for _, b := range w.bills {
 		w.checkBilledOnce(b, regs, want)
 	}
-	for k := range w.ledger.keys {
-		key := &w.ledger.keys[k]
-		if !w.billedOnly(key) || w.lostDurable || w.withoutClaims(key) || w.broken != nil {
-			continue // the claims of a lost node may have arrived without its rows
-		}
-		if got := w.ledger.sum(&best, k); got.net() != want[key.key] {
-			w.fail("X5", "all is quiet; %s: expected %d, the sum of the claims that last, got %s", w.keyName(k), want[key.key], tokens(got))
-		}
+	name, wanted, got, differs := w.firstDifference(want, func(k int) amount { return w.ledger.sum(&best, k) })
+	if differs && !w.lostDurable && w.broken == nil { // the claims of a lost node may have arrived without its rows
+		w.fail("X5", "all is quiet; %s: expected %d, the sum of the claims that last, got %d", name, wanted, got)
 	}
 	w.checkCorrected(regs)
 	w.checkStatements()
 }
 
-func (w *world) checkBilledOnce(b *bill, regs regKnowledge, sums map[string]int64) {
+func (w *world) checkBilledOnce(b *bill, regs regKnowledge, sums billedSums) {
 	var billed, stay int
 	for _, at := range b.claims {
 		v := w.ledger.regs.value(regs, at.key)
@@ -311,7 +410,7 @@ func (w *world) checkBilledOnce(b *bill, regs regKnowledge, sums map[string]int6
 			continue
 		}
 		c := v.claim(at.name)
-		addRows(sums, c)
+		sums.addClaim(c)
 		switch {
 		case c == nil:
 			continue

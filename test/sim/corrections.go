@@ -54,15 +54,10 @@ func readCorrection(name crdt.RegisterKey, reg *crdt.Register) (*claim, bool) {
 	correction, ok := nodeclaim.DecodeCorrection(node, reg)
 	c := &claim{at: correction.At, billed: correction.Applied, what: usageText(&rating.Event{Usage: correction.Usage}), about: aboutEvent(&correction.Base.Event, correction.Base.Price), base: nodeclaim.Header{Node: correction.Base.Node, At: correction.Base.At}}
 	for _, row := range correction.Base.RowKeys(id.Tenant) {
-		for _, n := range correction.Difference() {
-			row.Meter++
-			if n != 0 {
-				c.rows = append(c.rows, claimRow{crdt.KindUsage, row.Encode(), n})
-			}
-		}
+		c.lines = append(c.lines, claimLine{row, correction.Difference()})
 	}
 	for _, e := range correction.Effects {
-		c.rows = append(c.rows, claimRow{crdt.KindBucket, e.Bucket, e.Tokens})
+		c.rows = append(c.rows, claimRow{e.Bucket, e.Tokens})
 	}
 	return c, ok
 }
@@ -74,7 +69,8 @@ func aboutEvent(e *rating.Event, price nodeclaim.PriceRef) string {
 
 // retargeted reports whether a correction now offsets a different claim.
 func (b *bill) retargeted(before, now *claim) bool {
-	return b.space == crdt.SpaceCorrection && before.billed && now.billed && (before.base != now.base || !slices.Equal(before.rows, now.rows))
+	isSame := before.base == now.base && slices.Equal(before.rows, now.rows) && slices.Equal(before.lines, now.lines)
+	return b.space == crdt.SpaceCorrection && before.billed && now.billed && !isSame
 }
 
 // checkCorrected checks, after convergence, that the correction of an event offsets exactly the claim that bills the

@@ -55,7 +55,7 @@ func (a *call) claimAt(p *process) crdt.RegisterKey {
 func (w *world) opKeyed(m *machine, _ *Op, c *chance) {
 	p := m.proc
 	a := w.newCall(c)
-	if len(w.ledger.keys)+1 > maxKeys || p.inProgress[a.bill] || w.recalled(p, a) {
+	if len(w.ledger.keys)+1 > maxClientKeys || p.inProgress[a.bill] || w.recalled(p, a) {
 		return
 	}
 	if len(a.tokens) == 1 && a.tokens[0]%3 == 0 {

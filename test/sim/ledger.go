@@ -21,8 +21,13 @@ func (a amount) net() int64 { return int64(a.consumed - a.refunded) }
 
 func (a amount) zero() bool { return a == amount{} }
 
-// maxKeys bounds the counter keys of one schedule.
-const maxKeys = 48
+const (
+	// maxKeys bounds the counter keys of one schedule.
+	maxKeys = 80
+	// maxClientKeys bounds the keys that the operations of clients add. The rest is for the usage rows
+	// of corrections and reversals, which a node writes by itself.
+	maxClientKeys = 48
+)
 
 // ledger is the independent record against which the replicas are checked.
 type ledger struct {
@@ -72,7 +77,7 @@ func (l *ledger) key(kind crdt.Kind, key string) int {
 	if i, ok := l.keyOf[name]; ok {
 		return i
 	}
-	if len(l.keys) == maxKeys {
+	if len(l.keys) == maxKeys || kind != crdt.KindUsage && len(l.keys) >= maxClientKeys {
 		return -1
 	}
 	l.keyOf[name] = len(l.keys)

@@ -163,7 +163,7 @@ func (w *world) opLimited(m *machine, _ *Op, c *chance) {
 const limitKeys = 2 * limitedAgents
 
 func (w *world) mayLimit(p *process) bool {
-	return w.limitsKnown(p) && len(w.ledger.keys)+limitKeys <= maxKeys
+	return w.limitsKnown(p) && len(w.ledger.keys)+limitKeys <= maxClientKeys
 }
 
 func (w *world) consumeLimited(p *process, agent string, n int64, tries int) {

@@ -29,7 +29,7 @@ func (w *world) opUsage(m *machine, _ *Op, c *chance) {
 		e.Usage.InputTokens += 1000
 		e.Tag = "other"
 	}
-	if len(w.ledger.keys)+5 > maxKeys {
+	if len(w.ledger.keys)+5 > maxClientKeys {
 		return
 	}
 	b := w.billOf(crdt.SpaceClaim, e.EventID)
