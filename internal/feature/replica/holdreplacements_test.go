@@ -14,8 +14,8 @@ import (
 // nodes have heard of each other. In the end, only the call counts, and no hold is open.
 func TestACallWithTwoHoldsCostsOne(t *testing.T) {
 	worlds := map[string]func(*testing.T) *World{
-		"claims":       func(t *testing.T) *World { return NewWorld(t, 3, PerHour(1000)) },
-		"carried keys": func(t *testing.T) *World { return tunedWorld(t, 3, func(*replica.Options) {}) },
+		"claims":       worldWithFullIndexes,
+		"carried keys": func(t *testing.T) *World { return NewWorld(t, 3, PerHour(1000)) },
 	}
 	endings := map[string]func(*Host, hold.ID) (used int64, err error){
 		"settlement": func(h *Host, id hold.ID) (int64, error) { return 30, settleAs(h, "bot", id, true) },
@@ -54,6 +54,17 @@ func TestACallWithTwoHoldsCostsOne(t *testing.T) {
 			}
 		}
 	}
+}
+
+// worldWithFullIndexes has nodes whose holds can carry no further key, so each key gets a claim.
+func worldWithFullIndexes(t *testing.T) *World {
+	const most = 8
+	w := tunedWorld(t, 3, func(o *replica.Options) { o.MaxEndedHolds = most })
+	for i := range most {
+		reserveOnce(w.Nodes[0], "filler", fmt.Sprint("clawd-retry:filler-", i))
+	}
+	w.Agree()
+	return w
 }
 
 // openTwice opens a hold for the same key at the first two nodes, which do not hear of each other.
