@@ -178,10 +178,10 @@ func TestConditionalGet(t *testing.T) {
 		`If-None-Match: "0.0-a", "1.0-a"`: 304,
 		`If-None-Match: *`:                304,
 		`If-None-Match: "1.0-b"`:          200,
-		`If-None-Match: "1.0"`:            200, // it may be that of another content
+		`If-None-Match: "1.0"`:            200,
 		`If-None-Match: nonsense`:         200,
 		`If-Match: "1.0-a"`:               200,
-		`If-Match: "1.0"`:                 200,
+		`If-Match: "1.0"`:                 412,
 		`If-Match: *`:                     200,
 		`If-Match: "1.0-b"`:               412,
 		`If-Match: W/"1.0-a"`:             412,
