@@ -63,7 +63,7 @@ export async function topUp(
  *
  * @throws RangeError unless both bounds are midnights in the zone.
  */
-export function daysOf({ periodStart, periodEnd }: Period, zone = "UTC"): StatementQuery {
+export function daysOf({ periodStart, periodEnd }: Period, zone = "UTC"): Omit<StatementQuery, "groupBy"> {
   const start = new Date(periodStart ?? Number.NaN).getTime();
   const end = new Date(periodEnd ?? Number.NaN).getTime();
   if (!(start < end)) throw new RangeError("a period needs a periodStart, and a periodEnd after it");
