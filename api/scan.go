@@ -16,9 +16,6 @@ type scanner struct {
 	i int
 }
 
-// errMember ends a scan of a body that is for encoding/json, which reports what is invalid.
-var errMember = errors.New("a member in another form")
-
 // scanConsume reads the body of a consume request into q. What the body leaves out is for complete to fill in.
 func scanConsume(body []byte, q *ratelimit.Request) (seen members, err error) {
 	s := scanner{b: body}

@@ -22,7 +22,6 @@ func TestTheDebtOfAnOutageIsPaidInItsSession(t *testing.T) {
 	}
 }
 
-
 // captureLog collects the lines of the default logger until the test ends.
 func captureLog(t *testing.T) *strings.Builder {
 	t.Helper()

@@ -114,7 +114,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case errors.Is(err, errWebSocket): // this status makes Codex change to HTTP
 		s.gateway.Count(api.GatewayRejected, 1)
-		refuse(&c.writer, r, http.StatusUpgradeRequired, "clawd: "+err.Error(), 0)
+		refuse(&c.writer, r, http.StatusUpgradeRequired, "clawd: "+err.Error())
 	case err != nil:
 		s.reject(&c.writer, r, err)
 	case denial != nil:

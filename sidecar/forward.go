@@ -184,5 +184,5 @@ func (s *Server) unanswered(w http.ResponseWriter, r *http.Request, err error) {
 	c.to.metrics.recent.add(s.gateway.Now(), noAnswer)
 	s.lines.Log(s.opts.API.Logger, slog.LevelWarn, s.gateway.Now(), "an upstream of the sidecar did not answer",
 		"upstream", c.to.name, "error", err)
-	refuse(w, r, http.StatusBadGateway, "clawd: the upstream "+c.to.name+" did not answer: the log of the sidecar has the cause", 0)
+	refuse(w, r, http.StatusBadGateway, "clawd: the upstream "+c.to.name+" did not answer: the log of the sidecar has the cause")
 }

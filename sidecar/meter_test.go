@@ -90,7 +90,7 @@ func TestOllamaGetsARefusalAsText(t *testing.T) {
 		w := httptest.NewRecorder()
 		r := httptest.NewRequest(http.MethodPost, path, nil)
 		r.Header.Set("User-Agent", "ollama/0.24.0 (amd64 linux) Go/go1.26")
-		refuse(w, r, http.StatusTooManyRequests, "busy", 0)
+		refuse(w, r, http.StatusTooManyRequests, "busy")
 		if !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%s answers %s", path, w.Body)
 		}
@@ -103,7 +103,7 @@ func TestGeminiGetsARefusalInGooglesFormat(t *testing.T) {
 		"/gemini/v1beta/openai/chat/completions":        `"message":"spent","code":"budget_exceeded"}`,
 	} {
 		w := httptest.NewRecorder()
-		refuse(w, httptest.NewRequest(http.MethodPost, path, nil), http.StatusPaymentRequired, "spent", 0)
+		refuse(w, httptest.NewRequest(http.MethodPost, path, nil), http.StatusPaymentRequired, "spent")
 		if !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%s answers %s", path, w.Body)
 		}

@@ -114,8 +114,8 @@ type refusal struct {
 }
 
 // refuse answers a call with an error that is no denial.
-func refuse(w http.ResponseWriter, r *http.Request, status int, message string, wait time.Duration) {
-	(&refusal{status: status, message: message, wait: wait}).write(w, r)
+func refuse(w http.ResponseWriter, r *http.Request, status int, message string) {
+	(&refusal{status: status, message: message}).write(w, r)
 }
 
 // write answers a call in the format that its client reads.

@@ -97,5 +97,5 @@ steps=$(sed -n '/^## \[Unreleased\]/,/^## \[[0-9]/p' CHANGELOG.md)
 while read -r step; do
 	grep -q -F -e "- **$step" <<<"$steps" || complain "CHANGELOG.md has no upgrade step that begins with: $step"
 done < <(sed -n 's/^step: //p' "$exceptions")
-((status)) || echo "compat: the Go packages, both SDKs and the contract differ from $release only as its upgrade steps say"
-exit "$status"
+[ "$status" -eq 0 ]
+echo "compat: the Go packages, both SDKs and the contract differ from $release only as the upgrade steps say"

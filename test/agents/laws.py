@@ -206,7 +206,9 @@ def test_mixed_runs_are_denied_only_by_what_they_have_spent(model, stack, scene,
     for run, assumed in product.most_assumed.items():
         assert excess[run] <= processes * max(RUN_BUDGET / 4, 4 * assumed), run
     calls = model.calls.total()
-    print(f"\n{scene}: {runs} runs, {calls} calls, denials {dict(product.denials)}, most excess ${max(excess.values())}")
+    print(
+        f"\n{scene}: {runs} runs, {calls} calls, denials {dict(product.denials)}, most excess ${max(excess.values())}"
+    )
 
 
 def test_titles_and_reports_lock_nobody_out(model, stack):

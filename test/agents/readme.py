@@ -43,7 +43,9 @@ class Cluster:
             self.start(number)
         type_command(SET_POLICY)
         for address in self.addresses:
-            wait_until("the policy spreads", lambda at=address: "customers" in clawd("policy", "list", "--addr", at).stdout)
+            wait_until(
+                "the policy spreads", lambda at=address: "customers" in clawd("policy", "list", "--addr", at).stdout
+            )
         self.spawn(START_SIDECAR, **({"CLAWD_ADDR": ",".join(self.addresses)} if size > 1 else {}))
         wait_until("the sidecar listens", lambda: listens(8088))
 

@@ -99,4 +99,6 @@ class Handler(BaseHTTPRequestHandler):
         else:
             whole = {"object": "chat.completion", "choices": [choice | {"message": message}], "usage": usage}
             kind, body = "application/json", json.dumps(head | whole)
-        self.wfile.write(f"HTTP/1.1 200 OK\r\nContent-Type: {kind}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+        self.wfile.write(
+            f"HTTP/1.1 200 OK\r\nContent-Type: {kind}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
+        )

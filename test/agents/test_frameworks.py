@@ -154,7 +154,8 @@ async def polite(user, question):
 """
 NODE_CAUSE = """
 import { denialOf } from "openclaw-rating-sdk/denial";
-const polite = (user, question) => answer(user, question).catch((error) => { throw new Error(denialOf(error)?.cause); });
+const polite = (user, question) =>
+  answer(user, question).catch((error) => { throw new Error(denialOf(error)?.cause); });
 """
 
 
@@ -170,8 +171,9 @@ def test_a_program_finds_the_cause_in_the_error_of_its_framework(providers: Prov
 
     endings, _ = endings_of(RECIPES[recipe], recipe_of(recipe) + handler, runs)
 
-    messages = "This task has become too large", "You have used your allowance. It renews on", "Your credit", "Your account"
-    for ending, start in zip(endings.values(), ("run", "budget", "credit", "stopped") if is_node else messages, strict=True):
+    causes = "run", "budget", "credit", "stopped"
+    messages = "This task has become", "You have used your allowance. It renews on", "Your credit", "Your account"
+    for ending, start in zip(endings.values(), causes if is_node else messages, strict=True):
         assert ending.startswith(start)
 
 

@@ -218,5 +218,3 @@ func (w *workload) spendBudget(nodes []*cluster.Node) (spent int) {
 	}
 	return spent
 }
-
-

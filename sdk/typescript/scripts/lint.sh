@@ -5,6 +5,8 @@ cd "$(dirname "$0")/.."
 PATH=$(scripts/install.sh):$PATH
 
 npx biome check --error-on-warnings .
+# With this rule, Biome runs only in the folder of its configuration. That is why biome.json, which other folders use, leaves it off.
+npx biome lint --error-on-warnings --only=suspicious/noImportCycles src
 npx tsc -p tsconfig.build.json
 npx tsc -p examples/cloudflare
 node scripts/size.mjs
