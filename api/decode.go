@@ -57,7 +57,8 @@ func checkLists(data []byte) error {
 			if before >= maxListElements {
 				return Invalid("body", "has a list of more than %d elements", maxListElements)
 			}
-			if all++; all > maxBodyElements {
+			all++
+			if all > maxBodyElements {
 				return Invalid("body", "has more than %d elements in its lists: divide it", maxBodyElements)
 			}
 		}

@@ -110,10 +110,10 @@ type refusal struct {
 	status  int
 	message string
 	wait    time.Duration
-	denial  *wire.ModelDenial // nil for an error that is no denial
+	denial  *wire.ModelDenial // nil unless a limit has denied the call
 }
 
-// refuse answers a call with an error that is no denial.
+// refuse answers a call with an error other than a denial.
 func refuse(w http.ResponseWriter, r *http.Request, status int, message string) {
 	(&refusal{status: status, message: message}).write(w, r)
 }

@@ -346,7 +346,8 @@ func (l *limiter) TakeTurn(ctx context.Context, _, agent string, t *wire.Turn) (
 		ctx = headers.With(ctx, wire.HeaderTurnCounts, "true")
 	}
 	answer, err := l.client.Pools.Turn(l.withNodeTimeout(ctx), agent, t)
-	if err != nil && t.State == wire.TurnWaiting && refusalOf(err) == nil && ctx.Err() == nil {
+	isUnanswered := err != nil && refusalOf(err) == nil && ctx.Err() == nil
+	if isUnanswered && t.State == wire.TurnWaiting {
 		l.failed(err) // The call's hold would wait for the same silent nodes.
 	}
 	return answer, err

@@ -25,7 +25,7 @@ func ToUTF8(content []byte) []byte {
 	return text
 }
 
-// Decode is ToUTF8, and rejects a result that is no text.
+// Decode converts a file to UTF-8, and rejects binary data.
 func Decode(content []byte) ([]byte, error) {
 	text := ToUTF8(content)
 	if i := bytes.IndexByte(text, 0); i >= 0 {
