@@ -43,7 +43,8 @@ class Node:
             return answer(200, {"status": "ok"})
         body = json.loads(request.content or b"{}")
         if path == "/v1/consume":
-            results = [self.take(one["agent"], one["tokens"]) for one in body["checks"]]
+            is_report = "Clawd-Usage-Age" in request.headers  # which a node never denies
+            results = [self.take(one["agent"], one["tokens"], is_report=is_report) for one in body["checks"]]
             return answer(200, {"allowed": all(one["allowed"] for one in results), "results": results})
         agent = path.split("/")[3]
         if path.endswith("/consume"):
@@ -56,9 +57,9 @@ class Node:
             return answer(200, {"agent": agent, "tokens": 1, "refunded": body["tokens"], "limit": 100, "remaining": 0})
         return answer(500, {"detail": "this node cannot store a hold"})
 
-    def take(self, agent: str, tokens: int) -> dict[str, Any]:
+    def take(self, agent: str, tokens: int, *, is_report: bool = False) -> dict[str, Any]:
         level = self.level.get(agent, self.start)
-        allowed = tokens <= level
+        allowed = is_report or tokens <= level
         if allowed:
             self.level[agent] = level - tokens
             self.consumed[agent] = self.consumed.get(agent, 0) + tokens
@@ -67,7 +68,7 @@ class Node:
             "agent": agent,
             "tokens": tokens,
             "limit": 100,
-            "remaining": self.level.get(agent, level),
+            "remaining": max(0, self.level.get(agent, level)),
             "retry_after_ms": 0 if allowed else 60_000,
             "reset_ms": 1,
         }
@@ -156,7 +157,7 @@ def test_who_wants_no_local_bucket_gets_the_same_answer_always(mode: str, allowe
     node.fault = None
     here.clock.advance(1)
     here.run(here.core.background())
-    assert node.consumed.get("x", 0) == (100 if allowed else 0)
+    assert node.consumed.get("x", 0) == (150 if allowed else 0)
     assert here.core.ledger.total == (50 if allowed else 0)  # more than the bucket has: a debt
 
 
@@ -220,7 +221,7 @@ def test_a_report_whose_answer_got_lost_is_the_same_report_again() -> None:
     assert node.consumed["x"] == 5
 
 
-def test_a_debt_beyond_what_is_left_is_paid_as_it_refills_and_comes_first() -> None:
+def test_a_debt_beyond_what_is_left_is_paid_at_once() -> None:
     node = Node(level=10)
     node.fault = refused
     here = world(node)
@@ -229,18 +230,10 @@ def test_a_debt_beyond_what_is_left_is_paid_as_it_refills_and_comes_first() -> N
     node.fault = None
     here.clock.advance(1)
     here.run(here.core.background())
-    assert node.consumed["x"] == 10  # all there was
-    assert here.core.ledger.total == 20
-    one = here.run(here.core.decide("x", 1, POLICY))
-    assert not one.allowed
-    assert one.source == "local"
-    assert one.retry_after is not None
-    assert 0 < one.retry_after <= 5
-    node.level["x"] = 100
-    here.clock.advance(5)
-    assert here.run(here.core.decide("x", 1, POLICY)).source == "node"
-    assert node.consumed["x"] == 31
+    assert node.consumed["x"] == 30
     assert not here.core.ledger
+    one = here.run(here.core.decide("x", 1, POLICY))
+    assert (one.allowed, one.source) == (False, "node")
 
 
 def test_a_denied_consume_of_a_lost_answer_becomes_a_debt() -> None:
@@ -251,20 +244,20 @@ def test_a_denied_consume_of_a_lost_answer_becomes_a_debt() -> None:
     node.fault = None
     here.clock.advance(1)
     here.run(here.core.background())
-    assert here.core.ledger.total == 2
+    assert (node.consumed, here.core.ledger.total) == ({"x": 2}, 0)
 
 
 def test_a_report_that_is_refused_is_taken_apart() -> None:
     node = Node()
     node.fault = refused
     here = world(node)
-    for agent in ("x", "y"):
-        here.run(here.core.decide(agent, 5, POLICY))
+    for agent, tokens in (("x", 5), ("y", 2)):
+        here.run(here.core.decide(agent, tokens, POLICY))
 
     def picky(request: httpx2.Request) -> Answer:
         body = json.loads(request.content or b"{}")
         checks = body.get("checks", [])
-        if len(checks) > 1 or any(one["tokens"] > 2 for one in checks):
+        if any(one["tokens"] > 2 for one in checks):
             return answer(400, {"field": "checks[0].tokens"})
         node.fault = None
         result = node(request)
@@ -273,8 +266,7 @@ def test_a_report_that_is_refused_is_taken_apart() -> None:
 
     node.fault = picky
     recover(here)
-    assert sum(node.consumed.values()) + here.core.ledger.dropped == 10
-    assert sum(node.consumed.values()) >= 4
+    assert (node.consumed, here.core.ledger.dropped) == ({"y": 2}, 5)
 
 
 @pytest.mark.parametrize(("status", "problem"), [(400, {"field": "checks[0].agent"}), (403, {})])
