@@ -158,7 +158,7 @@ def test_who_wants_no_local_bucket_gets_the_same_answer_always(mode: str, allowe
     here.clock.advance(1)
     here.run(here.core.background())
     assert node.consumed.get("x", 0) == (150 if allowed else 0)
-    assert here.core.ledger.total == (50 if allowed else 0)  # more than the bucket has: a debt
+    assert not here.core.ledger
 
 
 def test_who_wants_to_know_gets_the_error() -> None:
