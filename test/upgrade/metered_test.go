@@ -18,7 +18,7 @@ import (
 // costOfACall is what meteredUsage costs under the price of putPrice.
 const costOfACall = rating.Nano(15_000)
 
-// Each call repeats either its reservation or its settlement at the next node, which often runs the
+// Each call repeats its reservation and its settlement at the next node, which often runs the
 // other release. The first node is killed, and the rollback ends on 0.11.0 again.
 func TestARollingUpgradeFromSchema5ChargesEachCallOnce(t *testing.T) {
 	t.Parallel()
@@ -96,8 +96,7 @@ func (p *payers) start(t *testing.T) (stop func()) {
 	return stop
 }
 
-// call reserves and settles, and returns the ID of its reservation. It repeats only one of the two
-// steps: if two nodes each settle another of the two holds of a key, budgets pay for both.
+// call reserves and settles, and returns the ID of its reservation.
 func (p *payers) call(ctx context.Context, at int, key int64) (id string, err error) {
 	reserve := func(ctx context.Context, c *client.Client) error {
 		request := client.HoldRequest{Call: &client.ModelCall{Model: "m", InputTokens: 10, MaxOutputTokens: 1000}}
@@ -112,11 +111,7 @@ func (p *payers) call(ctx context.Context, at int, key int64) (id string, err er
 		usage := client.HoldUsage{Model: "m", Usage: meteredUsage}
 		return failure(c.Holds.SettleWith(ctx, id, client.Settlement{Agent: "payer", Usage: &usage}))
 	}
-	repeated := reserve
-	if key%2 == 0 {
-		repeated = settle
-	}
-	for _, step := range []func(context.Context, *client.Client) error{reserve, repeated, settle} {
+	for _, step := range []func(context.Context, *client.Client) error{reserve, reserve, settle, settle} {
 		err := cluster.Until(ctx, func(ctx context.Context) error {
 			at++
 			return step(ctx, p.nodes[at%len(p.nodes)].Client)
