@@ -30,10 +30,11 @@ func Parse(s string) (n Number, ok bool) {
 	s, n.IsNegative = strings.CutPrefix(s, "-")
 	if at := strings.IndexAny(s, "eE"); at >= 0 {
 		exponent, err := strconv.Atoi(s[at+1:])
-		if errors.Is(err, strconv.ErrSyntax) {
+		if errors.Is(err, strconv.ErrSyntax) || !isDigits(strings.TrimLeft(s[at+1:], "+-")) { // Atoi stops reading at an overflow.
 			return Number{}, false
 		}
-		s, n.Exponent = s[:at], min(max(exponent, -maxExponent), maxExponent)
+		most := maxExponent + at // The digits can move the point back by as many places as they have.
+		s, n.Exponent = s[:at], min(max(exponent, -most), most)
 	}
 	whole, fraction, hasPoint := strings.Cut(s, ".")
 	if !isDigits(whole) || hasPoint && !isDigits(fraction) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math/big"
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -13,7 +14,7 @@ var grammar = regexp.MustCompile(`^-?[0-9]+(\.[0-9]+)?([eE][-+]?[0-9]+)?$`)
 func FuzzParse(f *testing.F) {
 	for _, s := range []string{
 		"0", "-0.0", "007", "0.06", "5e-05", "1E+3", "1.", ".5", "+1", "1e", "1_0", "1e1_0", "0e999999999999999999999",
-		"9223372036.854775807", "9223372036.854775808", "-9223372036.854775808", "0.0000000001", "120e-10",
+		"9223372036.854775807", "9223372036.854775808", "-9223372036.854775808", "0.0000000001", "120e-10", "0e18700000000000000000A",
 	} {
 		f.Add(s)
 	}
@@ -54,5 +55,15 @@ func TestAWholeNumberHasAnyNotation(t *testing.T) {
 		if got, ok := ParseWhole(text); ok {
 			t.Errorf("%s is taken for %d", text, got)
 		}
+	}
+}
+
+func TestManyDigitsDoNotOutweighALargerExponent(t *testing.T) {
+	zeros := strings.Repeat("0", maxExponent)
+	if got, ok := ParseWhole("1" + zeros + "e-5000"); ok {
+		t.Errorf("1e-4000 is taken for %d", got)
+	}
+	if got, ok := ParseWhole("7" + zeros + zeros + "e-2000"); !ok || got != 7 {
+		t.Errorf("7 is taken for %d, %v", got, ok)
 	}
 }
