@@ -164,8 +164,7 @@ const (
 
 // HeaderHeartbeat, with any value, asks a change stream for a heartbeat every HeartbeatInterval.
 // Each heartbeat is a comment with the state of the node, such as ": current". The response has the
-// state in the same header, also for a HEAD. A node of 0.10.0 ignores the request, and sends no
-// such header.
+// state in the same header, also for a HEAD.
 const HeaderHeartbeat = "Clawd-Heartbeat"
 
 // HeartbeatInterval is the time between two heartbeats with a state.
