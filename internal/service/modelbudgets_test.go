@@ -103,6 +103,33 @@ func TestAForecastShrinksToAQuarterOfWhatIsLeft(t *testing.T) {
 	}
 }
 
+// A parent's call stays open until its sub-agent has got an answer.
+func TestACallDoesNotWaitForTheEstimateOfItsParent(t *testing.T) {
+	t.Parallel()
+	for name, budget := range ordinaryBudgets {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCapped(t, `{"name":"l",`+budget.limit+`}`)
+			call := client.ModelCall{Model: "m", MaxOutputTokens: modelOutput}
+			ask := func() client.HoldDecision { return c.askFor(t.Context(), "a", time.Minute, call) }
+			parent := ask()
+			whole := budget.size / budget.cost(0, 1)
+			c.answer(ask(), 0, whole-600) // leaves room for a short answer
+			var children []client.HoldDecision
+			d := ask()
+			for ; d.Allowed; d = ask() {
+				children = append(children, d)
+			}
+			if !parent.Allowed || len(children) != 3 || d.Cause != wire.CauseHolds {
+				t.Fatalf("%s: %d calls pass beside their parent, want 3: %s", name, len(children), d.Detail)
+			}
+			c.answer(children[0], 0, 100)
+			if d := ask(); d.Cause != wire.CauseBudget {
+				t.Errorf("%s: the rest is too small for a short answer, and the cause is %q", name, d.Cause)
+			}
+		})
+	}
+}
+
 func TestOnlyABatchReservesItsWholeMaximum(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

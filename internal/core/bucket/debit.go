@@ -76,6 +76,9 @@ func (t *Table) checkLimitLocked(d *debit, now crdt.Instant, q *ratelimit.Reques
 		}
 		return nil
 	}
+	if q.IsOpenCall && t.passesEstimates(d) {
+		return nil
+	}
 	switch {
 	case rule.Shadow:
 		d.verdict = shadowed

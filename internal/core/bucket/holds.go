@@ -41,6 +41,9 @@ type OpenHolds interface {
 	// Calls returns how many model calls this node has open under a bucket, and how much of the bucket
 	// they may use beyond their holds.
 	Calls(bucket string) (calls, unreserved int64)
+	// Estimates returns how many running model calls of all nodes have reserved a guess in a bucket,
+	// and how much they have reserved.
+	Estimates(bucket string) (calls, reserved int64)
 	// Delay estimates the time until one of the holds ends.
 	Delay(mono int64, tenant, name string, group bool) time.Duration
 }

@@ -55,8 +55,19 @@ func (t *Table) leaveGroups(h *Hold) {
 
 // bucketSums describes the open holds of one bucket.
 type bucketSums struct {
-	held              int64
-	calls, unreserved int64 // of those with Terms.IsOpenCall
+	held                 int64
+	calls, unreserved    int64 // of those with Terms.IsOpenCall
+	estimates, estimated int64 // of those with Hold.isEstimate
+}
+
+// LongestCall is the longest lifetime of a hold whose model call is running. A longer one is for a
+// batch or a response in the background.
+const LongestCall = time.Hour
+
+// holdsEstimate reports whether a hold takes the guessed cost of a running model call. Only the opener
+// knows Terms.IsOpenCall, so the other nodes go by the model and the lifetime.
+func (h *Hold) holdsEstimate() bool {
+	return h.IsOpenCall || h.Model != "" && h.expires()-h.ID.Opened() <= LongestCall.Milliseconds()
 }
 
 // maxUnreserved keeps the sum of a million holds within an int64. It is $8,796, or 8 million tokens.
@@ -75,6 +86,10 @@ func (t *Table) addHeld(h *Hold, sign int64) {
 		if h.IsOpenCall && held+unreserved > 0 {
 			sums.calls += sign
 			sums.unreserved += sign * min(unreserved, maxUnreserved)
+		}
+		if h.isEstimate && held > 0 {
+			sums.estimates += sign
+			sums.estimated += sign * held
 		}
 		if sums == (bucketSums{}) {
 			delete(t.held, bucket)
@@ -104,6 +119,13 @@ func (t *Table) HeldIn(bucket string) int64 { return t.held[bucket].held }
 func (t *Table) CallsIn(bucket string) (calls, unreserved int64) {
 	sums := t.held[bucket]
 	return sums.calls, sums.unreserved
+}
+
+// EstimatesIn returns how many running model calls of all nodes have reserved a guess in a bucket, and
+// how much they have reserved.
+func (t *Table) EstimatesIn(bucket string) (calls, reserved int64) {
+	sums := t.held[bucket]
+	return sums.estimates, sums.estimated
 }
 
 // TenantOpen is the number of open holds of a tenant.

@@ -172,6 +172,7 @@ type Hold struct {
 	agent        *agentHolds
 	prev, next   *Hold // among the open holds of the agent
 	groups       []string
+	isEstimate   bool  // holdsEstimate when it began, because a renewal must not change the sums of its buckets
 	ungrouped    bool  // new, and known to count in no group
 	dirty        bool  // the own part waits for a flush
 	flushedAt    int64 // when a flush last took the own part, mono ns

@@ -61,6 +61,10 @@ func (o openHolds) Amount(bucket string) int64 { return o.table.HeldIn(bucket) }
 
 func (o openHolds) Calls(bucket string) (calls, unreserved int64) { return o.table.CallsIn(bucket) }
 
+func (o openHolds) Estimates(bucket string) (calls, reserved int64) {
+	return o.table.EstimatesIn(bucket)
+}
+
 func (o openHolds) Delay(mono int64, tenant, name string, group bool) time.Duration {
 	if group {
 		return o.table.GroupDelay(mono, hold.Owner(tenant, name))

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/catalog"
@@ -26,10 +25,6 @@ type Call struct {
 	offer    modelcall.Offer // whose amounts the request has
 }
 
-// longestOpenCall is the longest lifetime of a hold for which parallel calls wait. A longer one is for a
-// response in the background, which would keep them waiting for hours.
-const longestOpenCall = time.Hour
-
 // Size prices a model call, and puts its amounts into its request.
 func (s *Pricer) Size(q *hold.Request) (p Call, err error) {
 	call := q.Call
@@ -39,7 +34,7 @@ func (s *Pricer) Size(q *hold.Request) (p Call, err error) {
 	if p, err = s.priceCall(q, call); err != nil {
 		return p, err
 	}
-	q.IsOpenCall = q.Call != nil && !p.quote.IsBounded() && !modelcall.IsBatch(call) && q.TTL <= longestOpenCall
+	q.IsOpenCall = q.Call != nil && !p.quote.IsBounded() && !modelcall.IsBatch(call) && q.TTL <= hold.LongestCall
 	q.WaitsForCalls = q.WaitsForCalls && q.IsOpenCall
 	p.apply(s.firstOffer(&p))
 	q.Free = p.free && q.Money == 0
