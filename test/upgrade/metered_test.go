@@ -54,6 +54,8 @@ func TestARollingUpgradeFromSchema5ChargesEachCallOnce(t *testing.T) {
 	p.billed.Add(-1)
 	p.expectCharged(t)
 
+	// Nodes of 0.11.0 charge a call twice if it repeats both steps, and no later node is left to refund that.
+	p.repeatsOneStep = true
 	stop = p.start(t)
 	for _, n := range nodes {
 		replace(n, n.Stop, before)
@@ -66,8 +68,9 @@ func TestARollingUpgradeFromSchema5ChargesEachCallOnce(t *testing.T) {
 
 // payers make metered calls of the agent "payer".
 type payers struct {
-	nodes        []*cluster.Node
-	keys, billed atomic.Int64
+	nodes          []*cluster.Node
+	keys, billed   atomic.Int64
+	repeatsOneStep bool // of each call, in turn
 }
 
 // start runs a caller for each node. stop returns when each has completed its last call.
@@ -111,7 +114,11 @@ func (p *payers) call(ctx context.Context, at int, key int64) (id string, err er
 		usage := client.HoldUsage{Model: "m", Usage: meteredUsage}
 		return failure(c.Holds.SettleWith(ctx, id, client.Settlement{Agent: "payer", Usage: &usage}))
 	}
-	for _, step := range []func(context.Context, *client.Client) error{reserve, reserve, settle, settle} {
+	steps := []func(context.Context, *client.Client) error{reserve, reserve, settle, settle}
+	if p.repeatsOneStep {
+		steps = steps[key%2:][:3]
+	}
+	for _, step := range steps {
 		err := cluster.Until(ctx, func(ctx context.Context) error {
 			at++
 			return step(ctx, p.nodes[at%len(p.nodes)].Client)

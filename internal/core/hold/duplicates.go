@@ -20,7 +20,8 @@ import (
 //   - If the caller has used or ended the duplicate first, the idle original is cancelled.
 //
 // A hold is idle while nobody has ended it or reported usage for it, and it can still be cancelled.
-// Both openers know the pair, so either can apply the second rule while the other is down.
+// Both openers know the pair, so either can apply the second rule while the other is down. If nodes
+// apply both rules at the same time, the caller can use both holds; see contested.go.
 
 // Pair has two holds of one call.
 type Pair struct {
@@ -133,16 +134,13 @@ func (t *Table) needlessHold(mono int64, r Replacements, p Pair) (*Hold, error) 
 		return nil, nil
 	case !t.isIdle(mono, original):
 		return nil, nil
-	case duplicate.isUsed():
+	case duplicate.State(mono) == Settled:
 		return original, nil
-	case duplicate.Opener != t.Node:
-		// A node of 0.10.0 cancels its duplicate without a record, so only the opener can tell its
-		// own cancellation from the caller's.
-		return nil, nil
 	}
 	replacer, err := r.Replacer(duplicate.Tenant, duplicate.ID)
 	isByCaller := func(p Part) bool { return p.Cancelled && p.Node != replacer }
-	if slices.ContainsFunc(duplicate.Parts, isByCaller) {
+	// After a replacement, the further reports of the call concern the original.
+	if slices.ContainsFunc(duplicate.Parts, isByCaller) || duplicate.isUsed() && replacer == 0 {
 		return original, err
 	}
 	return nil, err

@@ -83,6 +83,8 @@ type Table struct {
 	retries retryIndex
 	pairs   pairList
 
+	contested map[ID]bool // see contested.go
+
 	dirty       []*Hold
 	corrections []*Hold // the holds whose booked amounts differ from the target charge
 	archivable  []*Hold // ended holds that the next flush may archive
@@ -127,8 +129,8 @@ func NewTable(c Config) Table {
 	c.MaxEnded = cmp.Or(c.MaxEnded, c.Max)
 	return Table{
 		evicted: make(map[evictedKey]*evictedPage), moved: make(map[ID]bool), lapsed: make(map[ID]*Hold),
-		expiries: make(map[ID]*Hold),
-		Config:   c, byID: make(map[ID]*Hold), agents: make(map[string]*agentHolds), groups: make(map[string]group),
+		expiries: make(map[ID]*Hold), contested: make(map[ID]bool),
+		Config: c, byID: make(map[ID]*Hold), agents: make(map[string]*agentHolds), groups: make(map[string]group),
 		tenants: make(map[string]int), held: make(map[string]bucketSums), changed: make(chan struct{}),
 	}
 }
@@ -264,6 +266,7 @@ func (t *Table) begin(h *Hold) {
 	a.count++
 	t.tenants[h.Tenant]++
 	t.joinGroups(h)
+	h.isEstimate = h.holdsEstimate()
 	t.addHeld(h, 1)
 	heap.Push(&t.open, h)
 }
@@ -345,6 +348,9 @@ func (t *Table) updateState(mono int64, h *Hold) {
 	t.trackCharges(mono, h)
 	t.keepLapsed(mono, h)
 	t.noteExpiry(mono, h, hadEnded)
+	if h.isContested() {
+		t.contested[h.ID] = true
+	}
 }
 
 // markDirty notes that the own part changed.

@@ -42,6 +42,7 @@ func newCalls(r *Replica) *Calls {
 	r.Registers.Add(calls, register.Space{ID: crdt.SpaceExpiredHold, Changed: ic.expiryArrived, Collect: collectAlways})
 	r.Peers.Add(replication.Hooks{Tick: ic.attachArrived})
 	r.Peers.Add(replication.Hooks{AfterPage: ic.resolveNewPairs, Tick: ic.resolvePairs})
+	r.Peers.Add(replication.Hooks{Tick: ic.resolveContested})
 	r.Peers.Add(replication.Hooks{Tick: ic.recordExpiries})
 	return ic
 }
@@ -297,18 +298,15 @@ func (ic *Calls) resolveCall(tx commit.Tx, id claim.ID) error {
 	return ic.writeCall(tx, id, own)
 }
 
-// notePairs ends a needless hold among those that the claims of one key have opened. The loser does
-// that only when it learns of its loss, because a node of 0.10.0 may have cancelled the hold before.
-// A hold that was cancelled cannot be opened again.
+// notePairs ends a needless hold among those that the claims of one key have opened.
 func (ic *Calls) notePairs(tx commit.Tx, own *claim.Call, wins bool, claims []*claim.Call) {
 	table := &ic.holds.table
 	rivals := slices.DeleteFunc(slices.Clone(claims), func(c *claim.Call) bool { return c == own || !c.Overlaps(&own.Header) })
-	switch {
-	case wins:
+	if wins {
 		for _, loser := range rivals {
 			table.NotePair(hold.Pair{Original: own.Hold, Duplicate: loser.Hold})
 		}
-	case own.Applied:
+	} else {
 		table.NotePair(hold.Pair{Original: claim.Winner(rivals, ic.claims.Gone(tx)).Hold, Duplicate: own.Hold})
 	}
 	table.ResolveNewPairs(tx.Now, holdRows{ic.holds}, replacements{ic.holds, tx})

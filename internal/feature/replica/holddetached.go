@@ -158,6 +158,12 @@ func (ic *Calls) attachArrived(tx commit.Tx) {
 	ic.awaited = slices.DeleteFunc(ic.awaited, func(d *detached) bool {
 		s := &d.settlement
 		h := ic.holds.table.Get(tx.Now, s.Tenant, s.ID)
+		if h != nil && h.State(tx.Now.Mono) == hold.Cancelled { // It may have arrived as a replaced duplicate.
+			var err error
+			s.ID, err = ic.holds.standIn(tx, s.Tenant, s.ID)
+			ic.holds.failIf(err)
+			h = ic.holds.table.Get(tx.Now, s.Tenant, s.ID)
+		}
 		if h == nil {
 			age := time.Duration(tx.Now.Wall-s.ID.Opened()) * time.Millisecond
 			return age.Abs() > hold.MaxTTL

@@ -97,3 +97,69 @@ func TestRenewalsOfAReplacedDuplicateKeepTheOriginalOpen(t *testing.T) {
 		t.Errorf("the original is %v, and the duplicate has %d parts", state, known)
 	}
 }
+
+// The second node replaces the duplicate. The third one lags, and takes reports for the duplicate
+// itself, or does not know it at all. The caller sends its reports to both.
+func TestACallThatUsesBothHoldsCostsOne(t *testing.T) {
+	type report struct {
+		node    int
+		used    int64
+		isFinal bool
+	}
+	for name, reports := range map[string][]report{
+		"two settlements":                    {{1, 30, true}, {2, 30, true}},
+		"a report, and a lagging settlement": {{1, 10, false}, {2, 30, true}},
+		"a lagging report, and a settlement": {{2, 10, false}, {1, 30, true}},
+	} {
+		for variant := range 4 {
+			knowsDuplicate, restarts := variant%2 == 0, variant >= 2
+			if !knowsDuplicate && reports[0].node == 2 {
+				continue // Only a final settlement can do without its hold.
+			}
+			t.Run(fmt.Sprintf("%s, known %v, restarts %v", name, knowsDuplicate, restarts), func(t *testing.T) {
+				w := NewWorld(t, 3, PerHour(1000))
+				duplicate := openTwice(w)[1]
+				if knowsDuplicate {
+					w.Nodes[2].Pull(w.Nodes[1])
+				}
+				w.Nodes[1].Pull(w.Nodes[0])
+				for _, r := range reports {
+					var err error
+					if at := w.Nodes[r.node]; r.isFinal {
+						err = settleAs(at, "bot", duplicate, true)
+					} else {
+						_, _, err = at.Holds.Settle(w.Now, &hold.Settlement{Tenant: "default", ID: duplicate, Used: r.used * Token})
+					}
+					if err != nil {
+						t.Fatal(err)
+					}
+				}
+				expectOneCall(t, w, true)
+				if restarts {
+					for _, h := range w.Nodes {
+						h.Crash()
+					}
+					expectOneCall(t, w, true)
+				}
+			})
+		}
+	}
+}
+
+func TestACallGoesOnWithTheOriginalAfterALaggingReport(t *testing.T) {
+	w := NewWorld(t, 3, PerHour(1000))
+	ids := openTwice(w)
+	w.Nodes[2].Pull(w.Nodes[1])
+	w.Nodes[1].Pull(w.Nodes[0])
+	if _, _, err := w.Nodes[2].Holds.Settle(w.Now, &hold.Settlement{Tenant: "default", ID: ids[1], Used: 10 * Token}); err != nil {
+		t.Fatal(err)
+	}
+	w.Agree()
+	if state := stateOfHold(w.Nodes[0], ids[0]); state != hold.Open {
+		t.Errorf("the original of a running call is %v", state)
+	}
+	if err := settleAs(w.Nodes[0], "bot", ids[1], true); err != nil {
+		t.Fatal(err)
+	}
+	expectOneCall(t, w, true)
+}

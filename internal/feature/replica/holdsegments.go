@@ -85,9 +85,15 @@ func (b *Holds) tick(tx commit.Tx) {
 	if !b.table.NeedsCorrection() || b.awaitsPeers(tx) {
 		return
 	}
-	members := append(b.peers.Others(tx), b.node.ID)
+	members, present := b.correctors(tx)
+	b.table.Correct(tx.Now, holdRows{b}, members, present)
+}
+
+// correctors returns what the table needs to choose the node that corrects a hold.
+func (b *Holds) correctors(tx commit.Tx) (members []crdt.NodeID, present func(crdt.NodeID) bool) {
+	members = append(b.peers.Others(tx), b.node.ID)
 	slices.Sort(members)
-	b.table.Correct(tx.Now, holdRows{b}, members, func(n crdt.NodeID) bool { return b.present(tx, n) })
+	return members, func(n crdt.NodeID) bool { return b.present(tx, n) }
 }
 
 // awaitsPeers reports whether a member has not been heard since the start.
