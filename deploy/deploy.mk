@@ -63,10 +63,7 @@ terraform-test: build ## Validate and test all modules; apply, upgrade and destr
 	@CHECKOV_VERSION=$(CHECKOV_VERSION) tools/terraform-test.sh
 	@nfpm=$(NFPM); terraform/test/apply/run.sh "$$nfpm"
 
-# This test shows a fault that 0.11.0 has, too: a call that is repeated at other nodes can be charged twice. It blocks the next release.
-KNOWN_FAULT := TestARollingUpgradeFromSchema5ChargesEachCallOnce
 UPGRADE_TEST = $(GOTEST) -tags upgrade -count=1 ./test/upgrade
 upgrade-test: ## A rolling upgrade from the last release under load, and back. long: builds all releases, and runs their clients; UPGRADEARGS="-load 10m"
 	@tools/need.sh curl=curl python3=python3 node=nodejs npm=npm
-	@$(if $(short),echo "NOT RUN without FORM=long because it fails: $(KNOWN_FAULT)")
-	@$(UPGRADE_TEST) $(short) -parallel 4 -skip 'TheDataOfEachRelease$(if $(short),|$(KNOWN_FAULT))' $(UPGRADEARGS)
+	@$(UPGRADE_TEST) $(short) -parallel 4 -skip TheDataOfEachRelease $(UPGRADEARGS)

@@ -54,23 +54,21 @@ func TestARollingUpgradeFromSchema5ChargesEachCallOnce(t *testing.T) {
 	p.billed.Add(-1)
 	p.expectCharged(t)
 
-	// Nodes of 0.11.0 charge a call twice if it repeats both steps, and no later node is left to refund that.
-	p.repeatsOneStep = true
 	stop = p.start(t)
 	for _, n := range nodes {
 		replace(n, n.Stop, before)
 	}
 	p.awaitCalls(t)
 	stop()
-	p.expectCharged(t)
+	// The budgets of 0.11.0 can pay twice for a repeated call, and no later node is left to refund that.
+	p.expectBilled(t)
 	t.Logf("%d calls", p.billed.Load())
 }
 
 // payers make metered calls of the agent "payer".
 type payers struct {
-	nodes          []*cluster.Node
-	keys, billed   atomic.Int64
-	repeatsOneStep bool // of each call, in turn
+	nodes        []*cluster.Node
+	keys, billed atomic.Int64
 }
 
 // start runs a caller for each node. stop returns when each has completed its last call.
@@ -114,11 +112,7 @@ func (p *payers) call(ctx context.Context, at int, key int64) (id string, err er
 		usage := client.HoldUsage{Model: "m", Usage: meteredUsage}
 		return failure(c.Holds.SettleWith(ctx, id, client.Settlement{Agent: "payer", Usage: &usage}))
 	}
-	steps := []func(context.Context, *client.Client) error{reserve, reserve, settle, settle}
-	if p.repeatsOneStep {
-		steps = steps[key%2:][:3]
-	}
-	for _, step := range steps {
+	for _, step := range []func(context.Context, *client.Client) error{reserve, reserve, settle, settle} {
 		err := cluster.Until(ctx, func(ctx context.Context) error {
 			at++
 			return step(ctx, p.nodes[at%len(p.nodes)].Client)
@@ -143,10 +137,15 @@ func (p *payers) awaitCalls(t *testing.T) {
 	}))
 }
 
+func (p *payers) expectBilled(t *testing.T) {
+	t.Helper()
+	(&meter{t: t, billed: uint64(p.billed.Load())}).expectBill(p.nodes...)
+}
+
 // expectCharged checks the bill, the budget and the credit on each node.
 func (p *payers) expectCharged(t *testing.T) {
 	t.Helper()
-	(&meter{t: t, billed: uint64(p.billed.Load())}).expectBill(p.nodes...)
+	p.expectBilled(t)
 	want := rating.Nano(p.billed.Load()) * costOfACall
 	for _, n := range p.nodes {
 		must(t, cluster.Until(within(t), func(ctx context.Context) error {

@@ -112,6 +112,13 @@ func (t *Table) ChargeModel(tx commit.Tx, q *ratelimit.Request, held []string) (
 	return taken, t.Apply(tx.Now, taken)
 }
 
+// IsForOtherModel reports whether a bucket belongs to a limit for some models, and a hold has no bucket
+// of that limit. held is as for ChargeModel.
+func (t *Table) IsForOtherModel(bucket string, held []string) bool {
+	rule := t.Policies().Of(bucket).Rule
+	return rule != nil && len(rule.Models) > 0 && !slices.ContainsFunc(held, func(key string) bool { return isBucketOf(rule, key) })
+}
+
 // isBucketOf reports whether a key belongs to a bucket of a rule, in any period.
 func isBucketOf(rule *ratelimit.Rule, key string) bool {
 	k, err := crdt.ParseBucketKey(key)

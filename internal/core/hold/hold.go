@@ -259,6 +259,15 @@ func (h *Hold) targetCharge(mono int64) Amount {
 	return h.classified(h.Held.atLeast(used), true)
 }
 
+// AllBuckets returns the keys of the buckets from which the hold has taken.
+func (h *Hold) AllBuckets() []string {
+	keys := slices.Concat(h.Buckets, h.MoneyBuckets)
+	for i := range h.Weighted {
+		keys = append(keys, h.Weighted[i].Bucket)
+	}
+	return keys
+}
+
 // booked is the amount that the rows of all nodes contain for the hold.
 func (h *Hold) booked() (sum Amount) {
 	for i := range h.Parts {

@@ -201,11 +201,15 @@ func (t *Table) joinPart(now crdt.Instant, id ID, terms *Terms, p *Part) {
 		// early after a step of the clock.
 		h = &Hold{ID: id, Terms: *terms, Parts: []Part{*p}, due: t.dueOf(now, p.Expires), arrived: now.Mono}
 		t.byID[id] = h
+		t.noteEarlier(h, p)
 		t.resumePlace(now, h)
 		t.begin(h)
 		t.updateState(now.Mono, h)
 		t.forgetExcess(now.Mono)
 		return
+	}
+	if h.part(p.Node) == nil {
+		t.noteEarlier(h, p)
 	}
 	inConflict := h.inConflict()
 	expires := h.expires()

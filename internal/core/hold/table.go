@@ -42,6 +42,8 @@ type Config struct {
 	Node  crdt.NodeID
 	Run   crdt.Origin
 	Times Times
+	// Started is when the process began, in unix ms.
+	Started int64
 	// Max bounds the open holds.
 	Max int
 	// MaxEnded bounds the ended holds whose details are remembered. Default Max.
@@ -84,6 +86,7 @@ type Table struct {
 	pairs   pairList
 
 	contested map[ID]bool // see contested.go
+	earlier   []Earlier   // see earlier.go
 
 	dirty       []*Hold
 	corrections []*Hold // the holds whose booked amounts differ from the target charge

@@ -319,7 +319,8 @@ func (w *billingWorld) settle(h *replicatest.Host, call *billedCall) {
 		}
 	}
 	usage := call.usage
-	s := hold.Settlement{Tenant: "default", ID: call.hold, Agent: call.agent, Final: true, Used: ratelimit.Token, Usage: &usage}
+	used := int64(usage.InputTokens+usage.OutputTokens) * ratelimit.Token
+	s := hold.Settlement{Tenant: "default", ID: call.hold, Agent: call.agent, Final: true, Used: used, Usage: &usage}
 	out, _, err := h.Holds.Settle(w.Now, &s)
 	if replica.LacksHold(err) {
 		w.seen["a settlement lacks its hold"]++

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/internal/feature/billing"
 	"github.com/openclaw/clawd/internal/feature/claim"
 	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/ratelimit"
@@ -19,18 +19,8 @@ import (
 //
 //   - Its usage is billed under the same ID as with the hold, so the bill counts once.
 //   - Its consumption is charged under the claim of a call, so that counts once, too.
-//   - If the hold arrives later, the node withdraws that charge and settles the hold instead.
-
-// maxAwaited bounds the detached settlements that wait for their holds. A further hold expires, so
-// its estimate counts in limits beside its usage.
-const maxAwaited = 10_000
-
-// detached is a settlement whose hold may still arrive.
-type detached struct {
-	settlement  hold.Settlement // without usage
-	consumption ratelimit.Request
-	claim       claim.ID
-}
+//   - If the hold arrives later, the node withdraws that charge and settles the hold instead; see
+//     holdawaited.go.
 
 // LacksHold reports whether Holds.Settle has failed for a cause that SettleDetached does not have.
 func LacksHold(err error) bool {
@@ -69,7 +59,7 @@ func (ic *Calls) SettleDetached(now crdt.Instant, s *hold.Settlement) (out Settl
 	out.Hold = hold.View{ID: s.ID, Agent: s.Agent, State: hold.Settled, Tokens: s.Used, Used: s.Used, Charged: s.Used, Expires: now.Wall}
 	var charge *claim.Charge
 	if !out.Again {
-		charge, err = ic.chargeDetached(tx, detach(s, id, &out), s)
+		charge, err = ic.chargeDetached(tx, s, id, &out.Usage)
 	}
 	return out, ic.node.RequestFlush(), errors.Join(err, ic.holds.ledger.Remember(tx, &prepared, charge))
 }
@@ -79,26 +69,19 @@ func detachedClaim(tenant, agent string, id hold.ID) claim.ID {
 	return claim.ForCall(tenant, "\x00settled "+id.String()+agent)
 }
 
-// detach copies what the arrival of the hold needs. The caller may reuse the memory of its strings.
-func detach(s *hold.Settlement, id claim.ID, out *SettleOutcome) *detached {
-	q := consumptionOf(s, s.Agent, &out.Usage)
-	q.Tokens = max(q.Tokens, s.Used)
-	for _, text := range []*string{&q.Agent, &q.Session, &q.ModelName, &q.PricedAs, &q.Provider} {
-		*text = strings.Clone(*text)
-	}
-	return &detached{consumption: q, claim: id, settlement: hold.Settlement{
-		Tenant: s.Tenant, Agent: q.Agent, ID: s.ID, Final: true, Used: s.Used, AsHeld: s.AsHeld, Classes: s.Classes,
-		Money: q.Money, MoneyGiven: s.MoneyGiven || out.Usage.Priced,
-	}}
-}
-
 // chargeDetached takes a settlement from the limits of its agent, and returns what it has taken.
-func (ic *Calls) chargeDetached(tx commit.Tx, d *detached, s *hold.Settlement) (*claim.Charge, error) {
-	var err error
-	if d.settlement.ID, err = ic.holds.standIn(tx, s.Tenant, s.ID); err != nil {
+func (ic *Calls) chargeDetached(tx commit.Tx, s *hold.Settlement, id claim.ID, billed *billing.Outcome) (*claim.Charge, error) {
+	standIn, err := ic.holds.standIn(tx, s.Tenant, s.ID)
+	if err != nil {
 		return nil, err
 	}
-	q := d.consumption
+	q := consumptionOf(s, s.Agent, billed)
+	q.Tokens = max(q.Tokens, s.Used)
+	d := &detached{claim: id, settlement: hold.Settlement{
+		// The caller may reuse the memory of its strings.
+		Tenant: s.Tenant, Agent: strings.Clone(s.Agent), ID: standIn, Final: true, Used: s.Used, AsHeld: s.AsHeld, Classes: s.Classes,
+		Money: q.Money, MoneyGiven: s.MoneyGiven || billed.Priced,
+	}}
 	taken, err := ic.buckets.Charge(tx, &q)
 	if err != nil {
 		return nil, err
@@ -151,49 +134,4 @@ func (ic *Calls) canSettle(tx commit.Tx, d *detached) bool {
 	}
 	_, err := ic.holds.table.CheckSettle(tx.Now, h, &d.settlement)
 	return !LacksHold(err)
-}
-
-// attachArrived settles the holds that have arrived after their settlements.
-func (ic *Calls) attachArrived(tx commit.Tx) {
-	ic.awaited = slices.DeleteFunc(ic.awaited, func(d *detached) bool {
-		s := &d.settlement
-		h := ic.holds.table.Get(tx.Now, s.Tenant, s.ID)
-		if h != nil && h.State(tx.Now.Mono) == hold.Cancelled { // It may have arrived as a replaced duplicate.
-			var err error
-			s.ID, err = ic.holds.standIn(tx, s.Tenant, s.ID)
-			ic.holds.failIf(err)
-			h = ic.holds.table.Get(tx.Now, s.Tenant, s.ID)
-		}
-		if h == nil {
-			age := time.Duration(tx.Now.Wall-s.ID.Opened()) * time.Millisecond
-			return age.Abs() > hold.MaxTTL
-		}
-		if h.Agent == s.Agent && h.State(tx.Now.Mono) != hold.Cancelled {
-			ic.holds.failIf(ic.attach(tx, d, h))
-		}
-		return true
-	})
-}
-
-// attach replaces the charge of a detached settlement by the settlement of its hold.
-func (ic *Calls) attach(tx commit.Tx, d *detached, h *hold.Hold) error {
-	claims, _, err := claim.Find(tx, ic.claims, d.claim, claim.DecodeCall)
-	own, _ := claim.Own(ic.node.ID, tx.Now.Wall, claims, ic.claims.Gone(tx))
-	if err != nil || own == nil || !own.Applied {
-		return err // Another node has charged the settlement, too, and settles the hold.
-	}
-	if err := ic.buckets.Revert(tx.Now, own.Effects); err != nil {
-		return err
-	}
-	own.Effects = nil
-	if err := ic.writeCall(tx, d.claim, own); err != nil || h.State(tx.Now.Mono) == hold.Settled {
-		return err
-	}
-	if err := ic.holds.table.Settle(tx.Now, holdRows{ic.holds}, h, &d.settlement, 0, false); err != nil {
-		return err
-	}
-	if d.consumption.ModelName != "" {
-		_, err = ic.holds.chargeBeside(tx, h, &d.consumption)
-	}
-	return err
 }

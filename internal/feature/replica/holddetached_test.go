@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -69,6 +70,35 @@ func TestASettlementWithItsAgentCountsOnceInAnyOrder(t *testing.T) {
 		if t.Failed() {
 			t.Fatalf("seed %d", seed)
 		}
+	}
+}
+
+// The second node settles a hold that it does not know, and restarts before it has ended that hold.
+func TestADetachedSettlementFindsItsHoldAfterARestart(t *testing.T) {
+	for variant := range 4 {
+		hasArrived, isRepeated := variant%2 == 0, variant >= 2
+		t.Run(fmt.Sprintf("arrived %v, repeated %v", hasArrived, isRepeated), func(t *testing.T) {
+			w := NewWorld(t, 2, slow(1000))
+			a, b := w.Nodes[0], w.Nodes[1]
+			id := openHold(a, "bot", 100, time.Hour).ID
+			a.Flush()
+			err := settleAs(b, "bot", id, true)
+			if isRepeated {
+				err = errors.Join(err, settleAs(a, "bot", id, true))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			if hasArrived {
+				b.Pull(a)
+			}
+			b.Flush()
+			w.Pass(10 * time.Minute)
+			for range 2 {
+				b.Crash()
+				expectOneCall(t, w, true)
+			}
+		})
 	}
 }
 

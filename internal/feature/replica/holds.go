@@ -43,7 +43,7 @@ func (b *Holds) init(r *Replica, o *Options, now crdt.Instant) {
 		node: r.Node, regs: r.Registers, buckets: r.Buckets, peers: r.Peers, ledger: r.Billing,
 		quotas: quota.Tenants{Source: o.Quotas}, startMono: now.Mono,
 		table: hold.NewTable(hold.Config{
-			Node: o.Node, Run: o.Run, Times: o.HoldTimes, Max: o.MaxHolds, MaxEnded: o.MaxEndedHolds,
+			Node: o.Node, Run: o.Run, Times: o.HoldTimes, Started: now.Wall, Max: o.MaxHolds, MaxEnded: o.MaxEndedHolds,
 			GroupsOf: b.holdGroups, LimitsPlaces: b.hasPlaces,
 		}),
 	}
@@ -255,8 +255,10 @@ func (b *Holds) chargeModel(tx commit.Tx, s *hold.Settlement, h *hold.Hold, bill
 	if s.Usage == nil || billed.Duplicate {
 		return nil, nil
 	}
-	q := consumptionOf(s, h.Agent, billed)
-	return b.chargeBeside(tx, h, &q)
+	if c, _ := b.buckets.Policies().Table(h.Tenant).Lookup(h.Agent); !c.Plan.Models {
+		return nil, nil
+	}
+	return b.buckets.ChargeModel(tx, new(consumptionOf(s, h.Agent, billed)), h.AllBuckets())
 }
 
 // consumptionOf returns what a settlement takes from limits that its hold has not met.
@@ -275,18 +277,6 @@ func consumptionOf(s *hold.Settlement, agent string, billed *billing.Outcome) ra
 		q.Money = s.Money
 	}
 	return q
-}
-
-// chargeBeside takes q from the limits for its model that are not among the buckets of a hold.
-func (b *Holds) chargeBeside(tx commit.Tx, h *hold.Hold, q *ratelimit.Request) ([]ratelimit.Effect, error) {
-	if c, _ := b.buckets.Policies().Table(h.Tenant).Lookup(h.Agent); !c.Plan.Models {
-		return nil, nil
-	}
-	held := slices.Concat(h.Buckets, h.MoneyBuckets)
-	for i := range h.Weighted {
-		held = append(held, h.Weighted[i].Bucket)
-	}
-	return b.buckets.ChargeModel(tx, q, held)
 }
 
 // usageOfHold returns the usage event of a settlement, and what must be read for it before the state lock is taken.

@@ -121,6 +121,7 @@ func (r *Replica) Tick(now crdt.Instant) {
 	r.Config.EndBreaks(now)
 	r.Buckets.ReviewLocks(now)
 	r.refunds.tick(now)
+	r.Calls.recoverAwaited(now)
 	r.Peers.Tick(now)
 }
 
