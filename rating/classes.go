@@ -164,6 +164,9 @@ func (b *Book) Split(e *Event) []Part {
 }
 
 func (t *Tariff) split(e *Event) []Part {
+	if e.InputTokensPerCall > 0 {
+		t = t.upTo(e.InputTokensPerCall)
+	}
 	var space [maxShares]usageShare
 	shares := t.divide(space[:0], &e.Usage)
 	parts := make([]Part, len(shares))

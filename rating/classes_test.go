@@ -22,6 +22,9 @@ func TestSplitUsesTheMostSpecificPrice(t *testing.T) {
 	}{
 		{Event{Model: "m", Usage: Usage{InputTokens: 5}}, map[string]Usage{"m": {InputTokens: 5}}},
 		{Event{Model: "m", Usage: Usage{InputTokens: 200_000}}, map[string]Usage{"m": {InputTokens: 200_000}}},
+		{Event{Model: "m", Usage: Usage{InputTokens: 2e6, Requests: 500}}, map[string]Usage{"m": {InputTokens: 2e6, Requests: 500}}},
+		{Event{Model: "m", Usage: Usage{InputTokens: 2e6, Requests: 5}}, map[string]Usage{"m#above-200000": {InputTokens: 2e6, Requests: 5}}},
+		{Event{Model: "m", Usage: Usage{InputTokens: 2e6}, InputTokensPerCall: 1}, map[string]Usage{"m": {InputTokens: 2e6}}},
 		{Event{Model: "m", Usage: Usage{InputTokens: 200_001}}, map[string]Usage{"m#above-200000": {InputTokens: 200_001}}},
 		{Event{Model: "m", Usage: Usage{InputTokens: 5, Classes: Classes{ServiceTier: "batch"}}}, map[string]Usage{"m#batch": {InputTokens: 5}}},
 		{Event{Model: "m", Usage: Usage{InputTokens: 5, Classes: Classes{ServiceTier: "priority"}}}, map[string]Usage{"m": {InputTokens: 5}}},

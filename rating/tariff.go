@@ -50,10 +50,12 @@ func (t *Tariff) Unpublished() []Price {
 	return t.unpublished
 }
 
-// pick returns the price for a class of a call's usage, or nil.
+// pick returns the price for a class of a usage, or nil. The price for long contexts applies to single
+// calls, so the mean length selects it for the sum of several.
 func (t *Tariff) pick(u *Usage, class string) *variant {
+	length := u.InputTokens / max(u.Requests, 1)
 	for i := range t.variants {
-		if v := &t.variants[i]; v.class == class && (v.tier == "" || v.tier == u.ServiceTier) && v.reaches(u.InputTokens) {
+		if v := &t.variants[i]; v.class == class && (v.tier == "" || v.tier == u.ServiceTier) && v.reaches(length) {
 			return v
 		}
 	}
@@ -128,14 +130,18 @@ func (t *Tariff) Cost(u *Usage) (Nano, error) {
 	return total, nil
 }
 
-// CostOfRun returns the cost of a run, without a fee for requests. The mean length of its requests selects the price for long
-// contexts, not their sum.
+// CostOfRun returns the cost of a run, without a fee for requests.
 func (t *Tariff) CostOfRun(u Usage) (Nano, error) {
-	length := u.InputTokens / max(u.Requests, 1)
-	reached := *t
-	reached.variants = slices.DeleteFunc(slices.Clone(t.variants), func(v variant) bool { return !v.reaches(length) })
+	reached := t.upTo(u.InputTokens / max(u.Requests, 1))
 	u.Requests = 0
 	return reached.Cost(&u)
+}
+
+// upTo returns the tariff without the prices for longer contexts.
+func (t *Tariff) upTo(length uint64) *Tariff {
+	reached := *t
+	reached.variants = slices.DeleteFunc(slices.Clone(t.variants), func(v variant) bool { return !v.reaches(length) })
+	return &reached
 }
 
 // Unit returns Second, Image or Character if the model is priced by that unit and not by tokens, and otherwise "".

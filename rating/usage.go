@@ -112,7 +112,10 @@ type Event struct {
 	Agent   string `json:"agent"`
 	Model   string `json:"model"`
 	Usage
-	OccurredAt UnixMS `json:"occurred_at,omitzero"` // 0 = when it is first reported
+	// InputTokensPerCall is for the sum of an unknown number of calls. It keeps the prices for longer
+	// contexts from applying, and is not stored.
+	InputTokensPerCall uint64 `json:"input_tokens_per_call,omitempty"`
+	OccurredAt         UnixMS `json:"occurred_at,omitzero"` // 0 = when it is first reported
 	// Delay is how long the event has waited in a client. A node sets it from a header, and uses it
 	// only to decide what a rate takes. It is neither stored nor part of the event's identity.
 	Delay time.Duration `json:"-"`

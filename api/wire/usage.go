@@ -157,7 +157,7 @@ type StatementItem struct {
 	Estimated Money `json:"estimated,omitempty"`
 }
 
-// Count is what tables show in the column of requests: for the item of a model such as "m#image", the number of its units.
+// Count returns the number of units for the item of a model such as "m#image", and otherwise the number of calls.
 func (it *StatementItem) Count() uint64 {
 	if rating.CountsUnits(it.Model) {
 		return it.Images + it.Seconds + it.Characters + it.Searches

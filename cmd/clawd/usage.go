@@ -15,6 +15,7 @@ import (
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/internal/format/literal"
+	"github.com/openclaw/clawd/rating"
 )
 
 func (c *cli) usageCommand() *cobra.Command {
@@ -199,7 +200,12 @@ func (c *cli) showStatement(document any, s *client.Statement, o client.Statemen
 }
 
 func itemTable(items []client.StatementItem, dimensions []string) *table {
-	t := newTable(slices.Concat(dimensions, []string{"requests", "input", "cached", "output", "reasoning", "amount"})...)
+	header := slices.Concat(dimensions, []string{"requests", "input", "cached", "output", "reasoning"})
+	hasUnits := slices.ContainsFunc(items, func(it client.StatementItem) bool { return rating.CountsUnits(it.Model) })
+	if hasUnits {
+		header = append(header, "units")
+	}
+	t := newTable(append(header, "amount")...)
 	for i := range items {
 		it := &items[i]
 		amount := "no price"
@@ -216,8 +222,16 @@ func itemTable(items []client.StatementItem, dimensions []string) *table {
 		for _, name := range dimensions {
 			about = append(about, text(cmp.Or(it.Dimension(name), "-")))
 		}
-		t.add(append(about, num(utoa(it.Count())), num(utoa(it.InputTokens)),
-			num(utoa(it.CachedInputTokens)), num(utoa(it.OutputTokens)), num(utoa(it.ReasoningTokens)), num(amount))...)
+		for _, n := range []uint64{it.Requests, it.InputTokens, it.CachedInputTokens, it.OutputTokens, it.ReasoningTokens} {
+			about = append(about, num(utoa(n)))
+		}
+		switch {
+		case rating.CountsUnits(it.Model):
+			about = append(about, num(utoa(it.Count())))
+		case hasUnits:
+			about = append(about, num("-"))
+		}
+		t.add(append(about, num(amount))...)
 	}
 	return t
 }

@@ -35,14 +35,14 @@ var usualColumns = map[string][]string{
 		inUsage("cachereadinputtokens prompttokensdetailscachedtokens inputtokensdetailscachedtokens")),
 	"reasoning": slices.Concat(strings.Fields("reasoningtokens outputreasoningtokens tokensreasoning"),
 		inUsage("completiontokensdetailsreasoningtokens outputtokensdetailsreasoningtokens")),
-	"written": slices.Concat(strings.Fields("cachewritetokens inputwcachewrite usageinputtokenscachewrite5m"),
+	"written": slices.Concat(strings.Fields("cachewritetokens inputcachewritetokens inputwcachewrite usageinputtokenscachewrite5m"),
 		inUsage("cachecreationinputtokens cachecreationephemeral5minputtokens")),
-	"written-1h": slices.Concat(strings.Fields("cachewrite1htokens usageinputtokenscachewrite1h"),
+	"written-1h": slices.Concat(strings.Fields("cachewrite1htokens inputcachewrite12htokens usageinputtokenscachewrite1h"),
 		inUsage("cachecreationephemeral1hinputtokens")),
-	"audio-in":   slices.Concat([]string{"audioinputtokens"}, inUsage("prompttokensdetailsaudiotokens")),
-	"audio-out":  slices.Concat([]string{"audiooutputtokens"}, inUsage("completiontokensdetailsaudiotokens")),
-	"image-in":   {"imageinputtokens"},
-	"image-out":  {"imageoutputtokens"},
+	"audio-in":   slices.Concat([]string{"audioinputtokens", "inputaudiotokens"}, inUsage("prompttokensdetailsaudiotokens")),
+	"audio-out":  slices.Concat([]string{"audiooutputtokens", "outputaudiotokens"}, inUsage("completiontokensdetailsaudiotokens")),
+	"image-in":   {"imageinputtokens", "inputimagetokens"},
+	"image-out":  {"imageoutputtokens", "outputimagetokens"},
 	"total":      inUsage("totaltokens"),
 	"images":     {"images"},
 	"seconds":    {"seconds"},
@@ -51,6 +51,10 @@ var usualColumns = map[string][]string{
 	"requests":   trace.RequestsKeys,
 	"tier":       inUsage("servicetier"),
 	"batch":      {"batch"},
+	"mode":       {"usagetype"},
+	"speed":      inUsage("speed"),
+	"region":     inUsage("inferencegeo"),
+	"context":    {"contextwindow"},
 	"session":    {"session", "sessionid"},
 	"tag":        {"tag"},
 }
@@ -74,29 +78,31 @@ var UsageColumns = slices.Concat(usageColumns, []string{"cost", "currency"})
 // usageColumns are the names of the usage for --columns, in the order in which they are shown.
 var usageColumns = []string{
 	"id", "time", "agent", "model", "input", "output", "cached", "reasoning", "written", "written-1h", "audio-in", "audio-out",
-	"image-in", "image-out", "total", "images", "seconds", "characters", "searches", "requests", "tier", "batch", "session", "tag",
+	"image-in", "image-out", "total", "images", "seconds", "characters", "searches", "requests", "tier", "batch", "mode", "speed", "region",
+	"context", "session", "tag",
 }
 
 // textColumns are those of usageColumns that have no quantity.
-var textColumns = []string{"id", "time", "agent", "model", "tier", "batch", "session", "tag"}
+var textColumns = []string{"id", "time", "agent", "model", "tier", "batch", "mode", "speed", "region", "context", "session", "tag"}
 
 // UsageFile reads usage events from a table.
 type UsageFile struct {
-	table    *tabular.Reader
-	column   map[string]int   // by the names of usageColumns
-	others   map[string][]int // for rows without a value in that column
-	read     map[int]bool     // columns from which a value was taken
-	separate []int            // columns of cached tokens that were added to the input
-	keys     []string         // of the columns
-	cloud    bool             // CloudEvents: the source is part of the ID
-	source   int
-	sums     bool     // a row is the sum of a period, which a later export states again
-	unused   []string // columns that may have tokens and are not read
-	instants tabular.Instants
-	numbers  tabular.Numbers
-	cost     costColumn
-	defaults client.UsageEvent
-	seen     map[[8]byte]uint32 // events without an ID, by content
+	table        *tabular.Reader
+	column       map[string]int   // by the names of usageColumns
+	others       map[string][]int // for rows without a value in that column
+	read         map[int]bool     // columns from which a value was taken
+	separate     []int            // columns of cached tokens that were added to the input
+	keys         []string         // of the columns
+	cloud        bool             // CloudEvents: the source is part of the ID
+	source       int
+	sums         bool     // a row is the sum of a period, which a later export states again
+	readsAnswers bool     // the user has named no column of tokens, so the code of the sidecar reads a logged answer
+	unused       []string // columns that may have tokens and are not read
+	instants     tabular.Instants
+	numbers      tabular.Numbers
+	cost         costColumn
+	defaults     client.UsageEvent
+	seen         map[[8]byte]uint32 // events without an ID, by content
 }
 
 // maxWithoutID bounds the memory for events whose ID comes from their content.
@@ -138,6 +144,9 @@ func NewUsageFile(t *tabular.Reader, f UsageFormat) (u *UsageFile, err error) {
 		used = append(used, u.source)
 	}
 	u.sums = u.column["id"] < 0 && (t.Find("usagedateutc") >= 0 || t.Find("nummodelrequests") >= 0 && t.Find("endtime") >= 0)
+	u.readsAnswers = t.Kind == tabular.JSON && !slices.ContainsFunc(usageColumns, func(name string) bool {
+		return f.Columns[name] != "" && !slices.Contains(textColumns, name)
+	})
 	if err := u.findUnused(used, f.Columns["input"] == "-"); err != nil {
 		return nil, err
 	}
@@ -146,14 +155,17 @@ func NewUsageFile(t *tabular.Reader, f UsageFormat) (u *UsageFile, err error) {
 
 var (
 	tokenColumn = regexp.MustCompile(`token|cache`)
-	// otherColumn matches names such as max_tokens and time_to_first_token.
-	otherColumn = regexp.MustCompile(`max|limit|cost|price|firsttoken|persecond|cachekey`)
+	// otherColumn matches names such as max_tokens and time_to_first_token, and the parts in OpenAI's
+	// export that have the price of their totals.
+	otherColumn = regexp.MustCompile(`max|limit|cost|price|firsttoken|persecond|cachekey|` +
+		`^(input|output)(text|uncached|cached(text|audio|image)|cachewrite30m)tokens$`)
 )
 
 // findUnused notes the columns whose tokens the import would drop. Without a column of input, one of them probably is that.
 func (u *UsageFile) findUnused(used []int, noInput bool) error {
 	for i, key := range u.keys {
-		if tokenColumn.MatchString(key) && !otherColumn.MatchString(key) && !slices.Contains(used, i) {
+		isRead := slices.Contains(used, i) || u.readsAnswers && u.column["input"] >= 0 && isInAnswer(u.table.Columns[i])
+		if tokenColumn.MatchString(key) && !otherColumn.MatchString(key) && !isRead {
 			u.unused = append(u.unused, u.table.Columns[i])
 		}
 	}
@@ -381,19 +393,21 @@ func (u *UsageFile) isIdle(row *tabular.Row) bool {
 	})
 }
 
-func (u *UsageFile) event(row *tabular.Row) (e filedEvent, err error) {
-	text := func(name string) string {
-		if i := u.columnIn(row, name); i >= 0 {
-			return strings.Clone(tabular.Clean(row.Fields[i]))
-		}
-		return ""
+// text returns the value of a row in one of textColumns.
+func (u *UsageFile) text(row *tabular.Row, name string) string {
+	if i := u.columnIn(row, name); i >= 0 {
+		return strings.Clone(tabular.Clean(row.Fields[i]))
 	}
+	return ""
+}
+
+func (u *UsageFile) event(row *tabular.Row) (e filedEvent, err error) {
 	e = filedEvent{UsageEvent: u.defaults, line: row.Line}
 	for _, field := range []struct {
 		name string
 		to   *string
 	}{{"id", &e.EventID}, {"agent", &e.Agent}, {"model", &e.Model}, {"session", &e.Session}, {"tag", &e.Tag}, {"tier", &e.ServiceTier}} {
-		if value := text(field.name); value != "" {
+		if value := u.text(row, field.name); value != "" {
 			*field.to = value
 		}
 		if !utf8.ValidString(*field.to) {
@@ -401,7 +415,7 @@ func (u *UsageFile) event(row *tabular.Row) (e filedEvent, err error) {
 		}
 	}
 	e.ServiceTier = strings.ToLower(e.ServiceTier)
-	if strings.EqualFold(text("batch"), "true") {
+	if strings.EqualFold(u.text(row, "batch"), "true") {
 		e.ServiceTier = "batch"
 	}
 	switch {
@@ -410,7 +424,7 @@ func (u *UsageFile) event(row *tabular.Row) (e filedEvent, err error) {
 	case e.Model == "":
 		return e, errors.New("model is empty")
 	}
-	if at := text("time"); at != "" {
+	if at := u.text(row, "time"); at != "" {
 		ns, err := u.instants.Parse(at)
 		if err != nil {
 			return e, fmt.Errorf("time is %.100q: %w", at, err)
@@ -430,9 +444,12 @@ func (u *UsageFile) event(row *tabular.Row) (e filedEvent, err error) {
 		e.source = strings.Clone(row.Fields[u.source])
 	}
 	if e.EventID == "" {
-		return e, u.identify(&e)
+		if err := u.identify(&e); err != nil {
+			return e, err
+		}
 	}
-	return e, nil
+	err = u.readTerms(row, &e)
+	return e, err
 }
 
 func (u *UsageFile) quantities(row *tabular.Row, e *filedEvent) error {
@@ -480,21 +497,31 @@ func (u *UsageFile) quantities(row *tabular.Row, e *filedEvent) error {
 			*q.to, stated = *q.to+uint64(n), true
 		}
 	}
-	// JSON omits what is zero. A table has a field for it, so an empty input is unknown, unless the row is about other units.
-	input := u.columnIn(row, "input")
-	if empty := u.others["input"]; input < 0 && len(empty) > 0 {
-		input = empty[0]
-	}
-	switch {
+	switch unknown := u.unknownInput(row); {
 	case !stated:
 		return errors.New("the row states no usage: write 0 if there was none")
-	case u.table.Kind != tabular.JSON && input >= 0 && isAbsent(row.Fields[input]) && e.Units == rating.Units{}:
-		return fmt.Errorf("%s is empty: write 0 if there was no input", u.table.Columns[input])
+	case unknown >= 0 && e.Units == rating.Units{}: // else the row is about other units
+		return fmt.Errorf("%s is empty: write 0 if there was no input", u.table.Columns[unknown])
 	case total > e.InputTokens+e.OutputTokens:
 		return fmt.Errorf("%s is more than input and output: name their columns with --columns, or pass --columns total=-",
 			u.table.Columns[u.columnIn(row, "total")])
 	}
 	return e.Validate()
+}
+
+// unknownInput returns the column in which a row has no value for its input, or -1. JSON omits what is
+// zero, so there only null means that the input is unknown.
+func (u *UsageFile) unknownInput(row *tabular.Row) int {
+	if input := u.columnIn(row, "input"); input >= 0 && !isAbsent(row.Fields[input]) {
+		return -1
+	}
+	nulls := row.Nulls()
+	for _, i := range slices.Concat([]int{u.column["input"]}, u.others["input"]) {
+		if i >= 0 && (u.table.Kind != tabular.JSON || slices.Contains(nulls, u.keys[i])) {
+			return i
+		}
+	}
+	return -1
 }
 
 // isAbsent reports whether a field has no value. "NaN" and "n/a" are values: they say that the number is unknown.

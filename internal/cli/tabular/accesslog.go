@@ -164,7 +164,7 @@ func (s *logSource) next() (Row, error) {
 		if s.fields = s.split(line); s.fields == nil {
 			return Row{}, &RowError{s.lines.n, "is not a line of an " + s.format.name}
 		}
-		return Row{s.lines.n, s.fields}, nil
+		return Row{Line: s.lines.n, Fields: s.fields}, nil
 	}
 }
 

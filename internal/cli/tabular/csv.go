@@ -70,7 +70,7 @@ func sampleCSV(text string, separator rune) (rows []Row) {
 		}
 		if err == nil && !blank(fields) {
 			line, _ := c.FieldPos(0)
-			rows = append(rows, Row{line, slices.Clone(fields)})
+			rows = append(rows, Row{Line: line, Fields: slices.Clone(fields)})
 		}
 	}
 	return rows
@@ -110,7 +110,7 @@ func findHeader(rows []Row, columns int) *Row {
 		for _, row := range rows {
 			names := trimEnd(row.Fields, 1)
 			if len(names) == columns-missing && len(names) >= min(columns, 2) && canBeHeader(names) {
-				return &Row{row.Line, names}
+				return &Row{Line: row.Line, Fields: names}
 			}
 		}
 	}
@@ -188,7 +188,7 @@ func (s *csvSource) next() (Row, error) {
 		if len(fields) != len(s.header) {
 			return Row{}, &RowError{line, fmt.Sprintf("has %d fields, the header has %d", len(fields), len(s.header))}
 		}
-		return Row{line, fields}, nil
+		return Row{Line: line, Fields: fields}, nil
 	}
 }
 

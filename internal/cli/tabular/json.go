@@ -233,6 +233,7 @@ type members struct {
 	text     []byte
 	line     int
 	twice    string // a member that the object has twice
+	onNull   func(name string)
 }
 
 func newMembers(columns []string) members {
@@ -275,7 +276,18 @@ func (m *members) row(object []byte, line int) (Row, error) {
 	if m.twice != "" {
 		return Row{}, &RowError{line, fmt.Sprintf("%s is given twice", m.twice)}
 	}
-	return Row{line, m.fields}, nil
+	return Row{line, m.fields, object}, nil
+}
+
+// Nulls returns the keys of the members of a row of JSON whose value is null. Their fields are empty,
+// as are those of absent members.
+func (r *Row) Nulls() (keys []string) {
+	if r.Object == nil {
+		return nil
+	}
+	m := members{onNull: func(name string) { keys = append(keys, Key(name)) }}
+	m.object(r.Object, 0, nil, 1)
+	return keys
 }
 
 func jsonFault(b []byte) string {
@@ -305,7 +317,10 @@ func (m *members) object(b []byte, i int, path []byte, depth int) int {
 			continue
 		}
 		end = jsonlex.Value(b, i)
-		if b[i] != '[' && b[i] != '{' && string(b[i:end]) != "null" {
+		switch isNull := string(b[i:end]) == "null"; {
+		case isNull && m.onNull != nil:
+			m.onNull(string(name))
+		case !isNull && b[i] != '[' && b[i] != '{':
 			m.set(name, b[i:end])
 		}
 		i = end - 1

@@ -48,6 +48,7 @@ type Options struct {
 type Row struct {
 	Line   int
 	Fields []string // one for each column; only valid until the next row is read
+	Object []byte   // the text of a row of JSON; valid as long as Fields
 }
 
 // Reader reads the rows of a table.
@@ -156,7 +157,7 @@ func (t *Reader) look(open func(io.Reader, []string) source, head []byte, whole 
 			}
 			break
 		}
-		row.Fields = append([]string(nil), row.Fields...)
+		row.Fields, row.Object = slices.Clone(row.Fields), slices.Clone(row.Object)
 		t.Sample = append(t.Sample, row)
 	}
 	t.Columns = append([]string(nil), s.names()...)

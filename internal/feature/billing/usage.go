@@ -359,7 +359,7 @@ func (b *Ledger) bill(
 ) (out Outcome, err error) {
 	book := b.Book(tenant)
 	c := claim.Event{Header: claim.Header{Node: b.node.ID, At: b.node.Clock.Now(tx.Now.Wall), Applied: true}, Event: e.Event}
-	c.Event.Delay = 0 // The claim does not store it.
+	c.Event.Delay, c.Event.InputTokensPerCall = 0, 0 // The claim does not store them.
 	c.Expires = c.At.WallMS() + p.life.Milliseconds()
 	if b.keepsDetails(tenant) {
 		c.Detail = claim.Detail{Kept: true, Labels: rating.Labels{Session: e.Session, Tag: e.Tag}}

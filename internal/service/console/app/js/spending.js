@@ -87,10 +87,12 @@ export function MonthTiles({ s }) {
 }
 
 const units = ['images', 'seconds', 'characters', 'searches'];
-export const countOf = (item) => item.requests || units.reduce((sum, unit) => sum + (item[unit] || 0), 0);
+const unitOf = (item) => units.find((name) => item[name]);
+// countOf shows the calls of an item, or the units of a model such as tts-1#character.
+export const countOf = (item) => (!item.requests && unitOf(item) ? quantity(item) : count(item.requests || 0));
 
 function quantity(item) {
-  const unit = units.find((name) => item[name]);
+  const unit = unitOf(item);
   return unit ? `${count(item[unit])} ${unit}` : plural(item.input_tokens + item.output_tokens, 'token');
 }
 
@@ -107,20 +109,21 @@ export function Lacks({ s }) {
 
 export const statementPath = (agent) => (agent ? path`/v1/agents/${agent}/usage` : '/v1/usage');
 export const dimensionNames = { parent: 'Team', agent: 'Agent', provider: 'Provider', model: 'Model', day: 'Day', session: 'Session', tag: 'Tag' };
-const quantities = ['input_tokens', 'cached_input_tokens', 'output_tokens', 'reasoning_tokens'];
+const quantities = ['requests', 'input_tokens', 'cached_input_tokens', 'output_tokens', 'reasoning_tokens'];
 
-// saveStatement downloads all pages of a statement. The last column says which amounts lack usage without a price.
+// saveStatement downloads all pages of a statement. The column incomplete says which amounts lack usage without a price.
 async function saveStatement({ agent, by, ...period }) {
   const rows = [];
+  const hasUnits = by.includes('model');
   let s = {};
   do {
     s = await get(statementPath(agent) + query({ ...period, group_by: by.join(','), after: s.next }));
     for (const i of s.items) {
-      rows.push([...(agent ? [agent] : []), ...by.map((name) => i[name]), countOf(i), ...quantities.map((name) => i[name] || 0),
-        i.amount, s.currency, i.amount === undefined || Boolean(i.incomplete)]);
+      rows.push([...(agent ? [agent] : []), ...by.map((name) => i[name]), ...quantities.map((name) => i[name] || 0),
+        i.amount, s.currency, i.amount === undefined || Boolean(i.incomplete), ...(hasUnits ? [i[unitOf(i)]] : [])]);
     }
   } while (s.next);
-  const header = [...(agent ? ['agent'] : []), ...by.map((name) => dimensionNames[name].toLowerCase()), 'requests', ...quantities, 'amount', 'currency', 'incomplete'];
+  const header = [...(agent ? ['agent'] : []), ...by.map((name) => dimensionNames[name].toLowerCase()), ...quantities, 'amount', 'currency', 'incomplete', ...(hasUnits ? ['units'] : [])];
   download(`usage-${(agent || period.team || by.join('-')).replace(/[^\w.-]+/g, '_')}-${s.from}-${s.to}.csv`, csv(header, rows));
 }
 

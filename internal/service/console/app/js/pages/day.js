@@ -74,7 +74,7 @@ function Parts({ items, currency, level, addressOf }) {
     <${Card} flush wide="ranking" title=${level.title} hint=${items.length > mostRows && `the first ${mostRows} of ${count(items.length)}`}>
       <${Table} caption=${`${level.title} of the day`} rows=${items.slice(0, mostRows)} rowKey=${nameOf} columns=${[
         { name: level.column, cell: (i) => html`${cell(nameOf(i))}<span class="share" style=${{ '--part': `${share(i) * 100}%` }}></span>` },
-        { name: 'Calls', num: true, hide: true, cell: (i) => count(countOf(i)) },
+        { name: 'Calls', num: true, hide: true, cell: countOf },
         { name: 'Share', num: true, hide: true, cell: (i) => (i.amount === undefined ? '–' : percent(share(i))) },
         { name: 'Amount', num: true, cell: (i) => amountOf(i, currency, places) }]} /><//>`;
 }

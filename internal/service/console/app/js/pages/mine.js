@@ -46,7 +46,7 @@ function Agent({ agent }) {
       ${s.items.length > 0 && html`<${Card} flush title="Models" actions=${html`<${DownloadCSV} small agent=${agent} by=${['day', 'model']} />`}>
         <${Table} caption=${`Spending of ${agent} by model`} rows=${s.items} rowKey=${(i) => i.model} columns=${[
           { name: 'Model', cell: (i) => html`<span class="name">${i.model}</span>` },
-          { name: 'Calls', num: true, cell: (i) => count(countOf(i)) },
+          { name: 'Calls', num: true, cell: countOf },
           { name: 'Amount', num: true, cell: (i) => amountOf(i, s.currency) }]} /><//>`}`;
   }}<//>`;
 }

@@ -120,7 +120,7 @@ function Statement({ agent, filter, from, to, by, zone }) {
       <${DownloadCSV} small agent=${agent} by=${by} from=${from} to=${to} zone=${zone} ...${filter} />`}>
       ${s.items.length ? html`<${Table} caption="Statement" rows=${ordered(s.items, by).slice(0, drawnLines)} rowKey=${(i) => JSON.stringify(by.map((d) => i[d]))} columns=${[
         ...by.map((d) => ({ name: dimensionNames[d], cell: (i) => html`<span class="name breaks">${i[d] || '–'}</span>` })),
-        { name: 'Requests', num: true, hide: true, cell: (i) => count(countOf(i)) },
+        { name: 'Requests', num: true, hide: true, cell: countOf },
         { name: 'Input', num: true, hide: by.length > 1, cell: (i) => count(i.input_tokens) },
         { name: 'Cached', num: true, hide: true, cell: (i) => count(i.cached_input_tokens || 0) },
         { name: 'Output', num: true, hide: by.length > 1, cell: (i) => count(i.output_tokens) },
