@@ -38,6 +38,8 @@ type Billing interface {
 	ListPrices(ctx context.Context, p Page) (prices []wire.Price, more bool, err error)
 	// PriceAt returns the price of a model at a time; the zero time is now. Errors: ErrNotFound.
 	PriceAt(ctx context.Context, tenant, model string, at time.Time) (wire.Price, error)
+	// CompletePrices gives the published and the corrected prices of a change the parts that they inherit.
+	CompletePrices(tenant string, change *wire.Change)
 	// PutPrice publishes a validated version; without EffectiveFrom it is in force from now on. Errors: ErrConflict (a version
 	// that is or was in force), ErrUnprocessable (not the currency of the tenant), ErrUnavailable.
 	PutPrice(ctx context.Context, tenant string, p wire.Price) (stored wire.Price, created bool, err error)

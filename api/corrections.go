@@ -78,9 +78,11 @@ func (c corrections) price(w http.ResponseWriter, r *http.Request) error {
 	}
 	body.Model, body.Corrections = model, nil // nodes write the history
 	auditAs(w, model, body.Reason)
+	change := wire.Change{CorrectedPrices: []wire.Price{body.Price}}
+	c.CompletePrices(tenantOf(w), &change)
 	var stored wire.Price
-	err = c.effects.around(w, r, wire.Change{CorrectedPrices: []wire.Price{body.Price}}, func() (err error) {
-		stored, err = c.CorrectPrice(r.Context(), tenantOf(w), body.Price, body.Reason, actorOf(w))
+	err = c.effects.around(w, r, change, func() (err error) {
+		stored, err = c.CorrectPrice(r.Context(), tenantOf(w), change.CorrectedPrices[0], body.Reason, actorOf(w))
 		return err
 	})
 	return respond(w, http.StatusOK, stored, err)

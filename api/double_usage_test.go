@@ -31,6 +31,8 @@ func (d *double) PriceAt(_ context.Context, _, model string, at time.Time) (wire
 	return p, err
 }
 
+func (*double) CompletePrices(string, *wire.Change) {}
+
 func (d *double) PutPrice(_ context.Context, _ string, p wire.Price) (wire.Price, bool, error) {
 	leave, err := d.enter(true)
 	defer leave()

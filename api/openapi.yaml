@@ -2163,6 +2163,9 @@ paths:
       description: |
         Without `effective_from` it holds from now on. A version that holds is never changed: give the new price a later
         `effective_from`. The past can be priced only where nothing had a price. A tenant has one currency.
+
+        The price inherits the parts that it omits from the included price of its model, in the same proportion to input and output:
+        cached tokens, cache writes, searches and long contexts.
       parameters:
         - name: source
           in: query
@@ -2170,11 +2173,8 @@ paths:
           schema: { type: string, maxLength: 128 }
         - name: inherit
           in: query
-          description: >-
-            Adds the parts that the price omits and that the included price of its model has, in the same proportion to input and output:
-            cached tokens, cache writes, searches and long contexts. Without it, the price is stored as it is, and the header
-            `Clawd-Omitted-Parts` of the response names those parts.
-          schema: { type: boolean, default: false }
+          description: Has no effect, because a price always inherits. The value false is refused.
+          schema: { type: boolean }
         - $ref: "#/components/parameters/prefer"
       requestBody:
         required: true
@@ -5116,6 +5116,7 @@ components:
         context_window: { type: integer, format: int64, minimum: 0, description: "The maximum number of input tokens of a call. The node uses it to compute how much to reserve." }
         max_output_tokens: { type: integer, format: int64, minimum: 0, description: "The maximum number of output tokens of a call. The node uses it to compute how much to reserve." }
         source: { type: string, description: "The list that an included price comes from. Ignored in a request." }
+        inherited: { type: array, items: { type: string }, description: "The fields that the node has derived from the included price." }
         effective_from: { type: string, format: date-time, description: "Now when absent." }
         corrections:
           type: array
@@ -5192,6 +5193,7 @@ components:
         context_window: { type: integer, format: int64, minimum: 0, description: "The most input tokens of a call, for holds." }
         max_output_tokens: { type: integer, format: int64, minimum: 0, description: "The most output tokens of a call, for holds." }
         source: { type: string, description: "The list that an included price comes from. Ignored in a request." }
+        inherited: { type: array, items: { type: string }, description: "Ignored, so that you can send back a price that you have read." }
         effective_from: { type: string, format: date-time, description: "Now when absent." }
         corrections:
           type: array
@@ -5263,6 +5265,7 @@ components:
         context_window: { type: integer, format: int64, minimum: 0, description: "The most input tokens of a call, for holds." }
         max_output_tokens: { type: integer, format: int64, minimum: 0, description: "The most output tokens of a call, for holds." }
         source: { type: string, description: "The list that an included price comes from. Ignored in a request." }
+        inherited: { type: array, items: { type: string }, description: "Ignored, so that you can send back a price that you have read." }
         effective_from: { type: string, format: date-time }
         corrections:
           type: array
@@ -5639,6 +5642,9 @@ components:
         seconds: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#second`." }
         characters: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#character`." }
         searches: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
+        input_tokens_per_call:
+          $ref: "#/components/schemas/Quantity"
+          description: For the sum of an unknown number of calls, the length of one of them. Prices for longer contexts then do not apply.
         occurred_at: { type: string, format: date-time, description: "Now when absent." }
         consume:
           type: boolean

@@ -2,12 +2,10 @@ package api
 
 import (
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/catalog"
 	"github.com/openclaw/clawd/internal/format/literal"
 )
 
@@ -87,36 +85,18 @@ func (p prices) put(w http.ResponseWriter, r *http.Request) error {
 	if err := price.Validate(); err != nil {
 		return err
 	}
-	omitted, err := completePrice(&price, q.Get("inherit"))
-	if err != nil {
-		return err
+	if q.Has("inherit") && q.Get("inherit") != "true" {
+		return Invalid("inherit", "can only be true, because a price always inherits the parts that it omits: state their amounts instead")
 	}
+	change := wire.Change{Prices: []wire.Price{price}}
+	p.CompletePrices(tenantOf(w), &change)
 	var stored wire.Price
 	var created bool
-	err = p.effects.around(w, r, wire.Change{Prices: []wire.Price{price}}, func() (err error) {
-		stored, created, err = p.PutPrice(r.Context(), tenantOf(w), price)
+	err = p.effects.around(w, r, change, func() (err error) {
+		stored, created, err = p.PutPrice(r.Context(), tenantOf(w), change.Prices[0])
 		return err
 	})
-	if err == nil && len(omitted) > 0 {
-		w.Header().Set(wire.HeaderOmittedParts, strings.Join(omitted, ", "))
-	}
 	return respond(w, createdOr(http.StatusOK, Written{Created: created}), stored, err)
-}
-
-// completePrice adds the parts of the included price that a price omits, if the caller has asked for that. Otherwise, it returns the
-// names of those parts: released callers rely on a price being stored as they have sent it.
-func completePrice(price *wire.Price, inherit string) (omitted []string, err error) {
-	now := time.Now().UnixMilli()
-	switch {
-	case inherit == "true":
-		catalog.Included.Inherit(price, now)
-		return nil, price.Validate()
-	case inherit != "" && inherit != "false":
-		return nil, Invalid("inherit", "must be true or false")
-	case price.Included():
-		return nil, nil
-	}
-	return catalog.Included.Omitted(*price, now), nil
 }
 
 // delete answers DELETE /v1/prices/{model}: versions that are not in force yet.

@@ -59,6 +59,7 @@ type ChangeCall struct {
 // teams serves /v1/teams, /v1/lineup, /v1/changes and /v1/effects.
 type teams struct {
 	Teams
+	billing Billing
 	sidecar wire.Sidecar
 }
 
@@ -271,6 +272,7 @@ func (t teams) change(dryRun bool) handler {
 		default:
 			auditAs(w, changedNames(&in), fmt.Sprintf("%d renamed, %d put, %d deleted", len(in.Rename), len(in.Put), len(in.Delete)))
 		}
+		t.billing.CompletePrices(tenantOf(w), &in)
 		call := ChangeCall{Tenant: tenantOf(w), By: callerOf(w), DryRun: dryRun}
 		if dryRun && prefers(r.Header, wire.PreferBriefEffects) {
 			call.Patience = effectsTimeout

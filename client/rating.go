@@ -41,10 +41,14 @@ func (p *Prices) At(ctx context.Context, model string, at time.Time) (Price, err
 }
 
 // Put publishes a new version for the models that price.Model matches. Without EffectiveFrom,
-// it takes effect now.
+// it takes effect now. It inherits the parts that it omits from the included price of its model.
 func (p *Prices) Put(ctx context.Context, price Price) (Price, error) {
 	var out Price
-	return out, p.t.json(ctx, call{method: http.MethodPut, path: pricePath(price.Model), hasEffects: true}, price, &out)
+	// A node of 0.11.0 inherits only on request, and refuses the field.
+	price.Inherited = nil
+	put := call{method: http.MethodPut, path: pricePath(price.Model), query: url.Values{"inherit": {"true"}}, hasEffects: true}
+	err := p.t.json(ctx, put, price, &out)
+	return out, err
 }
 
 // Delete withdraws the versions of a model that are not in effect yet.

@@ -86,6 +86,7 @@ type Table struct {
 	named    map[string]*Compiled
 	groups   map[string]*Policy // by GroupName
 
+	limitsMoney  bool
 	assignmentOf func(agent string) *Assignment // nil = no agent has one
 }
 
@@ -122,8 +123,16 @@ func NewTable(policies []Policy, def Policy) *Table {
 		}
 	}
 	planner.parents = parents
-	return &Table{matching: glob.NewTable(entries), def: planner.compile(&def), planner: planner, all: all, named: named, groups: groups}
+	t := &Table{matching: glob.NewTable(entries), def: planner.compile(&def), planner: planner, all: all, named: named, groups: groups}
+	limitsMoney := func(c *Compiled) bool {
+		return slices.ContainsFunc(c.Plan.Rules, func(r *Rule) bool { return r.Unit == Money })
+	}
+	t.limitsMoney = limitsMoney(t.def) || slices.ContainsFunc(all, limitsMoney)
+	return t
 }
+
+// LimitsMoney reports whether any policy has a limit of money.
+func (t *Table) LimitsMoney() bool { return t.limitsMoney }
 
 // Group returns the rule of a limit that the agents under a policy share, by the two names in its keys; nil when there is none.
 func (t *Table) Group(group, key string) *Rule {

@@ -59,6 +59,7 @@ func (p *Price) amounts() Price {
 	a := *p
 	a.Model = ""
 	a.Source = ""
+	a.Inherited = nil
 	a.EffectiveFrom = 0
 	a.Corrections = nil
 	a.until = 0

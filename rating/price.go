@@ -57,6 +57,9 @@ type Price struct {
 	// Source names the list from which a node took an included price. It is empty for a price of the operator.
 	Source string `json:"source,omitempty"`
 
+	// Inherited has the JSON names of the fields that a node has derived from the included price.
+	Inherited []string `json:"inherited,omitempty"`
+
 	// EffectiveFrom is the time from which this version is in force.
 	EffectiveFrom UnixMS `json:"effective_from,omitzero"`
 

@@ -61,6 +61,31 @@ func (p *Price) Parts() (parts []Price) {
 	return parts
 }
 
+// Stated returns the price without the fields that it has inherited.
+func (p Price) Stated() Price {
+	for _, field := range p.Inherited {
+		p.CopyPart(field, &Price{})
+	}
+	p.Inherited = nil
+	return p
+}
+
+// CopyPart gives the price one field of another price. field is a name that Inherited can have.
+func (p *Price) CopyPart(field string, from *Price) {
+	switch field {
+	case "cached_input_per_million":
+		p.CachedInputPerMillion = from.CachedInputPerMillion
+	case "cache_write_per_million":
+		p.CacheWritePerMillion = from.CacheWritePerMillion
+	case "cache_write_1h_per_million":
+		p.CacheWriteHourPerMillion = from.CacheWriteHourPerMillion
+	case "per_search":
+		p.PerSearch = from.PerSearch
+	case "long_context":
+		p.LongContext = from.LongContext
+	}
+}
+
 // IsPart reports whether a book has derived the price from another one.
 func (p *Price) IsPart() bool { return p.until != 0 }
 

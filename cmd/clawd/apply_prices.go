@@ -27,9 +27,6 @@ func (c *cli) planFiledPrices(ctx context.Context, cl *client.Client, prices []i
 		fmt.Fprintf(c.stderr, "note: the files lack %s in effect, which cannot be withdrawn, such as that of %s\n",
 			counted(len(plan.stay), "price"), printable(plan.stay[0]))
 	}
-	if note := omittedPartsNote(plan.publish, time.Now()); note != "" {
-		fmt.Fprintf(c.stderr, "note: %s\n", printable(note))
-	}
 	for i, p := range plan.withdraw {
 		repeated := i > 0 && plan.withdraw[i-1].Model == p.Model // one call withdraws all future versions of a model
 		changes = append(changes, change{kind: "price", name: p.Model, before: p, early: true, do: func(ctx context.Context) error {
@@ -42,8 +39,8 @@ func (c *cli) planFiledPrices(ctx context.Context, cl *client.Client, prices []i
 	versions := make(map[string]int)
 	for _, d := range plan.publish {
 		d.Corrections = nil
-		ch := change{kind: "price", name: d.Model, after: d.Price, stage: versions[d.Model], do: func(ctx context.Context) error {
-			_, err := cl.Prices.Put(ctx, d.Price)
+		ch := change{kind: "price", name: d.Model, after: d.Price, stage: 2*versions[d.Model] + d.stage(), do: func(ctx context.Context) error {
+			_, err := cl.Prices.Put(ctx, d.Stated())
 			return err
 		}}
 		versions[d.Model]++

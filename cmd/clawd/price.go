@@ -150,14 +150,13 @@ the same proportion: cached tokens, cache writes, searches and long contexts.`,
 			}
 			price.EffectiveFrom = rating.UnixMS(t.UnixMilli())
 		}
-		inherited := inheritParts(&price, time.Now())
-		if len(inherited) > 0 {
-			fmt.Fprintf(c.stderr, "in proportion to the included price, this one also has %s\n", strings.Join(inherited, " "))
-		}
 		return c.announced(ctx, cl, client.Change{Prices: []client.Price{price}}, flags, func() error {
 			stored, err := cl.Prices.Put(ctx, price)
 			if err != nil {
 				return err
+			}
+			if len(stored.Inherited) > 0 {
+				fmt.Fprintf(c.stderr, "in proportion to the included price, this one also has %s\n", strings.Join(stored.Inherited, ", "))
 			}
 			return c.showPage(stored, priceTable([]client.Price{stored}), "")
 		})
@@ -254,8 +253,8 @@ func (c *cli) priceIncludeCommand() *cobra.Command {
 		Short: "Apply the included prices to all usage of the tenant",
 		Long: `Apply the included prices to all new usage whose model has no price of yours, and to
 the usage of the last year that has no price. Without this command, they apply only
-under a limit of money. They are in US dollars, and the first price fixes the currency
-of a tenant.`,
+if some policy has a limit of money. They are in US dollars, and the first price fixes
+the currency of a tenant.`,
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, _ []string) error {
 			have, err := cl.Prices.List(ctx, client.ListOptions{Limit: 1})
 			if err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/catalog"
 	"github.com/openclaw/clawd/internal/cli/importers"
 	"github.com/openclaw/clawd/internal/cli/progress"
 	"github.com/openclaw/clawd/internal/format/literal"
@@ -24,7 +25,7 @@ import (
 
 func (c *cli) priceApplyCommand() *cobra.Command {
 	var path, from string
-	var dry, yes, prune, inherit bool
+	var dry, yes, prune bool
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:     "apply -f FILE",
 		Aliases: []string{"import"},
@@ -40,7 +41,8 @@ func (c *cli) priceApplyCommand() *cobra.Command {
 
 If one price is invalid, none is published. The command shows the changes first,
 and asks before it publishes them if you run it in a terminal. To continue after an
-interruption, run it again. The default currency is USD.
+interruption, run it again. The default currency is USD. As with 'clawd price set', a
+price inherits the parts that it omits from the included price of its model.
 
 --prune withdraws the versions that are not in effect yet and that the file lacks. A
 version in effect has billed usage and stays; the command names those models.`,
@@ -54,11 +56,6 @@ version in effect has billed usage and stays; the command names those models.`,
 			}
 			if err := beginAt(file, from); err != nil {
 				return err
-			}
-			if inherit {
-				for i := range file.Prices {
-					inheritParts(&file.Prices[i].Price, time.Now())
-				}
 			}
 			stored, err := storedPrices(ctx, cl)
 			if err != nil {
@@ -88,7 +85,6 @@ version in effect has billed usage and stays; the command names those models.`,
 	cmd.Flags().StringVarP(&path, "file", "f", "", "file with the prices, or - for standard input")
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "only show what would change")
 	cmd.Flags().BoolVar(&prune, "prune", false, "withdraw future versions that the file lacks")
-	cmd.Flags().BoolVar(&inherit, "inherit", false, "add the parts that a price omits, in proportion to the included price of its model")
 	cmd.Flags().StringVar(&from, "from", "", "time at which prices without their own take effect, RFC 3339 (default: now)")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "publish without asking")
 	return cmd
@@ -108,8 +104,8 @@ func (c *cli) confirm(question string, args ...any) bool {
 
 // priceChange is a price to publish, and the version that it replaces.
 type priceChange struct {
-	importers.FiledPrice
-	before *client.Price
+	importers.FiledPrice // with the parts that it will inherit
+	before               *client.Price
 }
 
 // readPrices reads the file of -f.
@@ -180,16 +176,24 @@ func planPriceFile(stored []client.Price, filed []importers.FiledPrice, prune bo
 	if prune {
 		plan.prune(versions, filed, now)
 	}
-	currency := book.Currency()
+	all := slices.Clone(stored)
+	for _, p := range filed {
+		if isPart(&p.Price) {
+			all = append(all, p.Price)
+		}
+	}
+	withFile, currency := rating.NewBook(all), book.Currency()
 	for _, p := range filed {
 		if currency = cmp.Or(currency, p.Currency); p.Currency != currency {
 			return plan, fmt.Errorf("%s: %q is in %s, and other prices are in %s: a tenant has one currency",
 				p.Place, p.Model, p.Currency, currency)
 		}
 		before := versionAt(versions[p.Model], p.EffectiveFrom, now)
-		if before != nil && importers.SameAmounts(*before, p.Price) {
+		p.Inherited = nil // An exported price states all its amounts.
+		if before != nil && catalog.Included.Repeats(withFile, before, p.Price, int64(ms)) {
 			continue
 		}
+		p.Price = catalog.Included.Complete(withFile, p.Price, int64(ms))
 		if p.EffectiveFrom != 0 && p.EffectiveFrom < ms && book.Priced(p.Model, int64(p.EffectiveFrom)) {
 			return plan, withHint(fmt.Errorf("%s: %q has a price at %s already", p.Place, p.Model, timeText(int64(p.EffectiveFrom))),
 				"give the new price a later effective_from, or repair the old one with clawd price correct")
@@ -197,9 +201,21 @@ func planPriceFile(stored []client.Price, filed []importers.FiledPrice, prune bo
 		plan.publish = append(plan.publish, priceChange{p, before})
 	}
 	slices.SortStableFunc(plan.publish, func(a, b priceChange) int {
-		return cmp.Compare(cmp.Or(b.EffectiveFrom, ms), cmp.Or(a.EffectiveFrom, ms))
+		return cmp.Or(cmp.Compare(cmp.Or(b.EffectiveFrom, ms), cmp.Or(a.EffectiveFrom, ms)), cmp.Compare(a.stage(), b.stage()))
 	})
 	return plan, nil
+}
+
+// isPart reports whether a price is for a model with a suffix, such as #cache-write.
+func isPart(p *client.Price) bool { return rating.Stem(p.Model) != p.Model }
+
+// stage orders the versions of one time. A node must know a stated part before the price of its model,
+// which would otherwise inherit that part.
+func (c *priceChange) stage() int {
+	if isPart(&c.Price) {
+		return -1
+	}
+	return 0
 }
 
 // prune plans to withdraw the future versions that a file lacks, and removes what the API withdraws with them from versions.
@@ -249,9 +265,6 @@ func (c *cli) showChanges(file *importers.PriceFile, plan *pricePlan, dry bool) 
 		const most = 5
 		file.Notes = append(file.Notes, fmt.Sprintf("the file lacks %s in effect, which cannot be withdrawn, such as %s",
 			counted(len(plan.stay), "price"), strings.Join(plan.stay[:min(len(plan.stay), most)], ", ")))
-	}
-	if note := omittedPartsNote(changes, time.Now()); note != "" {
-		file.Notes = append(file.Notes, note+"; to add them in proportion, pass --inherit")
 	}
 	for _, note := range file.Notes {
 		fmt.Fprintf(c.stderr, "note: %s\n", printable(note))
@@ -366,7 +379,7 @@ func (c *cli) publishPrices(ctx context.Context, cl *client.Client, changes []pr
 		workers.Go(func() {
 			for i := range next {
 				changes[i].Corrections = nil
-				p, err := cl.Prices.Put(ctx, changes[i].Price)
+				p, err := cl.Prices.Put(ctx, changes[i].Stated())
 				mu.Lock()
 				if err == nil {
 					stored[i] = p
@@ -382,7 +395,7 @@ func (c *cli) publishPrices(ctx context.Context, cl *client.Client, changes []pr
 		})
 	}
 	for i := range changes {
-		if i > 0 && changes[i].EffectiveFrom != changes[i-1].EffectiveFrom {
+		if i > 0 && (changes[i].EffectiveFrom != changes[i-1].EffectiveFrom || changes[i].stage() != changes[i-1].stage()) {
 			underWay.Wait() // see pricePlan.publish
 		}
 		if ctx.Err() != nil {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/catalog"
+	"github.com/openclaw/clawd/internal/feature/billing"
 	"github.com/openclaw/clawd/internal/service/translate"
 )
 
@@ -31,6 +33,19 @@ func (s *Service) PriceAt(_ context.Context, tenant, model string, at time.Time)
 		return wire.Price{}, fmt.Errorf("price of %q: %w", model, api.ErrNotFound)
 	}
 	return price, nil
+}
+
+// CompletePrices implements api.Billing.
+func (s *Service) CompletePrices(tenant string, change *wire.Change) {
+	now, book := s.Now(), s.replica.Billing.Book(tenant)
+	for i, p := range change.Prices {
+		change.Prices[i] = catalog.Included.Complete(book, p, now.Wall)
+	}
+	for i, p := range change.CorrectedPrices {
+		if stored, found := billing.VersionToCorrect(now, book, &p); found { // else the correction reports that
+			change.CorrectedPrices[i] = catalog.Included.Correct(book, &stored, p, now.Wall)
+		}
+	}
 }
 
 // PutPrice implements api.Billing.

@@ -252,6 +252,11 @@ func (b *Ledger) CorrectPrice(
 	return stored, wait, err
 }
 
+// VersionToCorrect returns the version that a correction is about.
+func VersionToCorrect(now crdt.Instant, book *rating.Book, p *rating.Price) (rating.Price, bool) {
+	return book.Version(p.Model, int64(selectedVersion(now, book, p)))
+}
+
 // selectedVersion returns the beginning of the version that a correction is about.
 func selectedVersion(now crdt.Instant, book *rating.Book, p *rating.Price) (from rating.UnixMS) {
 	if p.EffectiveFrom != 0 {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/openclaw/clawd/internal/catalog"
 	"github.com/openclaw/clawd/internal/service/translate"
-	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
 
@@ -30,10 +29,11 @@ func (s *Pricer) tariff(tenant string, names rating.ModelNames, limited bool) (*
 	return s.replica.Billing.Book(tenant).Tariff(catalog.Included, names, ms), nil
 }
 
-// publishesAlways reports whether included prices are published also without a limit of money. The first price fixes the currency
-// of a tenant, so it needs a reason. A model that has a price already has an outdated one, or that of a similar name.
+// publishesAlways reports whether included prices are published for any usage of a tenant. The first price fixes its currency, so
+// that needs a reason. A published price applies to all agents, so the reason must not depend on the agent of the call. A model
+// that has a price already has an outdated one, or that of a similar name.
 func (s *Pricer) publishesAlways(tenant string, t *rating.Tariff) bool {
-	return t.Priced() || s.replica.Billing.IncludesPrices(tenant)
+	return t.Priced() || s.replica.Billing.IncludesPrices(tenant) || s.replica.Buckets.Policies().Table(tenant).LimitsMoney()
 }
 
 func (s *Pricer) publish(tenant string, t *rating.Tariff) error {
@@ -56,7 +56,7 @@ func (s *Pricer) PublishPricesOf(tenant string, events []rating.Event) error {
 			continue
 		}
 		t := book.Tariff(catalog.Included, rating.ModelNames{Requested: e.Model}, cmp.Or(int64(e.OccurredAt), now))
-		if len(t.Unpublished()) == 0 || slices.Contains(published, e.Model) || !s.publishesAlways(tenant, t) && !s.takesMoney(tenant, e) {
+		if len(t.Unpublished()) == 0 || slices.Contains(published, e.Model) || !s.publishesAlways(tenant, t) {
 			continue
 		}
 		if err := s.publish(tenant, t); err != nil {
@@ -65,17 +65,6 @@ func (s *Pricer) PublishPricesOf(tenant string, events []rating.Event) error {
 		published = append(published, e.Model)
 	}
 	return nil
-}
-
-// takesMoney reports whether an event counts in a limit of money.
-func (s *Pricer) takesMoney(tenant string, e *rating.Event) bool {
-	if !e.Consume {
-		return false
-	}
-	// If the limits cannot be read, recording the event reports why.
-	d, _ := s.replica.Buckets.Standing(s.now(), &ratelimit.Request{Tenant: tenant, Agent: e.Agent, Session: e.Session})
-	return d.Unit == ratelimit.Money ||
-		slices.ContainsFunc(d.Limits, func(l ratelimit.LimitState) bool { return l.Rule.Unit == ratelimit.Money })
 }
 
 // isFreeOnOwnServer reports whether a self-hosted model has no price of its own.
