@@ -28,9 +28,9 @@ type Agents interface {
 	TopAgents(ctx context.Context, tenant string, n int) ([]wire.AgentSummary, error)
 	// Refund returns tokens to the bucket, at most the number consumed.
 	Refund(ctx context.Context, q *ratelimit.Request, once *Once) (wire.RefundResponse, error)
-	// ResetAgent fills all buckets of the agent, on all nodes. Totals stay.
+	// ResetAgent fills the own limits of the agent, and the shared ones of a team with that name. Totals stay.
 	ResetAgent(ctx context.Context, tenant, agent string) error
-	// ResetOwnLimits is ResetAgent without the limits that the agent shares with others.
+	// ResetOwnLimits is ResetAgent without the limits of a team.
 	ResetOwnLimits(ctx context.Context, tenant, agent string) error
 	// DeleteAgent removes the agent and its totals. An unknown agent is no error.
 	DeleteAgent(ctx context.Context, tenant, agent string) error
@@ -230,7 +230,7 @@ func (a agents) reset(w http.ResponseWriter, r *http.Request) error {
 	}
 	reset := a.ResetAgent
 	change := wire.Change{Reset: &wire.Reset{Owner: agent, Scope: ratelimit.ScopeAgent, Teams: true}}
-	if callerOf(w).Scoped() { // its teams have other members, too
+	if callerOf(w).Scoped() { // A lead must not reset its own team.
 		reset = a.ResetOwnLimits
 		change.Reset.Teams = false
 	}

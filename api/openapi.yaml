@@ -371,7 +371,7 @@ paths:
     post:
       operationId: resetAgent
       tags: [limiter]
-      summary: Fill an agent's buckets, here and on the peers. Totals stay.
+      summary: Fill the limits of an agent or of a team, on all nodes. Totals stay, and so do the teams above.
       parameters:
         - $ref: "#/components/parameters/prefer"
       responses:
@@ -4187,7 +4187,7 @@ components:
           properties:
             owner: { $ref: "#/components/schemas/Name" }
             scope: { type: string, enum: [agent, group], description: "Default: `group` for the name of a team." }
-            teams: { type: boolean, description: "Also resets the teams above the agent." }
+            teams: { type: boolean, description: "Resets the owner as an agent and, if it is a team, as that team." }
             deletes: { type: boolean, description: "Asks for the effects of deleting the agent instead. Only for dry runs, with the scope `agent`." }
         prices:
           type: array

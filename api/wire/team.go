@@ -43,7 +43,7 @@ type Reset struct {
 	Owner string `json:"owner"`
 	// Scope is "agent" or "group". The default is "group" for the name of a team.
 	Scope string `json:"scope,omitempty"`
-	// Teams also resets the teams above an agent, as POST /v1/agents/{agent}/reset does.
+	// Teams resets the owner as an agent and, if it is a team, as that team, as POST /v1/agents/{agent}/reset does.
 	Teams bool `json:"teams,omitempty"`
 	// Deletes asks for the effects of deleting the agent instead. It is only for dry runs.
 	Deletes bool `json:"deletes,omitempty"`

@@ -15,7 +15,6 @@ import (
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/internal/format/literal"
-	"github.com/openclaw/clawd/internal/format/shell"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -210,22 +209,15 @@ its period, such as imported usage. This also undoes resets.`,
 func (c *cli) resetCommand() *cobra.Command {
 	return c.changeCommand(&cobra.Command{
 		Use:   "reset AGENT",
-		Short: "Make the limits of an agent full again, and those of its teams",
-		Long: `Make the limits of an agent full again, on all nodes. If the agent belongs to a
-team, the team's budgets forget their spending, too: the command names them, and
-asks first on a terminal. Lifetime totals and bills stay.
-
-To reset only the agent, as the console does, use 'clawd budget reset AGENT'.`,
+		Short: "Make the limits of an agent or a team full again",
+		Long: `Make the limits of an agent full again, on all nodes. The limits of its team keep
+their spending, and the command says if they still deny the agent. To reset a team,
+name the team. Lifetime totals and bills stay.`,
 		Args: cobra.ExactArgs(1),
 	}, func(ctx context.Context, t teamChange, args []string) error {
 		name := access.Mask(args[0])
 		change := client.Change{Reset: &client.Reset{Owner: args[0], Teams: true}}
-		effects, err := c.announce(ctx, t.client, change, t.flags, func(e *client.Effect) string {
-			if e.Team == "" || e.Team == name {
-				return ""
-			}
-			return "To keep that, use: " + shell.Command("clawd budget reset", name)
-		})
+		effects, err := c.announce(ctx, t.client, change, t.flags, nil)
 		if err != nil {
 			return err
 		}

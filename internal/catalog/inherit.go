@@ -103,7 +103,8 @@ func (t *Table) inherit(book *rating.Book, p rating.Price, now int64) rating.Pri
 	if p.CacheWritePerMillion != nil {
 		inherit("cache_write_1h_per_million", &p.CacheWriteHourPerMillion, input(rating.CacheWriteHour))
 	}
-	if inheritRanges(&p, listed); len(p.LongContext) > 0 {
+	inheritRanges(&p, listed)
+	if len(p.LongContext) > 0 {
 		p.Inherited = append(p.Inherited, "long_context")
 	}
 	return p

@@ -21,7 +21,7 @@ func TestWritesOfOneObjectStateTheirEffects(t *testing.T) {
 		for _, step := range []struct{ method, path, body, effect string }{
 			{"PUT", "/v1/policies/other", `{"capacity":5,"refill_rate":1,"interval_seconds":1}`, ""},
 			{"DELETE", "/v1/agents/other", "", ""},
-			{"POST", "/v1/agents/ada/reset", "", "The budget forgets $30.00 that the team research has spent this month."},
+			{"POST", "/v1/agents/research/reset", "", "The budget forgets $30.00 that the team research has spent this month."},
 			{"DELETE", "/v1/policies/ada", "", "ada leaves the team research, which has spent $0.00 of $100.00."},
 			{
 				"PUT", "/v1/policies/ada", `{"limits":[{"name":"month","unit":"money","capacity":"50","window":{"unit":"month"}}]}`,

@@ -7,8 +7,6 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/catalog"
-	"github.com/openclaw/clawd/internal/feature/billing"
 	"github.com/openclaw/clawd/internal/service/translate"
 )
 
@@ -37,15 +35,7 @@ func (s *Service) PriceAt(_ context.Context, tenant, model string, at time.Time)
 
 // CompletePrices implements api.Billing.
 func (s *Service) CompletePrices(tenant string, change *wire.Change) {
-	now, book := s.Now(), s.replica.Billing.Book(tenant)
-	for i, p := range change.Prices {
-		change.Prices[i] = catalog.Included.Complete(book, p, now.Wall)
-	}
-	for i, p := range change.CorrectedPrices {
-		if stored, found := billing.VersionToCorrect(now, book, &p); found { // else the correction reports that
-			change.CorrectedPrices[i] = catalog.Included.Correct(book, &stored, p, now.Wall)
-		}
-	}
+	s.pricer.CompletePrices(tenant, change)
 }
 
 // PutPrice implements api.Billing.

@@ -429,6 +429,7 @@ var packages = []packageRule{
 	{path: "internal/cli/importers", job: "reads files of usage, prices, people and keys, and sends their contents to a node", imports: []string{
 		"api/wire", "client", "ratelimit", "rating", "internal/access", "internal/catalog", "internal/cli/hint", "internal/format/document", "internal/format/literal",
 		"internal/cli/progress", "internal/cli/tabular", "internal/platform/task", "internal/format/textfile", "internal/cli/trace",
+		"internal/feature/modelcall",
 	}, stdlib: true},
 	{path: "internal/cli/hint", job: "attaches a remedy to an error", pure: true, stdlib: true},
 	{path: "internal/cli/top", job: "the terminal display of `clawd top`", imports: []string{"client"}},

@@ -25,7 +25,8 @@ func (u *UsageFile) readTerms(row *tabular.Row, e *filedEvent) (err error) {
 		// A log has members such as the duration, which in an answer would be billed.
 		a.Usage.Requests, a.Usage.Seconds, a.Usage.Characters = e.Requests, e.Seconds, e.Characters
 		a.Usage.Images, a.Usage.Searches = max(a.Usage.Images, e.Images), max(a.Usage.Searches, e.Searches)
-		if a.Usage.Clamp(); a.Stated {
+		a.Usage.Clamp()
+		if a.Stated {
 			e.Usage = a.Usage
 		}
 	}

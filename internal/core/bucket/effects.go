@@ -60,14 +60,26 @@ func (t *Table) charge(tx commit.Tx, q *ratelimit.Request, spared func(*ratelimi
 
 // chargeLimits is charge for a request whose own bucket exists, or may be created.
 func (t *Table) chargeLimits(tx commit.Tx, q *ratelimit.Request, spared func(*ratelimit.Rule) bool) (taken []ratelimit.Effect, err error) {
+	taken, parts, err := t.chargeLastPeriods(tx, q, spared)
+	if len(parts) == 0 {
+		return taken, err
+	}
+	earlier, err := t.chargeEarlierParts(tx.Now, *q, parts)
+	return append(taken, earlier...), err
+}
+
+// chargeLastPeriods is chargeLimits without the parts that belong to earlier periods of budgets.
+func (t *Table) chargeLastPeriods(
+	tx commit.Tx, q *ratelimit.Request, spared func(*ratelimit.Rule) bool,
+) (taken []ratelimit.Effect, earlier []earlierPart, err error) {
 	var space [usualDebits]debit
 	l, debits, err := t.lockLimits(space[:0], tx.Now, q, allLimits|happened)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer l.unlock()
 	if debits, err = t.withoutSurplusAgent(debits, &l, q.Tenant); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	debits = slices.DeleteFunc(debits, func(d debit) bool {
 		if spared != nil && d.rule != nil && spared(d.rule) {
@@ -78,6 +90,7 @@ func (t *Table) chargeLimits(tx commit.Tx, q *ratelimit.Request, spared func(*ra
 		return d.c == nil || d.idle || q.Occurred != 0 && d.rule != nil && d.rule.Budget == nil
 	})
 	debits = withoutRefilled(debits, tx.Now, q.Age)
+	earlier = cutEarlierParts(debits, tx.Now, q.Age)
 	view := t.View()
 	for i := range debits {
 		if d := &debits[i]; d.amount > 0 {
@@ -87,7 +100,7 @@ func (t *Table) chargeLimits(tx commit.Tx, q *ratelimit.Request, spared func(*ra
 			taken = append(taken, ratelimit.Effect{Bucket: d.c.key(), Unit: ratelimit.Money})
 		}
 	}
-	return appendTaken(taken, debits, q), nil
+	return appendTaken(taken, debits, q), earlier, nil
 }
 
 // ChargeModel is Charge for a settlement that names a model which its hold did not name. It takes

@@ -6,12 +6,13 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file books usage that reaches the node late. A budget takes all of it. A rate takes only
-// what it has not refilled since; see ratelimit.Age. The rate's row gets at most that amount, because
-// peers charge whatever a row gains as new usage.
+// This file books usage that reaches the node late. A budget takes all of it, in the period of its
+// calls. A rate takes only what it has not refilled since; see ratelimit.Age. The rate's row gets at most
+// that amount, because peers charge whatever a row gains as new usage.
 
 // hasRate reports whether the limit of a debit refills.
 func (d *debit) hasRate() bool {
@@ -32,6 +33,41 @@ func withoutRefilled(debits []debit, now crdt.Instant, age ratelimit.Age) []debi
 	return slices.DeleteFunc(debits, func(d debit) bool {
 		return d.hasRate() && d.amount == 0 && !d.c.limit().Remembers(age, now.Wall)
 	})
+}
+
+// earlierPart is what the calls of a report have used of a budget before the period of their last call.
+type earlierPart struct {
+	rule   *ratelimit.Rule
+	amount int64
+	at     int64 // in the period before, unix ms
+}
+
+// cutEarlierParts lowers the debits of budgets to the share of their periods in the time of the calls.
+// Suppose that 900 tokens were used from 23:00 to 00:30. The new day then takes 300.
+func cutEarlierParts(debits []debit, now crdt.Instant, age ratelimit.Age) (parts []earlierPart) {
+	first, span := now.Wall-age.First.Milliseconds(), (age.First - age.Last).Milliseconds()
+	for i := range debits {
+		if d := &debits[i]; span > 0 && d.period != nil && first < d.period.Start && d.amount > 0 {
+			part := earlierPart{d.rule, escrow.MulDiv(d.amount, min(d.period.Start-first, span), span), d.period.Start - 1}
+			d.amount -= part.amount
+			parts = append(parts, part)
+		}
+	}
+	return parts
+}
+
+// chargeEarlierParts takes the result of cutEarlierParts, after the buckets of the debits are unlocked.
+func (t *Table) chargeEarlierParts(now crdt.Instant, q ratelimit.Request, parts []earlierPart) (taken []ratelimit.Effect, err error) {
+	for _, part := range parts {
+		q.Occurred = part.at
+		effect, err := t.effectOn(now, &q, part.rule)
+		if err != nil {
+			return nil, err
+		}
+		effect.Tokens = part.amount
+		taken = append(taken, effect)
+	}
+	return taken, t.Apply(now, taken)
 }
 
 // chargeLateLocked takes a debit of usage that has already happened. Afterwards, d.amount is what the
@@ -87,7 +123,9 @@ func (t *Table) bookReports(
 			*effects = append(*effects, taken...)
 		}
 		if err == nil {
-			err = t.answerReport(now, &qs[i], &outs[i])
+			q := qs[i]
+			q.Age = ratelimit.Age{} // The answer is about the present periods.
+			err = t.answerReport(now, &q, &outs[i])
 		}
 		if err != nil {
 			return b, &BatchError{i, err}

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -334,8 +335,8 @@ func (t *Table) findBucket(d *debit, hash uint64, owner []byte, now crdt.Instant
 	var sums sumNames
 	if rule.Budget != nil {
 		d.period = rule.Budget.Period(now.Wall)
-		if q.Occurred != 0 && q.Occurred < d.period.Start {
-			d.period = rule.Budget.PeriodAt(q.Occurred)
+		if at := cmp.Or(q.Occurred, now.Wall-q.Age.Last.Milliseconds()); at < d.period.Start {
+			d.period = rule.Budget.PeriodAt(at)
 		}
 		sums.reset = t.binder.lastReset(rule, owner)
 	}

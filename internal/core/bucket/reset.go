@@ -6,7 +6,7 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A reset fills all limits of an agent, on every node that receives it.
+// A reset fills the limits of an agent or of a team, on every node that receives it.
 //
 // A bucket that refills gets its full level. A budget has no level, but a sum of what the rows of
 // all nodes have consumed in the period. Suppose that an agent has spent 900 of 1,000 tokens, and
@@ -18,44 +18,38 @@ import (
 //
 // The cell of a budget or of a strict limit has no level (CountsOnly).
 
-// ResetLimits fills the buckets of an agent, and the limits that it shares with others. Rows and
-// lifetime totals stay. The caller must not confirm the reset before the returned wait is over.
-func (t *Table) ResetLimits(now crdt.Instant, tenant, agent string) (wait commit.Wait, err error) {
-	// Single means that the agent's own bucket is its only limit. Otherwise, the agent may share
-	// limits with a group, which the agent's own reset does not reach.
-	if c, _ := t.Policies().Table(tenant).Lookup(agent); !c.Single {
-		last := ""
-		for _, rule := range c.Plan.Rules {
-			if rule.Scope != ratelimit.ScopeGroup || rule.Budget == nil || rule.Group == last {
-				continue
-			}
-			last = rule.Group
-			if _, err := t.Epochs.ResetGroup(now, tenant, rule.Group); err != nil {
-				return commit.Wait{}, err
-			}
-		}
-		if err := t.fillShared(now, tenant, agent); err != nil {
+// ResetLimits fills the limits that count an agent alone. If the name is that of a team, or of another
+// policy whose agents share limits, it also fills those. Rows and lifetime totals stay. The caller must
+// not confirm the reset before the returned wait is over.
+func (t *Table) ResetLimits(now crdt.Instant, tenant, name string) (wait commit.Wait, err error) {
+	if shared := t.Policies().Table(tenant).Shared(name); len(shared) > 0 {
+		if _, err := t.ResetShared(now, tenant, shared); err != nil {
 			return commit.Wait{}, err
 		}
 	}
-	return t.Epochs.ResetOwn(now, tenant, agent)
+	return t.Epochs.ResetOwn(now, tenant, name)
 }
 
-// fillShared refunds what is missing in the buckets that the agent shares and that refill. A
-// bucket never exceeds its capacity, so it does not matter how many nodes do it.
-func (t *Table) fillShared(now crdt.Instant, tenant, agent string) error {
-	l, debits, err := t.lockLimits(nil, now, &ratelimit.Request{Tenant: tenant, Agent: agent}, admitted|allLimits)
-	if err != nil {
-		return err
+// ResetShared fills the limits that the agents of one policy share. A rate gets a refund of what it
+// lacks. Its bucket never exceeds its capacity, so it does not matter how many nodes do that.
+func (t *Table) ResetShared(now crdt.Instant, tenant string, shared []*ratelimit.Rule) (wait commit.Wait, err error) {
+	if wait, err = t.Epochs.ResetGroup(now, tenant, shared[0].Group); err != nil {
+		return wait, err
 	}
-	defer l.unlock()
-	for i := range debits {
-		d := &debits[i]
-		if d.rule != nil && d.rule.Scope == ratelimit.ScopeGroup && d.c != nil && !d.c.policy.CountsOnly {
-			t.giveBackLocked(d.sh, d.c, now, d.c.limit().Capacity-d.c.bucket.Level(now.Mono, d.c.limit(), t.View()), false)
+	for _, rule := range shared {
+		if rule.Compiled.CountsOnly {
+			continue
+		}
+		err := t.withLimit(now, &ratelimit.Request{Tenant: tenant}, &debit{rule: rule}, func(d *debit) {
+			if !d.c.policy.CountsOnly { // else the policy is just changing
+				t.giveBackLocked(d.sh, d.c, now, d.c.limit().Capacity-d.c.bucket.Level(now.Mono, d.c.limit(), t.View()), false)
+			}
+		})
+		if err != nil {
+			return commit.Wait{}, err
 		}
 	}
-	return nil
+	return wait, nil
 }
 
 // forgives reports whether a row has consumption from before the last reset of the bucket. Such a

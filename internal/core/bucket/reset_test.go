@@ -88,6 +88,12 @@ func TestAResetFillsEveryLimit(t *testing.T) {
 			}
 			before := a.View("bot-1").Total
 			resetLimits(a, "bot-1")
+			if c.shared {
+				if got := leftOf(a, "bot-1", "s"); got != 0 {
+					t.Errorf("the reset of a member has given its team %d", got)
+				}
+				resetLimits(a, "team")
+			}
 			if got := leftOf(a, "bot-1", "s"); got != 10*one {
 				t.Errorf("%d left after the reset, want %d", got, 10*one)
 			}
@@ -119,7 +125,7 @@ func TestAResetFillsEveryLimit(t *testing.T) {
 	}
 }
 
-// Two resets at once, of agents that share a budget, grant one more budget and not two.
+// Two resets of a team at once grant one more budget and not two.
 func TestTwoResetsAtOnce(t *testing.T) {
 	w := NewWorld(t, 2, PerHour(100))
 	a, b := w.Nodes[0], w.Nodes[1]
@@ -130,8 +136,8 @@ func TestTwoResetsAtOnce(t *testing.T) {
 		t.Fatal("denied at first")
 	}
 	w.Settle()
-	resetLimits(a, "bot-1")
-	resetLimits(b, "bot-2")
+	resetLimits(a, "team")
+	resetLimits(b, "team")
 	w.Settle()
 	for n := range 10 {
 		if !w.Nodes[n%2].Take("bot-1", 1) {
@@ -144,7 +150,7 @@ func TestTwoResetsAtOnce(t *testing.T) {
 	}
 	// One after the other, each grants a budget, however soon.
 	for range 3 {
-		resetLimits(a, "bot-1")
+		resetLimits(a, "team")
 		if !a.Take("bot-1", 10) || a.Take("bot-1", 1) {
 			t.Error("a reset did not grant a budget")
 		}

@@ -253,7 +253,8 @@ func (b *Ledger) CorrectPrice(
 }
 
 // VersionToCorrect returns the version that a correction is about.
-func VersionToCorrect(now crdt.Instant, book *rating.Book, p *rating.Price) (rating.Price, bool) {
+func (b *Ledger) VersionToCorrect(now crdt.Instant, tenant string, p *rating.Price) (rating.Price, bool) {
+	book := b.Book(tenant)
 	return book.Version(p.Model, int64(selectedVersion(now, book, p)))
 }
 

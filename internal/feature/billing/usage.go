@@ -373,7 +373,7 @@ func (b *Ledger) bill(
 	if e.Consume {
 		q := requestOf(&e.Event, tenant, c.Price.Pattern, &out.Charge)
 		if at := int64(e.OccurredAt); at < tx.Now.Wall-MaxEventAge.Milliseconds() {
-			q.Occurred = at // within a day, usage counts in the current period, as on nodes of version 0.1.0
+			q.Occurred = at // No rate takes it. The age of younger usage selects the periods of its budgets.
 		}
 		q.Age = ageOf(&e.Event, tx.Now.Wall)
 		q.IsReport = e.Delay > longestUsualDelay

@@ -263,7 +263,7 @@ func (s *Admin) countUsage(tenant string, budgets []newBudget, wait commit.Wait)
 	return wait, nil
 }
 
-// reset makes the budgets of one owner, and with in.Teams those of the teams above, begin again.
+// reset makes the budgets of one owner begin again, and fills its rates.
 func (s *Admin) reset(ctx context.Context, c api.ChangeCall, in *wire.Reset) (out wire.Changed, err error) {
 	if in.Deletes && !c.DryRun {
 		return out, api.Invalid("reset.deletes", "is only for dry runs: delete the agent with DELETE /v1/agents/{agent}")
@@ -271,23 +271,21 @@ func (s *Admin) reset(ctx context.Context, c api.ChangeCall, in *wire.Reset) (ou
 	sp := s.spendingOf(c.Tenant)
 	agent := s.node.Spelling(c.Tenant, in.Owner)
 	matching, _ := sp.Table.Lookup(agent)
-	rules := matching.Plan.Rules
-	write := func() (commit.Wait, error) { return s.replica.Buckets.ResetLimits(s.node.Now(), c.Tenant, agent) }
-	if !in.Teams {
-		shared := sp.Table.Shared(in.Owner)
-		if in.Scope == ratelimit.ScopeGroup || in.Scope == "" && len(shared) > 0 {
-			rules = shared
-			write = func() (commit.Wait, error) {
-				return s.replica.Buckets.Epochs.ResetGroup(s.node.Now(), c.Tenant, shared[0].Group)
-			}
-		} else {
-			rules = slices.DeleteFunc(slices.Clone(rules), func(r *ratelimit.Rule) bool { return r.Scope == ratelimit.ScopeGroup })
-			write = func() (commit.Wait, error) { return s.replica.Buckets.Epochs.ResetOwn(s.node.Now(), c.Tenant, agent) }
-		}
-		hasBudget := slices.ContainsFunc(rules, func(r *ratelimit.Rule) bool { return r.Budget != nil && !r.Prepaid() })
-		if !hasBudget && in.Scope != ratelimit.ScopeAgent { // a caller that names this scope also means the agent's rates
-			return out, fmt.Errorf("%w: %q has no budget of its own that a reset would fill%s", api.ErrNotFound, in.Owner, teamHint(matching))
-		}
+	shared := sp.Table.Shared(in.Owner)
+	rules := slices.DeleteFunc(slices.Clone(matching.Plan.Rules), func(r *ratelimit.Rule) bool { return r.Scope == ratelimit.ScopeGroup })
+	write := func() (commit.Wait, error) { return s.replica.Buckets.Epochs.ResetOwn(s.node.Now(), c.Tenant, agent) }
+	switch {
+	case in.Teams:
+		rules = append(rules, shared...)
+		write = func() (commit.Wait, error) { return s.replica.Buckets.ResetLimits(s.node.Now(), c.Tenant, agent) }
+	case in.Scope == ratelimit.ScopeGroup || in.Scope == "" && len(shared) > 0:
+		rules = shared
+		write = func() (commit.Wait, error) { return s.replica.Buckets.ResetShared(s.node.Now(), c.Tenant, shared) }
+	}
+	onlyBudgets := !in.Teams && in.Scope != ratelimit.ScopeAgent // Other callers also mean the rates.
+	hasBudget := slices.ContainsFunc(rules, func(r *ratelimit.Rule) bool { return r.Budget != nil && !r.Prepaid() })
+	if onlyBudgets && !hasBudget {
+		return out, fmt.Errorf("%w: %q has no budget of its own that a reset would fill%s", api.ErrNotFound, in.Owner, teamHint(matching))
 	}
 	if out.Effects, err = sp.forgetting(agent, rules, in.Deletes); err != nil {
 		return out, translate.Error(err)
@@ -295,7 +293,7 @@ func (s *Admin) reset(ctx context.Context, c api.ChangeCall, in *wire.Reset) (ou
 	if e := sp.stillDenied(agent, rules); e.Kind != "" {
 		out.Effects = append(out.Effects, e)
 	}
-	if onlyBudgets := !in.Teams && in.Scope != ratelimit.ScopeAgent; onlyBudgets && len(out.Effects) == 0 {
+	if onlyBudgets && len(out.Effects) == 0 {
 		out.Effects = append(out.Effects, effectf(wire.EffectNone, agent, "The budget of %s is full already. To add to it, top it up.", agent))
 	}
 	if in.Scope == ratelimit.ScopeAgent && matching.Policy.Parent != "" && len(s.liveKeys(c.Tenant)[agent]) > 0 { // as for a deletion

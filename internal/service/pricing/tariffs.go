@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/catalog"
 	"github.com/openclaw/clawd/internal/service/translate"
 	"github.com/openclaw/clawd/rating"
@@ -65,6 +66,19 @@ func (s *Pricer) PublishPricesOf(tenant string, events []rating.Event) error {
 		published = append(published, e.Model)
 	}
 	return nil
+}
+
+// CompletePrices gives the published and the corrected prices of a change the parts that they inherit.
+func (s *Pricer) CompletePrices(tenant string, change *wire.Change) {
+	now, book := s.now(), s.replica.Billing.Book(tenant)
+	for i, p := range change.Prices {
+		change.Prices[i] = catalog.Included.Complete(book, p, now.Wall)
+	}
+	for i, p := range change.CorrectedPrices {
+		if stored, found := s.replica.Billing.VersionToCorrect(now, tenant, &p); found { // else the correction reports that
+			change.CorrectedPrices[i] = catalog.Included.Correct(book, &stored, p, now.Wall)
+		}
+	}
 }
 
 // isFreeOnOwnServer reports whether a self-hosted model has no price of its own.
