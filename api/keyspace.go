@@ -67,6 +67,7 @@ type Session interface {
 	// Commas separate its items, which have the form NAME.NUMBER; of two items with one name, the higher number (base 36) covers both.
 	Position() string
 	// WantReplicas announces the argument of a later AwaitReplicas to the deciding nodes of conditional writes.
+	// Such a write needs most voters, unless want is 1.
 	WantReplicas(want Replicas)
 	// Decided returns the value of wire.HeaderDecided, or "" if no write needed a deciding node.
 	Decided() string

@@ -11,6 +11,8 @@ type DecidedWrite struct {
 	Keys []string
 	// ReplyBytes is about the longest reply that the program may give.
 	ReplyBytes int
+	// Replicas is 1 for the write of a limiter, which goes on without most voters, and otherwise 0.
+	Replicas Replicas
 }
 
 // DecidedOutcome is the result of a DecidedWrite. Err is ErrPrecondition if the key of a Put exists.

@@ -41,6 +41,7 @@ func (s *Service) recordFirst(ctx context.Context, key string, value []byte, lif
 	if err != nil {
 		return err
 	}
+	session.WantReplicas(1) // Model calls go on without a majority, and the provider gives each ID to one caller.
 	ifNew := api.Condition{NoneMatch: []string{"*"}}
 	_, err = s.Store.PutKey(session, api.Put{Tenant: crdt.ObjectsTenant, Key: key, Value: value, TTL: lifetime, Cond: ifNew})
 	if err != nil && !errors.Is(err, api.ErrPrecondition) {

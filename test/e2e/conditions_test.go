@@ -41,7 +41,6 @@ var swapModel = porcupine.Model{
 type swappers struct {
 	t     *testing.T
 	since func() time.Duration
-	query string
 	// redis has the address of each node for clients of Redis. If it is set, the clients swap with scripts.
 	redis map[*cluster.Node]string
 
@@ -81,7 +80,7 @@ func (s *swappers) swap(client int) {
 		condition = http.Header{"If-Match": header["Etag"]}
 	}
 	began := s.since()
-	status, text, header := s.call(http.MethodPut, key+s.query, in.next, condition)
+	status, text, header := s.call(http.MethodPut, key, in.next, condition)
 	won := status/100 == 2
 	op := porcupine.Operation{ClientId: client, Input: in, Output: won, Call: int64(began), Return: int64(s.since())}
 	if decided := header.Get(wire.HeaderDecided); decided != wire.DecidedByCluster || !won && status != http.StatusPreconditionFailed {
@@ -206,7 +205,7 @@ func TestAScriptHasOneWinnerWhileNodesRestartInTurn(t *testing.T) {
 }
 
 func (s *swappers) restartInTurn(nodes []*cluster.Node) {
-	for i, n := range nodes[:shortly(3, 2)] {
+	for i, n := range nodes[:min(len(nodes), shortly(3, 2))] {
 		s.during(func() {
 			s.route(slices.Delete(slices.Clone(nodes), i, i+1)...)
 			must(s.t, n.Stop())
@@ -270,9 +269,15 @@ func TestAConditionHasOneWinnerDuringRestartsAJoinAndAfterACrash(t *testing.T) {
 		s.route(f.Nodes()...)
 	})
 
-	s.query = "?replicas=majority"
-	s.during(func() {})
 	s.route(f.Nodes()[1:]...)
 	must(t, nodes[0].Kill())
 	s.during(func() {})
+}
+
+func TestAConditionHasOneWinnerWhileTwoNodesRestartInTurn(t *testing.T) {
+	t.Parallel()
+	f, nodes := started(t, "a", "b")
+	s := &swappers{t: t, since: f.Since, nodes: nodes, histories: map[string][]porcupine.Operation{}}
+	s.during(func() {})
+	s.restartInTurn(nodes)
 }

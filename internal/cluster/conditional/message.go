@@ -55,7 +55,8 @@ type Write struct {
 	TTL         time.Duration `json:"ttl,omitempty"`
 	Match       []string      `json:"match,omitempty"`
 	NoneMatch   []string      `json:"none_match,omitempty"`
-	Replicas    api.Replicas  `json:"replicas,omitempty"`
+	// Replicas is what the client has asked for, or 0; see NeedsVoters.
+	Replicas api.Replicas `json:"replicas,omitempty"`
 	// After is the position of what the sender knows of the key.
 	After string `json:"after,omitempty"`
 	// ReplyBytes is about the longest reply of a program. The sender bounds an answer with it.
@@ -64,7 +65,9 @@ type Write struct {
 
 func (w *Write) name() string { return w.Tenant + "\x00" + w.Key }
 
-func (w *Write) needsPeers() bool { return w.Replicas != 0 && w.Replicas != 1 }
+// NeedsVoters reports whether the write needs most voters, both for its lease and for its copies.
+// Only a client that asks for one replica accepts a winner on each side of a partition.
+func (w *Write) NeedsVoters() bool { return w.Replicas != 1 }
 
 // Verdict says whether a node has decided a write.
 type Verdict string

@@ -20,7 +20,8 @@ const (
 	standInTerm = int64(10 * time.Second)
 )
 
-var errNoDecider = errkind.New(errkind.Unavailable,
+// ErrNoDecider is the failure of a write that has found no deciding node.
+var ErrNoDecider = errkind.New(errkind.Unavailable,
 	"no node can decide the condition at present, so nothing was written: repeat the request, or try another node")
 
 // Write has the deciding node of its key execute a write. After the verdict Undecided, no node has
@@ -35,7 +36,7 @@ func (n *Node) Write(ctx context.Context, w *Write) Result {
 		isLate := n.Now().Mono >= end
 		lacksMember, isMinority := n.isolation()
 		isCutOff := lacksMember && (isMinority || isLate)
-		if isCutOff && !w.needsPeers() {
+		if isCutOff && !w.NeedsVoters() {
 			return Result{Verdict: Undecided}
 		}
 		if isCutOff || isLate || (r.Verdict == unable && !n.standIn()) {
@@ -43,7 +44,7 @@ func (n *Node) Write(ctx context.Context, w *Write) Result {
 		}
 		task.Sleep(ctx, pause)
 	}
-	return Result{Verdict: Decided, Failure: FailureOf(errNoDecider)}
+	return Result{Verdict: Decided, Failure: FailureOf(ErrNoDecider)}
 }
 
 // offer sends a write to the candidates in turn, while they leave it to the next one. The verdict

@@ -172,6 +172,24 @@ func (c Census) Majority() int { return max(c.Votes(), min(c.Members(), minCopie
 // Votes returns how many of those copies must be on voters.
 func (c Census) Votes() int { return c.count((*MemberInfo).Votes)/2 + 1 }
 
+// Quorate returns the number of copies that a conditional write needs by default. That is Majority,
+// except in a cluster of two, whose nodes must be able to restart in turn: the only voter needs no
+// second copy, because the other member gets no vote without it (see admits).
+//
+// A larger cluster has no such exception. Suppose that A and B stop, and that C confirms a write
+// alone before it stops, too. A and B can then get their votes without C, and lack the write.
+//
+// The voter must have heard the other member since its own start. Two nodes that stop at once each
+// record the other as stopped. If they then ran without contact, each would be the only voter.
+func (c Census) Quorate() int {
+	isPair := c.Members() == minCopies
+	hasHeardOther := c.count(func(m *MemberInfo) bool { return !m.Self && m.Heard }) > 0
+	if isPair && hasHeardOther {
+		return c.Votes()
+	}
+	return c.Majority()
+}
+
 // All returns the number of copies that replicas=all needs.
 func (c Census) All() int { return max(c.Serving(), c.Majority()) }
 

@@ -126,14 +126,7 @@ func (c *conn) decideQueued() {
 	if slices.ContainsFunc(q.list, func(d decision) bool { return d.isProgram() }) {
 		c.awaitDisk() // a script may read keys that it does not name, so it needs all earlier writes
 	}
-	writes := make([]api.DecidedWrite, len(q.list))
-	for i := range q.list {
-		writes[i] = api.DecidedWrite{Put: q.list[i].put}
-		if q.list[i].isProgram() {
-			writes[i] = c.writeOf(&q.list[i].request, pipeBuffer/len(q.list))
-		}
-	}
-	for i, outcome := range c.server.Store.(Decider).Decide(c.server.ctx, q.tenant, writes) {
+	for i, outcome := range c.decideAll(q.tenant, q.list) {
 		if d := &q.list[i]; d.isProgram() {
 			c.replyToProgram(q.tenant, &d.request, outcome)
 		} else {
@@ -141,6 +134,39 @@ func (c *conn) decideQueued() {
 		}
 	}
 	c.out.b = append(c.out.b, laterRefusals...)
+}
+
+// decideAll executes requests. Those that turn out to need a majority leave again, also together.
+func (c *conn) decideAll(tenant string, list []decision) []api.DecidedOutcome {
+	decider := c.server.Store.(Decider)
+	replyBytes := pipeBuffer / len(list)
+	writes := make([]api.DecidedWrite, len(list))
+	for i := range list {
+		if d := &list[i]; d.isProgram() {
+			writes[i] = c.writeOf(&d.request, replyBytes)
+		} else {
+			writes[i] = api.DecidedWrite{Put: d.put, Replicas: replicasOfNewKey(d.put.Value)}
+		}
+	}
+	outcomes := decider.Decide(c.server.ctx, tenant, writes)
+	var places []int
+	var again []api.DecidedWrite
+	for i := range list {
+		if !list[i].asLimiter {
+			continue
+		}
+		if report, _, err := parseOutcome(outcomes[i]); err == nil && report.NeedsMajority {
+			list[i].asLimiter = false
+			places = append(places, i)
+			again = append(again, c.writeOf(&list[i].request, replyBytes))
+		}
+	}
+	if len(again) > 0 {
+		for i, outcome := range decider.Decide(c.server.ctx, tenant, again) {
+			outcomes[places[i]] = outcome
+		}
+	}
+	return outcomes
 }
 
 func (c *conn) replyToPut(counts bool, err error) {
@@ -163,8 +189,10 @@ func (c *conn) replyToPut(counts bool, err error) {
 // takes the memory, and sends the request again.
 func (c *conn) replyToProgram(tenant string, r *request, outcome api.DecidedOutcome) {
 	report, reply, err := parseOutcome(outcome)
-	for err == nil && report.NeedsBytes > 0 {
-		room := min(2*report.NeedsBytes, maxProgramBytes) // the value may grow meanwhile
+	room := 0
+	for err == nil && (report.NeedsBytes > 0 || report.NeedsMajority) { // a repetition may write what the first run has not
+		r.asLimiter = r.asLimiter && !report.NeedsMajority
+		room = max(room, min(2*report.NeedsBytes, maxProgramBytes)) // the value may grow meanwhile
 		if err = c.reserveReplyMemory(room); err == nil {
 			writes := []api.DecidedWrite{c.writeOf(r, room)}
 			report, reply, err = parseOutcome(c.server.Store.(Decider).Decide(c.server.ctx, tenant, writes)[0])

@@ -122,6 +122,7 @@ func (c *conn) addScript(r *request, p *program, args, keys [][]byte) {
 	if isReadOnlyEval(args[0]) {
 		name = "EVAL_RO"
 	}
+	r.asLimiter = true
 	r.add(c.namesOf(keys), append([][]byte{[]byte(name), p.source}, args[2:]...))
 }
 
@@ -146,16 +147,19 @@ func (c *conn) placeTransaction() (r request, needed bool) {
 
 func (c *conn) requestOfTransaction() (r request) {
 	r.isTransaction = true
+	hasConditionalCommand := false
 	for _, q := range c.multi.commands {
 		if p, keys := c.scriptOf(&q); p != nil {
 			c.addScript(&r, p, q.args, keys)
 		} else {
 			r.add(q.keys, q.args)
+			hasConditionalCommand = hasConditionalCommand || effectsOf(q.cmd, q.args).needDecider()
 		}
 		if len(r.commands.b) > maxProgramBytes {
 			break // the caller does not send the request
 		}
 	}
+	r.asLimiter = r.asLimiter && !hasConditionalCommand
 	return r
 }
 
@@ -228,14 +232,18 @@ func (c *conn) mayForwardAfterAll() bool {
 	return c.remote == nil && !c.multi.staysHere && c.mayUseDecider()
 }
 
-// noteTaken records that a script that counts, if one runs, has created a key with NX, and that the
-// value may name the owner of a lock.
+// noteTaken records that a script, if one runs, has created a key with NX, and that the value may
+// name the owner of a lock.
 //
-// A number is usually the count or the start of a window, which must not depend on another node.
-// The exception is the number that an increment has just returned, as in "number the attempt with
-// INCR, and store that number in the lock".
+// In a script that counts, a number is usually the count or the start of a window, which must not
+// depend on another node. The exception is the number that an increment has just returned, as in
+// "number the attempt with INCR, and store that number in the lock".
 func (e *evaluation) noteTaken(key string, value []byte) {
-	if e == nil || e.program.effects&limits == 0 {
+	if e == nil {
+		return
+	}
+	if e.program.effects&limits == 0 {
+		e.c.noteNewKey(value)
 		return
 	}
 	n, isWhole := parseInteger(value)
@@ -258,10 +266,14 @@ func (e *evaluation) checkTaken() error {
 	isLock := func(key string) bool {
 		return !slices.ContainsFunc(e.windows, func(w window) bool { return w.key == key && w.isCounter })
 	}
-	if !slices.ContainsFunc(e.taken, isLock) || !e.c.mayForwardAfterAll() {
+	if !slices.ContainsFunc(e.taken, isLock) {
 		return nil
 	}
-	return errNeedsDecider
+	if e.c.mayForwardAfterAll() {
+		return errNeedsDecider
+	}
+	e.c.needMajority()
+	return nil
 }
 
 // answerIfNumberExists answers a script on this node if all that the script does is to find with
@@ -298,8 +310,8 @@ func (c *conn) answerIfNumberExists(p *program, keys, argv [][]byte) (answered b
 
 func (c *conn) holdsNumber(name string) bool {
 	rec, found, err := c.readHead(name)
-	_, isNumber := parseInteger(rec.Value)
-	return err == nil && found && (isNumber || rec.Counter) && c.reachesKey(name)
+	_, isWhole := parseInteger(rec.Value)
+	return err == nil && found && (isWhole || rec.Counter) && c.reachesKey(name)
 }
 
 // existingKey is the host of a script that may only ask whether this key exists.

@@ -39,6 +39,7 @@ type request struct {
 	commands      reply
 	keys          []string // the names in the store; the first one chooses the deciding node
 	isTransaction bool
+	asLimiter     bool // it has a script that has not turned out to need a majority; see majority.go
 }
 
 func (r *request) add(keys []string, args [][]byte) {
@@ -57,6 +58,7 @@ type programHeader struct {
 	Database      string `json:"database,omitempty"`
 	Protocol      int    `json:"protocol"`
 	ReplyBytes    int    `json:"reply_bytes"`
+	AsLimiter     bool   `json:"as_limiter,omitempty"`
 	// Scope begins all keys that the client may use. Only a client that Manages may delete the keys
 	// of the nodes.
 	Scope   []byte `json:"scope,omitempty"`
@@ -66,12 +68,15 @@ type programHeader struct {
 // programReport is the first line of the result of a program.
 type programReport struct {
 	// NeedsBytes is the length of a reply that was too long. The program has then had no effect.
-	NeedsBytes int               `json:"needs_bytes,omitempty"`
-	Requests   int               `json:"requests,omitempty"` // of scripts, beyond the first of each
-	Result     api.GatewayResult `json:"result,omitempty"`
-	Delay      time.Duration     `json:"delay,omitempty"`
-	Refusal    refusalKind       `json:"refusal,omitempty"`
-	Subject    string            `json:"subject,omitempty"`
+	NeedsBytes int `json:"needs_bytes,omitempty"`
+	// NeedsMajority reports that a program is no limiter. It has then had no effect either.
+	NeedsMajority bool `json:"needs_majority,omitempty"`
+
+	Requests int               `json:"requests,omitempty"` // of scripts, beyond the first of each
+	Result   api.GatewayResult `json:"result,omitempty"`
+	Delay    time.Duration     `json:"delay,omitempty"`
+	Refusal  refusalKind       `json:"refusal,omitempty"`
+	Subject  string            `json:"subject,omitempty"`
 }
 
 func withFirstLine(first any, rest []byte) []byte {
@@ -89,11 +94,14 @@ func cutFirstLine(b []byte, first any) (rest []byte, err error) {
 func (c *conn) writeOf(r *request, replyBytes int) api.DecidedWrite {
 	header := programHeader{
 		IsTransaction: r.isTransaction, Database: c.database, Protocol: c.out.resp, ReplyBytes: replyBytes,
-		Scope: []byte(c.caller.Scope().KVPrefix), Manages: c.caller == nil || c.caller.May(access.Manage),
+		Scope: []byte(c.caller.Scope().KVPrefix), Manages: c.caller == nil || c.caller.May(access.Manage), AsLimiter: r.asLimiter,
 	}
 	w := api.DecidedWrite{Program: withFirstLine(header, r.commands.b), Keys: r.keys, ReplyBytes: replyBytes}
 	if len(r.keys) > 0 {
 		w.Put.Key = r.keys[0]
+	}
+	if r.asLimiter {
+		w.Replicas = limiterReplicas
 	}
 	return w
 }
@@ -142,6 +150,9 @@ func NewProgramRunner(ctx context.Context, o Options) api.ProgramRunner {
 			server: s, remote: client, tx: tx, tenant: tenant, database: client.Database, out: reply{resp: client.Protocol},
 			now: o.Gateway.Now(),
 		}
+		if client.AsLimiter {
+			c.tx = limiterTransaction{tx, c}
+		}
 		defer c.releaseReplyMemory()
 		commits := c.answerProgram(text)
 		return withFirstLine(client.report, c.out.b), commits, nil
@@ -160,6 +171,9 @@ func (c *conn) answerProgram(text []byte) (commits bool) {
 		c.out.b = nil
 		report.Result = c.fail(err)
 		report.Delay = c.delay
+		report.NeedsMajority = false // the failure has undone the writes
+	case report.NeedsMajority:
+		c.out.b = nil
 	case len(c.out.b) > c.remote.ReplyBytes:
 		report.NeedsBytes = len(c.out.b)
 		c.out.b = nil

@@ -12,13 +12,16 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/conditional"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
+	"github.com/openclaw/clawd/internal/platform/errkind"
 	"github.com/openclaw/clawd/internal/service/translate"
 )
 
 // needsDecider reports whether a write goes to the deciding node of its key.
 func (s *Store) needsDecider(cond api.Condition) bool {
-	return (cond.Match != nil || cond.NoneMatch != nil) && s.node.Deciders != nil && s.replica.KV.Clustered()
+	return (cond.Match != nil || cond.NoneMatch != nil) && s.hasDeciders()
 }
+
+func (s *Store) hasDeciders() bool { return s.node.Deciders != nil && s.replica.KV.Clustered() }
 
 var errDiskFails = fmt.Errorf("%w: changes do not reach the disk of this node, so nothing was written", api.ErrUnavailable)
 
@@ -28,6 +31,17 @@ func (s *Store) checkDisk() error {
 		return errDiskFails
 	}
 	return nil
+}
+
+// checkMembers refuses a conditional write for which too few members are alive.
+func (s *Store) checkMembers(w *conditional.Write) error {
+	if !w.NeedsVoters() {
+		return nil
+	}
+	if err := s.checkQuorate(); err != nil || w.Replicas == 0 {
+		return err
+	}
+	return s.CheckReplicas(w.Replicas)
 }
 
 // decideOne is decideAll for one write.
@@ -59,8 +73,10 @@ func (s *Store) leadingConditions(ops []api.Operation) int {
 func (s *Store) decideAll(ctx context.Context, tenant string, ops []api.Operation, out []api.Outcome) error {
 	writes := make([]conditional.Write, len(ops))
 	keys := make([][]string, len(ops))
+	replicas := s.sessionOf(ctx).replicas
 	for i := range ops {
 		writes[i] = writeOf(ops[i].Op, &ops[i].Put)
+		writes[i].Replicas = replicas
 		keys[i] = []string{ops[i].Put.Key}
 	}
 	results, err := s.decideWrites(ctx, tenant, writes, keys)
@@ -98,7 +114,7 @@ func (s *Store) decideWrites(ctx context.Context, tenant string, writes []condit
 	results := make([]conditional.Result, len(writes))
 	decide := func(i int) {
 		w := &writes[i]
-		w.Tenant, w.Replicas, w.After = tenant, sess.replicas, after
+		w.Tenant, w.After = tenant, after
 		results[i] = s.decideWrite(ctx, w)
 		s.leaveAfter(tenant, &results[i], &tickets[i])
 	}
@@ -108,10 +124,38 @@ func (s *Store) decideWrites(ctx context.Context, tenant string, writes []condit
 	}
 	decide(0)
 	others.Wait()
+	s.confirmLate(ctx, writes, results)
 	for i := range results {
 		sess.noteResult(&results[i])
 	}
 	return results, nil
+}
+
+// confirmLate waits until most voters have the writes for which their deciding nodes have stopped
+// waiting. A write that does not reach them gets an unknown outcome. A write that asks for a
+// majority, or for all nodes, waits in AwaitReplicas instead.
+func (s *Store) confirmLate(ctx context.Context, writes []conditional.Write, results []conditional.Result) {
+	var late []*conditional.Result
+	for i := range results {
+		w, r := &writes[i], &results[i]
+		waitsLater := w.Replicas == api.ReplicasMajority || w.Replicas == api.ReplicasAll
+		if w.NeedsVoters() && !waitsLater && r.Failure == nil && !r.Replicated {
+			late = append(late, r)
+		}
+	}
+	if len(late) == 0 {
+		return
+	}
+	sess := &session{Context: ctx, store: s.replica.KV}
+	for _, r := range late {
+		sess.noteResult(r)
+	}
+	_, err := s.awaitCopies(sess, sess, quorate, 0)
+	for _, r := range late {
+		if err != nil || r.Stands != nil && !r.Stands(ctx) {
+			r.Failure = conditional.FailureOf(errPassedOver)
+		}
+	}
 }
 
 func forwardingsOf(writes []conditional.Write, keys [][]string) []forwarding {
@@ -179,13 +223,19 @@ func (s *Store) leaveAfter(tenant string, r *conditional.Result, t *ticket) {
 	})
 }
 
-// decideWrite executes a write on its deciding node, or else on this one.
+// decideWrite executes a write on its deciding node. Without one, it executes the write on this node
+// if the write needs no other voter.
 func (s *Store) decideWrite(ctx context.Context, w *conditional.Write) conditional.Result {
+	if err := s.checkMembers(w); err != nil {
+		return conditional.Result{Verdict: conditional.Decided, Failure: conditional.FailureOf(errkind.New(errkind.Unavailable, err.Error()))}
+	}
 	r := s.Conditions.Write(ctx, w)
 	switch {
 	case r.Verdict == conditional.Decided:
 	case ctx.Err() != nil:
 		r.Failure = conditional.FailureOf(errors.Join(api.ErrUnavailable, ctx.Err()))
+	case !decidedStore{s}.Suffice(nil, w):
+		r = conditional.Result{Verdict: conditional.Decided, Failure: conditional.FailureOf(conditional.ErrNoDecider)}
 	default:
 		batch := decidedStore{s}.Begin(ctx)
 		batch.Apply(w, &r, func() bool { return true })
@@ -225,6 +275,7 @@ func (s *Store) Decide(ctx context.Context, tenant string, list []api.DecidedWri
 			writes[i] = conditional.Write{Op: conditional.OpProgram, Key: w.Put.Key, Value: w.Program, ReplyBytes: w.ReplyBytes}
 			keys[i] = w.Keys
 		}
+		writes[i].Replicas = list[i].Replicas
 	}
 	if slices.ContainsFunc(list, func(w api.DecidedWrite) bool { return w.Program != nil }) {
 		// A script may read keys that it does not name, and must find what its client has written.

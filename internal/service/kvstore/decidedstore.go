@@ -95,7 +95,7 @@ func (d decidedStore) Disk() (slow, fails bool) {
 // has while gossip drops the others one by one. A write that the minority executed would not be
 // confirmed, but its later version would undo a write that the majority has confirmed.
 func (d decidedStore) Suffice(grantors []rendezvous.Member, w *conditional.Write) bool {
-	if w.Replicas != api.ReplicasMajority && w.Replicas != api.ReplicasAll {
+	if !w.NeedsVoters() {
 		return true
 	}
 	hasGranted := func(n crdt.NodeID) bool {
@@ -127,8 +127,8 @@ var (
 // Apply implements conditional.Batch.
 func (b *decidedBatch) Apply(w *conditional.Write, r *conditional.Result, inTime func() bool) bool {
 	err := b.s.checkDisk()
-	if err == nil && w.Replicas != 0 {
-		err = b.s.CheckReplicas(w.Replicas) // members may have failed while the write waited
+	if err == nil {
+		err = b.s.checkMembers(w) // members may have failed while the write waited
 	}
 	if err != nil {
 		r.Failure = conditional.FailureOf(errkind.New(errkind.Unavailable, err.Error()))
@@ -204,19 +204,24 @@ func (b *decidedBatch) Finish() string {
 	}
 	failed := b.s.finish(&b.session, &b.session.position, b.wait)
 	replicated := make(map[api.Replicas]bool)
-	for i, r := range b.results {
-		if failed != nil && r.Failure == nil {
-			r.Failure = conditional.FailureOf(errkind.New(errkind.Unknown, failed.Error()))
-		}
-		want := b.wanted[i]
-		if want == 0 || r.Failure != nil {
-			continue
-		}
+	reaches := func(want api.Replicas) bool {
 		if _, known := replicated[want]; !known {
 			_, err := b.s.AwaitReplicas(&b.session, want, confirmationTimeout)
 			replicated[want] = err == nil
 		}
-		r.Replicated = replicated[want]
+		return replicated[want]
+	}
+	for i, r := range b.results {
+		if failed != nil && r.Failure == nil {
+			r.Failure = conditional.FailureOf(errkind.New(errkind.Unknown, failed.Error()))
+		}
+		switch want := b.wanted[i]; {
+		case r.Failure != nil:
+		case want == 1:
+			r.Replicated = true
+		default:
+			r.Replicated = reaches(quorate) && (want == 0 || reaches(want))
+		}
 	}
 	return b.session.Position()
 }

@@ -16,8 +16,14 @@ func (s *Store) census() replication.Census {
 	return s.replica.Peers.Census(tx)
 }
 
+// quorate is the number of replicas that a conditional write needs, unless its client asks for one.
+// Clients cannot name it, and it is never sent to a peer.
+const quorate api.Replicas = -3
+
 func neededReplicas(want api.Replicas, c replication.Census) int {
 	switch want {
+	case quorate:
+		return c.Quorate()
 	case api.ReplicasMajority:
 		return c.Majority()
 	case api.ReplicasAll:
@@ -53,10 +59,35 @@ func checkVoters(c replication.Census) error {
 	return nil
 }
 
-// FetchMajority implements api.Sessions. Any two majorities have a member in common.
-func (s *Store) FetchMajority(ctx context.Context) error {
+// checkQuorate refuses a conditional write that cannot reach most voters.
+func (s *Store) checkQuorate() error {
 	c := s.census()
-	need := c.Majority()
+	if need := c.Quorate(); need > c.Reachable() {
+		return fmt.Errorf("%w: a conditional write needs %d nodes, but only %d of %d members are alive, so nothing was written: "+
+			"try another node, start a member, or remove lost members with 'clawd members forget'",
+			api.ErrUnavailable, need, c.Reachable(), c.Members())
+	}
+	if voters, _ := c.Voters(); voters == 0 {
+		return nil // The last voter has just stopped, so the write waits for the next vote.
+	}
+	return checkVoters(c)
+}
+
+// FetchMajority implements api.Sessions. Any two majorities have a member in common.
+func (s *Store) FetchMajority(ctx context.Context) error { return s.fetch(ctx, api.ReplicasMajority) }
+
+// FetchQuorate is FetchMajority for the nodes that a conditional write needs. A node without peers
+// fetches nothing.
+func (s *Store) FetchQuorate(ctx context.Context) error {
+	if !s.hasDeciders() {
+		return nil
+	}
+	return s.fetch(ctx, quorate)
+}
+
+func (s *Store) fetch(ctx context.Context, from api.Replicas) error {
+	c := s.census()
+	need := neededReplicas(from, c)
 	if need > c.Reachable() {
 		return fmt.Errorf("%w: the read needs %d nodes, but only %d of %d members are alive: try another node",
 			api.ErrUnavailable, need, c.Reachable(), c.Members())

@@ -140,7 +140,7 @@ func (s *Store) CoverReplay(ctx context.Context) {
 // AwaitReplicas implements api.Sessions.
 func (s *Store) AwaitReplicas(ctx context.Context, want api.Replicas, patience time.Duration) (have int, err error) {
 	sess := s.sessionOf(ctx)
-	if sess.decided != "" && !sess.unreplicated {
+	if sess.decided != "" && !sess.unreplicated && want == sess.replicas {
 		return neededReplicas(want, s.census()), nil
 	}
 	have, err = s.awaitCopies(ctx, sess, want, patience)
@@ -152,7 +152,7 @@ func (s *Store) AwaitReplicas(ctx context.Context, want api.Replicas, patience t
 	return have, err
 }
 
-var errPassedOver = fmt.Errorf("%w: the conditional write has not reached its replicas in time, so another one may have won: "+
+var errPassedOver = fmt.Errorf("%w: the conditional write has not reached its replicas in time, so its outcome is unknown: "+
 	"read the key from a majority", api.ErrOutcomeUnknown)
 
 func (s *Store) awaitCopies(ctx context.Context, sess *session, want api.Replicas, patience time.Duration) (have int, err error) {
@@ -171,7 +171,7 @@ func (s *Store) awaitCopies(ctx context.Context, sess *session, want api.Replica
 	reached := s.awaitAcks(ctx, cmp.Or(patience, replicaTimeout), func() ([]crdt.NodeID, int) {
 		members, lacking := s.replica.KV.Lacking(p)
 		have, need = members-len(lacking), neededReplicas(want, s.census())
-		if want == api.ReplicasMajority {
+		if want == api.ReplicasMajority || want == quorate {
 			have = min(have, need-s.census().MissingVotes(func(n crdt.NodeID) bool { return !slices.Contains(lacking, n) }))
 		}
 		return lacking, need - have

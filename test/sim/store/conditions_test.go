@@ -206,6 +206,15 @@ func (p *process) onMajority(write func(context.Context) error) error {
 	return err
 }
 
+// byDefault is a request without replicas.
+func (p *process) byDefault(write func(context.Context) error) error {
+	err := write(p.ctx)
+	if p.has(ended) {
+		return api.ErrOutcomeUnknown
+	}
+	return err
+}
+
 func (c *contest) newMark() (mark string) {
 	c.locked(func() {
 		c.marks++
@@ -233,7 +242,11 @@ func (c *contest) appendMark(p *process) error {
 		put.Value = fmt.Appendf(nil, "%s %s", have.Value, mark)
 		put.Cond = api.Condition{Match: []string{have.Version}}
 	}
-	err := p.onMajority(func(ctx context.Context) error { return second(p.PutKey(ctx, put)) })
+	request := p.onMajority
+	if c.upTo(2*time.Millisecond) == time.Millisecond {
+		request = p.byDefault
+	}
+	err := request(func(ctx context.Context) error { return second(p.PutKey(ctx, put)) })
 	c.locked(func() {
 		switch {
 		case err == nil:

@@ -121,6 +121,7 @@ func (h *history) demand(s *site, request, body string, header ...string) {
 func (h *history) demandMajority() {
 	for _, s := range h.sites {
 		h.demand(s, "PUT /v1/kv/probe-%d?replicas=majority", "1", "If-None-Match", "*")
+		h.demand(s, "PUT /v1/kv/booked-%d", "1", "If-None-Match", "*")
 		h.demand(s, "GET /v1/kv?prefix=probe-%d&replicas=majority", "")
 	}
 }

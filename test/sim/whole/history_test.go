@@ -178,12 +178,12 @@ func (h *history) serve() (winners []string, spent int) {
 		withBudget = h.informed("bots")
 	}
 	var clients sync.WaitGroup
-	for _, s := range h.sites {
+	for i, s := range h.sites {
 		clients.Go(func() {
-			hasLock := h.locks.take(s, lock)
+			hasLock := h.locks.take(s, lock, oneWinner[(h.rounds+i)%len(oneWinner)])
 			if lastLock != "" {
 				h.locks.read(s, lastLock)
-				h.locks.take(s, lastLock)
+				h.locks.take(s, lastLock, "")
 			}
 			admitted := 0
 			for slices.Contains(withBudget, s) && admitted <= strictBudget && s.consume(agent, 20) {
@@ -355,7 +355,7 @@ func contestLocks(t *testing.T) {
 	paced(10, 15*time.Second, func(i int) { // gossip drops the three nodes of us one by one
 		lock := fmt.Sprint("contested-", i)
 		for _, s := range h.sites[:3] {
-			if s.succeeds("PUT /v1/kv/"+lock+"?replicas=majority", s.Name, "If-None-Match", "*") {
+			if s.succeeds("PUT /v1/kv/"+lock+oneWinner[i%len(oneWinner)], s.Name, "If-None-Match", "*") {
 				h.mu.Lock()
 				h.values[lock] = s.Name
 				h.mu.Unlock()

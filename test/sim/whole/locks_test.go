@@ -34,7 +34,7 @@ var lockModel = porcupine.Model{
 	},
 }
 
-// lockLog records majority operations for the checker of linearizability.
+// lockLog records conditional writes and majority reads for the checker of linearizability.
 type lockLog struct {
 	clock atomic.Int64 // orders the events of one virtual instant, too
 	mu    sync.Mutex
@@ -50,9 +50,12 @@ func (l *lockLog) record(lock string, call lockCall, began, ended int64) {
 	l.calls[lock] = append(l.calls[lock], porcupine.Operation{Input: call, Call: began, Return: ended})
 }
 
-func (l *lockLog) take(s *site, lock string) (hasLock bool) {
+// oneWinner has the queries with which a conditional write has one winner, first the default.
+var oneWinner = []string{"", "?replicas=majority", "?replicas=2"}
+
+func (l *lockLog) take(s *site, lock, query string) (hasLock bool) {
 	began := l.clock.Add(1)
-	status, _ := s.call("PUT /v1/kv/"+lock+"?replicas=majority", s.Name, "If-None-Match", "*")
+	status, _ := s.call("PUT /v1/kv/"+lock+query, s.Name, "If-None-Match", "*")
 	ended := l.clock.Add(1)
 	if status != http.StatusCreated && status != http.StatusPreconditionFailed {
 		ended = math.MaxInt64
