@@ -34,6 +34,7 @@ type Record struct {
 	Key         string
 	Counter     bool
 	Number      int64 // value of a counter
+	HasFraction bool  // Value is the text of a counter with a fraction; Counter is then false
 	Set         bool
 	Members     []string // of a set, in the order of their addition
 	Value       []byte

@@ -50,9 +50,9 @@ func amountOf(t *testing.T, reply string) int64 {
 // collectors are the ways to take the count of a key in one step.
 var collectors = []func(c *redisConn, key string) string{
 	func(c *redisConn, key string) string { return c.send("GETSET", key, "0") },
-	func(c *redisConn, key string) string { return c.send("GETDEL", key) },
+	func(c *redisConn, key string) string { return c.send("SET", key, "0", "GET") },
 	func(c *redisConn, key string) string {
-		return c.send("EVAL", `local n = redis.call('GET', KEYS[1]) redis.call('DEL', KEYS[1]) return n`, "1", key)
+		return c.send("EVAL", `local n = redis.call('GET', KEYS[1]) redis.call('SET', KEYS[1], 0) return n`, "1", key)
 	},
 	func(c *redisConn, key string) string {
 		return c.lastReply([]string{"MULTI"}, []string{"GET", key}, []string{"SET", key, "0"}, []string{"EXEC"})
@@ -301,7 +301,7 @@ func TestAForwardedWriteKeepsItsTurnAfterItsClientHasGone(t *testing.T) {
 		h := newHeldDecider(t)
 		c := dialRedis(t, h.a)
 		c.expect("INCR " + h.key + " -> 1")
-		program := `{"protocol":2,"reply_bytes":100,"manages":true}` + "\n" + redisCommand("GETDEL", h.key)
+		program := `{"protocol":2,"reply_bytes":100,"manages":true}` + "\n" + redisCommand("GETSET", h.key, "0")
 		write := api.DecidedWrite{Put: api.Put{Key: h.key}, Keys: []string{h.key}, Program: []byte(program)}
 		ctx, hangUp := context.WithCancel(t.Context())
 		end := h.hold(func() {

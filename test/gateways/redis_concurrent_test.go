@@ -123,7 +123,10 @@ func TestConcurrentClientsOfOneNodeGetTheRepliesOfRedisInSomeOrder(t *testing.T)
 			redis.pipeline(beginning)
 			want := make([]any, clientCount+1)
 			for _, i := range order {
-				want[i] = redis.pipeline(requests[i].inRound(round))
+				want[i] = got[i]
+				if !refusesCollection(requests[i], got[i].([]any)) {
+					want[i] = redis.pipeline(requests[i].inRound(round))
+				}
 			}
 			want[clientCount] = redis.pipeline(inspection.inRound(round))
 			return sameReply(got, want, true)

@@ -113,6 +113,28 @@ func hasTime(args []string) bool {
 	return slices.ContainsFunc(args, func(arg string) bool { return strings.HasSuffix(arg, "TTL") || strings.HasSuffix(arg, "TIME") })
 }
 
+// refusesCollection reports whether a cluster has refused a request that reads and deletes a counter.
+// Such a request has no effect, so Redis must not get it either.
+func refusesCollection(commands [][]string, replies []any) bool {
+	refusal, _ := replies[len(replies)-1].(redisError)
+	text := fmt.Sprint(commands)
+	deletes := strings.Contains(text, "DEL") || strings.Contains(text, "UNLINK")
+	return deletes && strings.Contains(string(refusal), "collect it with GETSET")
+}
+
+// withoutCollections returns the commands and the replies of the steps that were not refused in that way.
+func withoutCollections(steps [][][]string, all []any) (commands [][]string, replies []any) {
+	for _, step := range steps {
+		own := all[:len(step)]
+		all = all[len(step):]
+		if !refusesCollection(step, own) {
+			commands = append(commands, step...)
+			replies = append(replies, own...)
+		}
+	}
+	return commands, replies
+}
+
 // compareWithRedis sends sequences of commands to Redis and to clawd. send gives clawd the steps of one sequence, and returns all replies.
 func compareWithRedis(t *testing.T, sequences int, skip string, send func(s *commandSource, steps [][][]string) []any) {
 	redis := connectRedis(t, startRealRedis(t))
@@ -125,8 +147,8 @@ func compareWithRedis(t *testing.T, sequences int, skip string, send func(s *com
 				steps = append(steps, step)
 			}
 		}
-		commands := slices.Concat(steps...)
-		want, got := redis.pipeline(commands), send(s, steps)
+		commands, got := withoutCollections(steps, send(s, steps))
+		want := redis.pipeline(commands)
 		for i, args := range commands {
 			timed := hasTime(args) || args[0] == "EXEC" && slices.ContainsFunc(commands[max(i-4, 0):i], hasTime)
 			if !sameReply(got[i], want[i], timed) {

@@ -62,6 +62,7 @@ func (c *conn) readValue(key string) (rec api.Record, found bool, err error) {
 		rec.Value = []byte{'0'}
 	}
 	c.running.noteRead(key, found)
+	c.noteValueRead(key)
 	return rec, found, err
 }
 
@@ -232,10 +233,11 @@ func doSet(c *conn, keys []string, args [][]byte) error {
 func (c *conn) set(key string, value []byte, s *setting) (done bool, err error) {
 	number, first := c.opensWindow(key, value, s)
 	overwrites := c.running.overwrites(key) && c.server.Store.Clustered()
+	replacesRead := overwrites || c.hasReadValue(key) || s.replies && c.server.Store.Clustered()
 	var old api.Record
 	var found bool
 	optionNeedsOld := s.nx || s.xx || s.replies || s.expiry == "KEEPTTL"
-	if optionNeedsOld || first || overwrites {
+	if optionNeedsOld || first || replacesRead {
 		if old, found, err = c.tx.Get(key); err != nil {
 			return false, err
 		}
@@ -269,8 +271,10 @@ func (c *conn) set(key string, value []byte, s *setting) (done bool, err error) 
 		if _, err = c.tx.Increment(key, number); err == nil && s.expiresAt != 0 {
 			_, err = c.tx.Expire(key, s.expiresAt)
 		}
-	case found && (overwrites || s.replies && c.server.Store.Clustered()):
+	case replacesRead && found:
 		err = c.replaceRead(key, &old, value, s.expiresAt)
+	case replacesRead && string(value) == "0" && s.expiresAt == 0: // a value would erase the first increments of other nodes
+		_, err = c.tx.Increment(key, 0)
 	default:
 		err = c.tx.Set(key, slices.Clone(value), s.expiresAt)
 	}
@@ -349,7 +353,7 @@ func (c *conn) setAll(keys []string, args [][]byte) error {
 func doGetDelete(c *conn, keys []string, args [][]byte) error {
 	err := doGet(c, keys, args)
 	if err == nil {
-		_, err = c.tx.Delete(keys[0])
+		_, err = c.deleteRead(keys[0])
 	}
 	return err
 }
@@ -378,6 +382,8 @@ func (c *conn) delete(key string) (found bool, err error) {
 	switch {
 	case !c.reachesKey(key): // the scope has only the agent of that name
 		return false, nil
+	case c.hasReadValue(key):
+		return c.deleteRead(key)
 	case c.tx != nil:
 		return c.tx.Delete(key)
 	}

@@ -121,6 +121,7 @@ func parseOutcome(o api.DecidedOutcome) (report programReport, reply []byte, err
 type remoteClient struct {
 	programHeader
 	report programReport
+	read   map[string]bool // see noteValueRead
 }
 
 func (r *remoteClient) reaches(key string) bool { return strings.HasPrefix(key, alias(r.Scope)) }

@@ -60,7 +60,7 @@ func (s *Store) readKey(ctx context.Context, tenant, key string, read keyReader)
 func recordOf(e *keyvalue.Entry) api.Record {
 	if e.Fraction != 0 {
 		text := e.Decimal().String()
-		return api.Record{Key: e.Key, Value: []byte(text), ContentType: wire.ContentTypeBytes, Version: text, ExpiresAt: e.ExpiresAt}
+		return api.Record{Key: e.Key, HasFraction: true, Value: []byte(text), ContentType: wire.ContentTypeBytes, Version: text, ExpiresAt: e.ExpiresAt}
 	}
 	return api.Record{
 		Key: e.Key, Counter: e.Counter, Number: e.Number, Set: e.Set, Members: e.Members,
