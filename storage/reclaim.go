@@ -35,6 +35,9 @@ func (e *pebbleEngine) reclaim(ctx context.Context, lower, upper []byte) error {
 		if err == nil {
 			err = e.compressMovedClaims(ctx, lower, end)
 		}
+		if err == nil {
+			err = e.rewriteLastLevel(ctx, lower, end, keepsDeletedData)
+		}
 		e.closeIterators() // idle iterators keep the old tables until the next commit
 		if err != nil {
 			return err
@@ -69,6 +72,19 @@ func (e *pebbleEngine) compressMovedClaims(ctx context.Context, lower, upper []b
 	if !bytes.HasPrefix(lower, []byte(registerSpace)) {
 		return nil
 	}
+	return e.rewriteLastLevel(ctx, lower, upper, func(table *pebble.SSTableInfo) bool {
+		hasClaims := hasSpace(table.Smallest.UserKey, registerSpace+string(crdt.SpaceClaim))
+		return hasClaims && table.Properties.CompressionName != sstable.ZstdCompression.Name
+	})
+}
+
+// keepsDeletedData reports whether a table has records that were deleted or replaced, but that an
+// open View could still read when the table was written.
+func keepsDeletedData(table *pebble.SSTableInfo) bool { return table.Properties.SnapshotPinnedKeys > 0 }
+
+// rewriteLastLevel rewrites some tables of the last level in a range. A manual compaction touches
+// such a table only if a newer table overlaps it.
+func (e *pebbleEngine) rewriteLastLevel(ctx context.Context, lower, upper []byte, isChosen func(*pebble.SSTableInfo) bool) error {
 	if err := e.usable(); err != nil {
 		return err
 	}
@@ -78,19 +94,20 @@ func (e *pebbleEngine) compressMovedClaims(ctx context.Context, lower, upper []b
 	}
 	last := levels[len(levels)-1]
 	for i := range last {
-		first := last[i].Smallest.UserKey
-		if !hasSpace(first, registerSpace+string(crdt.SpaceClaim)) || last[i].Properties.CompressionName == sstable.ZstdCompression.Name {
+		if !isChosen(&last[i]) {
 			continue
 		}
 		if err := cmp.Or(e.usable(), ctx.Err()); err != nil {
 			return err
 		}
-		// The deletion makes a new table overlap this one. No name has the byte 0xff, so it deletes nothing.
-		unused := append(bytes.Clone(first), 0xff)
-		if err := e.db.Delete(unused, pebble.NoSync); err != nil {
+		// The deletion makes a new table overlap this one. It deletes only Pebble's range keys, of
+		// which the store has none.
+		first := last[i].Smallest.UserKey
+		next := after(bytes.Clone(first))
+		if err := e.db.RangeKeyDelete(first, next, pebble.NoSync); err != nil {
 			return err
 		}
-		err := e.db.Compact(ctx, first, after(unused), false)
+		err := e.db.Compact(ctx, first, next, false)
 		e.closeIterators() // idle iterators keep the old table until the next commit
 		if err != nil {
 			return err
@@ -124,7 +141,8 @@ func (e *pebbleEngine) shrinkLogs() error {
 }
 
 // Scrub removes the content of deleted and replaced records from the files of the store. It may rewrite
-// all tables. It does not overwrite the blocks that the file system gets back.
+// all tables. It does not overwrite the blocks that the file system gets back. A record that an open View
+// can read stays until the first call after the end of that View.
 func (s *Store) Scrub(ctx context.Context) error {
 	r, ok := s.engine.(reclaimer)
 	if !ok {
