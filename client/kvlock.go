@@ -46,6 +46,8 @@ type KVLockOptions struct {
 // If the lock is lost, the context of work ends, and the error wraps ErrLockLost. That happens after
 // 80 % of the TTL without a renewal. If another holder keeps the lock, the error wraps ErrLockBusy.
 // While no majority answers, Lock goes on trying for the time of Wait, and for at least 10 s.
+//
+// If ctx ends while Lock takes the lock, Lock waits for the answer to its write, and releases the lock.
 func (k *KV) Lock(ctx context.Context, name string, o KVLockOptions, work func(ctx context.Context, token int64) error) (err error) {
 	if o.TTL < 0 {
 		return fmt.Errorf("%w: the TTL of a lock must not be negative", ErrInvalid)
@@ -157,6 +159,9 @@ func (l *keyLock) take(ctx context.Context, wait time.Duration) (int64, error) {
 	began := time.Now()
 	for n := 0; ; n++ {
 		etag, err := l.tryToTake(ctx)
+		if ctx.Err() != nil {
+			return 0, ctx.Err()
+		}
 		if err == nil {
 			l.isTaken = true
 			return tokenOf(etag)
@@ -170,10 +175,10 @@ func (l *keyLock) take(ctx context.Context, wait time.Duration) (int64, error) {
 		case !mayPass(err):
 			patience = 0
 		}
-		if ctx.Err() == nil && time.Since(began) >= patience {
+		if time.Since(began) >= patience {
 			return 0, fmt.Errorf("cannot take the lock %q: %w", l.name, err)
 		}
-		if ctx.Err() != nil || !sleep(ctx, lockPause(n)) {
+		if !sleep(ctx, lockPause(n)) {
 			return 0, ctx.Err()
 		}
 	}
@@ -190,7 +195,11 @@ func (l *keyLock) tryToTake(ctx context.Context) (etag string, err error) {
 	if !found.isFree && !found.isMine {
 		return "", ErrLockBusy
 	}
-	etag, err = l.write(ctx, found)
+	if err = ctx.Err(); err != nil {
+		return "", err
+	}
+	// A node carries out a write whose client has gone, and the release could not tell when.
+	etag, err = l.write(context.WithoutCancel(ctx), found)
 	if err == nil && l.age() > l.ttl/2 {
 		return "", fmt.Errorf("%w: the write took half of the lock's lifetime: raise the TTL", ErrUnavailable)
 	}

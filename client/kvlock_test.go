@@ -126,3 +126,49 @@ func TestAKVLockSurvivesLostAnswers(t *testing.T) {
 		t.Errorf("after a caller has given up: %v", err)
 	}
 }
+
+// delaying cancels its caller during a PUT. A caller that stops waiting leaves that PUT on its way.
+type delaying struct {
+	http.Transport
+	cancel context.CancelFunc
+	late   *http.Request
+}
+
+func (d *delaying) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method != http.MethodPut {
+		return d.Transport.RoundTrip(r)
+	}
+	d.cancel()
+	if err := r.Context().Err(); err != nil {
+		d.late = r.Clone(context.WithoutCancel(r.Context()))
+		return nil, err
+	}
+	return d.Transport.RoundTrip(r)
+}
+
+func TestACancelledAttemptLeavesNoLock(t *testing.T) {
+	t.Parallel()
+	other, _ := realNode(t, t.TempDir(), "127.0.0.1:0")
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	network := &delaying{cancel: cancel}
+	t.Cleanup(network.CloseIdleConnections)
+	c, err := client.New(other.BaseURL(), client.Options{HTTPClient: &http.Client{Transport: network}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = c.KV.Lock(ctx, "a", noWait, func(context.Context, int64) error { return errors.New("the work has begun") })
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want the cancellation", err)
+	}
+	if network.late != nil {
+		resp, err := network.Transport.RoundTrip(network.late)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = resp.Body.Close()
+	}
+	if err := other.KV.Lock(t.Context(), "a", noWait, noWork); err != nil {
+		t.Errorf("the next worker: %v", err)
+	}
+}

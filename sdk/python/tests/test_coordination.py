@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+import signal
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -106,6 +107,78 @@ async def test_a_cancelled_task_releases_its_lock(clawd: ClawdProcess, key: str)
         await asyncio.wait([holder])
         async with client.kv.lock(key, wait=0):
             pass
+
+
+class Delaying(httpx2.AsyncHTTPTransport):
+    """Delivers each PUT late, and also if its sender has stopped waiting."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.is_sent = asyncio.Event()
+        self.deliveries: list[asyncio.Task[httpx2.Response]] = []
+
+    async def handle_async_request(self, request: httpx2.Request) -> httpx2.Response:
+        send = super().handle_async_request
+        if request.method != "PUT":
+            return await send(request)
+
+        async def deliver() -> httpx2.Response:
+            await asyncio.sleep(0.3)
+            return await send(request)
+
+        self.deliveries.append(asyncio.create_task(deliver()))
+        self.is_sent.set()
+        return await asyncio.shield(self.deliveries[-1])
+
+
+@pytest.mark.parametrize("again", [False, True], ids=["once", "at each await"])
+async def test_a_cancelled_attempt_leaves_no_lock(
+    clawd: ClawdProcess, client: OpenClawClient, key: str, again: bool
+) -> None:
+    async def take() -> None:
+        async with cancelled.kv.lock(key):
+            pytest.fail("the block has begun")
+
+    network = Delaying()
+    async with httpx2.AsyncClient(transport=network) as http:
+        async with AsyncOpenClawClient(base_url=clawd.url, http_client=http, timeout=PATIENT) as cancelled:
+            attempt = asyncio.create_task(take())
+            await network.is_sent.wait()
+            while attempt.cancel() and again:
+                await asyncio.sleep(0)
+            await asyncio.wait([attempt])
+            assert attempt.cancelled()
+        await asyncio.wait(network.deliveries)
+    with client.kv.lock(key, wait=0):
+        pass
+
+
+def test_an_interrupted_attempt_leaves_no_lock(clawd: ClawdProcess, client: OpenClawClient, key: str) -> None:
+    class Interrupting(httpx2.HTTPTransport):
+        def handle_request(self, request: httpx2.Request) -> httpx2.Response:
+            if request.method != "PUT":
+                return super().handle_request(request)
+            delivery = pool.submit(deliver, request)
+            return delivery.result()
+
+    def deliver(request: httpx2.Request) -> httpx2.Response:
+        time.sleep(0.1)
+        signal.pthread_kill(main, signal.SIGINT)
+        time.sleep(0.3)
+        return http_of_node.send(request)
+
+    main = threading.get_ident()
+    with (
+        httpx2.Client() as http_of_node,
+        ThreadPoolExecutor(1) as pool,
+        httpx2.Client(transport=Interrupting()) as http,
+        OpenClawClient(base_url=clawd.url, http_client=http) as interrupted,
+        pytest.raises(KeyboardInterrupt),
+        interrupted.kv.lock(key),
+    ):
+        pass
+    with client.kv.lock(key, wait=0):
+        pass
 
 
 @failures

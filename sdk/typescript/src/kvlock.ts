@@ -204,9 +204,11 @@ class Claim {
       signal?.throwIfAborted();
       try {
         const token = tokenOf(await this.#tryToTake());
+        signal?.throwIfAborted(); // The write never gets the signal: only its answer tells what to release.
         this.#isTaken = true;
         return token;
       } catch (error) {
+        signal?.throwIfAborted();
         const isBusy = error instanceof LockBusyError;
         const isLate = performance.now() - began >= (isBusy ? waitMs : Math.max(waitMs, FAILOVER));
         if (isLate && statusOf(error) === 412) throw this.#busy(); // Other holders have won each race.

@@ -69,6 +69,20 @@ test("a lock survives lost answers", async (t) => {
   await kv.lock("a", nothing, { waitMs: 0 });
 });
 
+test("an attempt that is cancelled during its write does no work, and leaves no lock", async (t) => {
+  const node = await ClawdNode.start();
+  const caller = new AbortController();
+  const network = await proxy(node.url, ({ method }) => {
+    if (method === "PUT") caller.abort();
+    return true;
+  });
+  t.after(() => Promise.all([network.close(), node.remove()]));
+  const { kv } = new OpenClawClient({ baseUrl: network.url });
+  const work = (): never => assert.fail("the work has begun");
+  await assert.rejects(kv.lock("a", work, { signal: caller.signal }), { name: "AbortError" });
+  await kv.lock("a", nothing, { waitMs: 0 });
+});
+
 for (const failure of ["SIGKILL", "SIGSTOP"] as const) {
   test(`locks and watches outlive a node that gets ${failure}`, async (t) => {
     const nodes = await threeNodes();

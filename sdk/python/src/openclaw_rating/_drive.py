@@ -12,11 +12,11 @@ from collections.abc import Callable, Generator
 from concurrent.futures import Future, wait
 from contextlib import contextmanager, suppress
 from contextvars import copy_context
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, TypeVar, cast
 
 import httpx2
 
-from ._flow import SILENT, Answer, Close, Flow, Pause, Post, Send, Watch
+from ._flow import SILENT, Answer, Close, Flow, Join, Pause, Post, Send, Start, Started, Watch
 from ._http import Http, connect
 from ._light import Light
 from ._observe import log
@@ -101,12 +101,16 @@ class Driver:
             raise RuntimeError("the client was closed")
         return self._carry(flow)
 
+    def finish(self, flow: Flow[None]) -> None:
+        """Carry a flow that cleans up. Only the awaiting driver has to protect it from a cancellation."""
+        self.run(flow)
+
     def _carry(self, flow: Flow[T], pause: Callable[[float], None] | None = None) -> T:
         http, light = self._connections or self._connect()
         try:
             effect = flow.send(None)
             while True:
-                outcome: Answer | None = None
+                outcome: Answer | Started | None = None
                 try:
                     if type(effect) is Post:
                         outcome = light.post(effect)
@@ -114,6 +118,10 @@ class Driver:
                         outcome = self._send(http, effect.request, stream=effect.stream)
                     elif type(effect) is Watch:
                         outcome = self._watch(effect)
+                    elif type(effect) is Start:
+                        outcome = self._start(http, effect.request)
+                    elif type(effect) is Join:
+                        wait([cast("Future[httpx2.Response]", effect.started)])
                     elif type(effect) is Pause:
                         (pause or time.sleep)(effect.seconds)
                     elif type(effect) is Close:
@@ -126,17 +134,13 @@ class Driver:
             value: T = stop.value
             return value
 
+    def _start(self, http: Http, request: httpx2.Request) -> Started:
+        """A signal interrupts only the main thread."""
+        return _in_thread("openclaw-rating-send", lambda: self._send(http, request, stream=False))
+
     def _watch(self, watch: Watch) -> Answer:
         """Nothing interrupts a blocking read, so the request has a thread. At a silent node, it ends by its timeout."""
-        answer: Future[Answer] = Future()
-
-        def send() -> None:
-            try:
-                answer.set_result(self._carry(watch.unwatched()))
-            except BaseException as exc:  # noqa: BLE001 - the caller raises it
-                answer.set_exception(exc)
-
-        threading.Thread(target=copy_context().run, args=(send,), name="openclaw-rating-wait", daemon=True).start()
+        answer = _in_thread("openclaw-rating-wait", lambda: self._carry(watch.unwatched()))
         while not wait([answer], watch.pause).done:
             if self._carry(watch.is_silent()) and not answer.done():
                 raise httpx2.ReadTimeout(SILENT)
@@ -254,6 +258,19 @@ class Driver:
         """Begin anew. The parent's connections stay open and unused: to close them could be seen at their other end."""
         self._inherited.append(self._connections)
         self._reset()
+
+
+def _in_thread(name: str, work: Callable[[], T]) -> Future[T]:
+    outcome: Future[T] = Future()
+
+    def run() -> None:
+        try:
+            outcome.set_result(work())
+        except BaseException as exc:  # noqa: BLE001 - the caller raises it
+            outcome.set_exception(exc)
+
+    threading.Thread(target=copy_context().run, args=(run,), name=name, daemon=True).start()
+    return outcome
 
 
 def _join(threads: list[threading.Thread], seconds: float) -> None:

@@ -12,14 +12,14 @@ import threading
 from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager, closing, suppress
 from contextvars import Context
-from typing import TypeVar
+from typing import TypeVar, cast
 
 import httpx2
 
 from ._closing import Deadline
 from ._core import Core
 from ._drive import ROUND_AFTER_FAULT, Driver
-from ._flow import SILENT, Answer, Close, Flow, Pause, Post, Send, Watch
+from ._flow import SILENT, Answer, Close, Flow, Join, Pause, Post, Send, Start, Started, Watch
 from ._http import IDLE_SECONDS, AsyncHttp, connect_async
 from ._light_async import AsyncLight
 from ._observe import log
@@ -87,6 +87,7 @@ class _InLoop:
         self.rounds: asyncio.Task[None] | None = None
         self.has_work = False
         self.turns: dict[asyncio.Task[None], BaseTurn] = {}
+        self.finishing: set[asyncio.Task[None]] = set()
         self.lifetime = self._live()
 
     async def _live(self) -> AsyncGenerator[None, None]:
@@ -165,7 +166,7 @@ class AsyncDriver:
         try:
             effect = flow.send(None)
             while True:
-                outcome: Answer | None = None
+                outcome: Answer | Started | None = None
                 try:
                     if type(effect) is Post:
                         outcome = await connections.light.post(effect)
@@ -173,6 +174,10 @@ class AsyncDriver:
                         outcome = await connections.send(effect)
                     elif type(effect) is Watch:
                         outcome = await self._watch(effect)
+                    elif type(effect) is Start:
+                        outcome = _start(connections, effect.request)
+                    elif type(effect) is Join:
+                        await asyncio.wait([cast("asyncio.Task[httpx2.Response]", effect.started)])
                     elif type(effect) is Pause:
                         await asyncio.sleep(effect.seconds)
                     elif type(effect) is Close:
@@ -184,6 +189,17 @@ class AsyncDriver:
         except StopIteration as stop:
             value: T = stop.value
             return value
+
+    async def finish(self, flow: Flow[None]) -> None:
+        """Carry a flow that cleans up. If the caller is cancelled, the flow goes on, and `close` waits for it.
+
+        A cancel scope of AnyIO, as in Starlette, cancels each further `await` of its task.
+        """
+        state = self._current() or await self._enter()
+        task = asyncio.create_task(self.run(flow), name="openclaw-rating-finish")
+        state.finishing.add(task)
+        task.add_done_callback(state.finishing.discard)
+        await asyncio.shield(task)
 
     async def _watch(self, watch: Watch) -> Answer:
         answer = asyncio.create_task(self.run(watch.unwatched()), name="openclaw-rating-wait")
@@ -262,14 +278,17 @@ class AsyncDriver:
     async def close(self, deadline: Deadline) -> None:
         """Stop what goes on in the background, and close the connections, unless the HTTP client was given."""
         state = self._current() or await self._enter()
-        if last_reports := [task for task, turn in state.turns.items() if turn.ended]:
-            await asyncio.wait(last_reports, timeout=deadline.patience())
+        last_reports = [task for task, turn in state.turns.items() if turn.ended]
+        if last_work := [*last_reports, *state.finishing]:
+            await asyncio.wait(last_work, timeout=deadline.patience())
         self._closed = True
         self._here = _InThread()  # The other loops close their dropped connections.
         self._newest = None
         self._blocking.stop()
         self._blocking.disconnect()
-        tasks = [*state.turns, state.rounds] if state.rounds else [*state.turns]
+        tasks = [*state.turns, *state.finishing]
+        if state.rounds:
+            tasks.append(state.rounds)
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
@@ -277,6 +296,12 @@ class AsyncDriver:
             await state.connections.close()
         else:
             await state.lifetime.aclose()
+
+
+def _start(connections: _Connections, request: httpx2.Request) -> Started:
+    task = asyncio.create_task(connections.send(Send(request)), name="openclaw-rating-send")
+    task.add_done_callback(lambda _: task.cancelled() or task.exception())  # A cancelled caller reads no error.
+    return task
 
 
 async def _wait(event: asyncio.Event, seconds: float | None) -> None:

@@ -72,7 +72,27 @@ class Watch(NamedTuple):
         return answer
 
 
+class Started(Protocol):
+    """A request that is under way."""
+
+    def result(self) -> httpx2.Response:
+        """Return the response, or raise the error. Call it after `Join`."""
+        ...
+
+
+class Start(NamedTuple):
+    """Begin a request that goes on if the caller is cancelled or interrupted. The outcome is a `Started`."""
+
+    request: httpx2.Request
+
+
+class Join(NamedTuple):
+    """Wait until a started request has ended."""
+
+    started: Started
+
+
 SILENT = "the node has become silent while the call waited there"
 
-Effect = Send | Post | Watch | Pause | Close
+Effect = Send | Post | Watch | Start | Join | Pause | Close
 Flow = Generator[Effect, Any, T]

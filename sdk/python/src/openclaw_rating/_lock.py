@@ -27,7 +27,7 @@ from ._errors import (
     OpenClawError,
     PreconditionFailedError,
 )
-from ._flow import Flow, Pause, Send
+from ._flow import Flow, Join, Pause, Send, Start, Started
 from ._messages import connection_error, is_answer, status_error
 from ._observe import log
 
@@ -85,9 +85,25 @@ class Route:
         self._nodes = nodes
         self._timeout = MIN_READ_TIMEOUT
         self._failures = 0
+        self._unanswered: Started | None = None
 
-    def send(self, call: calls.Call[T]) -> Flow[T]:
-        """Make one attempt, with a majority."""
+    def await_answer(self) -> Flow[None]:
+        """Wait for the end of a request that has outlasted its caller."""
+        if self._unanswered is not None:
+            yield Join(self._unanswered)
+            self._unanswered = None
+
+    def _exchange(self, request: httpx2.Request, *, outlasts: bool) -> Flow[httpx2.Response]:
+        if not outlasts:
+            response: httpx2.Response = yield Send(request)
+            return response
+        started: Started = yield Start(request)
+        self._unanswered = started
+        yield from self.await_answer()
+        return started.result()
+
+    def send(self, call: calls.Call[T], *, outlasts: bool = False) -> Flow[T]:
+        """Make one attempt, with a majority. With `outlasts`, the request goes on if the caller is cancelled."""
         nodes = self._nodes
         endpoint = nodes.lock_endpoint
         is_read = call.method == "GET"
@@ -97,7 +113,7 @@ class Route:
         sent = time.monotonic()
         error: OpenClawError
         try:
-            response: httpx2.Response = yield Send(request)
+            response = yield from self._exchange(request, outlasts=outlasts)
         except httpx2.TransportError as exc:
             error = connection_error(endpoint, exc)
         else:
@@ -178,7 +194,7 @@ class Claim:
         if not self._is_taken:
             self._written = sent  # Even an interrupted write may take the lock, which then needs a release.
         try:
-            etag = yield from self._route.send(call)
+            etag = yield from self._route.send(call, outlasts=not self._is_taken)
         except (APIConnectionError, APIStatusError) as error:
             if not error.maybe_done:
                 self._written = earlier
@@ -254,6 +270,7 @@ class Claim:
         """Delete the key if it is the holder's. A failure is no failure of the work, and the key then expires."""
         if self._written is None:
             return
+        yield from self._route.await_answer()  # Before that answer, a missing key proves nothing.
         deadline = time.monotonic() + min(self._ttl - self._age(), FAILOVER)
         must_exist = self._is_taken
         attempts = 0

@@ -510,7 +510,7 @@ class AsyncKV(_AsyncResource):
                     claim.end_work()
         finally:
             if not driver.closed:
-                await driver.run(claim.release())
+                await driver.finish(claim.release())
         claim.check()
 
 

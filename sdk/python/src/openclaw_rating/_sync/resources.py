@@ -511,7 +511,7 @@ class KV(_Resource):
                     claim.end_work()
         finally:
             if not driver.closed:
-                driver.run(claim.release())
+                driver.finish(claim.release())
         claim.check()
 
 
