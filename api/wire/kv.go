@@ -194,7 +194,7 @@ const HeaderDecided = "Clawd-Decided"
 const (
 	// DecidedByCluster states that the deciding node of each key has checked its condition.
 	DecidedByCluster = "cluster"
-	// DecidedLocally states that the node cannot reach a deciding node. A condition can then
-	// have several winners.
+	// DecidedLocally states that the node cannot reach a deciding node. The condition of a
+	// write with replicas=1 can then have several winners.
 	DecidedLocally = "local"
 )
