@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -16,9 +17,8 @@ import (
 
 // Gate authenticates requests.
 type Gate interface {
-	// Identify is called for every request, and must return in well under a microsecond. local is whether the caller is
-	// on this machine; now is unix ms.
-	Identify(token []byte, local bool, now int64) (*access.Caller, access.Verdict)
+	// Identify is called for every request, and must return in well under a microsecond. now is unix ms.
+	Identify(token []byte, from access.Origin, now int64) (*access.Caller, access.Verdict)
 	// CountRejection counts a call that is refused because Identify has rejected its token.
 	CountRejection(token []byte, now int64)
 }
@@ -34,6 +34,8 @@ var (
 	errCross   = fmt.Errorf("%w: a page of another origin may not do this as long as there are no API keys", ErrForbidden)
 	errProxied = fmt.Errorf("%w; none exists yet, and a proxy forwarded this request from another machine: "+
 		"create the first key on the node's machine (clawd key create --role admin), or serve callers without keys (--insecure)", ErrUnauthorized)
+	errOtherUser = fmt.Errorf("%w: as long as there are no API keys, other users of the node's machine may only consume, reserve and settle: "+
+		"call as the user that runs the node or as root, or let that user create API keys (clawd key create --role admin)", ErrForbidden)
 )
 
 // QuotaError reports that a request exceeds a quota of the caller's tenant.
@@ -99,10 +101,14 @@ func Admits(g Gate, r *http.Request, needs access.Right, now time.Time) error {
 // identify authenticates the caller of a request. A caller without a key is trusted because it is a program on this machine,
 // so a request that a web page or a proxy may have caused is rejected.
 func identify(g Gate, r *http.Request, now time.Time) (*access.Caller, error) {
-	local, proxied := isLocal(r.RemoteAddr), isForwarded(r.Header)
-	caller, verdict := g.Identify(tokenOf(r), local && !proxied, now.UnixMilli())
+	from := OriginOfText(r.RemoteAddr)
+	isProxied := from != access.Remote && isForwarded(r.Header)
+	if isProxied {
+		from = access.Remote
+	}
+	caller, verdict := g.Identify(tokenOf(r), from, now.UnixMilli())
 	countRejection(g, verdict, tokenOf(r), now)
-	if verdict == access.Closed && local {
+	if verdict == access.Closed && isProxied {
 		return nil, errProxied
 	}
 	if err := refusalOf(verdict); err != nil {
@@ -139,6 +145,9 @@ func countForbidden(caller *access.Caller, err error) {
 func lacks(caller *access.Caller, needed access.Right) error {
 	if caller.Waits() {
 		return errLoading
+	}
+	if caller.IsOtherUser() {
+		return errOtherUser
 	}
 	if caller.IsLead() {
 		return fmt.Errorf("%w: the key of a lead only shows the team and its usage, and manages its members: "+
@@ -206,10 +215,28 @@ func tokenOf(r *http.Request) []byte {
 	return nil
 }
 
-// isLocal reports whether a connection comes from this machine.
-func isLocal(remote string) bool {
-	a, err := netip.ParseAddrPort(remote)
-	return err == nil && a.Addr().Unmap().IsLoopback()
+// OriginOf returns the origin of a connection with a remote address.
+func OriginOf(remote net.Addr) access.Origin {
+	switch a := remote.(type) {
+	case *net.TCPAddr:
+		if a.IP.IsLoopback() {
+			return access.Local
+		}
+	case access.OtherUserAddr:
+		return access.OtherUser
+	}
+	return access.Remote
+}
+
+// OriginOfText is OriginOf for the text of an address, as in http.Request.RemoteAddr.
+func OriginOfText(remote string) access.Origin {
+	if _, ok := access.ParseOtherUserAddr(remote); ok {
+		return access.OtherUser
+	}
+	if a, err := netip.ParseAddrPort(remote); err == nil && a.Addr().Unmap().IsLoopback() {
+		return access.Local
+	}
+	return access.Remote
 }
 
 // callerOf returns the caller of the request of w; nil without a gate.

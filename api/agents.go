@@ -53,7 +53,7 @@ type agents struct {
 
 func (a agents) routes(k OnceKeeper) []route {
 	return []route{
-		{http.MethodGet, "/v1/agents/{agent}", needs(access.Read).scoped(agentInPath).atGateway(), synced, a.explain},
+		{http.MethodGet, "/v1/agents/{agent}", needs(access.Read).orOtherUser().scoped(agentInPath).atGateway(), synced, a.explain},
 		{http.MethodGet, "/v1/agents", needs(access.Read).scoped(byHandler).atGateway(), synced, a.list},
 		{http.MethodGet, "/v1/agents/{agent}/explain", needs(access.Read).scoped(agentInPath).atGateway(), synced, a.reasons},
 		{http.MethodPost, "/v1/agents/{agent}/refund", needs(access.Adjust).scoped(agentInPath), synced, once(k, maxJSONBody, a.refund)},

@@ -297,7 +297,7 @@ func (f *FastPath) admitAs(req *fastpath.Request, needs access.Right) (*access.C
 	if f.gate == nil {
 		return nil, nil
 	}
-	caller, verdict := f.gate.Identify(access.Bearer(req.Authorization), req.Local, corrected(req.Began, f.correction).UnixMilli())
+	caller, verdict := f.gate.Identify(access.Bearer(req.Authorization), OriginOf(req.Remote), corrected(req.Began, f.correction).UnixMilli())
 	if verdict != access.Admitted || !caller.May(needs) {
 		return nil, errGeneral
 	}

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -128,7 +129,7 @@ func FuzzFastPath(f *testing.F) {
 			return // no path that a request line can hold, or not in this spelling
 		}
 		inFront.double, backend.double = newDouble(), newDouble()
-		out, ok := fast.Answer(t.Context(), &fastpath.Request{Path: []byte(path), Query: []byte(query), Body: []byte(body), Local: true}, nil)
+		out, ok := fast.Answer(t.Context(), &fastpath.Request{Path: []byte(path), Query: []byte(query), Body: []byte(body), Remote: &net.TCPAddr{IP: net.IPv6loopback}}, nil)
 		if !ok {
 			return
 		}

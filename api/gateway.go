@@ -76,13 +76,13 @@ func (g *Gateway) AuditDeletion(by *access.Caller, remote, command, target strin
 	g.audit(e)
 }
 
-// Identify authenticates the sender of a request by its API key. local reports that it is on this machine.
-func (g *Gateway) Identify(key []byte, local bool, now time.Time) (*access.Caller, error) {
+// Identify authenticates the sender of a request by its API key.
+func (g *Gateway) Identify(key []byte, from access.Origin, now time.Time) (*access.Caller, error) {
 	if g.gate == nil {
 		return nil, nil
 	}
 	now = corrected(now, g.correction)
-	caller, verdict := g.gate.Identify(key, local, now.UnixMilli())
+	caller, verdict := g.gate.Identify(key, from, now.UnixMilli())
 	countRejection(g.gate, verdict, key, now)
 	if err := refusalOf(verdict); err != nil {
 		return nil, err
@@ -91,11 +91,11 @@ func (g *Gateway) Identify(key []byte, local bool, now time.Time) (*access.Calle
 }
 
 // Recognise is Identify for a connection that has not sent a call yet. It refuses nothing, so it counts no rejection.
-func (g *Gateway) Recognise(key []byte, local bool) (caller *access.Caller, isAdmitted bool) {
+func (g *Gateway) Recognise(key []byte, from access.Origin) (caller *access.Caller, isAdmitted bool) {
 	if g.gate == nil {
 		return nil, true
 	}
-	caller, verdict := g.gate.Identify(key, local, g.Date().UnixMilli())
+	caller, verdict := g.gate.Identify(key, from, g.Date().UnixMilli())
 	return caller, verdict == access.Admitted
 }
 

@@ -28,8 +28,8 @@ type keyedGate struct {
 	key  string
 }
 
-func (k keyedGate) Identify(_ []byte, local bool, now int64) (*access.Caller, access.Verdict) {
-	return k.gate.Identify([]byte(k.key), local, now)
+func (k keyedGate) Identify(_ []byte, from access.Origin, now int64) (*access.Caller, access.Verdict) {
+	return k.gate.Identify([]byte(k.key), from, now)
 }
 
 func (k keyedGate) CountRejection(_ []byte, now int64) { k.gate.CountRejection([]byte(k.key), now) }

@@ -11,12 +11,13 @@ import (
 // grant has all access rules of a route. The zero value admits nobody, and each method opens the
 // route to further callers.
 type grant struct {
-	right   access.Right
-	scope   scopeRule // nil refuses keys with a scope
-	leads   bool
-	holder  bool
-	gateway bool
-	rescue  bool
+	right      access.Right
+	scope      scopeRule // nil refuses keys with a scope
+	leads      bool
+	holder     bool
+	gateway    bool
+	rescue     bool
+	otherUsers bool // see orOtherUser
 }
 
 // needs admits the keys that have a right and no scope, at the address of the API.
@@ -46,6 +47,14 @@ func (g grant) atGateway() grant {
 	return g
 }
 
+// orOtherUser also serves the route to another user of a machine whose node has no keys. It is for the
+// reads that are a part of spending: a sidecar watches for the stop of an agent, and a client looks
+// for a reservation whose answer it has lost.
+func (g grant) orOtherUser() grant {
+	g.otherUsers = true
+	return g
+}
+
 // forRescue also serves the route to an access.Rescuer, who needs it to regain a majority.
 func (g grant) forRescue() grant {
 	g.rescue = true
@@ -62,8 +71,8 @@ func (g *grant) gate(ordinary Gate) Gate {
 
 type rescueGate struct{ Gate }
 
-func (g rescueGate) Identify(token []byte, local bool, now int64) (*access.Caller, access.Verdict) {
-	caller, verdict := g.Gate.Identify(token, local, now)
+func (g rescueGate) Identify(token []byte, from access.Origin, now int64) (*access.Caller, access.Verdict) {
+	caller, verdict := g.Gate.Identify(token, from, now)
 	if verdict == access.Rescuer {
 		verdict = access.Admitted
 	}
@@ -78,7 +87,8 @@ func (g *grant) checkRole(c *access.Caller, r *http.Request) error {
 		return errNotPersonal
 	}
 	isHolder := g.holder && c.Role == access.Agent && mux.Vars(r)["id"] == c.Key
-	if !c.May(g.right) && !g.admitsAsLead(c) && !isHolder {
+	isSpender := g.otherUsers && c.IsOtherUser()
+	if !c.May(g.right) && !g.admitsAsLead(c) && !isHolder && !isSpender {
 		return lacks(c, g.right)
 	}
 	if r.Method == http.MethodGet || r.Method == http.MethodHead || g.right == access.Consume {

@@ -85,9 +85,9 @@ func (h holds) routes(keeper OnceKeeper) []route {
 	return []route{
 		{http.MethodPost, openTemplate, needs(access.Consume).scoped(agentInPath), forwarded, once(keeper, maxJSONBody, h.create)},
 		{http.MethodPost, settleTemplate, needs(access.Consume).scoped(byHandler), forwarded, once(keeper, maxJSONBody, h.settle)},
-		{http.MethodGet, "/v1/reservations/{id}", needs(access.Read).scoped(byHandler), forwarded, h.show},
+		{http.MethodGet, "/v1/reservations/{id}", needs(access.Read).orOtherUser().scoped(byHandler), forwarded, h.show},
 		{http.MethodDelete, "/v1/reservations/{id}", needs(access.Consume).scoped(byHandler), forwarded, h.cancel},
-		{http.MethodGet, "/v1/agents/{agent}/reservations", needs(access.Read).scoped(agentInPath).atGateway(), forwarded, h.list},
+		{http.MethodGet, "/v1/agents/{agent}/reservations", needs(access.Read).orOtherUser().scoped(agentInPath).atGateway(), forwarded, h.list},
 	}
 }
 

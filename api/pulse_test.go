@@ -21,7 +21,7 @@ import (
 // gateOf admits every request as one caller.
 type gateOf struct{ caller *access.Caller }
 
-func (g gateOf) Identify([]byte, bool, int64) (*access.Caller, access.Verdict) {
+func (g gateOf) Identify([]byte, access.Origin, int64) (*access.Caller, access.Verdict) {
 	return g.caller, access.Admitted
 }
 
@@ -93,7 +93,7 @@ func TestATenantSeesNoFiguresOfTheNode(t *testing.T) {
 	if err := g.LearnTenant("other", access.TenantRecord{}.Encode(), false); err != nil {
 		t.Fatal(err)
 	}
-	caller, _ := g.Identify(nil, true, 0)
+	caller, _ := g.Identify(nil, access.Local, 0)
 	for _, c := range []struct {
 		role   access.Role
 		tenant string
@@ -203,7 +203,7 @@ func TestWhoAmI(t *testing.T) {
 		t.Errorf("without a gate: %+v", who)
 	}
 	g := access.NewGuard(access.Options{})
-	caller, _ := g.Identify(nil, true, 0)
+	caller, _ := g.Identify(nil, access.Local, 0)
 	h, err = api.NewPublic(api.Options{Public: newDouble(), Gate: gateOf{caller}})
 	if err != nil {
 		t.Fatal(err)

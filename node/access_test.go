@@ -18,7 +18,7 @@ import (
 // firstKey creates the first key of a cluster, bypassing HTTP.
 func firstKey(t *testing.T, n *Node) wire.APIKey {
 	t.Helper()
-	by, verdict := n.guard.Identify(nil, true, time.Now().UnixMilli())
+	by, verdict := n.guard.Identify(nil, access.Local, time.Now().UnixMilli())
 	if verdict != access.Admitted {
 		t.Fatal(verdict)
 	}
@@ -30,7 +30,7 @@ func firstKey(t *testing.T, n *Node) wire.APIKey {
 }
 
 func (n *Node) admits(key string) bool {
-	_, verdict := n.guard.Identify([]byte(key), true, time.Now().UnixMilli())
+	_, verdict := n.guard.Identify([]byte(key), access.Local, time.Now().UnixMilli())
 	return verdict == access.Admitted
 }
 
@@ -41,7 +41,7 @@ func TestAKeyExpiresByTheClockOfTheNode(t *testing.T) {
 		o.Now = func() time.Time { return time.Now().Add(time.Hour) }
 		n := open(t, o)
 		waitReady(t, n)
-		by, _ := n.guard.Identify([]byte(firstKey(t, n).Key), true, o.Now().UnixMilli())
+		by, _ := n.guard.Identify([]byte(firstKey(t, n).Key), access.Local, o.Now().UnixMilli())
 		key, err := n.service.Admin.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: "consumer", ExpiresInSeconds: 5})
 		if err != nil {
 			t.Fatal(err)
@@ -61,7 +61,7 @@ func TestKeysAndRevocationsReachEveryNode(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		nodes := trio(t)
 		admin := firstKey(t, nodes[0])
-		by, _ := nodes[0].guard.Identify([]byte(admin.Key), true, time.Now().UnixMilli())
+		by, _ := nodes[0].guard.Identify([]byte(admin.Key), access.Local, time.Now().UnixMilli())
 		victim, err := nodes[0].service.Admin.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: "consumer", Tenant: "acme"})
 		if err != nil {
 			t.Fatal(err)
@@ -121,7 +121,7 @@ func TestStrictAuthRefusesWhenCutOff(t *testing.T) {
 		links.Cut("c", "a")
 		links.Cut("c", "b")
 		eventually(t, "the lone node refuses", func() bool {
-			_, verdict := nodes[2].guard.Identify([]byte(admin.Key), true, time.Now().UnixMilli())
+			_, verdict := nodes[2].guard.Identify([]byte(admin.Key), access.Local, time.Now().UnixMilli())
 			return verdict == access.Unsure
 		})
 		eventually(t, "the majority admits", func() bool { return nodes[0].admits(admin.Key) && nodes[1].admits(admin.Key) })
@@ -232,7 +232,7 @@ func BenchmarkConsumeOverHTTP(b *testing.B) {
 			<-n.Ready()
 			field := ""
 			if keyed {
-				by, _ := n.guard.Identify(nil, true, 0)
+				by, _ := n.guard.Identify(nil, access.Local, 0)
 				k, err := n.service.Admin.CreateAPIKey(b.Context(), by, wire.NewAPIKey{Role: "admin"})
 				if err != nil {
 					b.Fatal(err)

@@ -50,7 +50,7 @@ func TestAdminKeyFile(t *testing.T) {
 		if n.admits("") || !n.admits(first.Reveal()) || n.admits(second.Reveal()) {
 			t.Error("not exactly the key of the file is admitted")
 		}
-		by, _ := n.guard.Identify([]byte(first.Reveal()), false, 0)
+		by, _ := n.guard.Identify([]byte(first.Reveal()), access.Remote, 0)
 		made, err := n.service.Admin.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: "consumer", Tenant: "acme"})
 		if err != nil || made.CreatedBy != first.ID() {
 			t.Fatalf("%+v %v", made, err)

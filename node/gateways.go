@@ -85,7 +85,7 @@ func (n *Node) openGateways(ctx context.Context, g Gateways) (Gateways, error) {
 			return g, err
 		}
 		*gw.addr = l.Addr().String()
-		l = n.connections.limit(l, gw.name, n.gatewayBounds(), nil)
+		l = n.markOtherUsers(n.connections.limit(l, gw.name, n.gatewayBounds(), nil))
 		if n.credentials.Public != nil {
 			l = n.credentials.Public.Wrap(l, n.options.Patience.Header)
 		}

@@ -15,7 +15,7 @@ import (
 // admin is the caller of an admin key.
 func (n *Node) admin(t *testing.T, key string) *access.Caller {
 	t.Helper()
-	by, verdict := n.guard.Identify([]byte(key), true, time.Now().UnixMilli())
+	by, verdict := n.guard.Identify([]byte(key), access.Local, time.Now().UnixMilli())
 	if verdict != access.Admitted {
 		t.Fatal("the administrator is not admitted")
 	}

@@ -234,7 +234,7 @@ func (g *gated) key(tenant string, role access.Role) string {
 
 func (g *gated) make(tenant string, role access.Role) {
 	g.t.Helper()
-	by, verdict := g.node.guard.Identify([]byte(g.key("default", access.Admin)), true, time.Now().UnixMilli())
+	by, verdict := g.node.guard.Identify([]byte(g.key("default", access.Admin)), access.Local, time.Now().UnixMilli())
 	if verdict != access.Admitted {
 		g.t.Fatal("the administrator is not admitted")
 	}

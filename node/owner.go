@@ -16,6 +16,7 @@ import (
 type user struct {
 	stateDir string                                                // "" = of the user that runs the process
 	otherEnd func(c net.Conn, accepted bool) (uid int, known bool) // nil = owner.OfOtherEnd
+	client   func(c net.Conn, accepted bool) (uid int, known bool) // otherEnd for clients
 	inMemory bool                                                  // the network is simulated, so the kernel knows none of its sockets
 }
 
@@ -47,6 +48,11 @@ func (n *Node) loadOwnerSecret() {
 			n.client.Auth.Owner = o.user.otherEnd
 		}
 	}
+}
+
+// markOtherUsers lets the guard recognise the clients of a listener that are other users of the machine.
+func (n *Node) markOtherUsers(l net.Listener) net.Listener {
+	return owner.Clients{Keyless: n.guard.Keyless, OtherEnd: n.options.user.client}.Mark(l)
 }
 
 // gossipNetwork is the network for the gossip listener.

@@ -433,7 +433,7 @@ func TestRedisNeedsAKey(t *testing.T) {
 	admin := firstKey(t, n)
 	before.expect("GET a -> -NOAUTH…")
 
-	by, _ := n.guard.Identify([]byte(admin.Key), true, time.Now().UnixMilli())
+	by, _ := n.guard.Identify([]byte(admin.Key), access.Local, time.Now().UnixMilli())
 	reader, err := n.service.Admin.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: string(access.ReadOnly)})
 	if err != nil {
 		t.Fatal(err)

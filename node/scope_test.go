@@ -355,7 +355,7 @@ func BenchmarkScopedKey(b *testing.B) {
 	}
 	defer func() { _ = n.Close(b.Context()) }()
 	<-n.Ready()
-	by, _ := n.guard.Identify(nil, true, 0)
+	by, _ := n.guard.Identify(nil, access.Local, 0)
 	var keys [][]byte
 	for _, k := range []wire.NewAPIKey{{Role: "admin"}, {Role: "consumer"}, {Role: "agent", Agents: "bot*", KVPrefix: "bot/"}} {
 		made, err := n.service.Admin.CreateAPIKey(b.Context(), by, k)

@@ -31,6 +31,10 @@ func (n *Node) listen(ctx context.Context) (*sockets, error) {
 	n.guard.ServeAt(o.hosts(n.bound.http, n.bound.admin))
 	n.connections = connectionLimits{refused: n.metrics.refused, now: o.Now, log: n.log}
 	n.connections.limitSockets(s, o)
+	s.http = n.markOtherUsers(s.http)
+	if s.admin != nil {
+		s.admin = n.markOtherUsers(s.admin)
+	}
 	var err error
 	n.advertise, err = s.advertise(o)
 	return s, err

@@ -11,6 +11,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 	"github.com/openclaw/clawd/storage"
@@ -117,7 +118,7 @@ func importPeople(b *testing.B, people int) (cpu time.Duration) {
 	}
 	o := Options{Name: "a", DataDir: b.TempDir(), HTTPAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0"}
 	withNode(b, o, func(n *Node, _ *client.Client) {
-		owner, _ := n.guard.Identify(nil, true, n.now().Wall)
+		owner, _ := n.guard.Identify(nil, access.Local, n.now().Wall)
 		admin, err := n.service.Admin.CreateAPIKey(b.Context(), owner, wire.NewAPIKey{Role: "admin"})
 		if err != nil {
 			b.Fatal(err)

@@ -25,6 +25,8 @@ type Caller struct {
 	rights uint32
 	reach  *reach // nil without a scope
 	guard  *Guard
+
+	hasFileKey bool
 }
 
 // Hosts are the names and addresses of a node.
@@ -48,6 +50,12 @@ func (c *Caller) ServedAt(host string) bool {
 
 // Waits reports that the node does not know the keys yet. Rights that the caller lacks are then unavailable to everybody.
 func (c *Caller) Waits() bool { return c.rights&(1<<Witness) != 0 }
+
+// IsOtherUser reports that the caller has no key, and may only spend because it is another user of this machine.
+func (c *Caller) IsOtherUser() bool { return c.guard != nil && c == c.guard.otherUser }
+
+// HasFileKey reports that the caller's key is from a file of this node, so that no peer can revoke it.
+func (c *Caller) HasFileKey() bool { return c.hasFileKey }
 
 // May reports whether the caller has the right.
 func (c *Caller) May(right Right) bool { return c.rights&(1<<right) != 0 }
@@ -87,10 +95,12 @@ type Guard struct {
 	refusals     refusals
 
 	bounded atomic.Pointer[map[string]*Tenant]
-	// Callers without a key, as long as no key exists: on this machine, the owner of the node on this machine (with a pass),
-	// on another machine (Options.OpenToAll; not allowed to create the first key, because its creator owns the cluster), and
-	// on this machine before the keys are loaded.
-	localCaller, owner, remoteCaller, startingCaller *Caller
+	// Callers without a key, as long as no key exists.
+	localCaller    *Caller // of the origin Local
+	owner          *Caller // on this machine, with a pass
+	otherUser      *Caller // of the origin OtherUser
+	remoteCaller   *Caller // with Options.OpenToAll; it cannot create the first key, whose creator owns the cluster
+	startingCaller *Caller // of the origin Local, before the keys are loaded
 
 	pass func(token []byte, now int64) bool // reports whether a token is a pass of the owner; nil = no token is
 
@@ -116,10 +126,9 @@ type table struct {
 
 // entry is a valid key.
 type entry struct {
-	caller   Caller
-	hash     [sha256.Size]byte
-	until    int64 // unix ms, 0 = no expiry
-	isStatic bool  // from a file of this node
+	caller Caller
+	hash   [sha256.Size]byte
+	until  int64 // unix ms, 0 = no expiry
 	// verified is the secret whose hash matched, so that later requests need no hash.
 	verified atomic.Pointer[[secretLen]byte]
 }
@@ -140,6 +149,7 @@ func NewGuard(o Options) *Guard {
 	g.refusals.ended = make(map[string]*EndedKey)
 	g.localCaller = &Caller{Role: Admin, Tenant: g.tenant(DefaultTenant), rights: Admin.rights()}
 	g.owner = &Caller{Role: Admin, Tenant: g.localCaller.Tenant, rights: g.localCaller.rights, Owner: true}
+	g.otherUser = &Caller{Role: Consumer, Tenant: g.localCaller.Tenant, rights: Consumer.rights() &^ (1<<Read | 1<<Store)}
 	g.remoteCaller = &Caller{Role: Admin, Tenant: g.tenant(DefaultTenant), rights: Admin.rights() &^ (1<<Issue | 1<<Govern | 1<<Inspect)}
 	g.startingCaller = &Caller{Role: ReadOnly, Tenant: g.remoteCaller.Tenant, rights: 1<<Open | 1<<Known | 1<<View | 1<<Witness}
 	for _, c := range g.keylessCallers() {
@@ -150,7 +160,7 @@ func NewGuard(o Options) *Guard {
 }
 
 func (g *Guard) keylessCallers() []*Caller {
-	return []*Caller{g.localCaller, g.owner, g.remoteCaller, g.startingCaller}
+	return []*Caller{g.localCaller, g.owner, g.otherUser, g.remoteCaller, g.startingCaller}
 }
 
 // ServeAt sets the hosts that serve callers without a key. Call it before Identify.
@@ -164,13 +174,13 @@ func (g *Guard) ServeAt(h Hosts) {
 // Call it before Identify.
 func (g *Guard) TrustOwner(pass func(token []byte, now int64) bool) { g.pass = pass }
 
-// Identify authenticates a token. local is whether the caller is on this machine; now is unix ms.
+// Identify authenticates a token. now is unix ms.
 //
 // A starting node rejects no key, because a client takes a rejection for final: it asks no other
 // node, and gives up its settlement. The node may have the keys of a file long before the others.
-func (g *Guard) Identify(token []byte, local bool, now int64) (*Caller, Verdict) {
+func (g *Guard) Identify(token []byte, from Origin, now int64) (*Caller, Verdict) {
 	t := g.table.Load()
-	caller, verdict := g.identify(t, token, local, now)
+	caller, verdict := g.identify(t, token, from, now)
 	isRejected := verdict == Unknown || verdict == Closed
 	if isRejected && g.mayLackKey(t, token) {
 		return nil, Loading
@@ -194,9 +204,9 @@ func (g *Guard) mayLackKey(t *table, token []byte) bool {
 	}
 }
 
-func (g *Guard) identify(t *table, token []byte, local bool, now int64) (*Caller, Verdict) {
+func (g *Guard) identify(t *table, token []byte, from Origin, now int64) (*Caller, Verdict) {
 	if !t.hasKeys {
-		return g.keyless(t, token, local, now)
+		return g.keyless(t, token, from, now)
 	}
 	id, secret, ok := split(token)
 	if !ok {
@@ -211,7 +221,7 @@ func (g *Guard) identify(t *table, token []byte, local bool, now int64) (*Caller
 		return nil, Unknown
 	}
 	if g.opts.Strict && g.outOfContact.Load() {
-		if e.isStatic {
+		if e.caller.hasFileKey {
 			return &e.caller, Rescuer
 		}
 		return nil, Unsure
@@ -240,20 +250,22 @@ func (c *Caller) Recheck(now int64) Verdict {
 func (e *entry) endedAt(now int64) bool { return e.until != 0 && now >= e.until }
 
 // keyless is Identify as long as no key exists.
-func (g *Guard) keyless(t *table, token []byte, local bool, now int64) (*Caller, Verdict) {
+func (g *Guard) keyless(t *table, token []byte, from Origin, now int64) (*Caller, Verdict) {
 	switch {
-	case !t.loaded && local:
+	case !t.loaded && from == Local:
 		return g.startingCaller, Admitted
 	case !t.loaded:
 		return nil, Loading
 	case g.opts.Strict && g.outOfContact.Load():
 		return nil, Unsure
-	case local && len(token) > 0 && g.pass != nil && g.pass(token, now):
+	case from != Remote && len(token) > 0 && g.pass != nil && g.pass(token, now):
 		return g.owner, Admitted
-	case local:
+	case from == Local:
 		return g.localCaller, Admitted
 	case g.opts.OpenToAll:
 		return g.remoteCaller, Admitted
+	case from == OtherUser:
+		return g.otherUser, Admitted
 	}
 	return nil, Closed
 }
@@ -379,8 +391,9 @@ func (g *Guard) admit(id string) {
 		g.entries[id] = &entry{
 			caller: Caller{
 				Key: id, Name: name, Role: r.Role, Tenant: g.tenant(r.Tenant), rights: r.rights(), reach: r.Scope.compile(), guard: g,
+				hasFileKey: ok,
 			},
-			hash: hash, until: f.until(), isStatic: ok,
+			hash: hash, until: f.until(),
 		}
 	}
 }

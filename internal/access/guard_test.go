@@ -41,21 +41,21 @@ func learn(t testing.TB, g *Guard, name string, value []byte) {
 
 func TestWithoutKeysOnlyThisMachineIsServed(t *testing.T) {
 	g := NewGuard(Options{})
-	if _, v := g.Identify(nil, false, 0); v != Loading {
+	if _, v := g.Identify(nil, Remote, 0); v != Loading {
 		t.Errorf("before anything is known: %d", v)
 	}
-	if c, v := g.Identify(nil, true, 0); v != Admitted || !c.Waits() || !c.May(View) || c.May(Consume) || c.May(Issue) {
+	if c, v := g.Identify(nil, Local, 0); v != Admitted || !c.Waits() || !c.May(View) || c.May(Consume) || c.May(Issue) {
 		t.Errorf("before anything is known, here: %d %+v", v, c)
 	}
 	g = loaded(Options{})
-	c, v := g.Identify([]byte("whatever"), true, 0)
+	c, v := g.Identify([]byte("whatever"), Local, 0)
 	if v != Admitted || c.Role != Admin || c.Tenant.Name() != DefaultTenant || c.Key != "" {
 		t.Errorf("local: %d %+v", v, c)
 	}
-	if _, v := g.Identify(nil, false, 0); v != Closed {
+	if _, v := g.Identify(nil, Remote, 0); v != Closed {
 		t.Errorf("remote: %d", v)
 	}
-	c, v = loaded(Options{OpenToAll: true}).Identify(nil, false, 0)
+	c, v = loaded(Options{OpenToAll: true}).Identify(nil, Remote, 0)
 	if v != Admitted || !c.May(Operate) || c.May(Issue) || c.May(Govern) {
 		t.Errorf("remote, open to all: %d %+v", v, c)
 	}
@@ -71,13 +71,13 @@ func TestOnceAKeyExistsEverybodyNeedsOne(t *testing.T) {
 		"one character off": s.Reveal()[:63] + "!", "too long": s.Reveal() + "x", "upper case": strings.ToUpper(s.Reveal()),
 	} {
 		for range 2 { // the second call hits the cache
-			if _, v := g.Identify([]byte(token), true, 0); v != Unknown {
+			if _, v := g.Identify([]byte(token), Local, 0); v != Unknown {
 				t.Errorf("%s: %d", why, v)
 			}
 		}
 	}
 	for range 2 {
-		c, v := g.Identify([]byte(s.Reveal()), false, 0)
+		c, v := g.Identify([]byte(s.Reveal()), Remote, 0)
 		if v != Admitted || c.Key != s.ID() || c.Tenant.Name() != "acme" || !c.May(Consume) || c.May(Manage) {
 			t.Errorf("the key: %d %+v", v, c)
 		}
@@ -109,7 +109,7 @@ func TestEndingsInAnyOrder(t *testing.T) {
 			}
 		}
 		for _, now := range []int64{0, 999, 1000, 4999, 5000} {
-			_, v := g.Identify([]byte(s.Reveal()), true, now)
+			_, v := g.Identify([]byte(s.Reveal()), Local, now)
 			if want := !revoked && now < until; (v == Admitted) != want {
 				t.Errorf("%v at %d: verdict %d", order, now, v)
 			}
@@ -126,7 +126,7 @@ func TestARevokedKeyDoesNotOpenTheDoor(t *testing.T) {
 	g := loaded(Options{})
 	learn(t, g, s.ID(), record(s, Admin, "default").Encode())
 	learn(t, g, s.ID()+RevokedSuffix, Ending{At: 1}.Encode())
-	if _, v := g.Identify(nil, true, 0); v != Unknown {
+	if _, v := g.Identify(nil, Local, 0); v != Unknown {
 		t.Errorf("without a key: %d", v)
 	}
 }
@@ -138,18 +138,18 @@ func TestStrictRefusesInDoubt(t *testing.T) {
 		g := loaded(Options{Strict: strict})
 		g.Doubt(true)
 		want := map[bool]Verdict{true: Unsure, false: Admitted}[strict]
-		if _, v := g.Identify(nil, true, 0); v != want {
+		if _, v := g.Identify(nil, Local, 0); v != want {
 			t.Errorf("strict %v, no keys: %d", strict, v)
 		}
 		learn(t, g, s.ID(), record(s, Admin, "default").Encode())
-		if _, v := g.Identify([]byte(s.Reveal()), true, 0); v != want {
+		if _, v := g.Identify([]byte(s.Reveal()), Local, 0); v != want {
 			t.Errorf("strict %v: %d", strict, v)
 		}
-		if _, v := g.Identify([]byte("wrong"), true, 0); v != Unknown {
+		if _, v := g.Identify([]byte("wrong"), Local, 0); v != Unknown {
 			t.Errorf("strict %v, wrong: %d", strict, v)
 		}
 		g.Doubt(false)
-		if _, v := g.Identify([]byte(s.Reveal()), true, 0); v != Admitted {
+		if _, v := g.Identify([]byte(s.Reveal()), Local, 0); v != Admitted {
 			t.Errorf("strict %v, no doubt left: %d", strict, v)
 		}
 	}
@@ -163,7 +163,7 @@ func TestAStartingNodeRejectsNoKey(t *testing.T) {
 	g.Static([]Secret{ofFile})
 	expect := func(when, token string, want Verdict) {
 		t.Helper()
-		if _, got := g.Identify([]byte(token), false, 0); got != want {
+		if _, got := g.Identify([]byte(token), Remote, 0); got != want {
 			t.Errorf("%s, the token %.8q gets the verdict %d, want %d", when, token, got, want)
 		}
 	}
@@ -181,14 +181,14 @@ func TestKeysOfFiles(t *testing.T) {
 	a, b := mint(t, random), mint(t, random)
 	g := loaded(Options{})
 	g.Static([]Secret{a})
-	if c, v := g.Identify([]byte(a.Reveal()), false, 0); v != Admitted || c.Role != Admin {
+	if c, v := g.Identify([]byte(a.Reveal()), Remote, 0); v != Admitted || c.Role != Admin {
 		t.Errorf("%d %+v", v, c)
 	}
 	g.Static([]Secret{b})
-	if _, v := g.Identify([]byte(a.Reveal()), false, 0); v != Unknown {
+	if _, v := g.Identify([]byte(a.Reveal()), Remote, 0); v != Unknown {
 		t.Errorf("the old one: %d", v)
 	}
-	if _, v := g.Identify([]byte(b.Reveal()), false, 0); v != Admitted {
+	if _, v := g.Identify([]byte(b.Reveal()), Remote, 0); v != Admitted {
 		t.Errorf("the new one: %d", v)
 	}
 	if len(g.Keys()) != 0 {
@@ -361,7 +361,7 @@ func TestConcurrentUse(t *testing.T) {
 	for range 4 {
 		wg.Go(func() {
 			for range 2000 {
-				if c, v := g.Identify([]byte(keys[0].Reveal()), false, 0); v != Admitted || c.Tenant.Take(0, 1) != 0 {
+				if c, v := g.Identify([]byte(keys[0].Reveal()), Remote, 0); v != Admitted || c.Tenant.Take(0, 1) != 0 {
 					t.Error("the first key is refused")
 					return
 				}
@@ -401,7 +401,7 @@ func BenchmarkIdentify(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, v := g.Identify(c.token, false, 0); v != c.want {
+				if _, v := g.Identify(c.token, Remote, 0); v != c.want {
 					b.Fatal(v)
 				}
 			}
@@ -414,7 +414,7 @@ func TestIdentifyAllocatesNothing(t *testing.T) {
 	g := loaded(Options{})
 	learn(t, g, s.ID(), record(s, Consumer, "acme").Encode())
 	token := []byte(s.Reveal())
-	if n := testing.AllocsPerRun(100, func() { g.Identify(token, false, 0) }); n != 0 {
+	if n := testing.AllocsPerRun(100, func() { g.Identify(token, Remote, 0) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

@@ -35,7 +35,7 @@ func (n *keyNode) put(name string, now int64, value []byte) { n.take(name, regis
 // valid returns the keys that the node admits, and the permanent admin keys among them.
 func (n *keyNode) valid(now int64, secrets []Secret) (all, admins []string) {
 	for _, s := range secrets {
-		if c, v := n.guard.Identify([]byte(s.Reveal()), false, now); v == Admitted {
+		if c, v := n.guard.Identify([]byte(s.Reveal()), Remote, now); v == Admitted {
 			all = append(all, s.ID())
 			if k, _ := n.guard.Key(s.ID()); c.Role == Admin && k.Ends == 0 {
 				admins = append(admins, s.ID())

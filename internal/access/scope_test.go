@@ -90,7 +90,7 @@ func TestEarlierVersionsRejectARecordWithAScope(t *testing.T) {
 func TestRecheckEndsWithTheKey(t *testing.T) {
 	g := NewGuard(Options{})
 	g.Load(func() {})
-	keyless, _ := g.Identify(nil, true, 0)
+	keyless, _ := g.Identify(nil, Local, 0)
 	if keyless.Recheck(0) != Admitted {
 		t.Error("a caller without a key ends while there is none")
 	}
@@ -102,7 +102,7 @@ func TestRecheckEndsWithTheKey(t *testing.T) {
 	if err := g.Learn(secret.ID(), r.Encode(), false); err != nil {
 		t.Fatal(err)
 	}
-	c, _ := g.Identify([]byte(secret.Reveal()), true, 0)
+	c, _ := g.Identify([]byte(secret.Reveal()), Local, 0)
 	if got := []Verdict{keyless.Recheck(0), c.Recheck(999), c.Recheck(1000)}; !slices.Equal(got, []Verdict{Unknown, Admitted, Unknown}) {
 		t.Errorf("without a key, before and at the expiry: %v", got)
 	}

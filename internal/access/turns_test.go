@@ -9,7 +9,7 @@ import (
 func callerIn(t *testing.T, g *Guard, tenant string, key Secret) *Caller {
 	t.Helper()
 	learn(t, g, key.ID(), record(key, Admin, tenant).Encode())
-	c, verdict := g.Identify([]byte(key.Reveal()), false, 2)
+	c, verdict := g.Identify([]byte(key.Reveal()), Remote, 2)
 	if verdict != Admitted {
 		t.Fatalf("the verdict is %v", verdict)
 	}

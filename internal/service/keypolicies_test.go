@@ -10,6 +10,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/service/admin"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -18,9 +19,9 @@ func TestThePoliciesOfEndedKeysCountAgainstNoBound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(t)
 		s.Admin.MaxTenantKeys, s.Admin.MaxPolicies = 6, 4
-		owner, _ := s.Guard.Identify(nil, true, s.Now().Wall)
+		owner, _ := s.Guard.Identify(nil, access.Local, s.Now().Wall)
 		first := must(s.Admin.CreateAPIKey(t.Context(), owner, wire.NewAPIKey{Role: "admin"}))
-		operator, _ := s.Guard.Identify([]byte(first.Key), true, s.Now().Wall)
+		operator, _ := s.Guard.Identify([]byte(first.Key), access.Local, s.Now().Wall)
 		create := func(agent string, seconds int64) wire.APIKey {
 			t.Helper()
 			k, err := s.Admin.CreateAPIKey(t.Context(), operator, wire.NewAPIKey{

@@ -9,6 +9,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/access"
 )
 
 const scopeOfMine = `"tenant":"acme","agents":["mine*"],"kv_prefix":"mine/"`
@@ -120,12 +121,12 @@ func TestAPermanentAdminKeyIsNotGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := newVirtualUser(t, thousandAnHour)
 		p := u.service
-		by, _ := p.Guard.Identify(nil, true, time.Now().UnixMilli())
+		by, _ := p.Guard.Identify(nil, access.Local, time.Now().UnixMilli())
 		if _, err := p.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: "admin", ExpiresInSeconds: 60}); !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("the first key expires: %v", err)
 		}
 		first := must(p.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: "admin"}))
-		admin, _ := p.Guard.Identify([]byte(first.Key), true, time.Now().UnixMilli())
+		admin, _ := p.Guard.Identify([]byte(first.Key), access.Local, time.Now().UnixMilli())
 		expiring, err := p.CreateAPIKey(t.Context(), admin, wire.NewAPIKey{Role: "admin", ExpiresInSeconds: 3600})
 		if err != nil {
 			t.Fatal(err)

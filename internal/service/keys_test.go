@@ -18,7 +18,7 @@ func TestOnlyLiveKeysCountAgainstTheMaximum(t *testing.T) {
 		s := newService(t)
 		s.Admin.MaxTenantKeys = 3
 		callerOf := func(key string) (*access.Caller, access.Verdict) {
-			return s.Guard.Identify([]byte(key), true, s.Now().Wall)
+			return s.Guard.Identify([]byte(key), access.Local, s.Now().Wall)
 		}
 		owner, _ := callerOf("")
 		admin, _ := callerOf(must(s.Admin.CreateAPIKey(t.Context(), owner, wire.NewAPIKey{Role: "admin"})).Key)
@@ -57,9 +57,9 @@ func TestOnlyLiveKeysCountAgainstTheMaximum(t *testing.T) {
 func TestAFailedRotationKeepsTheOldKey(t *testing.T) {
 	for failing := 1; failing <= 2; failing++ {
 		s := newService(t)
-		owner, _ := s.Guard.Identify(nil, true, s.Now().Wall)
+		owner, _ := s.Guard.Identify(nil, access.Local, s.Now().Wall)
 		key := must(s.Admin.CreateAPIKey(t.Context(), owner, wire.NewAPIKey{Role: "admin"}))
-		admin, _ := s.Guard.Identify([]byte(key.Key), true, s.Now().Wall)
+		admin, _ := s.Guard.Identify([]byte(key.Key), access.Local, s.Now().Wall)
 		wait, flushes := s.Wait, 0
 		s.Wait = func(ctx context.Context, w commit.Wait) error {
 			flushes++
@@ -69,7 +69,7 @@ func TestAFailedRotationKeepsTheOldKey(t *testing.T) {
 		if _, err := s.Admin.RotateAPIKey(t.Context(), admin, key.ID, 0); err == nil {
 			t.Fatalf("flush %d has not failed", failing)
 		}
-		if _, verdict := s.Guard.Identify([]byte(key.Key), true, s.Now().Wall); verdict != access.Admitted {
+		if _, verdict := s.Guard.Identify([]byte(key.Key), access.Local, s.Now().Wall); verdict != access.Admitted {
 			t.Errorf("flush %d: the only known admin key has ended", failing)
 		}
 		if err := s.Admin.RevokeAPIKey(t.Context(), admin, key.ID); !errors.Is(err, api.ErrConflict) {
@@ -81,11 +81,11 @@ func TestAFailedRotationKeepsTheOldKey(t *testing.T) {
 func TestARefusedFirstKeyLocksNobodyOut(t *testing.T) {
 	s := newService(t)
 	s.Wait = func(context.Context, commit.Wait) error { return api.ErrUnavailable }
-	owner, _ := s.Guard.Identify(nil, true, s.Now().Wall)
+	owner, _ := s.Guard.Identify(nil, access.Local, s.Now().Wall)
 	if _, err := s.Admin.CreateAPIKey(t.Context(), owner, wire.NewAPIKey{Role: "admin"}); err == nil {
 		t.Fatal("the key is confirmed without the disk")
 	}
-	if _, verdict := s.Guard.Identify(nil, true, s.Now().Wall); verdict != access.Admitted {
+	if _, verdict := s.Guard.Identify(nil, access.Local, s.Now().Wall); verdict != access.Admitted {
 		t.Error("the node demands a key that nobody knows")
 	}
 }

@@ -40,7 +40,7 @@ func (o *offices) expectLive(keys []wire.APIKey, want ...bool) {
 	for _, s := range o.services {
 		var got []bool
 		for _, key := range keys {
-			_, verdict := s.Guard.Identify([]byte(key.Key), false, o.Now.Wall)
+			_, verdict := s.Guard.Identify([]byte(key.Key), access.Remote, o.Now.Wall)
 			got = append(got, verdict == access.Admitted)
 		}
 		if !slices.Equal(got, want) {
@@ -118,7 +118,7 @@ func TestALineupGivesNoKeysToARoleThatMayCreateNone(t *testing.T) {
 	o := newOffices(t)
 	operator := o.admin
 	key := must(o.a.Admin.CreateAPIKey(t.Context(), o.admin.By, wire.NewAPIKey{Role: "operator"}))
-	operator.By, _ = o.a.Guard.Identify([]byte(key.Key), true, o.Now.Wall)
+	operator.By, _ = o.a.Guard.Identify([]byte(key.Key), access.Local, o.Now.Wall)
 	if _, err := o.a.Admin.ApplyLineup(t.Context(), operator, twoPeople()); !errors.Is(err, api.ErrForbidden) {
 		t.Fatal(err)
 	}

@@ -160,7 +160,7 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 	s.Admin = admin.New(admin.Node{
 		ID: node, Name: p.Name, Now: p.Now, Durably: s.Durably, Guard: p.Guard, Logger: p.Logger, Random: p.Random,
 		Audit:      func(e wire.AuditEntry) { p.Audit(e) },
-		StrictAuth: p.StrictAuth, BecameReady: p.BecameReady, PollInterval: p.pollInterval,
+		StrictAuth: p.StrictAuth, BecameReady: p.BecameReady, PollInterval: p.pollInterval, FetchFromMajority: s.Store.FetchQuorate,
 		FindChange: p.findChange, Pools: s, PutPrice: s.PutPrice,
 		Lines: p.lines, PrepareStrict: s.prepareStrict, Spelling: s.Spelling, ListAgents: s.ListAgents,
 	}, r, s.Statements)

@@ -9,6 +9,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/feature/replica"
@@ -47,10 +48,10 @@ func newOffices(t *testing.T) *offices {
 	o.a = o.services[0]
 	o.b = o.services[1]
 	o.agreeOnRights()
-	owner, _ := o.a.Guard.Identify(nil, true, o.Now.Wall)
+	owner, _ := o.a.Guard.Identify(nil, access.Local, o.Now.Wall)
 	key := must(o.a.Admin.CreateAPIKey(t.Context(), owner, wire.NewAPIKey{Role: "admin"}))
 	o.admin.Tenant = api.DefaultTenant
-	o.admin.By, _ = o.a.Guard.Identify([]byte(key.Key), true, o.Now.Wall)
+	o.admin.By, _ = o.a.Guard.Identify([]byte(key.Key), access.Local, o.Now.Wall)
 	o.team(o.a, "red", wire.TeamSettings{Budget: new("10/month")})
 	o.Settle()
 	return o

@@ -10,6 +10,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -33,7 +34,7 @@ func newKeyHolder(t *testing.T) keyHolder {
 	u := newVirtualUser(t, thousandAnHour)
 	u.routes = must(api.NewPublic(api.Options{Public: withoutProcess{Public: u.service}, Gate: u.service.Guard}))
 	u.divideStrictLimits() // for the budgets of keys
-	owner, _ := u.service.Guard.Identify(nil, true, u.service.Now().Wall)
+	owner, _ := u.service.Guard.Identify(nil, access.Local, u.service.Now().Wall)
 	return keyHolder{u, must(u.service.Admin.CreateAPIKey(t.Context(), owner, wire.NewAPIKey{Role: "admin"})).Key}
 }
 

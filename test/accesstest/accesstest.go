@@ -59,7 +59,7 @@ func callerOfSecondTenant(t *testing.T) *access.Caller {
 	if err := guard.Learn(key.ID(), record.Encode(), false); err != nil {
 		t.Fatal(err)
 	}
-	caller, verdict := guard.Identify([]byte(key.Reveal()), false, record.Created+1)
+	caller, verdict := guard.Identify([]byte(key.Reveal()), access.Remote, record.Created+1)
 	if verdict != access.Admitted {
 		t.Fatalf("the verdict is %v", verdict)
 	}

@@ -20,7 +20,6 @@ type conn struct {
 	now       time.Time         // the last look at Options.Now
 	readBy    readloop.Deadline // of an idle connection
 	writeBy   readloop.Deadline // of the responses
-	local     bool              // the client is on this machine
 	stage     stage             // what the current read deadline bounds
 	body      bool              // the head of the request that has begun is complete
 	greeted   bool              // it has sent something
@@ -88,7 +87,7 @@ func (c *conn) run(read []byte, lend func(unread []byte)) {
 		c.b.release()
 	}()
 	c.now = c.server.opts.Now()
-	c.req.Local, c.req.Remote = c.local, c.RemoteAddr()
+	c.req.Remote = c.RemoteAddr()
 	left := c.loop.Resume(c.Conn, c, read)
 	if c.result != general {
 		return

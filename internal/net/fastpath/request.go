@@ -89,8 +89,6 @@ type Request struct {
 	Traced bool
 	// Remote is where the connection comes from.
 	Remote net.Addr
-	// Local is whether the connection comes from this machine.
-	Local bool
 
 	// State is for the Handler.
 	State any

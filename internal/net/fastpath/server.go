@@ -173,7 +173,7 @@ func (s *Server) serve(nc net.Conn, read []byte) {
 
 // take returns a connection that the caller must run. A stopped server closes it, and returns nil.
 func (s *Server) take(nc net.Conn) *conn {
-	c := &conn{Conn: nc, server: s, local: isLoopback(nc.RemoteAddr())}
+	c := &conn{Conn: nc, server: s}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopped {
@@ -183,11 +183,6 @@ func (s *Server) take(nc net.Conn) *conn {
 	s.conns[c] = struct{}{}
 	s.wg.Add(1)
 	return c
-}
-
-func isLoopback(a net.Addr) bool {
-	t, ok := a.(*net.TCPAddr)
-	return ok && t.IP.IsLoopback()
 }
 
 func (s *Server) end(c *conn) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"sync"
 	"time"
 
@@ -31,7 +30,7 @@ func (s *Server) begin(ctx context.Context, info *tap.Info) (context.Context, er
 		if values := info.Header["authorization"]; len(values) == 1 {
 			key = access.Bearer([]byte(values[0]))
 		}
-		caller, err := s.Gateway.Identify(key, isLocal(ctx), s.Gateway.Now())
+		caller, err := s.Gateway.Identify(key, originOf(ctx), s.Gateway.Now())
 		if err != nil {
 			return ctx, s.refuse(ctx, err)
 		}
@@ -45,13 +44,12 @@ func (s *Server) begin(ctx context.Context, info *tap.Info) (context.Context, er
 	return ctx, nil
 }
 
-func isLocal(ctx context.Context) bool {
+func originOf(ctx context.Context) access.Origin {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
-		return false
+		return access.Remote
 	}
-	a, ok := p.Addr.(*net.TCPAddr)
-	return ok && a.IP.IsLoopback()
+	return api.OriginOf(p.Addr)
 }
 
 // callLimit bounds the calls in progress.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"strconv"
 
@@ -116,9 +115,8 @@ func FromEdges(o Options) (http.Handler, error) {
 func (s *Server) answerEdge(w http.ResponseWriter, r *http.Request, c *call) error {
 	ctx, cancel := context.WithTimeout(r.Context(), s.CallTimeout)
 	defer cancel()
-	client, err := netip.ParseAddrPort(r.RemoteAddr)
-	local, now := err == nil && client.Addr().Unmap().IsLoopback(), s.Gateway.Now()
-	caller, err := s.Gateway.Identify(access.Bearer([]byte(r.Header.Get("Authorization"))), local, now)
+	now := s.Gateway.Now()
+	caller, err := s.Gateway.Identify(access.Bearer([]byte(r.Header.Get("Authorization"))), api.OriginOfText(r.RemoteAddr), now)
 	if err != nil {
 		return err
 	}

@@ -304,7 +304,7 @@ func runAuth(c *conn, _ string, args [][]byte) {
 
 // authenticate uses an API key for this and all further commands.
 func (c *conn) authenticate(key []byte) bool {
-	caller, err := c.server.Gateway.Identify(key, c.local, c.now)
+	caller, err := c.server.Gateway.Identify(key, c.origin, c.now)
 	if errors.Is(err, api.ErrUnavailable) { // The key may be valid, and clients do not repeat WRONGPASS.
 		c.became(c.fail(err))
 		return false

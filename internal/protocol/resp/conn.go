@@ -32,7 +32,7 @@ type conn struct {
 	server *Server
 	id     int64
 	name   string // by CLIENT SETNAME
-	local  bool
+	origin access.Origin
 	key    []byte // the API key of AUTH
 
 	holder  atomic.Pointer[access.Caller] // the caller whose tenant has a place for the connection; the server reads this field
@@ -89,9 +89,8 @@ type conn struct {
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
-	a, ok := nc.RemoteAddr().(*net.TCPAddr)
 	c := &conn{
-		Conn: nc, server: s, id: s.ids.Add(1), local: ok && a.IP.IsLoopback(), out: reply{resp: 2},
+		Conn: nc, server: s, id: s.ids.Add(1), origin: api.OriginOf(nc.RemoteAddr()), out: reply{resp: 2},
 		throttle: throttle{pipeline: s.Limiter.NewPipeline()},
 	}
 	c.enter = c.enterTransaction
@@ -101,7 +100,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 // serve answers commands until the connection ends.
 func (c *conn) serve() {
 	c.in = make([]byte, smallBuffer)
-	if caller, isAdmitted := c.server.Gateway.Recognise(nil, c.local); isAdmitted && c.takePlace(caller) {
+	if caller, isAdmitted := c.server.Gateway.Recognise(nil, c.origin); isAdmitted && c.takePlace(caller) {
 		c.known = true
 	} else {
 		c.armed = true
@@ -308,7 +307,7 @@ func (c *conn) failProtocol(err error) {
 // identify finds the sender of the present commands.
 func (c *conn) identify() error {
 	if c.caller == nil && c.failed == nil {
-		c.caller, c.failed = c.server.Gateway.Identify(c.key, c.local, c.now)
+		c.caller, c.failed = c.server.Gateway.Identify(c.key, c.origin, c.now)
 	}
 	return c.failed
 }

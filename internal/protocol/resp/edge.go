@@ -181,7 +181,7 @@ func (c *conn) resume(r *http.Request) error {
 	// Unread bytes of a request hold up the other requests of its tunnel, so the first command waits for as many as fit.
 	c.in, c.need = make([]byte, smallBuffer), int(min(r.ContentLength, int64(full.total)))
 	// With a key that has ended, each command gets the error.
-	if caller, isAdmitted := c.server.Gateway.Recognise(key, c.local); isAdmitted && !c.takePlace(caller) {
+	if caller, isAdmitted := c.server.Gateway.Recognise(key, c.origin); isAdmitted && !c.takePlace(caller) {
 		return errHomeRefuses
 	}
 	return nil
@@ -204,6 +204,9 @@ func (c *requestConn) Read(p []byte) (int, error) {
 func (c *requestConn) Write(p []byte) (int, error) { return c.w.Write(p) }
 
 func (c *requestConn) RemoteAddr() net.Addr {
+	if a, ok := access.ParseOtherUserAddr(c.r.RemoteAddr); ok {
+		return a
+	}
 	client, _ := netip.ParseAddrPort(c.r.RemoteAddr) // an invalid address is not local
 	return net.TCPAddrFromAddrPort(client)
 }

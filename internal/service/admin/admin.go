@@ -39,6 +39,9 @@ type Node struct {
 	BecameReady  <-chan struct{}
 	PollInterval func(usual time.Duration) time.Duration
 
+	// FetchFromMajority returns when this node has all that a majority of the nodes had at the time of the call.
+	FetchFromMajority func(context.Context) error
+
 	// Undo reads the audit log, and writes pools and prices, through these.
 	FindChange func(ctx context.Context, by *access.Caller, request string) (LoggedChange, error)
 	Pools      Pools

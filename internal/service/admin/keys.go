@@ -47,6 +47,9 @@ func (s *Admin) CreateAPIKey(ctx context.Context, by *access.Caller, k wire.NewA
 	if err := r.Scope.Fits(r.Role); err != nil {
 		return wire.APIKey{}, api.Invalid("agents", "%v", err)
 	}
+	if err := s.confirmIssuer(ctx, by); err != nil {
+		return wire.APIKey{}, err
+	}
 	if err := s.mayIssue(by, &r, 1); err != nil {
 		return wire.APIKey{}, err
 	}
@@ -207,6 +210,9 @@ func (s *Admin) reachableKey(by *access.Caller, id string) (access.Key, error) {
 
 // RotateAPIKey implements api.AccessControl.
 func (s *Admin) RotateAPIKey(ctx context.Context, by *access.Caller, id string, grace time.Duration) (wire.APIKey, error) {
+	if err := s.confirmIssuer(ctx, by); err != nil {
+		return wire.APIKey{}, err
+	}
 	if by.Role == access.Agent && by.Key == id {
 		return s.replaceOwnKey(ctx, by, grace)
 	}

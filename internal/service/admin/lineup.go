@@ -34,7 +34,7 @@ func (s *Admin) ApplyLineup(ctx context.Context, c api.ChangeCall, in wire.Lineu
 	if err != nil {
 		return out, err
 	}
-	records, err := s.memberKeys(c, plan.keyed...)
+	records, err := s.memberKeys(ctx, c, plan.keyed...)
 	if err != nil {
 		return out, err
 	}

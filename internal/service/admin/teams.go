@@ -325,7 +325,7 @@ func (s *Admin) PutMember(ctx context.Context, c api.ChangeCall, team, name stri
 		if err := checkKeyHolder(&p); err != nil {
 			return wire.Changed{}, err
 		}
-		if keys, err = s.memberKeys(c, p.Name); err != nil {
+		if keys, err = s.memberKeys(ctx, c, p.Name); err != nil {
 			return wire.Changed{}, err
 		}
 		if in.Lead {
@@ -365,13 +365,18 @@ func checkKeyHolder(p *ratelimit.Policy) error {
 }
 
 // memberKeys returns the records of new keys for some members, if the caller may issue them.
-func (s *Admin) memberKeys(c api.ChangeCall, names ...string) (records []access.KeyRecord, err error) {
+func (s *Admin) memberKeys(ctx context.Context, c api.ChangeCall, names ...string) (records []access.KeyRecord, err error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
 	if s.node.Guard.Keyless() {
 		return nil, fmt.Errorf("%w: the first API key must be that of an administrator: run clawd key create --role admin, "+
 			"and set CLAWD_API_KEY to that key", api.ErrConflict)
+	}
+	if !c.DryRun {
+		if err := s.confirmIssuer(ctx, c.By); err != nil {
+			return nil, err
+		}
 	}
 	for _, name := range names {
 		records = append(records, access.KeyRecord{

@@ -6,6 +6,9 @@
 // read: creating the first API key, and requests between nodes where neither a
 // peer secret nor certificates are configured.
 //
+// Until a key exists, the node also asks the system for the user of each client, and lets
+// other users only spend; see [Clients].
+//
 // All nodes of a user share the secret, so that a second node joins the first one
 // without any setting. It is in the state directory of the user. A copy in each
 // data directory serves the administrator's tools when the node runs as a system

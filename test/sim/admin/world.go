@@ -168,7 +168,7 @@ func (w *world) start(m *machine) {
 
 // admin returns the administrator as a machine knows them.
 func (w *world) admin(m *machine) *access.Caller {
-	by, _ := w.services[m].Guard.Identify([]byte(w.adminKey), true, w.Instant(m).Wall)
+	by, _ := w.services[m].Guard.Identify([]byte(w.adminKey), access.Local, w.Instant(m).Wall)
 	return by
 }
 
