@@ -144,7 +144,7 @@ async def test_a_cancelled_attempt_leaves_no_lock(
         async with AsyncOpenClawClient(base_url=clawd.url, http_client=http, timeout=PATIENT) as cancelled:
             attempt = asyncio.create_task(take())
             await network.is_sent.wait()
-            while attempt.cancel() and again:
+            while attempt.cancel() and again:  # noqa: ASYNC110 - as a cancel scope of AnyIO does
                 await asyncio.sleep(0)
             await asyncio.wait([attempt])
             assert attempt.cancelled()
