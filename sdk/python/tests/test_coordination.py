@@ -165,11 +165,12 @@ def test_an_interrupted_attempt_leaves_no_lock(clawd: ClawdProcess, client: Open
         time.sleep(0.1)
         signal.pthread_kill(main, signal.SIGINT)
         time.sleep(0.3)
-        return http_of_node.send(request)
+        with httpx2.Client() as direct:
+            response: httpx2.Response = direct.send(request)
+        return response
 
     main = threading.get_ident()
     with (
-        httpx2.Client() as http_of_node,
         ThreadPoolExecutor(1) as pool,
         httpx2.Client(transport=Interrupting()) as http,
         OpenClawClient(base_url=clawd.url, http_client=http) as interrupted,
