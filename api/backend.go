@@ -42,4 +42,5 @@ type Page struct {
 type Written struct {
 	Version string // opaque: no quotes, spaces or control characters; the ETag contains it
 	Created bool   // the name did not exist before
+	Stored  any    // points to the written object if the node has completed it, and is nil otherwise
 }

@@ -3884,11 +3884,11 @@ components:
       additionalProperties: false
       required: [capacity, interval_seconds]
       description: |
-        A limit that the caller sends. Unless it is `independent`, it decides only if no stored policy matches the agent, or the policy has
-        `allow_inline: true`. A token bucket needs `refill_rate`, and a window does not. Limits with the same `name` share their
-        consumption, and so do all limits of an agent that have no name. A caller that changes the numbers therefore keeps its
-        level. On a node, an agent has at most 8 live limits for each name, and 256 names. `RateLimit-Policy` names the limit that
-        decided.
+        A limit that the caller sends. If a stored policy matches the agent, the call must fit both, unless the policy's field `inline`
+        says otherwise. A token bucket needs `refill_rate`, and a window does not. Limits with the same `name` share their
+        consumption, so a caller that changes the numbers keeps its level. Limits without a name count apart if their numbers differ,
+        but fixed windows of one length count together. On a node, an agent has at most 8 limits for each name, 256 names, and 256
+        limits without a name. `RateLimit-Policy` names the limit that decided.
       properties:
         capacity: { $ref: "#/components/schemas/Capacity" }
         refill_rate: { $ref: "#/components/schemas/RefillRate" }
@@ -3899,11 +3899,12 @@ components:
           maxLength: 128
           description: |
             The limit counts only the calls that state this name, such as the name of a route. A node shows a name of more than 39
-            bytes in a short form, which ends with a hash.
+            bytes in a short form, which ends with a hash. If the name begins with `forget-idle:`, the nodes delete the limit's idle
+            buckets, and their totals.
         independent:
           type: boolean
           description: |
-            The limit applies whatever policy the agent has, and its calls count against nothing else. Stops still apply. It needs a
+            The agent's policy neither counts the call nor replaces the limit. Stops still apply. It needs a
             `name`, and goes neither with money, a model nor a reservation.
     Algorithm:
       type: string
@@ -4328,9 +4329,16 @@ components:
           description: >-
             Whether the nodes delete an agent and its lifetime total once it has been idle for a day and its bucket is
             full. Use it for limits per address or per request. Bills and running budgets stay. Default: false.
+        inline:
+          type: string
+          enum: [both, policy, request]
+          description: >-
+            What applies if a request brings its own limit. With `both`, the call must fit that limit and this policy. With `policy`,
+            this policy replaces the limit, and with `request`, the limit replaces this policy. Answers omit `both`. A write that
+            omits the field keeps `policy`, which a new policy also takes from its parent. Otherwise, the write stores `both`.
         allow_inline:
           type: boolean
-          description: "Whether a limit that a caller sends replaces this policy. Default: false."
+          description: "`true` is another spelling of `inline: request`. Answers have both spellings."
         minority:
           type: string
           enum: ["", hold]
@@ -4422,7 +4430,7 @@ components:
             during a partition or after a crash. A node admits a call only from its own part, called its rights. If the remaining
             rights are on nodes that it cannot reach, it denies the call with the reason `rights_elsewhere`. If you set this field
             on a policy, it applies to all limits of the policy. You cannot combine `strict` with `shadow`, `on_exhaustion`, pools,
-            adaptive rates or `allow_inline`.
+            adaptive rates or `inline: request`.
         limits:
           type: array
           maxItems: 8
@@ -6211,6 +6219,9 @@ components:
         consumed: { type: integer, format: int64, minimum: 0 }
         refunded: { type: integer, format: int64, minimum: 0 }
         name: { type: string, description: "The name of a limit that a caller sent." }
+        beside:
+          type: boolean
+          description: The limit of a request has this bucket beside a policy. The agent's totals omit it, because the policy's bucket has the same calls.
         reset_ms: { type: integer, format: int64, minimum: 1, description: "Until the bucket is full. Absent if it is." }
         next_token_ms: { $ref: "#/components/schemas/NextTokenMS" }
     Refill:

@@ -132,6 +132,9 @@ func put[T interface{ Validate() error }](w http.ResponseWriter, r *http.Request
 		return err
 	}
 	w.Header().Set("ETag", etag(written.Version))
+	if stored, isCompleted := written.Stored.(*T); isCompleted {
+		body = *stored
+	}
 	writeJSON(w, createdOr(http.StatusOK, written), body)
 	return nil
 }

@@ -83,7 +83,7 @@ func (a *Agents) ConsumeAmounts(ctx context.Context, agent string, in ConsumeReq
 }
 
 // ConsumeInline is Consume with a limit in the request. Calls with equal limits share a bucket.
-// A stored policy that matches the agent and forbids inline limits takes precedence, unless the
+// The call must also fit the agent's stored policy, unless that states another inline mode, or the
 // limit is independent.
 func (a *Agents) ConsumeInline(ctx context.Context, agent string, tokens int64, p InlinePolicy) (Decision, error) {
 	return a.consume(ctx, agent, wire.ConsumeRequest{Tokens: &tokens, Policy: &p})
@@ -95,12 +95,6 @@ func (a *Agents) consume(ctx context.Context, agent string, in wire.ConsumeReque
 }
 
 func (a *Agents) consumeTimed(ctx context.Context, agent string, in wire.ConsumeRequest) (timedDecision, error) {
-	d, err := a.askToConsume(ctx, agent, in)
-	a.t.replaced.check(ctx, in.Policy, &d.Decision.Decision, d.window)
-	return d, err
-}
-
-func (a *Agents) askToConsume(ctx context.Context, agent string, in wire.ConsumeRequest) (timedDecision, error) {
 	hasCompany := a.t.sharing.consumptions.enter()
 	defer a.t.sharing.consumptions.leave()
 	if hasCompany {

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -38,18 +39,17 @@ const (
 
 // MiddlewareOptions describe the limit of a handler.
 type MiddlewareOptions struct {
-	// Key names the agent of a request with any text. "" lets the request pass. Limits of one key
-	// count each other's calls, unless they have different names. Default: "http:" and the IP address
-	// of the connection.
+	// Key names the agent of a request with any text. "" lets the request pass. Default: "http:" and
+	// the IP address of the connection.
 	Key func(*http.Request) string
 	// Tokens is the cost of a request. Default: 1.
 	Tokens func(*http.Request) int64
 	// Session names the session of a request with any text, such as its user, for limits with the
 	// scope "session". The handler finds it with RequestSession.
 	Session func(*http.Request) string
-	// Limit applies unless a stored policy matches the agent. An Independent limit always applies, and
+	// Limit applies beside the agent's stored policy, unless that replaces it. An Independent limit
 	// does not go with Reserve. Default: the policy of the node. With the default Key, a limit without
-	// a Name gets one from its numbers, such as "100/60s http:".
+	// a Name gets one such as "forget-idle:100/60s http:", so that the nodes forget idle addresses.
 	Limit *InlinePolicy
 	// ForgetIdle puts "forget-idle:" before each key, so that the nodes forget an idle agent whose
 	// bucket is full. The pattern of a stored policy must begin with that prefix, too.
@@ -124,14 +124,17 @@ func withDefaultKey(o MiddlewareOptions) MiddlewareOptions {
 	return o
 }
 
-// limitName forms a name as the adapters of the SDKs do. It has at most 39 bytes, because a node shows a
-// longer name in another form.
+// limitName forms a name as the adapters of the SDKs do. It asks the nodes to forget idle buckets, unless
+// the prefix of the agents does. It has at most 39 bytes, because a node shows a longer name in another form.
 func limitName(limit *InlinePolicy, prefix string) string {
 	amount := strconv.FormatInt(limit.Capacity, 10)
 	if rate := limit.RefillRate.String(); limit.RefillRate > 0 && rate != amount {
 		amount += "+" + rate
 	}
 	name := fmt.Sprintf("%s/%vs %s", amount, limit.IntervalSeconds, prefix)
+	if !strings.HasPrefix(prefix, ratelimit.ForgetIdlePrefix) {
+		name = ratelimit.ForgetIdlePrefix + name
+	}
 	if len(name) <= 39 {
 		return name
 	}

@@ -109,7 +109,6 @@ func (h *Holds) open(
 	c, ans, err := send(ctx, agentPath(agent, "/reservations"), in)
 	if err == nil {
 		d, err = ans.holdDecision(c)
-		h.t.replaced.check(ctx, in.Policy, &d.Decision.Decision, 0) // The window may be that of the open holds.
 	}
 	if !d.Allowed && isInDoubt.Load() {
 		h.searchOrphan(c, c.idempotencyKey(ctx))

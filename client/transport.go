@@ -37,7 +37,6 @@ type transport struct {
 	orphans        orphan.List
 	sharing        sharing
 	lines          lines
-	replaced       replacedLimits
 	lockAddress    atomic.Int64 // see lockRoute
 }
 

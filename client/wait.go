@@ -25,7 +25,6 @@ func (a *Agents) ConsumeWithin(ctx context.Context, agent string, wait time.Dura
 	} else {
 		err = ans.decode(c, &d.Decision)
 	}
-	a.t.replaced.check(ctx, in.Policy, &d.Decision, timingOf(ans.header).window)
 	return d, err
 }
 

@@ -11,7 +11,7 @@ import (
 const (
 	MaxNameBytes   = 128  // tenant, agent, policy and node names
 	MaxKVKeyBytes  = 1024 // keys of the key-value store
-	MaxInlineBytes = 64   // an inline limit: three varints, and a reserve
+	MaxInlineBytes = 65   // an inline limit: its name, three varints and a mark
 )
 
 var (

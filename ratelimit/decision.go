@@ -33,6 +33,11 @@ type Decision struct {
 	Matched *Compiled
 }
 
+// ListsInline reports whether a request's limit has applied beside a policy. That limit is the last.
+func (d *Decision) ListsInline() bool {
+	return len(d.Limits) > 0 && d.Limits[len(d.Limits)-1].Rule.IsInline
+}
+
 // LimitState is the decision of one limit about a call.
 type LimitState struct {
 	Rule       *Rule

@@ -1,6 +1,7 @@
 package ratelimit
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -10,7 +11,8 @@ import (
 )
 
 // ForgetIdlePrefix begins the name of an agent that the nodes forget, as under Policy.ForgetIdle. If
-// its limit comes with the request, they wait only for twice the time in which its bucket fills.
+// its limit comes with the request, they wait only for twice the time in which its bucket fills. The
+// prefix can also begin the name of such a limit, and then concerns only the buckets of that limit.
 const ForgetIdlePrefix = "forget-idle:"
 
 // ErrInvalidInline is the kind of every error of ParseInline.
@@ -25,6 +27,9 @@ const maxInlineName = 39
 // namedMark begins the form of a limit with a name. It is no valid varint, so versions without names
 // do not take the key for a limit.
 const namedMark = "\x80\x00"
+
+// besideMark ends the form of a limit with IsBeside. No varint ends with this byte.
+const besideMark = "\x80"
 
 // InlineName returns the form of a limit's name that nodes store and show. A long name keeps its
 // beginning, and ends with a tilde and a hash of the whole name. The result is its own stored form.
@@ -57,14 +62,27 @@ func CutInlineName(s string) (name, rest string) {
 }
 
 // CountsWith reports whether two inline limits of an agent count each other's consumption. Limits
-// with different names never do, and limits with the same name always do. Without a name, a fixed
-// window does so only with limits of the same period: a request can have one limit per minute and
-// another per day, and counts in each.
-func (l *Limit) CountsWith(other *Limit) bool {
-	if l.Name != "" || other.Name != "" {
-		return l.Name == other.Name
+// with different names never do, and limits with the same name always do. Limits without a name do if
+// their numbers are equal. Two fixed windows need only the same period, because Envoy has no names,
+// and keeps a count when its limit changes.
+func (l *Limit) CountsWith(other *Limit) bool { return l.Count() == other.Count() }
+
+// Count identifies the consumption that an inline limit counts; see CountsWith.
+type Count struct {
+	name                   string
+	period, span, capacity int64
+	rateNum, rateDen       uint64
+}
+
+// Count returns what l shares with the limits that count with it.
+func (l *Limit) Count() Count {
+	switch {
+	case l.Name != "":
+		return Count{name: l.Name}
+	case l.Period > 0:
+		return Count{period: l.Period}
 	}
-	return l.Period|other.Period == 0 || l.TimeToFill() == other.TimeToFill()
+	return Count{span: l.Span, capacity: l.Capacity, rateNum: l.RateNum, rateDen: l.RateDen}
 }
 
 // AppendInline appends the form of l that is part of a bucket's key: its name if it has one, and then the capacity in
@@ -72,7 +90,14 @@ func (l *Limit) CountsWith(other *Limit) bool {
 // other fields of an inline policy have their defaults, so equal limits have equal bytes, and every peer can derive
 // the limit from the key.
 func (l Limit) AppendInline(b []byte) []byte {
-	b = l.AppendInlineName(b)
+	b = l.appendInlineNumbers(l.AppendInlineName(b))
+	if l.IsBeside {
+		return append(b, besideMark...)
+	}
+	return b
+}
+
+func (l *Limit) appendInlineNumbers(b []byte) []byte {
 	if l.Period > 0 {
 		return l.appendInlineWindow(b)
 	}
@@ -87,11 +112,12 @@ func (l Limit) AppendInline(b []byte) []byte {
 // ParseInline is the reverse of AppendInline. It rejects invalid limits and non-canonical forms.
 func ParseInline(s string) (Limit, error) {
 	name, rest := CutInlineName(s)
+	rest, isBeside := strings.CutSuffix(rest, besideMark)
 	l, err := parseUnnamed(rest)
 	if err != nil {
 		return Limit{}, err
 	}
-	l.Name = name
+	l.Name, l.IsBeside = name, isBeside
 	return l, nil
 }
 
@@ -150,7 +176,15 @@ func CompileInline(l Limit) *Compiled {
 	if l.IsLeftToPool() {
 		p.Name = SourcePool
 	}
-	return &Compiled{Policy: p, Limit: l, Inline: true, Single: true, Plan: singlePlan(&p)}
+	c := &Compiled{Policy: p, Limit: l, Inline: true, Single: true, Plan: singlePlan(&p)}
+	if l.IsBeside {
+		c.Limited, c.Single = true, false
+		c.Rule = c.Plan.Rules[0]
+		c.Rule.Name = cmp.Or(l.Name, CapacityName)
+		c.Rule.Label = inlineName + "/" + c.Rule.Name
+		c.Rule.IsInline, c.Rule.Compiled = true, c
+	}
+	return c
 }
 
 // spans are the intervals in which people state rates, in seconds.

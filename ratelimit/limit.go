@@ -23,6 +23,9 @@ type Limit struct {
 	// Independent is set if the limit of a request applies whatever policy the agent has. It is no
 	// part of the bucket's key.
 	Independent bool
+	// IsBeside marks the bucket that a request's limit has beside a policy. Its consumption is also in
+	// the agent's own bucket, and so is no part of the agent's totals.
+	IsBeside bool
 	// HoldForever keeps the predicted share of a silent peer for ever.
 	HoldForever bool
 	// DefaultFloor is set if the policy states no floor. D then grows with the cluster; see FloorAmong.

@@ -30,6 +30,8 @@ type Rule struct {
 	NeedsCost bool
 	// Assumes lets the node replace an unknown price or bound with a cautious assumption.
 	Assumes bool
+	// IsInline is set for a request's limit that applies beside a policy.
+	IsInline bool
 	// Flag makes an exhausted limit allow every call, as debt. Throttle is the bucket that an exhausted limit allows calls from.
 	Flag     bool
 	Throttle *Compiled
@@ -44,7 +46,7 @@ type Rule struct {
 // Own reports whether the rule is the capacity of the agent's own bucket. That bucket counts all
 // consumption, so a simulated capacity has another one.
 func (r *Rule) Own() bool {
-	return r.Name == CapacityName && r.Scope == ScopeAgent && r.Budget == nil && !r.Simulated
+	return r.Name == CapacityName && r.Scope == ScopeAgent && r.Budget == nil && !r.Simulated && !r.IsInline
 }
 
 // simulates reports whether a limit is Rule.Simulated. A fixed window counts denied calls anyway, as

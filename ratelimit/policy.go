@@ -93,8 +93,10 @@ type Policy struct {
 	Durability Durability `json:"durability,omitempty"`
 	// Floor is the greatest debt in tokens; 0 forgives all. Default: Capacity, and more in a cluster.
 	Floor *int64 `json:"floor,omitempty"`
-	// AllowInline lets the limit that a caller sends with its request replace this
-	// policy. The default is false: a caller cannot replace a stored limit.
+	// InlineMode is InlineBoth, InlinePolicy or InlineRequest. Nodes omit InlineBoth when they show a
+	// policy. A write without a mode keeps InlinePolicy, and otherwise stores InlineBoth.
+	InlineMode string `json:"inline,omitempty"`
+	// AllowInline, if it is true, is another spelling of InlineRequest.
 	AllowInline *bool `json:"allow_inline,omitempty"`
 	// ForgetIdle deletes an agent and its lifetime total once the agent has been idle for a day and its
 	// bucket is full. Its bills and its running budgets stay.
@@ -175,6 +177,9 @@ func (p Policy) Validate() error {
 	case p.OnExpiry != "" && p.OnExpiry != ExpiryEstimate && p.OnExpiry != ExpiryCancel:
 		return fieldError("on_expiry", "must be %s or %s", ExpiryEstimate, ExpiryCancel)
 	}
+	if err := p.validateInlineMode(); err != nil {
+		return err
+	}
 	if p.Several() {
 		if err := p.validateLimits(); err != nil {
 			return err
@@ -252,10 +257,6 @@ func validateMatch(match string) error {
 
 // GroupName returns the name in the keys of the buckets that the agents of the policy share.
 func (p *Policy) GroupName() string { return cmp.Or(p.CountsAs, p.Name) }
-
-// InlineAllowed reports whether the limit that a caller sends with its request
-// replaces this stored policy.
-func (p Policy) InlineAllowed() bool { return p.AllowInline != nil && *p.AllowInline }
 
 // Limit compiles a valid policy.
 //

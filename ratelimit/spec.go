@@ -338,7 +338,7 @@ func (p *Policy) validateMode() error {
 		return nil
 	}
 	if p.Adaptive() && p.Mode == ModeStrict || p.InlineAllowed() {
-		return fieldError("mode", "strict does not go with a pool, an adaptive rate or allow_inline")
+		return fieldError("mode", "strict does not go with a pool, an adaptive rate or inline: request")
 	}
 	for i := range p.Limits {
 		s := &p.Limits[i]

@@ -34,6 +34,8 @@ type Compiled struct {
 	CountsOnly bool
 	// Inline is set if the policy was sent with a request.
 	Inline bool
+	// InlineMode is the mode in force for the policy's agents. It is "" for the bucket of a limit.
+	InlineMode string
 	// Single is set if the agent's own bucket is its only limit.
 	Single bool
 	// Strict is set if the bucket is that of a strict limit. It only counts, and the rights of the node decide.
@@ -59,6 +61,7 @@ func (c *Compiled) SharedPoolRule() *Rule {
 
 func (pl *planner) compile(p *Policy) *Compiled {
 	c := &Compiled{Policy: *p, Limit: p.Limit(), Adaptive: p.Adaptive(), Plan: pl.plan(p), Single: !p.Several()}
+	c.InlineMode = pl.inlineModeOf(c)
 	c.CountsOnly = !slices.ContainsFunc(c.Plan.Rules, (*Rule).Own)
 	if !c.CountsOnly && p.strict(&p.Terms) {
 		c.Strict, c.CountsOnly = true, true
@@ -122,7 +125,7 @@ func NewTable(policies []Policy, def Policy) *Table {
 		}
 	}
 	planner.parents = parents
-	return &Table{matching: glob.NewTable(entries), def: planner.compile(&def), planner: planner, all: all, named: named, groups: groups}
+	return &Table{matching: glob.NewTable(entries), def: planner.compileDefault(&def), planner: planner, all: all, named: named, groups: groups}
 }
 
 // Group returns the rule of a limit that the agents under a policy share, by the two names in its keys; nil when there is none.
@@ -194,34 +197,6 @@ func (t *Table) lookupName(agent string) (c *Compiled, source string) {
 		return c, SourceMatch
 	}
 	return t.def, SourceDefault
-}
-
-// InlineApplies reports whether a request has a limit of its own that decides it.
-func (t *Table) InlineApplies(q *Request) bool {
-	return q.Inline.Capacity > 0 && (q.Inline.Independent || t.InlineAllowed(q.Agent))
-}
-
-// InlineAllowed reports whether a limit that a caller sends with its request replaces the agent's policy. It replaces the default
-// policy unless AllowInline is false, and a stored policy only if AllowInline is true.
-func (t *Table) InlineAllowed(agent string) bool {
-	return allowsInline(t.Lookup(agent))
-}
-
-// InlineAllowedWith is InlineAllowed for an agent with another assignment, which may be nil.
-func (t *Table) InlineAllowedWith(agent string, a *Assignment) bool {
-	return allowsInline(t.LookupWith(agent, a))
-}
-
-func allowsInline(c *Compiled, source string) bool {
-	if source == SourceDefault && c.Policy.AllowInline == nil {
-		return !c.Policy.Several()
-	}
-	for _, r := range c.Plan.Rules {
-		if r.Strict { // of a parent: a limit in the request would replace it
-			return false
-		}
-	}
-	return c.Policy.InlineAllowed()
 }
 
 // Matching yields the policies that match an agent, the one in force first, and whether each is for exactly this name. The default policy

@@ -41,20 +41,28 @@ func TestLookup(t *testing.T) {
 	}
 }
 
-func TestAStoredPolicyGivesWayOnlyIfItSaysSo(t *testing.T) {
-	yes, no := true, false
-	open, several, closed := policyFor("open", ""), policyFor("default", ""), policyFor("default", "")
-	open.AllowInline, closed.AllowInline = &yes, &no
-	several.Shadow = true
-	table := NewTable([]Policy{policyFor("stored", ""), policyFor("team", "team/*"), open}, policyFor("default", ""))
-	for agent, want := range map[string]bool{"stored": false, "team/a": false, "open": true, "unknown": true} {
-		if got := table.InlineAllowed(agent); got != want {
+func TestThePolicyStatesWhatAppliesBesideTheLimitOfARequest(t *testing.T) {
+	open, plan, strict, member := policyFor("open", ""), policyFor("plan", ""), policyFor("strict", ""), policyFor("member", "")
+	open.AllowInline = new(true)
+	plan.InlineMode = InlinePolicy
+	strict.Mode = ModeStrict
+	member.Parent, member.InlineMode = "strict", InlineRequest
+	table := NewTable([]Policy{policyFor("stored", ""), open, plan, strict, member}, policyFor("default", ""))
+	for agent, want := range map[string]string{
+		"stored": InlineBoth, "plan": InlinePolicy, "open": InlineRequest, "member": InlinePolicy, "unknown": InlineRequest,
+	} {
+		if got := table.InlineMode(agent); got != want {
 			t.Errorf("%s: got %v, want %v", agent, got, want)
 		}
 	}
-	for _, def := range []Policy{several, closed} {
-		if NewTable(nil, def).InlineAllowed("unknown") {
-			t.Errorf("a caller can replace the default policy %+v", def)
+	several, closed, both := policyFor("default", ""), policyFor("default", ""), policyFor("default", "")
+	several.Shadow = true
+	closed.AllowInline = new(false)
+	both.InlineMode = InlineBoth
+	money := Policy{Name: "default", Limits: []LimitSpec{{Name: "spend", Unit: Money, Capacity: WholeQuantity(5), Terms: Terms{Window: &Window{Unit: Daily}}}}}
+	for def, want := range map[*Policy]string{&several: InlinePolicy, &closed: InlinePolicy, &both: InlineBoth, &money: InlineBoth} {
+		if got := NewTable(nil, *def).InlineMode("unknown"); got != want {
+			t.Errorf("the default policy %+v has the mode %s, want %s", def, got, want)
 		}
 	}
 }

@@ -64,6 +64,9 @@ type Bucket struct {
 	// ResetMS is the time until the bucket is full. NextTokenMS is as in Decision.
 	ResetMS     int64 `json:"reset_ms,omitempty"`
 	NextTokenMS int64 `json:"next_token_ms,omitempty"`
+	// Beside marks the bucket that a request's limit has beside a policy. The agent's totals omit it,
+	// because the policy's bucket has the same calls.
+	Beside bool `json:"beside,omitempty"`
 }
 
 // Refill is the current refill rate of an agent's bucket and its source. With a pool, it is the planned rate, up to which the

@@ -72,7 +72,7 @@ func ReplacedLimitsText(agents string, limits []string) string {
 		list += fmt.Sprintf(" and %d more", len(limits)-maxListed)
 	}
 	return fmt.Sprintf("For %s, the policy switches off the limits that callers send in their requests: %s. "+
-		"Such a limit stays in force only if the program marks it as independent.", agents, list)
+		"To keep them, give the policy inline: both. An independent limit stays in any case.", agents, list)
 }
 
 // String describes the change in one line.

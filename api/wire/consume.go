@@ -11,7 +11,7 @@ import (
 type ConsumeRequest struct {
 	// Tokens to consume, at least 1; nil = 1.
 	Tokens *int64 `json:"tokens,omitempty"`
-	// Policy is an optional limit of the caller. A matching policy without allow_inline takes precedence.
+	// Policy is an optional limit of the caller. It applies beside a matching policy, unless that states another inline mode.
 	Policy *InlinePolicy `json:"policy,omitempty"`
 	// Amounts is the consumption of limits that do not count tokens.
 	Amounts *Amounts `json:"amounts,omitempty"`
@@ -70,11 +70,11 @@ type InlinePolicy struct {
 	IntervalSeconds ratelimit.Decimal `json:"interval_seconds"`
 	// Algorithm is ratelimit.TokenBucket, which is the default, FixedWindow or SlidingWindow.
 	Algorithm string `json:"algorithm,omitempty"`
-	// Name makes the limit count only the calls that state this name. All limits of an agent that have
-	// no name count each other's calls.
+	// Name makes the limit count only the calls that state this name. Its count then continues when
+	// its numbers change. Limits without a name count apart if their numbers differ.
 	Name string `json:"name,omitempty"`
-	// Independent makes the limit apply whatever policy the agent has. Its calls count against nothing
-	// else. It needs a Name, and goes neither with money, a model nor a reservation.
+	// Independent keeps the calls out of the agent's policy, which then neither counts them nor replaces
+	// the limit. It needs a Name, and goes neither with money, a model nor a reservation.
 	Independent bool `json:"independent,omitempty"`
 }
 

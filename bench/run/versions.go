@@ -19,7 +19,10 @@ func versions(ctx context.Context, b *bench) (section, error) {
 	batch := &target{name: "batch", label: "a batch of 1,000 calls", load: wrkLoad{prefix: fullAgents, script: batchScript}}
 	denied := &target{name: "denied", label: "denied", load: wrkLoad{prefix: emptyAgents, denied: true, agents: b.agents}}
 	flood := &target{name: "flood", label: "denied, for a million agents", load: wrkLoad{prefix: emptyAgents, denied: true, agents: million, script: "uniform"}}
-	for _, kind := range append(callsByKind(), batch, denied, flood) {
+	const limit = `{"tokens":1,"policy":{"capacity":9000000000,"refill_rate":1000,"interval_seconds":1}}`
+	inline := &target{name: "inline", label: "a limit in the request, and no policy", load: wrkLoad{prefix: "inline", body: limit}}
+	both := &target{name: "both", label: "a limit in the request, and a policy", load: wrkLoad{prefix: fullAgents, body: limit}}
+	for _, kind := range append(callsByKind(), inline, both, batch, denied, flood) {
 		before, now := *kind, *kind
 		if err := b.ownNodeOf(ctx, b.before, &before); err != nil {
 			return section{}, err

@@ -63,6 +63,7 @@ var fixedWords = map[string][]string{
 	"--minority":         {ratelimit.MinorityHold},
 	"--mode":             {ratelimit.ModeEventual, ratelimit.ModeStrict},
 	"--on-exhaustion":    {ratelimit.ExhaustionDeny, ratelimit.ExhaustionThrottle, ratelimit.ExhaustionFlag},
+	"--inline":           {ratelimit.InlineBoth, ratelimit.InlinePolicy, ratelimit.InlineRequest},
 	"--on-expiry":        {ratelimit.ExpiryEstimate, ratelimit.ExpiryCancel},
 	"--on-unavailable":   {"local", "deny", "allow"},
 	"--output":           wordsOf(formatTable, formatJSON),

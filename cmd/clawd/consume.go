@@ -29,7 +29,7 @@ func (q *tokenArgs) flags(cmd *cobra.Command) {
 }
 
 func (q *tokenArgs) policyFlag(cmd *cobra.Command) {
-	cmd.Flags().Var(&q.policy, "policy", "limit to apply unless a stored policy matches, such as 100/1m or 5/1h,algorithm=sliding-window,name=export")
+	cmd.Flags().Var(&q.policy, "policy", "limit to apply beside any stored policy, such as 100/1m or 5/1h,algorithm=sliding-window,name=export")
 }
 
 // onceFlag adds the idempotency key, for calls that a script may repeat.

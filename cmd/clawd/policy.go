@@ -203,6 +203,10 @@ func planStoredPolicies(r resource[client.Policy], stored, kept map[string]clien
 				printable(p.Name), ratelimit.MaxChain)
 		}
 		p.SetSince(&before, time.Time{}) // the node keeps the start of a rollover, so that is no difference
+		keepsMode := before.Name != "" && p.InlineModeAfter(&before) == cmp.Or(before.StatedInlineMode(), ratelimit.InlineBoth)
+		if keepsMode { // nor is another spelling of the mode
+			p.InlineMode, p.AllowInline = before.InlineMode, before.AllowInline
+		}
 	}
 	changes, err := r.plan(stored, wanted, true)
 	changes = slices.DeleteFunc(changes, func(ch change) bool {
@@ -328,10 +332,7 @@ func refillOf(p *client.Policy) string {
 func policyTable(policies []client.Policy) *table {
 	t := newTable("name", "match", "capacity", "refill", "limits", "durability", "inline")
 	for _, p := range policies {
-		inline, capacity := "yes", "-"
-		if !p.InlineAllowed() {
-			inline = "no"
-		}
+		inline, capacity := cmp.Or(p.StatedInlineMode(), ratelimit.InlineBoth), "-"
 		if p.Capacity > 0 || p.ZeroCapacity() {
 			capacity = itoa(p.Capacity)
 		}

@@ -52,7 +52,8 @@ var policyFlags = []policyFlag{
 	{member: "durability", about: "durability `mode` of consumption: async, reserve or sync"},
 	{member: "floor", about: "maximum debt in `tokens`"},
 	{member: "forget_idle", about: "delete agents that have been idle for a day; their bills stay", isSwitch: true},
-	{member: "allow_inline", about: "allow callers to replace this policy by a limit in the request", isSwitch: true},
+	{member: "inline", about: "`limit` that applies if a request brings its own: both (default), policy or request"},
+	{member: "allow_inline", about: "the same as --inline request", isSwitch: true},
 	{member: "minority", about: "`mode` of a node without contact to the majority: hold reserves the shares of the other nodes"},
 }
 
@@ -267,6 +268,10 @@ func (f fields) clearReplaced(member string) {
 	switch member {
 	case "warn_at", "allowed_models":
 		delete(f, member)
+	case "inline":
+		delete(f, "allow_inline")
+	case "allow_inline":
+		delete(f, "inline")
 	case "window":
 		delete(f, "refill_rate")
 		delete(f, "interval_seconds")

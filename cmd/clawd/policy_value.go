@@ -41,7 +41,9 @@ func (v *policyValue) String() string {
 	if p.Floor != nil {
 		parts = append(parts, "floor="+strconv.FormatInt(*p.Floor, 10))
 	}
-	if p.AllowInline != nil {
+	if p.InlineMode != "" {
+		parts = append(parts, "inline="+p.InlineMode)
+	} else if p.AllowInline != nil {
 		parts = append(parts, "allow_inline="+strconv.FormatBool(*p.AllowInline))
 	}
 	if p.ForgetIdle {

@@ -74,7 +74,9 @@ func agentOf(v *bucket.AgentView) wire.Agent {
 	at := make(map[crdt.Origin]int)
 	for i := range v.Buckets {
 		a.Buckets = append(a.Buckets, bucketOf(&v.Buckets[i]))
-		a.Origins = addOrigins(a.Origins, at, v.Buckets[i].Rows)
+		if !v.Buckets[i].Limit.IsBeside {
+			a.Origins = addOrigins(a.Origins, at, v.Buckets[i].Rows)
+		}
 	}
 	return a
 }
@@ -84,7 +86,8 @@ func bucketOf(b *bucket.View) wire.Bucket {
 		Policy: b.Policy, Source: translate.Source(b.Source),
 		Level: wholeDown(b.Level), Limit: b.Decision.Capacity / ratelimit.Token,
 		Consumed: wholeTokens(b.Total.Consumed), Refunded: wholeTokens(b.Total.Refunded),
-		Name: b.Limit.Name, ResetMS: millisUp(b.Decision.Reset), NextTokenMS: millisUp(b.Decision.Next),
+		Beside: b.Limit.IsBeside,
+		Name:   b.Limit.Name, ResetMS: millisUp(b.Decision.Reset), NextTokenMS: millisUp(b.Decision.Next),
 	}
 }
 

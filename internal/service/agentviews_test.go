@@ -91,15 +91,15 @@ func TestACallerCannotReplaceAStoredLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		u := newVirtualUser(t, thousandAnHour)
-		store := func(inline *bool) {
+		store := func(inline string) {
 			t.Helper()
-			p := wire.Policy{Name: "bots", Match: "bot:*", Capacity: 5, RefillRate: ratelimit.Whole(5), IntervalSeconds: ratelimit.Whole(86400), AllowInline: inline}
+			p := wire.Policy{Name: "bots", Match: "bot:*", Capacity: 5, RefillRate: ratelimit.Whole(5), IntervalSeconds: ratelimit.Whole(86400), InlineMode: inline}
 			if _, err := u.service.Admin.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
 				t.Fatal(err)
 			}
 		}
 		const path, own = "/v1/agents/bot:1/consume", `{"tokens":3,"policy":{"capacity":1000,"refill_rate":1000,"interval_seconds":1}}`
-		store(nil)
+		store(ratelimit.InlinePolicy)
 		for i, want := range []int{http.StatusOK, http.StatusTooManyRequests} {
 			if status, policy, limit := u.decision(path, own); status != want || !strings.HasPrefix(policy, `"bots"`) || limit != 5 {
 				t.Errorf("call %d: %d by %s, limit %d; want %d by the stored policy", i, status, policy, limit, want)
@@ -109,10 +109,9 @@ func TestACallerCannotReplaceAStoredLimit(t *testing.T) {
 		if want := "2 calls sent a limit of 1000 tokens, with a refill of 1000 every 1 s. This node ignored it"; !strings.Contains(words, want) {
 			t.Errorf("the reasons do not say %q:\n%s", want, words)
 		}
-		yes := true
-		store(&yes)
+		store(ratelimit.InlineRequest)
 		if status, policy, _ := u.decision(path, own); status != http.StatusOK || !strings.HasPrefix(policy, `"inline"`) {
-			t.Errorf("with allow_inline: %d by %s", status, policy)
+			t.Errorf("with inline: request: %d by %s", status, policy)
 		}
 		x := u.explanation("bot:1", "")
 		if len(x.Policies) != 2 || x.Policies[0].Name != "inline" || !x.Policies[0].InForce || x.Policies[1].InForce {

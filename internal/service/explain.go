@@ -87,7 +87,7 @@ func (s *Service) matches(tenant, agent string, state *wire.Agent) []wire.Policy
 		case state.Assigned, inline && state.Assignment != nil:
 			m.Reason = "an assignment wins over patterns"
 		case i == 0 && inline:
-			m.Reason = "it has allow_inline, so the limit that callers send replaces it"
+			m.Reason = "it has inline: request, so the limit that callers send replaces it"
 		case i == 0 && exact[0]:
 			m.Reason = "it has the name of the agent"
 		case i == 0:
@@ -147,7 +147,7 @@ func (s *Service) lastDenial(tenant, agent string, d *telemetry.Denial) (*wire.L
 	if err != nil {
 		return nil, translate.Error(err)
 	}
-	if wasInline := d.Inline.Capacity > 0; wasInline != v.Buckets[0].Inline {
+	if wasInline := d.Inline.Capacity > 0; wasInline != (v.Buckets[0].Inline || v.Decision.ListsInline()) {
 		return out, nil // another limit decides now
 	}
 	wait := millisUp(v.RetryAfter)
@@ -379,7 +379,10 @@ func ignoredText(d *telemetry.Denial, a *wire.Agent) string {
 	if a.PolicySource == ratelimit.SourceInline {
 		return text + " No policy is stored now."
 	}
-	return text + " Set allow_inline in the policy to let callers replace it."
+	if a.Policy.InlineMode != ratelimit.InlinePolicy {
+		return text + " The present policy does not state inline: policy."
+	}
+	return text + " To apply both limits, give the policy inline: both."
 }
 
 // capacityText says what a bucket holds and how it refills.

@@ -11,12 +11,12 @@ import (
 // the sentences about the deciding bucket.
 func inlineTexts(a *wire.Agent) (texts []string) {
 	if a.PolicySource != ratelimit.SourceInline {
-		return nil
+		return besideTexts(a)
 	}
 	unnamed := 0
 	for i := range a.Buckets {
 		b := &a.Buckets[i]
-		if b.Source != ratelimit.SourceInline {
+		if b.Source != ratelimit.SourceInline || b.Beside {
 			continue
 		}
 		if b.Name == "" {
@@ -31,8 +31,16 @@ func inlineTexts(a *wire.Agent) (texts []string) {
 	if len(texts) == 1 && unnamed == 1 {
 		return nil
 	}
-	if unnamed > 1 {
-		texts = append(texts, "Limits without a name count each other's calls. To count them apart, give each limit a name.")
+	return texts
+}
+
+// besideTexts describes the limits that callers have sent, and that apply beside the agent's policy.
+func besideTexts(a *wire.Agent) (texts []string) {
+	for i := range a.Buckets {
+		if b := &a.Buckets[i]; b.Beside && a.Policy.StatedInlineMode() != ratelimit.InlinePolicy {
+			texts = append(texts, fmt.Sprintf("Calls that send the limit %s must also fit that limit, which has %d left.",
+				inlineLabel(b.Name, &b.Policy), b.Level))
+		}
 	}
 	return texts
 }

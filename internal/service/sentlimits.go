@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/internal/core/bucket"
@@ -10,51 +11,42 @@ import (
 )
 
 // UntilFull returns when the limits that callers have sent for an agent are full again, or 0. It ignores stored policies.
-func (p Public) UntilFull(tenant, agent string) (time.Duration, error) {
-	b, err := p.emptiestSent(tenant, p.Spelling(tenant, agent))
-	if b == nil {
-		return 0, err
+func (p Public) UntilFull(tenant, agent string) (wait time.Duration, err error) {
+	used, err := p.usedSent(tenant, p.Spelling(tenant, agent))
+	for i := range used {
+		wait = max(wait, used[i].Decision.Reset, time.Millisecond)
 	}
-	return max(b.Decision.Reset, time.Millisecond), nil
+	return wait, err
 }
 
 // FillSent fills the limits that callers have sent for an agent. It refunds what they lack. A reset would also clear the budgets of
 // stored policies, and would leave a register for each agent.
 func (p Public) FillSent(ctx context.Context, tenant, agent string) error {
 	agent = p.Spelling(tenant, agent)
-	b, err := p.emptiestSent(tenant, agent)
-	if b == nil {
-		return err
+	used, err := p.usedSent(tenant, agent)
+	for i := 0; i < len(used) && err == nil; i++ {
+		q := ratelimit.Request{Tenant: tenant, Agent: agent, Inline: used[i].Limit, Tokens: lack(&used[i])}
+		q.Inline.Independent = true // The agent's policy gets nothing back.
+		_, err = p.Service.Refund(ctx, &q, nil)
 	}
-	_, err = p.Service.Refund(ctx, &ratelimit.Request{Tenant: tenant, Agent: agent, Inline: b.Limit, Tokens: lack(b)}, nil)
 	return err
 }
 
-// emptiestSent returns the bucket of a sent limit without a name that lacks the most tokens, or nil. All such buckets of an agent share their refunds.
-func (s *Service) emptiestSent(tenant, agent string) (emptiest *bucket.View, err error) {
+// usedSent returns the buckets of the sent limits without a name that are in force and lack tokens.
+func (s *Service) usedSent(tenant, agent string) ([]bucket.View, error) {
 	if known, err := s.replica.Buckets.HasAgent(tenant, agent); !known {
 		return nil, translate.Error(err)
 	}
-	q := ratelimit.Request{Tenant: tenant, Agent: agent}
-	v, err := s.replica.Buckets.Explain(s.Now(), &q)
+	v, err := s.replica.Buckets.Explain(s.Now(), &ratelimit.Request{Tenant: tenant, Agent: agent})
 	if err != nil {
 		return nil, translate.Error(err)
 	}
-	for i := range v.Buckets {
-		b := &v.Buckets[i]
-		isUnnamed := b.Inline && b.Limit.Name == ""
-		if isUnnamed && lack(b) > 0 && (emptiest == nil || lack(b) > lack(emptiest)) {
-			emptiest = b
-		}
-	}
-	if emptiest == nil {
-		return nil, nil
-	}
-	q.Inline = emptiest.Limit
-	if v, err = s.replica.Buckets.Explain(s.Now(), &q); err != nil || !v.Buckets[0].Inline { // a policy that was stored since decides
-		return nil, translate.Error(err)
-	}
-	return emptiest, nil
+	table := s.replica.Buckets.Policies().Table(tenant)
+	return slices.DeleteFunc(v.Buckets, func(b bucket.View) bool {
+		q := ratelimit.Request{Tenant: tenant, Agent: agent, Inline: b.Limit}
+		isInForce := b.Inline && (table.InlineDecidesAlone(&q) || s.replica.Buckets.AppliesBeside(&q))
+		return !isInForce || b.Limit.Name != "" || lack(&b) <= 0
+	}), nil
 }
 
 // lack returns the µtok that are missing in a bucket.

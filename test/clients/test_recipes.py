@@ -98,23 +98,21 @@ def test_each_route_has_its_own_limit(project: Project, node: ClawdProcess) -> N
     with ExitStack() as stack:
         port = project.serve(stack, node, "raise")
         assert [get(port, "/search", OFFICE)[0] for _ in range(20)] == [200] * 20
-        assert 429 in [get(port, "/search", OFFICE)[0] for _ in range(20)]
+        assert [get(port, "/search", OFFICE)[0] for _ in range(20)] == [429] * 20
         assert [exports_of_five(port, OFFICE), exports_of_five(port, OTHER)] == [3, 3]
-    explanation = clawd(node, "clawd explain forget-idle:http:192.0.2.7")
-    for name in {"js": ["20/60s forget-idle:http:", "3/3600s forget-idle:http:"], "python": ["search", "export"]}[project.language]:
-        assert name in explanation
+    explanation = clawd(node, "clawd explain http:192.0.2.7")
+    for name in {"js": ["20/60s http:", "3/3600s http:"], "python": ["search", "export"]}[project.language]:
+        assert f"forget-idle:{name}" in explanation
 
 
-def test_a_plan_applies_beside_the_limit_on_exports(project: Project, node: ClawdProcess) -> None:
-    app = project.block("Give each route its own limit")
-    project.save("app", re.sub(r'(?m)^.*"/export".*\n', project.block("Add a plan"), app))
+def test_a_plan_applies_beside_both_limits(project: Project, node: ClawdProcess) -> None:
     with ExitStack() as stack:
         port = project.serve(stack, node, "raise")
         clawd(node, *blocks("Add a plan", "sh"))
         assert exports_of_five(port, OFFICE) == 3
-        assert {get(port, "/search", OFFICE)[0] for _ in range(30)} == {200}
+        assert [get(port, "/search", OFFICE)[0] for _ in range(30)].count(200) == 20
     with OpenClawClient(base_url=node.url) as client:
-        assert client.agents.get(f"forget-idle:http:{OFFICE}").level == 10_000 - 3 - 30
+        assert client.agents.get(f"http:{OFFICE}").level == 10_000 - 3 - 20
 
 
 def test_a_caller_is_exempted_and_another_is_blocked(project: Project, node: ClawdProcess) -> None:
@@ -122,11 +120,11 @@ def test_a_caller_is_exempted_and_another_is_blocked(project: Project, node: Cla
     with ExitStack() as stack:
         port = project.serve(stack, node, "raise")
         clawd(node, exempt + block)
-        assert [exports_of_five(port, address) for address in (OFFICE, SCRAPER, OTHER)] == [3, 0, 3]
+        assert [exports_of_five(port, address) for address in (OFFICE, SCRAPER, OTHER)] == [5, 0, 3]
         assert {get(port, "/search", OFFICE)[0] for _ in range(1100)} == {200}  # more than the shadow limit
         assert get(port, "/search", SCRAPER)[0] == 429
         clawd(node, undo)
-        assert [exports_of_five(port, address) for address in (OFFICE, SCRAPER)] == [0, 3]
+        assert [exports_of_five(port, address) for address in (OFFICE, SCRAPER)] == [3, 3]
         assert 429 in [get(port, "/search", OFFICE)[0] for _ in range(40)]
 
 

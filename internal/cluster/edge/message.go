@@ -100,6 +100,8 @@ type Answer struct {
 	Edges     int       // edge nodes in contact with this node
 	Defaults  string    // hash of the default policy
 	WallMS    int64
+	// HasOlderMember reports that the answer lacks UpgradedField, which travels beside it.
+	HasOlderMember bool
 
 	// For a report that follows.
 	Cursor  Cursor
@@ -272,6 +274,8 @@ const (
 	ReportPath = "/report"
 	// RevisionField has the membership.Revision of an edge node in its reports.
 	RevisionField = "X-Clawd-Revision"
+	// UpgradedField is in an answer if no member of the cluster runs the previous release.
+	UpgradedField = "X-Clawd-Upgraded"
 	// TickInterval is the interval of the background work, in both roles.
 	TickInterval = 100 * time.Millisecond
 	// MaxSilence is the age of the last contact at which a node may have missed a revocation.

@@ -300,6 +300,7 @@ func (n *Node) followLocked(now crdt.Instant, c *Call, a *Answer) error {
 		n.cursor.Notice = 0 // a notice needs its policy
 		return nil
 	}
+	r.Buckets.SetHasOlderMember(a.HasOlderMember)
 	if err := n.noticeLocked(now, c, a); err != nil || a.More || a.Condition&Loading != 0 {
 		return err
 	}

@@ -32,8 +32,14 @@ func (x *Exchange) followMembers() {
 	for i, m := range members {
 		status[i] = replication.PeerStatus{Node: m.Node, Name: m.Name, Run: m.Run, State: peerStates[m.Presence]}
 	}
+	x.Replica.Buckets.SetHasOlderMember(slices.ContainsFunc(members, runsOlderRelease))
 	x.Replica.Peers.SetPeers(x.Now(), status)
 	x.Metrics.memberEvents.Inc()
+}
+
+// runsOlderRelease includes a failed member, which may only be cut off.
+func runsOlderRelease(m membership.Member) bool {
+	return m.Revision < membership.Revision && m.Presence != membership.Left
 }
 
 // logMembers writes a line for each process that has joined, left or failed since

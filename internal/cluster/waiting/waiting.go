@@ -18,8 +18,8 @@ type Line struct{ Tenant, Agent string }
 // Limit names what a call waits for. A call waits only behind calls that need the same limit.
 type Limit struct {
 	Name    string
-	Inline  string // tells the limits in requests apart, and is empty for a stored limit
-	Session string // only for a limit that counts each session separately
+	Inline  ratelimit.Count // tells the limits in requests apart, and is zero for a stored limit
+	Session string          // only for a limit that counts each session separately
 }
 
 // Need is what a waiting call lacks.

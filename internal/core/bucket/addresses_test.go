@@ -14,11 +14,16 @@ import (
 )
 
 // takeWithLimit asks for tokens under a limit in the request, which refills in so many seconds.
-func takeWithLimit(h *Host, name string, tokens, capacity, seconds int64) bool {
+func takeWithLimit(h *Host, agent string, tokens, capacity, seconds int64) bool {
 	h.World.T.Helper()
-	p := ratelimit.Policy{Capacity: capacity, RefillRate: ratelimit.Whole(capacity), IntervalSeconds: ratelimit.Whole(seconds)}
+	return takeWithNamedLimit(h, agent, "calls", tokens, capacity, seconds)
+}
+
+func takeWithNamedLimit(h *Host, agent, limit string, tokens, capacity, seconds int64) bool {
+	h.World.T.Helper()
+	p := ratelimit.Policy{Name: limit, Capacity: capacity, RefillRate: ratelimit.Whole(capacity), IntervalSeconds: ratelimit.Whole(seconds)}
 	var out bucket.Outcome
-	if err := h.Buckets.Consume(h.World.Now, &ratelimit.Request{Tenant: "default", Agent: name, Tokens: tokens * Token, Inline: p.Limit()}, &out); err != nil {
+	if err := h.Buckets.Consume(h.World.Now, &ratelimit.Request{Tenant: "default", Agent: agent, Tokens: tokens * Token, Inline: sent(p)}, &out); err != nil {
 		h.World.T.Fatal(err)
 	}
 	return out.Decision.Allowed
@@ -86,6 +91,34 @@ func TestARequestCanHaveItsNameForgottenWithinMinutes(t *testing.T) {
 	if got := b.Consumed("forget-idle:minute"); got != 8 {
 		t.Errorf("the peer counts %d tokens of the returning address, want 8", got)
 	}
+}
+
+func TestTheNameOfALimitHasItsBucketsForgottenOnceAllMembersAreUpgraded(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(1000))
+	expect := func(when string, want map[string]uint64) {
+		t.Helper()
+		for _, h := range w.Nodes {
+			for agent, tokens := range want {
+				if stored, _ := h.Buckets.HasAgent("default", agent); stored != (tokens > 0) || h.Consumed(agent) != tokens {
+					t.Errorf("%s, node %d: %s is stored: %t, with %d tokens; want %d", when, h.ID, agent, stored, h.Consumed(agent), tokens)
+				}
+			}
+		}
+	}
+	for _, h := range w.Nodes {
+		h.Buckets.SetHasOlderMember(true)
+		takeWithNamedLimit(h, "visitor", "forget-idle:minute", 5, 10, 60)
+		takeWithNamedLimit(h, "limited for a day", "forget-idle:day", 5, 10, 86400)
+		takeWithNamedLimit(h, "customer", "forget-idle:minute", 5, 10, 60)
+		h.Take("customer", 1)
+	}
+	idleFor(w, 20)
+	expect("beside an older member", map[string]uint64{"visitor": 10, "limited for a day": 10, "customer": 12})
+	for _, h := range w.Nodes {
+		h.Buckets.SetHasOlderMember(false)
+	}
+	idleFor(w, 20)
+	expect("after the upgrade", map[string]uint64{"visitor": 0, "limited for a day": 10, "customer": 2})
 }
 
 // A node of 0.6.0 continues its row for a day.

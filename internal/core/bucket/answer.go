@@ -34,6 +34,7 @@ import (
 // answer fills in a decision from checked debits. It shows the limit that denied, else the one with the smallest fraction left.
 func (t *Table) answer(debits []debit, now crdt.Instant, q *ratelimit.Request, denier *debit, out *ratelimit.Decision) {
 	*out = ratelimit.Decision{Allowed: denier == nil, Limits: q.Limits[:0]}
+	isSingle := len(debits) == 1 && debits[0].single()
 	shown := denier
 	least := math.Inf(1)
 	for i := range debits {
@@ -46,7 +47,7 @@ func (t *Table) answer(debits []debit, now crdt.Instant, q *ratelimit.Request, d
 				least, shown = part, d
 			}
 		}
-		if !d.single() { // the decision itself is the state of a single limit
+		if !isSingle { // the decision itself is the state of a single limit
 			out.Limits = slices.Grow(out.Limits, len(debits)-i)
 			out.Limits = append(out.Limits, t.stateOf(d, now, q.Tenant, denier != nil))
 		}
@@ -75,7 +76,7 @@ func (t *Table) answer(debits []debit, now crdt.Instant, q *ratelimit.Request, d
 	if denier.fullPool != nil {
 		out.Pool = denier.fullPool.Name()
 	}
-	if !denier.single() {
+	if !isSingle {
 		out.Binding = denier.rule
 	}
 }
@@ -114,7 +115,7 @@ func (d *debit) timeToNext() time.Duration {
 	return d.c.bucket.TimeToNext(d.c.limit(), unit)
 }
 
-// single reports whether the agent has no other limit.
+// single reports whether the policy of the debit has no other limit.
 func (d *debit) single() bool { return d.c != nil && d.c.policy.Single }
 
 func firstRule(debits []debit) *debit {

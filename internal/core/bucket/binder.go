@@ -36,6 +36,8 @@ type binder struct {
 	topUps  *control.TopUps
 	waivers *control.Waivers
 
+	hasOlderMember *atomic.Bool // see Table.SetHasOlderMember
+
 	policies  atomic.Pointer[policy.Set]
 	view      atomic.Pointer[ratelimit.View]
 	shares    atomic.Pointer[rights.Shares]

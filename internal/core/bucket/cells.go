@@ -36,6 +36,8 @@ type Cells struct {
 	inlineOnDisk inlineFilter
 	dropped      droppedRows
 	onLimitRow   atomic.Pointer[func(key string)]
+
+	hasOlderMember atomic.Bool // see Table.SetHasOlderMember
 }
 
 // cellStats are explained in Stats.

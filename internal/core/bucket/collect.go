@@ -99,8 +99,8 @@ func (cl *Collector) DropRows(now crdt.Instant, kind crdt.Kind, key string, due,
 			cl.node.RequestFull() // it writes the stable times by which the rows were due
 			cl.cells.stats.collected.Add(dropped)
 		}
-		// A short-lived cell belongs to a limit that callers send with their requests, of an agent
-		// that keeps no lifetime total; see RowLife. Such a limit is never a budget, so the empty
+		// A short-lived cell belongs to a limit that callers send with their requests, and
+		// keeps no lifetime total; see RowLife. Such a limit is never a budget, so the empty
 		// key, which has no period, describes it.
 		if dropped > 0 && cl.cells.isShortLived(c) {
 			cl.forgetLocked(sh, c, &crdt.LimitKey{}, now) // without waiting for the next walk
@@ -158,17 +158,21 @@ func (cl *Collector) forgetLocked(sh *shard, c *cell, k *crdt.LimitKey, now crdt
 	return c.void
 }
 
-// forgetsIdle reports whether an agent's own bucket, with its lifetime total, may be deleted when
-// it is idle. The agent's policy or a prefix of its name asks for that.
+// forgetsIdle reports whether an agent's own bucket or an inline one, with its lifetime total, may be
+// deleted when it is idle. The agent's policy asks for that, or a prefix of its name or of the limit's.
 func (cl *Collector) forgetsIdle(k *crdt.BucketKey) bool {
+	if name, _ := ratelimit.CutInlineName(k.Inline); cl.cells.forgetsLimit(name) {
+		return true
+	}
 	c, _ := cl.binder.policies.Load().Table(k.Tenant).Lookup(k.Agent)
 	return c.Policy.ForgetIdle || strings.HasPrefix(k.Agent, ratelimit.ForgetIdlePrefix)
 }
 
 // HasForgotten reports whether an agent is one that the nodes forget when it is idle, and the disk has
-// no bucket of it. After an error, it returns false.
-func (cl *Collector) HasForgotten(tenant, agent string) bool {
-	if !cl.forgetsIdle(&crdt.BucketKey{Tenant: tenant, Agent: agent}) {
+// no bucket of it. limit is the name of an inline limit that the agent has met, or "". After an error,
+// HasForgotten returns false.
+func (cl *Collector) HasForgotten(tenant, agent, limit string) bool {
+	if !cl.cells.forgetsLimit(limit) && !cl.forgetsIdle(&crdt.BucketKey{Tenant: tenant, Agent: agent}) {
 		return false
 	}
 	isStored := false

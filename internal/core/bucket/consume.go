@@ -75,6 +75,9 @@ func (t *Table) consume(now crdt.Instant, q *ratelimit.Request, m mode, effects 
 func (t *Table) decideLocked(
 	sh *shard, hash uint64, c *cell, now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect, out *Outcome,
 ) error {
+	if t.binder.appliesBeside(q, c.policy) {
+		return t.decidePlanLocked(sh, hash, c, now, q, effects, out)
+	}
 	if c.policy.Single && !t.isSingleLimitWaived(q.Tenant, c) {
 		return t.decideSingleLocked(sh, hash, c, now, q, effects, out)
 	}

@@ -20,7 +20,7 @@ import (
 // AgentView is what this node knows of an agent, with the reasons for its next decision.
 type AgentView struct {
 	Tenant, Agent string
-	Total         crdt.Total // of all buckets and runs, for ever
+	Total         crdt.Total // of all calls and runs, for ever
 	// Buckets begins with the deciding one: that of the request's inline limit, else that of
 	// the last call if callers send their limits, else that of the policy.
 	Buckets    []View
@@ -75,7 +75,9 @@ func (t *Table) Explain(now crdt.Instant, q *ratelimit.Request) (AgentView, erro
 		if err != nil {
 			return v, err
 		}
-		v.Total = v.Total.Plus(b.Total)
+		if !b.Limit.IsBeside {
+			v.Total = v.Total.Plus(b.Total)
+		}
 		v.Buckets = append(v.Buckets, b)
 		if key == asked[1:] {
 			v.lead(len(v.Buckets) - 1)
@@ -83,14 +85,14 @@ func (t *Table) Explain(now crdt.Instant, q *ratelimit.Request) (AgentView, erro
 	}
 	// The question has no inline limit, but the agent's callers may send one. The bucket of the
 	// last call is then the best guess for the next call.
-	if q.Inline.Capacity == 0 && t.Policies().Table(q.Tenant).InlineAllowed(q.Agent) {
+	if q.Inline.Capacity == 0 && t.Policies().Table(q.Tenant).InlineMode(q.Agent) == ratelimit.InlineRequest {
 		v.lead(v.latest())
 	}
 	b := &v.Buckets[0]
 	v.WouldAllow, v.RetryAfter = b.Decision.Allowed, b.Decision.RetryAfter
 	// For a policy with several limits, one bucket cannot give the answer, and explainLimits
 	// replaces it.
-	if b.Inline || !b.Policy.Several() {
+	if b.Inline || !b.Policy.Several() && !t.AppliesBeside(q) {
 		return v, nil
 	}
 	return v, t.explainLimits(now, q, &v)
@@ -107,7 +109,7 @@ func (v *AgentView) lead(i int) {
 // wins. Explain has put the policy's bucket first, so that is an inline one.
 func (v *AgentView) latest() (at int) {
 	for i := range v.Buckets {
-		if v.Buckets[i].used >= v.Buckets[at].used {
+		if v.Buckets[i].used >= v.Buckets[at].used && !v.Buckets[i].Limit.IsBeside {
 			at = i
 		}
 	}

@@ -128,18 +128,23 @@ func TestAPartitionWithinTheLimitCostsNoLaterWindow(t *testing.T) {
 func TestSentWindowsCountTogetherOnlyWithTheSamePeriod(t *testing.T) {
 	w := NewWorld(t, 2, PerHour(1000))
 	a, b := w.Nodes[0], w.Nodes[1]
-	refilling := fixedWindow(6, 86400)
+	unnamed := func(tokens, seconds int64) ratelimit.Policy {
+		p := fixedWindow(tokens, seconds)
+		p.Name = ""
+		return p
+	}
+	refilling := unnamed(6, 86400)
 	refilling.Envoy = nil
-	if !bring(a, 1, refilling) || !bring(a, 3, fixedWindow(100, 60)) || !bring(a, 3, fixedWindow(6, 86400)) {
+	if !bring(a, 1, refilling) || !bring(a, 3, unnamed(100, 60)) || !bring(a, 3, unnamed(6, 86400)) {
 		t.Fatal("denied within the limits")
 	}
 	a.Flush()
 	a.Crash()
-	if got := granted(a, fixedWindow(7, 86400)); got != 3 {
-		t.Errorf("%d of 7 a day are left after 4", got)
+	if got := granted(a, unnamed(7, 86400)); got != 4 {
+		t.Errorf("%d of 7 a day are left after 3 in a window, and 1 in a token bucket", got)
 	}
 	w.Settle()
-	if got := granted(b, fixedWindow(100, 60)); got != 97 {
+	if got := granted(b, unnamed(100, 60)); got != 97 {
 		t.Errorf("%d of 100 a minute are left after 3", got)
 	}
 }
@@ -147,7 +152,7 @@ func TestSentWindowsCountTogetherOnlyWithTheSamePeriod(t *testing.T) {
 // Node b uses the agent's bucket for the first time after the change when a's row arrives, in the next window.
 func TestALimitThatStopsBeingStrictChargesAPeersCallToItsOwnWindow(t *testing.T) {
 	for _, isBoundAtOnce := range []bool{true, false} {
-		strict := fixedWindow(10, 1)
+		strict := unnamed(10, 1)
 		strict.Envoy, strict.Mode = nil, ratelimit.ModeStrict
 		w := newStrictWorld(t, 2, strict)
 		a, b := w.Nodes[0], w.Nodes[1]
@@ -159,7 +164,7 @@ func TestALimitThatStopsBeingStrictChargesAPeersCallToItsOwnWindow(t *testing.T)
 		}
 		w.Pass(39 * time.Second)
 		w.Settle()
-		a.Limit(fixedWindow(10, 60))
+		a.Limit(unnamed(10, 60))
 		w.Settle()
 		if isBoundAtOnce {
 			b.Take("x", 0)

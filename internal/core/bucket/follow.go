@@ -20,15 +20,18 @@ import (
 // is dirty until TakeAdmitted has visited it. A limit counts as eventual only if a decision needs
 // nothing but the use of its bucket: no other node, pool or disk.
 
-// Eventual returns the plan of a request, nil for an inline limit, and reports whether gauges
+// Eventual returns the plan of a request, nil if its inline limit decides alone, and reports whether gauges
 // suffice to decide it. A limit that refills and has warnings needs more, because only a decision
 // notices that it has reached one.
 func (gs *Gauges) Eventual(q *ratelimit.Request) (plan *ratelimit.Plan, ok bool) {
 	table := gs.binder.policies.Load().Table(q.Tenant)
-	if table.InlineApplies(q) {
+	if table.InlineDecidesAlone(q) {
 		return nil, fitsGauge(&q.Inline)
 	}
 	c, _ := table.Lookup(q.Agent)
+	if gs.binder.appliesBeside(q, c) && !fitsGauge(&q.Inline) {
+		return c.Plan, false
+	}
 	// The plan lists the agent's limits. A rule without Compiled is the agent's own bucket, which
 	// the last line checks.
 	for _, r := range c.Plan.Rules {

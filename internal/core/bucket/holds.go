@@ -50,7 +50,7 @@ type Held struct {
 	Outcome
 	Bucket string              // the key of the agent's own bucket
 	Policy *ratelimit.Compiled // of the agent
-	// Taken has the buckets that the call met, unless the policy has a single limit. It includes
+	// Taken has the buckets that the call met, unless it met only one. It includes
 	// those of money and of token classes even if nothing was taken from them, because a
 	// settlement may report what the call cost.
 	Taken []ratelimit.Effect
@@ -76,7 +76,7 @@ func (t *Table) Hold(tx commit.Tx, q *ratelimit.Request, admit func() bool, out 
 	// The return of the hold's unused tokens needs the history of the bucket.
 	c.keepDeficits()
 	// A single policy has one plain bucket, and so no limit of concurrency.
-	if c.policy.Single {
+	if c.policy.Single && !t.binder.appliesBeside(q, c.policy) {
 		return t.decideLocked(sh, hash, c, tx.Now, q, nil, &out.Outcome)
 	}
 	ask := *q

@@ -2,6 +2,8 @@ package bucket
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/ratelimit"
@@ -9,9 +11,9 @@ import (
 )
 
 // An inline limit is part of its bucket's key, so an agent has one inline bucket for each limit
-// that its callers ever sent. A caller must not get a second quota by changing its limit. So each
-// of these buckets also counts the consumption of its siblings, which are the limits with the same
-// name, or all limits without a name.
+// that its callers ever sent. A caller must not get a second quota by changing the numbers of a named
+// limit. So each of these buckets also counts the consumption of its siblings, which are the limits
+// with the same name; ratelimit.Limit.CountsWith has the rule for limits without a name.
 //
 // Suppose that an agent has used 80 tokens of a limit of 100, and a new version of its program
 // sends a limit of 120. The new bucket begins with 40, and not with 120. From then on, a call
@@ -136,43 +138,71 @@ func (ed *editor) checkInlineLocked(sh *shard, hash uint64, key string) error {
 	if err != nil || k.Inline == "" {
 		return err
 	}
-	name, _ := ratelimit.CutInlineName(k.Inline)
+	wanted, err := ratelimit.ParseInline(k.Inline)
+	if err != nil {
+		return err
+	}
+	wanted.IsBeside = false
 	k.Inline = ""
 	prefix := k.Encode()
-	limits := make(map[string]int) // by name
-	count := func(key string) {
-		if other, err := crdt.ParseBucketKey(key); err == nil && other.Inline != "" {
-			otherName, _ := ratelimit.CutInlineName(other.Inline)
-			limits[otherName]++
+	limits := make(map[ratelimit.Limit]bool) // The two buckets of one limit count once.
+	note := func(key string) {
+		if limit, ok := inlineLimitOf(key); ok {
+			limit.IsBeside = false
+			limits[limit] = true
 		}
 	}
-	sh.eachOf(hash, appendCellKey(nil, crdt.KindBucket, prefix), func(c *cell) { count(c.key()) })
+	sh.eachOf(hash, appendCellKey(nil, crdt.KindBucket, prefix), func(c *cell) { note(c.key()) })
 	err = ed.node.Store.Cells(crdt.KindBucket, prefix, "", func(key string, _ *storage.Cell) bool {
-		if sh.find(hash, appendCellKey(nil, crdt.KindBucket, key)) == nil {
-			count(key)
-		}
-		return limits[name] < maxInline
+		note(strings.Clone(key)) // The name of the limit is a part of the key.
+		return true
 	})
-	siblings := limits[name]
-	delete(limits, "")
-	switch {
-	case err != nil:
+	if err != nil || limits[wanted] {
 		return err
-	case siblings >= maxInline:
-		return fmt.Errorf("%w: at most %d with the same name, or without one; give the limit a new name", ErrTooManyInline, maxInline)
-	case name != "" && siblings == 0 && len(limits) >= maxInlineNames:
-		return fmt.Errorf("%w: at most %d names; name a limit after its route or purpose, and put the customer into the agent's name",
-			ErrTooManyInline, maxInlineNames)
 	}
-	return nil
+	return refuseSurplusLimit(&wanted, limits)
+}
+
+// refuseSurplusLimit returns ErrTooManyInline if an agent with some limits may not have a further one.
+func refuseSurplusLimit(wanted *ratelimit.Limit, limits map[ratelimit.Limit]bool) error {
+	counts := make(map[ratelimit.Count]int) // of the limits with a name, or of those without one
+	for limit := range limits {
+		if (limit.Name == "") == (wanted.Name == "") {
+			counts[limit.Count()]++
+		}
+	}
+	switch siblings := counts[wanted.Count()]; {
+	case siblings >= maxInline:
+		return fmt.Errorf("%w: at most %d with the same name, or fixed windows of one length without a name; give the limit a new name",
+			ErrTooManyInline, maxInline)
+	case siblings > 0 || len(counts) < maxInlineCounts:
+		return nil
+	case wanted.Name == "":
+		return fmt.Errorf("%w: at most %d without a name; send the same numbers with each call, or name the limit",
+			ErrTooManyInline, maxInlineCounts)
+	}
+	return fmt.Errorf("%w: at most %d names; name a limit after its route or purpose, and put the customer into the agent's name",
+		ErrTooManyInline, maxInlineCounts)
 }
 
 const (
 	// maxInline is how many inline limits of one agent may count each other's consumption.
 	maxInline = 8
-	// maxInlineNames is how many names the inline limits of one agent may have.
-	maxInlineNames = 256
+	// maxInlineCounts is how many names the inline limits of one agent may have, and how many limits
+	// without a name may count apart.
+	maxInlineCounts = 256
 )
+
+// inlineLimitOf returns the limit in the key of a bucket. ok is false for any other bucket, and for a
+// kind of limit that only a later release knows.
+func inlineLimitOf(key string) (limit ratelimit.Limit, ok bool) {
+	k, err := crdt.ParseBucketKey(key)
+	if err != nil || k.Inline == "" {
+		return limit, false
+	}
+	limit, err = ratelimit.ParseInline(k.Inline)
+	return limit, err == nil
+}
 
 // InlineLimits returns the limits that the callers of an agent have sent with their requests, at any node.
 func (t *Table) InlineLimits(tenant, agent string) (limits []ratelimit.Limit, err error) {
@@ -181,12 +211,9 @@ func (t *Table) InlineLimits(tenant, agent string) (limits []ratelimit.Limit, er
 		return nil, err
 	}
 	for _, key := range keys {
-		k, err := crdt.ParseBucketKey(key)
-		if err != nil {
-			return nil, err
-		}
-		// This skips the agent's own bucket, and a kind of limit that only a later release knows.
-		if limit, err := ratelimit.ParseInline(k.Inline); err == nil {
+		limit, ok := inlineLimitOf(key)
+		limit.IsBeside = false
+		if ok && !slices.Contains(limits, limit) {
 			limits = append(limits, limit)
 		}
 	}

@@ -9,10 +9,23 @@ import (
 	. "github.com/openclaw/clawd/test/replicatest"
 )
 
-// bring consumes n tokens of agent x under a limit that the caller sends.
+func sent(p ratelimit.Policy) ratelimit.Limit {
+	l := p.Limit()
+	l.Name = p.Name
+	return l
+}
+
+// exports is a limit with a name, so its count continues when its capacity changes.
+func exports(perHour int64) ratelimit.Policy {
+	p := PerHour(perHour)
+	p.Name = "export"
+	return p
+}
+
+// bring consumes n tokens of agent x under a limit that the caller sends, and that has the name of p.
 func bring(h *Host, n int64, p ratelimit.Policy) bool {
 	h.World.T.Helper()
-	l := p.Limit()
+	l := sent(p)
 	var out bucket.Outcome
 	if err := h.Buckets.Consume(h.World.Now, &ratelimit.Request{Tenant: "default", Agent: "x", Tokens: n * Token, Inline: l}, &out); err != nil {
 		h.World.T.Fatal(err)
@@ -60,10 +73,10 @@ func TestAChangedInlineLimitKeepsItsLevel(t *testing.T) {
 		} {
 			t.Run(c.name+", "+between.name, func(t *testing.T) {
 				w := NewWorld(t, 2, PerHour(1000))
-				if !bring(w.Nodes[0], c.used, PerHour(c.before)) {
+				if !bring(w.Nodes[0], c.used, exports(c.before)) {
 					t.Fatal("the first call was denied")
 				}
-				if got := granted(between.do(w), PerHour(c.now)); got != c.want {
+				if got := granted(between.do(w), exports(c.now)); got != c.want {
 					t.Errorf("%d tokens of %d were used: with a capacity of %d, %d more were granted, want %d", c.used, c.before, c.now, got, c.want)
 				}
 			})
@@ -75,7 +88,7 @@ func TestAChangedInlineLimitKeepsItsLevel(t *testing.T) {
 func TestInlineLimitsInUseTogetherShareTheirConsumption(t *testing.T) {
 	w := NewWorld(t, 2, PerHour(1000))
 	a, b := w.Nodes[0], w.Nodes[1]
-	old, next := PerHour(10), PerHour(12)
+	old, next := exports(10), exports(12)
 	bring(a, 1, old)
 	bring(b, 1, next)
 	a.FlushTo(b)
@@ -90,7 +103,7 @@ func TestInlineLimitsInUseTogetherShareTheirConsumption(t *testing.T) {
 	if got := granted(b, next); got != 2 {
 		t.Errorf("10 of 12 tokens were used: %d more were granted, want 2", got)
 	}
-	l := next.Limit()
+	l := sent(next)
 	if given, _, err := b.Buckets.Refund(w.Now, &ratelimit.Request{Tenant: "default", Agent: "x", Tokens: 3 * Token, Inline: l}, nil); given != 3*Token || err != nil {
 		t.Fatalf("refunded %d, %v", given, err)
 	}
@@ -107,8 +120,8 @@ func TestAResetFillsAllInlineBuckets(t *testing.T) {
 	for _, cold := range []bool{false, true} {
 		w := NewWorld(t, 1, PerHour(1000))
 		h := w.Nodes[0]
-		bring(h, 10, PerHour(10))
-		bring(h, 2, PerHour(12))
+		bring(h, 10, exports(10))
+		bring(h, 2, exports(12))
 		h.Flush()
 		if cold {
 			h.Crash()
@@ -117,10 +130,10 @@ func TestAResetFillsAllInlineBuckets(t *testing.T) {
 			t.Fatal(err)
 		}
 		h.Flush()
-		if got := granted(h, PerHour(12)); got != 12 {
+		if got := granted(h, exports(12)); got != 12 {
 			t.Errorf("cold %v: after a reset %d tokens were granted, want 12", cold, got)
 		}
-		if got := granted(h, PerHour(10)); got != 0 {
+		if got := granted(h, exports(10)); got != 0 {
 			t.Errorf("cold %v: after 12 tokens a limit of 10 granted %d", cold, got)
 		}
 	}
@@ -137,11 +150,11 @@ func TestAViewBeginsWithTheBucketOfTheLastCall(t *testing.T) {
 		}
 	}
 	expect("without a call", h, 1000, 1000)
-	bring(h, 4, PerHour(10))
+	bring(h, 4, exports(10))
 	expect("after a call with a limit", h, 6, 10)
 	w.Pass(time.Second)
-	bring(h, 6, PerHour(10))
-	bring(h, 1, PerHour(10))
+	bring(h, 6, exports(10))
+	bring(h, 1, exports(10))
 	expect("after a denial", h, 0, 10)
 	h.FlushTo(w.Nodes[1])
 	expect("at another node", w.Nodes[1], 0, 10)
@@ -151,14 +164,29 @@ func TestAViewBeginsWithTheBucketOfTheLastCall(t *testing.T) {
 	h.Take("x", 5)
 	expect("after a call without a limit", h, 995, 1000)
 	w.Pass(time.Second)
-	bring(h, 1, PerHour(12))
+	bring(h, 1, exports(12))
 	expect("after a call with a changed limit", h, 1, 12)
 
 	policy := PerHour(50)
-	policy.Name = "x"
+	policy.Name, policy.InlineMode = "x", ratelimit.InlinePolicy
 	if _, _, _, err := h.Config.PutPolicy(w.Now, "default", policy, nil); err != nil {
 		t.Fatal(err)
 	}
-	bring(h, 3, PerHour(10))
+	bring(h, 3, exports(10))
 	expect("under a stored policy", h, 47, 50)
+}
+
+func TestLimitsWithoutANameCountApart(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(1000))
+	a, b := w.Nodes[0], w.Nodes[1]
+	searches, logins := PerHour(100), PerHour(5)
+	bring(a, 1, logins)
+	bring(a, 20, searches)
+	a.FlushTo(b)
+	a.Crash()
+	for _, h := range w.Nodes {
+		if got := granted(h, logins); got != 4 {
+			t.Errorf("node %d grants %d of 5 logins after 1 login and 20 searches, want 4", h.ID, got)
+		}
+	}
 }

@@ -82,9 +82,9 @@ func tenantIn(owner []byte) string {
 }
 
 // bucketOf appends the cell key for q. It contains the inline limit, unless q has none, which a
-// capacity of 0 means, or the agent's policy replaces that limit.
+// capacity of 0 means, or the agent's policy applies.
 func (bn *binder) bucketOf(b []byte, q *ratelimit.Request) []byte {
-	if q.Inline.Capacity == 0 || !bn.policies.Load().Table(q.Tenant).InlineApplies(q) {
+	if q.Inline.Capacity == 0 || !bn.policies.Load().Table(q.Tenant).InlineDecidesAlone(q) {
 		return bn.appendBucketCellKey(b, q.Tenant, q.Agent)
 	}
 	b = bn.appendBucketCellKey(b, q.Tenant, q.Agent)

@@ -267,8 +267,8 @@ func (t *Table) groupsOf(tenant string, plan *ratelimit.Plan, numbers []int) []i
 	return numbers
 }
 
-// appendDebits appends what q takes of each bucket that the plan of its agent names. own is the
-// agent's own bucket. All their shards are locked.
+// appendDebits appends what q takes of each bucket that the plan of its agent names, and of its own
+// limit beside that plan. own is the agent's own bucket. All their shards are locked.
 func (t *Table) appendDebits(
 	debits []debit, sh *shard, hash uint64, own *cell, now crdt.Instant, q *ratelimit.Request, m mode,
 ) ([]debit, error) {
@@ -310,6 +310,9 @@ func (t *Table) appendDebits(
 	// tokens.
 	if !counted {
 		debits = append(debits, debit{sh: sh, c: own, amount: q.Tokens})
+	}
+	if t.binder.appliesBeside(q, own.policy) {
+		return t.appendBesideDebit(debits, sh, hash, owner, now, q, m)
 	}
 	return debits, nil
 }

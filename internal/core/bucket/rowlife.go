@@ -11,33 +11,36 @@ import (
 // To collect a row is to delete it, and to keep its amount only in the total of its key. A row
 // stays for Options.Idle, a day by default, after its last change, and until all members have it.
 //
-// A row is short-lived if it may go sooner. That needs an agent whose name begins with
-// ratelimit.ForgetIdlePrefix, and a limit that callers send with their requests. Such an agent
-// keeps no lifetime total, so the row means nothing once its bucket has refilled. If a bucket of
+// A row is short-lived if it may go sooner. That needs a limit that callers send with their requests,
+// and ratelimit.ForgetIdlePrefix at the beginning of the limit's name or of the agent's. Such a bucket
+// keeps no lifetime total, so the row means nothing once the bucket has refilled. If a bucket of
 // 600 tokens refills 1 token a second, its rows stay for 20 minutes. Only the key decides, because
-// nodes that disagreed about a policy would collect at different times.
+// nodes that disagreed about a policy would collect at different times. For the same reason, the name
+// of a limit counts only when no member runs the previous release.
 
 const shortestRowLife = time.Minute
 
-// RowLife returns the time without changes after which the rows of a key are collected. usual is
-// Options.Idle.
-func RowLife(kind crdt.Kind, key string, usual time.Duration) time.Duration {
-	_, name, _ := strings.Cut(key, "\x00")
-	if kind != crdt.KindBucket || !strings.HasPrefix(name, ratelimit.ForgetIdlePrefix) {
+// RowLife returns the time without changes after which the rows of a key are collected.
+func (cs *Cells) RowLife(kind crdt.Kind, key string) time.Duration {
+	usual := cs.opts.Idle
+	if kind != crdt.KindBucket || !strings.Contains(key, ratelimit.ForgetIdlePrefix) {
 		return usual
 	}
-	k, err := crdt.ParseBucketKey(key)
-	if err != nil || k.Inline == "" {
-		return usual
-	}
-	limit, err := ratelimit.ParseInline(k.Inline)
-	if err != nil {
+	limit, isInline := inlineLimitOf(key)
+	_, agent, _ := strings.Cut(key, "\x00")
+	isMarked := strings.HasPrefix(agent, ratelimit.ForgetIdlePrefix) || cs.forgetsLimit(limit.Name)
+	if !isInline || !isMarked {
 		return usual
 	}
 	// Only a limit that callers send with their requests (inline) is part of the key. Its rows stay
 	// for one time to fill the bucket, and a second one to repay a debt of the same size.
 	withDebt := 2 * min(limit.TimeToFill(), usual)
 	return min(max(withDebt, shortestRowLife), usual)
+}
+
+// forgetsLimit reports whether the name of an inline limit asks the nodes to forget its idle buckets.
+func (cs *Cells) forgetsLimit(name string) bool {
+	return strings.HasPrefix(name, ratelimit.ForgetIdlePrefix) && !cs.hasOlderMember.Load()
 }
 
 // Outdated is the one rule by which an idle row may be collected, and after which its run must
@@ -50,7 +53,7 @@ func Outdated(stable int64, row *crdt.Row, idle time.Duration) bool {
 	return stable >= row.TS+idle.Milliseconds()
 }
 
-func (cs *Cells) rowLife(c *cell) time.Duration { return RowLife(c.kind, c.borrowKey(), cs.opts.Idle) }
+func (cs *Cells) rowLife(c *cell) time.Duration { return cs.RowLife(c.kind, c.borrowKey()) }
 
 func (cs *Cells) isShortLived(c *cell) bool { return cs.rowLife(c) < cs.opts.Idle }
 

@@ -34,7 +34,7 @@ func (t *Table) Standing(now crdt.Instant, q *ratelimit.Request) (out ratelimit.
 // explainLimits adds to the view of an agent with several limits what they would decide about q.
 func (t *Table) explainLimits(now crdt.Instant, q *ratelimit.Request, v *AgentView) error {
 	own, never, err := t.standing(now, q, admitted|allLimits|withPools|withLocks, &v.Decision)
-	if err != nil || own.Single {
+	if err != nil || own.Single && !v.Decision.ListsInline() {
 		return err
 	}
 	v.Plan = own.Plan

@@ -84,6 +84,7 @@ func New(node *commit.Node, regs *register.Store, o Options, now crdt.Instant) *
 	t.Cells = Cells{node: node, opts: &t.opts, shards: make([]shard, o.Shards+o.groupShards())}
 	t.Cells.inlineOnDisk.next = newBloom()
 	t.binder = binder{node: node, opts: &t.opts, epochs: t.Epochs, topUps: t.TopUps, waivers: t.Waivers, startMono: now.Mono}
+	t.binder.hasOlderMember = &t.Cells.hasOlderMember
 	t.editor = editor{node: node, epochs: t.Epochs, cells: &t.Cells, binder: &t.binder}
 	t.Counters = Counters{node: node, epochs: t.Epochs, cells: &t.Cells, editor: &t.editor}
 	t.Flusher = Flusher{node: node, cells: &t.Cells, binder: &t.binder, editor: &t.editor, urgentRows: make(chan struct{}, 1)}
@@ -117,6 +118,14 @@ func (t *Table) Policies() *policy.Set { return t.binder.policies.Load() }
 
 // SetPolicies replaces the policies. Each bucket follows when it is used next.
 func (t *Table) SetPolicies(_ commit.Tx, set *policy.Set) { t.binder.policies.Store(set) }
+
+// SetHasOlderMember states whether a member runs the previous release. While one does, the table keeps
+// the rules of that release: a policy replaces the limit of a request, and only the name of an agent
+// makes a bucket short-lived.
+func (t *Table) SetHasOlderMember(has bool) { t.Cells.hasOlderMember.Store(has) }
+
+// HasOlderMember returns what SetHasOlderMember has stated.
+func (t *Table) HasOlderMember() bool { return t.Cells.hasOlderMember.Load() }
 
 // View returns what buckets know of the peers.
 func (t *Table) View() *ratelimit.View { return t.binder.view.Load() }

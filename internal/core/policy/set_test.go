@@ -91,3 +91,26 @@ func TestABrokenPolicyWithTheNameOfTheDefaultHidesNoBrokenKey(t *testing.T) {
 		t.Errorf("the breaks are %v, want one of the policy and one of the key", set.Breaks("acme"))
 	}
 }
+
+// change stores a policy as it is, so a policy without a mode is one of an earlier release.
+func TestAPolicyOfAnEarlierReleaseReplacesALimitOnlyIfItCountsCalls(t *testing.T) {
+	daily := ratelimit.Terms{Window: &ratelimit.Window{Unit: ratelimit.Daily}}
+	budget := func(name, parent string, unit ratelimit.Unit) ratelimit.Policy {
+		limit := ratelimit.LimitSpec{Name: "day", Unit: unit, Capacity: ratelimit.WholeQuantity(5), Terms: daily}
+		return ratelimit.Policy{Name: name, Parent: parent, Limits: []ratelimit.LimitSpec{limit}}
+	}
+	open := perHour("open", 5)
+	open.AllowInline = new(true)
+	set, _ := NewSet(0, ratelimit.DefaultPolicy()).With(0,
+		change(t, "default", perHour("rate", 5)), change(t, "default", open),
+		change(t, "default", budget("money", "", ratelimit.Money)), change(t, "default", budget("quota", "", ratelimit.Requests)),
+		change(t, "default", budget("member", "quota", ratelimit.Money)))
+	for name, want := range map[string]string{
+		"rate": ratelimit.InlinePolicy, "quota": ratelimit.InlinePolicy, "member": ratelimit.InlinePolicy,
+		"money": ratelimit.InlineBoth, "open": ratelimit.InlineRequest,
+	} {
+		if got := set.Table("default").InlineMode(name); got != want {
+			t.Errorf("%s has the mode %s, want %s", name, got, want)
+		}
+	}
+}

@@ -173,6 +173,7 @@ func (t *tenant) compile(def ratelimit.Policy) {
 		t.strict = t.strict || p.Strict()
 		t.allowLists = t.allowLists || len(p.AllowedModels) > 0
 	}
+	t.showInlineModes()
 	t.table = ratelimit.NewTable(t.policies, def)
 	t.findRepairs(owners)
 }

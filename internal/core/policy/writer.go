@@ -85,7 +85,7 @@ func (w *Writer) Put(put Put) (Change, error) {
 	p := put.Policy
 	// wanted begins with the stamp of this edit on Created and on every field. update copies only
 	// some fields from it, and create lowers the stamps of the fields that the edit does not state.
-	wanted := &record{id: p.GroupName(), policy: *p}
+	wanted := &record{id: p.GroupName(), policy: withStoredInlineMode(*p)}
 	wanted.stampWhole(w.stamp)
 	wanted.stamps.Name = w.stamp
 	have := w.before.records[wanted.id]

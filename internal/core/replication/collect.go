@@ -167,7 +167,7 @@ func (c *cellPass) collect(kind crdt.Kind, key string, hasStoredRows bool) error
 // dropRows deletes the due rows of one cell. It keeps the rows that are not yet due by the saved
 // stable time, and ahead reports whether there are such rows.
 func (c *cellPass) dropRows(kind crdt.Kind, key string) (ahead bool, err error) {
-	c.idle = bucket.RowLife(kind, key, c.s.opts.Idle)
+	c.idle = c.s.buckets.Cells.RowLife(kind, key)
 	// The first function decides whether the cell is worth loading, and the second whether a row
 	// goes.
 	err = c.s.buckets.Collector.DropRows(c.now, kind, key, c.row, func(o crdt.Origin, row *crdt.Row) bool {

@@ -65,7 +65,7 @@ func (s *State) repair(now crdt.Instant, p *antientropy.Page) (repaired int, err
 		if e.Seq() > m.from.Known {
 			continue
 		}
-		if e.Kind != crdt.KindRegister && bucket.Outdated(stable, &e.Row, bucket.RowLife(e.Kind, e.Key, s.opts.Idle)) ||
+		if e.Kind != crdt.KindRegister && bucket.Outdated(stable, &e.Row, s.buckets.Cells.RowLife(e.Kind, e.Key)) ||
 			e.Kind == crdt.KindRegister && s.regs.MayBeCollected(tx, e.Key, &e.Register) {
 			continue // collected, or about to be
 		}

@@ -12,7 +12,7 @@ import (
 // The bounds of calls with an idempotency key.
 const (
 	CallLife   = 24 * time.Hour                       // a node remembers a key for this long
-	MaxEffects = 256 * (ratelimit.MaxChainLimits + 2) // of one call: a batch of 256 requests
+	MaxEffects = 256 * (ratelimit.MaxChainLimits + 3) // of one call: a batch of 256 requests
 	MaxAnswer  = 64 << 10                             // bytes of one answer
 )
 

@@ -128,6 +128,7 @@ func (d *draft) put(p ratelimit.Policy) error {
 	if err := ratelimit.CheckModelPatterns(slices.DeleteFunc(slices.Clone(p.AllowedModels), isStored)); err != nil {
 		return err
 	}
+	p.SetInlineMode(d.inlineModeOf(&p, 0))
 	p.CountsAs = have.CountsAs
 	if !found {
 		if p.CountsAs = d.Before.NewGroupName(d.Tenant, p.Name); p.CountsAs == p.Name {
@@ -145,8 +146,30 @@ func (d *draft) put(p ratelimit.Policy) error {
 	return nil
 }
 
+// inlineModeOf returns the mode with which a policy is put. A new policy follows its parent as an edited
+// one follows its earlier form, so that a new member of a team gets what the others have.
+func (d *draft) inlineModeOf(p *ratelimit.Policy, depth int) string {
+	earlier, found := d.policies[p.Name]
+	if !found && p.Parent != "" && depth < ratelimit.MaxChain {
+		earlier = d.policies[p.Parent]
+		if at := slices.IndexFunc(d.Put, func(put ratelimit.Policy) bool { return put.Name == p.Parent }); at >= 0 {
+			earlier.InlineMode = d.inlineModeOf(&d.Put[at], depth+1)
+		}
+	}
+	return p.InlineModeAfter(&earlier)
+}
+
+// find returns a policy as the edit has left it so far, or nil.
+func (d *draft) find(name string) *ratelimit.Policy {
+	if p, found := d.policies[name]; found {
+		return &p
+	}
+	return nil
+}
+
 // restore puts an earlier form of a policy. Two policies must never count under one name.
 func (d *draft) restore(p ratelimit.Policy) error {
+	p.SetInlineMode(cmp.Or(p.StatedInlineMode(), p.ImpliedInlineMode(d.find)))
 	if have, found := d.policies[p.Name]; found {
 		p.CountsAs = have.CountsAs
 	} else if recipient := d.Before.Table(d.Tenant).ByGroup(p.GroupName()); recipient != nil {

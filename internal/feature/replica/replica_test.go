@@ -370,32 +370,40 @@ func TestAtomicBatchTakesAllOrNothing(t *testing.T) {
 }
 
 func TestInlinePoliciesAreBucketsOfTheirOwn(t *testing.T) {
-	w := NewWorld(t, 1, PerHour(1000))
-	h := w.Nodes[0]
-	ask := func(capacity int64) error {
-		l := PerHour(capacity).Limit()
-		var out bucket.Outcome
-		return h.Buckets.Consume(w.Now, &ratelimit.Request{Tenant: "default", Agent: "x", Tokens: Token, Inline: l}, &out)
-	}
-	const maxInline = 8
-	for i := range int64(maxInline) {
-		if err := ask(10 + i); err != nil {
-			t.Fatal(err)
+	for name, most := range map[string]int64{"export": 8, "": 256} {
+		w := NewWorld(t, 1, PerHour(1000))
+		h := w.Nodes[0]
+		ask := func(capacity int64) error {
+			l := PerHour(capacity).Limit()
+			l.Name = name
+			var out bucket.Outcome
+			return h.Buckets.Consume(w.Now, &ratelimit.Request{Tenant: "default", Agent: "x", Tokens: Token, Inline: l}, &out)
 		}
-		if i == 3 {
-			h.Flush()
+		for i := range most {
+			if err := ask(10 + i); err != nil {
+				t.Fatal(err)
+			}
+			if i == 3 {
+				h.Flush()
+			}
 		}
-	}
-	if err := ask(99); !errors.Is(err, bucket.ErrTooManyInline) {
-		t.Errorf("one policy too many: %v", err)
-	}
-	h.Flush()
-	h.Crash()
-	if err := ask(99); !errors.Is(err, bucket.ErrTooManyInline) {
-		t.Errorf("one policy too many after a restart: %v", err)
-	}
-	if v := h.View("x"); len(v.Buckets) != maxInline+1 || v.Total.Consumed.Lo != maxInline*Token {
-		t.Errorf("%d buckets, total %v", len(v.Buckets), v.Total.Consumed)
+		if err := ask(999); !errors.Is(err, bucket.ErrTooManyInline) {
+			t.Errorf("name %q: one policy too many: %v", name, err)
+		}
+		h.Flush()
+		h.Crash()
+		if err := ask(999); !errors.Is(err, bucket.ErrTooManyInline) {
+			t.Errorf("name %q: one policy too many after a restart: %v", name, err)
+		}
+		if v := h.View("x"); int64(len(v.Buckets)) != most+1 || int64(v.Total.Consumed.Lo) != most*Token {
+			t.Errorf("name %q: %d buckets, total %v", name, len(v.Buckets), v.Total.Consumed)
+		}
+		plan := PerHour(1000)
+		plan.Name = "x"
+		h.Limit(plan)
+		if err := ask(10); err != nil {
+			t.Errorf("name %q: a known limit beside a new policy: %v", name, err)
+		}
 	}
 }
 

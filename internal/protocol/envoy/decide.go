@@ -24,7 +24,7 @@ type Limiter interface {
 	api.Holds
 	// PolicyOf returns the stored policy that matches an agent, or nil; the caller must not change it. Errors: api.ErrUnavailable.
 	PolicyOf(tenant, agent string) (*ratelimit.Policy, error)
-	// InlineAllowed reports whether a limit in a request would apply to an agent.
+	// InlineAllowed reports whether a limit in a request would replace the policy of an agent.
 	InlineAllowed(tenant, agent string) bool
 	// PermitCall returns an error if an allow list of an agent refuses a model call.
 	PermitCall(tenant, agent string, call *ratelimit.ModelCall) error

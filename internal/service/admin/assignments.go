@@ -136,7 +136,9 @@ func (s *Admin) assign(
 		if results[i].Changed {
 			results[i].Effects = sp.creditAfterAssignment(agent, done[i].Before, done[i].After)
 		}
-		if !table.InlineAllowedWith(agent, done[i].Before) || table.InlineAllowedWith(agent, done[i].After) {
+		before, _ := table.LookupWith(agent, done[i].Before)
+		after, _ := table.LookupWith(agent, done[i].After)
+		if !beginsToReplace(before, after) {
 			continue
 		}
 		// The assignment is stored, so a failed read must not look as if it had no effect.

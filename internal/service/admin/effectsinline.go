@@ -11,11 +11,16 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file finds the limits in requests that a change switches off. A stored policy replaces them,
-// so a customer who gets a plan loses the limit of 3 exports an hour that a program sends.
+// This file finds the limits in requests that a change switches off. A policy with the mode "policy"
+// replaces them, so a customer who gets such a plan loses the limit of 3 exports an hour that a program sends.
 //
 // An independent limit has the same bucket as any other limit of its name. So the node cannot tell
 // that it stays in force, and the text names that exception.
+
+// beginsToReplace reports whether an agent loses the limits in its requests when it gets another policy.
+func beginsToReplace(before, after *ratelimit.Compiled) bool {
+	return before.InlineMode != ratelimit.InlinePolicy && after.InlineMode == ratelimit.InlinePolicy
+}
 
 // findReplacedLimits adds an effect if the draft switches off limits in the requests of active agents.
 func (c *comparison) findReplacedLimits(ctx context.Context, active []*directory.Active) error {
@@ -25,7 +30,9 @@ func (c *comparison) findReplacedLimits(ctx context.Context, active []*directory
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if !c.before.InlineAllowed(a.Agent) || c.after.InlineAllowed(a.Agent) {
+		before, _ := c.before.Lookup(a.Agent)
+		after, _ := c.after.Lookup(a.Agent)
+		if !beginsToReplace(before, after) {
 			continue
 		}
 		limits, err := c.limitsInRequests(c.Tenant, a.Agent)

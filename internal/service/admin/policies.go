@@ -34,8 +34,9 @@ func (s *Admin) PutPolicy(ctx context.Context, tenant string, policy wire.Policy
 	if err != nil {
 		return api.Written{}, err
 	}
-	_, version, _ := d.After.Policy(tenant, policy.Name)
-	return api.Written{Version: translate.Revision(version, s.node.ID), Created: d.Earlier(policy.Name) == nil}, nil
+	stored, version, _ := d.After.Policy(tenant, policy.Name)
+	policy.InlineMode, policy.AllowInline = stored.InlineMode, stored.AllowInline
+	return api.Written{Version: translate.Revision(version, s.node.ID), Created: d.Earlier(policy.Name) == nil, Stored: &policy}, nil
 }
 
 // DeletePolicy implements api.Policies.

@@ -1,10 +1,10 @@
 package admin
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/openclaw/clawd/api"
@@ -23,13 +23,8 @@ type policyState struct {
 	Rewrites replica.Rewrites `json:"rewrites,omitzero"`
 }
 
-// loggedState returns nil for a policy that its JSON describes completely.
 func loggedState(before ratelimit.Policy, rewrites replica.Rewrites) *policyState {
-	state := &policyState{policy.StateOf(before), rewrites}
-	if reflect.ValueOf(*state).IsZero() {
-		return nil
-	}
-	return state
+	return &policyState{policy.StateOf(before), rewrites}
 }
 
 // planPolicies restores policies, teams and members in one edit, which passes the same checks as any
@@ -99,6 +94,14 @@ func (u *undo) revertPolicy(from derivation, o *wire.AuditObject, change *wire.C
 	if current == nil && isRenamed {
 		current = u.storedPolicy(set, earlier.Name) // An earlier undo may have renamed it back.
 	}
+	state, err := decode[policyState](o.State)
+	if err != nil {
+		return err
+	}
+	state = cmp.Or(state, new(policyState))
+	if current != nil && state.InlineMode == "" && !bytes.Contains(o.After, []byte(`"inline":`)) {
+		current.InlineMode = "" // Earlier releases have logged no mode, so the shown one is no later change.
+	}
 	if must, err := u.mustRevert(o, current); !must {
 		return err
 	}
@@ -106,11 +109,6 @@ func (u *undo) revertPolicy(from derivation, o *wire.AuditObject, change *wire.C
 		change.Delete = append(change.Delete, o.Name)
 		return nil
 	}
-	state, err := decode[policyState](o.State)
-	if err != nil {
-		return err
-	}
-	state = cmp.Or(state, new(policyState))
 	state.Restore(earlier)
 	from.restores[earlier.Name] = state.Rewrites
 	if isRenamed && current != nil {

@@ -17,9 +17,9 @@ func (s *Decider) PolicyOf(tenant, agent string) (*ratelimit.Policy, error) {
 	return nil, nil
 }
 
-// InlineAllowed reports whether a limit in a request would apply to an agent.
+// InlineAllowed reports whether a limit in a request would replace the policy of an agent.
 func (s *Decider) InlineAllowed(tenant, agent string) bool {
-	return s.replica.Buckets.Policies().Table(tenant).InlineAllowed(agent)
+	return s.replica.Buckets.Policies().Table(tenant).InlineMode(agent) == ratelimit.InlineRequest
 }
 
 // PermitCall returns an error if an allow list of an agent refuses a model call.
@@ -45,6 +45,6 @@ func (s *Decider) Charge(_ context.Context, q *ratelimit.Request) error {
 	if err != nil {
 		return translate.Error(err)
 	}
-	s.countLateTokens(q, s.replica.Buckets.Policies().Table(q.Tenant).InlineApplies(q))
+	s.countLateTokens(q, s.replica.Buckets.Policies().Table(q.Tenant).InlineDecidesAlone(q))
 	return nil
 }

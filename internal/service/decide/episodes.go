@@ -37,6 +37,8 @@ func (s *Decider) recordEpisode(now crdt.Instant, q *ratelimit.Request, d *ratel
 		key.Limit = ""
 	case d.Pool != "":
 		key.Limit = d.Pool
+	case d.Binding != nil && d.Binding.IsInline: // The traffic of the call counts under the policy, too.
+		key.Policy = s.policyOf(q).Policy.Name
 	case d.Binding != nil:
 		key.Policy = d.Binding.Policy
 	case inlineApplied(q, d) && q.Inline.Name != "":

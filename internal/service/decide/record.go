@@ -80,7 +80,7 @@ func (s *Decider) recordQuestion(g *group, q ratelimit.Request, d *ratelimit.Dec
 func (s *Decider) recordDecision(g *group, q *ratelimit.Request, d *ratelimit.Decision, detail string) {
 	switch {
 	case q.Inline.Capacity == 0, q.Inline.IsLeftToPool():
-	case inlineApplied(q, d):
+	case inlineApplied(q, d), s.replica.Buckets.AppliesBeside(q):
 		g.inlineApplied++
 	default:
 		s.node.Telemetry.InlineIgnored.Inc()
@@ -159,7 +159,7 @@ func (s *Decider) recordEarlyDenial(g *group, q *ratelimit.Request, d *ratelimit
 // recordDenial counts a denial by its cause, and keeps it for ExplainAgent. Every denial passes here.
 func (s *Decider) recordDenial(now crdt.Instant, q *ratelimit.Request, d *ratelimit.Decision, detail string) {
 	var inline ratelimit.Limit
-	if inlineApplied(q, d) {
+	if inlineApplied(q, d) || d.Binding != nil && d.Binding.IsInline {
 		inline = q.Inline
 	}
 	deleted := s.LastDeletion(q.Tenant, q.Agent)
@@ -177,7 +177,7 @@ func (s *Decider) recordDenial(now crdt.Instant, q *ratelimit.Request, d *rateli
 	}
 }
 
-// inlineApplied reports whether the limit that the caller sent has decided.
+// inlineApplied reports whether the limit that the caller sent has decided alone.
 func inlineApplied(q *ratelimit.Request, d *ratelimit.Decision) bool {
 	return q.Inline.Capacity > 0 && d.Policy == ratelimit.SourceInline && d.Capacity == q.Inline.Capacity
 }

@@ -210,9 +210,14 @@ func (w *waitingCall) mustLeave(now int64, position waiting.Position) bool {
 // needOf returns what a denied call lacks.
 func (s *Decider) needOf(q *ratelimit.Request, d *api.HoldDecision) *waiting.Need {
 	need := &waiting.Need{
-		Limit: waiting.Limit{Name: d.Policy, Inline: s.inlineKey(q)},
+		Limit: waiting.Limit{Name: d.Policy},
 		Rule:  d.Binding, Unit: d.Unit, Amount: d.Decision.Tokens, MayEndAnyMoment: mayEndAnyMoment(d),
 		IsForCalls: isForCalls(d),
+	}
+	if s.inlineDecidesAlone(q) || d.Binding != nil && d.Binding.IsInline {
+		limit := q.Inline
+		limit.Name = strings.Clone(limit.Name)
+		need.Inline = limit.Count()
 	}
 	if d.Binding != nil && d.Binding.Scope == ratelimit.ScopeSession {
 		need.Session = strings.Clone(q.Session)
@@ -220,11 +225,6 @@ func (s *Decider) needOf(q *ratelimit.Request, d *api.HoldDecision) *waiting.Nee
 	return need
 }
 
-// inlineKey returns waiting.Limit.Inline for a request. All limits without a name have one key,
-// because each of them counts the calls of the others.
-func (s *Decider) inlineKey(q *ratelimit.Request) string {
-	if !s.replica.Buckets.Policies().Table(q.Tenant).InlineApplies(q) {
-		return ""
-	}
-	return "/" + q.Inline.Name
+func (s *Decider) inlineDecidesAlone(q *ratelimit.Request) bool {
+	return s.replica.Buckets.Policies().Table(q.Tenant).InlineDecidesAlone(q)
 }

@@ -24,10 +24,14 @@ func (w *waitingCall) needBehindOthers(position waiting.Position, now int64) (ne
 	if !mayWait {
 		return nil, 0
 	}
-	inline := w.inlineKey(&q)
+	meetsPolicy := !w.inlineDecidesAlone(&q)
 	waitsOnlyForCalls := w.call.Stated.IsStated && w.call.Stated.ForRates == 0
 	at := slices.IndexFunc(position.Ahead, func(n waiting.Need) bool {
-		return n.Inline == inline && counts(&n, &q) && (n.IsForCalls || !waitsOnlyForCalls)
+		meetsLimit := meetsPolicy
+		if n.Inline != (ratelimit.Count{}) {
+			meetsLimit = n.Inline == q.Inline.Count()
+		}
+		return meetsLimit && counts(&n, &q) && (n.IsForCalls || !waitsOnlyForCalls)
 	})
 	if at < 0 {
 		return nil, 0

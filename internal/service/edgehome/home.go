@@ -127,6 +127,9 @@ func (h *Home) answerReport(w http.ResponseWriter, r *http.Request) (*edge.Answe
 	for i := range m.Denials {
 		node.Service.AnnounceDenial(&m.Denials[i])
 	}
+	if !node.Replica.Buckets.HasOlderMember() {
+		w.Header().Set(edge.UpgradedField, "1")
+	}
 	view := h.clusterView(node)
 	a.Members, a.Defaults = view.members, h.Defaults
 	if view.minority {

@@ -215,7 +215,12 @@ func (e *Role) send(ctx context.Context, c *edge.Call) (*edge.Answer, error) {
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("it answered %d %q", resp.StatusCode, bytes.TrimSpace(body[:min(len(body), 200)]))
 	}
-	return edge.DecodeAnswer(body)
+	a, err := edge.DecodeAnswer(body)
+	if err != nil {
+		return nil, err
+	}
+	a.HasOlderMember = resp.Header.Get(edge.UpgradedField) == ""
+	return a, nil
 }
 
 // Settle returns nil when the home has everything that this node has admitted so far, and this node the answer. Unless it is patient,

@@ -12,8 +12,8 @@ import limits
 import pytest
 
 from openclaw_rating import Decision, InlinePolicy, OpenClawClient, TokenBucket
+from openclaw_rating._names import limit_name
 from openclaw_rating.integrations._http import rate_limit_headers
-from openclaw_rating.integrations.limits import limit_name
 from openclaw_rating.testing import ClawdProcess
 from script import World, lost
 
@@ -44,10 +44,12 @@ class MovingWindow:
 
 
 def test_names() -> None:
-    cases = [case for case in TABLE["names"] if not case["prefix"]]  # `limits` has its prefix in the key.
+    cases = [case for case in TABLE["names"] if "route" not in case]
     assert cases
     for case in cases:
-        assert limit_name(case["capacity"], case["interval_seconds"]) == case["name"]
+        capacity, prefix = case["capacity"], case["prefix"]
+        numbers = capacity, case.get("refill_rate", capacity), case["interval_seconds"]
+        assert limit_name(*numbers, prefix, is_marked=not prefix.startswith("forget-idle:")) == case["name"]
 
 
 @pytest.mark.parametrize("case", [case for case in TABLE["headers"] if not case.get("shared")])

@@ -20,12 +20,22 @@ def node() -> Iterator[ClawdProcess]:
         yield node
 
 
-def test_a_replaced_limit_causes_one_warning(node: ClawdProcess, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_limit_applies_beside_a_plan_also_in_an_outage(node: ClawdProcess) -> None:
     with OpenClawClient(base_url=node.url, timeout=PATIENT) as client:
-        exports = TokenBucket(client, 10, interval_seconds="1h", name="export")
-        for agent, warnings in (("other", 0), ("c1", 1), ("c2", 1)):
-            assert exports.consume(agent)
-            assert caplog.text.count('replaced the limit "export"') == warnings
+        assert client.policies.put("paid", capacity=100, refill_rate=1, interval_seconds=600).inline == "both"
+        exports = TokenBucket(client, 9, interval_seconds="30d")
+        assert exports.try_consume("paid").remaining == 8
+        assert TokenBucket(client).try_consume("paid").remaining == 98
+        node.stop()
+        assert sum(exports.consume("paid") for _ in range(20)) == 4
+
+
+def test_a_plan_can_replace_a_limit(node: ClawdProcess) -> None:
+    with OpenClawClient(base_url=node.url, timeout=PATIENT) as client:
+        plan = client.policies.put("paid", capacity=5, refill_rate=1, interval_seconds=600, inline="policy")
+        assert plan.inline == "policy"
+        exports = TokenBucket(client, 3, interval_seconds="30d")
+        assert sum(exports.consume("paid") for _ in range(20)) == 5
 
 
 def test_an_independent_limit_applies_beside_a_plan(node: ClawdProcess, caplog: pytest.LogCaptureFixture) -> None:

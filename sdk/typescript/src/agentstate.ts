@@ -12,11 +12,13 @@ export interface BucketState extends Level {
   readonly source: string;
   readonly name?: string;
   readonly resetMs?: number;
+  /** The limit of a request has this bucket beside a stored policy. */
+  readonly beside?: boolean;
 }
 
 export interface AgentState extends Level {
   readonly policySource: string;
-  readonly policy: { readonly allowInline?: boolean };
+  readonly policy: { readonly allowInline?: boolean; readonly inline?: string };
   readonly resetMs: number;
   readonly buckets: readonly BucketState[];
 }

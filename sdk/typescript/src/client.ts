@@ -41,8 +41,6 @@ const DEFAULT_SHARE = 0.5;
 const REFRESH_SHARE = 300_000;
 /** A background round that shows no sign of life for so long was ended by the platform. */
 const ROUND_LOST = 15_000;
-/** After warnings about so many replaced limits, a client logs no more. */
-const MAX_REPLACED = 1000;
 const DRAIN_STEP = 10;
 /** After its deadline, `close` goes on until no call has succeeded for so long. */
 const LEAST_PATIENCE = 500;
@@ -69,8 +67,6 @@ export class OpenClawClient {
   readonly #stopped = new Map<string, string>();
   /** Agents whose calls met a strict limit. Only calls in a session meet the limits of sessions, so they have their own entry. */
   readonly #strict = new Map<string, true>();
-  /** The names of the limits that a stored policy has replaced. */
-  readonly #replaced = new Set<string>();
   readonly #waitUntil: ((work: Promise<unknown>) => void) | undefined;
   readonly #closeWaitMs: number;
   /** @internal The holds that are renewed. */
@@ -389,19 +385,6 @@ export class OpenClawClient {
     if (this.#shareDue <= at) this.#wake();
   }
 
-  /** Warn once if a node's decision is not about a named limit. The limit that has decided fills in `seconds`. */
-  #warnIfReplaced({ agent, limit }: Bucket, decision: Decision, seconds: number | undefined): void {
-    if (!limit?.name || decision.reason !== undefined || !decision.limit) return;
-    if (this.#replaced.has(limit.name) || this.#replaced.size >= MAX_REPLACED) return;
-    const own = (limit.capacity * limit.intervalSeconds) / limit.refillRate;
-    const hasOtherWindow = seconds && Math.abs(seconds - own) > 1 + own / 100;
-    if (!decision.limits && decision.limit === limit.capacity && !hasOtherWindow) return;
-    this.#replaced.add(limit.name);
-    console.warn(
-      `clawd: a stored policy of ${agent} has replaced the limit "${limit.name}": to apply both, make the limit independent`,
-    );
-  }
-
   /** @internal A decision as a node states it. A stop and a strict limit last here until a node says otherwise. */
   heard(bucket: Bucket, tokens: number, body: Answer["body"], { session }: Amounts, timing: Timing): Decision {
     const { agent } = bucket;
@@ -411,7 +394,6 @@ export class OpenClawClient {
     timing.algorithm = bucket.limit?.algorithm;
     // No other mode reads the levels in an outage.
     if (this.mode === "local") this.#noteLevel(bucket, decision, timing.window);
-    this.#warnIfReplaced(bucket, decision, timing.window);
     const name = keyOf({ agent });
     this.#stopped.delete(name);
     if (body.reason !== undefined) insert(this.#stopped, name, body.reason, this.#ledger.maxKeys);

@@ -6,7 +6,7 @@ import { type Count, type Hits, WindowHits } from "./hits.js";
 import { LegacyNames } from "./legacy.js";
 import { insert } from "./local.js";
 import { fitName } from "./names.js";
-import { Quota, type StoreOptions } from "./quota.js";
+import { Quota, STORE_ALGORITHM, type StoreOptions } from "./quota.js";
 
 interface Result {
   current: number;
@@ -56,7 +56,7 @@ const resultOf = (count: Count | undefined): Result => ({
 export function fastifyStore(
   client: OpenClawClient,
   prefix = "http:",
-  { algorithm, independent }: StoreOptions = {},
+  { algorithm = STORE_ALGORITHM, independent }: StoreOptions = {},
 ): new (
   options?: object,
 ) => FastifyStore {

@@ -15,6 +15,9 @@ async function hashOf(bytes: Uint8Array<ArrayBuffer>, length: number): Promise<s
   return Array.from(hash, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
+/** Nodes forget an idle bucket if the name of its limit or of its agent begins with this. */
+const FORGET_IDLE = "forget-idle:";
+
 /** What tells the limiters of a web framework apart. A number that a function computes for each request is `any`. */
 export interface LimiterTerms {
   readonly capacity: number | "any";
@@ -25,8 +28,8 @@ export interface LimiterTerms {
 }
 
 /**
- * The name of a limiter's limit, such as `100/60s http: GET /search`. It is the same in every process and language. It
- * has at most 39 bytes, because a node shows a longer name in another form.
+ * The name of a limiter's limit, such as `forget-idle:100/60s http: GET /search`. It is the same in every process and
+ * language. It has at most 39 bytes, because a node shows a longer name in another form.
  */
 export async function limitName({
   capacity,
@@ -37,7 +40,8 @@ export async function limitName({
 }: LimiterTerms): Promise<string> {
   const amount = refillRate && refillRate !== capacity ? `${capacity}+${refillRate}` : capacity;
   const window = intervalSeconds === "any" ? "any" : `${intervalSeconds}s`;
-  const name = [`${amount}/${window}`, prefix, route].filter(Boolean).join(" ");
+  const mark = prefix.startsWith(FORGET_IDLE) ? "" : FORGET_IDLE;
+  const name = [`${mark}${amount}/${window}`, prefix, route].filter(Boolean).join(" ");
   if (/^[ -~]{0,39}$/.test(name)) return name;
   return `${/^[ -~]{0,26}/.exec(name)?.[0]}~${await hashOf(new TextEncoder().encode(name), 6)}`;
 }

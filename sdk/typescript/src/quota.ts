@@ -9,10 +9,16 @@ import type { Algorithm, Decision, Limit } from "./types.js";
 /** A node returns at most so many requests in one refund. */
 const MAX_REQUESTS = 1_000_000;
 
+/**
+ * The libraries begin a window with a caller's first call. A fixed window of the nodes begins by the clock, and could
+ * admit the limit twice within that first window. A sliding one admits it once in every span.
+ */
+export const STORE_ALGORITHM: Algorithm = "sliding-window";
+
 export interface StoreOptions {
-  /** How the calls return. Default: `token-bucket`, which refills steadily. */
+  /** How the calls return. Default: `sliding-window`. */
   readonly algorithm?: Algorithm | undefined;
-  /** The limit applies whatever policy the agent has, and its calls count against nothing else. */
+  /** The agent's policy neither counts the calls nor replaces the limit. */
   readonly independent?: boolean | undefined;
 }
 
@@ -60,13 +66,15 @@ export class Quota {
   async peek(agent: string): Promise<Use> {
     const { limit } = await this.#bucket();
     const state = await stateOf(this.client, agent);
-    if (!limit || (hasStoredLimit(state) && !limit.independent)) {
-      return { used: Math.max(0, state.limit - state.level), limit: state.limit, resetMs: state.resetMs };
-    }
+    const ofPolicy = { used: Math.max(0, state.limit - state.level), limit: state.limit, resetMs: state.resetMs };
+    if (!limit) return ofPolicy;
     const { capacity, refillRate, intervalSeconds } = limit;
-    const own = state.buckets.find(
+    const meetsPolicy = hasStoredLimit(state) && !limit.independent;
+    const buckets = state.buckets.filter(
       (one) => one.source === "inline" && one.limit === capacity && isShownName(one.name, limit.name),
     );
+    const own = buckets.find((one) => Boolean(one.beside) === meetsPolicy);
+    if (meetsPolicy && (!own || state.policy.inline === "policy")) return ofPolicy;
     const used = Math.max(0, capacity - (own?.level ?? capacity));
     return {
       used,

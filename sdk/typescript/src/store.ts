@@ -4,7 +4,7 @@ import { ConfigurationError } from "./errors.js";
 import { type Hits, WindowHits } from "./hits.js";
 import { noteLimiter } from "./legacy.js";
 import { fitName } from "./names.js";
-import { Quota, type StoreOptions } from "./quota.js";
+import { Quota, STORE_ALGORITHM, type StoreOptions } from "./quota.js";
 import { segment } from "./wire.js";
 
 export { fastifyStore } from "./fastify.js";
@@ -12,9 +12,8 @@ export { flexibleLimiter, type LimiterResult } from "./flexible.js";
 export type { StoreOptions };
 
 /**
- * A store for express-rate-limit and hono-rate-limiter. By default, a window of `limit` calls becomes a bucket that
- * refills steadily: after 5 of 5 calls in a minute, the next one passes after 12 s. The option `algorithm` chooses a
- * fixed or a sliding window instead.
+ * A store for express-rate-limit and hono-rate-limiter. It admits at most `limit` calls in any span of `windowMs`. The
+ * option `algorithm` chooses a fixed window or a token bucket instead.
  *
  * These limiters do not tell a store the result of a function as `limit`. The store then counts the hits of each key in
  * fixed windows, and the limiter compares the count with its limit.
@@ -36,7 +35,12 @@ export class ClawdStore {
     const { client, prefix } = this;
     const { algorithm, independent } = this.storeOptions;
     if (typeof limit === "number" && limit !== 0) {
-      const own = { capacity: limit, intervalSeconds: windowMs / 1000, algorithm, independent };
+      const own = {
+        capacity: limit,
+        intervalSeconds: windowMs / 1000,
+        algorithm: algorithm ?? STORE_ALGORITHM,
+        independent,
+      };
       noteLimiter(prefix, `${limit}/${windowMs}`);
       const quota = new Quota(client, own, { prefix });
       this.#hits = new BucketHits(quota, limit, windowMs, options.skipFailedRequests);

@@ -16,10 +16,10 @@ export interface Limit {
   readonly intervalSeconds: number;
   /** Default: `token-bucket`. A window allows `capacity` in each interval. */
   readonly algorithm?: Algorithm | undefined;
-  /** The limit counts only the calls that state this name. An agent's limits without a name count each other's calls. */
+  /** The limit counts only the calls that state this name. Its count then survives a change of its numbers. */
   readonly name?: string | undefined;
   /**
-   * The limit applies whatever policy the agent has, and its calls count against nothing else. It needs a name, and
+   * The agent's policy neither counts the calls nor replaces the limit. Such a limit needs a name, and
    * serves neither reservations nor money.
    */
   readonly independent?: boolean | undefined;
@@ -199,6 +199,9 @@ export interface Policy extends Partial<Omit<Limit, "name">> {
   /** Glob over the names of agents. */
   readonly match?: string;
   readonly durability?: "async" | "reserve" | "sync";
+  /** What applies if a request brings its own limit. Nodes omit the default, `both`. */
+  readonly inline?: "both" | "policy" | "request";
+  /** `true` is another spelling of `inline: "request"`. */
   readonly allowInline?: boolean;
   /** Whether the limit can be exceeded for a moment (default), or never. */
   readonly mode?: "eventual" | "strict";

@@ -20,14 +20,28 @@ afterEach(async () => {
   await node.remove();
 });
 
-test("a replaced limit causes one warning", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {});
-  const exports = new TokenBucket(client, { capacity: 10, intervalSeconds: "1h", name: "export" });
-  for (const [agent, warnings] of Object.entries({ other: 0, c1: 1, c2: 1 })) {
-    assert.ok(await exports.consume(agent));
-    assert.equal(warn.mock.callCount(), warnings);
-  }
-  assert.match(String(warn.mock.calls[0]?.arguments[0]), /replaced the limit "export"/);
+test("a limit applies beside a plan, also in an outage", async () => {
+  await client.request("PUT", "/v1/policies/paid", { body: { capacity: 100, refillRate: 1, intervalSeconds: 600 } });
+  const exports = new TokenBucket(client, { capacity: 9, intervalSeconds: "30d" });
+  assert.equal((await exports.tryConsume("paid")).remaining, 8);
+  assert.equal((await new TokenBucket(client).tryConsume("paid")).remaining, 98);
+  await node.stop();
+  let passed = 0;
+  for (let call = 0; call < 20; call++) passed += Number(await exports.consume("paid"));
+  assert.equal(passed, 4);
+});
+
+test("a store reads and resets its own limit beside a budget of money", async () => {
+  const limits = [{ name: "spend", unit: "money", capacity: "5", window: { unit: "day" } }];
+  await client.request("PUT", "/v1/policies/budget", { body: { match: "http:*", limits } });
+  const store = new ClawdStore(client);
+  store.init({ windowMs: 3_600_000, limit: 3 });
+  const hits = [];
+  for (let call = 0; call < 4; call++) hits.push((await store.increment("a")).totalHits);
+  assert.deepEqual(hits, [1, 2, 3, 4]);
+  await store.resetKey("a");
+  assert.equal((await store.increment("a")).totalHits, 1);
+  assert.equal((await store.get("a"))?.totalHits, 1);
 });
 
 test("in an outage, an independent limit ignores a strict plan, and does not lift it", async () => {

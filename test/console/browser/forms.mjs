@@ -14,7 +14,7 @@ async function api(method, path, body) {
 }
 
 const plan = {
-  match: 'customer:*', capacity: 5000, refill_rate: 0.5, interval_seconds: 90, durability: 'async', mode: 'eventual', allow_inline: false, floor: 0,
+  match: 'customer:*', capacity: 5000, refill_rate: 0.5, interval_seconds: 90, durability: 'async', mode: 'eventual', inline: 'policy', floor: 0,
   max_holds: 7, on_expiry: 'cancel', allowed_models: ['gpt-*'], on_exhaustion: 'deny',
   limits: [
     { name: 'rate', unit: 'requests', capacity: 137, refill_rate: 137, interval_seconds: 60 },
@@ -142,7 +142,7 @@ await run(async () => {
   });
   await edits('more for an agent with the default policy', {
     ...ofAgent('zoe', 'Give more'), read: async () => (await api('GET', '/v1/agents/zoe')).policy, field: () => dialog.getByLabel('Tokens per hour'), value: '3000',
-    verb: 'Save amounts', expect: (p) => ({ ...p, name: 'zoe', capacity: 3000, refill_rate: 3000, allow_inline: true }),
+    verb: 'Save amounts', expect: (p) => ({ ...p, name: 'zoe', capacity: 3000, refill_rate: 3000, inline: 'request', allow_inline: true }),
   });
 
   await api('PUT', '/v1/policies/lab', { team: true, allowed_models: ['gpt-*', '!gpt-4*'], limits: [

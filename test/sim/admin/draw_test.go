@@ -39,6 +39,7 @@ func (d *dice) plan(parent string, limits []ratelimit.LimitSpec) ratelimit.Polic
 		p := ratelimit.Policy{
 			Name: "pro", Parent: parent, Limits: limits,
 			Durability: maybe(d, ratelimit.Reserve, ratelimit.Sync), Floor: maybe(d, new(int64(3))), AllowInline: maybe(d, new(true)),
+			InlineMode: maybe(d, ratelimit.InlineBoth, ratelimit.InlinePolicy, ratelimit.InlineRequest),
 			ForgetIdle: d.OneIn(4), Minority: maybe(d, ratelimit.MinorityHold),
 			Guarantee: maybe(d, new(ratelimit.Whole(1))), Weight: maybe(d, ratelimit.Whole(2)),
 			MaxHolds: maybe[int64](d, 1, 2), OnExpiry: maybe(d, ratelimit.ExpiryCancel), AllowedModels: maybe(d, []string{"chat"}),

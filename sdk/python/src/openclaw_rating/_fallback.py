@@ -14,7 +14,6 @@ from ._ledger import Ledger
 from ._local import ONE_REQUEST, SECOND, BucketKey, Listed, LocalBuckets, Need, Seen, per_second
 from ._models import Beside, Decision, InlinePolicy, Source
 from ._nodes import Nodes
-from ._replaced import ReplacedLimits
 from ._settings import DEFAULT_SHARE
 
 _QUOTA = re.compile(r";q=(\d+);w=(\d+)")
@@ -29,7 +28,6 @@ class Fallback:
         settings = nodes.settings
         share = settings.local_share or DEFAULT_SHARE
         self.local = LocalBuckets(share, settings.max_local_keys, settings.unknown_calls_per_minute)
-        self._replaced = ReplacedLimits()
         self._stopped: dict[str, str] = {}  # agents, with the reason that the nodes last gave
 
     def remember(self, decision: Decision, key: BucketKey, beside: Beside | None) -> Decision:
@@ -46,8 +44,6 @@ class Fallback:
 
     def note_level(self, decision: Decision, key: BucketKey, quota: str) -> None:
         """Remember for an outage what a bucket has left. `quota` is the field RateLimit-Policy of the answer."""
-        if key[1] is not None and key[1].name:
-            self._replaced.check(decision, key[1], 0 if '"holds"' in quota else int(_window_of(quota, None)))
         if decision.limits and "unit" in decision.limits[0]:
             self.local.observe(key, Listed(decision.limits, self._nodes.now()))
             return

@@ -347,9 +347,9 @@ class InlinePolicy:
     Attributes:
         refill_rate: the tokens that return in each interval. For a window, it equals the capacity.
         algorithm: how the tokens return. Default: `token-bucket`.
-        name: the limit counts only the calls that state this name. An agent's limits without a name count each
-            other's calls.
-        independent: the limit applies whatever policy the agent has, and its calls count against nothing else. It
+        name: the limit counts only the calls that state this name. Its count then continues when its numbers
+            change.
+        independent: the agent's policy neither counts the calls nor replaces the limit. Such a limit
             needs a name.
     """
 
@@ -413,6 +413,7 @@ class Policy:
         mode: `strict` when its limits are never exceeded, else `eventual`.
         algorithm: how its capacity returns, and each of its limits that states no algorithm. A window has the
             `refill_rate` 0.
+        inline: what applies if a request brings its own limit: `both`, `policy` or `request`.
     """
 
     name: str
@@ -430,6 +431,7 @@ class Policy:
     raw: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
     mode: str = "eventual"
     algorithm: Algorithm = "token-bucket"
+    inline: str = "both"
 
     @classmethod
     def parse(cls, body: JSON, etag: str | None = None) -> Policy:
@@ -448,6 +450,7 @@ class Policy:
             parent=body.get("parent", ""),
             mode=body.get("mode") or "eventual",
             algorithm=body.get("algorithm") or "token-bucket",
+            inline=body.get("inline") or "both",
             etag=etag,
             raw=body,
         )

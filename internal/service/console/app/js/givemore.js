@@ -21,7 +21,7 @@ function wayOf(a) {
   const withAmounts = (p, amounts) => withLimits(p, limitsOf(p).map((l) => (amounts.has(l.name) ? resized(l, amounts.get(l.name)) : l)));
   if (a.policy_source === 'default') {
     const { name, ...terms } = a.policy;
-    const policy = { allow_inline: true, ...terms }; // as the default policy does, unless it says otherwise
+    const policy = terms.inline ? terms : { allow_inline: true, ...terms }; // as the default policy does, unless it says otherwise
     return {
       text: 'It has the default policy now, so it gets a policy with its own name.',
       save: (amounts) => call('PUT', path`/v1/policies/${a.agent}`, { body: withAmounts(policy, amounts), headers: { 'If-None-Match': '*' } }),

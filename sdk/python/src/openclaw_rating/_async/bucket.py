@@ -43,9 +43,9 @@ class AsyncTokenBucket:
         interval_seconds: the length of the interval, also as text such as `"1h"`.
         algorithm: `token-bucket`, the default, refills steadily. A `fixed-window` allows `capacity` in each interval
             of the clock, and a `sliding-window` in any span of that length. A window needs no `refill_rate`.
-        name: the limit counts only the calls that state this name. An agent's limits without a name count each
-            other's calls.
-        independent: the limit applies whatever policy the agent has, and its calls count against nothing else. It
+        name: the limit counts only the calls that state this name. Its count then continues when its numbers
+            change.
+        independent: the agent's policy neither counts the calls nor replaces the limit. Such a limit
             needs a name, and serves neither reservations nor money.
     """
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from .._http import MAX_CONNECTIONS
 from .._names import fit_name
 from .._sync.bucket import TokenBucket
+from ._address import for_addresses, key_of_address
 from ._admission import Admission
 from ._http import BodyLength, denial, rate_limit_headers
 from ._upstream import RequestTurn, Upstream
@@ -34,6 +35,11 @@ App = Callable[[Scope, Receive, Send], Awaitable[None]]
 _MOST_WAITING_OF_AGENT = 32
 
 
+def _key_of_caller(scope: Scope) -> str:
+    client = scope.get("client")
+    return key_of_address(client[0] if client else None)
+
+
 class RateLimitMiddleware:
     """Takes tokens before each HTTP request, and responds with 429 if a limit denies them.
 
@@ -45,7 +51,7 @@ class RateLimitMiddleware:
         app: the application.
         bucket: the bucket to take tokens from. A synchronous `TokenBucket` runs in a thread.
         key: returns the agent's name for a scope, or None to skip the limit. It can be a coroutine
-            function.
+            function. Default: `http:` and the caller's address, which the nodes forget when it is idle.
         tokens: the cost of a request, or a function of the scope that returns it.
         headers: add the fields `RateLimit` and `RateLimit-Policy` to responses, so that clients can slow down in time.
         forget_idle: put `forget-idle:` before each key, so that the nodes forget an idle key whose bucket is full.
@@ -61,7 +67,7 @@ class RateLimitMiddleware:
         self,
         app: App,
         bucket: AsyncTokenBucket | TokenBucket,
-        key: Callable[[Scope], str | Awaitable[str | None] | None],
+        key: Callable[[Scope], str | Awaitable[str | None] | None] | None = None,
         tokens: int | Callable[[Scope], int] = 1,
         *,
         headers: bool = False,
@@ -70,6 +76,8 @@ class RateLimitMiddleware:
         session: Callable[[Scope], str | Awaitable[str | None] | None] | None = None,
         upstream: str | None = None,
     ) -> None:
+        if key is None:
+            bucket, key = for_addresses(bucket, forget_idle), _key_of_caller
         self._app, self._bucket, self._key, self._tokens = app, bucket, key, tokens
         self._headers = headers
         self._forget_idle = forget_idle

@@ -13,6 +13,7 @@ strategy `fixed-window`, the counts are in the key-value store, so neither polic
 from __future__ import annotations
 
 import time
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -23,8 +24,8 @@ from limits.storage import MovingWindowSupport, Storage
 from .._async.bucket import AsyncTokenBucket
 from .._async.client import AsyncOpenClawClient
 from .._errors import NotFoundError, OpenClawError, PermissionDeniedError
-from .._models import Agent, Entry, InlinePolicy, decimal
-from .._names import fit_name
+from .._models import Agent, Entry, InlinePolicy
+from .._names import fit_name, limit_name
 from .._sync.bucket import TokenBucket
 from .._sync.client import OpenClawClient
 
@@ -49,40 +50,50 @@ def _end(counter: Entry | None) -> float:
     return counter.expires_at.timestamp() if counter and counter.expires_at else time.time()
 
 
-def _has_stored_limit(agent: Agent) -> bool:
-    return agent.raw["policy_source"] in ("exact", "match") and not agent.raw["policy"].get("allow_inline")
+def _window_name(limit: int, expiry: int, forget_idle: bool) -> str:
+    """`limits` puts its prefix and the route into the key."""
+    return limit_name(limit, limit, expiry, "", is_marked=not forget_idle)
 
 
-def limit_name(limit: int, expiry: float) -> str:
-    """The name of a window, as all adapters form it. `limits` puts its prefix and the route into the key."""
-    return f"{limit}/{decimal(expiry)}s"
+def _own_buckets(agent: Agent, independent: bool) -> list[Mapping[str, Any]] | None:
+    """The buckets of the limits in requests that are in force, or None if only a stored policy decides."""
+    policy = agent.raw["policy"]
+    is_stored = agent.raw["policy_source"] in ("exact", "match") and not policy.get("allow_inline")
+    meets_policy = is_stored and not independent
+    buckets = [
+        bucket
+        for bucket in agent.raw.get("buckets", ())
+        if bucket["source"] == "inline" and bucket.get("beside", False) == meets_policy
+    ]
+    return None if meets_policy and (not buckets or policy.get("inline") == "policy") else buckets
 
 
 def _refunds(agent: Agent, independent: bool) -> list[tuple[int, InlinePolicy | None]]:
     """The refunds that fill the buckets of a key. Only an administrator may reset a bucket."""
-    if _has_stored_limit(agent) and not independent:
+    buckets = _own_buckets(agent, independent)
+    if buckets is None:
         return [(agent.limit - agent.level, None)] if agent.level < agent.limit else []
-    refunds: dict[str, tuple[int, InlinePolicy | None]] = {}
-    for bucket in agent.raw.get("buckets", ()):
-        if bucket["source"] == "inline" and bucket["level"] < bucket["limit"]:
+    refunds: dict[str | InlinePolicy, tuple[int, InlinePolicy | None]] = {}
+    for bucket in buckets:
+        if bucket["level"] < bucket["limit"]:
             terms, name = bucket["policy"], bucket.get("name", "")
             rate = terms.get("refill_rate", terms["capacity"])
             interval, algorithm = terms["interval_seconds"], terms.get("algorithm")
             policy = InlinePolicy(terms["capacity"], rate, interval, algorithm, name, independent and bool(name))
-            refunds.setdefault(name, (bucket["limit"] - bucket["level"], policy))  # Equal names share their count.
+            lack = bucket["limit"] - bucket["level"]
+            refunds.setdefault(name or policy, (lack, policy))  # Equal names share their count.
     return list(refunds.values())
 
 
-def _window(agent: Agent, limit: int, expiry: int, independent: bool) -> tuple[float, int]:
+def _window(agent: Agent, name: str, limit: int, expiry: int, independent: bool) -> tuple[float, int]:
     """The time of the oldest call in the window, and the number of calls in it."""
     now = time.time()
-    if _has_stored_limit(agent) and not independent:
+    buckets = _own_buckets(agent, independent)
+    if buckets is None:
         return now - expiry + agent.raw["reset_ms"] / 1000, min(limit, max(0, limit - agent.raw["level"]))
-    for bucket in agent.raw.get("buckets", ()):
+    for bucket in buckets:
         used = min(limit, limit - int(bucket["level"]))
-        if bucket["source"] != "inline" or bucket["limit"] != limit or used <= 0:
-            continue
-        if bucket.get("name") == limit_name(limit, expiry):
+        if bucket.get("name") == name and bucket["limit"] == limit and used > 0:
             return now - expiry + bucket.get("next_token_ms", 0) / 1000, used
     return now, 0
 
@@ -90,7 +101,7 @@ def _window(agent: Agent, limit: int, expiry: int, independent: bool) -> tuple[f
 class ClawdStorage(Storage, MovingWindowSupport):
     """Asks clawd for every call. It takes `forget_idle` like the middleware, and the options of `OpenClawClient`.
 
-    With `independent`, a moving window applies whatever policy its key has. A fixed window always does.
+    With `independent`, the policy of a key neither counts nor replaces a moving window. It never meets a fixed window.
     """
 
     STORAGE_SCHEME = ["clawd", "clawds"]  # noqa: RUF012 - as the base class declares it
@@ -116,14 +127,15 @@ class ClawdStorage(Storage, MovingWindowSupport):
     def acquire_entry(self, key: str, limit: int, expiry: int, amount: int = 1) -> bool:
         if amount > limit:
             return False
-        name = limit_name(limit, expiry)
+        name = _window_name(limit, expiry, self._forget_idle)
         window = TokenBucket(
             self._client, limit, limit, expiry, algorithm="sliding-window", name=name, independent=self._independent
         )
         return window.consume(self._name(key), amount)
 
     def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
-        return _window(self._client.agents.get(self._name(key)), limit, expiry, self._independent)
+        name = _window_name(limit, expiry, self._forget_idle)
+        return _window(self._client.agents.get(self._name(key)), name, limit, expiry, self._independent)
 
     def close(self) -> None:
         """Report what was consumed during an outage, and close the connections. `limits` never does."""
@@ -189,14 +201,15 @@ class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
     async def acquire_entry(self, key: str, limit: int, expiry: int, amount: int = 1) -> bool:
         if amount > limit:
             return False
-        name = limit_name(limit, expiry)
+        name = _window_name(limit, expiry, self._forget_idle)
         window = AsyncTokenBucket(
             self._client, limit, limit, expiry, algorithm="sliding-window", name=name, independent=self._independent
         )
         return await window.consume(self._name(key), amount)
 
     async def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
-        return _window(await self._client.agents.get(self._name(key)), limit, expiry, self._independent)
+        name = _window_name(limit, expiry, self._forget_idle)
+        return _window(await self._client.agents.get(self._name(key)), name, limit, expiry, self._independent)
 
     async def close(self) -> None:
         """Report what was consumed during an outage, and close the connections. `limits` never does."""

@@ -1,6 +1,6 @@
 """Middleware for WSGI applications: Flask, Django and the rest.
 
-app.wsgi_app = WSGIRateLimitMiddleware(app.wsgi_app, bucket, key=lambda environ: f"ip:{environ['REMOTE_ADDR']}")
+app.wsgi_app = WSGIRateLimitMiddleware(app.wsgi_app, bucket)
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from .._names import fit_name
+from ._address import for_addresses, key_of_address
 from ._admission import Admission
 from ._http import BodyLength, denial, rate_limit_headers
 from ._upstream import Upstream
@@ -26,6 +27,10 @@ _MOST_WAITING_OF_AGENT = 8
 """Each waiting request occupies a thread of the server, and a flood must leave some to the others."""
 
 
+def _key_of_caller(environ: Environ) -> str:
+    return key_of_address(environ.get("REMOTE_ADDR"))
+
+
 class WSGIRateLimitMiddleware:
     """Takes tokens before each HTTP request, and responds with 429 if a limit denies them.
 
@@ -36,7 +41,8 @@ class WSGIRateLimitMiddleware:
     Args:
         app: the application.
         bucket: the bucket to take tokens from.
-        key: returns the agent's name for a WSGI environment, or None to skip the limit.
+        key: returns the agent's name for a WSGI environment, or None to skip the limit. Default: `http:` and the
+            caller's address, which the nodes forget when it is idle.
         tokens: the cost of a request, or a function of the environment that returns it.
         headers: add the fields `RateLimit` and `RateLimit-Policy` to responses, so that clients can slow down in time.
         forget_idle: put `forget-idle:` before each key, so that the nodes forget an idle key whose bucket is full.
@@ -51,7 +57,7 @@ class WSGIRateLimitMiddleware:
         self,
         app: App,
         bucket: TokenBucket,
-        key: Callable[[Environ], str | None],
+        key: Callable[[Environ], str | None] | None = None,
         tokens: int | Callable[[Environ], int] = 1,
         *,
         headers: bool = False,
@@ -60,6 +66,8 @@ class WSGIRateLimitMiddleware:
         session: Callable[[Environ], str | None] | None = None,
         upstream: str | None = None,
     ) -> None:
+        if key is None:
+            bucket, key = for_addresses(bucket, forget_idle), _key_of_caller
         self._app, self._bucket, self._key, self._tokens = app, bucket, key, tokens
         self._headers = headers
         self._forget_idle = forget_idle

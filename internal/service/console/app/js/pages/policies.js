@@ -54,7 +54,8 @@ const groups = [
   { title: 'Durability and limits in requests', isRare: true, fields: [
     { name: 'durability', label: 'Lost in a crash', view: without('async'), options: [['', 'about 100 ms (async)'], ['reserve', 'nothing (reserve)'], ['sync', 'nothing; responses wait for the disk (sync)']] },
     { name: 'floor', label: 'Maximum debt, tokens', number: true, placeholder: 'the capacity', help: 'Debt comes from settlements and from other nodes. 0: none.' },
-    { name: 'allow_inline', label: 'Limits in requests', options: [['', 'ignore'], ['true', 'replace this policy']], ...flag },
+    { name: 'inline', label: 'Limits in requests', view: (value) => value || 'both',
+      options: [['both', 'apply beside this policy'], ['policy', 'ignore'], ['request', 'replace this policy']] },
     { name: 'forget_idle', label: 'Agents idle for a day', options: [['', 'keep'], ['true', 'delete; their bills stay']], ...flag },
     { name: 'minority', label: 'Share of unreachable nodes', options: [['', 'release after five minutes'], ['hold', 'never release on the minority side (hold)']] },
   ] },
@@ -70,6 +71,7 @@ const kind = {
   title: 'Policies',
   base: '/v1/policies',
   page: 'policies',
+  drop: ['allow_inline'], // It repeats the field inline.
   nameHelp: 'Without a pattern, the policy applies to the agent with this name.',
   after: 'Its agents then use the next matching policy, or the default policy.',
   fresh: { capacity: 1000, refill_rate: 1000, interval_seconds: 3600 },
