@@ -115,3 +115,32 @@ def test_an_outage_is_called_an_outage(options: dict[str, Any], statuses: list[i
     assert "limiter is unavailable" in responses[-1].json()["detail"]
     assert "exceeded" not in responses[-1].text
     assert int(responses[-1].headers["Retry-After"]) >= 1
+
+
+@pytest.mark.parametrize(
+    ("forget_idle", "agent", "name"),
+    [
+        (False, "http:192.0.2.7", "forget-idle:2/3600s http:"),
+        (True, "forget-idle:http:192.0.2.7", "2/3600s forget-idle:http:"),
+    ],
+)
+def test_a_middleware_without_a_key_counts_by_address(
+    consumer: tuple[str, str], forget_idle: bool, agent: str, name: str
+) -> None:
+    uri, key = consumer
+    statuses: list[str] = []
+
+    def hello(_: dict[str, Any], start_response: Any) -> list[bytes]:
+        start_response("200 OK", [])
+        return []
+
+    def start_response(status: str, *_: Any) -> None:
+        statuses.append(status[:3])
+
+    with OpenClawClient(base_url=uri.replace("clawd", "http"), api_key=key, timeout=PATIENT) as client:
+        app = WSGIRateLimitMiddleware(hello, TokenBucket(client, 2, interval_seconds="1h"), forget_idle=forget_idle)
+        for address in ("192.0.2.7", "192.0.2.7", "192.0.2.7", "192.0.2.8"):
+            list(app({"REMOTE_ADDR": address}, start_response))
+        buckets = client.agents.get(agent).raw["buckets"]
+    assert statuses == ["200", "200", "429", "200"]
+    assert [bucket["name"] for bucket in buckets if bucket["consumed"]] == [name]

@@ -1,11 +1,17 @@
 import type { Count, Hits } from "./hits.js";
 import { insert } from "./local.js";
 import type { Quota } from "./quota.js";
-import type { Decision } from "./types.js";
+import type { Decision, LimitState } from "./types.js";
 
 /** When the limiter may say that the next call passes. */
 export const waitOf = ({ allowed, resetMs = 0, retryAfterMs }: Decision): number =>
   Math.ceil((allowed ? resetMs : retryAfterMs) ?? resetMs);
+
+/** The enforced limit of tokens or requests with the least left. A decision may describe a budget of money instead. */
+function tightestOf({ limits = [] }: Decision): LimitState | undefined {
+  const countsCalls = (one: LimitState): boolean => ["tokens", "requests"].includes(one.unit) && !one.shadow;
+  return limits.filter(countsCalls).sort((a, b) => Number(a.remaining) - Number(b.remaining))[0];
+}
 
 /** Counts hits in a limit on the nodes. */
 export class BucketHits implements Hits {
@@ -22,10 +28,12 @@ export class BucketHits implements Hits {
 
   async increment(key: string): Promise<Count> {
     const decision = await this.quota.take(key);
-    const resetTime = new Date(Date.now() + waitOf(decision));
-    if (!decision.allowed) return { totalHits: this.limit + this.#addDenied(key, 1), resetTime };
+    if (!decision.allowed) {
+      return { totalHits: this.limit + this.#addDenied(key, 1), resetTime: new Date(Date.now() + waitOf(decision)) };
+    }
     if (!this.takesDenialsBack) this.#denied.delete(key);
-    return { totalHits: Math.max(1, this.limit - decision.remaining), resetTime };
+    const { remaining, resetMs = 0 } = tightestOf(decision) ?? decision;
+    return { totalHits: Math.max(1, this.limit - Number(remaining)), resetTime: new Date(Date.now() + resetMs) };
   }
 
   async get(key: string): Promise<Count | undefined> {

@@ -131,7 +131,8 @@ for (const [library, make] of Object.entries(adapters)) {
     const prefix = `${library}:`;
     assert.equal(await passesOfTen(make(client, prefix, 8)), 8);
     assert.equal(await passesOfTen(make(client, prefix, 3, { algorithm: "sliding-window" })), 3);
-    const wanted = [`3/86400s ${prefix}, sliding-window`, `8/86400s ${prefix}, token-bucket`];
+    const usual = library === "flexible" ? "token-bucket" : "sliding-window"; // That adapter gets a TokenBucket.
+    const wanted = [`forget-idle:3/86400s ${prefix}, sliding-window`, `forget-idle:8/86400s ${prefix}, ${usual}`];
     assert.deepEqual(await limitsOf(`${prefix}ada`), wanted);
   });
 
@@ -158,7 +159,10 @@ test("Fastify's routes have names of their own", async () => {
   const statuses = [];
   for (const url of ["/a", "/b", "/a"]) statuses.push((await app.inject({ method: "POST", url })).statusCode);
   assert.deepEqual(statuses, [200, 200, 429]);
-  const wanted = ["1/60s routes: POST /a, token-bucket", "1/60s routes: POST /b, token-bucket"];
+  const wanted = [
+    "forget-idle:1/60s routes: POST /a, sliding-window",
+    "forget-idle:1/60s routes: POST /b, sliding-window",
+  ];
   assert.deepEqual(await limitsOf("routes:127.0.0.1"), wanted);
 });
 

@@ -34,6 +34,7 @@ test("a limit applies beside a plan, also in an outage", async () => {
 test("a store reads and resets its own limit beside a budget of money", async () => {
   const limits = [{ name: "spend", unit: "money", capacity: "5", window: { unit: "day" } }];
   await client.request("PUT", "/v1/policies/budget", { body: { match: "http:*", limits } });
+  assert.ok((await new TokenBucket(client).tryConsume("http:a", 1, { money: "4.50" })).allowed);
   const store = new ClawdStore(client);
   store.init({ windowMs: 3_600_000, limit: 3 });
   const hits = [];

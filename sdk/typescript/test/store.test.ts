@@ -26,7 +26,7 @@ after(async () => {
   await node.remove();
 });
 
-/** Five requests pass, and the sixth is told to wait for the refill of one. */
+/** Five requests pass, and the sixth is told to wait for the end of the window. */
 async function limitsToFive(port: number): Promise<void> {
   const answers: Response[] = [];
   for (let i = 0; i < 6; i++) answers.push(await fetch(`http://127.0.0.1:${port}/`));
@@ -35,7 +35,7 @@ async function limitsToFive(port: number): Promise<void> {
     [200, 200, 200, 200, 200, 429],
   );
   const wait = Number(answers[5]?.headers.get("retry-after"));
-  assert.ok(wait > 5 && wait <= 13, `Retry-After is ${wait}`);
+  assert.ok(wait > 50 && wait <= 61, `Retry-After is ${wait}`);
 }
 
 test("express-rate-limit", async () => {
