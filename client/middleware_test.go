@@ -98,7 +98,7 @@ func TestMiddlewareAsksToForgetItsKeys(t *testing.T) {
 func TestMiddlewareWithoutANode(t *testing.T) {
 	t.Parallel()
 	c, stop := realNode(t, t.TempDir(), "127.0.0.1:0")
-	putPolicy(t, c, `{"name":"exact","match":"exact","capacity":100,"refill_rate":1,"interval_seconds":3600,"mode":"strict"}`)
+	putPolicy(t, c, `{"name":"exact","match":"exact","capacity":100,"refill_rate":1,"interval_seconds":3600,"mode":"strict","inline":"policy"}`)
 	informed := fiveADay(c, client.Allow)
 	if got := informed.passesOfTen("exact"); got != 10 {
 		t.Fatalf("%d requests passed under the stored policy, want 10", got)

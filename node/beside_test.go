@@ -161,9 +161,11 @@ func TestAPolicyReplacesTheLimitOfARequestBesideThePreviousRelease(t *testing.T)
 		c := limitCaller{t, a.HTTPAddr()}
 		c.expect(http.StatusCreated, "", `PUT /v1/policies/budget {`+moneyBudget+`}`)
 		older := openReady(t, releasesAgo(1, peered(t, "b", a)))
+		time.Sleep(5 * time.Second)
+		// The edge node may choose this member as its home, and the real release reports no upgrade.
+		older.replica.Buckets.SetHasOlderMember(true)
 		edge := openReady(t, asEdge(t, "e", a))
 		openTunnel(t, edge)
-		time.Sleep(5 * time.Second)
 		c.expectPassed(12, exportOfC)
 		limitCaller{t, edge.HTTPAddr()}.expectPassed(12, exportOfC)
 		if err := older.Close(t.Context()); err != nil {

@@ -203,7 +203,7 @@ func TestThrottledKeysAreKeys(t *testing.T) {
 		if status, _ := call[map[string]any](t, "PUT", n.HTTPAddr(), "/v1/policies/bot", policy); status != http.StatusCreated {
 			t.Fatal(status)
 		}
-		c.expect("CL.THROTTLE bot 4 5 500 2 -> [0 2 0…\nDEL bot -> 0\nCL.THROTTLE bot 4 5 500 -> [1 2 0…")
+		c.expect("CL.THROTTLE bot 4 5 500 2 -> [0 2 0…\nDEL bot -> 1\nCL.THROTTLE bot 4 5 500 -> [1 2 0…")
 	})
 }
 

@@ -335,13 +335,13 @@ func TestAPreviewNamesTheLimitsInRequestsThatItSwitchesOff(t *testing.T) {
 		a := openReady(t, peered(t, "a"))
 		b, o := openReady(t, peered(t, "b", a)), &operator{edgeCaller: edgeCaller{t: t}}
 		const export = `{"tokens":1,"policy":{"name":"export","capacity":3,"interval_seconds":3600,"algorithm":"sliding-window"}}`
-		const quota = `"limits":[{"name":"m","capacity":1000,"window":{"unit":"month"}}]`
+		const quota = `"inline":"policy","limits":[{"name":"m","capacity":1000,"window":{"unit":"month"}}]`
 		o.change(a, "POST /v1/agents/c:1/consume "+export, "POST /v1/agents/c:2/consume "+export, "POST /v1/agents/c:3/consume")
 		time.Sleep(15 * time.Second) // of the bubble
 
 		o.expect(b, `POST /v1/effects {"put":[{"name":"free","match":"c:*",`+quota+`}]}`,
 			`For 2 active agents, such as c:1, the policy switches off the limits that callers send in their requests: \"export\" (3 per 1h).`)
-		for _, harmless := range []string{`"match":"c:3"`, `"match":"c:*","allow_inline":true`} {
+		for _, harmless := range []string{`"match":"c:3","inline":"policy"`, `"match":"c:*"`, `"match":"c:*","allow_inline":true`} {
 			request := `POST /v1/effects {"put":[{"name":"free",` + harmless + `,"capacity":5,"refill_rate":5,"interval_seconds":1}]}`
 			if status, body := o.send(b.HTTPAddr(), request); status != http.StatusOK || strings.Contains(body, wire.EffectReplacesInline) {
 				t.Errorf("%s: %d %s", harmless, status, body)

@@ -215,12 +215,12 @@ func TestAnAgentHasAtMost256Names(t *testing.T) {
 func TestExplainNamesTheLimitsThatShareACount(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		n := openReady(t, peered(t, "a"))
-		admittedOf(t, n, 20, namedLimit("", 100))
-		if admittedOf(t, n, 1, namedLimit("", 5)) != 0 {
-			t.Fatal("limits without a name count apart")
+		admittedOf(t, n, 20, namedLimit("export", 100))
+		if admittedOf(t, n, 1, namedLimit("export", 5)) != 0 {
+			t.Fatal("limits with one name count apart")
 		}
 		why := whyOf(t, n, "bot")
-		if !strings.Contains(why, "give each limit a name") || strings.Contains(why, "settlement") || strings.Contains(why, "would pass now") {
+		if strings.Count(why, `The limit "export"`) != 2 || strings.Contains(why, "settlement") || strings.Contains(why, "would pass now") {
 			t.Errorf("the explanation is: %s", why)
 		}
 	})

@@ -152,7 +152,7 @@ func TestSentWindowsCountTogetherOnlyWithTheSamePeriod(t *testing.T) {
 // Node b uses the agent's bucket for the first time after the change when a's row arrives, in the next window.
 func TestALimitThatStopsBeingStrictChargesAPeersCallToItsOwnWindow(t *testing.T) {
 	for _, isBoundAtOnce := range []bool{true, false} {
-		strict := unnamed(10, 1)
+		strict := fixedWindow(10, 1)
 		strict.Envoy, strict.Mode = nil, ratelimit.ModeStrict
 		w := newStrictWorld(t, 2, strict)
 		a, b := w.Nodes[0], w.Nodes[1]
@@ -164,7 +164,7 @@ func TestALimitThatStopsBeingStrictChargesAPeersCallToItsOwnWindow(t *testing.T)
 		}
 		w.Pass(39 * time.Second)
 		w.Settle()
-		a.Limit(unnamed(10, 60))
+		a.Limit(fixedWindow(10, 60))
 		w.Settle()
 		if isBoundAtOnce {
 			b.Take("x", 0)
