@@ -57,7 +57,7 @@ func TestABudgetOfMoneyKeepsTheLimitOfARequestAndItsCount(t *testing.T) {
 		c.expect(http.StatusOK, `in its limit \"export\"`, "GET /v1/agents/c/explain")
 
 		b := openReady(t, peered(t, "b", a))
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // of the bubble
 		for _, n := range []*Node{a, b} {
 			c := limitCaller{t, n.HTTPAddr()}
 			c.expectPassed(0, exportOfC)
@@ -111,7 +111,7 @@ func TestACallWaitsForItsOwnLimitWithoutDelayingOthers(t *testing.T) {
 			status, _ := (edgeCaller{t: t}).send(c.addr, slow)
 			waited <- status
 		}()
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // of the bubble
 		c.expect(http.StatusOK, "", strings.Replace(slow, `"capacity":1`, `"capacity":2`, 1))
 		c.expect(http.StatusOK, "", "POST /v1/agents/c/consume?wait_ms=30000")
 		if took := time.Since(began); took > 2*time.Second {
@@ -149,7 +149,7 @@ func TestAnEdgeNodeAppliesBothLimits(t *testing.T) {
 		edge := openReady(t, asEdge(t, "e", n))
 		openTunnel(t, edge)
 		limitCaller{t, edge.HTTPAddr()}.expectPassed(3, exportOfC)
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // of the bubble
 		home.expectPassed(0, exportOfC)
 		home.expect(http.StatusOK, `"consumed":3,`, "GET /v1/agents")
 	})
@@ -161,7 +161,7 @@ func TestAPolicyReplacesTheLimitOfARequestBesideThePreviousRelease(t *testing.T)
 		c := limitCaller{t, a.HTTPAddr()}
 		c.expect(http.StatusCreated, "", `PUT /v1/policies/budget {`+moneyBudget+`}`)
 		older := openReady(t, releasesAgo(1, peered(t, "b", a)))
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // of the bubble
 		// The edge node may choose this member as its home, and the real release reports no upgrade.
 		older.replica.Buckets.SetHasOlderMember(true)
 		edge := openReady(t, asEdge(t, "e", a))
@@ -171,7 +171,7 @@ func TestAPolicyReplacesTheLimitOfARequestBesideThePreviousRelease(t *testing.T)
 		if err := older.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // of the bubble
 		c.expectPassed(3, exportOfC)
 	})
 }
