@@ -26,7 +26,8 @@ info:
     cannot decide at present.
 
     **Keys.** As long as no API key exists, requests from the node's own machine need none and belong to tenant
-    `default`. Afterwards, every request except probes and this document needs `Authorization: Bearer ock_…`: 401 without a
+    `default`. On Linux, users other than the node's user and root may then only consume, reserve and settle.
+    Afterwards, every request except probes and this document needs `Authorization: Bearer ock_…`: 401 without a
     valid key, 403 if its role lacks the right. A key reads and changes only data of its own tenant.
 
     **Browsers.** Pages of other origins cannot call a node, because it sends no CORS headers. A node without keys also
@@ -3565,7 +3566,8 @@ components:
       description: |
         Answer when this many nodes, this one included, have the write on disk: a number, `majority` or `all`. If the cluster has too
         few members (400) or too few of them are alive (503), nothing is written. If they do not confirm within 5 seconds, the
-        response is 504. With `majority`, the gets of a batch also read from a majority.
+        response is 504. With `majority`, the gets of a batch also read from a majority. A conditional write needs a majority
+        in any case, unless the number is 1, which accepts a winner on each side of a partition.
       schema: { type: string, pattern: "^([0-9]+|majority|all)$" }
     read_replicas:
       name: replicas
@@ -3667,7 +3669,7 @@ components:
     Clawd-Decided:
       description: |
         In a cluster, `cluster` if the deciding node of each key has checked its condition, which then has one winner. `local` if such
-        a node is out of reach: the condition can then have several winners.
+        a node is out of reach: the condition of a write with `replicas=1` can then have several winners.
       schema: { type: string, enum: [cluster, local] }
     Clawd-Position:
       description: |
@@ -3745,7 +3747,7 @@ components:
         application/problem+json:
           schema: { $ref: "#/components/schemas/Problem" }
     Denied:
-      description: The key's role may not do this; without keys, the request is from a page of another origin or for a foreign host name.
+      description: The key's role may not do this; without keys, the request is from another user of the machine, from a page of another origin, or for a foreign host name.
       content:
         application/problem+json:
           schema: { $ref: "#/components/schemas/Problem" }
@@ -3884,11 +3886,11 @@ components:
       additionalProperties: false
       required: [capacity, interval_seconds]
       description: |
-        A limit that the caller sends. Unless it is `independent`, it decides only if no stored policy matches the agent, or the policy has
-        `allow_inline: true`. A token bucket needs `refill_rate`, and a window does not. Limits with the same `name` share their
-        consumption, and so do all limits of an agent that have no name. A caller that changes the numbers therefore keeps its
-        level. On a node, an agent has at most 8 live limits for each name, and 256 names. `RateLimit-Policy` names the limit that
-        decided.
+        A limit that the caller sends. If a stored policy matches the agent, the call must fit both, unless the policy's field `inline`
+        says otherwise. A token bucket needs `refill_rate`, and a window does not. Limits with the same `name` share their
+        consumption, so a caller that changes the numbers keeps its level. Limits without a name count apart if their numbers differ,
+        but fixed windows of one length count together. On a node, an agent has at most 8 limits for each name, 256 names, and 256
+        limits without a name. `RateLimit-Policy` names the limit that decided.
       properties:
         capacity: { $ref: "#/components/schemas/Capacity" }
         refill_rate: { $ref: "#/components/schemas/RefillRate" }
@@ -3899,11 +3901,12 @@ components:
           maxLength: 128
           description: |
             The limit counts only the calls that state this name, such as the name of a route. A node shows a name of more than 39
-            bytes in a short form, which ends with a hash.
+            bytes in a short form, which ends with a hash. If the name begins with `forget-idle:`, the nodes delete the limit's idle
+            buckets, and their totals.
         independent:
           type: boolean
           description: |
-            The limit applies whatever policy the agent has, and its calls count against nothing else. Stops still apply. It needs a
+            The agent's policy neither counts the call nor replaces the limit. Stops still apply. It needs a
             `name`, and goes neither with money, a model nor a reservation.
     Algorithm:
       type: string
@@ -4328,9 +4331,16 @@ components:
           description: >-
             Whether the nodes delete an agent and its lifetime total once it has been idle for a day and its bucket is
             full. Use it for limits per address or per request. Bills and running budgets stay. Default: false.
+        inline:
+          type: string
+          enum: [both, policy, request]
+          description: >-
+            What applies if a request brings its own limit. With `both`, the call must fit that limit and this policy. With `policy`,
+            this policy replaces the limit, and with `request`, the limit replaces this policy. Answers omit `both`. A write that
+            omits the field keeps `policy`, which a new policy also takes from its parent. Otherwise, the write stores `both`.
         allow_inline:
           type: boolean
-          description: "Whether a limit that a caller sends replaces this policy. Default: false."
+          description: "`true` is another spelling of `inline: request`. Answers have both spellings."
         minority:
           type: string
           enum: ["", hold]
@@ -4422,7 +4432,7 @@ components:
             during a partition or after a crash. A node admits a call only from its own part, called its rights. If the remaining
             rights are on nodes that it cannot reach, it denies the call with the reason `rights_elsewhere`. If you set this field
             on a policy, it applies to all limits of the policy. You cannot combine `strict` with `shadow`, `on_exhaustion`, pools,
-            adaptive rates or `allow_inline`.
+            adaptive rates or `inline: request`.
         limits:
           type: array
           maxItems: 8
@@ -6217,6 +6227,9 @@ components:
         consumed: { type: integer, format: int64, minimum: 0 }
         refunded: { type: integer, format: int64, minimum: 0 }
         name: { type: string, description: "The name of a limit that a caller sent." }
+        beside:
+          type: boolean
+          description: The limit of a request has this bucket beside a policy. The agent's totals omit it, because the policy's bucket has the same calls.
         reset_ms: { type: integer, format: int64, minimum: 1, description: "Until the bucket is full. Absent if it is." }
         next_token_ms: { $ref: "#/components/schemas/NextTokenMS" }
     Refill:

@@ -143,7 +143,7 @@ func (c *cli) kvPutCommand() *cobra.Command {
 		Short: "Store a value from the argument, --file or standard input",
 		Example: `  clawd kv put greeting hello --content-type text/plain --ttl 1h
   clawd kv put logo --file logo.png --content-type image/png
-  clawd kv put config/model gpt-4o --if-none-match '*' --replicas majority`,
+  clawd kv put config/model gpt-4o --if-none-match '*'`,
 		Args: cobra.RangeArgs(1, 2),
 	}, func(ctx context.Context, kv *client.KV, args []string) error {
 		if o.TTL < 0 {

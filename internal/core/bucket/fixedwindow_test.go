@@ -128,18 +128,23 @@ func TestAPartitionWithinTheLimitCostsNoLaterWindow(t *testing.T) {
 func TestSentWindowsCountTogetherOnlyWithTheSamePeriod(t *testing.T) {
 	w := NewWorld(t, 2, PerHour(1000))
 	a, b := w.Nodes[0], w.Nodes[1]
-	refilling := fixedWindow(6, 86400)
+	unnamed := func(tokens, seconds int64) ratelimit.Policy {
+		p := fixedWindow(tokens, seconds)
+		p.Name = ""
+		return p
+	}
+	refilling := unnamed(6, 86400)
 	refilling.Envoy = nil
-	if !bring(a, 1, refilling) || !bring(a, 3, fixedWindow(100, 60)) || !bring(a, 3, fixedWindow(6, 86400)) {
+	if !bring(a, 1, refilling) || !bring(a, 3, unnamed(100, 60)) || !bring(a, 3, unnamed(6, 86400)) {
 		t.Fatal("denied within the limits")
 	}
 	a.Flush()
 	a.Crash()
-	if got := granted(a, fixedWindow(7, 86400)); got != 3 {
-		t.Errorf("%d of 7 a day are left after 4", got)
+	if got := granted(a, unnamed(7, 86400)); got != 4 {
+		t.Errorf("%d of 7 a day are left after 3 in a window, and 1 in a token bucket", got)
 	}
 	w.Settle()
-	if got := granted(b, fixedWindow(100, 60)); got != 97 {
+	if got := granted(b, unnamed(100, 60)); got != 97 {
 		t.Errorf("%d of 100 a minute are left after 3", got)
 	}
 }
