@@ -1768,6 +1768,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/idempotency_key"
         - $ref: "#/components/parameters/usage_age"
+        - $ref: "#/components/parameters/consume_money"
       requestBody:
         required: true
         content:
@@ -3607,6 +3608,13 @@ components:
         `Idempotency-Key`, and must not be atomic.
       schema: { type: string, pattern: "^[0-9]+-[0-9]+( *, *[0-9]+-[0-9]+)*$" }
       example: 60000-250
+    consume_money:
+      name: Clawd-Consume
+      in: header
+      description: |
+        Makes the events without `consume` take their prices from the agent's limits of money. Send it if you report their tokens
+        yourself, with a limit of your own.
+      schema: { type: string, enum: [money] }
     idempotency_key:
       name: Idempotency-Key
       in: header

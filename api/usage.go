@@ -49,11 +49,27 @@ func (u usage) serve(w http.ResponseWriter, r *http.Request) error {
 	if err := markDelays(events, usageAgeOf(r.Header)); err != nil {
 		return err
 	}
+	if err := markMoneyOnly(events, r.Header.Get(wire.HeaderConsume)); err != nil {
+		return err
+	}
 	answer, err := u.answer(r.Context(), tenantOf(w), events, several)
 	if err != nil {
 		return err
 	}
 	writeJSON(w, http.StatusOK, answer)
+	return nil
+}
+
+// markMoneyOnly applies the value of wire.HeaderConsume to the events that would consume nothing.
+func markMoneyOnly(events []rating.Event, value string) error {
+	if value != "" && value != "money" {
+		return Invalid(wire.HeaderConsume, "must be money")
+	}
+	for i := range events {
+		if e := &events[i]; value != "" && !e.Consume {
+			e.Consume, e.ConsumesOnlyMoney = true, true
+		}
+	}
 	return nil
 }
 

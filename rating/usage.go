@@ -123,6 +123,8 @@ type Event struct {
 	// necessary, since the call has already happened. Session is the session of the call, for limits and statements.
 	Consume bool   `json:"consume,omitempty"`
 	Session string `json:"session,omitempty"`
+	// ConsumesOnlyMoney restricts Consume to limits of money. A node sets it from a header, and does not store it.
+	ConsumesOnlyMoney bool `json:"-"`
 	// Tag is a label of the caller's choice, such as a project, by which statements can group usage.
 	Tag string `json:"tag,omitempty"`
 	// Cost is billed instead of the price of the usage.

@@ -253,6 +253,10 @@ type SharedDecision struct {
 // "60000-250". A batch with this header is never denied.
 const HeaderUsageAge = "Clawd-Usage-Age"
 
+// HeaderConsume, with the value "money", makes usage events take their prices from limits of money. It is
+// for a caller that reports their tokens itself, because only such a report can bring a limit.
+const HeaderConsume = "Clawd-Consume"
+
 // HeaderReplayOnly, with the value "true", asks only for the stored answer to an idempotency key. If
 // the node has none, it answers 404 and does nothing.
 const HeaderReplayOnly = "Clawd-Replay-Only"

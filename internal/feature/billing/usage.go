@@ -359,7 +359,7 @@ func (b *Ledger) bill(
 ) (out Outcome, err error) {
 	book := b.Book(tenant)
 	c := claim.Event{Header: claim.Header{Node: b.node.ID, At: b.node.Clock.Now(tx.Now.Wall), Applied: true}, Event: e.Event}
-	c.Event.Delay, c.Event.InputTokensPerCall = 0, 0 // The claim does not store them.
+	c.Event.Delay, c.Event.InputTokensPerCall, c.Event.ConsumesOnlyMoney = 0, 0, false // The claim does not store them.
 	c.Expires = c.At.WallMS() + p.life.Milliseconds()
 	if b.keepsDetails(tenant) {
 		c.Detail = claim.Detail{Kept: true, Labels: rating.Labels{Session: e.Session, Tag: e.Tag}}
@@ -370,8 +370,13 @@ func (b *Ledger) bill(
 	if out, err = outcomeOf(book, &c, *before); err != nil {
 		return out, err
 	}
-	if e.Consume {
+	// The caller of such an event has a limit of its own, which may replace the policy with the budgets.
+	isReplaced := e.ConsumesOnlyMoney && b.buckets.Policies().Table(tenant).InlineMode(e.Agent) == ratelimit.InlineRequest
+	if e.Consume && !isReplaced {
 		q := requestOf(&e.Event, tenant, c.Price.Pattern, &out.Charge)
+		if e.ConsumesOnlyMoney {
+			q.Tokens, q.Calls, q.Classes = 0, 0, ratelimit.Classes{}
+		}
 		if at := int64(e.OccurredAt); at < tx.Now.Wall-MaxEventAge.Milliseconds() {
 			q.Occurred = at // No rate takes it. The age of younger usage selects the periods of its budgets.
 		}

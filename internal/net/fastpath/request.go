@@ -380,6 +380,8 @@ func special(name []byte) bool {
 		return fold(name, "expect")
 	case 7:
 		return fold(name, "upgrade") || fold(name, "trailer")
+	case 13:
+		return fold(name, "clawd-consume")
 	case 15:
 		return fold(name, "clawd-usage-age")
 	case 16:

@@ -137,6 +137,19 @@ def test_a_handler_bills_its_usage(
     assert sum(one["input_tokens"] + one["output_tokens"] for one in client.usage.get(customer).items) == billed
 
 
+@pytest.mark.parametrize(("inline", "spent"), [("both", 3), ("policy", 3), ("request", 0)])
+def test_a_bucket_with_its_own_limit_bills_against_a_budget(
+    client: OpenClawClient, key: str, inline: str, spent: int
+) -> None:
+    client.prices.put(key, currency="USD", input_per_million="1000000", output_per_million="0")
+    spend = {"name": "spend", "unit": "money", "capacity": 10, "window": {"unit": "month"}}
+    client.policies.put(key, limits=[spend], inline=inline)
+    TokenBucket(client, 100, interval_seconds=86400).bill(key, TokenUsage(3, 4), model=key)
+    eventually(client.flush)
+    assert sum(int(budget.used) for budget in client.budgets.of(key)) == spent
+    assert client.agents.get(key).consumed == 7
+
+
 async def test_ordinary_calls_take_the_fast_path() -> None:
     def fast_requests() -> int:
         counts = re.findall(r"(?m)^clawd_http_fast_path_requests_total.* (\d+)$", http.get("/metrics").text)

@@ -70,7 +70,7 @@ function attemptOf({ call, parts }: Report, now: number): Call {
   if (call.path !== BATCH_PATH && call.path !== "/v1/usage") return call;
   const since = (instant: number): number => Math.max(0, Math.floor(now - instant));
   const ages = parts.map(({ first, last }) => `${since(first)}-${since(last)}`);
-  return { ...call, headers: { "clawd-usage-age": ages.join() } };
+  return { ...call, headers: { ...call.headers, "clawd-usage-age": ages.join() } };
 }
 
 /**

@@ -69,12 +69,13 @@ export const enclosing: {
 export function bill({ ledger }: OpenClawClient, bucket: Bucket, usage: TokenUsage, options: BillOptions): void {
   const { agent, limit } = bucket;
   if (enclosing.attach?.(agent, usage, options)) return;
-  // An event consumes only under a stored policy.
+  // Only a report of the tokens can bring the limit.
   if (limit && totalOf(usage)) ledger.charge({ ...bucket, tokens: totalOf(usage) });
   ledger.report(
     usageCall(
       { eventId: newKey(), agent, consume: !limit || limit.independent, session: requestSession.current?.() },
       { ...options, ...usage },
+      true,
     ),
   );
 }
@@ -301,7 +302,8 @@ export class Reservation {
     this.#end(used);
     if (!id) {
       if (!consume) this.#owe(used, money);
-      if (event) client.ledger.report(usageCall({ eventId: newKey(), agent, consume }, event));
+      const lacksMoney = (money ?? this.amounts.money) === undefined;
+      if (event) client.ledger.report(usageCall({ eventId: newKey(), agent, consume }, event, lacksMoney));
       return { state: "settled", charged: used, pending: true };
     }
     const body = {
@@ -357,9 +359,11 @@ export class Reservation {
   }
 }
 
-const usageCall = (head: object, event: TokenUsage): Call => ({
+/** With `takesMoney`, the price of the event counts in budgets even if it consumes no tokens. */
+const usageCall = (head: object, event: TokenUsage, takesMoney: boolean): Call => ({
   method: "POST",
   path: "/v1/usage",
+  headers: takesMoney ? { "clawd-consume": "money" } : {},
   body: renamed({ ...head, ...event }, snake),
   repeatable: true,
   isBill: true,

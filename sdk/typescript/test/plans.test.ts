@@ -161,3 +161,14 @@ test("the pages of a statement add up exactly", async () => {
     assert.equal(joined.next, undefined);
   }
 });
+
+test("a bucket with its own limit bills against a budget", async () => {
+  await client.prices.put("dear", { currency: "USD", inputPerMillion: "1000000", outputPerMillion: "0" });
+  const spend = { name: "spend", unit: "money", capacity: 10, window: { unit: "month" } };
+  await client.policies.put("payer", { limits: [spend] });
+  const bucket = new TokenBucket(client, { capacity: 100, intervalSeconds: 86_400 });
+  bucket.bill("payer", { inputTokens: 3, outputTokens: 4 }, { model: "dear" });
+  await client.flush();
+  const agent = await client.agents.get("payer");
+  assert.deepEqual([Number(agent.limits?.[0]?.remaining), agent.consumed], [7, 7]);
+});

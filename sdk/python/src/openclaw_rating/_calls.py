@@ -555,10 +555,11 @@ def record_usage(events: Sequence[m.UsageEvent]) -> Call[tuple[m.Charge, ...]]:
     return _post("/v1/usage", read, body, repeatable=True, missing_means="usage")
 
 
-def bill(event: m.UsageEvent) -> Call[tuple[m.Charge, ...]]:
-    """Record what a provider stated."""
-    event = replace(event, event_id=event.event_id or token_hex(16))
-    return replace(record_usage([event]), is_bill=True)
+def bill(event: m.UsageEvent, *, takes_money: bool = False) -> Call[tuple[m.Charge, ...]]:
+    """Record what a provider stated. With `takes_money`, its price counts in budgets although it consumes no tokens."""
+    call = record_usage([replace(event, event_id=event.event_id or token_hex(16))])
+    headers = (*call.headers, ("Clawd-Consume", "money")) if takes_money else call.headers
+    return replace(call, is_bill=True, headers=headers)
 
 
 def get_usage(

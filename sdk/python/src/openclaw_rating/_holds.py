@@ -430,20 +430,20 @@ def _after_refused_update(held: Held, used: int, error: APIStatusError) -> Settl
     raise error
 
 
-def _bill(core: Core, usage: UsageEvent | None) -> None:
+def _bill(core: Core, usage: UsageEvent | None, *, takes_money: bool = False) -> None:
     """Report usage that no settlement takes along."""
     if usage is not None:
-        core.reports.add(calls.bill(usage))
+        core.reports.add(calls.bill(usage, takes_money=takes_money))
 
 
 def charge(core: Core, key: BucketKey, tokens: int, usage: UsageEvent | None) -> None:
-    """Report a call for which nothing was kept. Only a stored policy has limits of money, which its usage consumes."""
+    """Report a call for which nothing was kept. Only a report of its tokens can bring the caller's limit."""
     policy = key[1]
     if usage is None or policy is not None:
         core.reports.owe(key, tokens)
     if usage is not None and (policy is None or policy.independent):  # Usage must not bypass the agent's budgets.
         usage = replace(usage, consume=True)
-    _bill(core, usage)
+    _bill(core, usage, takes_money=True)
 
 
 def _tell(core: Core, held: Held, used: int, money: str | None, usage: UsageEvent | None) -> Settlement:
@@ -460,7 +460,7 @@ def _tell(core: Core, held: Held, used: int, money: str | None, usage: UsageEven
     else:
         tokens = max(used, 1)
         core.reports.add(calls.report([(agent, tokens, policy, beside)]), [(held.key, tokens)])
-        _bill(core, usage)
+        _bill(core, usage, takes_money=money is None)
     return Settlement(used, max(0, held.tokens - used), max(0, used - held.tokens), pending=True, money=money)
 
 
