@@ -66,7 +66,7 @@ func TestARefundOfABudgetReachesItsNodeExactlyOnce(t *testing.T) {
 			w.passRefunds()
 			w.crash(spender)
 		},
-		"the spender has release 0.10.0": func(w *strictWorld, _, _ *Host) {
+		"the spender does not know the budget yet": func(w *strictWorld, _, _ *Host) {
 			w.afterAnswer = func(q *escrow.Question) { q.Answer.NextRefund = 0 }
 			w.passRefunds()
 		},

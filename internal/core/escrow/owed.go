@@ -22,8 +22,6 @@ import (
 // dropped. A claimed refund, such as a void, stays owed, because one of the two nodes will undo its
 // own. Suppose that A and C both void the 40. B takes back C's refund, and A finds no receiver. If C
 // then undoes its void, it pays 40 from its rights, and A's refund must make up for those.
-//
-// A node of 0.10.0 states no number in its answers. It gets each refund once, as for a rate.
 
 // owedRefunds is the part of an account that has the refunds for other nodes.
 type owedRefunds struct {
@@ -111,9 +109,6 @@ func (s *Account) ForwardOwed(key string) *Transfer {
 	for i := range s.owed.peers {
 		p := &s.owed.peers[i]
 		g.refunds[p.node] = p.sending
-		if p.sending.Number == 0 {
-			p.sending = rights.NumberedRefund{}
-		}
 	}
 	return g
 }
@@ -122,12 +117,7 @@ func (s *Account) ForwardOwed(key string) *Transfer {
 func (g *Transfer) deliverOwed(results []Result, ask func([]Question)) {
 	g.round(results, func(list []Question) {
 		for i := range list {
-			q := &list[i]
-			if refund := g.refunds[uint64(q.Node)]; refund.Number == 0 && refund.Amount > 0 {
-				q.Ask.Refund = refund.Amount
-			} else {
-				q.Ask.Numbered = &refund
-			}
+			list[i].Ask.Numbered = new(g.refunds[uint64(list[i].Node)])
 		}
 		ask(list)
 	}, func(*Result) (need, wish int64) { return 0, 0 })
@@ -159,9 +149,14 @@ func (s *Account) AddressOwed(mono int64, g *Transfer, results []Result) (hasNew
 	o.isForwarding = false
 	// This node may have taken over the spending of a node that has left.
 	o.reduce(o.amount - s.Refund(mono, o.amount, 0))
+	hasAllAnswers := !slices.ContainsFunc(s.elsewhere, func(h ratelimit.Holder) bool { return h.Left == unknownLeft && !h.Forgotten })
 	for i := range results {
 		a := &results[i]
 		if a.Silent || !a.Strict {
+			continue
+		}
+		if a.NextRefund == 0 { // The peer does not know the limit as a budget yet.
+			hasAllAnswers = false
 			continue
 		}
 		p := o.peer(uint64(a.Node))
@@ -174,12 +169,6 @@ func (s *Account) AddressOwed(mono int64, g *Transfer, results []Result) (hasNew
 	}
 	// The plain refunds that were owed when the questions left are dropped if all members have
 	// answered, and none has anything left to take back.
-	isAwaited := func(h ratelimit.Holder) bool { return h.Left == unknownLeft && !h.Forgotten }
-	isNumberless := func(r rights.NumberedRefund) bool { return r.Number == 0 && r.Amount > 0 }
-	hasAllAnswers := !slices.ContainsFunc(s.elsewhere, isAwaited)
-	for _, refund := range g.refunds {
-		hasAllAnswers = hasAllAnswers && !isNumberless(refund) // The answer to it lacks Spent.
-	}
 	if hasAllAnswers && !o.isSending() {
 		o.reduce(min(o.amount-o.claimed, g.Need))
 		o.fruitless++
