@@ -4,7 +4,7 @@ import { session } from '../session.js';
 import { useLoad } from '../load.js';
 import { get, query } from '../api.js';
 import { Card, Empty, Loaded, Notice, Page, Table, Tile, Tiles } from '../parts.js';
-import { count, date } from '../format.js';
+import { date } from '../format.js';
 import { BudgetTable, amount } from '../budgets.js';
 import { DownloadCSV, Total, amountOf, countOf, statementPath } from '../spending.js';
 
