@@ -338,7 +338,9 @@ func (t *Table) findBucket(d *debit, hash uint64, owner []byte, now crdt.Instant
 	var sums sumNames
 	if rule.Budget != nil {
 		d.period = rule.Budget.Period(now.Wall)
-		if at := cmp.Or(q.Occurred, now.Wall-q.Age.Last.Milliseconds()); at < d.period.Start {
+		// After a step of the clock, the present can lie before the running period, too.
+		isPast := q.Occurred != 0 || q.Age.Last > 0
+		if at := cmp.Or(q.Occurred, now.Wall-q.Age.Last.Milliseconds()); isPast && at < d.period.Start {
 			d.period = rule.Budget.PeriodAt(at)
 		}
 		sums.reset = t.binder.lastReset(rule, owner)

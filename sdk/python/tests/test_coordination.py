@@ -153,7 +153,9 @@ async def test_a_cancelled_attempt_leaves_no_lock(
         pass
 
 
-def test_an_interrupted_attempt_leaves_no_lock(clawd: ClawdProcess, client: OpenClawClient, key: str) -> None:
+def test_an_interrupted_attempt_leaves_no_lock(
+    clawd: ClawdProcess, client: OpenClawClient, key: str, request: pytest.FixtureRequest
+) -> None:
     class Interrupting(httpx2.HTTPTransport):
         def handle_request(self, request: httpx2.Request) -> httpx2.Response:
             if request.method != "PUT":
@@ -170,6 +172,9 @@ def test_an_interrupted_attempt_leaves_no_lock(clawd: ClawdProcess, client: Open
         return response
 
     main = threading.get_ident()
+    # A process that a shell has started in the background ignores the signal.
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)
+    request.addfinalizer(lambda: signal.signal(signal.SIGINT, before))
     with (
         ThreadPoolExecutor(1) as pool,
         httpx2.Client(transport=Interrupting()) as http,
