@@ -121,7 +121,7 @@ func TestARestoredMemberForgetsNobodyWithoutProof(t *testing.T) {
 			pass(15 * time.Second)
 			r.restore(r.last)
 			if r.spend(r.last.start(), 1) != 1 {
-				t.Error("the restored node is ready, and denies a call")
+				t.Errorf("the restored node is ready, and denies a call. Its old ID is %s, and it sees %s", r.oldID, r.last.must("GET /v1/cluster", ""))
 			}
 			pass(time.Minute)
 			if got := r.sites[0].standingOf(r.oldID); got == wire.StandingRemoved {
