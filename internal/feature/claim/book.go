@@ -3,6 +3,7 @@ package claim
 import (
 	"errors"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -113,9 +114,10 @@ func (b *Book) Space(id byte, life func() time.Duration, resolve func(commit.Tx,
 				}
 			}
 		},
-		// The end of a membership decides claims, too, and may have been learned after them.
+		// The end of a membership decides claims, too, and may have been learned after them. A restart loses the postponed claims.
 		Examine: func(previous, key string, _ crdt.Register) func(commit.Tx) error {
-			if !differInNodeOnly(previous, key) { // the claims of an ID are adjacent
+			// The claims of an ID are adjacent, but in the form of schema 5, each is followed by its charge.
+			if !differInNodeOnly(strings.TrimSuffix(previous, ChargeMark), key) {
 				return nil
 			}
 			id, _, ok := Parse(key)

@@ -142,6 +142,36 @@ func billHistory(t *testing.T, seed uint64, seen map[string]int) {
 	}
 }
 
+// A node that has just started postpones its contested claims, and then crashes.
+func TestAPostponedDuplicateIsReversedAfterACrash(t *testing.T) {
+	for _, isChargeApart := range []bool{false, true} {
+		w := billingWorld{World: replicatest.NewWorld(t, 2, replicatest.PerHour(1000)), seen: make(map[string]int)}
+		first, second := w.Nodes[0], w.Nodes[1]
+		first.Limit(ratelimit.Policy{Name: "bot", Limits: []ratelimit.LimitSpec{replicatest.PerDay("spend", ratelimit.Money, dailyDollars)}})
+		id, _, _ := reserveOnce(first, "bot", retryKey)
+		w.Agree()
+		second.Configure(func(o *replica.Options) { o.Unconfirmed = true })
+		for _, h := range w.Nodes {
+			w.must(settleAs(h, "bot", id, true))
+			if isChargeApart {
+				w.storeChargeApart(h, claim.ForEvent("default", id.String()))
+			}
+			h.Flush()
+			w.Pass(time.Millisecond)
+		}
+		second.Pull(first)
+		second.Flush()
+		second.Crash()
+		w.Agree()
+		_, err := second.Collect(w.Now, 1000)
+		w.must(err)
+		w.Agree()
+		if got := first.Used().Requests; got != 1 {
+			t.Errorf("with the charge apart %v, the call is billed %d times", isChargeApart, got)
+		}
+	}
+}
+
 func (w *billingWorld) accept(h *replicatest.Host, call *billedCall, kind factKind) {
 	w.unflushed[h] = append(w.unflushed[h], fact{call, kind})
 }
