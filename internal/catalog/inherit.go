@@ -19,7 +19,8 @@ import (
 func (t *Table) Complete(book *rating.Book, stated rating.Price, now int64) rating.Price {
 	stated.Inherited = nil
 	stored, exists := book.Version(stated.Model, int64(stated.EffectiveFrom))
-	if exists && !stored.IsPart() && stored.Source == stated.Source && t.Repeats(book, &stored, stated, now) {
+	isSameVersion := exists && !stored.IsPart() && stored.Source == stated.Source
+	if isSameVersion && t.Repeats(book, &stored, stated, now) {
 		stored.Corrections = nil
 		return stored
 	}
@@ -71,7 +72,8 @@ func lacks(p rating.Price, field string) bool {
 
 func (t *Table) inherit(book *rating.Book, p rating.Price, now int64) rating.Price {
 	listed := t.At(p.Model, now)
-	if p.Included() || listed[""].InputPerMillion == 0 || p.InputPerMillion == 0 || p.OutputPerMillion == 0 {
+	hasProportion := listed[""].InputPerMillion > 0 && p.InputPerMillion > 0 && p.OutputPerMillion > 0
+	if p.Included() || !hasProportion {
 		return p
 	}
 	// The operator can also state a part as a price of its own, under the name with its suffix.

@@ -47,7 +47,9 @@ type earlierPart struct {
 func cutEarlierParts(debits []debit, now crdt.Instant, age ratelimit.Age) (parts []earlierPart) {
 	first, span := now.Wall-age.First.Milliseconds(), (age.First - age.Last).Milliseconds()
 	for i := range debits {
-		if d := &debits[i]; span > 0 && d.period != nil && first < d.period.Start && d.amount > 0 {
+		d := &debits[i]
+		beganEarlier := span > 0 && d.period != nil && first < d.period.Start
+		if beganEarlier && d.amount > 0 {
 			part := earlierPart{d.rule, escrow.MulDiv(d.amount, min(d.period.Start-first, span), span), d.period.Start - 1}
 			d.amount -= part.amount
 			parts = append(parts, part)

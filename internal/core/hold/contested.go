@@ -32,7 +32,8 @@ func (t *Table) HasContested() bool { return len(t.contested) > 0 }
 func (t *Table) ResolveContested(members []crdt.NodeID, present func(crdt.NodeID) bool, resolve func(*Hold) (isDone bool)) {
 	for _, id := range slices.SortedFunc(maps.Keys(t.contested), func(a, b ID) int { return bytes.Compare(a[:], b[:]) }) {
 		h := t.find(id)
-		if h == nil || h.part(h.Opener) != nil && h.corrector(members, present) == t.Node && resolve(h) {
+		isDue := h != nil && h.part(h.Opener) != nil && h.corrector(members, present) == t.Node
+		if h == nil || isDue && resolve(h) {
 			delete(t.contested, id)
 		}
 	}

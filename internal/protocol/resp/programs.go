@@ -69,7 +69,7 @@ type programHeader struct {
 type programReport struct {
 	// NeedsBytes is the length of a reply that was too long. The program has then had no effect.
 	NeedsBytes int `json:"needs_bytes,omitempty"`
-	// NeedsMajority reports that a program is no limiter. It has then had no effect either.
+	// NeedsMajority reports that a program is not a limiter. The deciding node has then undone it.
 	NeedsMajority bool `json:"needs_majority,omitempty"`
 
 	Requests int               `json:"requests,omitempty"` // of scripts, beyond the first of each
