@@ -1,7 +1,6 @@
 package hold
 
 import (
-	"bytes"
 	"maps"
 	"slices"
 
@@ -30,7 +29,7 @@ func (t *Table) HasContested() bool { return len(t.contested) > 0 }
 // reports that it is done with it. A further part lists the hold again. The other arguments are as for
 // Correct.
 func (t *Table) ResolveContested(members []crdt.NodeID, present func(crdt.NodeID) bool, resolve func(*Hold) (isDone bool)) {
-	for _, id := range slices.SortedFunc(maps.Keys(t.contested), func(a, b ID) int { return bytes.Compare(a[:], b[:]) }) {
+	for _, id := range slices.SortedFunc(maps.Keys(t.contested), ID.compare) {
 		h := t.find(id)
 		isDue := h != nil && h.part(h.Opener) != nil && h.corrector(members, present) == t.Node
 		if h == nil || isDue && resolve(h) {

@@ -1,7 +1,6 @@
 package hold
 
 import (
-	"bytes"
 	"math"
 	"slices"
 	"time"
@@ -95,7 +94,7 @@ func (t *Table) Moved(now crdt.Instant) (ids []ID) {
 			delete(t.moved, id)
 		}
 	}
-	slices.SortFunc(ids, func(a, b ID) int { return bytes.Compare(a[:], b[:]) })
+	slices.SortFunc(ids, ID.compare)
 	return ids
 }
 

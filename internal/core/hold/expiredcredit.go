@@ -1,7 +1,6 @@
 package hold
 
 import (
-	"bytes"
 	"maps"
 	"math"
 	"slices"
@@ -69,7 +68,7 @@ func (t *Table) TakeExpiries() []*Hold {
 	if len(t.expiries) == 0 {
 		return nil
 	}
-	holds := slices.SortedFunc(maps.Values(t.expiries), func(a, b *Hold) int { return bytes.Compare(a.ID[:], b.ID[:]) })
+	holds := slices.SortedFunc(maps.Values(t.expiries), func(a, b *Hold) int { return a.ID.compare(b.ID) })
 	clear(t.expiries)
 	return holds
 }

@@ -1,6 +1,7 @@
 package hold
 
 import (
+	"bytes"
 	"encoding/base32"
 	"encoding/binary"
 	"errors"
@@ -133,3 +134,6 @@ func (id ID) number() uint32 { return binary.BigEndian.Uint32(id[14:]) & numberM
 
 // Run returns the run that opened the hold.
 func (id ID) Run() crdt.Origin { return crdt.Origin(binary.BigEndian.Uint64(id[6:])) }
+
+// compare orders IDs by their bytes, so every node sorts them alike.
+func (id ID) compare(other ID) int { return bytes.Compare(id[:], other[:]) }

@@ -1,7 +1,6 @@
 package hold
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"slices"
 	"time"
@@ -202,7 +201,7 @@ func (t *Table) noteRetry(now crdt.Instant, r *Retry, in carrier) {
 	}
 	if found {
 		earlier, later := have, in
-		if bytes.Compare(in.id[:], have.id[:]) < 0 {
+		if in.id.compare(have.id) < 0 {
 			earlier, later = in, have
 		}
 		isOneCall := later.id.Opened() < earlier.retryEnd() // else the key was used again after its time
