@@ -19,13 +19,14 @@ import (
 
 // The law of credit: a prepaid balance equals its starting credit and its top-ups, less what calls
 // have used, the open reservations, and the expired reservations that the nodes list. What calls
-// have used equals their bills. On a healthy cluster, all of that balance can be spent.
+// have used equals their bills, less refunds. On a healthy cluster, all of that balance can be spent.
 
 // credit is the ledger of a prepaid balance, in dollars.
 type credit struct {
 	kept           int64 // of the starting credit of plans that have ended
 	bought         int64
 	used, reserved int64
+	refunded       int64            // of billed calls; used does not include it
 	topUps         map[string]int64 // by their IDs
 	expired        map[string]int64 // what reservations without a settlement cost, by their IDs
 }
@@ -103,8 +104,8 @@ func (y *year) checkBilledCredit() {
 			billed += int64(item.InputTokens)
 		}
 	}
-	if billed != y.credit.used {
-		y.fail("bill", "calls have used $%d of the credit, and their bills have $%d", y.credit.used, billed)
+	if used := y.credit.used + y.credit.refunded; billed != used {
+		y.fail("bill", "calls have used $%d of the credit, and their bills have $%d", used, billed)
 	}
 }
 
@@ -138,7 +139,7 @@ func (y *year) storeAsRelease090(plan offer, dollars int64) {
 	if !found {
 		sums = make(map[string]any)
 	}
-	sums["credit"] = map[string]any{"key": "credit", "credit": map[string]any{"unit": "money", "amount": dollars}}
+	sums["credit"] = map[string]any{"key": "credit", "credit": map[string]any{"unit": y.creditUnit, "amount": dollars}}
 	record["sums"] = sums
 	value, err := json.Marshal(record)
 	y.Must(err)

@@ -212,6 +212,40 @@ func (y *year) returnExpired() {
 	y.agree(3)
 }
 
+// refund gives tokens back, perhaps after a new division and beside a running call. It returns at most what
+// settled calls have cost, because a reservation still returns its own amount.
+func (y *year) refund() {
+	c := &y.credit
+	if !y.running().hasCredit || c.used == 0 || y.creditUnit != ratelimit.Tokens {
+		return
+	}
+	var calls []reservation
+	if dollars := y.creditLeft() / 4; dollars > 0 && y.OneIn(2) {
+		calls = append(calls, y.reserve(dollars))
+		y.agree(1)
+	}
+	if y.OneIn(2) {
+		calls = y.redivide(calls)
+	}
+	y.Seen["refund"]++
+	at, dollars := y.anyNode(), 1+y.Rand.Int64N(2*c.used)
+	y.Logf("%v: node %d refunds %d of %d", y.now(), at, dollars, c.used)
+	q := ratelimit.Request{Tenant: tenant, Agent: payer, ModelName: "image", Tokens: dollars * ratelimit.Token}
+	y.Must(second(y.node(at).Refund(context.Background(), &q, nil)))
+	if dollars > c.used {
+		y.Seen["refund beyond the settled calls"]++
+		dollars = c.used
+	}
+	c.used -= dollars
+	c.refunded += dollars
+	y.agree(3)
+	for _, call := range calls {
+		y.endCall(call)
+	}
+	y.agree(3)
+	y.checkWholeCredit()
+}
+
 // voidCall bills a call by mistake, and voids it. A node may be down meanwhile.
 func (y *year) voidCall(dollars int64) {
 	call := y.reserve(dollars)

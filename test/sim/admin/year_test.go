@@ -25,6 +25,7 @@ func TestNoScheduleDeniesWhatACustomerHasPaidFor(t *testing.T) {
 		y := newYear(openShop(seed, seen, story))
 		y.hasMishaps, y.hasOutages = true, true
 		y.onExpiry = pick(y.world, "", "", ratelimit.ExpiryEstimate)
+		y.creditUnit = pick(y.world, ratelimit.Money, ratelimit.Money, ratelimit.Tokens)
 		y.run()
 		y.payAfterDeletion()
 	})
@@ -33,7 +34,7 @@ func TestNoScheduleDeniesWhatACustomerHasPaidFor(t *testing.T) {
 		"new billing day", "rollover", "late usage", "rolling restart", "all credit spent", "all allowance spent", "crash", "new division",
 		"late webhook", "stale webhook", "return", "pack that outlasts its period", "starting credit kept", "credit kept by 0.9.0",
 		"own amount kept", "lost answer", "expiry", "late settlement", "returned reservation",
-		"void while a node is down", "edited plan", "long outage", "payment after a deletion",
+		"void while a node is down", "edited plan", "long outage", "payment after a deletion", "refund", "refund beyond the settled calls",
 	} {
 		if isComplete && seen[event] == 0 {
 			t.Errorf("never seen: %s", event)
@@ -114,10 +115,12 @@ type year struct {
 	policies map[string]wire.Policy
 	// hasMishaps adds the steps of mishaps_test.go. They would change the story of an earlier seed.
 	hasMishaps bool
-	// hasOutages keeps crashed nodes down for days, which would do the same.
+	// hasOutages keeps crashed nodes down for days, and adds refunds, which would do the same.
 	hasOutages bool
 	// onExpiry is stated by the reservations whose answers are lost.
 	onExpiry string
+	// creditUnit is money or tokens. The ledger is the same, because a token costs a dollar.
+	creditUnit ratelimit.Unit
 	// mixesModes is set if a budget may be strict under only some plans.
 	mixesModes bool
 
@@ -132,7 +135,7 @@ type year struct {
 }
 
 func newYear(s *shop) *year {
-	y := &year{shop: s, plans: make(map[string]offer), policies: make(map[string]wire.Policy)}
+	y := &year{shop: s, creditUnit: ratelimit.Money, plans: make(map[string]offer), policies: make(map[string]wire.Policy)}
 	y.credit.topUps, y.credit.expired = make(map[string]int64), make(map[string]int64)
 	return y
 }
@@ -155,7 +158,7 @@ func (y *year) run() {
 		steps = append(steps, y.mishap, y.mishap, y.editPlan)
 	}
 	if y.hasOutages {
-		steps = append(steps, y.loseNodeWithReservation)
+		steps = append(steps, y.loseNodeWithReservation, y.refund)
 	}
 	for end := now.AddDate(1, 0, 0); y.now().Before(end); {
 		// Each step begins early in an hour, so that no period ends during it.
@@ -192,7 +195,7 @@ func (y *year) putPlans() {
 		if o.hasCredit {
 			o.welcome = pick[int64](w, 0, 5, 8, 100)
 			p.Limits = append(p.Limits, ratelimit.LimitSpec{
-				Name: "credit", Unit: ratelimit.Money, Capacity: ratelimit.WholeQuantity(o.welcome), Prepaid: true,
+				Name: "credit", Unit: y.creditUnit, Capacity: ratelimit.WholeQuantity(o.welcome), Prepaid: true,
 				Models: []string{"image"}, Terms: ratelimit.Terms{Mode: creditMode},
 			})
 		}
@@ -348,15 +351,16 @@ func (y *year) mayCall(at int, model string, amount int64) ratelimit.Decision {
 
 func (y *year) checkBudgets() {
 	m := y.running()
-	want := map[ratelimit.Unit]string{ratelimit.Tokens: fmt.Sprint(y.allowanceLeft(), " from ", m.start.UTC(), " to ", m.end.UTC())}
+	want := map[string]string{"month": fmt.Sprint(y.allowanceLeft(), " from ", m.start.UTC(), " to ", m.end.UTC())}
 	if m.hasCredit {
-		want[ratelimit.Money] = fmt.Sprint(y.creditLeft())
+		want["credit"] = fmt.Sprint(y.creditLeft())
 	}
-	got := make(map[ratelimit.Unit]string)
+	got := make(map[string]string)
 	for _, b := range y.budgets(y.anyNode(), payer) {
-		got[b.Unit] = b.Left
-		if b.Period != wire.PeriodNone {
-			got[b.Unit] += fmt.Sprint(" from ", time.UnixMilli(int64(b.PeriodStart)).UTC(), " to ", time.UnixMilli(int64(b.PeriodEnd)).UTC())
+		if b.Period == wire.PeriodNone {
+			got["credit"] = b.Left
+		} else {
+			got["month"] = fmt.Sprint(b.Left, " from ", time.UnixMilli(int64(b.PeriodStart)).UTC(), " to ", time.UnixMilli(int64(b.PeriodEnd)).UTC())
 		}
 	}
 	if text(got) != text(want) {
