@@ -93,12 +93,17 @@ func TestARefundOfABudgetReachesItsNodeExactlyOnce(t *testing.T) {
 // sumOfRights asks each node what it has left, because the rows would hide rights beyond the budget.
 func (w *strictWorld) sumOfRights() (tokens int64) {
 	w.T.Helper()
+	return w.sumOfRightsIn(0)
+}
+
+func (w *strictWorld) sumOfRightsIn(division uint64) (tokens int64) {
+	w.T.Helper()
 	b, err := w.Nodes[0].Buckets.Balance(w.Now, agent, firstRule(w.Nodes[0]))
 	if err != nil {
 		w.T.Fatal(err)
 	}
 	for _, h := range w.Nodes {
-		answer, _, err := h.Buckets.GiveRights(w.Now, 99, &rights.Ask{Bucket: []byte(b.Bucket)})
+		answer, _, err := h.Buckets.GiveRights(w.Now, 99, &rights.Ask{Bucket: []byte(b.Bucket), Roster: division})
 		if err != nil {
 			w.T.Fatal(err)
 		}
@@ -214,5 +219,23 @@ func TestAnExpiryReturnsTheRightsToUnusedOutput(t *testing.T) {
 	w.passRefunds()
 	if got := w.sumOfRights(); got != 72 {
 		t.Errorf("after a restart, the nodes have rights to %d tokens, expected 72", got)
+	}
+}
+
+// The parts of a new division cannot be negative, so the nodes must keep the debt beside them.
+func TestCreditThatIsDividedAgainInDebtCanBeRefunded(t *testing.T) {
+	w := newStrictWorld(t, 3, exactCredit())
+	w.tickRights()
+	h := w.Nodes[0]
+	w.settle(h, w.hold(h, 30), 120)
+	w.Settle()
+	division := h.Rights.Redivide(w.Now)
+	w.divide()
+	w.mustTopUp(h, "pack", 30)
+	w.Settle()
+	w.refund(h, 120)
+	w.passRefunds()
+	if got := w.sumOfRightsIn(division); got != 120 {
+		t.Errorf("the nodes have rights to %d, expected 120", got)
 	}
 }

@@ -138,6 +138,17 @@ func (s *Account) FollowDivision(t Terms, shares *rights.Shares) {
 		// A balance with only Used raises what a refund may return, and leaves the rights as they
 		// are.
 		s.allowance.Inherit(rights.Balance{Used: s.spentPart(t, shares)})
+		s.keepDebt(t, shares)
+	}
+}
+
+// keepDebt divides what was consumed beyond the budget before a new division. A part is never negative, so
+// it cannot show that debt. If 120 of 90 are consumed, each of three nodes counts another 10 as spent. A refund
+// can then return all 120, also after a top-up. With rollover, earlier periods pay for the excess.
+func (s *Account) keepDebt(t Terms, shares *rights.Shares) {
+	if t.Policy.Strict && !t.Policy.Rule.Budget.Rolls() && s.before > t.budgetSize() {
+		s.allowance.Used += shares.Part(s.start, s.before-t.budgetSize(), s.unit, s.seed)
+		s.before = t.budgetSize()
 	}
 }
 
