@@ -42,7 +42,7 @@ func (t *Table) answer(debits []debit, now crdt.Instant, q *ratelimit.Request, d
 		if d.rule == nil {
 			continue
 		}
-		if denier == nil && !d.rule.Shadow && !d.idle && !d.rule.IsAllowance() {
+		if denier == nil && !d.rule.Shadow && d.decides() {
 			if part := float64(d.left) / float64(d.size); part < least {
 				least, shown = part, d
 			}
@@ -118,9 +118,12 @@ func (d *debit) timeToNext() time.Duration {
 // single reports whether the policy of the debit has no other limit.
 func (d *debit) single() bool { return d.c != nil && d.c.policy.Single }
 
+// decides reports whether a debit has a limit that can deny the request. The balance of a wallet decides for its allowance.
+func (d *debit) decides() bool { return d.rule != nil && !d.idle && !d.rule.IsAllowance() }
+
 func firstRule(debits []debit) *debit {
 	for i := range debits {
-		if rule := debits[i].rule; rule != nil && !debits[i].idle && !rule.IsAllowance() {
+		if debits[i].decides() {
 			return &debits[i]
 		}
 	}

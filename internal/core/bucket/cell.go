@@ -100,6 +100,7 @@ type extra struct {
 	outlasting      int64                    // of a budget; see followEndedPeriods
 	keptCredit      int64                    // of a prepaid balance; see ratelimit.KeptCredit
 	wallet          *wallet                  // of a prepaid balance of money, once it was used
+	allowanceSum    *allowanceSum            // in the wallet, if the cell is such a sum
 	sessions        map[string]*sessionCount // of an agent, by the limit that counts them
 }
 

@@ -93,9 +93,7 @@ func (cs *Cells) removeLocked(sh *shard, c *cell) {
 	if !c.void && c.policy != nil && c.policy.Inline {
 		cs.inlineOnDisk.add(hash)
 	}
-	if w := c.extra().wallet; w != nil && sh.wallets[w.prefix] == w {
-		delete(sh.wallets, w.prefix)
-	}
+	sh.forgetWallet(c.extra().wallet)
 	p := sh.index.probe(tagOf(hash))
 	for number, ok := p.next(); ok; number, ok = p.next() {
 		if sh.slab.at(number) == c {

@@ -123,8 +123,9 @@ func (cl *Collector) Forget(now crdt.Instant, kind crdt.Kind, key string) error 
 			_, hash := cl.cells.locate(appendCellKey(space[:0], kind, key))
 			cl.cells.inlineOnDisk.add(hash)
 		}
-		keepsTotal := k.Limit.Scope == crdt.ScopeNone && !cl.forgetsIdle(&k)
+		keepsTotal := k.Limit.IsAllowance() || k.Limit.Scope == crdt.ScopeNone && !cl.forgetsIdle(&k)
 		if err != nil || keepsTotal && !cl.counters.superseded(kind, key) {
+			cl.unloadEndedSum(now, key, &k.Limit)
 			return nil
 		}
 	} else if !cl.counters.obsolete(now, kind, key) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // This file bounds the memory of the cells. Eviction removes a cell only from memory, and its next
@@ -65,5 +66,22 @@ func (cl *Collector) evictFrom(sh *shard, now crdt.Instant) {
 			runtime.Gosched()
 			sh.mu.Lock()
 		}
+	}
+}
+
+// unloadEndedSum removes the sum of an allowance from memory once its period is closed. Such sums are never
+// deleted, and each lookup of an agent's bucket passes all its cells in memory. So they would slow down every
+// call of a customer, more with each month.
+func (cl *Collector) unloadEndedSum(now crdt.Instant, key string, k *crdt.LimitKey) {
+	if !k.IsAllowance() || !ratelimit.ClosedUnit(k.Unit, k.Start*1000, now.Wall) {
+		return
+	}
+	var space [keySpace]byte
+	name := appendCellKey(space[:0], crdt.KindBucket, key)
+	sh, hash := cl.cells.locate(name)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if c := sh.find(hash, name); c != nil && cl.binder.evictable(c, now, false) {
+		cl.cells.removeLocked(sh, c)
 	}
 }

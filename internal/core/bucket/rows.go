@@ -108,8 +108,9 @@ func (c *cell) leavesAfterSync() bool {
 	// the row of a call that the crash has left without an answer. Under a reserve mark, the start
 	// after a crash charges all that the stored row lacks, so tokens that the peers already had
 	// would count twice.
-	isCredit := c.policy.Rule != nil && c.policy.Rule.SyncsCredit() || c.policy.CountsOnly && crdt.MayBeAllowance(c.borrowKey())
-	return isCredit || c.limit().Durability == ratelimit.Reserve
+	isCredit := c.policy.Rule != nil && c.policy.Rule.SyncsCredit()
+	isAllowanceWithoutRule := c.policy.CountsOnly && crdt.MayBeAllowance(c.borrowKey())
+	return isCredit || isAllowanceWithoutRule || c.limit().Durability == ratelimit.Reserve
 }
 
 // droppedRows has, for each run, the greatest seq of a row that has lately left its cell, by

@@ -2,7 +2,6 @@ package bucket
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 
@@ -33,16 +32,40 @@ import (
 // wallet has the allowance sums of one balance, so that a call reads only those that have changed. It
 // lives as long as the cell of the balance, and shares its shard.
 type wallet struct {
-	prefix  string                    // of the keys of the sums
-	periods map[int64][]*allowanceSum // by the start in their keys, and then by ascending amount
-	paid    int64                     // by all periods, apart from the changes of stale sums
-	stale   []*allowanceSum
+	prefix     string          // of the keys of the sums
+	periods    []*walletPeriod // the oldest first
+	paid       int64           // by all periods, apart from the changes of stale sums
+	stale      []*allowanceSum
+	isResident bool // it is in shard.wallets, and so hears of all changes
+}
+
+type walletPeriod struct {
+	start int64           // as in the keys of its sums
+	sums  []*allowanceSum // by ascending amount
 }
 
 type allowanceSum struct {
-	name                 []byte // of its cell
-	start, amount, spent int64
-	isStale              bool
+	wallet        *wallet
+	period        *walletPeriod
+	name          []byte // of its cell
+	amount, spent int64
+	isStale       bool
+}
+
+// findPeriod returns where a period is, or belongs. Nearly all calls are about the latest one.
+func (w *wallet) findPeriod(start int64) (at int, found bool) {
+	at = len(w.periods)
+	for at > 0 && w.periods[at-1].start >= start {
+		at--
+	}
+	return at, at < len(w.periods) && w.periods[at].start == start
+}
+
+func (w *wallet) sumsOf(start int64) []*allowanceSum {
+	if at, found := w.findPeriod(start); found {
+		return w.periods[at].sums
+	}
+	return nil
 }
 
 // paidBy continues the calculation of paid(period) with some of its sums.
@@ -55,7 +78,7 @@ func paidBy(sums []*allowanceSum, paid int64) int64 {
 
 // room returns what an allowance of some amount can still pay in a period.
 func (w *wallet) room(start, amount int64) int64 {
-	sums := w.periods[start]
+	sums := w.sumsOf(start)
 	larger, _ := slices.BinarySearchFunc(sums, amount, compareAmount)
 	return paidBy(sums[larger:], amount) - paidBy(sums, 0)
 }
@@ -80,32 +103,44 @@ func parseSumKey(key string) (s sumKey, isSum bool) {
 	return sumKey{key, key[:strings.LastIndex(key, k.Limit.Name)+len(namePrefix)], k.Limit.Start, amount}, true
 }
 
-// markStale adds a sum if it is new, and has it read again. It keeps no part of the key.
-func (w *wallet) markStale(k sumKey) {
-	sums := w.periods[k.start]
-	at, _ := slices.BinarySearchFunc(sums, k.amount, compareAmount)
-	if at == len(sums) || string(sums[at].name[1:]) != k.key {
-		if w.periods == nil {
-			w.periods = make(map[int64][]*allowanceSum)
-		}
-		sums = slices.Insert(sums, at, &allowanceSum{name: appendCellKey(nil, crdt.KindBucket, k.key), start: k.start, amount: k.amount})
-		w.periods[k.start] = sums
+// sumOf returns a sum, and adds it if it is new. It keeps no part of the key.
+func (w *wallet) sumOf(k sumKey) *allowanceSum {
+	at, found := w.findPeriod(k.start)
+	if !found {
+		w.periods = slices.Insert(w.periods, at, &walletPeriod{start: k.start})
 	}
-	if s := sums[at]; !s.isStale {
+	p := w.periods[at]
+	at, _ = slices.BinarySearchFunc(p.sums, k.amount, compareAmount)
+	if at == len(p.sums) || string(p.sums[at].name[1:]) != k.key {
+		name := appendCellKey(nil, crdt.KindBucket, k.key)
+		p.sums = slices.Insert(p.sums, at, &allowanceSum{wallet: w, period: p, name: name, amount: k.amount})
+	}
+	return p.sums[at]
+}
+
+// markStale has the next walletOf read the sum again.
+func (s *allowanceSum) markStale() {
+	if !s.isStale {
 		s.isStale = true
-		w.stale = append(w.stale, s)
+		s.wallet.stale = append(s.wallet.stale, s)
 	}
 }
 
 // noteAllowanceLocked tells the wallet that one of its sums is about to change, if c is such a sum.
 func (t *Table) noteAllowanceLocked(sh *shard, c *cell) {
+	if s := c.extra().allowanceSum; s != nil && s.wallet.isResident {
+		s.markStale()
+		return
+	}
 	k, isSum := parseSumKey(c.borrowKey())
 	if !isSum {
 		return
 	}
 	t.node.Store.NoteAllowances()
 	if w := sh.wallets[k.prefix]; w != nil {
-		w.markStale(k)
+		s := w.sumOf(k)
+		s.markStale()
+		c.needExtra().allowanceSum = s
 	}
 }
 
@@ -124,7 +159,7 @@ func (ed *editor) walletOf(sh *shard, c *cell, now crdt.Instant) (*wallet, error
 		if reader.err != nil {
 			return nil, reader.err
 		}
-		sums := w.periods[s.start]
+		sums := s.period.sums
 		w.paid -= paidBy(sums, 0)
 		s.spent, s.isStale = spent, false
 		w.paid += paidBy(sums, 0)
@@ -159,17 +194,26 @@ func (ed *editor) loadWallet(sh *shard, c *cell) error {
 	})
 	for _, key := range keys {
 		if sum, isSum := parseSumKey(key); isSum {
-			w.markStale(sum)
+			w.sumOf(sum).markStale()
 		}
 	}
 	c.needExtra().wallet = w
-	if isResident := sh.find(hash, name) == c; isResident {
+	if w.isResident = sh.find(hash, name) == c; w.isResident {
 		if sh.wallets == nil {
 			sh.wallets = make(map[string]*wallet)
 		}
+		sh.forgetWallet(sh.wallets[w.prefix]) // of a deleted cell with the same key
 		sh.wallets[w.prefix] = w
 	}
 	return nil
+}
+
+// forgetWallet stops telling a wallet, which may be nil, of the changes of its sums.
+func (sh *shard) forgetWallet(w *wallet) {
+	if w != nil && w.isResident {
+		w.isResident = false
+		delete(sh.wallets, w.prefix)
+	}
 }
 
 // followBalance brings the wallet of a balance's debit up to date, and sets its room. owner is what the
@@ -197,7 +241,7 @@ func (t *Table) followAllowance(d *debit, key *crdt.LimitKey, hash uint64, owner
 		return err
 	}
 	d.room = w.room(key.Start, d.rule.Size)
-	if sums := w.periods[key.Start]; d.period.End <= now.Wall && len(sums) > 0 {
+	if sums := w.sumsOf(key.Start); d.period.End <= now.Wall && len(sums) > 0 {
 		key.Name = ratelimit.AllowanceSumName(ratelimit.AllowancePrefix(balance.Key), sums[len(sums)-1].amount)
 	}
 	return nil
@@ -231,13 +275,13 @@ func (c *cell) paidPeriods() (list []PaidPeriod) {
 	if w == nil {
 		return nil
 	}
-	for _, start := range slices.Backward(slices.Sorted(maps.Keys(w.periods))) {
+	for _, p := range slices.Backward(w.periods) {
 		var spent int64
-		for _, s := range w.periods[start] {
+		for _, s := range p.sums {
 			spent += s.spent
 		}
-		if paid := paidBy(w.periods[start], 0); spent > 0 {
-			list = append(list, PaidPeriod{Start: start * 1000, ByAllowance: paid, ByCredit: spent - paid})
+		if paid := paidBy(p.sums, 0); spent > 0 {
+			list = append(list, PaidPeriod{Start: p.start * 1000, ByAllowance: paid, ByCredit: spent - paid})
 		}
 	}
 	return list

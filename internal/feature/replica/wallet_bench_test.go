@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -39,6 +40,7 @@ func newSubscribers(b *testing.B, isAllowance bool) *subscribers {
 	for range 36 {
 		s.callEach()
 		s.pass(31 * 24 * time.Hour)
+		s.collect()
 	}
 	s.callEach()
 	return s
@@ -66,6 +68,13 @@ func (s *subscribers) pass(d time.Duration) {
 	s.must(err)
 }
 
+// collect walks once over the store, as a running node does again and again.
+func (s *subscribers) collect() {
+	_, err := s.Collect(s.now, math.MaxInt)
+	s.must(err)
+	s.pass(time.Second)
+}
+
 // callEach reserves, settles and bills one call of each customer, and returns the CPU time.
 func (s *subscribers) callEach() time.Duration {
 	began := CPUTime(s.b)
@@ -91,8 +100,8 @@ func (s *subscribers) callEach() time.Duration {
 }
 
 // BenchmarkWallet compares a metered call under an allowance and credit with one under a monthly
-// budget and credit. It leaves out the sockets and the fsync, which both have in common. A node that
-// has run through all the months still has them in memory, and a restarted one has not.
+// budget and credit. It leaves out the sockets and the fsync, which both have in common. One node has
+// run through all the months, and is then restarted.
 func BenchmarkWallet(b *testing.B) {
 	budget, wallet := newSubscribers(b, false), newSubscribers(b, true)
 	compare := func(b *testing.B) {
