@@ -29,7 +29,7 @@ type Holds interface {
 	// EndHold is a final SettleHold, or CancelHold if s is empty. It waits only if other nodes take part,
 	// as under a strict limit of concurrency. The change is durable when AwaitFlush has returned nil.
 	EndHold(id string, s *hold.Settlement) (flush uint64, err error)
-	// RequestFlush starts a flush before its interval has passed.
+	// RequestFlush starts a flush before its interval has passed. A busy node first waits up to 20 ms for other callers.
 	RequestFlush(flush uint64)
 	// AwaitFlush returns when a flush is durable. Errors: ErrUnavailable.
 	AwaitFlush(ctx context.Context, flush uint64) error

@@ -60,9 +60,8 @@ func NewMetrics(r *telemetry.Registry) *Metrics {
 	}
 }
 
-// Run stores and pushes changes at least every Interval, and at once when a caller waits, but
-// see Pause. It is the only goroutine that commits flushes; callers that wait
-// during a flush share the next one.
+// Run stores and pushes changes at least every Interval, and at once when a caller waits, but see Pause and sharing.go.
+// It is the only goroutine that commits flushes; callers that wait during a flush share the next one.
 func (f *Flusher) Run(ctx context.Context) error {
 	f.beat = newBeat(time.Now(), f.Interval)
 	timer := time.NewTimer(f.Interval)
@@ -70,8 +69,17 @@ func (f *Flusher) Run(ctx context.Context) error {
 	// No caller waits for a flush that will not happen: when a node fails, its calls
 	// end at once and not with the patience of its drain.
 	defer f.Waiters.Close()
+	node := f.Replica.Node
 	began := f.Now().Mono
 	var pace pace
+	pause := func() {
+		if now := f.Now().Mono; pace.pauses(now, f.Waiters.takePeak()) {
+			time.Sleep(Pause - time.Duration(now-began))
+		}
+	}
+	var sharing sharing
+	step := time.NewTimer(sharingStep)
+	step.Stop()
 	for {
 		select {
 		case <-ctx.Done():
@@ -84,13 +92,26 @@ func (f *Flusher) Run(ctx context.Context) error {
 			continue
 		case <-timer.C:
 			timer.Reset(f.beat.wait(time.Now()))
-		case <-f.Replica.Node.FlushRequests():
-			now := f.Now().Mono
-			if pace.pauses(now, f.Waiters.takePeak()) {
-				time.Sleep(Pause - time.Duration(now-began))
+		case <-node.FlushRequests():
+			pause()
+		case <-node.SharedRequests():
+			if node.Sharers() == 0 { // Another flush has served them.
+				continue
+			}
+			if sharing.begins(f.Now().Mono, node.Sharers()) {
+				step.Reset(sharingStep)
+				continue
+			}
+			pause()
+		case <-step.C:
+			if sharing.continues(f.Now().Mono, node.Sharers()) {
+				step.Reset(sharingStep)
+				continue
 			}
 		}
+		step.Stop()
 		began = f.Now().Mono
+		sharing.flushed(began, node.TakeSharers())
 		switch err := f.flush(ctx); {
 		case errors.Is(err, storage.ErrFailed):
 			return err // nothing reaches the disk any more: start again

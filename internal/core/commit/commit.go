@@ -45,15 +45,17 @@ type Node struct {
 	fullDue   atomic.Bool
 	lagging   atomic.Bool
 	requested chan struct{}
+	shared    chan struct{}
 
-	_     [64]byte // every decision reads the fields above, so the locks get another cache line
-	gate  sync.RWMutex
-	state sync.Mutex
+	_       [64]byte // every decision reads the fields above, so the locks get another cache line
+	gate    sync.RWMutex
+	state   sync.Mutex
+	sharers atomic.Int32
 }
 
 // NewNode returns a node whose first flush has generation 1.
 func NewNode(id crdt.NodeID, run crdt.Origin, store *storage.Store) *Node {
-	n := &Node{ID: id, Run: run, Store: store, Clock: crdt.NewClock(), requested: make(chan struct{}, 1)}
+	n := &Node{ID: id, Run: run, Store: store, Clock: crdt.NewClock(), requested: make(chan struct{}, 1), shared: make(chan struct{}, 1)}
 	n.next.Store(1)
 	return n
 }
@@ -134,6 +136,31 @@ func (n *Node) RequestFlush() Wait {
 	}
 	return n.WaitForNext()
 }
+
+// fullCompany is the number of callers whose shared flush would gain little from a further one.
+const fullCompany = 32
+
+// RequestSharedFlush is RequestFlush for a caller that can wait some milliseconds for others.
+func (n *Node) RequestSharedFlush() {
+	switch n.sharers.Add(1) {
+	case 1:
+		select {
+		case n.shared <- struct{}{}:
+		default:
+		}
+	case fullCompany:
+		n.RequestFlush()
+	}
+}
+
+// SharedRequests signals the first RequestSharedFlush after TakeSharers.
+func (n *Node) SharedRequests() <-chan struct{} { return n.shared }
+
+// Sharers counts the calls of RequestSharedFlush since TakeSharers.
+func (n *Node) Sharers() int { return int(n.sharers.Load()) }
+
+// TakeSharers is Sharers for the flush that is about to begin, and so has the changes of all those callers.
+func (n *Node) TakeSharers() int { return int(n.sharers.Swap(0)) }
 
 // WaitForNext returns the wait for the next flush, and does not request it.
 func (n *Node) WaitForNext() Wait { return Wait{Flush: n.NextFlush()} }

@@ -93,11 +93,16 @@ func (s *Decider) confirm(ctx context.Context, e *api.Ending, wait commit.Wait) 
 		e.Flush = wait.Flush
 		return nil
 	}
-	s.RequestFlush(wait.Flush)
+	freesSlot := (e.Settlement.Final || e.Cancels) && s.hasStrictSlot(e.Settlement)
+	if freesSlot { // The agent's next call may be waiting for that slot.
+		s.replica.Node.RequestFlush()
+	} else {
+		s.RequestFlush(wait.Flush)
+	}
 	if err := s.node.Wait(ctx, wait); err != nil {
 		return err
 	}
-	if e.Settlement.Final || e.Cancels {
+	if freesSlot {
 		s.freeSlot(ctx, e)
 	}
 	return nil
@@ -153,7 +158,7 @@ func (e *stoppedError) RetryAfter() time.Duration {
 // RequestFlush implements api.Holds.
 func (s *Decider) RequestFlush(flush uint64) {
 	if flush > 0 {
-		s.replica.Node.RequestFlush()
+		s.replica.Node.RequestSharedFlush()
 	}
 }
 

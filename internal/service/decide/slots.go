@@ -51,11 +51,8 @@ func (s *Decider) keepSlot(ctx context.Context, e *api.Ending) error {
 	return q.Err
 }
 
-// freeSlot follows the end of a hold. It waits until the live peers know of the end.
+// freeSlot follows the end of a hold that has a strict slot. It waits until the live peers know of the end.
 func (s *Decider) freeSlot(ctx context.Context, e *api.Ending) {
-	if !s.hasStrictSlot(e.Settlement) {
-		return
-	}
 	if wait, ok := s.replica.Buckets.Requests.AskAboutHold(&peerqueue.HoldQuestion{Tenant: e.Settlement.Tenant, ID: e.ID}); ok {
 		_ = s.node.Wait(ctx, wait) // the hold has ended in any case
 	}
