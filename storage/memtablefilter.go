@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/cockroachdb/pebble/v2/batchrepr"
 	"github.com/zeebo/xxh3"
 )
 
@@ -46,8 +45,11 @@ type filterSegment struct {
 // filterBits returns the position of a key in each segment: four bits of one word.
 func filterBits(key []byte) (word, bits uint64) {
 	h := xxh3.Hash(key)
-	return h % segmentWords, 1<<(h>>16&63) | 1<<(h>>22&63) | 1<<(h>>28&63) | 1<<(h>>34&63)
+	return h % segmentWords, wordMask(h >> 16)
 }
+
+// wordMask selects four bits of a word by the lowest 24 bits of a hash.
+func wordMask(h uint64) uint64 { return 1<<(h&63) | 1<<(h>>6&63) | 1<<(h>>12&63) | 1<<(h>>18&63) }
 
 // isFiltered reports whether the filter covers a key. Each new agent and each new counter is a lookup of a missing cell.
 func isFiltered(key []byte) bool { return hasSpace(key, registerSpace) || hasSpace(key, cellSpace) }
@@ -83,21 +85,14 @@ func (f *memtableFilter) number(b *Batch) {
 	b.putMeta(commitKey, binary.AppendUvarint(value[:0], f.last))
 }
 
-// add adds the registers and cells of the latest commit, before Pebble applies it. Batches delete ranges
-// only in the index and in the journal.
-func (f *memtableFilter) add(repr []byte) {
-	for r := batchrepr.Read(repr); ; {
-		_, key, _, ok, _ := r.Next() // Pebble rejects a malformed batch
-		if !ok {
-			return
-		}
-		if isFiltered(key) {
-			s := f.openSegment()
-			word, bits := filterBits(key)
-			s.words[word].Or(bits)
-			s.keys++
-			s.lastCommit = f.last
-		}
+// add adds a key of the latest commit, before Pebble applies it.
+func (f *memtableFilter) add(key []byte) {
+	if isFiltered(key) {
+		s := f.openSegment()
+		word, bits := filterBits(key)
+		s.words[word].Or(bits)
+		s.keys++
+		s.lastCommit = f.last
 	}
 }
 

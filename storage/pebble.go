@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -22,8 +23,9 @@ type pebbleEngine struct {
 	iterators iteratorPool
 	tables    tablePools // of iterators that skip the memtables
 	memtables memtableFilter
+	once      onceFilters
 	slow      slowRange
-	applyMu   sync.Mutex  // one batch at a time, for the filter
+	applyMu   sync.Mutex  // one batch at a time, for the filters
 	flushed   atomic.Bool // Pebble has flushed since the filter was trimmed
 	retaining atomic.Bool // idle iterators may retain memtables that Pebble has flushed
 	scrubbing atomic.Bool // see thriftyFS
@@ -49,6 +51,9 @@ func (e *pebbleEngine) Get(key, buf []byte) (val []byte, found bool, err error) 
 	}
 	if e.retaining.Load() && e.retaining.Swap(false) {
 		e.closeIterators()
+	}
+	if e.once.excludes(key) {
+		return buf, false, nil
 	}
 	pool, it, err := e.iteratorFor(key)
 	if err != nil {
@@ -222,7 +227,7 @@ func (e *pebbleEngine) apply(b *Batch, repr []byte, opts *pebble.WriteOptions) e
 	if err := pb.SetRepr(repr); err != nil {
 		return err
 	}
-	e.memtables.add(repr)
+	e.addToFilters(repr)
 	err := e.db.Apply(&pb, opts)
 	e.iterators.invalidate()
 	e.tables.closeIfOld()
@@ -234,6 +239,20 @@ func (e *pebbleEngine) apply(b *Batch, repr []byte, opts *pebble.WriteOptions) e
 		b.releaseBuffer() // Pebble retains a large batch until it is flushed
 	}
 	return err
+}
+
+// addToFilters notes the keys of a batch. Batches delete ranges only in the index and in the journal, which no filter covers.
+func (e *pebbleEngine) addToFilters(repr []byte) {
+	for r := batchrepr.Read(repr); ; {
+		kind, key, _, ok, _ := r.Next() // Pebble rejects a malformed batch
+		if !ok {
+			return
+		}
+		e.memtables.add(key)
+		if kind != pebble.InternalKeyKindDelete {
+			e.once.add(key)
+		}
+	}
 }
 
 func (e *pebbleEngine) Snapshot() (Snapshot, error) {

@@ -142,6 +142,14 @@ func (s *Store) DataBytes() uint64 {
 // Freed returns the sum of NoteFreed, which tells the owner when Reclaim is worth its cost.
 func (s *Store) Freed() int64 { return s.freed.Load() }
 
+// DrainBuffers writes the write buffers to the engine, and releases their memory. It does nothing on a full disk.
+func (s *Store) DrainBuffers() error {
+	if buffered, ok := s.engine.(*bufferedEngine); ok && !s.Full() {
+		return buffered.drain()
+	}
+	return nil
+}
+
 // Reclaim frees the disk space of deleted and replaced registers and cells at once, by compacting their
 // tables. Otherwise, the engine frees it with a later compaction.
 func (s *Store) Reclaim(ctx context.Context) error {
@@ -149,10 +157,8 @@ func (s *Store) Reclaim(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
-	if buffered, ok := s.engine.(*bufferedEngine); ok && !s.Full() {
-		if err := buffered.drain(); err != nil { // its buffers have deleted cells, over which each scan passes
-			return err
-		}
+	if err := s.DrainBuffers(); err != nil { // They have deleted cells, over which each scan passes.
+		return err
 	}
 	for _, space := range []string{largeSpace, registerSpace, cellSpace, indexSpace, timerSpace, journalSpace} {
 		if err := r.reclaim(ctx, []byte(space), prefixEnd([]byte(space))); err != nil {
@@ -162,8 +168,9 @@ func (s *Store) Reclaim(ctx context.Context) error {
 	return nil
 }
 
-// reclaimer is an engine that frees disk space only when it compacts.
+// reclaimer is an engine with tables, which frees disk space only when it compacts.
 type reclaimer interface {
+	renewKeyFilter(ctx context.Context) error
 	reclaim(ctx context.Context, lower, upper []byte) error
 	replaceLogs() error
 	compactSlowRange(ctx context.Context) error

@@ -65,8 +65,15 @@ func (d *Disk) Run(ctx context.Context, store *storage.Store) error {
 	nextClaims := d.Now().Mono + compressPause.Nanoseconds()
 	var attempted, reclaimed, deletions int64
 	scrubs := scrubSchedule{next: d.Now().Mono + firstScrub.Nanoseconds()}
+	var idle idleSchedule
 	return task.Every(ctx, d.Interval, func() {
 		d.check(store)
+		if err := store.RenewKeyFilter(ctx); err != nil && ctx.Err() == nil {
+			d.Log.Warn("the store could not read its idempotency keys, so calls with a key are slower", "error", err)
+		}
+		if !store.Low() && !store.Full() && idle.isDue(d.Now().Mono, store.Metrics) {
+			d.drainBuffers(store)
+		}
 		if d.Now().Mono >= nextRange && !store.Low() {
 			nextRange = d.compactSlowRange(ctx, store)
 		}

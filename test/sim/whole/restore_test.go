@@ -166,3 +166,39 @@ func TestNodesThatAreAllRestoredKeepTheirIdentities(t *testing.T) {
 		}
 	})
 }
+
+// A few seconds after its start, a node has a filter of the idempotency keys, and no longer looks for the others.
+func TestANodeKnowsAKeyByWhateverWayItHasGotIt(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		r := &restoreScene{world: newWorld(t, 0)}
+		r.requireKeys(false)
+		sites := r.cluster("us1", "us2")
+		first, second := sites[0], sites[1]
+		for step, happens := range []func(){
+			func() {}, // The key comes from the peer.
+			func() {
+				second.stop()
+				second.start()
+			},
+			func() {
+				r.backup = []byte(second.must("POST /v1/backup/archive", ""))
+				first.stop()
+				second.stop()
+				r.restore(second)
+				second.start()
+			},
+		} {
+			pass(6 * time.Second)
+			agent := fmt.Sprint("bot-", step)
+			call := func(s *site) { s.must("POST /v1/agents/"+agent+"/consume", `{"tokens":5}`, "Idempotency-Key", agent) }
+			call(first)
+			pass(3 * time.Second)
+			happens()
+			pass(6 * time.Second)
+			call(second)
+			if got := second.consumed(agent); got != 5 {
+				t.Errorf("step %d: a repeated call of 5 tokens has cost %d", step, got)
+			}
+		}
+	})
+}
