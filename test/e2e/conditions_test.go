@@ -174,6 +174,9 @@ func (s *swappers) during(happen func()) {
 	}))
 	stop()
 	clients.Wait()
+	if s.t.Failed() { // A write without an answer may have won, but the history has it as lost.
+		s.t.FailNow()
+	}
 	for key, history := range s.histories {
 		if !porcupine.CheckOperations(swapModel, history) {
 			s.t.Fatalf("the %d conditional writes of %s are not linearizable", len(history), key)
