@@ -114,6 +114,7 @@ REDIS_GUIDE := TestPagesDoWhatTheyShow/docs/guide/redis.md
 doc: ## Run the commands in the README and under docs/ against real nodes, except those of the guide to Redis
 	@tools/need.sh curl=curl
 	@$(GOTEST) -count=1 -parallel 4 -skip $(REDIS_GUIDE) $(call under,$(DOC))
+	@tools/manual-words.sh
 
 doc-redis: ## Run the commands of the guide to Redis, which need redis-cli
 	@tools/need.sh redis-cli=redis-tools
