@@ -18,7 +18,8 @@ dist: ## Archives, wheels, npm packages and the Homebrew formula in dist/; PLATF
 	@rm -rf dist
 	@$(call pack,dist) -platforms '$(PLATFORMS)'
 
-sdk-pack: sdk-typescript ## The npm package of the TypeScript SDK, in dist/
+sdk-pack: ## The npm package of the TypeScript SDK, in dist/
+	@tools/need.sh node=nodejs npm=npm
 	@mkdir -p dist && cd sdk/typescript && npm pack --silent --pack-destination ../../dist
 
 release: ## All files of make package and make dist, with bills of materials (CycloneDX) and checksums, built twice and compared
