@@ -55,7 +55,7 @@ BUGS = [
     (
         "consumption of an outage is not reported",
         FALLBACK,
-        "not self._ledger.owe(key, tokens, calls=1)",
+        "not self._ledger.owe(key, tokens, calls=1, session=session)",
         "False",
         "decide",
     ),

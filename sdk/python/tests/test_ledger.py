@@ -21,9 +21,9 @@ class Bookkeeping(RuleBasedStateMachine):
         self.ledger, self.noted, self.gone, self.now = Ledger(10_000), 0, 0, 0
         self.out: list[Report] = []
 
-    @rule(key=keys, tokens=st.integers(1, 40))
-    def owe(self, key: tuple[str, InlinePolicy | None], tokens: int) -> None:
-        assert self.ledger.owe(key, tokens)
+    @rule(key=keys, tokens=st.integers(1, 40), session=st.sampled_from([None, "s", "t"]))
+    def owe(self, key: tuple[str, InlinePolicy | None], tokens: int, session: str | None) -> None:
+        assert self.ledger.owe(key, tokens, session=session)
         self.noted += tokens
 
     @rule(key=keys, tokens=st.integers(1, 40))
@@ -99,6 +99,16 @@ def test_room_is_bounded() -> None:
     for _ in range(2):
         assert ledger.add(calls.consume("a"))
     assert not ledger.add(calls.consume("a"))
+
+
+def test_sessions_have_their_own_sums_and_then_count_for_their_bucket() -> None:
+    ledger = Ledger(2)
+    for _ in range(2):  # A report makes room again.
+        for session in "ststuv":
+            assert ledger.owe(("a", None), 1, session=session)
+        report = ledger.carve(0)
+        assert report is not None
+        assert [(debt.session, debt.tokens) for debt in report.debts] == [("s", 2), ("t", 2), (None, 2)]
 
 
 def test_a_batch_has_an_end() -> None:

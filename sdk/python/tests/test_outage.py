@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 import signal
 import statistics
@@ -329,9 +330,13 @@ def test_a_customer_within_its_rate_is_not_denied_after_an_hour(
             world.clock.advance(2.5)
             assert call()
         is_down = False
+        world.requests.clear()
         while world.core.ledger:
             world.clock.advance(world.run(world.core.background()) or 0)
-            assert len(world.requests) < 3000
+            assert len(world.requests) < 10
+        (report,) = [request for request in world.requests if request.url.path == "/v1/consume"]
+        (check,) = json.loads(report.content)["checks"]
+        assert (check["tokens"], check["amounts"], check.get("session")) == (1440, {"requests": 1440}, session)
         after = [call() for _ in range(30)]
         assert {(one.allowed, one.source) for one in after} == {(True, "node")}
         assert admin.agents.get(key).raw["limits"][1]["remaining"] == 10_000 - 1 - 1440 - 30

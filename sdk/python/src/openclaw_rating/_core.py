@@ -128,7 +128,7 @@ class Core:
     def _ask(
         self, call: calls.Call[Decision], key: BucketKey, tokens: int, wait_ms: int, beside: Beside | None, slots: int
     ) -> Flow[Decision]:
-        """Ask, or decide here. What takes more than tokens is reported as the whole call that it is."""
+        """Ask, or decide here. A call with other amounts than tokens gets a report of its own."""
         asked = replace(call, wait_ms=wait_ms) if wait_ms else call  # a report of the call does not wait
         falls_back = self.settings.on_unavailable != "raise"
         was_lost = False
@@ -154,9 +154,12 @@ class Core:
             if not falls_back:
                 raise
             report: calls.Call[Any] | None = call if was_lost else None
-            if beside and not was_lost:
+            session = beside.session if beside else None
+            # The refund of a reservation would reach a node before the sum of its session.
+            joins_sum = beside is None or (beside == Beside(session=session) and not slots)
+            if not joins_sum and not was_lost:
                 report = calls.report([(key[0], tokens, key[1], beside)])
-            return self.fallback.decide(key, tokens, report, need=need_of(beside, slots))
+            return self.fallback.decide(key, tokens, report, need=need_of(beside, slots), session=session)
         due = self._share_due
         if due is not None and self.now() >= due:
             self.nodes.wake()

@@ -78,8 +78,9 @@ class Fallback:
         *,
         told_later: bool = False,
         need: Need = ONE_REQUEST,
+        session: str | None = None,
     ) -> Decision:
-        """Decide without a node. `call` reports the decision if it is more than tokens, or if an answer got lost.
+        """Decide without a node. `call` reports the decision if the ledger cannot add it to the sum of its session.
 
         With `told_later`, the caller reports the tokens when it knows their number.
         """
@@ -102,7 +103,8 @@ class Fallback:
                 denial = self._denial(agent, tokens, "local", limit, remaining, wait)
                 return denial if verdict.needs_node else replace(denial, cause="fallback")
         kept = told_later or (call is not None and self._ledger.add(call, [(key, tokens)]))
-        if not kept and not self._ledger.owe(key, tokens, calls=1):  # What cannot be reported later is not granted.
+        # What cannot be reported later is not granted.
+        if not kept and not self._ledger.owe(key, tokens, calls=1, session=session):
             self.local.give(key, tokens, now, need)
             return self._denial(agent, tokens, "local" if mode == "local" else "allow")
         self._nodes.wake()

@@ -1,8 +1,8 @@
 """What nodes have yet to be told: tokens that were consumed without them, and calls whose answer is outstanding.
 
-Consumption is kept per bucket as an amount, so that any number of local decisions need one entry. What is on its way
-to a node is kept as the very call that was made, with its idempotency key, until it was answered. Safe for concurrent
-use; bounded.
+Consumption is kept as one amount for each bucket and session, so that any number of local decisions need one entry.
+What is on its way to a node is kept as the very call that was made, with its idempotency key, until it was answered.
+Safe for concurrent use; bounded.
 """
 
 from __future__ import annotations
@@ -37,15 +37,28 @@ class Period:
     last: int
     calls: int = 0
 
-    def join(self, other: Period | None) -> Period:
+    def join(self, other: Period) -> Period:
         """The period of the calls of both."""
-        if other is None:
-            return self
         return Period(min(self.first, other.first), max(self.last, other.last), self.calls + other.calls)
 
     def age(self, now: int) -> str:
         """An item of the header Clawd-Usage-Age."""
         return f"{max(0, now - self.first) // MILLISECOND}-{max(0, now - self.last) // MILLISECOND}"
+
+
+@dataclass(frozen=True, slots=True)
+class Debt:
+    """What some calls have consumed from one bucket, in one session or in none."""
+
+    key: BucketKey
+    session: str | None
+    tokens: int
+    period: Period
+
+    def beside(self) -> Beside | None:
+        """What a report of the debt states beside its tokens."""
+        requests = min(self.period.calls, self.tokens, MAX_REQUESTS)
+        return Beside.of(None, requests if requests > 1 else None, self.session)
 
 
 @dataclass(eq=False, slots=True)
@@ -56,15 +69,14 @@ class Report:
     parts: list[tuple[BucketKey, int]] = field(default_factory=list)
     periods: list[Period] = field(default_factory=list)
     """One for each part, or one for a call without parts."""
+    debts: list[Debt] = field(default_factory=list)
+    """The source of the parts, if the ledger has made the call."""
 
     @classmethod
-    def of_debts(cls, parts: list[tuple[BucketKey, int]], periods: list[Period]) -> Report:
+    def of_debts(cls, debts: list[Debt]) -> Report:
         """The batch that reports amounts."""
-        checks = []
-        for ((agent, policy), tokens), period in zip(parts, periods, strict=True):
-            requests = min(period.calls, tokens, MAX_REQUESTS)
-            checks.append((agent, tokens, policy, Beside(requests=requests) if requests > 1 else None))
-        return cls(calls.report(checks), parts, periods)
+        call = calls.report((debt.key[0], debt.tokens, debt.key[1], debt.beside()) for debt in debts)
+        return cls(call, [(debt.key, debt.tokens) for debt in debts], [debt.period for debt in debts], debts)
 
     def attempt(self, now: int) -> Call[Any]:
         """The call for an attempt that begins now. It tells a node how old the usage is, where a node reads that."""
@@ -87,8 +99,8 @@ class Ledger:
         # Reentrant, as all locks of a client are: the garbage collector settles streams that were dropped, and may run
         # in a thread that holds the lock.
         self._lock = threading.RLock()
-        self._owed: dict[BucketKey, int] = {}
-        self._periods: dict[BucketKey, Period] = {}
+        self._owed: dict[tuple[BucketKey, str | None], Debt] = {}
+        self._sessions = 0  # the number of those debts that have a session
         self._calls: deque[Report] = deque()
         self._under_way: set[Report] = set()
         self._rest_until = 0
@@ -124,35 +136,47 @@ class Ledger:
         """Whether only the bills of calls that were already granted have room."""
         return len(self._calls) >= self._max_keys
 
-    def owe(self, key: BucketKey, tokens: int, calls: int = 0) -> bool:
-        """Note consumption that no node knows of. False when there is no room for another bucket."""
+    def owe(self, key: BucketKey, tokens: int, calls: int = 0, session: str | None = None) -> bool:
+        """Note consumption that no node knows of. False when there is no room for another bucket.
+
+        Sessions have room of their own. If it is full, the consumption counts only for the bucket, so that many short
+        sessions do not deny an agent's calls.
+        """
         with self._lock:
-            if key not in self._owed and len(self._owed) >= self._max_keys:
-                return False
+            if (key, session) not in self._owed and self._sessions >= self._max_keys:
+                session = None
             now = self._now()
-            self._owed[key] = self._owed.get(key, 0) + tokens
-            self._periods[key] = Period(now, now, calls).join(self._periods.get(key))
+            period = Period(now, now, calls)
+            if earlier := self._owed.get((key, session)):
+                tokens, period = tokens + earlier.tokens, period.join(earlier.period)
+            elif session is not None:
+                self._sessions += 1
+            elif len(self._owed) - self._sessions >= self._max_keys:
+                return False
+            self._owed[key, session] = Debt(key, session, tokens, period)
             return True
 
     def forgive(self, key: BucketKey, tokens: int) -> int:
         """Take back what was noted; returns how much of it was still here."""
         with self._lock:
-            owed = self._owed.get(key, 0)
-            back = min(owed, tokens)
-            if back:
-                self._set(key, owed - back)
-            return back
+            owed = self.owed(key)
+            if owed > tokens:
+                self._owed[key, None] = replace(self._owed[key, None], tokens=owed - tokens)
+            else:
+                self._owed.pop((key, None), None)
+            return min(owed, tokens)
 
     def owed(self, key: BucketKey) -> int:
-        """Tokens of this bucket that no node knows of."""
-        return self._owed.get(key, 0)
+        """Tokens of this bucket, outside of sessions, that no node knows of."""
+        debt = self._owed.get((key, None))
+        return debt.tokens if debt else 0
 
     @property
     def total(self) -> int:
         """Tokens of all buckets that no node is known to know of."""
         with self._lock:
             told = sum(tokens for report in (*self._calls, *self._under_way) for _, tokens in report.parts)
-            return sum(self._owed.values()) + told
+            return sum(debt.tokens for debt in self._owed.values()) + told
 
     def add(self, call: Call[Any], parts: list[tuple[BucketKey, int]] | None = None) -> bool:
         """Keep a call until it is answered. False when there is no room for it."""
@@ -192,16 +216,18 @@ class Ledger:
         with self._lock:
             if self._rest_until > now:
                 return None
-            keys = list(islice(self._owed, MAX_CHECKS))
-            return self._take_out(keys) if keys else None
+            debts = list(islice(self._owed.values(), MAX_CHECKS))
+            return self._take_out(debts) if debts else None
 
     def carve_one(self, key: BucketKey) -> Report | None:
-        """Take out what one bucket owes."""
+        """Take out what one bucket owes outside of sessions."""
         with self._lock:
-            return self._take_out([key]) if key in self._owed else None
+            debt = self._owed.get((key, None))
+            return self._take_out([debt]) if debt else None
 
-    def _take_out(self, keys: list[BucketKey]) -> Report:
-        report = Report.of_debts([(key, self._owed.pop(key)) for key in keys], [self._periods.pop(key) for key in keys])
+    def _take_out(self, debts: list[Debt]) -> Report:
+        report = Report.of_debts([self._owed.pop((debt.key, debt.session)) for debt in debts])
+        self._sessions -= sum(debt.session is not None for debt in debts)
         self._under_way.add(report)
         return report
 
@@ -209,18 +235,11 @@ class Ledger:
         """When there is something to report; None when there is nothing."""
         return self._rest_until if self._calls or self._owed else None
 
-    def _set(self, key: BucketKey, owed: int) -> None:
-        if owed:
-            self._owed[key] = owed
-        else:
-            self._owed.pop(key, None)
-            self._periods.pop(key, None)
-
     def after_fork(self) -> None:
         """Begin anew in a child process: the parent reports what it consumed."""
         self._lock = threading.RLock()
         self._owed.clear()
-        self._periods.clear()
+        self._sessions = 0
         self._calls.clear()
         self._under_way.clear()
         self._lost_bills = 0

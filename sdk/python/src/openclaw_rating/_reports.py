@@ -99,9 +99,9 @@ class Reports:
             self._give_up(report.call, exc)
             if report.call.after_refusal is not None:
                 self.add(report.call.after_refusal())
-        elif len(report.parts) > 1:  # A node refuses a whole batch for one invalid or forbidden check.
-            for part, period in zip(report.parts, report.periods, strict=True):
-                self._ledger.put_back(Report.of_debts([part], [period]), last=True)
+        elif len(report.debts) > 1:  # A node refuses a whole batch for one invalid or forbidden check.
+            for debt in report.debts:
+                self._ledger.put_back(Report.of_debts([debt]), last=True)
         else:
             lost = sum(tokens for _, tokens in report.parts)
             self._ledger.dropped += lost
