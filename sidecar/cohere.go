@@ -11,7 +11,7 @@ import (
 // This file reads the interface of Cohere. Other servers use paths such as /chat and /generate for
 // other interfaces, so only the upstream selects these readers. Most providers have copied /rerank.
 
-var cohereRoute = regexp.MustCompile(`/v[12]/(chat|generate|embed|parse)$`)
+var cohereRoute = regexp.MustCompile(`/v[12]/(chat|generate|embed|parse|classify|summarize)$`)
 
 // Cohere bills a reranking by queries. A query covers 100 documents, and a document counts once for
 // each 500 tokens that it has together with the query.
@@ -31,6 +31,10 @@ func (d *dialect) ownEndpoint(path string) (endpoint, bool) {
 		return endpoint{cost: metered, read: readCohereEmbedding}, true
 	case m[1] == "parse":
 		return endpoint{cost: metered, read: readCoherePage}, true
+	case m[1] == "classify":
+		return endpoint{cost: metered, read: readCohereClassification}, true
+	case m[1] == "summarize":
+		return endpoint{cost: metered, read: readCohereSummary}, true
 	}
 	return endpoint{cost: metered, read: readCohereChat}, true
 }
@@ -96,6 +100,47 @@ func readCoherePage(r *request) {
 	r.call.NoOutput = true
 	r.call.Images = 1
 	r.expects.units.Images = 1
+}
+
+// readCohereSummary reads a request for a summary, which cannot state a maximum output.
+func readCohereSummary(r *request) {
+	r.added = templateTokens
+	r.pruned = true
+	r.members(func(name []byte) {
+		switch string(name) {
+		case "model":
+			r.readModel()
+		case "text", "additional_command":
+			r.plain()
+		}
+	})
+	if r.call.Model == "" {
+		r.treatAsUnknown(`Cohere chooses the model of this summary, so its price is unknown: set "model"`)
+	}
+}
+
+// readCohereClassification reads a request that labels texts. Each text counts as one request.
+func readCohereClassification(r *request) {
+	r.call.NoOutput = true
+	r.members(func(name []byte) {
+		switch string(name) {
+		case "model":
+			r.readModel()
+		case "inputs":
+			r.s.Array(func() {
+				r.plain()
+				r.call.Requests = min(r.call.Requests+1, ratelimit.MaxChoices)
+			})
+		case "preset":
+			if r.present() {
+				r.unbounded(`with "preset", the provider can add any input: remove that member`)
+			}
+		}
+	})
+	// The price of an embedding model is for its tokens, which Cohere does not bill here.
+	if r.call.Model == "" || strings.HasPrefix(r.call.Model, "embed-") {
+		r.treatAsUnknown("the price of this classification is unknown: name a fine-tuned model, and set its price for a request")
+	}
 }
 
 // readRerank reads a request that sorts documents. The model reads the query once with each of them.

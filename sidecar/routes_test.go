@@ -66,6 +66,7 @@ func TestAnAnswerThatStatesItsUsageIsBilledUnderAPlainBudget(t *testing.T) {
 				`{"meta":{"billed_units":{"input_tokens":100000,"images":1,"image_tokens":100000}}}`, 12 + 47,
 			},
 			{"/cohere/v2/parse", `{"model":"parse-v5.1","document":{}}`, `{"pages":[],"meta":{"billed_units":{"pages":1}}}`, 1},
+			{"/cohere/v1/summarize", command + `"text":"The moon pulls the sea."}`, `{"id":"1","summary":"Tides.","meta":` + billed + `}`, 10},
 			{"/cohere/v2/rerank", `{"model":"rerank-v3.5",` + rerank, `{"results":[],"meta":{"billed_units":{"search_units":3}}}`, 6},
 			{"/voyage/v1/rerank", `{"model":"rerank-2.5",` + rerank, `{"data":[],"usage":{"total_tokens":100000}}`, 5},
 			{"/openai/v1/responses", luna + `"background":true,"background_options":{"completion_window":"2h"}}`, response, 14},
@@ -94,6 +95,33 @@ func TestAnAnswerThatStatesItsUsageIsBilledUnderAPlainBudget(t *testing.T) {
 			}
 		}
 		w.send(http.StatusPaymentRequired, http.MethodPost, "/voyage/v1/chat", command+`"message":"Hello"}`)
+	})
+}
+
+func TestAClassificationCostsOneRequestForEachText(t *testing.T) {
+	const classify = "/cohere/v1/classify"
+	texts := func(model string, n int) string {
+		return `{"model":"` + model + `","inputs":[` + strings.Repeat(`"Buy now",`, n-1) + `"Hello"]}`
+	}
+	inBoth(t, setup{settings: manyProviders}, func(_ *testing.T, w *world) {
+		w.limitTo(dollars("0.01", ""))
+		must(w.cl.Prices.Put(w.t.Context(), client.Price{Model: "spam-ft", Currency: "USD", PerRequest: rating.Unit / 500}))
+		w.say(`{"id":"1","classifications":[],"meta":{"billed_units":{"classifications":3}}}`)
+		w.send(http.StatusPaymentRequired, http.MethodPost, classify, texts("spam-ft", 6))
+		w.send(http.StatusPaymentRequired, http.MethodPost, classify, texts("embed-english-v3.0", 3))
+		w.send(http.StatusOK, http.MethodPost, classify, texts("spam-ft", 3))
+		w.owes(6)
+	})
+}
+
+func TestASummaryWithoutAModelCostsAsMuchAsAnUnknownRoute(t *testing.T) {
+	inBoth(t, setup{settings: manyProviders}, func(_ *testing.T, w *world) {
+		w.say(`{"id":"1","summary":"Tides.","meta":{"billed_units":{"input_tokens":2000,"output_tokens":400}}}`)
+		w.limitTo(dollars("5", ""))
+		w.send(http.StatusPaymentRequired, http.MethodPost, "/cohere/v1/summarize", `{"text":"The moon."}`)
+		w.limitTo(dollars("5", assume))
+		w.send(http.StatusOK, http.MethodPost, "/cohere/v1/summarize", `{"text":"The moon."}`)
+		w.owes(30)
 	})
 }
 

@@ -32,9 +32,7 @@ func unknownEndpoint(p routePath) endpoint {
 
 // readUnknown estimates a request by the members that most interfaces have.
 func readUnknown(r *request) {
-	r.call.Route = ratelimit.RouteUnknown
-	r.expects.anything = true
-	r.hasFee("clawd does not know this route, so it cannot tell what the call costs: use a route that the guide of the sidecar lists")
+	r.treatAsUnknown("clawd does not know this route, so it cannot tell what the call costs: use a route that the guide of the sidecar lists")
 	if strings.HasPrefix(r.contentType, "multipart/") {
 		r.readFields()
 	} else {
@@ -44,6 +42,13 @@ func readUnknown(r *request) {
 		r.unreadable = false
 		r.attached = len(r.body)
 	}
+}
+
+// treatAsUnknown has a node apply the assumptions for an unknown route, if the agent's limits allow that.
+func (r *request) treatAsUnknown(why string) {
+	r.call.Route = ratelimit.RouteUnknown
+	r.expects.anything = true
+	r.hasFee(why)
 }
 
 func (r *request) readUnknownMember(name []byte) {

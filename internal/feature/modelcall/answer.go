@@ -18,7 +18,7 @@ type Answer struct {
 	Usage               rating.Usage
 	Cost                StatedCost
 	Tools               ToolCount
-	Queries             uint64 // that a reranking is billed for
+	Queries             uint64 // that a reranking or a classification is billed for
 	Stated              bool   // usage has tokens
 	Zeros               bool   // it reports usage, but no token
 	NoChoices           bool   // it has an empty list of choices

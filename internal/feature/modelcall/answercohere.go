@@ -19,7 +19,7 @@ func (a *Answer) readMeta(s *jsonlex.Scanner) {
 func (a *Answer) readBilledUnits(s *jsonlex.Scanner, t *tokens) {
 	s.Object(func(name []byte) {
 		switch string(name) {
-		case "search_units":
+		case "search_units", "classifications":
 			raise(s, &a.Queries)
 		case "text_tokens":
 			raise(s, &t.input)
