@@ -48,7 +48,7 @@ class Generator(Random):
 
     def call(self, number: int) -> Json:
         kinds = self.chat, self.response, self.message, self.embedding, self.transcription, self.media, self.unknown
-        call = self.choices(kinds, [8, 6, 6, 1, 2, 1, 1])[0]()
+        call = self.choices((*kinds, self.decision), [8, 6, 6, 1, 2, 1, 1, 1])[0]()
         answer, kind, status = call.pop("answer"), "application/json", 200
         if self.random() < 0.03:
             answer, status = {"error": {"message": "overloaded"}}, self.choice([400, 429, 500])
@@ -207,6 +207,17 @@ class Generator(Random):
             ]
         )
         return {"provider": "openai", "path": path, "body": body, "answer": answer}
+
+    def decision(self) -> Json:
+        image = {"type": "input_image", "image_url": "data:image/png;base64," + PICTURE}
+        parts = [{"type": "input_text", "text": self.text()}, *self.choice([[], [image]])]
+        questions = [{"type": "predicate", "instructions": self.text()} for _ in range(self.choice([1, 3]))]
+        content = self.choice([self.text(), [{"role": "user", "content": parts}]])
+        body = {"model": "gpt-6-luna", "input": content, "questions": questions}
+        inputs, outputs = self.counts()
+        usage = {"input_tokens": inputs, "output_tokens": outputs, "total_tokens": inputs + outputs}
+        answer = {"model": "gpt-6-luna", "answers": [], "usage": usage}
+        return {"provider": "openai", "path": "/decisions", "body": body, "answer": answer}
 
     def unknown(self) -> Json:
         body = {"query": self.text()} | self.sometimes(0.6, model=self.choice(["gpt-4o", "gpt-4o", "dall-e-3"]))

@@ -5,6 +5,7 @@ import re
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from itertools import product
 
 import pytest
 
@@ -60,6 +61,40 @@ def test_generated_calls_have_equal_refusals_and_bills(request):
         billed = [call for call in passed if scene.node.total(call["agent"] + "-sidecar") != "0"]
         print(f"{len(calls)} calls: {len(calls) - len(passed)} refused, {len(billed)} billed, none differs")
         assert len(calls) / 2 < len(billed) < len(passed) < len(calls) * 0.9
+
+
+BILLED_TOKENS = {"billed_units": {"input_tokens": 2000, "output_tokens": 500}}
+COHERE = [
+    (
+        "/chat",
+        {"model": "command-a-03-2025", "messages": [{"role": "user", "content": "Hi"}]},
+        {"usage": BILLED_TOKENS},
+    ),
+    ("/summarize", {"model": "command", "text": "The moon."}, {"meta": BILLED_TOKENS}),
+    ("/embed", {"model": "embed-v4.0", "texts": ["The moon."]}, {"meta": {"billed_units": {"input_tokens": 3}}}),
+    ("/classify", {"inputs": ["Buy now"]}, {"meta": {"billed_units": {"classifications": 1}}}),
+    ("/rerank", {"model": "rerank-v3.5", "query": "tides"}, {"meta": {"billed_units": {"search_units": 1}}}),
+]
+
+
+@pytest.mark.parametrize("way", ["python", "typescript"])
+def test_the_sdks_refuse_a_call_of_cohere_or_bill_an_estimate(way):
+    """Only the sidecar reads Cohere's interface."""
+    calls = [
+        greeting(number, f"{limit}-{number}", "")
+        | {"provider": "cohere", "path": path, "body": body, "answer": compact(answer)}
+        for number, (limit, (path, body, answer)) in enumerate(product(["eventual", "assume", "allow"], COHERE))
+    ]
+    with ExitStack() as stack:
+        scene = Scene(stack, calls)
+        for name, limit in LIMITS.items():
+            scene.node.limit(name, **limit)
+        scene.send(way)
+        admitted = calls[len(COHERE) :]
+        assert sorted(scene.arrived) == [(way, call["number"]) for call in admitted]
+        # A limit that allows any unknown cost assumes no price for a call without a model, as at the sidecar.
+        for call in (call for call in admitted if "model" in call["body"] or call["agent"].startswith("assume")):
+            assert wait_for(lambda call=call: scene.node.total(f"{call['agent']}-{way}") != "0"), call
 
 
 @pytest.mark.parametrize("way", ["python", "typescript"])

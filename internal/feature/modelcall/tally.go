@@ -99,6 +99,9 @@ func (t *Tally) Correct(own rating.Usage, partial bool) rating.Usage {
 		u.InputTokens = min(cmp.Or(stated.InputTokens, own.InputTokens), rating.MaxQuantity)
 		u.OutputTokens = min(stated.OutputTokens, rating.MaxQuantity)
 	}
+	if own.ServiceTier == DecisionsTier { // The route selects this tier, and the answer does not name it.
+		u.ServiceTier = cmp.Or(u.ServiceTier, DecisionsTier)
+	}
 	if partial {
 		u.OutputTokens = max(u.OutputTokens, own.OutputTokens)
 	}

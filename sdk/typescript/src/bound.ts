@@ -61,7 +61,7 @@ const UNBOUNDED = ["plugins", "search_parameters", "models", "data_sources", "mc
 const MEDIA = /^((image|audio|video|document|file)_url|input_audio|file(_id|_data)?)$/;
 const IMAGE_PART = /^(image|image_url|input_image|image_generation_call|computer_screenshot)$/;
 const TEXT_PART =
-  /^(|message|refusal|reasoning|compaction|json)$|(text|thinking|call|_output|result|_error|tool_(use|reference))$/i;
+  /^(|message|refusal|reasoning|compaction|(input_)?json)$|(text|thinking|call|_output|result|_error|tool_(use|reference))$/i;
 const DEFINED =
   /^((local_)?shell|apply_patch|computer(_use_preview)?|tool_search|(bash|text_editor|computer|(computer|browser)_toolset|memory|wait)_20\d+)$/;
 
@@ -77,13 +77,13 @@ export class RequestReader {
   /** What is billed beside tokens, if the answer does not state it. */
   readonly units: Partial<Record<Unit, number>> = {};
   /** The estimate for an answer whose maximum is far too high. */
-  usualOutput = 0;
+  usualOutput: number | undefined;
   /** The class of all output, if the answer does not state it. */
   outputClass: keyof TokenUsage | undefined;
   /** The units are no estimate. */
-  exactUnits = false;
+  exactUnits: boolean | undefined;
   /** The provider may run a tool with a fee that the answer does not show. */
-  hiddenTool = false;
+  hiddenTool: boolean | undefined;
   /** Bytes of the prompt, for the estimate. */
   #text = 0;
   /** Tokens that the provider may add, less the bytes of the body that are not text. */
@@ -106,7 +106,8 @@ export class RequestReader {
     else if (/\/(embeddings|moderations)$/.test(path)) {
       bound.noOutput = true;
       this.#content(body.input);
-    } else if (
+    } else if (path === "/decisions") this.#decision(body);
+    else if (
       /\/images\/\w+$|\/audio\/(speech|transcriptions|translations)$|^\/videos(\/(generations|edits|extensions|[^/]+\/remix))?$/.test(
         path,
       )
@@ -139,15 +140,13 @@ export class RequestReader {
   #count(value: Json, name: string): number {
     const count = first(value ?? 0);
     if (count === undefined) this.bound.unbounded = `${name} is not a whole number: correct it`;
-    return Math.min(Math.max(count ?? 0, 0), MOST_CHOICES);
+    return Math.min(Math.max(0, count ?? 0), MOST_CHOICES);
   }
 
   #limits(body: Json, [, names]: Route): void {
     const { bound } = this;
     // Servers differ in which maximum they prefer, and some read one that is not positive as no limit.
-    const maxima = names
-      .filter((name) => (body[name] ?? null) !== null)
-      .map((name) => Math.max(0, first(body[name]) ?? 0));
+    const maxima = names.filter((name) => body[name] != null).map((name) => Math.max(0, first(body[name]) ?? 0));
     const isIgnored = body.max_completion_tokens && !body.max_tokens && this.#has(facts.ONLY_MAX_TOKENS);
     const covers = maxima.every(Boolean) && !isIgnored && !this.#has(facts.MAXIMUM_EXCLUDES_REASONING);
     bound.maxOutputTokens = covers ? Math.min(Math.max(0, ...maxima), MOST_TOKENS) : 0;
@@ -216,6 +215,21 @@ export class RequestReader {
     bound.reaches = reached.map((one) => modelName(one?.model ?? one)).join(" ");
   }
 
+  /** Questions about an input, for which a provider bills only that input. */
+  #decision(body: Json): void {
+    const { bound } = this;
+    this.#content(body.input);
+    for (const question of Object.values<Json>(body.questions ?? {})) {
+      this.#added += TEMPLATE;
+      this.#content(question?.instructions);
+      this.#plain({ ...question, instructions: null });
+    }
+    bound.noOutput = true;
+    bound.cacheWrite = true;
+    bound.imageTokens ||= this.#images > 0;
+    bound.serviceTier = "decisions";
+  }
+
   #batch(body: Json): void {
     const { bound } = this;
     const models = new Set<unknown>();
@@ -241,7 +255,8 @@ export class RequestReader {
   #media(body: Json, path: string, [length, counted]: Length): void {
     const { bound } = this;
     const byUnits = (unit: Unit, most: number, usual = most): void => {
-      Object.assign(bound, { noOutput: true, [unit]: most });
+      bound.noOutput = true;
+      bound[unit] = most;
       this.units[unit] = usual;
     };
     const byTokens = this.#has(facts.MEDIA_BY_TOKENS);
@@ -259,14 +274,19 @@ export class RequestReader {
       const images = this.#count(Number(body.n ?? 0), "n") || 1;
       this.#images += files.length + listed(body.images).length;
       if (byTokens) {
-        Object.assign(bound, { choices: images, maxOutputTokens: GENERATED_IMAGE, imageTokens: true });
-        [this.usualOutput, this.outputClass] = [4160 * images, "imageOutputTokens"];
+        bound.choices = images;
+        bound.maxOutputTokens = GENERATED_IMAGE;
+        bound.imageTokens = true;
+        this.usualOutput = 4160 * images;
+        this.outputClass = "imageOutputTokens";
       } else byUnits("images", images);
     } else if (path.endsWith("/speech")) {
       const characters = String(body.input ?? "").length;
       if (byTokens) {
-        Object.assign(bound, { audio: true, maxOutputTokens: 8 * characters + TEMPLATE });
-        [this.usualOutput, this.outputClass] = [2 * characters, "audioOutputTokens"];
+        bound.audio = true;
+        bound.maxOutputTokens = 8 * characters + TEMPLATE;
+        this.usualOutput = 2 * characters;
+        this.outputClass = "audioOutputTokens";
       } else byUnits("characters", characters);
     } else {
       const bytes = files.reduce((sum, file) => sum + file.size, 0);
@@ -277,8 +297,10 @@ export class RequestReader {
       this.#text += 4 * usual; // so that a limit of tokens counts the call
       this.exactUnits = length > 0 && !byTokens;
       if (byTokens) {
-        Object.assign(bound, { audio: true, maxOutputTokens: 20 * most + TEMPLATE });
-        [this.#added, this.usualOutput] = [40 * most + TEMPLATE, 20 * usual];
+        bound.audio = true;
+        bound.maxOutputTokens = 20 * most + TEMPLATE;
+        this.#added = 40 * most + TEMPLATE;
+        this.usualOutput = 20 * usual;
       } else byUnits("seconds", most, usual);
     }
   }

@@ -62,7 +62,7 @@ export class ModelCall {
   readonly #input: number;
   readonly #output: number;
   readonly #defaultOutput: number;
-  #streams = false;
+  #streams: boolean | undefined;
   #session: string | undefined;
   #tag: string | undefined;
   // From the answer:
@@ -70,7 +70,7 @@ export class ModelCall {
   /** Generated since the output was stated. */
   #bytes = 0;
   #model: string | undefined;
-  #failed = false;
+  #failed: boolean | undefined;
   #seconds = 0;
   /** Of the first and of the last chunk with usage. */
   readonly #excerpts: Json[] = [];
@@ -253,6 +253,8 @@ export class ModelCall {
       reasoningTokens: 0,
       ...(this.#usage ?? { serviceTier: tierOf({ service_tier: serviceTier }) }),
     };
+    // The route selects this tier, and the answer does not name it.
+    if (serviceTier === "decisions") usage.serviceTier ||= serviceTier;
     usage.inputTokens ||= this.#input;
     usage.outputTokens += unseen + this.#unstated(complete, bounded);
     if (outputClass) usage[outputClass] ||= usage.outputTokens - usage.reasoningTokens;

@@ -99,7 +99,10 @@ function remembering(convert: (name: string) => string): (name: string) => strin
   };
 }
 
-export const camel = remembering((name) => name.replace(/_(\w)/g, (_, letter: string) => letter.toUpperCase()));
+// The mark lets a bundler leave the function out.
+export const camel = /* @__PURE__ */ remembering((name) =>
+  name.replace(/_(\w)/g, (_, letter: string) => letter.toUpperCase()),
+);
 export const snake = remembering((name) => name.replace(/[A-Z]|1h/g, (letter) => `_${letter.toLowerCase()}`));
 
 /** A copy of a JSON value with its members renamed. */

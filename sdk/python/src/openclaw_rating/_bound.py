@@ -11,7 +11,7 @@ from typing import Any
 from . import _facts as facts
 from ._models import JSON, PricedCall
 from ._recording import recording_length
-from ._usage import ATTACHMENT, listed, member, model_name, number, tier_of, tokens_in
+from ._usage import ATTACHMENT, DECISIONS, listed, member, model_name, number, tier_of, tokens_in
 
 MAXIMA = ("max_tokens", "max_completion_tokens", "max_output_tokens")
 
@@ -44,7 +44,7 @@ KNOWN = frozenset(
 MEDIA = re.compile(r"(image|audio|video|document|file)_url|input_audio|file|file_id|(file|inline)_data")
 IMAGE_PART = re.compile(r"image|image_url|input_image|image_generation_call|computer_screenshot")
 TEXT_PART = re.compile(
-    r"|message|refusal|reasoning|(redacted_)?thinking|compaction|tool_reference"
+    r"|message|refusal|reasoning|(redacted_)?thinking|compaction|tool_reference|input_json"
     r"|.*(text|_call|_output|_result|_error|tool_use)"
 )
 DEFINED = re.compile(
@@ -150,6 +150,8 @@ class _Reader:
         elif path.endswith(("/embeddings", "/moderations")):
             call["no_output"] = True
             self.content(body.get("input"))
+        elif path == "/decisions":
+            self.decision()
         elif VIDEO.fullmatch(path):
             self.video(4 if path == "/videos" else 0)
         elif re.search(r"/images/\w+$|/audio/(speech|transcriptions|translations)$", path):
@@ -285,6 +287,15 @@ class _Reader:
         call.update(model=models[-1] if models else "", choices=calls, requests=calls)
         call["max_output_tokens"] = -(-sum(maxima) // calls) if all(maxima) else 0
         call["service_tier"] = "batch-us" if call.get("service_tier", "").endswith("us") else "batch"
+
+    def decision(self) -> None:
+        """Questions about an input, for which a provider bills only that input."""
+        questions = self.body.get("questions")
+        questions = list(questions.values()) if isinstance(questions, dict) else listed(self.body, "questions")
+        self.added += TEMPLATE * len(questions)
+        self.content([self.body.get("input"), *(member(one, "instructions") for one in questions)])
+        self.plain([{**one, "instructions": None} for one in questions if isinstance(one, dict)])
+        self.call.update(no_output=True, cache_write=True, image_tokens=self.images > 0, service_tier=DECISIONS)
 
     def video(self, usual: int) -> None:
         """`usual` is the length if the request states none, or 0 if that is unknown."""

@@ -16,6 +16,8 @@ from ._labels import labels_of_call
 from ._models import JSON, PricedCall, TokenUsage, UsageEvent
 from ._turns import Turn
 
+DECISIONS = "decisions"
+"""The tier with a model's prices for decisions. The route selects it, and the answer does not name it."""
 _SPECIAL_TIER = re.compile(r"(?!(default|standard|standard_only|on_demand|auto)$)[a-z0-9_-]{1,32}")
 _QUANTITIES = tuple(one.name for one in fields(TokenUsage) if one.name != "service_tier")
 _NO_SEARCH = ("open_page", "find_in_page", "find")  # OpenAI does not bill these actions of its search
@@ -275,6 +277,8 @@ class Progress:
         elif stated is None and self.complete and self._request.call.get("max_output_tokens"):
             unstated = min(unstated, self._output)
         stated = stated or TokenUsage(service_tier=tier_of(self._request.call))
+        if self._request.call.get("service_tier") == DECISIONS:
+            stated = replace(stated, service_tier=stated.service_tier or DECISIONS)
         inputs = stated.input_tokens or self._input
         return replace(stated, input_tokens=inputs, output_tokens=stated.output_tokens + unstated)
 
