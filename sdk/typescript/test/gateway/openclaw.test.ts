@@ -102,8 +102,10 @@ test("after a restart of the node, the plugin ends a loop and tells the user why
   await countsAgree(t);
 });
 
-test("a denied compaction keeps the conversation", async () => {
+test("a denied compaction keeps the conversation", async (t) => {
   clawd("agents", "stop", "openclaw:main", "--reason", "it loops");
+  // The node may have admitted a recap before the stop. Its hold makes the counts differ until the provider has answered.
+  await countsAgree(t);
   const calls = callsOf("main").length;
   const output = await gateway.compact("main");
   assert.match(gateway.log, /clawd-budget: main is stopped: it loops/);
