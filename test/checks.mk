@@ -191,13 +191,13 @@ observe-test: ## Dashboards, alerts and metrics, with a real Prometheus that scr
 gateway-test: ## The listeners for other protocols, with real client libraries and gateways
 	@$(GOTEST) -count=1 $(call under,$(GATEWAY))
 
-FRAMEWORKS   = frameworks crewai ai-sdk
+FRAMEWORKS   = frameworks crewai ai-sdk grpc litellm
 USUAL_AGENTS = (task and claude-environment) or (cap and claude-file) or fixed_address or tunnel_serves or test_control
 agents-test: build ## Claude Code, git, npm and curl under clawd run, and seven frameworks (root). long: eight agents and llama.cpp, 4 GB; AGENTSARGS="-k codex"
 	@$(NEED_AGENTS)
 	@cd sdk/typescript && PATH="$$(scripts/install.sh):$$PATH" npx tsc -p tsconfig.build.json
 ifeq ($(FORM),long)
-	@test/agents/run.sh "claude gemini codex opencode cline openclaw litellm aider aws-sdk mocks llama $(FRAMEWORKS)" $(AGENTSARGS)
+	@test/agents/run.sh "claude gemini codex opencode cline openclaw aider aws-sdk mocks llama $(FRAMEWORKS)" $(AGENTSARGS)
 else
 	@test/agents/run.sh "claude $(FRAMEWORKS)" -q -k "$(USUAL_AGENTS) or test_frameworks" $(AGENTSARGS)
 endif

@@ -91,9 +91,10 @@ for name in "$@"; do
 		new_node
 		from_npm mocks msw 2.15.0 nock@15.0.2 axios@1.23.0
 		;;
-	litellm) from_pypi litellm 1.115.1 litellm==1.115.1 ;;
+	litellm) from_pypi litellm 1.115.1 litellm==1.115.1 httpx2==2.18.4 ;;
 	aider) from_pypi aider 0.86.2 aider-chat==0.86.2 ;;
 	frameworks) from_pypi frameworks "$(sha256sum <test/agents/frameworks.txt | cut -c1-8)" -r test/agents/frameworks.txt ;;
+	grpc) from_pypi grpc 1.86.1 grpcio==1.86.1 google-cloud-aiplatform==2.15.0 google-ai-generativelanguage==0.12.2 xai-sdk==1.21.0 httpx2==2.18.4 ;;
 	crewai) from_pypi crewai 1.15.56 crewai==1.15.56 httpx2==2.18.4 ;;
 	ai-sdk) install_ai_sdk ;;
 	llama) install_llama ;;

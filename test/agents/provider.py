@@ -38,6 +38,8 @@ PRICES = {
     "gemini-3.5-flash": (1.5, 9),
     "gemini-3.5-flash-lite": (0.3, 2.5),
     "gemini-2.5-pro": (1.25, 10),
+    "command-a": (2.5, 10),
+    "embed-v4.0": (0.12, 0),
     "nova-pro": (0.8, 3.2),
     "text-embedding-3-small": (0.02, 0),
 }
@@ -46,6 +48,10 @@ SEARCH_PRICES = {"claude": 0.01, "gpt": 0.01, "gemini": 0.014}
 """Their dollars for one search."""
 RERANK_PRICE = 0.002
 """Cohere's dollars for one query."""
+PAGE_PRICE = 0.004
+"""Mistral's dollars for reading one page."""
+SPEECH_PRICE = 15
+"""OpenAI's dollars for a million characters that tts-1 speaks."""
 CACHE_PRICES = {"claude-opus-5": (0.05, 1.25), "claude": (0.1, 1.25), "gpt": (0.1, 1)}
 """The prices of reading and of writing a cache, as factors of the price for input. The first matching name applies."""
 TIER_PRICES = {"default": 1, "flex": 0.5, "priority": 2}
@@ -105,6 +111,7 @@ class Provider(ThreadingHTTPServer):
         self.bill = 0.0  # in dollars
         self.costs: list[float] = []  # of each call of a model
         self.searches = 0
+        self.pages = 0
         self.models: Counter[str] = Counter()  # the output tokens of each
         self.hosts: set[str] = set()
         self.tools: set[str] = set()  # that the program has offered
@@ -200,6 +207,18 @@ class Handler(BaseHTTPRequestHandler):
             return self.send({"output": "No news.", "encrypted_output": "made-up"})
         if path.endswith("/embeddings"):
             return self.embed(json.loads(text))
+        if path.endswith("/audio/speech"):
+            with self.server.lock:
+                self.server.bill += len(json.loads(text)["input"]) * SPEECH_PRICE / 1e6
+            return self.answer("audio/mpeg", bytes(1000))
+        if path == "/v1/ocr":
+            with self.server.lock:
+                self.server.bill += PAGE_PRICE
+                self.server.pages += 1
+            pages = [{"index": 0, "markdown": FINAL_TEXT, "images": [], "dimensions": None}]
+            return self.send({"model": json.loads(text)["model"], "pages": pages, "usage_info": {"pages_processed": 1}})
+        if path in ("/v2/embed", "/v1/summarize"):
+            return self.answer_as_cohere(path, json.loads(text))
         if path.endswith("/rerank"):
             with self.server.lock:
                 self.server.bill += RERANK_PRICE
@@ -248,6 +267,20 @@ class Handler(BaseHTTPRequestHandler):
         vectors = [{"object": "embedding", "index": index, "embedding": [1.0, 0.0]} for index in range(len(texts))]
         usage = {"prompt_tokens": tokens, "total_tokens": tokens}
         self.send({"object": "list", "model": request["model"], "data": vectors, "usage": usage})
+
+    def answer_as_cohere(self, path: str, request: Json) -> None:
+        if path == "/v2/embed":
+            answer: Json = {"embeddings": {"float": [[1.0, 0.0] for _ in request["texts"]]}}
+            units = {"input_tokens": sum(len(text) // 3 for text in request["texts"])}
+        else:
+            answer = {"summary": FINAL_TEXT}
+            units = {"input_tokens": len(request["text"]) // 3, "output_tokens": SHORT_OUTPUT}
+        input_price, output_price = next(prices for name, prices in PRICES.items() if name in request["model"])
+        with self.server.lock:
+            self.server.bill += (
+                units["input_tokens"] * input_price + units.get("output_tokens", 0) * output_price
+            ) / 1e6
+        self.send(answer | {"id": "1", "meta": {"billed_units": units}})
 
     def send(self, answer: Json) -> None:
         self.answer("application/json", json.dumps(answer))

@@ -49,3 +49,9 @@ def upstream_of(host: str, path: str) -> str | None:
     """The name of the provider whose API has an address, or None."""
     address = host.lower().removesuffix(".") + path
     return next((name for name, pattern in _APIS.items() if re.match(pattern, address)), None)
+
+
+def serves_models(host: str) -> bool:
+    """Whether a host has a provider's API. It is for clients that do not show the path of a call."""
+    paths_at_clouds = "/openai/", "/v1/publishers/"
+    return any(upstream_of(host, path) for path in paths_at_clouds)

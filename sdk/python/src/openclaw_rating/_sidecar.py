@@ -21,9 +21,12 @@ import httpx2
 
 from ._calls import segment
 from ._errors import ConfigurationError
+from ._grpc import guard_grpc
 from ._hosts import upstream_of
+from ._imports import when_imported
 from ._interception import Detour, intercept
 from ._labels import labels_of_call
+from ._litellm_native import BINDINGS, guard_litellm
 
 
 class _Provider(NamedTuple):
@@ -70,6 +73,9 @@ def use_sidecar(url: str) -> None:
     clients of OpenAI, Anthropic and Gemini take their base URLs. The sidecar refuses a call unless one of its upstreams
     has the address that the call would have had.
 
+    A model call fails with an error that names the cause if its client sends it with gRPC, or with native code of
+    LiteLLM that cannot use those libraries.
+
     Args:
         url: the address of the sidecar, such as `http://127.0.0.1:8088`.
 
@@ -84,6 +90,8 @@ def use_sidecar(url: str) -> None:
     with _lock:
         if not _is_intercepting:
             intercept(_route)
+            when_imported("grpc", lambda grpc: guard_grpc(grpc, _is_active))
+            when_imported(BINDINGS, lambda bindings: guard_litellm(bindings, _is_active, _loses_labels))
             _is_intercepting = True
         _sidecars.append(root)
         for provider in _PROVIDERS:
@@ -168,6 +176,17 @@ def _chosen_in(value: str) -> str:
 
 def _stated_labels() -> dict[str, str]:
     return {name: value for name, value in asdict(labels_of_call()).items() if value}
+
+
+def _is_active() -> bool:
+    """False after a test's sidecar has ended, if the program has no sidecar of its own."""
+    return bool(_sidecars)
+
+
+def _loses_labels(base_url: str) -> bool:
+    """Whether a base URL leads to the sidecar, and names no agent although the block does."""
+    destination = _destination(base_url + "/")
+    return destination is not None and "/agent/" not in destination.path and "agent" in _stated_labels()
 
 
 def _route(url: str) -> Detour | None:
