@@ -164,7 +164,7 @@ const polite = (user, question) =>
 
 @pytest.mark.parametrize("recipe", [name for name in RECIPES if name != "Claude Agent SDK"])
 def test_a_program_finds_the_cause_in_the_error_of_its_framework(providers: Provider, recipe: str) -> None:
-    Assistant(providers, recipe)
+    model = Assistant(providers, recipe)
     type_command("clawd policy set daily --match user:daily --limit money=0.10,window=day")
     type_command("clawd policy set credit --match user:credit --limit money=0,prepaid")
     type_command("clawd agents stop user:stopped")
@@ -178,6 +178,9 @@ def test_a_program_finds_the_cause_in_the_error_of_its_framework(providers: Prov
     messages = "This task has become", "You have used your allowance. It renews on", "Your credit", "Your account"
     for ending, start in zip(endings.values(), causes if is_node else messages, strict=True):
         assert ending.startswith(start)
+    bills = {user: sum(model.costs(name)) for _, user, name in runs}
+    assert {user: billed(f"user:{user}", bill) for user, bill in bills.items()} == pytest.approx(bills)
+    assert sum(bills.values()) == pytest.approx(providers.bill)
 
 
 def test_a_deep_agent_pays_for_its_built_in_sub_agent(providers: Provider) -> None:
@@ -305,6 +308,100 @@ def test_the_queues_and_streams_of_node_keep_the_labels(providers: Provider) -> 
     check_bills(model, [user for _, user, _ in runs])
 
 
+FANNING_OUT = {
+    LANGCHAIN: """
+from langgraph.graph import START, MessagesState, StateGraph
+from langgraph.types import Send
+
+graph = StateGraph(MessagesState).add_node("researcher", researcher)
+graph = graph.add_conditional_edges(START, lambda state: [Send("researcher", state) for _ in range(10)]).compile()
+
+async def fan_out(user, question):
+    with metered(agent=f"user:{user}", session=uuid4()):
+        await asyncio.to_thread(graph.batch, [{"messages": [question]}] * 2)
+""",
+    "OpenAI Agents SDK": """
+async def fan_out(user, question):
+    with metered(agent=f"user:{user}", session=uuid4()):
+        await asyncio.gather(*(Runner.run(researcher, question) for _ in range(20)))
+""",
+}
+
+
+@pytest.mark.parametrize("recipe", FANNING_OUT)
+def test_each_user_pays_for_twenty_parallel_sub_agents(providers: Provider, recipe: str) -> None:
+    model = Assistant(providers, recipe)
+    providers.output = 500
+    users = ["ada", "bob"]
+
+    endings, _ = endings_of("frameworks", recipe_of(recipe) + FANNING_OUT[recipe], [("fan_out", n, n) for n in users])
+
+    assert endings == {"ada": None, "bob": None}
+    assert [len(model.costs(user)) for user in users] == [20, 20]
+    check_bills(model, users)
+
+
+WEB_HANDLER = """
+const handle = async (request) => {
+  const { user, prompt } = await request.json();
+  return metered({ agent: `user:${user}`, session: crypto.randomUUID() }, () =>
+    streamText({ model, prompt, tools: { research }, stopWhen: stepCountIs(100) }).toTextStreamResponse());
+};
+async function browse(user, prompt) {
+  const response = await handle(new Request("http://app/", { method: "POST", body: JSON.stringify({ user, prompt }) }));
+  console.log(await response.text());
+}
+"""
+
+
+def test_a_stream_that_a_web_handler_returns_keeps_its_labels(providers: Provider) -> None:
+    model = Assistant(providers, "AI SDK")
+    users = ["ada", "bob", "eve"]
+
+    endings, output = endings_of("ai-sdk", recipe_of("AI SDK") + WEB_HANDLER, [("browse", n, n) for n in users])
+
+    assert (set(endings.values()), output.count(FINAL_TEXT)) == ({None}, 3)
+    assert [len(model.costs(user)) for user in users] == [3, 3, 3]
+    check_bills(model, users)
+
+
+SHOWING_CREDIT = {
+    "OpenAI Agents SDK": """
+from openclaw_rating import ClawdClient
+
+async def show(user, question):
+    with metered(agent=f"user:{user}", session="run-1"):
+        await Runner.run(assistant, question)
+    client, agent = ClawdClient(), f"user:{user}"
+    print("Shown:", client.usage.get(agent, session="run-1").total, client.budgets.balance(agent).left)
+""",
+    "AI SDK": """
+import { ClawdClient } from "openclaw-rating-sdk";
+import { balanceOf } from "openclaw-rating-sdk/budgets";
+
+async function show(user, prompt) {
+  const [agent, session, client] = [`user:${user}`, "run-1", new ClawdClient()];
+  await metered({ agent, session }, () => generateText({ model, prompt }));
+  console.log("Shown:", (await client.usage.get(agent, { session })).total, (await balanceOf(client, agent)).left);
+}
+""",
+}
+
+
+@pytest.mark.parametrize("recipe", SHOWING_CREDIT)
+def test_a_program_shows_the_cost_of_a_run_and_the_credit_that_is_left(providers: Provider, recipe: str) -> None:
+    model = Assistant(providers, recipe)
+    type_command("clawd policy set credit --match user:ada --limit money=0,prepaid")
+    type_command("clawd budget top-up user:ada 3 --id first")
+
+    endings, output = endings_of(RECIPES[recipe], recipe_of(recipe) + SHOWING_CREDIT[recipe], [("show", "ada", "ada")])
+
+    assert endings == {"ada": None}
+    shown = [float(amount) for amount in re.search(r"Shown: (\S+) (\S+)", output).groups()]
+    assert shown == pytest.approx([providers.bill, 3 - providers.bill])
+    check_bills(model, ["ada"])
+
+
 @pytest.mark.parametrize("recipe", ["OpenAI Agents SDK", "Claude Agent SDK", "AI SDK"])
 def test_a_loop_ends_at_the_budget_that_its_run_states(providers: Provider, recipe: str) -> None:
     model = Assistant(providers, recipe)
@@ -373,6 +470,9 @@ european = openai.OpenAI(base_url="https://eu.api.openai.com/v1")
 calls = {
     "embeddings": lambda: openai.OpenAI().embeddings.create(model="text-embedding-3-small", input="tides " * 4000),
     "reranking": lambda: ranker.rerank(model="rerank-v3.5", query="tides", documents=["The moon."]),
+    "cohere": lambda: ranker.embed(model="embed-v4.0", texts=["tides " * 4000], input_type="search_document"),
+    "summary": lambda: cohere.Client(key).summarize(model="command-a-03-2025", text="tides " * 400),
+    "speech": lambda: openai.OpenAI().audio.speech.create(model="tts-1", voice="alloy", input="tides " * 100),
     "region": lambda: european.responses.create(model="gpt-5.4", input="Hi"),
     "vertex": lambda: vertex.models.generate_content(model="gemini-3.5-flash", contents="Hi"),
 }
@@ -395,7 +495,8 @@ def test_a_call_of_any_known_provider_is_billed_or_refused(hosted: Provider) -> 
         assert "openai=https://eu.api.openai.com" in endings["region"]
         assert "vertex_ai=https://aiplatform.googleapis.com" in endings["vertex"]
         assert billed("user:ada", hosted.bill) == pytest.approx(hosted.bill)
-        assert {item["tag"] for item in statement("user:ada", "tag")} == {"embeddings", "reranking"}
+        tags = {item["tag"] for item in statement("user:ada", "tag")}
+        assert tags == {"embeddings", "reranking", "cohere", "summary", "speech"}
 
 
 AFTER_RESTART = """
@@ -476,8 +577,8 @@ import uvicorn
 from fastmcp import Client, FastMCP
 from fastmcp.server.auth import StaticTokenVerifier
 
-server = FastMCP(auth=StaticTokenVerifier({name: {"client_id": name, "scopes": []} for name in ("one", "two")}))
-server.add_middleware(ToolLimits())
+tokens = StaticTokenVerifier({name: {"client_id": name, "scopes": []} for name in ("one", "two")})
+server = FastMCP(auth=tokens, middleware=[ToolLimits()])
 server.tool(lambda: "done", name="search")
 server.tool(lambda: "done", name="send")
 
