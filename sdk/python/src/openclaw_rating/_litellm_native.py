@@ -37,7 +37,8 @@ def guard_litellm(bindings: Any, is_active: Callable[[], bool], loses_labels: Ca
         return True
 
     def may_send(call: Any) -> bool:
-        base_url = getattr(call, "resolved", {}).get("api_base")
+        arguments: dict[str, Any] = getattr(call, "resolved", {})
+        base_url = str(arguments.get("api_base") or "")
         return bool(base_url) and not serves_models(urlsplit(base_url).hostname or "") and not loses_labels(base_url)
 
     @functools.wraps(load)
