@@ -102,6 +102,67 @@ func TestTheHistoryOfAllNodesEqualsTheCallsAcrossARestart(t *testing.T) {
 	})
 }
 
+func TestADenialKeepsItsPolicyAndItsCauseAcrossARestart(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		o := peered(t, "a")
+		n := openReady(t, o)
+		putJSON(t, n, "/v1/policies/free", `{"match":"mv:*","capacity":1,"refill_rate":1,"interval_seconds":86400}`)
+		putJSON(t, n, "/v1/policies/pro", `{"limits":[{"name":"m","unit":"requests","capacity":2,"window":{"unit":"month"}}]}`)
+		passing(t, []*Node{n}, "/v1/agents/mv:1/consume", `{}`, 11)
+		edgeCaller{t: t}.want(http.StatusOK, n, `PUT /v1/agents/mv:1/policy {"policy":"pro"}`)
+		passing(t, []*Node{n}, "/v1/agents/mv:1/consume", `{}`, 7)
+		closeNode(t, n)
+		n = openReady(t, o)
+		for query, want := range map[string]string{
+			"": "15 map[budget:5 rate:10]", "policy=free": "10 map[rate:10]", "policy=pro": "5 map[budget:5]",
+		} {
+			history := trafficAt(t, n, query)
+			if len(history.Agents) != 1 || fmt.Sprint(history.Agents[0].Denied, history.Causes) != want {
+				t.Errorf("with %q, the agents are %v and the causes %v, want %s", query, history.Agents, history.Causes, want)
+			}
+		}
+	})
+}
+
+// The node is stopped while the clock moves, because a month of its timers would take minutes.
+func TestTheHistoryAgesFromMinutesToHoursAndEndsAfterThirtyDays(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const day = 24 * time.Hour
+		o := peered(t, "a")
+		n := openReady(t, o)
+		began := time.Now()
+		putJSON(t, n, "/v1/policies/bot", `{"capacity":1,"refill_rate":1,"interval_seconds":86400}`)
+		passing(t, []*Node{n}, "/v1/agents/bot/consume", `{}`, 4)
+		for _, want := range []struct {
+			age            time.Duration
+			hasMinutes     bool
+			denied, agents int
+		}{
+			{2 * time.Hour, true, 3, 1},
+			{47 * time.Hour, true, 3, 1},
+			{49 * time.Hour, false, 3, 1},
+			{7*day - time.Hour, false, 3, 1},
+			{7*day + time.Hour, false, 3, 0},
+			{30*day - time.Hour, false, 3, 0},
+			{30*day + 5*time.Hour, false, 0, 0},
+		} {
+			closeNode(t, n)
+			time.Sleep(time.Until(began.Add(want.age))) // of the bubble
+			n = openReady(t, o)
+			time.Sleep(time.Minute) // The node deletes old files.
+			history := trafficAt(t, n, "last=31d&step=1h")
+			if int(history.Total.Denied) != want.denied || len(history.Agents) != want.agents || int(history.Causes["rate"]) != 3*want.agents {
+				t.Errorf("after %v, the history has %+v, the agents %v and the causes %v", want.age, history.Total, history.Agents, history.Causes)
+			}
+			query := "/v1/traffic?step=1m&from=" + began.UTC().Format(time.RFC3339)
+			status, minutes := call[wire.Traffic](t, http.MethodGet, n.HTTPAddr(), query, nil)
+			if hasMinutes := status == http.StatusOK && minutes.Total.Denied == 3; hasMinutes != want.hasMinutes {
+				t.Errorf("after %v, a query by minutes gets %d and %+v", want.age, status, minutes.Total)
+			}
+		}
+	})
+}
+
 func TestACrashLosesAtMostTheLastHalfMinuteOfTheHistory(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		o, copied := peered(t, "a"), t.TempDir()

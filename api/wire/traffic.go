@@ -15,6 +15,8 @@ type Traffic struct {
 	// AgentsSince is that time.
 	Agents      []DeniedAgent `json:"agents"`
 	AgentsSince Time          `json:"agents_since,omitempty"`
+	// Causes counts the denied calls by cause. It has the same source as Agents, so it can lack some.
+	Causes map[string]uint64 `json:"causes"`
 	// Missing names the nodes whose calls are not included, or only in part.
 	Missing []MissingNode `json:"missing"`
 }

@@ -24,6 +24,8 @@ type nodeDenied struct {
 	Agents []deniedAgent `json:"agents,omitempty"`
 	IsCut  bool          `json:"cut,omitempty"`   // there are further agents
 	Since  int64         `json:"since,omitempty"` // unix ms; set if earlier denials of the query may be missing
+	// Causes counts the denials of all agents, also of those beyond the cut.
+	Causes map[string]uint64 `json:"causes,omitempty"`
 }
 
 type deniedAgent struct {
@@ -66,10 +68,12 @@ func (s *Service) deniedAgents(q *traffic.Query) (own nodeDenied) {
 	if since := max(oldest, s.Telemetry.Episodes.LostUntil(q.Tenant, nil)); since > from {
 		own.Since = since
 	}
+	own.Causes = make(map[string]uint64)
 	sums := make(deniedSums)
 	for _, e := range s.keptEpisodes(q.Tenant, "", max(from, oldest)) {
 		count, isExact := e.CountWithin(from, to)
 		if count > 0 && e.Cause != episode.CauseExpired && s.isSelected(q, &e) {
+			own.Causes[e.Cause] += count
 			sums.add(deniedAgent{Name: []byte(e.Agent), Count: count, IsEstimated: !isExact, limitCause: limitCause{e.Limit, e.Cause}, Largest: count})
 		}
 	}
@@ -81,18 +85,31 @@ func (s *Service) deniedAgents(q *traffic.Query) (own nodeDenied) {
 	return own
 }
 
-// isSelected reports whether an episode belongs to the policy or the pool of a query. An episode names
-// the limit that has denied, which may be a parent's, so the present policy of its agent decides.
+// isSelected reports whether an episode belongs to the policy or the pool of a query. An episode that
+// an earlier release has saved lacks its series, so the present policy of its agent decides.
 func (s *Service) isSelected(q *traffic.Query, e *episode.Episode) bool {
 	switch {
 	case q.Kind == 0 && q.Pool == "":
 		return true
+	case e.Series.Kind != 0:
+		return q.Selects(&traffic.Series{Kind: traffic.Kind(e.Series.Kind), Name: e.Series.Name, Pool: e.Series.Pool})
 	case e.Policy == ratelimit.SourceInline:
 		return q.Selects(&traffic.Series{Kind: traffic.Inline})
 	case slices.Contains(decide.InlineParts[:], e.Policy):
 		return q.Selects(&traffic.Series{Kind: traffic.Inline, Name: e.Limit})
 	}
 	return q.Selects(new(s.SeriesOf(e.Tenant, e.Agent)))
+}
+
+// deniedByCause adds up the causes of all nodes.
+func deniedByCause(answers []*nodeTraffic) map[string]uint64 {
+	sums := make(map[string]uint64)
+	for _, answer := range answers {
+		for cause, count := range answer.Denied.Causes {
+			sums[cause] += count
+		}
+	}
+	return sums
 }
 
 // mostDenied joins the lists of all nodes.

@@ -88,6 +88,11 @@ type limitCause struct {
 
 func denyingLimitsOf(episodes []episode.Episode) []denyingLimit {
 	byLimit := make(map[limitCause]*denyingLimit)
+	type agentUnder struct {
+		limitCause
+		agent string
+	}
+	isCounted := make(map[agentUnder]bool) // An agent has an episode for each policy that it has had.
 	for i := range episodes {
 		e := &episodes[i]
 		if e.Cause == episode.CauseExpired {
@@ -98,8 +103,13 @@ func denyingLimitsOf(episodes []episode.Episode) []denyingLimit {
 			l = &denyingLimit{DenyingLimit: wire.DenyingLimit{Limit: e.Limit, Cause: e.Cause, Example: e.Agent, Since: wire.Time(e.First)}}
 			byLimit[limitCause{e.Limit, e.Cause}] = l
 		}
-		l.Agents++
 		l.Since, l.Last = min(l.Since, wire.Time(e.First)), max(l.Last, wire.Time(e.Last))
+		denied := agentUnder{limitCause{e.Limit, e.Cause}, e.Agent}
+		if isCounted[denied] {
+			continue
+		}
+		isCounted[denied] = true
+		l.Agents++
 		if len(l.Names) < maxNamedAgents {
 			l.Names = append(l.Names, e.Agent)
 		}

@@ -84,6 +84,7 @@ func (s *Service) Traffic(ctx context.Context, asked *api.TrafficQuery) (wire.Tr
 
 	out := trafficOf(q, &own.Answer)
 	out.Agents, out.AgentsSince = mostDenied(all, asked.Agents)
+	out.Causes = deniedByCause(all)
 	out.Missing = s.missingNodes(q, all, unanswered)
 	return out, nil
 }

@@ -28,6 +28,7 @@ type line struct {
 	Limit   string   `json:"limit,omitempty"`
 	Cause   string   `json:"cause,omitempty"`
 	Deleted crdt.HLC `json:"deleted,omitempty"`
+	Series  Series   `json:"series,omitzero"`
 	First   int64    `json:"first,omitempty"`
 	Last    int64    `json:"last,omitempty"`
 	Count   uint64   `json:"count,omitempty"`
@@ -74,7 +75,10 @@ func (t *Table) read(in io.Reader) error {
 			continue
 		}
 		t.Add(&Episode{
-			Key:   Key{Tenant: header.Tenant, Policy: header.Policy, Agent: string(l.Agent), Limit: l.Limit, Cause: l.Cause, Deleted: l.Deleted},
+			Key: Key{
+				Tenant: header.Tenant, Policy: header.Policy, Agent: string(l.Agent), Limit: l.Limit, Cause: l.Cause, Deleted: l.Deleted,
+				Series: l.Series,
+			},
 			First: l.First, Last: l.Last, Count: l.Count, Tokens: l.Tokens, Money: l.Money, spans: l.Spans,
 		})
 	}
@@ -123,7 +127,7 @@ func (t *Table) linesAfter(known uint64) (lines []line, changes uint64) {
 			lines = append(lines, line{Tenant: p.tenantName, Policy: p.policy, LostUntil: p.lostUntil})
 			for e := p.oldest; e != nil; e = e.next {
 				lines = append(lines, line{
-					Agent: []byte(e.Agent), Limit: e.Limit, Cause: e.Cause, Deleted: e.Deleted,
+					Agent: []byte(e.Agent), Limit: e.Limit, Cause: e.Cause, Deleted: e.Deleted, Series: e.Series,
 					First: e.First, Last: e.Last, Count: e.Count, Tokens: e.Tokens, Money: e.Money, Spans: slices.Clone(e.spans),
 				})
 			}

@@ -32,6 +32,14 @@ type Key struct {
 	Cause  string
 	// Deleted is the version of the agent's last deletion before the episode, or 0.
 	Deleted crdt.HLC
+	Series  Series
+}
+
+// Series says where the history of traffic has counted some denials. Its Kind is 0 if that is unknown.
+type Series struct {
+	Kind byte   `json:"kind"`
+	Name string `json:"name,omitempty"`
+	Pool string `json:"pool,omitempty"`
 }
 
 // Episode is a series of denials.
@@ -120,7 +128,12 @@ func (t *Table) begin(e *Episode, hash uint64) {
 	if limit != e.Limit {
 		limit = strings.Clone(e.Limit)
 	}
+	series := added.Series
+	if series != e.Series {
+		series = Series{e.Series.Kind, strings.Clone(e.Series.Name), strings.Clone(e.Series.Pool)}
+	}
 	*added = entry{Episode: *e, hash: hash, part: p}
+	added.Series = series
 	added.Tenant, added.Policy, added.Agent, added.Limit = p.tenantName, p.policy, strings.Clone(e.Agent), limit
 	p.append(added)
 	p.size++

@@ -28,9 +28,11 @@ const expiredPart = "/expired"
 // recordEpisode adds a denial to the episodes of its agent, and to the access log. deleted is the
 // last deletion of the agent, or 0.
 func (s *Decider) recordEpisode(now crdt.Instant, q *ratelimit.Request, d *ratelimit.Decision, deleted crdt.HLC) {
+	var counted pendingTraffic
+	s.beginSeries(&counted, q, d)
 	key := episode.Key{
 		Tenant: q.Tenant, Agent: q.Agent, Policy: d.Policy, Limit: d.Policy, Cause: denial.Rows[d.Cause].Name,
-		Deleted: deleted,
+		Deleted: deleted, Series: episode.Series{Kind: byte(counted.series.Kind), Name: counted.series.Name, Pool: counted.series.Pool},
 	}
 	switch {
 	case d.Cause == ratelimit.CauseStopped:
