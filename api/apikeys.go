@@ -21,11 +21,12 @@ var errNotOwner = fmt.Errorf("%w: only the user that runs the node may create th
 // apiKeys serves /v1/keys.
 type apiKeys struct{ AccessControl }
 
-func (k apiKeys) routes() []route {
+func (k apiKeys) routes(keeper OnceKeeper) []route {
+	rotate := once(keeper, maxJSONBody, k.rotate)
 	return []route{
 		{http.MethodGet, "/v1/keys", needs(access.Issue).scoped(byHandler), synced, k.list},
-		{http.MethodPost, "/v1/keys", needs(access.Issue).scoped(byHandler), synced, k.create},
-		{http.MethodPost, "/v1/keys/{id}/rotate", needs(access.Issue).scoped(byHandler).orHolder().atGateway(), synced, k.rotate},
+		{http.MethodPost, "/v1/keys", needs(access.Issue).scoped(byHandler), synced, once(keeper, maxJSONBody, k.create)},
+		{http.MethodPost, "/v1/keys/{id}/rotate", needs(access.Issue).scoped(byHandler).orHolder().atGateway(), synced, rotate},
 		{http.MethodDelete, "/v1/keys/{id}", needs(access.Issue).scoped(byHandler), synced, k.revoke},
 	}
 }
@@ -91,9 +92,17 @@ func checkScope(k *wire.NewAPIKey) error {
 	return cmp.Or(checkPrefix("kv_prefix", k.KVPrefix, wire.MaxKeyBytes), checkNoSecret("kv_prefix", k.KVPrefix))
 }
 
+// namedDetail puts the name of a key before the detail of an audit entry, so that a search for the name finds the entry.
+func namedDetail(name, detail string) string {
+	if name == "" {
+		return detail
+	}
+	return strings.TrimSuffix("name "+name+", "+detail, ", ")
+}
+
 // describeKey returns the rights of a new key for the audit log.
 func describeKey(k *wire.NewAPIKey) string {
-	detail := "role " + k.Role
+	detail := namedDetail(k.Name, "role "+k.Role)
 	if k.Tenant != "" {
 		detail += ", tenant " + k.Tenant
 	}
@@ -129,14 +138,14 @@ func (k apiKeys) rotate(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	auditAs(w, id, "replaced by "+key.ID)
+	auditAs(w, id, namedDetail(key.Name, "replaced by "+key.ID))
 	writeSecret(w, key)
 	return nil
 }
 
 // writeSecret responds with a new key, which must not be cached.
 func writeSecret(w http.ResponseWriter, key wire.APIKey) {
-	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("Cache-Control", noStore)
 	writeJSON(w, http.StatusCreated, key)
 }
 
@@ -148,6 +157,16 @@ func (k apiKeys) revoke(w http.ResponseWriter, r *http.Request) error {
 	}
 	if err := nothingElse(w, r); err != nil {
 		return err
+	}
+	// The list is ordered by ID, and at most 16 IDs differ only in their last digit.
+	similar, _, err := k.APIKeys(r.Context(), callerOf(w), Page{After: id[:len(id)-1], Limit: 16})
+	if err != nil {
+		return err
+	}
+	for i := range similar {
+		if similar[i].ID == id {
+			auditAs(w, id, namedDetail(similar[i].Name, ""))
+		}
 	}
 	return noContent(w, k.RevokeAPIKey(r.Context(), callerOf(w), id))
 }

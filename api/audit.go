@@ -35,7 +35,7 @@ const maxAuditText = 256
 
 // auditAs sets the target of an entry if the path does not contain it.
 func auditAs(w http.ResponseWriter, target, detail string) {
-	if rec, ok := w.(*recorder); ok {
+	if rec := recorderOf(w); rec != nil {
 		rec.target, rec.detail = target, detail
 	}
 }
@@ -96,7 +96,7 @@ func deletedText(keys int) string {
 
 // auditDryRun keeps a call out of the log unless it fails, because a preview would look like a second change.
 func auditDryRun(w http.ResponseWriter) {
-	if rec, ok := w.(*recorder); ok {
+	if rec := recorderOf(w); rec != nil {
 		rec.dryRun = true
 		rec.detail = "dry run"
 	}

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
@@ -129,7 +130,11 @@ func keep(w http.ResponseWriter, r *http.Request, keeper OnceKeeper, o *Once, h 
 		return err
 	}
 	if !o.Kept && captured.status/100 == 2 {
-		if b := encodeAnswer(captured.status, w.Header(), captured.body.Bytes()); len(b) <= maxOnceAnswer {
+		b := secretAnswer()
+		if w.Header().Get("Cache-Control") != noStore {
+			b = encodeAnswer(captured.status, w.Header(), captured.body.Bytes())
+		}
+		if len(b) <= maxOnceAnswer {
 			if err := keeper.KeepOnce(r.Context(), o, b); err != nil {
 				return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err) // the call itself has succeeded
 			}
@@ -139,6 +144,17 @@ func keep(w http.ResponseWriter, r *http.Request, keeper OnceKeeper, o *Once, h 
 	_, _ = w.Write(captured.body.Bytes()) // the client may have disconnected
 	return nil
 }
+
+// noStore is the Cache-Control of a response with a new API key.
+const noStore = "no-store"
+
+// secretAnswer is stored instead of a response with a new API key, because no node may keep the secret.
+var secretAnswer = sync.OnceValue(func() []byte {
+	p := blank(http.StatusConflict)
+	p.Field = onceField
+	p.Detail = "an earlier attempt of this request has created the API key, which cannot be shown again: rotate or revoke that key"
+	return encodeAnswer(p.Status, http.Header{"Content-Type": typeProblem}, appendLine(nil, p))
+})
 
 // capture holds a response back until it is stored.
 type capture struct {

@@ -1018,6 +1018,7 @@ paths:
         - $ref: "#/components/parameters/confirm"
         - $ref: "#/components/parameters/if_match"
         - $ref: "#/components/parameters/if_none_match"
+        - $ref: "#/components/parameters/idempotency_key"
       requestBody:
         required: true
         content:
@@ -1039,6 +1040,7 @@ paths:
         "412": { $ref: "#/components/responses/Precondition" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "415": { $ref: "#/components/responses/Unsupported" }
+        "422": { $ref: "#/components/responses/KeyReused" }
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
@@ -1074,6 +1076,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/dry_run"
         - $ref: "#/components/parameters/confirm"
+        - $ref: "#/components/parameters/idempotency_key"
       requestBody:
         required: true
         content:
@@ -1093,6 +1096,7 @@ paths:
         "409": { $ref: "#/components/responses/Conflict" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "415": { $ref: "#/components/responses/Unsupported" }
+        "422": { $ref: "#/components/responses/KeyReused" }
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
@@ -2973,6 +2977,7 @@ paths:
         409.
       parameters:
         - $ref: "#/components/parameters/confirm"
+        - $ref: "#/components/parameters/idempotency_key"
       requestBody:
         required: true
         content:
@@ -2991,6 +2996,7 @@ paths:
         "409": { $ref: "#/components/responses/Conflict" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "415": { $ref: "#/components/responses/Unsupported" }
+        "422": { $ref: "#/components/responses/KeyReused" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Denied" }
         "429": { $ref: "#/components/responses/Quota" }
@@ -3010,6 +3016,8 @@ paths:
       tags: [access]
       summary: Make a key of the same role, tenant and lifetime, and let this one end after a grace.
       description: A person in a team may replace the own key, without a grace. The new key keeps the expiry.
+      parameters:
+        - $ref: "#/components/parameters/idempotency_key"
       requestBody:
         required: false
         content:
@@ -3629,6 +3637,7 @@ components:
         node a 409 with `Retry-After`. While two nodes cannot hear each other both may take; one takes it back later,
         both answers stay valid. The key is of the tenant; quotes around it are not part of it. The key of
         a reservation that begins with `clawd-retry:` lasts only ten minutes, or the first lifetime of the hold if that is longer.
+        An answer with a new API key is not stored, so a repetition gets 409 instead.
       schema: { type: string, minLength: 1, maxLength: 257, pattern: '^([!-~]+|"[ -~]+")$' }
     attempt:
       name: attempt
@@ -6382,7 +6391,7 @@ components:
         unanswered: { type: array, items: { type: string }, description: "The nodes whose refusals are missing." }
     Traffic:
       type: object
-      required: [from, to, step_seconds, since, total, steps, policies, agents, missing]
+      required: [from, to, step_seconds, since, total, steps, policies, agents, causes, missing]
       properties:
         from: { type: string, format: date-time }
         to: { type: string, format: date-time }
@@ -6398,6 +6407,10 @@ components:
           type: array
           items: { $ref: "#/components/schemas/DeniedAgent" }
           description: The agents with the most denials first.
+        causes:
+          type: object
+          additionalProperties: { type: integer, format: int64, minimum: 0 }
+          description: The denied calls by cause. They have the same source as `agents`, so they can add up to less than `total.denied`.
         agents_since: { type: string, format: date-time, description: "Present if `agents` may lack denials before this time. Nodes remember denied agents for at most seven days." }
         missing:
           type: array
@@ -6531,6 +6544,7 @@ components:
         currency: { type: string, description: "If `unit`, that of `limit`, is money." }
         exact_level: { $ref: "#/components/schemas/BudgetAmount" }
         exact_limit: { $ref: "#/components/schemas/BudgetAmount" }
+        stopped: { type: boolean, description: "A stop of the agent, of a pattern or of its team denies all its calls." }
         admitted: { type: integer, format: int64, minimum: 0, description: "With `top`: tokens this node admitted, never too low." }
         denied: { type: integer, format: int64, minimum: 0, description: "With `top`: how often this node denied it since it remembers." }
     AgentList:

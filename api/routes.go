@@ -73,8 +73,8 @@ func publicRoutes(o Options) ([]route, error) {
 	// The most frequent calls come first, since the router tries the routes in this order.
 	routes := slices.Concat(limitRoutes(b, o), shared.routes(), prices{b, effects}.routes(), agents{b, effects}.routes(b),
 		stops{b}.routes(), corrections{b, effects}.routes(), messageBatches{b}.routes(), closings{b}.routes(), policies{b, effects}.routes(),
-		teams{b, b, o.Sidecar}.routes(), pools{b}.routes(), keys{b}.routes(w, b), cluster{b}.routes(),
-		apiKeys{b}.routes(), tenants{b}.routes(), auditLog{b}.routes(), newPulse(b, o).routes(), streams.routes(),
+		teams{b, b, o.Sidecar}.routes(b), pools{b}.routes(), keys{b}.routes(w, b), cluster{b}.routes(),
+		apiKeys{b}.routes(b), tenants{b}.routes(), auditLog{b}.routes(), newPulse(b, o).routes(), streams.routes(),
 		assignments{b}.routes(), enforcement{b}.routes(), trafficHistory{b}.routes(), undoing{b}.routes())
 	routes = append(routes, []route{
 		{http.MethodGet, "/v1/whoami", needs(access.Known).scoped(noTenantData).atGateway(), forwarded | whileLoading, o.serveIdentity},

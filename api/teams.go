@@ -63,15 +63,16 @@ type teams struct {
 	sidecar wire.Sidecar
 }
 
-func (t teams) routes() []route {
+func (t teams) routes(keeper OnceKeeper) []route {
+	putMember := once(keeper, maxJSONBody, t.putMember)
 	return []route{
 		{http.MethodGet, "/v1/teams", needs(access.Read).orLead().atGateway(), synced, t.list},
 		{http.MethodGet, "/v1/teams/{team}", needs(access.Read).orLead().atGateway(), synced, t.get},
 		{http.MethodPut, "/v1/teams/{team}", needs(access.Manage).atGateway(), synced, t.put},
 		{http.MethodDelete, "/v1/teams/{team}", needs(access.Manage).atGateway(), synced, t.delete},
-		{http.MethodPut, "/v1/teams/{team}/members/{member}", needs(access.Manage).orLead().atGateway(), synced, t.putMember},
+		{http.MethodPut, "/v1/teams/{team}/members/{member}", needs(access.Manage).orLead().atGateway(), synced, putMember},
 		{http.MethodDelete, "/v1/teams/{team}/members/{member}", needs(access.Manage).atGateway(), synced, t.removeMember},
-		{http.MethodPost, "/v1/lineup", needs(access.Manage).orLead().atGateway(), synced, t.lineup},
+		{http.MethodPost, "/v1/lineup", needs(access.Manage).orLead().atGateway(), synced, once(keeper, maxBatchBody, t.lineup)},
 		{http.MethodPost, "/v1/changes", needs(access.Manage), synced, t.change(false)},
 		{http.MethodPost, "/v1/effects", needs(access.Read), synced, t.change(true)},
 	}
@@ -178,7 +179,7 @@ func (t teams) respond(w http.ResponseWriter, r *http.Request, done wire.Changed
 	done.Effects = orEmpty(done.Effects)
 	keys := done.NewKeys()
 	if len(keys) > 0 {
-		w.Header().Set("Cache-Control", "no-store")
+		w.Header().Set("Cache-Control", noStore)
 		done.Sidecar = t.sidecar
 	}
 	if len(keys) == 1 {

@@ -92,6 +92,8 @@ type AgentSummary struct {
 	Admitted uint64 `json:"admitted,omitempty"`
 	// Denied is set by ?top=: the denials of this node. It remembers those of some thousand agents.
 	Denied uint64 `json:"denied,omitempty"`
+	// Stopped reports that a stop of the agent, of a pattern or of its team denies all its calls.
+	Stopped bool `json:"stopped,omitempty"`
 	LevelUnit
 
 	// Pool is the pool of the agent. Level is then at most what the pool lends at once.

@@ -155,6 +155,7 @@ func (s *Service) ListAgents(_ context.Context, page api.Page) ([]wire.AgentSumm
 	out := make([]wire.AgentSummary, len(list))
 	for i := range list {
 		out[i] = summaryOf(page.Tenant, &list[i])
+		out[i].Stopped = s.replica.Buckets.Stops.Of(page.Tenant, list[i].Agent) != nil
 	}
 	return out, more, nil
 }
@@ -219,7 +220,7 @@ func (s *Service) ranked(r telemetry.RankedAgent) (wire.AgentSummary, error) {
 		Agent: r.Name, Tenant: r.Tenant, Policy: v.Buckets[0].Policy.Name, Pool: v.Buckets[0].Policy.Pool,
 		Level: wholeDown(level), Limit: size / ratelimit.Token, LevelUnit: levelUnit(v.Level()),
 		Consumed: wholeTokens(v.Total.Consumed), Refunded: wholeTokens(v.Total.Refunded),
-		Admitted: r.Used / ratelimit.Token, Denied: d.Count,
+		Admitted: r.Used / ratelimit.Token, Denied: d.Count, Stopped: s.replica.Buckets.Stops.Of(r.Tenant, r.Name) != nil,
 	}, nil
 }
 

@@ -166,6 +166,7 @@ func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, seen *telemetry
 	}
 	out = append(out, s.enforcementTexts(a)...)
 	switch {
+	case a.Stopped != nil: // No call passes, whatever the limits have left.
 	case a.PolicySource == ratelimit.SourcePool: // policyText says all
 	case len(a.Limits) > 0:
 		out = append(out, limitsVerdict(a, callText(q.Tokens, q.Money, currency)))

@@ -221,7 +221,8 @@ func (s *Admin) PutTeam(ctx context.Context, c api.ChangeCall, name string, in w
 	set := s.replica.Buckets.Policies()
 	var change wire.Change
 	p, found, err := teamToPut(set, c.Tenant, name)
-	if err := checkExistence(c, "team", name, found); err != nil {
+	isOtherPolicy := err != nil
+	if err := checkExistence(c, "team", name, found); err != nil && !isOtherPolicy {
 		return wire.Changed{}, err
 	}
 	if in.RenamedFrom != "" && in.RenamedFrom != name {
