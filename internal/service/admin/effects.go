@@ -73,6 +73,9 @@ func (s *Admin) compare(ctx context.Context, d *replica.Draft, readsBills bool) 
 		c.findIdlePatterns(was, is)
 		c.findNetworkPattern(was, is)
 		c.findPatternInName(was, is)
+		c.findSpaceInPattern(was, is)
+		c.findRepeatedPattern(was, is)
+		c.findMissingPool(was, is)
 		c.findHiddenRaise(was, is)
 	}
 	c.findWithoutBudget()
@@ -228,7 +231,7 @@ func (c *comparison) compareRule(name, agent string, was, is *ratelimit.Rule) er
 			return nil
 		}
 		e.Kind = wire.EffectLimitChanges
-		e.Lifts = !sameKind || is.Size > was.Size
+		e.Lifts = !sameKind && !c.becomesLongerBudget(was, is) || is.Size > was.Size
 	}
 	spent := ""
 	if was.Budget != nil && (was.Scope == ratelimit.ScopeGroup || was.Scope == ratelimit.ScopeAgent && agent != "") {
@@ -253,6 +256,16 @@ func (c *comparison) compareRule(name, agent string, was, is *ratelimit.Rule) er
 		c.add(e, "%s gets a limit of %s instead of %s%s.", name, c.describe(is), c.describe(was), spent)
 	}
 	return nil
+}
+
+// becomesLongerBudget reports whether a rate becomes a budget of the same calls, whose period is at least as long.
+func (c *comparison) becomesLongerBudget(was, is *ratelimit.Rule) bool {
+	isCalendar := is.Budget != nil && !is.Prepaid() && !is.PerRun()
+	if !isRate(was) || !isCalendar || !countsTheSameCalls(was, is) {
+		return false
+	}
+	owner := c.before.Named(was.Policy)
+	return owner != nil && c.periodOf(nil, is) >= c.periodOf(owner, was)
 }
 
 // compareModels adds an effect if models become allowed that were not.

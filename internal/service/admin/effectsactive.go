@@ -174,6 +174,7 @@ type ruleTerms struct {
 	unit                         ratelimit.Unit
 	size                         int64
 	refill                       time.Duration
+	windows                      windows
 	isEnforced                   bool
 }
 
@@ -187,9 +188,15 @@ func termsOf(applied *ratelimit.Compiled, rule *ratelimit.Rule) ruleTerms {
 	}
 	if isRate(rule) {
 		terms.refill = limitOf(applied, rule).TimeToFill()
+		terms.windows = windowsOf(limitOf(applied, rule))
 	}
 	return terms
 }
+
+// windows tells the algorithms of rates apart. A token bucket has neither kind.
+type windows struct{ areFixed, slide bool }
+
+func windowsOf(l *ratelimit.Limit) windows { return windows{l.Period != 0, l.Span != 0} }
 
 func isRate(rule *ratelimit.Rule) bool {
 	return rule.Budget == nil && rule.Unit != ratelimit.Concurrency && rule.Size > 0

@@ -17,10 +17,13 @@ import (
 //   - A budget is spent already.
 //   - More is missing from the agent's present bucket than a new rate holds when it is full.
 //   - The agent has consumed more than a new rate could have given it since the nodes started.
+//   - A limit gets a longer period, and would not last a day in which each hour is like the last one.
+//
+// It counts an agent as allowed only if the limit is a raise, or holds all that the agent has used.
 //
 // For example, an agent has taken 600 tokens on a node that started ten minutes ago. A limit of 10 a
 // minute could have given it 110, so that limit would deny it. A limit of 100 a minute could have given
-// it 1,100, so the agent counts as allowed, although it may have taken all 600 within one minute.
+// it 1,100, but the agent may have taken all 600 within one minute, so the preview cannot tell.
 
 // verdict is what a limit would do with an agent. The worst of several verdicts is the greatest.
 type verdict int
@@ -66,27 +69,98 @@ func (j *denialJudge) verdictOfRule(agent *directory.Active, pair *limitPair, ru
 		return wouldDeny, nil
 	case rule.Budget != nil && rule.Scope != ratelimit.ScopeSession:
 		_, left, err := j.measure(agent.Agent, rule)
-		return deniedIf(left <= 0 || j.spentByBill[[2]string{translate.Owner(agent.Agent, rule), rule.Key}]), err
+		if err != nil || left <= 0 || j.spentByBill[[2]string{translate.Owner(agent.Agent, rule), rule.Key}] {
+			return wouldDeny, err
+		}
+		return j.verdictOfPeriod(agent, pair, rule)
 	case slices.ContainsFunc(pair.was.Plan.Rules, func(earlier *ratelimit.Rule) bool { return pair.isRaise(earlier, rule) }):
 		return wouldAllow, nil
 	case !isRate(rule) || rule.Scope != ratelimit.ScopeAgent || pair.is.Adaptive:
 		return cannotTell, nil
 	}
-	return j.verdictOfRate(agent, pair, rule)
+	ofRate, err := j.verdictOfRate(agent, pair, rule)
+	if err != nil {
+		return ofRate, err
+	}
+	ofPeriod, err := j.verdictOfPeriod(agent, pair, rule)
+	return max(ofRate, ofPeriod), err
 }
 
-func deniedIf(isDenied bool) verdict {
-	if isDenied {
+// verdictOfPeriod judges a limit that replaces a rate with a shorter period. Such a limit may hold all
+// that the agent has used so far, and still be empty soon.
+func (j *denialJudge) verdictOfPeriod(agent *directory.Active, pair *limitPair, rule *ratelimit.Rule) (v verdict, err error) {
+	if rule.Scope != ratelimit.ScopeAgent || rule.Prepaid() {
+		return wouldAllow, nil
+	}
+	period := j.periodOf(pair.is, rule)
+	for _, earlier := range rulesOnlyIn(pair.was, pair.is) {
+		if !isRate(earlier) || !countsTheSameCalls(earlier, rule) || period <= limitOf(pair.was, earlier).TimeToFill() {
+			continue
+		}
+		missing, err := j.missingFrom(agent.Agent, earlier)
+		if err != nil {
+			return v, err
+		}
+		hourly := max(float64(missing), j.hourlyUse(agent.Rows[earlier.Key]))
+		size := float64(rule.Size)
+		isUsedUp := period >= time.Hour && hourly >= size
+		switch day := 24 * time.Hour; {
+		case isUsedUp, hourly*day.Hours() > size+size*day.Hours()/period.Hours():
+			return wouldDeny, nil
+		case hourly*period.Hours() > size:
+			v = cannotTell
+		}
+	}
+	return v, nil
+}
+
+// periodOf returns the time in which a rate or a budget gives its whole size.
+func (c *comparison) periodOf(applied *ratelimit.Compiled, rule *ratelimit.Rule) time.Duration {
+	if rule.Budget == nil {
+		return limitOf(applied, rule).TimeToFill()
+	}
+	running := rule.Budget.PeriodAt(c.node.Now().Wall)
+	return time.Duration(running.End-running.Start) * time.Millisecond
+}
+
+// hourlyUse returns what some rows have consumed in an average hour of their runs. A run counts as at least one hour.
+func (j *denialJudge) hourlyUse(rows []directory.Row) (sum float64) {
+	for _, slot := range rows {
+		if run, isKnown := j.runs[slot.Origin]; isKnown {
+			length := time.Duration(slot.Row.TS-run.Started.WallMS()) * time.Millisecond
+			sum += float64(usedIn(slot)) / max(length.Hours(), 1)
+		}
+	}
+	return sum
+}
+
+func usedIn(slot directory.Row) int64 {
+	return int64(min(slot.Row.Consumed-min(slot.Row.Refunded, slot.Row.Consumed), crdt.MaxCounter))
+}
+
+// verdictOfRows judges a rate by what some rows have consumed.
+func (j *denialJudge) verdictOfRows(rows []directory.Row, limit *ratelimit.Limit) verdict {
+	if j.exceeds(rows, limit) {
 		return wouldDeny
+	}
+	left := limit.Capacity
+	for _, slot := range rows {
+		if left -= usedIn(slot); left < 0 {
+			return cannotTell
+		}
 	}
 	return wouldAllow
 }
 
 // countsTheSame reports whether two limits count the same amounts of the same calls.
 func countsTheSame(a, b *ratelimit.Rule) bool {
+	return countsTheSameCalls(a, b) && translate.Period(a) == translate.Period(b)
+}
+
+// countsTheSameCalls is countsTheSame for limits that may differ in their calendar.
+func countsTheSameCalls(a, b *ratelimit.Rule) bool {
 	isSameOwner := a.Scope == b.Scope && (a.Scope != ratelimit.ScopeGroup || a.Group == b.Group)
-	isSameKind := a.Unit == b.Unit && translate.Period(a) == translate.Period(b)
-	return isSameOwner && isSameKind && slices.Equal(a.Models, b.Models) && (a.Factors == nil) == (b.Factors == nil)
+	return isSameOwner && a.Unit == b.Unit && slices.Equal(a.Models, b.Models) && (a.Factors == nil) == (b.Factors == nil)
 }
 
 // isRaise reports whether a new limit allows all that an earlier one has allowed.
@@ -97,7 +171,10 @@ func (p *limitPair) isRaise(earlier, rule *ratelimit.Rule) bool {
 	if !isRate(earlier) || !isRate(rule) {
 		return true
 	}
-	return limitOf(p.is, rule).TimeFor(earlier.Size) <= limitOf(p.was, earlier).TimeFor(earlier.Size)
+	was, is := limitOf(p.was, earlier), limitOf(p.is, rule)
+	// Within one period, a sliding window allows its size, and the other algorithms up to twice as much.
+	allowsTheBursts := windowsOf(was) == windowsOf(is) || windowsOf(was).slide
+	return allowsTheBursts && is.TimeFor(earlier.Size) <= was.TimeFor(earlier.Size)
 }
 
 // verdictOfRate compares a rate of one agent with the buckets that have counted the same so far.
@@ -106,7 +183,7 @@ func (j *denialJudge) verdictOfRate(agent *directory.Active, pair *limitPair, ru
 	limit := limitOf(pair.is, rule)
 	countsAllTokens := rule.Unit == ratelimit.Tokens && len(rule.Models) == 0 && rule.Factors == nil
 	if countsAllTokens {
-		v = deniedIf(j.exceeds(agent.Rows[""], limit))
+		v = j.verdictOfRows(agent.Rows[""], limit)
 	}
 	for _, earlier := range pair.was.Plan.Rules {
 		if v == wouldDeny || !isRate(earlier) || !countsTheSame(earlier, rule) {
@@ -116,7 +193,10 @@ func (j *denialJudge) verdictOfRate(agent *directory.Active, pair *limitPair, ru
 		if err != nil {
 			return v, err
 		}
-		v = deniedIf(missing > rule.Size || j.exceeds(agent.Rows[earlier.Key], limit))
+		if missing > rule.Size {
+			return wouldDeny, nil
+		}
+		v = j.verdictOfRows(agent.Rows[earlier.Key], limit)
 	}
 	return v, nil
 }
@@ -151,7 +231,7 @@ func (j *denialJudge) exceeds(rows []directory.Row, limit *ratelimit.Limit) bool
 		if !isKnown || slot.Row.Refunded >= slot.Row.Consumed {
 			continue
 		}
-		amount := int64(min(slot.Row.Consumed-slot.Row.Refunded, crdt.MaxCounter))
+		amount := usedIn(slot)
 		if isTooMuch(amount, run.Started.WallMS(), slot.Row.TS) {
 			return true
 		}

@@ -125,6 +125,44 @@ func (c *comparison) findPatternInName(was, is *ratelimit.Policy) {
 	}
 }
 
+// findSpaceInPattern warns of a new pattern that begins or ends with white space, which is easy to overlook.
+func (c *comparison) findSpaceInPattern(was, is *ratelimit.Policy) {
+	if trimmed := strings.TrimSpace(is.Match); trimmed != is.Match && (was == nil || was.Match != is.Match) {
+		c.add(wire.Effect{Kind: wire.EffectNone, Owner: is.Name},
+			"The pattern %q begins or ends with white space, so it matches only names that do so, too. Did you mean %q?", is.Match, trimmed)
+	}
+}
+
+// findRepeatedPattern warns of a new pattern that another policy has, too. The first of their names then gets all agents.
+func (c *comparison) findRepeatedPattern(was, is *ratelimit.Policy) {
+	if !glob.IsPattern(is.Match) || was != nil && was.Match == is.Match {
+		return
+	}
+	for _, table := range []*ratelimit.Table{c.after, c.before} {
+		other, _ := table.Lookup(is.Match)
+		rival := c.after.Named(other.Policy.Name)
+		if rival == nil || rival.Policy.Name == is.Name || rival.Policy.Match != is.Match {
+			continue
+		}
+		winner, _ := c.after.Lookup(is.Match)
+		c.add(wire.Effect{Kind: wire.EffectNone, Owner: is.Name},
+			"The policies %s and %s both have the pattern %s, and only %s gets its agents. Change one of the patterns.",
+			is.Name, rival.Policy.Name, is.Match, winner.Policy.Name)
+		return
+	}
+}
+
+// findMissingPool warns of a policy that begins to name a pool which does not exist.
+func (c *comparison) findMissingPool(was, is *ratelimit.Policy) {
+	if is.Pool == "" || was != nil && was.Pool == is.Pool {
+		return
+	}
+	if _, _, err := c.replica.Config.Pool(c.Tenant, is.Pool); err != nil {
+		c.add(wire.Effect{Kind: wire.EffectNone, Owner: is.Name},
+			"There is no pool %s, so the agents of %s have only their own rate. Check the name, or create the pool.", is.Pool, is.Name)
+	}
+}
+
 // networkAdvice returns "" unless a pattern ends in a network of more than one address. A network of
 // IPv6 with 56 bits or more is no mistake, because programs name a caller by such a network.
 func networkAdvice(pattern string) string {
