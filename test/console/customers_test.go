@@ -16,6 +16,14 @@ func TestTheConsoleReconcilesAPrepaidBalance(t *testing.T) { walkOnOneNode(t, "c
 
 func TestAFormChangesOnlyWhatItsUserChanged(t *testing.T) { walkOnOneNode(t, "forms.mjs") }
 
+func TestEachActionSurvivesADoubleClickALostAnswerAndAnotherUser(t *testing.T) {
+	walkOnOneNode(t, "actions.mjs")
+}
+
+func TestEachListReachesTenPagesOfRows(t *testing.T) { walkOnOneNode(t, "lists.mjs") }
+
+func TestAUserKeepsTheirPlaceAndTheirInput(t *testing.T) { walkOnOneNode(t, "place.mjs") }
+
 // walkOnOneNode runs a script of the browser against a new node.
 func walkOnOneNode(t *testing.T, script string) {
 	t.Helper()

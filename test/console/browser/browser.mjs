@@ -19,6 +19,8 @@ export async function open({ theme = 'light', width = 1320, height = 900 } = {})
   const page = await context.newPage();
   page.setDefaultTimeout(patience);
   page.expected = [];
+  page.agrees = true; // the answer to questions such as that about unsaved input
+  page.on('dialog', (question) => (page.agrees ? question.accept() : question.dismiss()));
   page.on('pageerror', (err) => complaints.push(`${now}: ${err.stack}`));
   page.on('console', (m) => {
     if (m.type() !== 'error' && m.type() !== 'warning') return;
@@ -37,7 +39,7 @@ export async function step(name, page, act) {
     await page?.screenshot({ path: `${stage.pictures}/failed.png` }).catch(() => {});
     throw new Error(`${name}: ${err.message}`, { cause: err });
   }
-  if (complaints.length) throw new Error(`${name}: the browser complains:\n${complaints.join('\n')}`);
+  if (complaints.length) throw new Error(`${name}: the browser complains:\n${complaints.splice(0).join('\n')}`);
   passed++;
   console.log(`ok ${String(passed).padStart(2)} ${name} (${Date.now() - began} ms)`);
 }

@@ -162,46 +162,18 @@ async function clicks() {
   await page.context().close();
 }
 
-// redraw jumps through the list and returns the median time until the rows of another place are in the document.
-const redraw = (page) => page.evaluate(async () => {
-  const list = document.querySelector('.virtual');
-  const first = () => list.querySelector('tr.link').getAttribute('aria-rowindex');
-  const took = [];
-  for (let i = 0; i < 25; i++) {
-    const before = first();
-    const began = performance.now();
-    list.scrollTop = i % 2 ? 0 : Math.max(list.scrollHeight / 2, 3000);
-    while (first() === before && performance.now() - began < 5000) await new Promise((next) => setTimeout(next));
-    took.push(performance.now() - began);
-  }
-  return took.sort((a, b) => a - b)[12];
-});
-
 async function agents(page) {
-  await step('agents are searched and scrolled, thousands of them', page, async () => {
+  await step('agents are searched and paged, thousands of them', page, async () => {
     await go(page, 'agents', 'Agents');
     await see(page, 'agent:checkout');
     await page.keyboard.press('/');
     await page.keyboard.type('user:');
     await see(page, 'user:000000');
-    const rows = () => page.locator('.virtual tbody tr.link').count();
-    check((await rows()) < 60, `${await rows()} rows are in the document at once`);
-    const began = Date.now();
-    // Down to the last of them, and how long it takes to draw another part of the list, when it is short and when it is long.
-    const few = await redraw(page);
-    await page.waitForFunction(() => {
-      const list = document.querySelector('.virtual');
-      list.scrollTop = list.scrollHeight;
-      return !/more when you scroll|Loading/.test(document.querySelector('.status-line').innerText);
-    }, null, { polling: 50, timeout: 8 * patience });
-    const said = await page.locator('.status-line').innerText();
-    check(Number(said.replace(/\D/g, '')) === stage.extra, `of ${stage.extra} agents the page says: ${said}`);
-    await page.waitForFunction((last) => document.querySelector('.virtual tbody').innerText.includes(last), `user:${String(stage.extra - 1).padStart(6, '0')}`);
-    const all = await redraw(page);
-    const nodes = await page.evaluate(() => document.querySelectorAll('*').length);
-    console.log(`   ${said}: there in ${Date.now() - began} ms; redrawn in ${few.toFixed(1)} ms with the first pages, in ${all.toFixed(1)} ms with all; ${nodes} elements`);
-    check((await rows()) < 80 && nodes < 2000, `${await rows()} rows and ${nodes} elements are in the document`);
-    check(stage.short || all < 5 * few + 20, `to draw another part of the list takes ${few} ms when it is short and ${all} ms when it is long`);
+    await page.getByRole('button', { name: 'Next' }).click();
+    await see(page, 'user:000040');
+    const last = `user:${String(stage.extra - 1).padStart(6, '0')}`;
+    await page.getByLabel(/^Search agents/).fill(last.slice(0, -1));
+    await page.getByRole('link', { name: last }).waitFor();
     await page.getByLabel(/^Search agents/).fill('nobody-');
     await see(page, 'No agent begins with this text');
     await page.getByRole('link', { name: 'Open this exact name' }).click();
@@ -329,6 +301,12 @@ async function history(look, label) {
     check((await consume(0, 60000)).ok, 'the larger call is still denied');
   });
   await step(`${label}: a pool says what it gains`, page, async () => {
+    // On a slow machine, the crowd may ask for less than the fixed rate. So one more chat asks until the pool has lent it something.
+    const gain = async () => (await (await fetch(`${stage.urls[0]}/v1/traffic?last=1h&pool=gpt-4o`)).json()).total.gained_tokens;
+    for (const deadline = Date.now() + 4 * patience; !await gain();) {
+      check(Date.now() < deadline, 'the pool has lent nothing');
+      await Promise.all(Array.from({ length: 10 }, () => fetch(`${stage.urls[0]}/v1/agents/chat:eager/consume?tokens=4`, { method: 'POST' }).then((r) => r.text())));
+    }
     await go(page, 'pools/gpt-4o', 'gpt-4o');
     await see(page, /^Estimate: [\d,]+ tokens? passed in the last hour that the fixed rate would have denied/);
   });
@@ -645,14 +623,13 @@ async function keys() {
     await accessible(page, 'new key');
     await page.getByRole('button', { name: 'Create key' }).click();
     const shown = page.locator('[data-secret]');
-    await Promise.race([shown.waitFor(), page.getByText('Sign in to clawd').waitFor().then(() => { throw new Error('the key was gone before anybody could read it'); })]);
     admin = (await shown.innerText()).trim();
     check(/^ock_/.test(admin), `the key is ${admin.length} bytes and begins otherwise`);
-    await page.waitForTimeout(6000); // longer than anything asks again
+    await see(page, 'Sign in to clawd'); // behind the dialog
     check(await shown.isVisible(), 'the key was taken away while it was read');
     await picture(page, 'light-new-key', false);
     await page.getByRole('button', { name: 'Close', exact: true }).click();
-    await see(page, 'Sign in to clawd');
+    check(await page.getByText('The key is not valid').count() === 0, 'the empty form reports an error');
   });
   await step('a wrong key is refused in words, the right one opens', page, async () => {
     await accessible(page, 'sign in');

@@ -2,7 +2,8 @@
 import { html, useState, useStore } from './dom.js';
 import { live } from './live.js';
 import { Chart } from './chart.js';
-import { Badge, Card, Loading, Notice, Segments, Table, Tile, Tiles } from './parts.js';
+import { Badge, Card, Loading, Notice, Segments, Tile, Tiles } from './parts.js';
+import { Table } from './table.js';
 import { count, millis, percent, rate, span } from './format.js';
 
 const pick = (pulses, f) => pulses.map((p) => (p.limiter ? f(p.limiter) ?? null : null));

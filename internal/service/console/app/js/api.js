@@ -10,12 +10,10 @@ export const key = {
 // ApiError is a response with an error status, or no response (status 0).
 export class ApiError extends Error {
   constructor(status, problem, headers) {
-    super(problem.detail || problem.title || 'The node did not respond.');
+    super(problem.detail?.replace(/^members\[0\] /, '') || problem.title || 'The node did not respond.');
     this.status = status;
-    this.title = problem.title || '';
     this.field = problem.field || '';
     this.requestId = problem.request_id || headers?.get('X-Request-Id') || '';
-    this.retryAfter = Number(headers?.get('Retry-After')) || 0;
     this.problem = problem;
   }
 
@@ -30,7 +28,7 @@ export function onUnauthorised(f) { listeners.add(f); }
 export function headers(more) {
   const h = { ...more };
   const k = key.get();
-  if (k) h.Authorization = `Bearer ${k}`;
+  if (k) h.Authorization = `Bearer ${k.replace(/[^ -~]/g, '?')}`; // fetch would fail on other characters, as if the node were down.
   return h;
 }
 
@@ -41,39 +39,43 @@ export async function failure(response) {
   return new ApiError(response.status, problem, response.headers);
 }
 
-let confirmLoss = async () => false;
+// A write that has no answer after this many ms has an unknown outcome.
+const writeTimeout = 120000;
 
-// onTakenCredit sets the function that asks the user whether a change may take credit that customers have bought.
-export function onTakenCredit(f) { confirmLoss = f; }
+// A counter can have more digits than a number of JavaScript, so it stays a text.
+export const parse = (text) => JSON.parse(text.replace(/([{,]"counter":)(-?\d+)/g, '$1"$2"') || 'null');
 
-// call sends one request and returns the JSON (or bytes) of the response, its headers and status.
-export async function call(method, path, { body, headers: more, signal, raw } = {}) {
+// request sends one request and returns the JSON (or bytes) of the response, and its headers.
+async function request(method, path, { body, headers: more, signal, raw } = {}) {
   const h = headers(more);
-  if (method !== 'GET') h.Prefer = 'effects=none'; // a dialog asks for the effects before the change
   if (body !== undefined && !h['Content-Type']) {
     h['Content-Type'] = 'application/json';
     body = JSON.stringify(body);
   }
-  let response;
   try {
-    response = await fetch(path, { method, headers: h, body, signal, cache: 'no-store', credentials: 'omit' });
+    const response = await fetch(path, { method, headers: h, body, signal, cache: 'no-store', credentials: 'omit' });
+    if (!response.ok) throw await failure(response);
+    const bytes = new Uint8Array(await response.arrayBuffer());
+    return { data: raw ? bytes : parse(new TextDecoder().decode(bytes)), headers: response.headers, etag: response.headers.get('ETag') };
   } catch (err) {
-    if (err.name === 'AbortError') throw err;
-    throw new ApiError(0, { detail: 'The node is not reachable.' });
+    throw err instanceof ApiError || err.name === 'AbortError' ? err : new ApiError(0, { detail: 'The node has not answered.' });
   }
-  if (!response.ok) {
-    const error = await failure(response);
-    if (error.problem.code !== 'takes_credit') throw error;
-    if (!await confirmLoss(error)) throw new ApiError(error.status, { detail: 'Nothing was changed, so the customers keep their credit.' });
-    return call(method, path, { body, headers: { ...h, 'Clawd-Confirm': 'credit' }, signal, raw });
-  }
-  let data = null;
-  if (response.status !== 204) data = raw ? new Uint8Array(await response.arrayBuffer()) : await response.json().catch(() => null);
-  return { data, status: response.status, headers: response.headers, etag: response.headers.get('ETag') };
 }
 
+// call sends a request that writes. Only submit.js may use it.
+export const call = (method, path, options) => request(method, path, { ...options, signal: AbortSignal.timeout(writeTimeout) });
+
+export const read = (path, options) => request('GET', path, options);
+
 /** @type {(path: string, options?: object) => Promise<any>} */
-export const get = async (path, options) => (await call('GET', path, options)).data;
+export const get = async (path, options) => (await read(path, options)).data;
+
+// dryRun and effectsOf ask what a request, or a body for POST /v1/changes, would do.
+export const dryRun = async (method, path, options) => (await request(method, `${path}?dry_run=true`, options)).data;
+export const effectsOf = async (body, signal) => (await request('POST', '/v1/effects', { body, signal })).data.effects;
+
+// find returns the item of a listing whose field is name, or undefined.
+export const find = async (base, list, field, name) => (await get(base + query({ prefix: name, limit: 1 })))[list].find((item) => item[field] === name);
 
 // path escapes names as path segments.
 export const path = (strings, ...names) => String.raw({ raw: strings }, ...names.map(encodeURIComponent));

@@ -1,13 +1,14 @@
 // The policies that are assigned to agents.
 import { html, useState } from './dom.js';
 import { addressOf } from './address.js';
-import { all, call, get, path, query } from './api.js';
+import { all, get, path } from './api.js';
 import { useLoad } from './load.js';
-import { Card, Dialog, Field, Loaded, Notice, tell } from './parts.js';
-import { VirtualTable, usePages } from './virtual.js';
+import { Card, Loaded, Select, Text, tell } from './parts.js';
+import { Form } from './submit.js';
+import { List, useList } from './table.js';
 import { scaled } from './budgets.js';
 import { useCurrency } from './limits.js';
-import { limitsOf, sentenceOf } from './sentences.js';
+import { hasOwnBurst, limitsOf, sentenceOf, withCapacity } from './sentences.js';
 import { canonical } from './changes.js';
 import { number, parsed, whole } from './checks.js';
 import { exact } from './format.js';
@@ -27,17 +28,27 @@ export function ownTerms(assignment) {
 // ownLimits returns the limits of a policy that count each agent by itself.
 const ownLimits = (policy) => limitsOf(policy || {}).filter((limit) => limit.scope !== 'group');
 
-/**
- * Assign is the dialog that changes the assignment of an agent.
- * @param {{agent: string, assignment?: Assignment, close: () => void, done: () => void}} props
- */
-export function Assign({ agent, assignment, close, done }) {
+// termsOf writes an assignment as flat fields, for a comparison.
+const termsOf = (a) => ({
+  Policy: a?.policy || undefined, 'First day of the month': a?.month_start,
+  ...Object.fromEntries(Object.entries(a?.limits || {}).map(([name, amount]) => [`Own amount of ${name}`, amount && Number(amount)])),
+});
+
+export const stateOf = (agent) => get(path`/v1/agents/${agent}`);
+
+// subjectOf is the subject of a form that replaces the assignment of an agent.
+export const subjectOf = (state, mine) => ({
+  value: termsOf(state.assignment), mine: termsOf(mine), read: async () => ({ value: termsOf((await stateOf(state.agent)).assignment) }),
+});
+
+// Assign is the form that changes the assignment of an agent.
+export function Assign({ agent, state, close }) {
+  const { assignment } = state;
   const policies = useLoad((signal) => all('/v1/policies', 'policies', signal), []);
   const currency = useCurrency();
   const [name, setName] = useState(assignment?.policy || '');
   const [amounts, setAmounts] = useState(new Map(Object.entries(assignment?.limits || {})));
   const [day, setDay] = useState(assignment?.month_start || '');
-  const [fault, setFault] = useState('');
 
   const limits = ownLimits(policies.data?.find((policy) => policy.name === name));
   const hasMonth = limits.some((limit) => limit.window?.unit === 'month');
@@ -49,42 +60,27 @@ export function Assign({ agent, assignment, close, done }) {
     limits: Object.fromEntries(limits.map((limit) => [limit.name, amountOf(limit)])),
     month_start: hasMonth ? parsed(day) : undefined,
   };
-  const had = { policy: assignment?.policy || '', limits: assignment?.limits || {}, month_start: assignment?.month_start };
-  const isValid = policies.data && !dayFault && !limits.some(faultOf) && canonical(body) !== canonical(had);
+  const subject = subjectOf(state, body);
+  const isValid = Boolean(policies.data) && !dayFault && !limits.some(faultOf) && canonical(subject.mine) !== canonical(subject.value);
 
-  const choose = (event) => {
-    setName(event.target.value);
+  const choose = (chosen) => {
+    setName(chosen);
     setAmounts(new Map());
   };
-  const save = async () => {
-    if (!isValid) return;
-    const address = path`/v1/agents/${agent}/policy`;
-    try {
-      const { data } = await (name ? call('PUT', address, { body }) : call('DELETE', address));
-      tell(name ? `${agent} has the policy ${name}.` : `${agent} has no assignment.`);
-      data.effects?.forEach((e) => { tell(e.text, 'bad'); });
-      done();
-      close();
-    } catch (err) {
-      setFault(err.message);
-    }
+  const act = async (send) => {
+    const { data } = await send(name ? 'PUT' : 'DELETE', path`/v1/agents/${agent}/policy`, name ? { body } : {});
+    tell(name ? `${agent} has the policy ${name}.` : `${agent} has no assignment.`);
+    for (const e of data.effects || []) tell(e.text, 'bad');
   };
-  return html`<${Dialog} title="Assign a policy" close=${close} form=${save} footer=${html`
-      <button type="button" class="button" onClick=${close}>Cancel</button>
-      <button class="button primary" disabled=${!isValid}>Save assignment</button>`}>
+  const helpOf = (limit) => (amountOf(limit) === undefined || faultOf(limit) ? `Empty: ${sentenceOf(limit, currency)}.`
+    : `Allows ${sentenceOf(withCapacity(limit, amountOf(limit)), currency)}.`);
+  return html`<${Form} id="assign" title="Assign a policy" verb="Save assignment" ready=${isValid} subject=${subject} act=${act} close=${close}>
     <p><code>${agent}</code> keeps what it has used.</p>
-    <${Loaded} of=${policies}>${(list) => html`
-      <${Field} label="Assigned policy">${(f) => html`<select ...${f} value=${name} onChange=${choose}>
-        <option value="">None: the name of the agent decides</option>
-        ${list.filter((policy) => !policy.team).map((policy) => html`<option value=${policy.name}>${policy.name}</option>`)}
-      </select>`}<//>`}<//>
-    ${limits.map((limit) => html`
-      <${Field} key=${limit.name} label=${`Own amount of ${limit.name}`} fault=${faultOf(limit)} help=${`Empty: ${sentenceOf(limit, currency)}.`}>
-        ${(f) => html`<input ...${f} type="text" value=${amounts.get(limit.name) ?? ''}
-          onInput=${(event) => setAmounts(new Map(amounts).set(limit.name, event.target.value))} />`}<//>`)}
-    ${hasMonth && html`<${Field} label="First day of the month" fault=${dayFault} help="Empty: the day of the policy.">
-      ${(f) => html`<input ...${f} type="text" inputmode="numeric" value=${day} onInput=${(event) => setDay(event.target.value)} />`}<//>`}
-    ${fault && html`<${Notice} tone="bad">${fault}<//>`}<//>`;
+    <${Loaded} of=${policies}>${(list) => html`<${Select} label="Assigned policy" value=${name} set=${choose}
+      options=${[['', 'None: the name of the agent decides'], ...list.filter((policy) => !policy.team).map((policy) => policy.name)]} />`}<//>
+    ${limits.map((limit) => html`<${Text} key=${limit.name} label=${`Own ${hasOwnBurst(limit) ? 'burst' : 'amount'} of ${limit.name}`} fault=${faultOf(limit)}
+      help=${helpOf(limit)} value=${amounts.get(limit.name) ?? ''} set=${(text) => setAmounts(new Map(amounts).set(limit.name, text))} />`)}
+    ${hasMonth && html`<${Text} label="First day of the month" fault=${dayFault} help="Empty: the day of the policy." inputmode="numeric" value=${day} set=${setDay} />`}<//>`;
 }
 
 /**
@@ -92,13 +88,10 @@ export function Assign({ agent, assignment, close, done }) {
  * @param {{policy: string}} props
  */
 export function AssignedAgents({ policy }) {
-  const pages = usePages(async (after, signal) => {
-    const page = await get(`/v1/assignments${query({ policy, after, limit: 200 })}`, { signal });
-    return { rows: page.assignments, next: page.next };
-  }, [policy]);
-  if (!pages.rows?.length && !pages.error) return null;
+  const list = useList('/v1/assignments', 'assignments', { policy });
+  if (list.isEmpty && !list.error) return null;
   return html`<${Card} flush title="Assigned agents">
-    <${VirtualTable} caption="Agents with this policy" of=${pages} what="agents" rowKey=${(a) => a.agent} columns=${[
+    <${List} caption="Agents with this policy" of=${list} rowKey=${(a) => a.agent} columns=${[
       { name: 'Agent', width: '38%', cell: (a) => html`<a class="name clip" href=${addressOf('agents', a.agent)}>${a.agent}</a>` },
       { name: 'Own terms', cell: (a) => html`<span class="two-lines">${a.problem || ownTerms(a) || '–'}</span>` },
     ]} /><//>`;

@@ -1,12 +1,10 @@
 // The lines that add up to a prepaid balance, with its top-ups and its expired reservations.
-import { html, useState } from './dom.js';
+import { html, useEffect, useState } from './dom.js';
 import { can } from './session.js';
-import { useLoad } from './load.js';
-import { call, get, query } from './api.js';
-import { Age, Badge, Card, Confirm, Loaded, Table, tell } from './parts.js';
+import { Age, Badge, Card, Loaded, tell } from './parts.js';
+import { Form } from './submit.js';
+import { Table, actions, useList } from './table.js';
 import { count, date, money } from './format.js';
-
-const shown = 20;
 
 // linesOf returns the labels and the amounts of a balance. Debt does not lower the allowance.
 const linesOf = (b) => [
@@ -25,30 +23,24 @@ function exactly(b, amounts) {
 
 // Balance is the card of one prepaid budget. It loads again after a top-up, and otherwise only every 10 seconds, because
 // the node reads all top-ups of the tenant for it.
-export function Balance({ budget, done }) {
-  const [after, setAfter] = useState('');
+export function Balance({ budget }) {
   const [chosen, choose] = useState(null);
   const { owner, scope, name } = budget;
-  const load = useLoad((signal) => get(`/v1/budgets/balance${query({ owner, scope, name, after, limit: shown })}`, { signal }),
-    [owner, scope, name, after, budget.topped_up], { every: 10000 });
+  const load = useList('/v1/budgets/balance', 'entries', { owner, scope, name }, { every: 10000 });
+  useEffect(() => { if (load.data) load.reload(); }, [budget.topped_up]);
   // The ID of the reversal follows from that of the top-up, so that a top-up is taken back at most once.
-  const reverse = async () => {
-    if (isExpired(chosen)) await call('POST', '/v1/budgets/returns', { body: { agent: chosen.agent, reservation: chosen.id } });
-    else await call('POST', '/v1/budgets/top-ups', { body: { owner, scope, name, id: reversalOf(chosen), amount: `-${chosen.amount}` } });
+  const reverse = async (send) => {
+    if (isExpired(chosen)) await send('POST', '/v1/budgets/returns', { body: { agent: chosen.agent, reservation: chosen.id } });
+    else await send('POST', '/v1/budgets/top-ups', { body: { owner, scope, name, id: reversalOf(chosen), amount: `-${chosen.amount}` } });
     tell(isExpired(chosen) ? `The reservation was returned to ${owner}.` : `The top-up of ${owner} was taken back.`);
-    load.reload();
-    done();
   };
   return html`<${Card} flush title="Prepaid balance" hint=${scope === 'group' ? `${name}, shared by the team ${owner}` : name} actions=${html`<${Age} of=${load} />`}>
     <${Loaded} of=${load} lines=${6}>${(b) => html`<${Lines} b=${b} />
       ${b.periods && html`<${Periods} b=${b} />`}
-      ${b.entries.length > 0 && html`<${Entries} b=${b} choose=${choose} />`}
-      ${(after || b.next) && html`<p class="status-line row">
-        ${after && html`<button class="button small" onClick=${() => setAfter('')}>Newest entries</button>`}
-        ${b.next && html`<button class="button small" onClick=${() => setAfter(b.next)}>Older entries</button>`}</p>`}`}<//>
-    ${chosen && !isExpired(chosen) && html`<${Confirm} title="Take this top-up back?" verb="Take back" close=${() => choose(null)} act=${reverse}>
+      ${!load.isEmpty && html`<${Entries} b=${b} pager=${load.pager} choose=${choose} />`}`}<//>
+    ${chosen && !isExpired(chosen) && html`<${Form} id="take-back" title="Take this top-up back?" verb="Take back" close=${() => choose(null)} act=${reverse}>
       <p>The balance loses the amount of this top-up. If it was already spent, the balance goes into debt.</p><//>`}
-    ${chosen && isExpired(chosen) && html`<${Confirm} title="Return this reservation?" verb="Return amount" close=${() => choose(null)} act=${reverse}>
+    ${chosen && isExpired(chosen) && html`<${Form} id="return-reservation" title="Return this reservation?" verb="Return amount" close=${() => choose(null)} act=${reverse}>
       <p>The balance gets back what the reservation has cost by expiring. If its call is settled later, it costs its real usage.</p><//>`}<//>`;
 }
 
@@ -73,7 +65,7 @@ const isExpired = (e) => e.kind === 'expired_reservation';
 const isTakenBack = (e) => e.amount.startsWith('-');
 const reversalOf = (e) => `taken-back:${e.id || e.at}`.slice(0, 255);
 
-function Entries({ b, choose }) {
+function Entries({ b, pager, choose }) {
   const write = exactly(b, b.entries.map((e) => e.amount));
   const action = (e) => {
     if (e.returned_at) return html`<${Badge} tone="good">returned<//>`;
@@ -81,11 +73,11 @@ function Entries({ b, choose }) {
     const [verb, subject] = isExpired(e) ? ['Return', 'reservation'] : ['Take back', 'top-up'];
     return html`<button class="button small" aria-label=${`${verb} ${subject} ${e.id}`} onClick=${() => choose(e)}>${verb}</button>`;
   };
-  return html`<${Table} caption="Top-ups and expired reservations" rows=${b.entries} rowKey=${(e) => `${e.kind}/${e.at}/${e.id}`} columns=${[
+  return html`<${Table} caption="Top-ups and expired reservations" rows=${b.entries} pager=${pager} rowKey=${(e) => `${e.kind}/${e.at}/${e.id}`} columns=${[
     { name: 'Entry', cell: (e) => html`${isExpired(e) ? 'Expired reservation' : 'Top-up'}${isTakenBack(e) && ' taken back'}${b.scope === 'group' && e.agent && ` of ${e.agent}`}<br />
       <span class="soft name anywhere">${e.id}</span>` },
     { name: 'Time', hide: true, cell: (e) => date(e.at) },
     { name: 'Amount', num: true, cell: (e) => write(isExpired(e) ? `-${e.amount}` : e.amount) },
-    { name: html`<span class="hidden-visually">Actions</span>`, num: true, cell: action },
+    actions(action),
   ]} />`;
 }

@@ -2,9 +2,9 @@
 import { html, useState } from './dom.js';
 import { addressOf } from './address.js';
 import { can, scoped, session } from './session.js';
-import { useLoad } from './load.js';
-import { call, get, query } from './api.js';
-import { Age, Badge, Card, Dialog, Field, Level, Meter, Notice, Table, tell } from './parts.js';
+import { Age, Badge, Card, Level, Meter, Notice, Text, tell } from './parts.js';
+import { Form } from './submit.js';
+import { Table, useList } from './table.js';
 import { Balance } from './balance.js';
 import { parsed } from './checks.js';
 import { units } from './sentences.js';
@@ -67,60 +67,48 @@ function Owner({ b }) {
   return html`<a class="name breaks" href=${addressOf(b.scope === 'group' ? 'policies' : 'agents', b.owner)}>${b.owner}</a>`;
 }
 
-export function Forecast({ b }) {
+export function Warning({ b }) {
   if (b.exhausted) return html`<${Badge} tone="bad">exhausted<//>`;
-  if (b.exhausted_at) return html`<${Badge} tone="warn">runs out ${date(b.exhausted_at)}<//>`;
-  return html`<span class="soft">${b.forecast === undefined ? '–' : `will use ${amount(b.unit, b.forecast, b.currency)}`}</span>`;
+  return b.exhausted_at ? html`<${Badge} tone="warn">runs out ${date(b.exhausted_at)}<//><small class="soft block">if its latest pace lasts</small>` : html`<span class="soft">–</span>`;
 }
 
-// BudgetTable shows budgets as GET /v1/budgets returns them. With changed, which reloads them, a manager can top them up.
-export function BudgetTable({ budgets, changed }) {
+// BudgetTable shows budgets as GET /v1/budgets returns them. With mayTopUp, a manager can top them up.
+export function BudgetTable({ budgets, pager, mayTopUp }) {
   const [chosen, choose] = useState(null);
-  return html`<${Table} caption="Budgets, used and left" rows=${budgets} rowKey=${(b) => `${b.scope}/${b.name}/${b.owner}`} columns=${[
+  return html`<${Table} caption="Budgets, used and left" rows=${budgets} pager=${pager} rowKey=${(b) => `${b.scope}/${b.name}/${b.owner}`} columns=${[
     { name: 'Budget', cell: (b) => html`<${Owner} b=${b} /> ${b.scope === 'group' && html`<${Badge}>team<//> `}
       <span class="soft">${b.models ? b.models.join(', ') : b.name !== 'capacity' && b.name !== b.unit && b.name}</span>` },
     { name: 'Used', num: true, hide: true, cell: (b) => html`${amount(b.unit, b.used, b.currency)} <span class="soft">of ${sizeOf(b)}</span><${ToppedUp} b=${b} />` },
     { name: 'Left', cell: (b) => html`<${Meter} part=${1 - b.used_fraction} label=${`Left of ${b.owner} ${b.name}`} said=${amount(b.unit, b.left, b.currency)} />` },
-    { name: 'Forecast', hide: true, cell: (b) => html`<${Forecast} b=${b} />` },
+    { name: 'Warning', hide: true, cell: (b) => html`<${Warning} b=${b} />` },
     { name: 'Period', hide: true, cell: (b) => html`<span class="soft">${b.period === 'none' ? 'prepaid' : `${b.period} until ${date(b.period_end)}`}</span>` },
-    changed && can('manage') && { name: 'Action', cell: (b) => !b.allowance && html`<button class="button small" aria-label=${`Top up ${b.owner} ${b.name}`} onClick=${() => choose(b)}>Top up</button>` },
-  ].filter(Boolean)} />
-  ${chosen && html`<${TopUp} b=${chosen} close=${() => choose(null)} done=${changed} />`}`;
+    mayTopUp && can('manage') && { name: 'Action', cell: (b) => !b.allowance && html`<button class="button small" aria-label=${`Top up ${b.owner} ${b.name}`} onClick=${() => choose(b)}>Top up</button>` },
+  ]} />
+  ${chosen && html`<${TopUp} b=${chosen} close=${() => choose(null)} />`}`;
 }
 
-function TopUp({ b, close, done }) {
-  // One ID for the dialog: a second click after a lost answer adds nothing.
-  const [id] = useState(() => `console-${crypto.getRandomValues(new Uint32Array(4)).join('-')}`);
+// The idempotency key of the form names the top-up.
+function TopUp({ b, close }) {
   const [text, set] = useState('');
-  const [refused, setRefused] = useState('');
   const fault = checkAmount(b.unit, text);
-  const go = async () => {
-    if (fault) return;
-    try {
-      const { data } = await call('POST', '/v1/budgets/top-ups', { body: { id, owner: b.owner, scope: b.scope, name: b.name, amount: scaled(text) } });
-      tell(`${withUnit(b.unit, data.amount, b.currency)} added for ${b.owner}. ${data.effect?.text || ''}`.trim());
-      done();
-      close();
-    } catch (err) {
-      setRefused(err.message);
-    }
+  const act = async (send) => {
+    const { data } = await send('POST', '/v1/budgets/top-ups', { body: { owner: b.owner, scope: b.scope, name: b.name, amount: scaled(text) } });
+    tell(`${withUnit(b.unit, data.amount, b.currency)} added for ${b.owner}. ${data.effect?.text || ''}`.trim());
   };
-  return html`<${Dialog} title=${`Top up ${b.owner}`} close=${close} form=${go} footer=${html`
-      <button type="button" class="button" onClick=${close}>Cancel</button><button class="button primary" disabled=${Boolean(fault)}>Add amount</button>`}>
-    <${Field} label=${`Amount, ${b.currency || units[b.unit]}`} fault=${refused || (text && fault)}
-      help=${b.period === 'none' ? 'It stays in the balance until it is used.' : `It ends with this ${b.period}, on ${date(b.period_end)}.`}>${(f) => html`
-      <input ...${f} type="text" inputmode="decimal" autofocus value=${text} onInput=${(e) => { set(e.target.value); setRefused(''); }} />`}<//><//>`;
+  return html`<${Form} id="top-up" title=${`Top up ${b.owner}`} verb="Add amount" ready=${!fault} act=${act} close=${close}>
+    <${Text} label=${`Amount, ${b.currency || units[b.unit]}`} fault=${text && fault} inputmode="decimal" autofocus value=${text} set=${set}
+      help=${b.period === 'none' ? 'It stays in the balance until it is used.' : `It ends with this ${b.period}, on ${date(b.period_end)}.`} /><//>`;
 }
 
 // Budgets is the card with the budgets of an agent or of a policy, those nearest to their end first. It is absent without any.
 // The page of an agent or a team also gets the lines of each prepaid balance that it owns.
-export function Budgets({ agent, policy, version }) {
-  const load = useLoad((signal) => get(`/v1/budgets${query({ agent, policy, sort: 'nearest', limit: 20 })}`, { signal }), [agent, policy, version], { every: agent ? 2000 : 10000, scans: !agent });
+export function Budgets({ agent, policy }) {
+  const load = useList('/v1/budgets', 'budgets', { agent, policy, sort: 'nearest' }, { every: agent ? 2000 : 10000, scans: !agent });
   if (load.error && !load.data) return html`<${Notice} tone="warn" title="The budgets cannot be loaded">${load.error.message}<//>`;
-  if (!load.data?.budgets.length) return null;
+  if (load.isEmpty) return null;
   // A key with a scope may not read the entries of a team.
-  const balances = load.data.budgets.filter((b) => b.period === 'none' && b.owner === agent && (b.scope === 'agent' || !scoped(session.get().who)));
-  return html`<${Card} flush title="Budgets" hint=${load.data.next && 'the 20 that are nearest to their end'} actions=${html`<${Age} of=${load} />`}>
-    <${BudgetTable} budgets=${load.data.budgets} changed=${load.reload} /><//>
-    ${balances.map((b) => html`<${Balance} key=${`${b.scope}/${b.name}/${b.owner}`} budget=${b} done=${load.reload} />`)}`;
+  const balances = load.rows.filter((b) => b.period === 'none' && b.owner === agent && (b.scope === 'agent' || !scoped(session.get().who)));
+  return html`<${Card} flush title="Budgets" actions=${html`<${Age} of=${load} />`}>
+    <${BudgetTable} budgets=${load.rows} pager=${load.pager} mayTopUp /><//>
+    ${balances.map((b) => html`<${Balance} key=${`${b.scope}/${b.name}/${b.owner}`} budget=${b} />`)}`;
 }

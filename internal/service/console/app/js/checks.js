@@ -2,8 +2,6 @@
 
 const most = 9007199254;
 
-export const isWhole = (v) => typeof v === 'number' && Number.isInteger(v);
-
 // parsed returns the number that a user typed, undefined for an empty field, or the text if it is no number. Like the command line,
 // it ignores leading zeros and white space, and rejects what could mean two numbers: 1,000 and 1.000.
 export function parsed(text) {
@@ -28,6 +26,9 @@ export function number(v, { low = 0, above = false, high = most, need = false } 
 export function whole(v, range = {}) {
   return number(v, range) || (v !== undefined && v !== null && !Number.isInteger(v) ? 'Must be a whole number.' : '');
 }
+
+// A browser removes these two names from an address.
+export const checkName = (name) => (/^\.\.?$/.test(name) ? 'An address cannot contain this name. Choose another one.' : '');
 
 // faults keeps the fields that have one.
 export const faults = (of) => Object.fromEntries(Object.entries(of).filter(([, v]) => v));

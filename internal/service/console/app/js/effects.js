@@ -1,8 +1,9 @@
 // What a change does in money, as the node reports it before the change is made.
 import { html, useState } from './dom.js';
 import { useLoad } from './load.js';
-import { call } from './api.js';
-import { Dialog, Notice, tell } from './parts.js';
+import { dryRun, effectsOf } from './api.js';
+import { Notice, tell } from './parts.js';
+import { Form, askAgain } from './submit.js';
 
 const lifts = (effects) => effects.some((e) => e.lifts);
 
@@ -11,53 +12,40 @@ const destroysCredit = (effects) => effects.some((e) => e.kind === 'destroys_cre
 function warningOf(effects) {
   if (destroysCredit(effects)) return 'This change destroys credit';
   if (effects.some((e) => e.kind === 'denies')) return 'This change denies active agents';
-  return lifts(effects) ? 'This change lifts a limit' : '';
+  if (lifts(effects)) return 'This change lifts a limit';
+  return effects.some((e) => e.kind === 'no_effect') ? 'This change may not do what you intend' : '';
 }
 
 export const EffectList = ({ effects }) => effects.length > 0 && html`<${Notice} tone=${warningOf(effects) ? 'warn' : 'info'}
   title=${warningOf(effects) || 'Effect of this change'}>${effects.map((e) => html`<span class="effect">${e.text}</span>`)}<//>`;
 
 // Effects shows the effects of a change of policies, which is a body for POST /v1/changes. The request that makes the change reports
-// why it is invalid, so only a conflict appears here.
+// why it is invalid, so that is not repeated here.
 export function Effects({ change }) {
-  const load = useLoad(async (signal) => (await call('POST', '/v1/effects', { body: change, signal })).data, [JSON.stringify(change)]);
-  if (load.error?.status === 409) return html`<${Notice} tone="bad" title="The node will reject this change">${load.error.message}<//>`;
-  return load.data && html`<${EffectList} effects=${load.data.effects} />`;
+  const { data, error } = useLoad((signal) => effectsOf(change, signal), [JSON.stringify(change)]);
+  if (error?.status === 409) return html`<${Notice} tone="bad" title="The node will reject this change">${error.message}<//>`;
+  if (error && error.status !== 400) return html`<${Notice} tone="warn" title="The effects of this change are unknown">${error.message}<//>`;
+  return data && html`<${EffectList} effects=${data} />`;
 }
 
-// ChangeDialog makes a change of a team or a member. request is {method, path, body, headers}, or null while the form is incomplete.
-// If a dry run shows that the change lifts a limit, revokes a key or denies active agents, the dialog shows its effects and asks
+// ChangeForm makes a change of a team or a member. request is {method, path, body, headers}, or null while the form is incomplete.
+// If a dry run shows that the change lifts a limit, revokes a key or denies active agents, the form shows its effects and asks
 // again, unless its own text has announced them.
-export function ChangeDialog({ title, verb, danger, announced, request, done, close, children }) {
-  const [shown, show] = useState(null); // {request, effects}
-  const [fault, setFault] = useState('');
-  const [busy, setBusy] = useState(false);
+export function ChangeForm({ verb, announced, request, children, ...form }) {
+  const [shown, show] = useState(null); // {request, effects} of the question, or the request that was sent without one
   const text = JSON.stringify(request);
   const asked = shown?.request === text;
-  const send = async (suffix) => (await call(request.method, request.path + suffix, request)).data;
-  const go = async () => {
-    if (!request || busy) return;
-    setBusy(true);
-    setFault('');
-    try {
-      const { effects } = asked ? shown : await send('?dry_run=true');
-      if (!asked && !announced && effects.some((e) => e.lifts || e.kind === 'revokes_keys' || e.kind === 'denies')) {
-        show({ request: text, effects });
-      } else {
-        const result = await send('');
-        if (!asked) result.effects.forEach((e) => { tell(e.text, 'info'); });
-        close();
-        done(result);
-      }
-    } catch (err) {
-      setFault(err.message.replace(/^members\[0\] /, ''));
+  const act = async (send) => {
+    const { effects } = asked || shown?.sent === text ? { effects: [] } : await dryRun(request.method, request.path, request);
+    if (!announced && effects.some((e) => e.lifts || e.kind === 'revokes_keys' || e.kind === 'denies')) {
+      show({ request: text, effects });
+      return askAgain;
     }
-    setBusy(false);
+    if (!asked) show({ sent: text });
+    const { data } = await send(request.method, request.path, request);
+    if (!asked) for (const e of data.effects) tell(e.text, 'info');
+    return data;
   };
-  return html`<${Dialog} title=${title} close=${close} form=${go} footer=${html`
-      <button type="button" class="button" onClick=${close}>Cancel</button>
-      <button class=${`button ${danger ? 'danger' : 'primary'}`} disabled=${!request || busy}>${asked ? `Yes, ${verb.toLowerCase()}` : verb}</button>`}>
-    ${children}
-    ${asked && html`<${EffectList} effects=${shown.effects} />`}
-    ${fault && html`<${Notice} tone="bad">${fault}<//>`}<//>`;
+  return html`<${Form} ...${form} verb=${asked ? `Yes, ${verb.toLowerCase()}` : verb} ready=${Boolean(request)} act=${act}>
+    ${children}${asked && html`<${EffectList} effects=${shown.effects} />`}<//>`;
 }

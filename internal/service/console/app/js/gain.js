@@ -1,6 +1,7 @@
 // @ts-check
 // What adaptive refill gains for a pool or a policy, on all nodes.
-import { html, useState } from './dom.js';
+import { html } from './dom.js';
+import { useChoice } from './place.js';
 import { Chart } from './chart.js';
 import { Card, Loaded } from './parts.js';
 import { MissingNodes, RangeChoice, ranges, sinceText, useTraffic } from './traffic.js';
@@ -8,7 +9,8 @@ import { count, percent, plural, rate } from './format.js';
 
 /** @param {{pool?: string, policy?: string}} props */
 export function Gain({ pool, policy }) {
-  const [range, choose] = useState('hour');
+  const [chosen, choose] = useChoice('range', 'hour');
+  const range = Object.hasOwn(ranges, chosen) ? chosen : 'hour';
   const load = useTraffic({ last: ranges[range].last, pool, policy }, ranges[range].every);
   return html`<${Card} title="What adaptive refill gains" hint="tokens per second, on all nodes" actions=${html`<${RangeChoice} value=${range} choose=${choose} />`}>
     <${Loaded} of=${load} lines=${5}>${(t) => html`<${View} t=${t} when=${ranges[range].text} />`}<//><//>`;

@@ -1,29 +1,21 @@
 // The open reservations of an agent.
 import { html, useState } from './dom.js';
 import { can } from './session.js';
-import { useLoad } from './load.js';
-import { call, get, path, query } from './api.js';
-import { Badge, Card, Confirm, Loaded, Table, tell } from './parts.js';
+import { path } from './api.js';
+import { Badge, Card, tell } from './parts.js';
+import { Form } from './submit.js';
+import { List, actions, useList } from './table.js';
 import { count, plural, span } from './format.js';
 
-const shown = 50;
-
-export function Holds({ agent, done }) {
-  const load = useLoad((signal) => get(path`/v1/agents/${agent}/reservations` + query({ limit: shown }), { signal }), [agent], { every: 2000 });
+export function Holds({ agent }) {
+  const list = useList(path`/v1/agents/${agent}/reservations`, 'holds', {}, { every: 2000 });
   const [cancel, setCancel] = useState(null);
-  const d = load.data;
-  const held = d?.holds.reduce((sum, h) => sum + h.tokens, 0);
-  const hint = d?.holds.length ? `${count(held)} tokens are reserved` : 'tokens reserved for calls in progress';
-  return html`<${Card} flush title="Open reservations" hint=${hint}>
-    <${Loaded} of=${load}>${() => (d.holds.length ? html`
-      <${Table} caption="Open reservations" rows=${d.holds} rowKey=${(h) => h.id} columns=${columns(setCancel)} />
-      ${d.next && html`<p class="status-line">Only the first ${count(shown)} are shown.</p>`}`
-      : html`<p class="hint inset">No open reservations.</p>`)}<//>
-    ${cancel && html`<${Confirm} title="Cancel this reservation?" danger verb="Cancel reservation" close=${() => setCancel(null)} act=${async () => {
-      const { data } = await call('DELETE', path`/v1/reservations/${cancel.id}`);
+  const held = list.rows.reduce((sum, h) => sum + h.tokens, 0);
+  return html`<${Card} flush title="Open reservations" hint=${list.isEmpty ? 'tokens reserved for calls in progress' : `these rows reserve ${plural(held, 'token')}`}>
+    <${List} of=${list} caption="Open reservations" rowKey=${(h) => h.id} columns=${columns(setCancel)} empty=${html`<p class="hint inset">No open reservations.</p>`} />
+    ${cancel && html`<${Form} id="cancel-reservation" title="Cancel this reservation?" danger verb="Cancel reservation" close=${() => setCancel(null)} act=${async (send) => {
+      const { data } = await send('DELETE', path`/v1/reservations/${cancel.id}`);
       tell(`Reservation cancelled, ${plural(data.returned, 'token')} returned.`);
-      load.reload();
-      done?.();
     }}><p>Its tokens return to the bucket${cancel.used > 0 ? `, except for ${plural(cancel.used, 'token')} already reported as used` : ''}. The program can no longer settle it.</p><//>`}<//>`;
 }
 
@@ -33,5 +25,5 @@ const columns = (cancel) => [
   { name: 'Used', num: true, hide: true, cell: (h) => count(h.used) },
   { name: 'Expires in', num: true, cell: (h) => span(Math.max(0, Date.parse(h.expires_at) - Date.now())) },
   { name: 'On expiry', hide: true, cell: (h) => html`<${Badge}>${h.on_expiry === 'cancel' ? 'return tokens' : 'count as used'}<//>` },
-  can('consume') && { name: html`<span class="hidden-visually">Actions</span>`, num: true, cell: (h) => html`<button class="button small" aria-label=${`Cancel reservation ${h.id}`} onClick=${() => cancel(h)}>Cancel</button>` },
-].filter(Boolean);
+  can('consume') && actions((h) => html`<button class="button small" aria-label=${`Cancel reservation ${h.id}`} onClick=${() => cancel(h)}>Cancel</button>`),
+];

@@ -1,7 +1,8 @@
 // @ts-check
 // The limits in the form of a policy: one row of fields for each, which reads as a sentence.
-import { html, useState } from './dom.js';
-import { Field, Icon } from './parts.js';
+import { html, useRef, useState } from './dom.js';
+import { Icon, Select, Text } from './parts.js';
+import { canonical } from './changes.js';
 import { number } from './checks.js';
 import { checkAmount, checkWarnings, fractions, scaled } from './budgets.js';
 import {
@@ -63,15 +64,12 @@ export function checkLimits(p) {
 }
 
 // Typed keeps the text as it was typed until the field loses the focus.
-function Typed({ label, value, set, may, ...field }) {
+function Typed({ value, set, may, ...field }) {
   const [text, setText] = useState(null);
-  return html`<${Field} label=${label} fault=${field.fault} help=${field.help}>${(a) => html`<input ...${a} type="text" spellcheck="false" readonly=${!may}
-    placeholder=${field.placeholder} value=${text ?? value ?? ''} onInput=${(e) => { setText(e.target.value); set(e.target.value); }} onBlur=${() => setText(null)} />`}<//>`;
+  return html`<${Text} ...${field} readonly=${!may} value=${text ?? value ?? ''} set=${(typed) => { setText(typed); set(typed); }} onBlur=${() => setText(null)} />`;
 }
 
-const Choice = ({ label, value, set, may, options, help }) => html`<${Field} label=${label} help=${help}>${(a) => html`
-  <select ...${a} disabled=${!may} value=${value} onChange=${(e) => set(e.target.value)}>
-    ${options.map(([v, name]) => html`<option value=${v} selected=${value === v}>${name}</option>`)}</select>`}<//>`;
+const Choice = ({ may, ...field }) => html`<${Select} ...${field} disabled=${!may} />`;
 
 // Sentence has the fields that say how much a limit allows. For Envoy, a policy can make its own limit a fixed window.
 function Sentence({ l, fault, change, currency, isEnvoyWindow, may }) {
@@ -84,9 +82,13 @@ function Sentence({ l, fault, change, currency, isEnvoyWindow, may }) {
     keepBurst(text.trim() !== '');
     change(withAmount(l, amountOf(l), scaled(text)));
   };
+  // Each of several changes of the period in a row starts from the same limit, so that a period on the way drops no setting.
+  const trip = useRef({ from: l, to: l });
   const setPeriod = (chosen) => {
+    const from = canonical({ ...trip.current.to, name: l.name }) === canonical(l) ? trip.current.from : l;
+    trip.current = { from, to: withPeriod(from, chosen) };
     chooseOther(chosen === 'other');
-    change(withPeriod(l, chosen));
+    change({ ...trip.current.to, name: l.name });
   };
   const hasPeriod = l.unit !== 'concurrency';
   const possible = hasPeriod && !isEnvoyWindow ? methodsOf(period) : [];

@@ -3,10 +3,11 @@ import { html, render, useEffect, useRef, useState, useStore } from './dom.js';
 import { can, scoped, session, signIn, signOut } from './session.js';
 import { live } from './live.js';
 import { EnforcementOff } from './refusals.js';
-import { Dialog, Empty, Fault, Field, Icon, Loading, Notice, Toasts } from './parts.js';
+import { Dialog, Empty, Fault, Icon, Loading, Notice, Text, Toasts } from './parts.js';
 import { TakenCreditQuestion } from './takencredit.js';
 import { key } from './api.js';
-import { readAddress } from './address.js';
+import { arrive, focusHeading, place } from './place.js';
+import { Secret } from './secret.js';
 
 // pages lists the pages by the first segment of their address. A page is loaded on its first use.
 const pages = [
@@ -33,18 +34,6 @@ function inScope(p, who) {
 
 const shown = (s) => pages.filter((p) => inScope(p, s.who) && p.needs.every((r) => s.who?.rights.includes(r)));
 
-const address = () => readAddress(location.hash);
-
-function useAddress() {
-  const [a, set] = useState(address);
-  useEffect(() => {
-    const moved = () => set(address());
-    addEventListener('hashchange', moved);
-    return () => removeEventListener('hashchange', moved);
-  }, []);
-  return a;
-}
-
 function firstPage(who) {
   if (who.lead) return 'teams';
   return who.role === 'agent' ? 'mine' : 'overview';
@@ -52,15 +41,15 @@ function firstPage(who) {
 
 function App() {
   const s = useStore(session);
-  const where = useAddress();
+  const where = useStore(place);
   useRetry(s);
-  if (s.state === 'locked') return html`<${Gate} error=${s.error} /><${Toasts} />`;
+  if (s.state === 'locked') return html`<${Gate} error=${s.error} />`;
   if (!s.who) {
     return html`<div class="gate"><section class="card"><div class="body">${s.state === 'lost'
       ? html`<${Fault} error=${s.error} retry=${() => signIn()} />` : html`<${Loading} />`}</div></section></div>`;
   }
   const page = where.page || firstPage(s.who);
-  return html`<${Shell} s=${s} where=${{ ...where, page }} /><${TakenCreditQuestion} /><${Toasts} />`;
+  return html`<${Shell} s=${s} where=${{ ...where, page }} /><${TakenCreditQuestion} />`;
 }
 
 // useRetry reconnects while the node is not reachable.
@@ -79,7 +68,7 @@ let focusesHeading = false;
 function Gate({ error }) {
   const [secret, set] = useState('');
   const [busy, setBusy] = useState(false);
-  const had = Boolean(key.get());
+  const had = key.get() && !key.get().startsWith('owner_'); // The pass of a link ends with the first key.
   const enter = async (e) => {
     e.preventDefault();
     if (!secret.trim()) return;
@@ -91,12 +80,11 @@ function Gate({ error }) {
   const none = /none exists yet/.test(error?.message || '');
   return html`<main class="gate" id="main"><section class="card"><form class="body" onSubmit=${enter}>
     <img src="icon.svg" alt="" />
-    <div><h1>Sign in to clawd</h1><p class="soft">${none
+    <div><h1 tabindex="-1">Sign in to clawd</h1><p class="soft">${none
       ? html`This node has no API key yet and serves only programs on its own machine. Create the first key there: <code>clawd key create --role admin</code>`
       : 'This node requires an API key. The key determines what you can see and change.'}</p></div>
-    <${Field} label="API key" fault=${had && error && !none && !busy ? 'The key is not valid: it is unknown, expired or revoked.' : ''}
-      help="This browser tab stores the key until you close it, and sends it only to this node.">${(a) => html`
-      <input ...${a} type="password" name="key" autocomplete="off" spellcheck="false" placeholder="ock_…" value=${secret} onInput=${(e) => set(e.target.value)} autofocus />`}<//>
+    <${Text} label="API key" fault=${had && error && !none && !busy ? 'The key is not valid: it is unknown, expired or revoked, or was copied with other characters.' : ''}
+      help="This browser tab stores the key until you close it, and sends it only to this node." type="password" name="key" placeholder="ock_…" value=${secret} set=${set} autofocus />
     <button class="button primary" disabled=${busy || !secret.trim()}>${busy ? 'Signing in…' : 'Sign in'}</button>
   </form></section></main>`;
 }
@@ -108,16 +96,15 @@ function Shell({ s, where }) {
   const menu = useRef(null);
   useEffect(() => setOpen(false), [where.hash]);
   useShortcuts(list, { help: () => setHelp(true), close: () => setOpen(false) });
-  const narrow = open;
   return html`<div class="shell">
-    <a class="skip" href="#main" onClick=${(e) => { e.preventDefault(); document.querySelector('main h1')?.focus(); }}>Skip to the page</a>
-    <nav class=${`side ${narrow ? 'open' : ''}`} aria-label="Pages" id="pages">
+    <a class="skip" href="#main" onClick=${(e) => { e.preventDefault(); focusHeading(); }}>Skip to the page</a>
+    <nav class=${`side ${open ? 'open' : ''}`} aria-label="Pages" id="pages">
       <a class="brand" href="#/"><img src="icon.svg" alt="" />clawd</a>
       <${Links} list=${list} now=${where.page} />
       <div class="foot"><span>${s.who.lead ? 'lead' : s.who.role}${s.who.key ? ` · ${s.who.tenant}` : ' · no key required'}</span>
         <span><a href="docs">API reference</a></span></div>
     </nav>
-    <button class=${`veil ${narrow ? 'open' : ''}`} aria-label="Close the menu" tabindex=${narrow ? 0 : -1} onClick=${() => { setOpen(false); menu.current?.focus(); }}></button>
+    <button class=${`veil ${open ? 'open' : ''}`} aria-label="Close the menu" tabindex=${open ? 0 : -1} onClick=${() => { setOpen(false); menu.current?.focus(); }}></button>
     <header class="top">
       <button class="button ghost menu-button" ref=${menu} aria-expanded=${String(open)} aria-controls="pages" onClick=${() => setOpen(!open)}><${Icon} name="menu" /><span class="hidden-visually">Menu</span></button>
       <${Pulse} s=${s} />
@@ -170,11 +157,11 @@ function Theme() {
 function Unlock() {
   const [open, set] = useState(false);
   const [secret, setSecret] = useState('');
-  const enter = async () => { set(false); await signIn(secret); };
+  const enter = (e) => { e.preventDefault(); set(false); signIn(secret); };
   return html`<button class="button ghost" aria-label="Use a key" onClick=${() => set(true)}><${Icon} name="key" /><span class="hide-narrow">Use a key</span></button>
-    ${open && html`<${Dialog} title="Use an API key" close=${() => set(false)} form=${enter} footer=${html`
+    ${open && html`<${Dialog} title="Use an API key" close=${() => set(false)} form=${{ onSubmit: enter }} footer=${html`
       <button type="button" class="button" onClick=${() => set(false)}>Cancel</button><button class="button primary" disabled=${!secret.trim()}>Use key</button>`}>
-      <${Field} label="API key" help="This browser tab stores the key until you close it.">${(a) => html`<input ...${a} type="password" autocomplete="off" value=${secret} onInput=${(e) => setSecret(e.target.value)} />`}<//><//>`}`;
+      <${Text} label="API key" help="This browser tab stores the key until you close it." type="password" value=${secret} set=${setSecret} /><//>`}`;
 }
 
 // titleOfTrouble names the nodes that are down, if the problem is about the members.
@@ -207,7 +194,7 @@ function Content({ list, where }) {
   useEffect(() => {
     document.title = page ? `${page.name} · clawd` : 'clawd';
     if (!View) return;
-    if (focusesHeading) document.querySelector('main h1')?.focus();
+    if (focusesHeading) focusHeading();
     focusesHeading = true;
     scrollTo(0, 0);
   }, [View, where.path]);
@@ -255,6 +242,7 @@ const pass = /^#owner=(owner_[\w-]+)$/.exec(location.hash);
 if (pass) {
   key.set(pass[1]);
   history.replaceState(null, '', '#/access');
+  arrive();
 }
 signIn();
-render(html`<${App} />`, document.getElementById('app'));
+render(html`<${App} /><${Secret} /><${Toasts} />`, document.getElementById('app'));

@@ -1,11 +1,12 @@
 // Components shared by all pages.
 import { Fragment, html, store, useEffect, useRef, useState, useStore } from './dom.js';
 import { Icon } from './icons.js';
+import { useUnsaved } from './place.js';
 import { clock, count } from './format.js';
 
 export { Icon };
 
-// Page is a heading with its actions and content. main.js focuses the heading when the page changes.
+// Page is a heading with its actions and content. The heading takes the focus when the page changes.
 export const Page = ({ title, hint, crumbs, actions, mono, children }) => html`
   <div class="page-head">
     <div>
@@ -107,36 +108,6 @@ export function Age({ of, what = 'Figures' }) {
     <button class="button small" disabled=${isBusy} onClick=${refresh}>${isBusy ? 'Refreshing…' : 'Refresh'}</button></p>`;
 }
 
-// Table draws rows of cells. A column is {name, cell(row), num, hide, width, sorted}.
-export const Table = ({ caption, columns, rows, rowKey }) => html`
-  <div class="scroll" tabindex="0" role="region" aria-label=${caption}>
-    <table>
-      <caption class="hidden-visually">${caption}</caption>
-      <thead><tr>${columns.map((c) => html`<th scope="col" aria-sort=${c.sorted} class=${`${c.num ? 'num' : ''} ${c.hide ? 'hide-narrow' : ''}`}>${c.name}</th>`)}</tr></thead>
-      <tbody>${rows.map((row) => html`<tr key=${rowKey(row)} class=${row.fresh ? 'fresh' : ''}>${columns.map((c, i) => (i === 0
-        ? html`<th scope="row">${c.cell(row)}</th>`
-        : html`<td class=${`${c.num ? 'num' : ''} ${c.hide ? 'hide-narrow' : ''}`}>${c.cell(row)}</td>`))}</tr>`)}</tbody>
-    </table>
-  </div>`;
-
-const collator = new Intl.Collator(undefined, { numeric: true });
-const compare = (a, b) => (typeof a === 'string' ? collator.compare(a, b) : Number(a > b) - Number(a < b));
-
-// SortedTable is a Table that the user can sort by each column with a function by(row). It begins with the column named first.
-// A column of numbers begins with the largest.
-export function SortedTable({ columns, rows, first, ...table }) {
-  const [order, setOrder] = useState({ name: first, reversed: false });
-  const { by, num } = columns.find((c) => c.name === order.name);
-  const sign = Boolean(num) === order.reversed ? 1 : -1;
-  const withButton = (c) => {
-    const chosen = c.name === order.name;
-    const choose = () => setOrder({ name: c.name, reversed: chosen && !order.reversed });
-    const direction = sign > 0 ? 'ascending' : 'descending';
-    return { ...c, sorted: chosen ? direction : null, name: html`<button class="sort" onClick=${choose}>${c.name}</button>` };
-  };
-  return html`<${Table} ...${table} columns=${columns.map((c) => (c.by ? withButton(c) : c))} rows=${rows.toSorted((a, b) => sign * compare(by(a), by(b)))} />`;
-}
-
 export const Segments = ({ label, options, value, choose }) => html`
   <div class="segments" role="group" aria-label=${label}>${options.map(([id, name]) => html`
     <button type="button" aria-pressed=${String(value === id)} onClick=${() => choose(id)}>${name}</button>`)}</div>`;
@@ -155,6 +126,14 @@ export function Field({ label, help, fault, children }) {
   </div>`;
 }
 
+// Text and Select are fields that report their text to set. An option is a text, or a value with its label.
+export const Text = ({ label, help, fault, value, set, ...input }) => html`<${Field} label=${label} help=${help} fault=${fault}>${(a) => html`
+  <input type="text" spellcheck=${false} autocomplete="off" ...${a} ...${input} value=${value} onInput=${(e) => set(e.target.value)} />`}<//>`;
+
+export const Select = ({ label, help, fault, value, set, options, disabled }) => html`<${Field} label=${label} help=${help} fault=${fault}>${(a) => html`
+  <select ...${a} disabled=${disabled} value=${value} onChange=${(e) => set(e.target.value)}>
+    ${options.map((o) => (Array.isArray(o) ? o : [o, o])).map(([id, name]) => html`<option value=${id} selected=${id === value}>${name}</option>`)}</select>`}<//>`;
+
 // Search is an input that reports its text when typing pauses.
 export function Search({ label, placeholder, value, search, wait = 180 }) {
   const [text, set] = useState(value);
@@ -171,42 +150,27 @@ export function Search({ label, placeholder, value, search, wait = 180 }) {
     <input type="search" data-search aria-label=${label} placeholder=${placeholder} value=${text} onInput=${typed} spellcheck="false" autocomplete="off" autocapitalize="off" /></div>`;
 }
 
-// Dialog is modal. Escape and the backdrop close it. A dialog above another one needs its own titleId.
-export function Dialog({ title, titleId = 'dialog-title', wide, close, children, footer, form }) {
+// Dialog is modal. Escape and the backdrop call close, if there is one, after the user has agreed to the question, if there is one.
+// form has the attributes of a form around the content.
+export function Dialog({ title, wide, close, question, children, footer, form }) {
   const ref = useRef(null);
+  const [titleId] = useState(() => `dialog-${++fieldCount}`);
+  useUnsaved(question);
   useEffect(() => {
     const d = ref.current;
     d.showModal();
     return () => d.close();
   }, []);
-  const inside = html`<header><h2 id=${titleId}>${title}</h2></header><div class="body">${children}</div><footer>${footer}</footer>`;
-  return html`<dialog ref=${ref} class=${wide ? 'wide' : ''} aria-labelledby=${titleId} onCancel=${(e) => { e.preventDefault(); close(); }}
-    onMouseDown=${(e) => { if (e.target === ref.current) close(); }}>
-    ${form ? html`<form onSubmit=${(e) => { e.preventDefault(); form(); }} novalidate>${inside}</form>` : inside}
-  </dialog>`;
-}
-
-// Confirm asks before an action that cannot be undone. act can fail.
-export function Confirm({ title, children, verb, danger, act, close }) {
-  const [busy, setBusy] = useState(false);
-  const [fault, setFault] = useState('');
-  const go = async () => {
-    setBusy(true);
-    setFault('');
-    try {
-      await act();
-      close();
-    } catch (err) {
-      setFault(err.message);
-      setBusy(false);
-    }
+  const dismiss = (e) => {
+    e.preventDefault();
+    if (close && (!question || confirm(question))) close();
   };
-  return html`<${Dialog} title=${title} close=${close} footer=${html`
-      <button class="button" onClick=${close}>Cancel</button>
-      <button class=${`button ${danger ? 'danger' : 'primary'}`} disabled=${busy} onClick=${go}>${busy ? 'Please wait…' : verb}</button>`}>
-    <div>${children}</div>
-    ${fault && html`<${Notice} tone="bad">${fault}<//>`}
-  <//>`;
+  const inside = html`<header><h2 id=${titleId}>${title}</h2></header><div class="body">${children}</div><footer>${footer}</footer>`;
+  // A browser closes the dialog at a second Escape, whatever the answer was, so onClose opens it again.
+  return html`<dialog ref=${ref} tabindex="-1" class=${wide ? 'wide' : ''} aria-labelledby=${titleId} onCancel=${dismiss}
+    onClose=${() => ref.current?.showModal()} onMouseDown=${(e) => { if (e.target === ref.current && e.detail < 2) dismiss(e); }}>
+    ${form ? html`<form ...${form} novalidate>${inside}</form>` : inside}
+  </dialog>`;
 }
 
 const toasts = store([]);
@@ -224,11 +188,14 @@ export function Toasts() {
   return html`<div class="toasts" aria-live="polite">${list.map((t) => html`<div key=${t.id} class=${`notice ${t.tone}`}><${Icon} name=${symbols[t.tone]} /><div>${t.text}</div></div>`)}</div>`;
 }
 
+// copy reports whether the browser has copied the text.
 export async function copy(text) {
   try {
     await navigator.clipboard.writeText(text);
     tell('Copied.');
+    return true;
   } catch {
     tell('The browser does not permit copying. Select the text instead.', 'bad');
+    return false;
   }
 }

@@ -3,12 +3,10 @@
 import { html } from './dom.js';
 import { all, query } from './api.js';
 import { useLoad } from './load.js';
-import { Card, Loaded, Table } from './parts.js';
-import { count } from './format.js';
+import { Card, Loaded } from './parts.js';
+import { Table } from './table.js';
 
 /** @typedef {{name: string, parent?: string, team?: boolean}} Policy */
-
-const mostRows = 50;
 
 /** @param {string} text */
 const folded = (text) => text.normalize('NFD').replace(/\p{M}/gu, '').toLowerCase();
@@ -28,9 +26,8 @@ export function People({ text }) {
   const load = useLoad((/** @type {AbortSignal} */ signal) => all('/v1/policies', 'policies', signal), []);
   return html`<${Loaded} of=${load} lines=${1}>${(/** @type {Policy[]} */ policies) => {
     const found = policies.filter((p) => p.parent && !p.team).filter(matches(text));
-    const hint = found.length > mostRows && `the first ${mostRows} of ${count(found.length)}`;
-    return found.length > 0 && html`<${Card} flush title="People" hint=${hint}>
-      <${Table} caption="Matching people" rows=${found.slice(0, mostRows)} rowKey=${(/** @type {Policy} */ p) => p.name} columns=${[
+    return found.length > 0 && html`<${Card} flush title="People">
+      <${Table} caption="Matching people" order=${text} rows=${found} rowKey=${(/** @type {Policy} */ p) => p.name} columns=${[
         { name: 'Person', cell: personCell },
         { name: 'Team', cell: (/** @type {Policy} */ p) => p.parent }]} /><//>`;
   }}<//>`;

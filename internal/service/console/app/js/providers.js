@@ -1,7 +1,8 @@
 // @ts-check
 // How the providers have answered the sidecars of all nodes in the last hour.
 import { html } from './dom.js';
-import { Badge, Card, Table } from './parts.js';
+import { Badge, Card } from './parts.js';
+import { Table } from './table.js';
 import { clock, count, percent } from './format.js';
 
 /** @typedef {{name: string, calls: number, errors: number, last_error_status?: number, last_error_at_ms?: number}} Upstream */

@@ -2,7 +2,8 @@
 // The queue of a pool that has an upstream.
 import { html } from './dom.js';
 import { addressOf } from './address.js';
-import { Card, Empty, Notice, Table, Tile, Tiles } from './parts.js';
+import { Card, Empty, Notice, Tile, Tiles } from './parts.js';
+import { Table } from './table.js';
 import { count, millis } from './format.js';
 
 /** @typedef {{running: number, waiting: number, longest_wait_ms: number}} Calls */

@@ -1,10 +1,12 @@
 // What is refused and why: the causes on the first page, an agent's past denials, and the notice that enforcement is off.
 import { html, useState } from './dom.js';
 import { addressOf } from './address.js';
-import { call, get } from './api.js';
+import { get } from './api.js';
 import { useLoad } from './load.js';
 import { can } from './session.js';
-import { Badge, Card, Confirm, Notice, Table } from './parts.js';
+import { Badge, Card, Notice } from './parts.js';
+import { Table } from './table.js';
+import { Form } from './submit.js';
 import { count, lately, plural } from './format.js';
 
 const causeNames = {
@@ -29,15 +31,23 @@ export const EndedKeys = ({ of }) => of.data?.ended_keys.map((k) => html`
   <${Notice} tone="bad" key=${k.id} title=${`${k.cause === 'revoked_key' ? 'A revoked' : 'An expired'} API key is still in use`}>
     The key <code>${k.id}</code>${k.name && ` (${k.name})`} has had ${plural(k.calls, 'refused call')} since ${lately(k.since)}. Give its program a new key.<//>`);
 
-// Refused shows why calls were refused in the last five minutes, also by other causes than limits. It is absent while no call is.
+// Causes shows the numbers of denials, which are pairs of a cause and its calls.
+export const Causes = ({ of }) => of.length > 0 && html`<div class="row">${of.toSorted((a, b) => b[1] - a[1]).map(([cause, n]) => html`
+  <${Badge} tone="warn" key=${cause}>${causeName(cause)}: ${count(n)}<//>`)}</div>`;
+
+// A node refuses these calls before it reads the name of their agent, so the history lacks them.
+const isOutsideHistory = ([cause]) => cause.endsWith('_key') || cause === 'forbidden' || cause === 'quota';
+
+// Refused shows what has refused calls in the last five minutes. It is absent while nothing has.
 export function Refused({ of }) {
   if (!of.data) return of.error ? html`<${Notice} tone="warn" title="The refused calls are unknown">${of.error.message}<//>` : null;
   const { calls = {}, limits, unanswered } = of.data;
-  const causes = Object.entries(calls).sort((a, b) => b[1] - a[1]);
+  const causes = Object.entries(calls).filter(isOutsideHistory);
   if (!causes.length && !limits.length) return null;
   return html`
     <${Card} title="Refused calls" hint="in the last five minutes, on all nodes">
-      ${causes.length > 0 && html`<div class="row">${causes.map(([cause, n]) => html`<${Badge} tone="warn" key=${cause}>${causeName(cause)}: ${count(n)}<//>`)}</div>`}
+      <${Causes} of=${causes} />
+      ${causes.length > 0 && html`<p class="hint">These numbers include all tenants. A node forgets its part when it restarts.</p>`}
       ${limits.length > 0 && html`<${Table} caption="Limits that deny calls" rows=${limits} rowKey=${(l) => `${l.limit} ${l.cause}`} columns=${[
         { name: 'Limit', cell: limitName },
         { name: 'Cause', cell: (l) => causeName(l.cause) },
@@ -65,13 +75,8 @@ export function EnforcementOff() {
   const [isAsking, ask] = useState(false);
   const load = useLoad((signal) => get('/v1/enforcement', { signal }), [], { every: 5000 });
   const off = load.data?.off || [];
-  if (!off.length) return null;
-  const turnOn = async () => {
-    await call('POST', '/v1/enforcement/on');
-    load.reload();
-  };
-  return html`<${Notice} tone="bad" title="Enforcement is off" action=${can('manage') && html`<button class="button small" onClick=${() => ask(true)}>Turn on</button>`}>
-      ${off.map((o) => `Calls pass the limits of ${o.policy ? `the policy ${o.policy}` : 'all policies'} until ${lately(o.until)}${o.reason ? ` (${o.reason})` : ''}. `)}<//>
-    ${isAsking && html`<${Confirm} title="Turn enforcement on?" verb="Turn on" act=${turnOn} close=${() => ask(false)}>
+  return html`${off.length > 0 && html`<${Notice} tone="bad" title="Enforcement is off" action=${can('manage') && html`<button class="button small" onClick=${() => ask(true)}>Turn on</button>`}>
+      ${off.map((o) => `Calls pass the limits of ${o.policy ? `the policy ${o.policy}` : 'all policies'} until ${lately(o.until)}${o.reason ? ` (${o.reason})` : ''}. `)}<//>`}
+    ${isAsking && html`<${Form} id="enforce" title="Turn enforcement on?" verb="Turn on" act=${(send) => send('POST', '/v1/enforcement/on')} close=${() => ask(false)}>
       All limits deny calls again at once. Each rate limit that was off starts full.<//>`}`;
 }

@@ -132,6 +132,13 @@ export function resized(l, amount) {
 }
 
 /**
+ * withCapacity returns a limit as an agent with an own amount has it: that amount is the capacity, and the refill follows in proportion.
+ * @param {Limit} l
+ * @param {number} capacity
+ */
+export const withCapacity = (l, capacity) => (hasOwnBurst(l) ? withAmount(l, (Number(amountOf(l)) * capacity) / Number(l.capacity), capacity) : withAmount(l, capacity));
+
+/**
  * periodOf names the period of a limit: a key of secondsOf, month, run, prepaid, or other for any other interval.
  * @param {Limit} l
  */

@@ -36,19 +36,9 @@ export const mayRefund = () => can('consume') && session.get().who?.role !== 'ag
 // scoped reports whether a key reaches only a part of its tenant.
 export const scoped = (key) => Boolean(key?.agents || key?.kv_prefix);
 
-let held = false;
-
-// hold keeps the page open while a new key is shown, although all requests without a key fail after the first
-// key exists. Releasing it checks the session again.
-export function hold(on) {
-  const was = held;
-  held = on;
-  if (was && !on) signIn();
-}
-
 let asking = false;
 onUnauthorised(() => {
-  if (held || asking || session.get().state === 'locked') return;
+  if (asking || session.get().state === 'locked') return;
   asking = true;
   // Check whether the key itself is invalid, or only this request.
   signIn().finally(() => { asking = false; });

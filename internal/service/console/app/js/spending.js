@@ -4,6 +4,7 @@ import { useLoad } from './load.js';
 import { get, path, query } from './api.js';
 import { scoped, session } from './session.js';
 import { Icon, Notice, Tile, tell } from './parts.js';
+import { useList } from './table.js';
 import { csv, download } from './csv.js';
 import { count, decimal, money, nanos, plural } from './format.js';
 import { mostLayers } from './layers.js';
@@ -25,15 +26,14 @@ export function dayAddress(day, filter, chosen = []) {
 
 // useSummary loads the spending of a period, by default this month. The node reads all usage of the period each time.
 // With ifFew, the data of a tenant with very many agents stay null.
-export function useSummary({ from, to, zone, team, provider, ifFew } = {}) {
+export function useSummary({ from, to, zone, team, provider, ifFew, isOff } = {}) {
   const address = `/v1/usage/summary${query({ from, to, zone, team, provider, limit: mostLayers })}`;
   const headers = ifFew ? { Prefer: 'agents=few' } : {};
-  return useLoad((signal) => get(address, { signal, headers }), [address, ifFew], { every: 60000, scans: true });
+  return useLoad(async (signal) => (isOff ? null : get(address, { signal, headers })), [address, ifFew], { every: 60000, scans: true });
 }
 
 // useNearestBudgets loads the budgets of which the largest part is used.
-export const useNearestBudgets = (limit) => useLoad(
-  (signal) => get(`/v1/budgets${query({ sort: 'nearest', limit })}`, { signal }), [], { every: 30000, scans: true });
+export const useNearestBudgets = (limit) => useList('/v1/budgets', 'budgets', { sort: 'nearest', limit }, { every: 30000, scans: true });
 
 // useSpentColumn returns a column with what each agent has spent this month, or null if no agent has usage.
 export function useSpentColumn() {
@@ -42,12 +42,9 @@ export function useSpentColumn() {
   return { name: 'Spent this month', num: true, cell: (a) => html`<${Spent} agent=${a.agent} />` };
 }
 
-// Spent reads the statement of one agent, unless its row only scrolls past.
+// Spent reads the statement of one agent.
 function Spent({ agent }) {
-  const { data: s, error } = useLoad(async (signal) => {
-    await new Promise((resolve) => { setTimeout(resolve, 100); });
-    return get(`${statementPath(agent)}?group_by=provider`, { signal });
-  }, [agent]);
+  const { data: s, error } = useLoad((signal) => get(`${statementPath(agent)}?group_by=provider`, { signal }), [agent]);
   if (error) return html`<span class="lacking" title=${error.message}>unknown</span>`;
   if (!s?.items.length) return html`<span class="soft">${s ? '–' : '…'}</span>`;
   const hasPrice = s.items.some((i) => i.amount !== undefined);
@@ -77,13 +74,19 @@ export function projection(s) {
   return { total: decimal(nanos(s.total) + perDay * left + (perDay > today ? perDay - today : 0n)), days: whole.length };
 }
 
+// Forecast is the only forecast of an amount in the console. It takes a summary of the running month.
+export function Forecast({ s }) {
+  const end = Number(s.total) > 0 && projection(s);
+  return end && html`<${Tile} name="Month's forecast" value=${money(end.total, s.currency, Number(end.total) >= 100 ? 0 : undefined)}
+    note=${`at the average of the last ${plural(end.days, 'whole day')}`} />`;
+}
+
 // MonthTiles are the figures of a summary of the running month.
 export function MonthTiles({ s }) {
   const lacks = s.unpriced.count > 0;
-  const end = Number(s.total) > 0 && projection(s);
   return html`<${Total} name="This month" total=${s.total} currency=${s.currency} lacks=${lacks} note=${`${dayName(s.from)} to ${dayName(s.to)}`} />
     ${s.currency && html`<${Tile} name="Today" value=${money(s.daily.at(-1), s.currency)} note=${s.daily.length > 1 && `yesterday ${money(s.daily.at(-2), s.currency)}`} />`}
-    ${end && html`<${Tile} name="Month's forecast" value=${money(end.total, s.currency, Number(end.total) >= 100 ? 0 : undefined)} note=${`at the ${end.days}-day average`} />`}`;
+    <${Forecast} s=${s} />`;
 }
 
 const units = ['images', 'seconds', 'characters', 'searches'];

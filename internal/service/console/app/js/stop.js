@@ -1,7 +1,8 @@
 // The emergency stop of an agent.
-import { html, useEffect, useRef, useState } from './dom.js';
-import { call, path } from './api.js';
-import { Confirm, Dialog, Field, Notice, tell } from './parts.js';
+import { html, useState } from './dom.js';
+import { path } from './api.js';
+import { Notice, Text, tell } from './parts.js';
+import { Form } from './submit.js';
 import { date } from './format.js';
 
 // StopNotice shows that an agent is stopped, and offers to resume it.
@@ -12,35 +13,19 @@ export function StopNotice({ stop, resume }) {
     Stopped ${date(stop.stopped_at)}${stop.stopped_by && ` by ${stop.stopped_by}`}. All calls are denied on all nodes.<//>`;
 }
 
-// Halt asks for confirmation, and stops or resumes the agent.
-export function Halt({ agent, stop, act, close, done }) {
-  if (act === 'stop') return html`<${Stop} agent=${agent} close=${close} done=${done} />`;
-  if (act !== 'resume' || !stop) return null;
-  return html`<${Confirm} title="Resume this agent?" verb="Resume" close=${close} act=${async () => {
-    const { effect } = (await call('POST', path`/v1/agents/${stop.agent}/resume`)).data;
-    if (effect) tell(effect.text, 'warn');
-    tell(`${stop.agent} resumed.`);
-    done();
-  }}><p><code>${stop.agent}</code> continues within its limits.</p><//>`;
-}
+export const Resume = ({ state: { stopped }, close }) => html`<${Form} id="resume" title="Resume this agent?" verb="Resume" close=${close} act=${async (send) => {
+  const { effect } = (await send('POST', path`/v1/agents/${stopped.agent}/resume`)).data;
+  if (effect) tell(effect.text, 'warn');
+  tell(`${stopped.agent} resumed.`);
+}}><p><code>${stopped.agent}</code> continues within its limits.</p><//>`;
 
-function Stop({ agent, close, done }) {
+export function Stop({ agent, close }) {
   const [reason, set] = useState('');
-  const [fault, setFault] = useState('');
-  const first = useRef(null);
-  useEffect(() => first.current?.focus(), []);
-  const go = async () => {
-    try {
-      const { data } = await call('POST', path`/v1/agents/${agent}/stop`, { body: { reason } });
-      tell(data.effect?.text || `${agent} stopped.`);
-      done();
-      close();
-    } catch (err) {
-      setFault(err.message);
-    }
+  const act = async (send) => {
+    const { data } = await send('POST', path`/v1/agents/${agent}/stop`, { body: { reason } });
+    tell(data.effect?.text || `${agent} stopped.`);
   };
-  return html`<${Dialog} title="Stop this agent?" close=${close} form=${go} footer=${html`
-      <button type="button" class="button" onClick=${close}>Cancel</button><button class="button danger">Stop agent</button>`}>
+  return html`<${Form} id="stop" title="Stop this agent?" verb="Stop agent" danger act=${act} close=${close}>
     <p>All calls of <code>${agent}</code> are denied on all nodes until it is resumed. Open reservations can still be settled.</p>
-    <${Field} label="Reason" fault=${fault} help="The agent receives it in its denials.">${(f) => html`<input ...${f} ref=${first} type="text" maxlength="512" value=${reason} onInput=${(e) => set(e.target.value)} />`}<//><//>`;
+    <${Text} label="Reason" help="The agent receives it in its denials." maxlength="512" value=${reason} set=${set} /><//>`;
 }

@@ -10,7 +10,7 @@ import { minute } from './format.js';
  * @typedef {{allowed: number, denied: number, allowed_tokens: number, denied_tokens: number, gained_tokens: number}} Counts
  * @typedef {{from: string, to: string, since: string, step_seconds: number, total: Counts, steps: (Counts & {at: string})[],
  *   policies: (Counts & {kind: string, name?: string})[], agents: {agent: string, denied: number, estimated?: boolean, limit?: string, cause: string}[],
- *   agents_since?: string, missing: {node: string, reason: string}[]}} Traffic
+ *   causes: Record<string, number>, agents_since?: string, missing: {node: string, reason: string}[]}} Traffic
  */
 
 // every is the pause between two requests, in ms.
@@ -26,7 +26,7 @@ export const RangeChoice = ({ value, choose }) => html`<${Segments} label="Time"
 
 /**
  * useTraffic loads a part of the history. The filter inline may be empty, for the limits without a name.
- * @param {{last?: string, from?: string, to?: string, policy?: string, inline?: string, pool?: string, policies?: number} | null} values
+ * @param {{last?: string, from?: string, to?: string, policy?: string, inline?: string, pool?: string, policies?: number, agents?: number} | null} values
  * @param {number} every
  */
 export function useTraffic(values, every) {

@@ -1,76 +1,59 @@
 // The page of one agent: level, explanation, limits and last denial.
-import { html, useEffect, useRef, useState } from '../dom.js';
+import { html, useState } from '../dom.js';
 import { addressOf } from '../address.js';
 import { can, mayRefund, scoped, session } from '../session.js';
 import { Effects } from '../effects.js';
-import { useLoad } from '../load.js';
-import { call, get, path, query } from '../api.js';
+import { useLoad, useSamples } from '../load.js';
+import { get, path, query } from '../api.js';
 import { Chart } from '../chart.js';
-import { Badge, Card, Confirm, Dialog, Empty, Facts, Field, Loaded, Meter, Notice, Page, Table, tell } from '../parts.js';
+import { Badge, Card, Empty, Facts, Field, Loaded, Meter, Notice, Page, Text, tell } from '../parts.js';
+import { Table } from '../table.js';
+import { Form } from '../submit.js';
 import { Episodes } from '../refusals.js';
 import { Holds } from '../holds.js';
 import { Assign, ownTerms } from '../assignments.js';
-import { Halt, StopNotice } from '../stop.js';
+import { Resume, Stop, StopNotice } from '../stop.js';
 import { Standing, summary } from '../limits.js';
-import { GiveMore } from '../givemore.js';
+import { FollowPlan, GiveMore, hasOwnAmounts } from '../givemore.js';
 import { limitsOf, sentenceOf, units } from '../sentences.js';
 import { Budgets, amount, isPoolLevel, levelOf, withUnit } from '../budgets.js';
 import { statementPath } from '../spending.js';
 import { parsed, whole } from '../checks.js';
 import { count, money, percent, plural, rate, span } from '../format.js';
 
-const remembered = 600;
-
 // A node states a wait without end as the longest duration, which is 292 years.
 const isNever = (ms) => ms > 9e12;
 const allowedIn = (ms) => (isNever(ms) ? 'is larger than the limit ever allows' : `would be allowed in ${span(ms)}, if no other call consumes tokens`);
 
-// useLevels records the level since the page was opened, because nodes do not.
-function useLevels(state) {
-  const kept = useRef({ times: [], level: [], consumed: [] });
-  const seen = useRef(null);
-  if (state && seen.current !== state) {
-    const k = seen.current?.unit === state.unit ? kept.current : { times: [], level: [], consumed: [] }; // another limit is nearest now
-    seen.current = state;
-    k.times.push(Date.now());
-    k.level.push(levelOf(state)[0]);
-    k.consumed.push(state.consumed);
-    if (k.times.length > remembered) for (const list of Object.values(k)) list.shift();
-    kept.current = { ...k };
-  }
-  return kept.current;
-}
-
 export default function Agent({ agent }) {
   const [asked, setAsked] = useState('');
-  const [act, setAct] = useState(null);
+  const [open, setOpen] = useState(null); // a form, and the state that it was opened with
   const load = useLoad((signal) => get(path`/v1/agents/${agent}/explain` + query({ tokens: asked }), { signal }), [agent, asked], { every: 1000 });
-  const levels = useLevels(load.data?.state);
+  const samples = useSamples(load.data?.state, 600);
   const crumbs = html`<a href="#/agents">Agents</a>`;
   const may = can('manage');
   const state = load.data?.state;
   const mayEdit = may && !scoped(session.get().who) && state && !state.team;
-  const mayAssign = mayEdit && state.policy_source !== 'exact';
-  const actions = html`
-    ${mayEdit && !['inline', 'pool'].includes(state.policy_source) && html`<button class="button primary" onClick=${() => setAct('more')}>Give more</button>`}
-    ${mayAssign && html`<button class="button" onClick=${() => setAct('assign')}>Assign policy</button>`}
-    ${mayRefund() && html`<button class="button" onClick=${() => setAct('refund')}>Refund</button>`}
-    ${may && html`<button class="button" onClick=${() => setAct('reset')}>Reset</button>
-    ${!load.data?.state.stopped && html`<button class="button danger" onClick=${() => setAct('stop')}>Stop</button>`}
-    <button class="button danger" onClick=${() => setAct('forget')}>Delete</button>`}`;
+  const button = (label, View, tone = '') => html`<button key=${label} class=${`button ${tone}`} onClick=${() => setOpen({ View, state })}>${label}</button>`;
+  const actions = [
+    mayEdit && !['inline', 'pool'].includes(state.policy_source) && button('Give more', GiveMore, 'primary'),
+    mayEdit && hasOwnAmounts(state) && button('Remove own amounts', FollowPlan),
+    mayEdit && state.policy_source !== 'exact' && button('Assign policy', Assign),
+    mayRefund() && button('Refund', Refund),
+    may && [button('Reset', Reset), !state?.stopped && button('Stop', Stop, 'danger'), button('Delete', Delete, 'danger')],
+  ];
   return html`<${Page} title=${agent} mono crumbs=${crumbs} actions=${actions}>
-    <${StopNotice} stop=${load.data?.state.stopped} resume=${may && (() => setAct('resume'))} />
-    <${Loaded} of=${load} lines=${8}>${(x) => html`<${View} x=${x} levels=${levels} asked=${asked} ask=${setAsked} reload=${load.reload} />`}<//>
-    <${Act} agent=${agent} act=${act} close=${() => setAct(null)} done=${load.reload} />
-    ${act === 'more' && html`<${GiveMore} state=${state} close=${() => setAct(null)} done=${load.reload} />`}
-    ${act === 'assign' && html`<${Assign} agent=${agent} assignment=${load.data?.state.assignment} close=${() => setAct(null)} done=${load.reload} />`}
-    <${Halt} agent=${agent} stop=${load.data?.state.stopped} act=${act} close=${() => setAct(null)} done=${load.reload} />
+    <${StopNotice} stop=${state?.stopped} resume=${may && (() => setOpen({ View: Resume, state }))} />
+    <${Loaded} of=${load} lines=${8}>${(x) => html`<${View} x=${x} samples=${samples} asked=${asked} ask=${setAsked} />`}<//>
+    ${open && html`<${open.View} agent=${agent} state=${open.state} close=${() => setOpen(null)} />`}
   <//>`;
 }
 
-function View({ x, levels, asked, ask, reload }) {
+function View({ x, samples, asked, ask }) {
   const a = x.state;
   const [, limit] = levelOf(a);
+  const ofLimit = samples.slice(samples.findLastIndex((s) => s.value.unit !== a.unit) + 1); // Another limit was nearest before.
+  const levels = { times: ofLimit.map((s) => s.at), level: ofLimit.map((s) => levelOf(s.value)[0]) };
   const budgets = (a.team || a.limits?.some((l) => l.period)) && html`<${Budgets} agent=${a.agent} />`;
   const team = a.team && html`<${Notice} title="This is the name of a team" action=${html`<a class="button small" href=${addressOf('policies', a.agent)}>Open the policy</a>`}>
     The agents below the policy share its budgets.<//>`;
@@ -94,7 +77,7 @@ function View({ x, levels, asked, ask, reload }) {
     </div>
     ${a.limits?.length > 0 && html`<${Card} flush title="Limits" hint="a call passes all limits or takes nothing"><${Standing} a=${a} /><//>`}
     <${Episodes} x=${x} />
-    <${Holds} agent=${a.agent} done=${reload} />
+    <${Holds} agent=${a.agent} />
     <${Card} flush title="Consumption by node"><${Rows} a=${a} /><//>
     ${a.buckets.length > 1 && html`<${Card} flush title="Buckets" hint="of the policy, and of limits in requests"><${Buckets} a=${a} /><//>`}`;
 }
@@ -135,7 +118,7 @@ function Level({ a }) {
     ${!isPoolLevel(a) && html`<${Meter} part=${limit ? level / limit : 0} label="Left of the nearest limit" />`}
     <${Facts} of=${[
       (a.reset_ms > 0 || level >= limit) && ['Full in', a.reset_ms ? span(a.reset_ms) : 'now'],
-      ['Next call in', a.retry_after_ms ? span(a.retry_after_ms) : 'now'],
+      ['Next call in', a.stopped ? 'none until it is resumed' : a.retry_after_ms ? span(a.retry_after_ms) : 'now'],
       refilling(a) && ['Estimated unreported', plural(a.overshoot_bound, 'token')],
       ['Staleness', span(a.staleness_ms)],
       ['Billed this month', html`<${Cost} agent=${a.agent} />`],
@@ -154,17 +137,18 @@ function Ask({ a, asked, ask }) {
   const [text, set] = useState(asked);
   const n = parsed(text);
   const bad = whole(n, { low: 1 });
+  const until = a.stopped ? 'until it is resumed' : isNever(a.retry_after_ms) ? 'and is above the limit' : `allowed in ${span(a.retry_after_ms)}`;
   const submit = (e) => { e.preventDefault(); if (!bad) ask(n === undefined ? '' : String(n)); };
   return html`<form onSubmit=${submit}>
     <${Field} label="Tokens" fault=${bad && 'Enter a whole number of at least 1.'} help="Checks whether the call would be allowed, without consuming tokens.">${(f) => html`
       <div class="row"><input ...${f} type="text" inputmode="numeric" name="tokens" value=${text} onInput=${(e) => set(e.target.value)} style=${{ maxWidth: '9rem' }} /><button class="button">Check</button>
-      ${asked && a.would_allow !== undefined && html`<${Badge} tone=${a.would_allow ? 'good' : 'bad'}>${a.would_allow ? `${count(Number(asked))} would be allowed` : `${count(Number(asked))} would be denied, ${isNever(a.retry_after_ms) ? 'and is above the limit' : `allowed in ${span(a.retry_after_ms)}`}`}<//>`}</div>`}<//></form>`;
+      ${asked && a.would_allow !== undefined && html`<${Badge} tone=${a.would_allow ? 'good' : 'bad'}>${a.would_allow ? `${count(Number(asked))} would be allowed` : `${count(Number(asked))} would be denied, ${until}`}<//>`}</div>`}<//></form>`;
 }
 
 function Denial({ x }) {
   const d = x.last_denial;
   if (!d || d.from_episode) return html`<p class="hint">No recent denial on this node.</p>`;
-  const now = d.passes === undefined ? '' : d.passes ? 'The same call would be allowed.' : `The same call ${allowedIn(d.passes_in_ms)}.`;
+  const now = d.passes === undefined || x.state.stopped ? '' : d.passes ? 'The same call would be allowed.' : `The same call ${allowedIn(d.passes_in_ms)}.`;
   return html`<h3>Last denial on this node</h3>
     <${Facts} of=${[
       ['Time', `${span(d.age_ms)} ago`],
@@ -172,7 +156,7 @@ function Denial({ x }) {
       d.detail && ['Message', d.detail],
       ['Requested', `${plural(d.tokens, 'token')}${x.state.limits || d.detail ? '' : `, ${count(d.remaining)} were available`}`],
       !d.detail && ['Denied by', d.pool ? html`the pool <code>${d.pool}</code>` : html`<code>${d.policy || 'default'}</code>`],
-      d.cause !== 'model' && d.cause !== 'too_large' && ['Retry-After', span(d.retry_after_ms)],
+      !['model', 'too_large', 'stopped'].includes(d.cause) && ['Retry-After', span(d.retry_after_ms)],
       ['Denials', plural(d.count, 'time')],
       now && ['Now', now]]} />`;
 }
@@ -223,47 +207,30 @@ const Buckets = ({ a }) => html`<${Table} caption="Buckets" rows=${a.buckets} ro
   { name: 'Level', num: true, cell: (b) => `${count(b.level)} / ${count(b.limit)}` },
   { name: 'Consumed', num: true, cell: (b) => count(b.consumed) }]} />`;
 
-function Act({ agent, act, close, done }) {
-  const name = html`<code>${agent}</code>`;
-  if (act === 'refund') return html`<${Refund} agent=${agent} close=${close} done=${done} />`;
-  // A key with a scope may not call /v1/changes, but its reset changes only the agent, too.
-  const wholeTenant = !scoped(session.get().who);
-  const own = { reset: { owner: agent, scope: 'agent' } };
-  const effects = wholeTenant && html`<${Effects} change=${own} />`;
-  if (act === 'reset') {
-    return html`<${Confirm} title="Reset this agent?" verb="Reset agent" close=${close} act=${async () => {
-      await (wholeTenant ? call('POST', '/v1/changes', { body: own }) : call('POST', path`/v1/agents/${agent}/reset`));
-      tell('Agent reset.');
-      done();
-    }}><p>The own limits of ${name} become full on all nodes. The limits of its teams, its totals and its prepaid balances stay as they are.</p>${effects}<//>`;
-  }
-  if (act === 'forget') {
-    return html`<${Confirm} title="Delete this agent?" danger verb="Delete agent" close=${close} act=${async () => {
-      await call('DELETE', path`/v1/agents/${agent}`);
-      tell(`${agent} deleted.`);
-      location.hash = '#/agents';
-    }}><p>${name} and its totals are deleted on all nodes. It loses its prepaid credit and its top-ups, and begins again like a new agent.</p>
-      ${wholeTenant && html`<${Effects} change=${{ reset: { ...own.reset, deletes: true } }} />`}<//>`;
-  }
-  return null;
+// A key with a scope may not call /v1/changes or /v1/effects, but its reset changes only the agent, too.
+const isWholeTenant = () => !scoped(session.get().who);
+
+function Reset({ agent, close }) {
+  const body = { reset: { owner: agent, scope: 'agent' } };
+  return html`<${Form} id="reset" title="Reset this agent?" verb="Reset agent" close=${close} act=${async (send) => {
+    await (isWholeTenant() ? send('POST', '/v1/changes', { body }) : send('POST', path`/v1/agents/${agent}/reset`));
+    tell('Agent reset.');
+  }}><p>The own limits of <code>${agent}</code> become full on all nodes. The limits of its teams, its totals and its prepaid balances stay as they are.</p>
+    ${isWholeTenant() && html`<${Effects} change=${body} />`}<//>`;
 }
 
-function Refund({ agent, close, done }) {
-  const [tokens, set] = useState('');
-  const [fault, setFault] = useState('');
-  const first = useRef(null);
-  useEffect(() => first.current?.focus(), []);
-  const go = async () => {
-    try {
-      const { data } = await call('POST', path`/v1/agents/${agent}/refund`, { body: { tokens: parsed(tokens) } });
-      tell(`${plural(data.refunded, 'token')} refunded.`);
-      done();
-      close();
-    } catch (err) {
-      setFault(err.message);
-    }
-  };
-  return html`<${Dialog} title="Refund tokens" close=${close} form=${go} footer=${html`
-      <button type="button" class="button" onClick=${close}>Cancel</button><button class="button primary" disabled=${Boolean(whole(parsed(tokens), { low: 1, need: true }))}>Refund tokens</button>`}>
-    <${Field} label="Tokens" fault=${fault || whole(parsed(tokens), { low: 1 })} help="At most the consumed tokens that this node knows of.">${(f) => html`<input ...${f} ref=${first} type="text" inputmode="numeric" value=${tokens} onInput=${(e) => set(e.target.value)} />`}<//><//>`;
+const Delete = ({ agent, close }) => html`<${Form} id="delete-agent" title="Delete this agent?" danger verb="Delete agent" close=${close} act=${async (send) => {
+  await send('DELETE', path`/v1/agents/${agent}`);
+  tell(`${agent} deleted.`);
+  location.hash = '#/agents';
+}}><p><code>${agent}</code> and its totals are deleted on all nodes. It loses its prepaid credit and its top-ups, and begins again like a new agent.</p>
+  ${isWholeTenant() && html`<${Effects} change=${{ reset: { owner: agent, scope: 'agent', deletes: true } }} />`}<//>`;
+
+function Refund({ agent, close }) {
+  const [text, set] = useState('');
+  const tokens = parsed(text);
+  const fault = whole(tokens, { low: 1, need: true });
+  const act = async (send) => tell(`${plural((await send('POST', path`/v1/agents/${agent}/refund`, { body: { tokens } })).data.refunded, 'token')} refunded.`);
+  return html`<${Form} id="refund" title="Refund tokens" verb="Refund tokens" ready=${!fault} act=${act} close=${close}>
+    <${Text} label="Tokens" fault=${text && fault} help="At most the consumed tokens that this node knows of." inputmode="numeric" value=${text} set=${set} /><//>`;
 }

@@ -1,11 +1,11 @@
 // The audit log of the cluster.
 import { html, useState } from '../dom.js';
-import { get, query } from '../api.js';
-import { Badge, Card, Empty, Fault, Icon, Loading, Notice, Page, Search, Segments, Table } from '../parts.js';
+import { Badge, Card, Empty, Icon, Notice, Page, Search, Segments } from '../parts.js';
 import { Diff } from '../editor.js';
 import { can } from '../session.js';
 import { UndoDialog } from '../undo.js';
-import { usePages } from '../virtual.js';
+import { useChoice } from '../place.js';
+import { List, useList } from '../table.js';
 import { count, lately } from '../format.js';
 
 const results = [['', 'All'], ['done', 'Done'], ['refused', 'Refused'], ['failed', 'Failed']];
@@ -48,17 +48,13 @@ function Changes({ e, undo }) {
 }
 
 export default function Audit() {
-  const [missing, setMissing] = useState([]);
-  const [search, setSearch] = useState('');
-  const [result, setResult] = useState('');
+  const [search, setSearch] = useChoice('search');
+  const [result, setResult] = useChoice('result');
   const [undoing, undo] = useState('');
   const isFiltered = Boolean(search.trim() || result);
-  const pages = usePages(async (cursor, signal) => {
-    const d = await get(`/v1/audit${query({ cursor: cursor || 'newest', limit: 200, search: search.trim(), result })}`, { signal });
-    setMissing([...(d.unreachable || []), ...(d.lost || []).map((name) => `${name} (removed, or with a new disk)`)]);
-    return { rows: d.entries, next: d.next };
-  }, [search.trim(), result]);
-  const again = html`<button class="button" onClick=${pages.reload}><${Icon} name="refresh" />Refresh</button>`;
+  const list = useList('/v1/audit', 'entries', { cursor: 'newest', search: search.trim(), result }, { cursor: 'cursor' });
+  const missing = [...(list.data?.unreachable || []), ...(list.data?.lost || []).map((name) => `${name} (removed, or with a new disk)`)];
+  const again = html`<button class="button" onClick=${list.reload}><${Icon} name="refresh" />Refresh</button>`;
   return html`<${Page} title="Audit log" hint="Attempts to change configuration, access or membership, newest first." actions=${again}>
     ${missing.length > 0 && html`<${Notice} tone="warn" title="The log is incomplete">${`The entries of ${missing.join(', ')} are missing.`}<//>`}
     <div class="toolbar">
@@ -66,14 +62,11 @@ export default function Audit() {
       <${Segments} label="Result" value=${result} choose=${setResult} options=${results} />
     </div>
     <${Card} flush wide="audit">
-      ${pages.rows.length > 0 && html`<${Table} caption="Audit log" rows=${pages.rows} rowKey=${(e) => `${e.node} ${e.seq}`} columns=${[
+      <${List} caption="Audit log" of=${list} rowKey=${(e) => `${e.node} ${e.seq}`} columns=${[
         { name: 'When and who', cell: (e) => html`<${Author} e=${e} />` },
-        { name: 'What', cell: (e) => html`<${Changes} e=${e} undo=${undo} />` }]} />`}
-      ${pages.loading && html`<${Loading} />`}
-      ${pages.error && html`<${Fault} error=${pages.error} retry=${pages.again} />`}
-      ${pages.done && !pages.rows.length && isFiltered && html`<${Empty} icon="search" title="No entry matches">Try a shorter text, or all results.<//>`}
-      ${pages.done && !pages.rows.length && !isFiltered && html`<${Empty} icon="audit" title="No entries yet">Changes to policies, pools, prices, keys, tenants and members appear here.<//>`}
-      ${pages.next && html`<div class="status-line"><button class="button small" onClick=${pages.more}>Older entries</button></div>`}<//>
-    ${undoing && html`<${UndoDialog} request=${undoing} done=${pages.reload} close=${() => undo('')} />`}
+        { name: 'What', cell: (e) => html`<${Changes} e=${e} undo=${undo} />` }]}
+        empty=${isFiltered ? html`<${Empty} icon="search" title="No entry matches">Try a shorter text, or all results.<//>`
+    : html`<${Empty} icon="audit" title="No entries yet">Changes to policies, pools, prices, keys, tenants and members appear here.<//>`} /><//>
+    ${undoing && html`<${UndoDialog} request=${undoing} close=${() => undo('')} />`}
   <//>`;
 }

@@ -2,8 +2,10 @@
 import { html, useState } from '../dom.js';
 import { can } from '../session.js';
 import { useLoad } from '../load.js';
-import { call, get } from '../api.js';
-import { Badge, Card, Confirm, Empty, Icon, Loaded, Notice, Page, Table, Tile, Tiles, tell } from '../parts.js';
+import { get } from '../api.js';
+import { Badge, Card, Empty, Icon, Loaded, Notice, Page, Tile, Tiles, tell } from '../parts.js';
+import { Table } from '../table.js';
+import { Form } from '../submit.js';
 import { Activity } from '../activity.js';
 import { count, plural, span } from '../format.js';
 
@@ -28,10 +30,9 @@ export default function Cluster() {
   return html`<${Page} title="Cluster" hint="Members, as seen by this node, and their last five minutes.">
     <${Loaded} of=${load} lines=${6}>${(c) => html`<${View} c=${c} forget=${setForget} checks=${checks} />`}<//>
     <${Activity} />
-    ${forget && html`<${Confirm} title=${`Forget ${forget.name}?`} danger verb="Forget permanently" close=${() => setForget(null)} act=${async () => {
-      await call('POST', '/v1/cluster/forget', { body: { member: forget.node } });
+    ${forget && html`<${Form} id="forget-node" title=${`Forget ${forget.name}?`} danger verb="Forget permanently" close=${() => setForget(null)} act=${async (send) => {
+      await send('POST', '/v1/cluster/forget', { body: { member: forget.node } });
       tell(`${forget.name} forgotten.`);
-      load.reload();
     }}>
       <p>The cluster no longer waits for data of this member. If it starts again, it joins as a new node.</p><//>`}
   <//>`;

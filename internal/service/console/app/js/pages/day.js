@@ -4,8 +4,9 @@ import { html } from '../dom.js';
 import { addressOf } from '../address.js';
 import { all, get, query } from '../api.js';
 import { useLoad } from '../load.js';
-import { Card, Empty, Loaded, Page, Table, Tiles } from '../parts.js';
-import { count, decimal, nanos, percent, placesOf } from '../format.js';
+import { Card, Empty, Loaded, Page, Tiles } from '../parts.js';
+import { Table } from '../table.js';
+import { decimal, nanos, percent, placesOf } from '../format.js';
 import { Total, addDays, amountOf, countOf, dayAddress, statementPath, todayIn } from '../spending.js';
 
 /**
@@ -24,9 +25,6 @@ const levels = [
   { title: 'People and agents', column: 'Name', dimension: 'agent', by: 'team,agent' },
   { title: 'Models', column: 'Model', dimension: 'model', by: 'team,model' },
 ];
-
-// mostRows bounds the table, which begins with the largest amount.
-const mostRows = 200;
 
 /** @param {string} name */
 const label = (name) => name || 'No team';
@@ -47,16 +45,17 @@ async function loadDay(day, filter, chosen, signal) {
 /** @param {{day: string, asked: URLSearchParams}} props */
 export function Day({ day, asked }) {
   const filter = { zone: asked.get('zone'), team: asked.get('team'), provider: asked.get('provider') };
+  const kept = { ...filter, period: asked.get('period') }; // for the way back
   const chosen = asked.getAll('of').slice(0, levels.length - 1);
   const load = useLoad((signal) => loadDay(day, filter, chosen, signal), []);
   const titles = [longDay.format(Date.parse(day)), ...chosen.map(label)];
-  const above = titles.slice(0, -1).map((title, n) => html` / <a href=${dayAddress(day, filter, chosen.slice(0, n))}>${title}</a>`);
+  const above = titles.slice(0, -1).map((title, n) => html` / <a href=${dayAddress(day, kept, chosen.slice(0, n))}>${title}</a>`);
   const only = [filter.team, filter.provider].filter(Boolean).join(' and ');
-  const step = (n, text) => html`<a class="button" href=${dayAddress(addDays(day, n), filter, chosen)}>${text}</a>`;
-  return html`<${Page} title=${titles.at(-1)} crumbs=${html`<a href=${`#/spending${query({ team: filter.team })}`}>Spending</a>${above}`}
+  const step = (n, text) => html`<a class="button" href=${dayAddress(addDays(day, n), kept, chosen)}>${text}</a>`;
+  return html`<${Page} title=${titles.at(-1)} crumbs=${html`<a href=${`#/spending${query(kept)}`}>Spending</a>${above}`}
       hint=${`The day is in ${filter.zone || 'UTC'}.${only && ` Only the usage of ${only}.`}`}
       actions=${html`${step(-1, 'Previous day')}${day < todayIn(filter.zone) && step(1, 'Next day')}`}>
-    <${Loaded} of=${load}>${(s) => html`<${Parts} ...${s} level=${levels[chosen.length]} addressOf=${(name) => dayAddress(day, filter, [...chosen, name])} />`}<//>
+    <${Loaded} of=${load}>${(s) => html`<${Parts} ...${s} level=${levels[chosen.length]} addressOf=${(name) => dayAddress(day, kept, [...chosen, name])} />`}<//>
   <//>`;
 }
 
@@ -71,8 +70,8 @@ function Parts({ items, currency, level, addressOf }) {
     ? html`<span class="name clip" title=${name}>${name}</span>`
     : html`<a class="name clip" title=${name} href=${addressOf(name)}>${label(name)}</a>`);
   return html`<${Tiles}><${Total} name="Total" total=${total} currency=${currency} lacks=${items.some((i) => i.incomplete || i.amount === undefined)} /><//>
-    <${Card} flush wide="ranking" title=${level.title} hint=${items.length > mostRows && `the first ${mostRows} of ${count(items.length)}`}>
-      <${Table} caption=${`${level.title} of the day`} rows=${items.slice(0, mostRows)} rowKey=${nameOf} columns=${[
+    <${Card} flush wide="ranking" title=${level.title}>
+      <${Table} caption=${`${level.title} of the day`} rows=${items} rowKey=${nameOf} columns=${[
         { name: level.column, cell: (i) => html`${cell(nameOf(i))}<span class="share" style=${{ '--part': `${share(i) * 100}%` }}></span>` },
         { name: 'Calls', num: true, hide: true, cell: countOf },
         { name: 'Share', num: true, hide: true, cell: (i) => (i.amount === undefined ? '–' : percent(share(i))) },

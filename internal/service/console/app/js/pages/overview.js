@@ -7,10 +7,11 @@ import { useLoad } from '../load.js';
 import { get } from '../api.js';
 import { addressOf } from '../address.js';
 import { Chart } from '../chart.js';
-import { Age, Badge, Card, Empty, Loaded, Notice, Page, Table, Tile, Tiles } from '../parts.js';
+import { Age, Badge, Card, Empty, Loaded, Notice, Page, Tile, Tiles } from '../parts.js';
+import { Table } from '../table.js';
 import { count, minute, percent, plural, stretch } from '../format.js';
 import { Providers } from '../providers.js';
-import { EndedKeys, Refused, causeName, useRefusals } from '../refusals.js';
+import { Causes, EndedKeys, Refused, causeName, useRefusals } from '../refusals.js';
 import { FirstSteps } from '../first.js';
 import { MonthTiles, amountOf, useNearestBudgets, useSummary } from '../spending.js';
 import { MissingNodes, RangeChoice, ranges, sinceText, stepName, useTraffic } from '../traffic.js';
@@ -32,6 +33,7 @@ function viewOf(query) {
 /** @param {View} view */
 const linkTo = (view) => `#/overview?${new URLSearchParams(Object.entries(view).filter(([, value]) => value !== undefined))}`;
 
+const longest = { policies: 1000, agents: 100 }; // lists that a node sends
 const wholeRange = { from: undefined, to: undefined };
 const allPolicies = { policy: undefined, inline: undefined };
 
@@ -46,7 +48,7 @@ export default function Overview({ query }) {
 /** @param {{view: View}} props */
 function OfTenant({ view }) {
   const range = ranges[view.range];
-  const load = useTraffic({ last: range.last, policy: view.policy, inline: view.inline, policies: 50 }, range.every);
+  const load = useTraffic({ last: range.last, policy: view.policy, inline: view.inline, ...longest }, range.every);
   const refusals = useRefusals();
   const choose = (id) => { location.hash = linkTo({ ...view, ...wholeRange, range: id }); };
   return html`<${Page} title="Overview" hint=${`Calls on all nodes, ${range.text}.`} actions=${html`<${RangeChoice} value=${view.range} choose=${choose} />`}>
@@ -79,7 +81,7 @@ function Filter({ view }) {
 function History({ t, view }) {
   const { total } = t;
   const calls = total.allowed + total.denied;
-  const ofChoice = useTraffic(view.from ? { from: view.from, to: view.to, policy: view.policy, inline: view.inline, policies: 50 } : null, ranges[view.range].every);
+  const ofChoice = useTraffic(view.from ? { from: view.from, to: view.to, policy: view.policy, inline: view.inline, ...longest } : null, ranges[view.range].every);
   if (!calls) return html`<${MissingNodes} of=${t} /><${NoCalls} t=${t} view=${view} />`;
   return html`<${MissingNodes} of=${t} />
     <${Tiles}>
@@ -112,7 +114,7 @@ function Calls({ t, view }) {
       choose=${(i) => { location.hash = linkToStep(i); }} series=${[
         { name: 'Allowed', colour: 1, bars: true, values: t.steps.map((s) => s.allowed), heights: t.steps.map((s) => s.allowed + s.denied) },
         { name: 'Denied', colour: 2, bars: true, values: t.steps.map((s) => s.denied) }]} />
-    ${sinceText(t) && html`<p class="hint">${sinceText(t)}</p>`}<//>`;
+    <p class="hint">${sinceText(t)} If a node crashes, the calls of its last 30 seconds are missing.</p><//>`;
 }
 
 function policyCell(p, view) {
@@ -127,7 +129,11 @@ function Lists({ t, view, when }) {
   const knownSince = t.agents_since ? Date.parse(t.agents_since) : 0;
   const firstStepEnd = Math.max(Date.parse(t.from), Date.parse(t.since)) + t.step_seconds * 1000;
   const lacksAgents = t.total.denied > 0 && knownSince > firstStepEnd;
-  return html`<div class="grid">
+  const causes = Object.entries(t.causes);
+  const unknown = causes.reduce((rest, [, n]) => rest - n, t.total.denied);
+  return html`${t.total.denied > 0 && html`<${Card} title="Causes of denials" hint=${when}>
+    <${Causes} of=${unknown > 0 ? [...causes, ['not recorded', unknown]] : causes} /><//>`}
+  <div class="grid">
     <${Card} flush wide="w6" title="Policies" hint=${when}>
       <${Table} caption="Calls by policy" rows=${t.policies} rowKey=${(p) => `${p.kind} ${p.name}`} columns=${[
         { name: 'Policy', cell: (p) => policyCell(p, view) },
@@ -136,8 +142,8 @@ function Lists({ t, view, when }) {
         { name: 'Share denied', num: true, hide: true, cell: (p) => (p.denied ? percent(p.denied / (p.allowed + p.denied)) : html`<span class="soft">–</span>`) }]} /><//>
     <${Card} flush wide="w6" title="Most denied agents" hint=${when}>
       ${t.agents.length ? html`<${Table} caption="Most denied agents" rows=${t.agents} rowKey=${(a) => a.agent} columns=${[
-        { name: 'Agent', cell: (a) => html`<a class="name breaks" href=${addressOf('agents', a.agent)}>${a.agent}</a>` },
-        { name: 'Mostly by', hide: true, cell: (a) => html`<span class="soft breaks">${causeName(a.cause)}${a.limit && html` <code>${a.limit}</code>`}</span>` },
+        { name: 'Agent', cell: (a) => html`<a class="name breaks" href=${addressOf('agents', a.agent)}>${a.agent}</a>
+          <small class="soft block wraps">mostly by ${causeName(a.cause)}${a.limit && html` <code>${a.limit}</code>`}</small>` },
         { name: 'Denied', num: true, cell: (a) => html`${a.estimated && html`<span class="soft">about </span>`}${count(a.denied)}` }]} />`
     : html`<${Empty} icon="agents" title=${t.total.denied ? 'The nodes no longer know these agents' : 'Nobody was denied'} />`}
       ${lacksAgents && html`<p class="status-line">This list may lack denials before ${minute(t.agents_since)}.</p>`}<//>
@@ -158,7 +164,7 @@ function Money() {
 function MoneyTiles({ load }) {
   const s = load.data;
   const budgets = useNearestBudgets(1);
-  const budget = budgets.data?.budgets[0];
+  const budget = budgets.rows[0];
   const [first] = s.agents.items;
   return html`<${Tiles}><${MonthTiles} s=${s} />
     <${Tile} name="Highest spender" value=${amountOf(first, s.currency)} note=${html`<a class="name clip" href="#/spending">${first.name}</a>`} />

@@ -1,10 +1,11 @@
 // Policies.
-import { html, useState } from '../dom.js';
+import { html } from '../dom.js';
 import { addressOf } from '../address.js';
 import { can } from '../session.js';
 import { get, query } from '../api.js';
 import { Badge, Card, Empty, Icon, Notice, Page, Search } from '../parts.js';
-import { VirtualTable, usePages } from '../virtual.js';
+import { useChoice } from '../place.js';
+import { List, useList } from '../table.js';
 import { AssignedAgents } from '../assignments.js';
 import { useLoad } from '../load.js';
 import { count } from '../format.js';
@@ -66,6 +67,8 @@ function checkMaxRate(p) {
   return number(p.max_rate) || (hasBothRates && p.max_rate < p.min_rate ? 'Must be at least the minimum rate.' : '');
 }
 
+const checkAdapts = (p, field) => p[field] && (p.capacity === undefined || p.window) && 'This needs a limit in tokens that refills. Add one, or empty this field.';
+
 const kind = {
   one: 'Policy',
   title: 'Policies',
@@ -83,20 +86,21 @@ const kind = {
   about: (p, name) => html`
     ${p.team && html`<${Notice} action=${html`<a class="button small" href=${`#/teams/${encodeURIComponent(name)}`}>Open the team</a>`}>This policy is a team.<//>`}
     ${(p.pool || p.min_rate || p.max_rate) && !mayBeMember(p) && html`<${Gain} policy=${name} />`}`,
-  below: (p, name) => html`${hasBudgets(p) && html`<${Budgets} policy=${name} version=${JSON.stringify(p)} />`}<${AssignedAgents} policy=${name} />`,
+  below: (p, name) => html`${hasBudgets(p) && html`<${Budgets} policy=${name} />`}<${AssignedAgents} policy=${name} />`,
   check: (p) => faults({
     limits: checkLimits(p),
     floor: whole(p.floor),
     guarantee: number(p.guarantee),
     weight: number(p.weight),
-    min_rate: number(p.min_rate),
-    max_rate: checkMaxRate(p),
+    pool: checkAdapts(p, 'pool'),
+    min_rate: number(p.min_rate) || checkAdapts(p, 'min_rate'),
+    max_rate: checkMaxRate(p) || checkAdapts(p, 'max_rate'),
   }),
 };
 
 export default function Policies({ rest, isNew }) {
   if (rest.length) return html`<${PolicyEditor} name=${isNew ? undefined : rest.join('/')} />`;
-  return html`<${List} />`;
+  return html`<${All} />`;
 }
 
 const PolicyEditor = ({ name }) => html`<${Editor} kind=${kind} name=${name} currency=${useCurrency()} />`;
@@ -114,18 +118,15 @@ async function countAssigned(signal) {
   return counts && new Map(counts.map((one) => [one.policy, one.agents]));
 }
 
-function List() {
+function All() {
   const assigned = useLoad(countAssigned, []);
-  const [prefix, setPrefix] = useState('');
+  const [prefix, setPrefix] = useChoice('prefix');
   const currency = useCurrency();
-  const pages = usePages(async (after, signal) => {
-    const d = await get(`/v1/policies${query({ prefix, after, limit: 200 })}`, { signal });
-    return { rows: d.policies, next: d.next };
-  }, [prefix]);
+  const list = useList('/v1/policies', 'policies', { prefix });
   const create = can('manage') && html`<a class="button primary" href="#/policies/new"><${Icon} name="plus" />New policy</a>`;
   return html`<${Page} title="Policies" hint="One policy applies to an agent: the one with its name, else the assigned one, else the most specific pattern." actions=${create}>
     <div class="toolbar"><${Search} label="Search policies by prefix" placeholder="Prefix…" value=${prefix} search=${setPrefix} /></div>
-    <${Card} flush><${VirtualTable} caption="Policies" of=${pages} what="policies" rowKey=${(p) => p.name} columns=${[
+    <${Card} flush><${List} caption="Policies" of=${list} rowKey=${(p) => p.name} columns=${[
       { name: 'Policy', width: '22%', narrow: '46%', cell: (p) => html`<a class="name clip two-lines" href=${addressOf('policies', p.name)}>${p.name}</a>` },
       { name: 'Agents', hide: true, width: '15%', cell: (p) => agentsOf(p, assigned.data) },
       { name: 'Limits', cell: (p) => html`<span class="two-lines">${summary(p, currency)} ${shadowOf(p)}</span>` },

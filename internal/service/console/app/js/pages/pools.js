@@ -1,16 +1,17 @@
 // Pools: shared capacities of downstream services.
-import { html, useRef, useStore } from '../dom.js';
+import { html, useStore } from '../dom.js';
 import { addressOf } from '../address.js';
 import { can } from '../session.js';
-import { useLoad } from '../load.js';
-import { get, path } from '../api.js';
+import { useLoad, useSamples } from '../load.js';
+import { all, get, path } from '../api.js';
 import { Gain } from '../gain.js';
 import { DemandChart } from '../demand.js';
 import { capacityOf, Queue } from '../queue.js';
 import { live } from '../live.js';
 import { Editor } from '../editor.js';
 import { faults, number, whole } from '../checks.js';
-import { Badge, Card, Empty, Facts, Icon, Loaded, Notice, Page, Table, Tile, Tiles } from '../parts.js';
+import { Badge, Card, Empty, Facts, Icon, Loaded, Notice, Page, Tile, Tiles } from '../parts.js';
+import { List, Table, useList } from '../table.js';
 import { count, millis, percent, plural, rate, span } from '../format.js';
 
 const kind = {
@@ -20,6 +21,7 @@ const kind = {
   page: 'pools',
   nameHelp: 'Policies refer to the pool by this name.',
   after: 'The agents then use the rates of their policies.',
+  effects: (change) => change.delete && html`<${Users} pool=${change.delete[0]} />`,
   fresh: {},
   drop: ['status', 'queue'],
   groups: [{ title: 'Queue', fields: [
@@ -44,37 +46,36 @@ const kind = {
 };
 
 export default function Pools({ rest, isNew }) {
-  if (!rest.length) return html`<${List} />`;
+  if (!rest.length) return html`<${All} />`;
   if (isNew) return html`<${Editor} kind=${kind} />`;
   const name = rest.join('/');
   return html`<${Editor} kind=${kind} name=${name}><${Status} name=${name} /><//>`;
 }
 
-function List() {
-  const load = useLoad(async (signal) => {
-    const { pools } = await get('/v1/pools?limit=200', { signal });
-    return Promise.all(pools.map((p) => get(path`/v1/pools/${p.name}`, { signal }).catch(() => p)));
-  }, [], { every: 3000 });
+function Users({ pool }) {
+  return html`<${Loaded} of=${useLoad((signal) => all('/v1/policies', 'policies', signal), [])} lines=${1}>${(policies) => html`
+    <p>Policies that use this pool: ${policies.filter((p) => p.pool === pool).map((p) => p.name).join(', ') || 'none'}.</p>`}<//>`;
+}
+
+function All() {
+  const list = useList('/v1/pools', 'pools', {}, { every: 3000, each: (p, signal) => get(path`/v1/pools/${p.name}`, { signal }).catch(() => p) });
   const create = can('manage') && html`<a class="button primary" href="#/pools/new"><${Icon} name="plus" />New pool</a>`;
   return html`<${Page} title="Pools and refill" hint="Agents of a pool share the capacity of a downstream service. For a rate, “here” means on this node; a queue is for all nodes." actions=${create}>
-    <${Card} flush><${Loaded} of=${load} lines=${5}>${(pools) => (pools.length
-      ? html`<${Table} caption="Pools" rows=${pools} rowKey=${(p) => p.name} columns=${[
+    <${Card} flush><${List} caption="Pools" of=${list} rowKey=${(p) => p.name} columns=${[
         { name: 'Pool', cell: (p) => html`<a class="name" href=${addressOf('pools', p.name)}>${p.name}</a>` },
         { name: 'Demand here', num: true, cell: (p) => (p.queue ? `${count(p.queue.waiting)} waiting` : html`${rate(p.status?.offered)} <span class="soft">/s</span>`) },
         { name: 'Admitted here', num: true, hide: true, cell: (p) => (p.queue ? `${count(p.queue.running)} running` : html`${rate(p.status?.admitted)} <span class="soft">/s</span>`) },
         { name: 'Capacity', num: true, cell: (p) => (p.queue ? capacityOf(p.queue) : html`${rate(p.status?.agreed ?? p.capacity_per_second)} <span class="soft">/s</span>`) },
         { name: 'Forecast here', num: true, hide: true, cell: (p) => !p.queue && html`${rate(p.status?.forecast.mean)} <span class="soft">≤ ${rate(p.status?.forecast.bound)}</span>` },
         { name: 'Agents here', num: true, hide: true, cell: (p) => !p.queue && count(p.status?.agents) },
-        { name: 'Model', cell: (p) => !p.queue && p.status && html`<${Model} f=${p.status.forecast} />` }]} />`
-      : html`<${Empty} icon="pools" title="No pools yet" action=${create}>A pool shares the capacity of a downstream service, such as a model endpoint, between agents.<//>`)}<//><//>
+        { name: 'Model', cell: (p) => !p.queue && p.status && html`<${Model} f=${p.status.forecast} />` }]}
+      empty=${html`<${Empty} icon="pools" title="No pools yet" action=${create}>A pool shares the capacity of a downstream service, such as a model endpoint, between agents.<//>`} /><//>
   <//>`;
 }
 
 const Model = ({ f }) => (f.fallback
   ? html`<${Badge} tone="warn">fallback: ${(f.reason || 'low trust').replaceAll('_', ' ')}<//>`
   : html`<${Badge}>in use<//>`);
-
-const remembered = 300;
 
 function Status({ name }) {
   const load = useLoad((signal) => get(path`/v1/pools/${name}?top=20`, { signal }), [name], { every: 1000 });
@@ -85,16 +86,10 @@ function Status({ name }) {
 // useMoments returns the samples of the pool from the stream of the node, or else those recorded by this page.
 function useMoments(name, status) {
   const l = useStore(live);
-  const kept = useRef({ times: [], of: [] });
-  const seen = useRef(null);
-  if (status && seen.current !== status) {
-    seen.current = status;
-    const now = { ...status, forecast: status.forecast.mean, bound: status.forecast.bound };
-    kept.current = { times: [...kept.current.times, Date.now()].slice(-remembered), of: [...kept.current.of, now].slice(-remembered) };
-  }
+  const samples = useSamples(status, 300);
   const of = l.pulses.map((p) => p.pools?.find((x) => x.name === name));
-  if (!of.some(Boolean)) return { ...kept.current, since: 'since this page was opened' };
-  return { times: l.pulses.map((p) => p.at_ms), of, since: 'last five minutes' };
+  if (of.some(Boolean)) return { times: l.pulses.map((p) => p.at_ms), of, since: 'last five minutes' };
+  return { times: samples.map((s) => s.at), of: samples.map(({ value: s }) => ({ ...s, forecast: s.forecast.mean, bound: s.forecast.bound })), since: 'since this page was opened' };
 }
 
 function View({ p, moments }) {
@@ -111,7 +106,7 @@ function View({ p, moments }) {
       <${Tile} name="Total capacity" value=${rate(s.agreed)} unit="/s" note=${`estimate of this node: ${rate(s.estimate)}`} />
       <${Tile} name="Share of this node" value=${rate(s.part)} unit="/s" note=${`${percent(s.share)} of the pool`} />
       <${Tile} name="Guarantees" value=${percent(s.guarantee_scale)} tone=${s.guarantee_scale < 1 ? 'warn' : ''} note=${s.guarantee_scale < 1 ? 'guarantees exceed the capacity' : 'are covered'} />
-      <${Tile} name="Agents on this node" value=${count(s.agents)} note=${`${rate(s.borrowed)} per second borrowed`} />
+      <${Tile} name="Agents on this node" value=${count(s.agents)} note=${`${rate(s.borrowed)} per second beyond guarantees`} />
     <//>
     <${Card} title="Forecast and demand on this node" hint=${`tokens per second, ${moments.since}`}>
       <${DemandChart} label="Demand and forecast" height=${240} times=${moments.times} of=${moments.of} /><//>
@@ -131,7 +126,7 @@ function View({ p, moments }) {
         <${Facts} of=${[
           ['Tokens asked', count(s.totals.offered)],
           ['Tokens admitted', count(s.totals.admitted)],
-          ['– borrowed', count(s.totals.borrowed)],
+          ['– beyond the guarantees', count(s.totals.borrowed)],
           ['Requests denied', count(throttled)],
           ...(throttled ? [
             ['– pool empty', count(s.totals.throttled_unavoidable)],

@@ -1,9 +1,11 @@
 // The page for the person who pays: the total, its days, and who spent it on what.
-import { html, useState } from '../dom.js';
+import { html } from '../dom.js';
 import { get, query } from '../api.js';
 import { useLoad } from '../load.js';
+import { useChoice } from '../place.js';
 import { useTeams } from '../teamforms.js';
-import { Age, Card, Empty, Loaded, Notice, Page, Segments, Table, Tile, Tiles } from '../parts.js';
+import { Age, Card, Empty, Loaded, Notice, Page, Segments, Tile, Tiles } from '../parts.js';
+import { Table } from '../table.js';
 import { count, percent, placesOf, plural } from '../format.js';
 import { DownloadCSV, Lacks, MonthTiles, Total, addDays, amountOf, dayName, dimensionNames, monthEnd, todayIn, useNearestBudgets, useSummary } from '../spending.js';
 import { BudgetTable } from '../budgets.js';
@@ -34,21 +36,22 @@ const Filter = ({ label, names, value, choose }) => html`<select aria-label=${la
   <option value="">All ${label.toLowerCase()}s</option>${[...new Set([...names, value])].filter(Boolean).sort().map((n) => html`<option value=${n} selected=${n === value}>${n}</option>`)}</select>`;
 
 export default function Spending({ rest: [day], query: asked }) {
-  return Date.parse(day) ? html`<${Day} key=${String(asked)} day=${day} asked=${asked} />` : html`<${Period} asked=${asked} />`;
+  return Date.parse(day) ? html`<${Day} key=${String(asked)} day=${day} asked=${asked} />` : html`<${Period} />`;
 }
 
-function Period({ asked }) {
-  const [team, setTeam] = useState(asked.get('team') || '');
-  const [provider, setProvider] = useState('');
-  const [name, setName] = useState('month');
-  const [zone, setZone] = useState('');
-  const [chosen, choose] = useState('');
+function Period() {
+  const [team, setTeam] = useChoice('team');
+  const [provider, setProvider] = useChoice('provider');
+  const [name, setName] = useChoice('period', 'month');
+  const [zone, setZone] = useChoice('zone');
+  const [chosen, choose] = useChoice('by');
   const period = { ...periodOf(name, zone), team, provider };
   const teams = useTeams().data || [];
   const providers = useLoad((signal) => get(`/v1/usage${query({ ...period, provider: '', group_by: 'provider' })}`, { signal }), [name, zone, team]).data?.items || [];
   const load = useSummary(period);
   const budgets = html`<${NearestBudgets} load=${useNearestBudgets(5)} />`;
-  const by = chosen || (team ? 'agent' : load.data?.parents.items.some((i) => i.name) ? 'parent' : 'model');
+  const usual = team ? 'agent' : load.data?.parents.items.some((i) => i.name) ? 'parent' : 'model';
+  const by = Object.hasOwn(rankings, chosen) ? chosen : usual;
   const local = Intl.DateTimeFormat().resolvedOptions().timeZone;
   return html`<${Page} title="Spending" hint=${`What the calls of models cost. Days are in ${zone || 'UTC'}.`} actions=${html`
       <${Segments} label="Period" options=${periods} value=${name} choose=${setName} />
@@ -56,7 +59,7 @@ function Period({ asked }) {
       <${DownloadCSV} by=${['day', by]} ...${period} />`}>
     <div class="toolbar filters"><${Filter} label="Team" names=${teams.map((t) => t.name)} value=${team} choose=${setTeam} />
       <${Filter} label="Provider" names=${providers.map((i) => i.provider)} value=${provider} choose=${setProvider} /></div>
-    <${Loaded} of=${load} lines=${6}>${(s) => (s.agents.count ? html`<${Summary} s=${s} filter=${{ team, provider }} running=${name === 'month'} by=${by} choose=${choose} budgets=${budgets} />`
+    <${Loaded} of=${load} lines=${6}>${(s) => (s.agents.count ? html`<${Summary} s=${s} filter=${{ team, provider, period: name }} running=${name === 'month'} by=${by} choose=${choose} budgets=${budgets} />`
     : html`<section class="card"><${Empty} icon="usage" title="No usage in this period">The sidecar and the SDKs report the calls of models.
         Other programs use <code>POST /v1/usage</code>, and <code>clawd usage import</code> reads the export of a provider.<//></section>${budgets}`)}<//>
   <//>`;
@@ -80,9 +83,9 @@ function Summary({ s, filter, running, by, choose, budgets }) {
 
 function NearestBudgets({ load }) {
   if (load.error && !load.data) return html`<${Notice} tone="warn" title="The budgets cannot be loaded">${load.error.message}<//>`;
-  if (!load.data?.budgets.length) return null;
+  if (load.isEmpty) return null;
   return html`<${Card} flush title="Budgets nearest to their end" hint="in their running period" actions=${html`<${Age} of=${load} />`}>
-    <${BudgetTable} budgets=${load.data.budgets} /><//>`;
+    <${BudgetTable} budgets=${load.rows} pager=${load.pager} /><//>`;
 }
 
 function Ranking({ s, filter, by }) {
@@ -90,7 +93,7 @@ function Ranking({ s, filter, by }) {
   const { items, count: all } = of(s);
   const places = placesOf(items.map((i) => i.amount));
   const share = (i) => (Number(s.total) && i.amount ? Number(i.amount) / Number(s.total) : 0);
-  return html`<${Card} flush wide="w6 ranking" title=${title} actions=${html`<a href=${`#/usage${query({ by, from: s.from, to: s.to, zone: s.zone, ...filter })}`}>
+  return html`<${Card} flush wide="w6 ranking" title=${title} actions=${html`<a href=${`#/usage${query({ by, from: s.from, to: s.to, zone: s.zone, ...filter, period: '' })}`}>
       ${all > items.length ? `All ${count(all)}` : 'Statement'}</a>`}>
     <${Table} caption=${`${title} by spending`} rows=${items} rowKey=${(i) => i.name} columns=${[
       { name: dimensionNames[by], cell: (i) => html`${cell(i)}<span class="share" title=${`${percent(share(i))} of the total`} style=${{ '--part': `${share(i) * 100}%` }}></span>` },

@@ -4,14 +4,16 @@ import { addressOf } from '../address.js';
 import { can, isLead } from '../session.js';
 import { useLoad } from '../load.js';
 import { get, path, query } from '../api.js';
-import { Badge, Card, Dialog, Empty, Icon, Loaded, Meter, Notice, Page, Search, SortedTable, Tile, Tiles } from '../parts.js';
+import { Badge, Card, Dialog, Empty, Icon, Loaded, Meter, Notice, Page, Search, Tile, Tiles } from '../parts.js';
+import { useChoice } from '../place.js';
+import { SortedTable, Table, actions } from '../table.js';
 import { count, date, money, plural } from '../format.js';
-import { BudgetTable, Forecast, ToppedUp, amount, sizeOf } from '../budgets.js';
-import { DownloadCSV, Lacks, Total, useSummary } from '../spending.js';
+import { BudgetTable, Warning, ToppedUp, amount, sizeOf } from '../budgets.js';
+import { DownloadCSV, Forecast, Lacks, Total, useSummary } from '../spending.js';
 import { layersOf } from '../layers.js';
 import { People, matches } from '../people.js';
 import { Stack } from '../stack.js';
-import { Budget, Create, Models, Move, NewKey, Remove, Rename, ReplaceKeys, Secret, useTeams } from '../teamforms.js';
+import { Budget, Create, Models, Move, NewKey, Remove, Rename, ReplaceKeys, useTeams } from '../teamforms.js';
 
 const teamAddress = (name) => `#/teams/${encodeURIComponent(name)}`;
 const link = (address, name) => html`<a class="name breaks" href=${address}>${name}</a>`;
@@ -28,15 +30,15 @@ function Left({ of }) {
 }
 
 const spent = (of, currency) => html`${of.incomplete && html`<small class="lacking">at least </small>`}${money(of.spent, currency || 'USD', 2)}`;
-const forecast = { name: 'Forecast', hide: true, cell: (of) => (nearest(of) ? html`<${Forecast} b=${nearest(of)} />` : none) };
+const warning = { name: 'Warning', hide: true, cell: (of) => (nearest(of) ? html`<${Warning} b=${nearest(of)} />` : none) };
 
-export default function Teams({ rest, query: q }) {
+export default function Teams({ rest }) {
   if (isLead()) return html`<${OwnTeam} />`;
-  return rest.length ? html`<${Team} name=${rest.join('/')} wanted=${q.get('search') || ''} />` : html`<${List} />`;
+  return rest.length ? html`<${Team} name=${rest.join('/')} />` : html`<${List} />`;
 }
 
 function OwnTeam() {
-  return html`<${Loaded} of=${useTeams()}>${([team]) => html`<${Team} name=${team.name} wanted="" />`}<//>`;
+  return html`<${Loaded} of=${useTeams()}>${([team]) => html`<${Team} name=${team.name} />`}<//>`;
 }
 
 // Broken lists the members and keys whose calls are denied after simultaneous changes on two nodes,
@@ -46,8 +48,8 @@ function Broken() {
   const free = load.data?.without_budget || [];
   const broken = (load.data?.broken_references || []).map((b) => html`
     <${Notice} tone="bad" title=${`The calls of ${b.name} are denied`}>${`Cause: ${b.cause}. Repair: `}<code>${b.repair}</code><//>`);
-  const names = free.slice(0, 20).join(', ') + (free.length > 20 ? ` and ${free.length - 20} more` : '');
-  return html`${broken}${free.length > 0 && html`<${Notice} tone="warn" title="Some people have no budget">${names}<//>`}`;
+  return html`${broken}${free.length > 0 && html`<${Card} flush title="Some people have no budget">
+    <${Table} caption="People without a budget" rows=${free} rowKey=${String} columns=${[{ name: 'Person', cell: (name) => link(addressOf('agents', name), name) }]} /><//>`}`;
 }
 
 function NoTeams({ searched }) {
@@ -58,9 +60,8 @@ function NoTeams({ searched }) {
 function List() {
   const load = useTeams(30000);
   const [creating, create] = useState(false);
-  const [text, search] = useState('');
+  const [text, search] = useChoice('search');
   const [replacing, replace] = useState(false);
-  const [issued, setIssued] = useState(null);
   const buttons = can('manage') && html`
     ${can('issue') && load.data?.length > 0 && html`<button class="button" onClick=${() => replace(true)}><${Icon} name="key" />Replace a leaked key</button>`}
     <button class="button primary" onClick=${() => create(true)}><${Icon} name="plus" />New team</button>`;
@@ -73,47 +74,41 @@ function List() {
       { name: 'Members', num: true, hide: true, by: (t) => t.member_count, cell: (t) => count(t.member_count) },
       { name: 'This month', num: true, by: bySpending, cell: (t) => spent(t, t.currency) },
       { name: 'Left', by: byFractionLeft, cell: (t) => html`<${Left} of=${t} />` },
-      forecast]} />` : html`<${NoTeams} searched=${teams.length > 0} />`)}<//><//>
-    ${replacing && html`<${ReplaceKeys} close=${() => replace(false)} done=${setIssued} />`}
-    ${issued && html`<${Secret} of=${issued} close=${() => setIssued(null)} />`}
-    ${creating && html`<${Create} currency=${load.data?.[0]?.currency} close=${() => create(false)} done=${(_, name) => { location.hash = teamAddress(name); }} />`}
+      warning]} />` : html`<${NoTeams} searched=${teams.length > 0} />`)}<//><//>
+    ${replacing && html`<${ReplaceKeys} close=${() => replace(false)} />`}
+    ${creating && html`<${Create} currency=${load.data?.[0]?.currency} close=${() => create(false)} done=${(name) => { location.hash = teamAddress(name); }} />`}
   <//>`;
 }
 
-function Team({ name, wanted }) {
+function Team({ name }) {
   const load = useLoad((signal) => get(path`/v1/teams/${name}`, { signal }), [name], { every: 30000, scans: true });
   const [open, setOpen] = useState(null); // {View, ...its properties}
-  const [issued, setIssued] = useState(null);
   const team = load.data;
-  const changed = (result) => {
-    setIssued(result.key_file && result);
-    load.reload();
-  };
-  const show = (View, more) => setOpen({ View, of: team, done: changed, ...more });
+  const summary = useSummary({ team: name, isOff: isLead() }).data;
+  const show = (View, more) => setOpen({ View, of: team, ...more });
   const may = team && can('manage');
   const button = (label, View, more) => html`<button class="button" onClick=${() => show(View, more)}>${label}</button>`;
   return html`<${Page} title=${name} crumbs=${!isLead() && html`<a href="#/teams">Teams</a>${team?.parent && html` / <a href=${teamAddress(team.parent)}>${team.parent}</a>`}`}
       hint=${team && `Allowed models: ${team.models?.join(', ') || 'all'}.`} actions=${may && html`
         ${button('Change budget', Budget)}${button('Change models', Models)}
-        ${button('Rename', Rename, { done: (_, to) => { location.hash = teamAddress(to); } })}
+        ${button('Rename', Rename, { done: (to) => { location.hash = teamAddress(to); } })}
         ${!team.member_count && button('Delete', Remove, { done: () => { location.hash = '#/teams'; } })}`}>
-    <${Loaded} of=${load} lines=${6}>${(t) => html`<${Figures} team=${t} />
-      ${t.budgets.length > 0 && html`<${Card} flush title="Budgets"><${BudgetTable} budgets=${t.budgets} changed=${load.reload} /><//>`}
+    <${Loaded} of=${load} lines=${6}>${(t) => html`<${Figures} team=${t} summary=${summary} />
+      ${t.budgets.length > 0 && html`<${Card} flush title="Budgets"><${BudgetTable} budgets=${t.budgets} mayTopUp /><//>`}
       ${(t.members || []).filter((m) => m.spent_outside).map((m) => html`
         <${Notice}>${`${m.name} has spent another ${money(m.spent_outside, t.currency || 'USD', 2)} this month, while it was not below ${t.name}.`}<//>`)}
-      <${Members} team=${t} wanted=${wanted} show=${(may || isLead()) && show} />
-      ${!isLead() && html`<${ByProvider} name=${name} />`}`}<//>
+      <${Members} team=${t} show=${(may || isLead()) && show} />
+      <${ByProvider} name=${name} s=${summary} />`}<//>
     ${open && html`<${open.View} key=${open.View.name} ...${open} team=${name} currency=${team?.currency} show=${show} close=${() => setOpen(null)} />`}
-    ${issued && html`<${Secret} of=${issued} close=${() => setIssued(null)} />`}
   <//>`;
 }
 
-function Figures({ team }) {
+function Figures({ team, summary }) {
   const b = nearest(team);
   const keys = (team.members || []).reduce((sum, m) => sum + m.keys, 0);
   return html`<${Tiles}><${Total} name="This month" total=${team.spent} currency=${team.currency || 'USD'} lacks=${team.incomplete} />
     ${b && html`<${Tile} name="Left" value=${amount(b.unit, b.left, b.currency)} note=${html`of ${sizeOf(b)}<${ToppedUp} b=${b} />`} tone=${b.exhausted ? 'bad' : b.exhausted_at && 'warn'} />`}
-    ${b?.forecast && html`<${Tile} name="Forecast" value=${amount(b.unit, b.forecast, b.currency)} note=${`at the end of the ${b.period}`} />`}
+    ${summary && html`<${Forecast} s=${summary} />`}
     <${Tile} name="Members" value=${count(team.member_count)} note=${plural(keys, 'live key')} /><//>`;
 }
 
@@ -126,11 +121,11 @@ function memberCell(m) {
   return html`${name}${badges[m.kind] && html`<${Badge}>${badges[m.kind]}<//>`}`;
 }
 
-function Members({ team, wanted, show }) {
-  const [text, search] = useState(wanted);
+function Members({ team, show }) {
+  const [text, search] = useChoice('search');
   const members = team.members || [];
   const editable = (m) => m.kind === 'agent' || (m.kind === 'pattern' && !isLead());
-  return html`${(members.length > 10 || wanted) && html`<div class="toolbar"><${Search} label="Search members" placeholder="Name…" value=${text} search=${search} /></div>`}
+  return html`${(members.length > 10 || text) && html`<div class="toolbar"><${Search} label="Search members" placeholder="Name…" value=${text} search=${search} /></div>`}
     <${Card} flush title="Members" actions=${(can('manage') || isLead()) && html`<button class="button small primary" onClick=${() => show(Create)}><${Icon} name="plus" />Add member</button>`}>
     ${members.length ? html`<${SortedTable} caption="Members" first="This month" rows=${members.filter(matches(text))} rowKey=${(m) => `${m.kind} ${m.name}`} columns=${[
       { name: 'Member', by: (m) => m.name, cell: memberCell },
@@ -138,9 +133,9 @@ function Members({ team, wanted, show }) {
       { name: 'Left of own budget', hide: true, by: byFractionLeft, cell: (m) => (m.budgets.length ? html`<${Left} of=${m} />` : none) },
       { name: 'Own models', hide: true, cell: (m) => m.models?.join(', ') || none },
       { name: 'Keys', num: true, hide: true, cell: (m) => (m.keys && can('issue') ? html`<a aria-label=${`${plural(m.keys, 'key')} of ${m.name}`} href=${`#/access${query({ search: m.name })}`}>${m.keys}</a>` : m.keys || none) },
-      show && { name: html`<span class="hidden-visually">Actions</span>`, num: true, cell: (m) => editable(m) && html`
-        <button class="button small" aria-label=${`Edit ${m.name}`} onClick=${() => show(MemberMenu, { member: m.name, of: m })}>Edit</button>` },
-    ].filter(Boolean)} />` : html`<${Empty} icon="teams" title="No members yet" />`}<//>`;
+      show && actions((m) => editable(m) && html`
+        <button class="button small" aria-label=${`Edit ${m.name}`} onClick=${() => show(MemberMenu, { member: m.name, of: m })}>Edit</button>`),
+    ]} />` : html`<${Empty} icon="teams" title="No members yet" />`}<//>`;
 }
 
 function MemberMenu({ member, of, currency, show, close }) {
@@ -153,8 +148,7 @@ function MemberMenu({ member, of, currency, show, close }) {
       ${can('manage') && choice('Remove from the team', Remove, 'danger')}</div><//>`;
 }
 
-function ByProvider({ name }) {
-  const s = useSummary({ team: name }).data;
+function ByProvider({ name, s }) {
   if (!s?.agents.count) return null;
   return html`<${Lacks} s=${s} />
     <${Card} title="By day and provider" actions=${html`<a href=${`#/spending${query({ team: name })}`}>Other periods</a><${DownloadCSV} small by=${['agent', 'provider']} team=${name} />`}>

@@ -2,78 +2,67 @@
 import { html, useEffect, useState } from '../dom.js';
 import { useLoad } from '../load.js';
 import { get, query } from '../api.js';
-import { Badge, Card, Empty, Field, Loaded, Notice, Page, Table, Tile, Tiles } from '../parts.js';
+import { Badge, Card, Empty, Field, Loaded, Notice, Page, Search, Select, Tile, Tiles } from '../parts.js';
+import { useChoice } from '../place.js';
+import { List, Table, useList } from '../table.js';
 import { Corrections, CorrectPrice, VoidEvent } from '../corrections.js';
 import { can } from '../session.js';
 import { count, date, decimal, nanos, placesOf, price } from '../format.js';
 import { DownloadCSV, Total, amountOf, countOf, dimensionNames, statementPath, todayIn } from '../spending.js';
 
-export default function Usage({ rest, query: asked }) {
-  const [agent, setAgent] = useState(rest.join('/'));
-  const [from, setFrom] = useState(asked.get('from') || `${todayIn('').slice(0, 8)}01`);
-  const [to, setTo] = useState(asked.get('to') || todayIn(''));
-  const [chosen, setBy] = useState(agent ? ['day', 'model'] : [asked.get('by'), '']);
-  const [zone, setZone] = useState(asked.get('zone') || '');
-  const [filter, setFilter] = useState({ team: asked.get('team') || '', provider: asked.get('provider') || '' });
+export default function Usage({ rest }) {
+  const [agent, setAgent] = useChoice('agent', rest.join('/'));
+  const [zone, setZone] = useChoice('zone');
+  const [from, setFrom] = useChoice('from', `${todayIn(zone).slice(0, 8)}01`);
+  const [to, setTo] = useChoice('to', todayIn(zone));
+  const [chosen, setFirst] = useChoice('by', rest.length ? 'day' : '');
+  const [then, setSecond] = useChoice('then', rest.length ? 'model' : '');
+  const [team, setTeam] = useChoice('team');
+  const [provider, setProvider] = useChoice('provider');
+  const filter = { team, provider };
   const filtered = Object.entries(filter).filter(([, name]) => name).map(([what, name]) => `the ${what} ${name}`).join(' and ');
-  const chooseZone = (next) => { if (to === todayIn(zone)) setTo(todayIn(next)); setZone(next); };
   const offered = Object.keys(dimensionNames).filter((d) => !agent || (d !== 'agent' && d !== 'parent'));
-  const first = offered.includes(chosen[0]) ? chosen[0] : agent ? 'model' : 'agent';
-  const second = offered.includes(chosen[1]) && chosen[1] !== first ? chosen[1] : '';
-  const options = (list) => list.map((d) => html`<option value=${d}>${dimensionNames[d]}</option>`);
+  const first = offered.includes(chosen) ? chosen : agent ? 'model' : 'agent';
+  const second = offered.includes(then) && then !== first ? then : '';
+  const options = (list) => list.map((d) => [d, dimensionNames[d]]);
   return html`<${Page} title="Statements and prices" hint="The usage of all agents or of one, line by line.">
     <${Card} title="Statement"><div class="fields">
       <${Who} agent=${agent} choose=${setAgent} />
       <${Field} label="From">${(a) => html`<input ...${a} type="date" value=${from} max=${to} onChange=${(e) => setFrom(e.target.value)} />`}<//>
       <${Field} label="To">${(a) => html`<input ...${a} type="date" value=${to} min=${from} onChange=${(e) => setTo(e.target.value)} />`}<//>
-      <${Field} label="Time zone">${(a) => html`<select ...${a} value=${zone} onChange=${(e) => chooseZone(e.target.value)}>
-        <option value="">UTC</option>${Intl.supportedValuesOf('timeZone').map((z) => html`<option value=${z}>${z}</option>`)}</select>`}<//>
-      <${Field} label="Group by">${(a) => html`<select ...${a} value=${first} onChange=${(e) => setBy([e.target.value, second])}>${options(offered)}</select>`}<//>
-      <${Field} label="Then by">${(a) => html`<select ...${a} value=${second} onChange=${(e) => setBy([first, e.target.value])}>
-        <option value="">Nothing</option>${options(offered.filter((d) => d !== first))}</select>`}<//>
+      <${Select} label="Time zone" value=${zone} set=${setZone} options=${[['', 'UTC'], ...Intl.supportedValuesOf('timeZone')]} />
+      <${Select} label="Group by" value=${first} set=${setFirst} options=${options(offered)} />
+      <${Select} label="Then by" value=${second} set=${setSecond} options=${[['', 'Nothing'], ...options(offered.filter((d) => d !== first))]} />
     </div><//>
-    ${filtered && html`<${Notice} action=${html`<button class="button small" onClick=${() => setFilter({})}>Show all</button>`}>Only the usage of ${filtered}.<//>`}
+    ${filtered && html`<${Notice} action=${html`<button class="button small" onClick=${() => { setTeam(''); setProvider(''); }}>Show all</button>`}>Only the usage of ${filtered}.<//>`}
     <${Statement} key=${filtered} filter=${filter} agent=${agent} from=${from} to=${to} by=${[first, second].filter(Boolean)} zone=${zone} />
     <${Conflicts} />
     <${Prices} />
   <//>`;
 }
 
-// conflicts loads all pages: a page can be empty although others follow.
-async function conflicts(signal) {
-  const found = [];
-  for (let after = '', n = 0; n < 50 && found.length < 200; n++) {
-    const d = await get(`/v1/usage/conflicts${query({ after, limit: 1000 })}`, { signal });
-    found.push(...d.conflicts);
-    if (!d.next) return { found, more: false };
-    after = d.next;
-  }
-  return { found, more: true };
-}
-
 const said = (c) => [`${count(c.input_tokens || 0)} in`, `${count(c.output_tokens || 0)} out`, c.requests > 1 && `${count(c.requests)} requests`].filter(Boolean).join(', ');
 
 // Conflicts are events that two partitioned nodes accepted with different contents.
 function Conflicts() {
-  const load = useLoad(conflicts, [], { every: 60000, scans: true });
-  const { found = [], more } = load.data || {};
-  if (!found.length) return null;
-  const rows = found.flatMap((e) => e.claims.map((c, i) => ({ ...c, event: e.event, first: i === 0 })));
+  const list = useList('/v1/usage/conflicts', 'conflicts', { limit: 1000 }, { every: 60000, scans: true });
+  if (!list.rows.length && !list.pager.back) return null;
+  const rows = list.rows.flatMap((e) => e.claims.map((c, i) => ({ ...c, event: e.event, first: i === 0 })));
   return html`<${Card} flush title="Conflicts" hint="events that two nodes accepted with different contents; one of them is billed">
-    <${Table} caption="Conflicting usage events" rows=${rows} rowKey=${(c) => `${c.event} ${c.node} ${c.accepted_at}`} columns=${[
+    <${Table} caption="Conflicting usage events" rows=${rows} pager=${list.pager} rowKey=${(c) => `${c.event} ${c.node} ${c.accepted_at}`} columns=${[
       { name: 'Event', cell: (c) => (c.first ? html`<code title="The beginning of its id's SHA-256">${c.event}</code>` : '') },
       { name: 'Node', cell: (c) => html`<strong>${c.node}</strong>` },
       { name: 'Agent', cell: (c) => html`<span class="name breaks">${c.agent}</span>` },
       { name: 'Model', hide: true, cell: (c) => html`<span class="name">${c.model}</span>` },
       { name: 'Contents', cell: said },
       { name: 'Accepted', hide: true, cell: (c) => date(c.accepted_at) },
-      { name: 'Billed', cell: (c) => (c.billed ? html`<${Badge} tone="good">billed<//>` : html`<${Badge}>not billed<//>`) }]} />
-    ${more && html`<p class="status-line">There are more conflicts.</p>`}<//>`;
+      { name: 'Billed', cell: (c) => (c.billed ? html`<${Badge} tone="good">billed<//>` : html`<${Badge}>not billed<//>`) }]} /><//>`;
 }
 
 // Who selects an agent by the prefix of its name.
 function Who({ agent, choose }) {
   const [text, set] = useState(agent);
+  useEffect(() => set(agent), [agent]);
   const found = useLoad((signal) => get(`/v1/agents${query({ prefix: text, limit: 20 })}`, { signal }), [text]);
   const names = found.data?.agents.map((a) => a.agent) || [];
   useEffect(() => { if (names.includes(text)) choose(text); }, [names.join('\n')]);
@@ -82,8 +71,7 @@ function Who({ agent, choose }) {
     <datalist id="agents-known">${names.map((n) => html`<option value=${n}></option>`)}</datalist>`}<//>`;
 }
 
-// The page draws a part of a long statement, and reads a bounded number of lines for its totals.
-const drawnLines = 500;
+// The page reads a bounded number of lines. The field Agent finds the others.
 const readLines = 20000;
 
 // statement adds up the pages of a statement. Only one by agent has several, each with a total of its own.
@@ -115,10 +103,10 @@ function Statement({ agent, filter, from, to, by, zone }) {
     <//>
     ${s.next && html`<${Notice} tone="warn" title="The totals lack some agents">They end with <code>${s.next}</code>. The CSV file and the spending page have all agents.<//>`}
     ${s.approximate && html`<${Notice} tone="warn" title="Missing details">Some usage counts on its UTC day, without session and tag.<//>`}
-    ${s.unpriced && html`<${Notice} tone="warn" title="The total lacks usage that has no price">Group by model to see which. <code>clawd price set --from</code> prices past usage.<//>`}
+    ${s.unpriced && html`<${Notice} tone="warn" title="The total lacks usage that has no price">Group by model to see which. <code>clawd price include</code> or <code>clawd price set --from</code> prices past usage.<//>`}
     <${Card} flush title="Lines" actions=${html`${can('manage') && html`<button class="button small" onClick=${() => setVoiding(true)}>Void an event</button>`}
       <${DownloadCSV} small agent=${agent} by=${by} from=${from} to=${to} zone=${zone} ...${filter} />`}>
-      ${s.items.length ? html`<${Table} caption="Statement" rows=${ordered(s.items, by).slice(0, drawnLines)} rowKey=${(i) => JSON.stringify(by.map((d) => i[d]))} columns=${[
+      ${s.items.length ? html`<${Table} caption="Statement" rows=${ordered(s.items, by)} rowKey=${(i) => JSON.stringify(by.map((d) => i[d]))} columns=${[
         ...by.map((d) => ({ name: dimensionNames[d], cell: (i) => html`<span class="name breaks">${i[d] || '–'}</span>` })),
         { name: 'Requests', num: true, hide: true, cell: countOf },
         { name: 'Input', num: true, hide: by.length > 1, cell: (i) => count(i.input_tokens) },
@@ -126,20 +114,22 @@ function Statement({ agent, filter, from, to, by, zone }) {
         { name: 'Output', num: true, hide: by.length > 1, cell: (i) => count(i.output_tokens) },
         { name: 'Reasoning', num: true, hide: true, cell: (i) => count(i.reasoning_tokens || 0) },
         { name: 'Amount', num: true, cell: (i) => amountOf(i, s.currency, places) }]} />`
-      : html`<${Empty} icon="usage" title="No usage in this period" />`}
-      ${s.items.length > drawnLines && html`<p class="status-line">The first ${drawnLines} of ${count(s.items.length)} lines. The CSV file has all.</p>`}<//>
-    <${Corrections} of=${s.corrections} />
-    ${voiding && html`<${VoidEvent} close=${() => setVoiding(false)} done=${load.reload} />`}`}<//>`;
+      : html`<${Empty} icon="usage" title="No usage in this period" />`}<//>
+    <${Corrections} of=${s.corrections} currency=${s.currency} />
+    ${voiding && html`<${VoidEvent} close=${() => setVoiding(false)} />`}`}<//>`;
 }
 
 const sum = (s, field) => s.items.reduce((total, i) => total + (i[field] || 0), 0);
 
 function Prices() {
   const [wrong, setWrong] = useState(null);
-  const load = useLoad((signal) => get('/v1/prices?limit=200', { signal }), [], { every: 15000 });
+  const [prefix, setPrefix] = useChoice('model');
+  const list = useList('/v1/prices', 'prices', { prefix }, { every: 15000 });
+  const endOf = (p) => list.rows.find((next) => next.model === p.model && Date.parse(next.effective_from) > Date.parse(p.effective_from))?.effective_from;
   const now = Date.now();
-  return html`<${Card} flush title="Prices" hint=${`${load.data?.prices[0]?.currency || ''} per million tokens, or per request`.trim()}>
-    <${Loaded} of=${load}>${(d) => (d.prices.length ? html`<${Table} caption="Prices" rows=${d.prices} rowKey=${(p) => p.model + p.effective_from} columns=${[
+  return html`<div class="toolbar"><${Search} label="Search prices by prefix" placeholder="Prices of the model…" value=${prefix} search=${setPrefix} /></div>
+  <${Card} flush title="Prices" hint=${`${list.rows[0]?.currency || ''} per million tokens, or per request`.trim()}>
+    <${List} caption="Prices" of=${list} rowKey=${(p) => p.model + p.effective_from} columns=${[
       { name: 'Model', cell: (p) => html`<span class="name">${p.model}</span>` },
       { name: 'Input', num: true, cell: (p) => (p.tiers?.input ? 'tiers' : price(p.input_per_million)) },
       { name: 'Cached', num: true, hide: true, cell: (p) => (p.tiers?.cached_input ? 'tiers' : price(p.cached_input_per_million)) },
@@ -147,7 +137,7 @@ function Prices() {
       { name: 'Request', num: true, hide: true, cell: (p) => (p.tiers?.requests ? 'tiers' : price(p.per_request)) },
       { name: 'Currency', hide: true, cell: (p) => p.currency },
       { name: 'Effective from', cell: (p) => html`${date(p.effective_from)} ${Date.parse(p.effective_from) > now && html`<${Badge} tone="accent">future<//>`} ${p.corrections && html`<${Badge}>corrected<//>`}` },
-      can('manage') && { name: 'Correction', cell: (p) => Date.parse(p.effective_from) <= now && html`<button class="button small" onClick=${() => setWrong(p)}>Correct</button>` }].filter(Boolean)} />`
-      : html`<${Empty} icon="usage" title="No prices yet">Usage is recorded and priced when a price exists:<pre class="snippet">clawd price set 'gpt-4*' --input-per-million 2.50 --output-per-million 10</pre><//>`)}<//>
-    ${wrong && html`<${CorrectPrice} price=${wrong} close=${() => setWrong(null)} done=${load.reload} />`}<//>`;
+      can('manage') && { name: 'Correction', cell: (p) => Date.parse(p.effective_from) <= now && html`<button class="button small" onClick=${() => setWrong({ price: p, until: endOf(p) })}>Correct</button>` }]}
+      empty=${html`<${Empty} icon="usage" title=${prefix ? 'No matching prices' : 'No prices yet'}>Usage is recorded and priced when a price exists:<pre class="snippet">clawd price set 'gpt-4*' --input-per-million 2.50 --output-per-million 10</pre><//>`} />
+    ${wrong && html`<${CorrectPrice} ...${wrong} close=${() => setWrong(null)} />`}<//>`;
 }
