@@ -5,7 +5,7 @@ import { api, ask, go, signedIn } from './admin.mjs';
 import { picture, run, step } from './browser.mjs';
 
 const page = await signedIn();
-page.expected = [/status of 4(04|09|12|22)|ERR_FAILED/];
+page.expected = [/status of 4(04|09|12|22)|ERR_FAILED/, /400.*lineup/];
 const dialog = page.getByRole('dialog');
 const press = async (...names) => { for (const name of names) await page.getByRole('button', { name, exact: true }).last().click(); };
 const fill = (label, text) => dialog.getByLabel(label, { exact: true }).fill(text);

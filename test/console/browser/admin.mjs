@@ -21,8 +21,9 @@ export async function api(request, body) {
   return text && JSON.parse(text);
 }
 
-export async function signedIn(look) {
-  const page = await open(look);
+export async function signedIn() {
+  const page = await open();
+  await page.emulateMedia({ reducedMotion: 'reduce' }); // A click waits until its button has stopped moving.
   await page.addInitScript((secret) => sessionStorage.getItem('clawd-key') ?? sessionStorage.setItem('clawd-key', secret), key);
   await page.goto(`${node}/ui/#/none`);
   return page;

@@ -8,7 +8,8 @@ const axe = createRequire(import.meta.url).resolve('axe-core/axe.min.js');
 export const patience = 30000;
 mkdirSync(stage.pictures, { recursive: true });
 
-const browser = await chromium.launch({ executablePath: stage.chromium, args: ['--no-sandbox', '--disable-dev-shm-usage'] });
+// Without a graphics card, Chromium would imitate one, which takes more time than the pages do.
+const browser = await chromium.launch({ executablePath: stage.chromium, args: ['--no-sandbox', '--disable-dev-shm-usage', '--disable-gpu'] });
 const complaints = [];
 let now = 'the beginning';
 let passed = 0;

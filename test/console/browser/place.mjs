@@ -149,11 +149,11 @@ await run(async () => {
     await api('POST /v1/agents/c:2/stop');
     await ask('POST /v1/agents/c:2/consume');
     await page.setViewportSize({ width: 390, height: 844 });
-    for (const [address, text] of [['overview', 'mostly by stopped'], ['agents?prefix=c', 'stopped']]) {
+    for (const [address, text] of [['overview', 'main cause: stopped'], ['agents?prefix=c', 'stopped']]) {
       await go(page, address);
       await page.getByRole('row', { name: /c:2/ }).getByText(text).waitFor();
       await fits(page, address);
-      await picture(page, `place-${text.replaceAll(' ', '-')}`);
+      await picture(page, `place-${address.split('?')[0]}`);
     }
   });
 

@@ -1,11 +1,11 @@
 // The only module that imports the rendering libraries.
-import { h, render, Fragment } from '../vendor/preact.js';
+import { h, render } from '../vendor/preact.js';
 import { useState, useEffect, useLayoutEffect, useRef, useMemo, useReducer } from '../vendor/hooks.js';
 import htm from '../vendor/htm.js';
 
 /** @type {(strings: TemplateStringsArray, ...values: unknown[]) => unknown} */
 export const html = htm.bind(h);
-export { render, Fragment, useState, useEffect, useLayoutEffect, useRef, useMemo, useReducer };
+export { render, useState, useEffect, useLayoutEffect, useRef, useMemo, useReducer };
 
 // A store is a value with listeners.
 export function store(value) {

@@ -1,5 +1,5 @@
 // Editor for policies and pools: a form for common fields, JSON for all of them, and the changes in words before saving.
-import { html, useEffect, useMemo, useState } from './dom.js';
+import { html, useEffect, useMemo, useRef, useState } from './dom.js';
 import { find, read } from './api.js';
 import { can } from './session.js';
 import { useLoad } from './load.js';
@@ -40,6 +40,7 @@ export function Editor({ kind, name, currency, children }) {
   const [faults, setFaults] = useState({});
   const [refused, setRefused] = useState(null);
   const [asking, ask] = useState(''); // review or delete
+  const beforeSave = useRef(null); // what was loaded before the last save, and is therefore outdated
   const may = can('manage');
 
   const take = (taken) => {
@@ -71,7 +72,10 @@ export function Editor({ kind, name, currency, children }) {
 
   const isEdited = Boolean(stored) && (Boolean(newName) || canonical(parsed.value) !== canonical(stored.value));
   useUnsaved(isEdited && discardQuestion);
-  useEffect(() => { if (latest.data && (!stored || (!isEdited && !asking && latest.data.etag !== stored.etag))) take(latest.data); }, [latest.data, asking]);
+  useEffect(() => {
+    const isNewer = latest.data && latest.data !== beforeSave.current && latest.data.etag !== stored?.etag;
+    if (latest.data && (!stored || (isNewer && !isEdited && !asking))) take(latest.data);
+  }, [latest.data, asking]);
 
   if (!draft && latest.error) return html`<${Page} title=${name} mono crumbs=${html`<a href=${back}>${kind.title}</a>`}><section class="card"><${Fault} error=${latest.error} retry=${latest.reload} /></section><//>`;
   if (!draft) return html`<section class="card"><${Loading} lines=${6} /></section>`;
@@ -103,7 +107,11 @@ export function Editor({ kind, name, currency, children }) {
     tell(`${kind.one} ${title} saved. All reachable nodes apply it within a second.`);
     return saved;
   };
-  const saved = (version) => { if (creating) location.hash = addressOf(kind.page, title); else take(version); };
+  const saved = (version) => {
+    beforeSave.current = latest.data;
+    if (creating) location.hash = addressOf(kind.page, title);
+    else take(version);
+  };
   const refuse = (error) => {
     const field = error.status === 412 ? 'name' : error.field.split(/[.[]/)[0];
     ask('');

@@ -5,14 +5,10 @@ import { dryRun, effectsOf } from './api.js';
 import { Notice, tell } from './parts.js';
 import { Form, askAgain } from './submit.js';
 
-const lifts = (effects) => effects.some((e) => e.lifts);
-
-const destroysCredit = (effects) => effects.some((e) => e.kind === 'destroys_credit' || e.kind === 'takes_credit');
-
 function warningOf(effects) {
-  if (destroysCredit(effects)) return 'This change destroys credit';
+  if (effects.some((e) => e.kind === 'destroys_credit' || e.kind === 'takes_credit')) return 'This change destroys credit';
   if (effects.some((e) => e.kind === 'denies')) return 'This change denies active agents';
-  if (lifts(effects)) return 'This change lifts a limit';
+  if (effects.some((e) => e.lifts)) return 'This change lifts a limit';
   return effects.some((e) => e.kind === 'no_effect') ? 'This change may not do what you intend' : '';
 }
 

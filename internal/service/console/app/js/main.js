@@ -48,8 +48,7 @@ function App() {
     return html`<div class="gate"><section class="card"><div class="body">${s.state === 'lost'
       ? html`<${Fault} error=${s.error} retry=${() => signIn()} />` : html`<${Loading} />`}</div></section></div>`;
   }
-  const page = where.page || firstPage(s.who);
-  return html`<${Shell} s=${s} where=${{ ...where, page }} /><${TakenCreditQuestion} />`;
+  return html`<${Shell} s=${s} where=${{ ...where, page: where.page || firstPage(s.who) }} /><${TakenCreditQuestion} />`;
 }
 
 // useRetry reconnects while the node is not reachable.

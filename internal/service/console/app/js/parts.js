@@ -1,5 +1,5 @@
 // Components shared by all pages.
-import { Fragment, html, store, useEffect, useRef, useState, useStore } from './dom.js';
+import { html, store, useEffect, useRef, useState, useStore } from './dom.js';
 import { Icon } from './icons.js';
 import { useUnsaved } from './place.js';
 import { clock, count } from './format.js';
@@ -36,10 +36,9 @@ export const Tile = ({ name, value, unit, note, tone }) => html`
 export const Badge = ({ tone, children }) => html`<span class=${`badge ${tone || ''}`}>${children}</span>`;
 
 // Meter shows a fraction as a bar, with its numbers.
-export function Meter({ part, said, label, turned }) {
+export function Meter({ part, said, label }) {
   const p = Math.max(0, Math.min(1, part || 0));
-  const low = turned ? 1 - p : p;
-  const tone = low <= 0.02 ? 'bad' : low < 0.15 ? 'warn' : '';
+  const tone = p <= 0.02 ? 'bad' : p < 0.15 ? 'warn' : '';
   return html`<div class=${`meter ${tone}`}>
     <div class="bar" role="meter" aria-label=${label} aria-valuemin="0" aria-valuemax="100" aria-valuenow=${Math.round(p * 100)}>
       <div class="fill" style=${{ '--part': `${p * 100}%` }}></div>
@@ -89,7 +88,7 @@ export function Fault({ error, retry }) {
 // Loaded shows the result of useLoad: a placeholder, an error, or the data, with a notice if they are outdated.
 export function Loaded({ of, lines, children }) {
   if (of.data !== null) {
-    return html`<${Fragment}>${of.error && html`<${Notice} tone="warn" title="Outdated">${of.error.message}<//>`}<${Age} of=${of} />${children(of.data)}<//>`;
+    return html`${of.error && html`<${Notice} tone="warn" title="Outdated">${of.error.message}<//>`}<${Age} of=${of} />${children(of.data)}`;
   }
   if (of.error) return html`<${Fault} error=${of.error} retry=${of.reload} />`;
   return html`<${Loading} lines=${lines} />`;

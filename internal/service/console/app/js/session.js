@@ -11,10 +11,8 @@ export async function signIn(secret) {
   try {
     const who = await get('/v1/whoami');
     session.set((s) => ({ ...s, state: 'ready', who, error: null }));
-    return true;
   } catch (error) {
     session.set((s) => ({ ...s, state: error.status === 401 ? 'locked' : 'lost', who: error.status === 401 ? null : s.who, error }));
-    return false;
   }
 }
 

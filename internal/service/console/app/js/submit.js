@@ -22,9 +22,11 @@ const write = (method, path, body, headers) => call(method, path, { body, header
 // An action returns askAgain if it has changed nothing yet, and its form must stay open.
 export const askAgain = Symbol('ask again');
 
-// The second click of a double click must not answer the question that the first one has raised.
+// The second click of a double click must not answer the question that the first one has raised, nor reach the page behind its form.
+let wasOnAction = false;
 addEventListener('click', (e) => {
-  if (e.detail < 2 || !e.target.closest('dialog footer button, [data-action]')) return;
+  wasOnAction = Boolean(e.target.closest('dialog footer button, [data-action]')) || (wasOnAction && e.detail > 1);
+  if (e.detail < 2 || !wasOnAction) return;
   e.preventDefault();
   e.stopPropagation();
 }, true);

@@ -143,7 +143,7 @@ function Lists({ t, view, when }) {
     <${Card} flush wide="w6" title="Most denied agents" hint=${when}>
       ${t.agents.length ? html`<${Table} caption="Most denied agents" rows=${t.agents} rowKey=${(a) => a.agent} columns=${[
         { name: 'Agent', cell: (a) => html`<a class="name breaks" href=${addressOf('agents', a.agent)}>${a.agent}</a>
-          <small class="soft block wraps">mostly by ${causeName(a.cause)}${a.limit && html` <code>${a.limit}</code>`}</small>` },
+          <small class="soft block wraps">main cause: ${causeName(a.cause)}${a.limit && html` <code>${a.limit}</code>`}</small>` },
         { name: 'Denied', num: true, cell: (a) => html`${a.estimated && html`<span class="soft">about </span>`}${count(a.denied)}` }]} />`
     : html`<${Empty} icon="agents" title=${t.total.denied ? 'The nodes no longer know these agents' : 'Nobody was denied'} />`}
       ${lacksAgents && html`<p class="status-line">This list may lack denials before ${minute(t.agents_since)}.</p>`}<//>
