@@ -10,7 +10,7 @@ import { minute } from './format.js';
  * @typedef {{allowed: number, denied: number, allowed_tokens: number, denied_tokens: number, gained_tokens: number}} Counts
  * @typedef {{from: string, to: string, since: string, step_seconds: number, total: Counts, steps: (Counts & {at: string})[],
  *   policies: (Counts & {kind: string, name?: string})[], agents: {agent: string, denied: number, estimated?: boolean, limit?: string, cause: string}[],
- *   causes: Record<string, number>, agents_since?: string, missing: {node: string, reason: string}[]}} Traffic
+ *   causes?: Record<string, number>, agents_since?: string, missing: {node: string, reason: string}[]}} Traffic
  */
 
 // every is the pause between two requests, in ms.

@@ -129,7 +129,7 @@ function Lists({ t, view, when }) {
   const knownSince = t.agents_since ? Date.parse(t.agents_since) : 0;
   const firstStepEnd = Math.max(Date.parse(t.from), Date.parse(t.since)) + t.step_seconds * 1000;
   const lacksAgents = t.total.denied > 0 && knownSince > firstStepEnd;
-  const causes = Object.entries(t.causes);
+  const causes = Object.entries(t.causes || {}); // An edge node may forward to an earlier release.
   const unknown = causes.reduce((rest, [, n]) => rest - n, t.total.denied);
   return html`${t.total.denied > 0 && html`<${Card} title="Causes of denials" hint=${when}>
     <${Causes} of=${unknown > 0 ? [...causes, ['not recorded', unknown]] : causes} /><//>`}
