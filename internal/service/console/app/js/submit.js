@@ -59,12 +59,13 @@ export function useAction(id, { act, done, refused, subject }) {
     tell('The node has this change already.');
     return { result: now };
   };
-  const run = async (basis = subject) => {
+  // seen is a conflict that the user overwrites. It also holds for the attempts after a further question.
+  const run = async (seen = attempt.current.seen) => {
     const { isBusy, mayBeDone } = attempt.current;
     if (isBusy) return;
-    attempt.current.isBusy = true;
+    Object.assign(attempt.current, { isBusy: true, seen });
     set({ isBusy: true });
-    const { result, conflict, fault } = await perform(basis, mayBeDone).catch((error) => ({ fault: error }));
+    const { result, conflict, fault } = await perform(seen || subject, mayBeDone).catch((error) => ({ fault: error }));
     Object.assign(attempt.current, { isBusy: false, mayBeDone: mayBeDone || Boolean(fault?.mayBeDone) });
     set({ conflict, fault, followsUnknown: mayBeDone });
     if (result === askAgain) return;
