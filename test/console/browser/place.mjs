@@ -129,6 +129,16 @@ await run(async () => {
     await see(page, 'is a policy or a member, and no team');
   });
 
+  await step('a user overwrites a conflict once, also if a question follows', page, async () => {
+    await go(page, 'teams/lab');
+    await button('Change budget').click();
+    await field('Budget, USD').fill('9500');
+    await api('PUT /v1/teams/lab', { budget: '100/month' });
+    for (const name of ['Save budget', 'Overwrite', 'Yes, save budget']) await button(name).click();
+    await dialog.waitFor({ state: 'detached' });
+    assert.equal((await api('GET /v1/teams/lab')).budget, '9500/month');
+  });
+
   await step('a new key stays until the user agrees, and the audit log has its name', page, async () => {
     await go(page, 'access');
     await button('New key').click();
