@@ -57,7 +57,7 @@ func TestAPreviewAgreesWithReplayedTraffic(t *testing.T) {
 				if denials := replay(); denials > 0 {
 					t.Fatalf("the earlier limit denies %d calls", denials)
 				}
-				time.Sleep(time.Second) // The calls reach the disk.
+				time.Sleep(time.Second) // of the bubble; the calls reach the disk
 				preview := `POST /v1/effects {"put":[` + policy(c.after) + `]}`
 				o.expect(n, preview, c.want)
 				if answer := o.want(http.StatusOK, n, preview); c.after == monthly && strings.Contains(answer, `"lifts":true`) {
@@ -67,7 +67,7 @@ func TestAPreviewAgreesWithReplayedTraffic(t *testing.T) {
 				denials := 0
 				for range 3 {
 					closeNode(t, n) // An hour of its timers would take seconds.
-					time.Sleep(time.Hour)
+					time.Sleep(time.Hour) // of the bubble
 					n = openReady(t, options)
 					denials += replay()
 				}

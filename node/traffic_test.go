@@ -149,7 +149,7 @@ func TestTheHistoryAgesFromMinutesToHoursAndEndsAfterThirtyDays(t *testing.T) {
 			closeNode(t, n)
 			time.Sleep(time.Until(began.Add(want.age))) // of the bubble
 			n = openReady(t, o)
-			time.Sleep(time.Minute) // The node deletes old files.
+			time.Sleep(time.Minute) // of the bubble; the node deletes old files
 			history := trafficAt(t, n, "last=31d&step=1h")
 			if int(history.Total.Denied) != want.denied || len(history.Agents) != want.agents || int(history.Causes["rate"]) != 3*want.agents {
 				t.Errorf("after %v, the history has %+v, the agents %v and the causes %v", want.age, history.Total, history.Agents, history.Causes)
