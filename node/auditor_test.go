@@ -131,7 +131,7 @@ func TestTheAuditLogRecordsTheChanges(t *testing.T) {
 			"POST /v1/cluster/gossip-keys " + service.GossipKeyID(gossip) + "  200",
 			"POST /v1/cluster/forget nobody  404",
 			"PUT /v1/policies/{name} free/tier  201",
-			"POST /v1/keys " + key.ID + " role consumer, tenant acme 201",
+			"POST /v1/keys " + key.ID + " name svc, role consumer, tenant acme 201",
 		} {
 			if got := fmt.Sprintf("%s %s %s %d", e[i].Action, e[i].Target, e[i].Detail, e[i].Status); got != want {
 				t.Errorf("entry %d is %q, want %q", i, got, want)

@@ -66,7 +66,7 @@ func TestAPreviewAgreesWithReplayedTraffic(t *testing.T) {
 				o.change(n, "PUT /v1/policies/p "+policy(c.after))
 				denials := 0
 				for range 3 {
-					closeNode(t, n) // An hour of its timers would take seconds.
+					closeNode(t, n)       // An hour of its timers would take seconds.
 					time.Sleep(time.Hour) // of the bubble
 					n = openReady(t, options)
 					denials += replay()
