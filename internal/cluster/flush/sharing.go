@@ -39,7 +39,8 @@ func (s *sharing) begins(now int64, waiting int) bool {
 // continues is called after a step, and reports whether another one follows.
 func (s *sharing) continues(now int64, waiting int) bool {
 	if waiting == s.waiting {
-		if s.failures++; s.failures > chanceFailures {
+		s.failures++
+		if s.failures > chanceFailures {
 			s.backoff = min(max(2*s.backoff, shortestBackoff), longestBackoff)
 			s.nextAttempt = now + s.backoff.Nanoseconds()
 		}
@@ -57,7 +58,8 @@ func (s *sharing) flushed(now int64, callers int) {
 	if now >= s.windowEnd {
 		s.windowEnd, s.inWindow = now+busyWindow.Nanoseconds(), 0
 	}
-	if s.inWindow += callers; s.inWindow >= busyCallers {
+	s.inWindow += callers
+	if s.inWindow >= busyCallers {
 		s.busyUntil = s.windowEnd + busyWindow.Nanoseconds()
 	}
 }
