@@ -55,7 +55,7 @@ func BenchReplicaOf(b *testing.B, names []string) *replica.Replica {
 }
 
 // CPUTime returns the CPU time of all threads of this process.
-func CPUTime(b *testing.B) time.Duration {
+func CPUTime(b testing.TB) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
 		b.Fatal(err)

@@ -18,14 +18,14 @@ import (
 // subscribers is a replica whose customers have a monthly limit and credit.
 type subscribers struct {
 	*replica.Replica
-	b     *testing.B
+	b     testing.TB
 	now   crdt.Instant
 	names []string
 }
 
 // newSubscribers returns customers who have made a call in each of 36 past months.
-func newSubscribers(b *testing.B, isAllowance bool) *subscribers {
-	s := &subscribers{b: b, names: AgentNamesFor("customer:", 1000), now: crdt.Instant{Wall: 1_700_000_000_000, Mono: int64(time.Second)}}
+func newSubscribers(b testing.TB, count int, isAllowance bool) *subscribers {
+	s := &subscribers{b: b, names: AgentNamesFor("customer:", count), now: crdt.Instant{Wall: 1_700_000_000_000, Mono: int64(time.Second)}}
 	store, err := storage.OpenPebble(b.TempDir(), storage.Options{})
 	s.must(err)
 	b.Cleanup(func() { s.must(store.Close()) })
@@ -99,11 +99,29 @@ func (s *subscribers) callEach() time.Duration {
 	return CPUTime(s.b) - began
 }
 
+func TestTheClosedMonthsOfAWalletLeaveTheMemory(t *testing.T) {
+	s := newSubscribers(t, 1, true)
+	keys, err := s.Buckets.Cells.Keys(crdt.KindBucket, crdt.AgentPrefix("default", s.names[0]))
+	s.must(err)
+	var stored, resident int
+	for _, key := range keys {
+		if crdt.MayBeAllowance(key) {
+			stored++
+			if s.Buckets.Collector.IsResident(crdt.KindBucket, key) {
+				resident++
+			}
+		}
+	}
+	if stored < 37 || resident > 8 {
+		t.Errorf("of the sums of 37 months, %d are stored, and %d are in memory", stored, resident)
+	}
+}
+
 // BenchmarkWallet compares a metered call under an allowance and credit with one under a monthly
 // budget and credit. It leaves out the sockets and the fsync, which both have in common. One node has
 // run through all the months, and is then restarted.
 func BenchmarkWallet(b *testing.B) {
-	budget, wallet := newSubscribers(b, false), newSubscribers(b, true)
+	budget, wallet := newSubscribers(b, 1000, false), newSubscribers(b, 1000, true)
 	compare := func(b *testing.B) {
 		var ratios []float64
 		for b.Loop() {
