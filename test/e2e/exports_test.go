@@ -111,7 +111,8 @@ func (c *exportedCall) export(agent string) (text string, calls int) {
 	now := time.Now().UTC()
 	day := now.Truncate(24 * time.Hour)
 	var row cells
-	switch calls = 3; {
+	calls = 3
+	switch {
 	case c.name == "cursor":
 		row, calls = cells{"Date": now.Format(time.RFC3339), "User": agent, "Model": c.model}, 1
 	case c.provider == "openrouter":
