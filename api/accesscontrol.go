@@ -18,8 +18,8 @@ type AccessControl interface {
 	// RotateAPIKey creates a key with the same rights; the old one expires after grace. Errors: ErrNotFound, ErrForbidden,
 	// ErrConflict (it has expired or was revoked).
 	RotateAPIKey(ctx context.Context, by *access.Caller, id string, grace time.Duration) (wire.APIKey, error)
-	// RevokeAPIKey is idempotent. Errors: ErrNotFound, ErrForbidden, ErrConflict (the last admin key).
-	RevokeAPIKey(ctx context.Context, by *access.Caller, id string) error
+	// RevokeAPIKey is idempotent, and returns the name of the key. Errors: ErrNotFound, ErrForbidden, ErrConflict (the last admin key).
+	RevokeAPIKey(ctx context.Context, by *access.Caller, id string) (name string, err error)
 	// APIKeys lists keys in order of their ids.
 	APIKeys(ctx context.Context, by *access.Caller, p Page) (keys []wire.APIKey, more bool, err error)
 	// Tenant errors: ErrNotFound.

@@ -158,17 +158,9 @@ func (k apiKeys) revoke(w http.ResponseWriter, r *http.Request) error {
 	if err := nothingElse(w, r); err != nil {
 		return err
 	}
-	// The list is ordered by ID, and at most 16 IDs differ only in their last digit.
-	similar, _, err := k.APIKeys(r.Context(), callerOf(w), Page{After: id[:len(id)-1], Limit: 16})
-	if err != nil {
-		return err
-	}
-	for i := range similar {
-		if similar[i].ID == id {
-			auditAs(w, id, namedDetail(similar[i].Name, ""))
-		}
-	}
-	return noContent(w, k.RevokeAPIKey(r.Context(), callerOf(w), id))
+	name, err := k.RevokeAPIKey(r.Context(), callerOf(w), id)
+	auditAs(w, id, namedDetail(name, ""))
+	return noContent(w, err)
 }
 
 // list answers GET /v1/keys.

@@ -680,13 +680,14 @@ func (d *double) RotateAPIKey(ctx context.Context, by *access.Caller, id string,
 	return k, err
 }
 
-func (d *double) RevokeAPIKey(_ context.Context, _ *access.Caller, id string) error {
+func (d *double) RevokeAPIKey(_ context.Context, _ *access.Caller, id string) (string, error) {
 	leave, err := d.enter(true)
 	defer leave()
-	if _, ok := d.apiKeys[id]; !ok {
-		return errors.Join(err, api.ErrNotFound)
+	k, ok := d.apiKeys[id]
+	if !ok {
+		return "", errors.Join(err, api.ErrNotFound)
 	}
-	return err
+	return k.Name, err
 }
 
 func (d *double) APIKeys(_ context.Context, _ *access.Caller, p api.Page) (list []wire.APIKey, more bool, err error) {

@@ -69,10 +69,10 @@ func TestKeysAndRevocationsReachEveryNode(t *testing.T) {
 		for _, n := range nodes {
 			eventually(t, "the key works", func() bool { return n.admits(victim.Key) && n.admits(admin.Key) && !n.admits("") })
 		}
-		if err := nodes[1].service.Admin.RevokeAPIKey(t.Context(), by, admin.ID); !errors.Is(err, api.ErrConflict) {
+		if _, err := nodes[1].service.Admin.RevokeAPIKey(t.Context(), by, admin.ID); !errors.Is(err, api.ErrConflict) {
 			t.Errorf("the last admin key was revoked: %v", err)
 		}
-		if err := nodes[1].service.Admin.RevokeAPIKey(t.Context(), by, victim.ID); err != nil {
+		if _, err := nodes[1].service.Admin.RevokeAPIKey(t.Context(), by, victim.ID); err != nil {
 			t.Fatal(err)
 		}
 		began := time.Now()

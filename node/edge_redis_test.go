@@ -139,7 +139,7 @@ func TestTheHomeAppliesTheKeyOfAClientOfRedis(t *testing.T) {
 		SET other/a x -> -NOPERM…
 		CL.THROTTLE other 1 1 1 -> -NOPERM…
 	`)
-		if err := full.service.Admin.RevokeAPIKey(t.Context(), admin, key.ID); err != nil {
+		if _, err := full.service.Admin.RevokeAPIKey(t.Context(), admin, key.ID); err != nil {
 			t.Fatal(err)
 		}
 		if got := c.do("GET mine/a"); got == "x" { // the edge node may have closed the connection

@@ -325,7 +325,7 @@ func TestEnvoyHasKeysTenantsQuotasAndTLS(t *testing.T) {
 		c.expect("u=a -> ok 0")
 		importEnvoy(t, n, "acme", tenAMinute)
 		c.expect("u=a -> ok 9/10 …\n" + strings.Repeat("x=y;", 9) + "x=y -> ResourceExhausted")
-		if err := n.service.Admin.RevokeAPIKey(t.Context(), admin, id); err != nil {
+		if _, err := n.service.Admin.RevokeAPIKey(t.Context(), admin, id); err != nil {
 			t.Fatal(err)
 		}
 		c.expect("u=a -> Unauthenticated")

@@ -451,7 +451,7 @@ func TestRedisNeedsAKey(t *testing.T) {
 		HELLO 3 AUTH default ` + admin.Key + ` SETNAME me -> [server clawd…
 		CL.THROTTLE a 1 1 1 -> [0 2 1 -1 1]
 	`)
-	if err := n.service.Admin.RevokeAPIKey(t.Context(), by, reader.ID); err != nil {
+	if _, err := n.service.Admin.RevokeAPIKey(t.Context(), by, reader.ID); err != nil {
 		t.Fatal(err)
 	}
 	late := dialRedis(t, n)

@@ -131,7 +131,7 @@ func TestAPermanentAdminKeyIsNotGivenUp(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := p.RevokeAPIKey(t.Context(), admin, first.ID); !errors.Is(err, api.ErrConflict) {
+		if _, err := p.RevokeAPIKey(t.Context(), admin, first.ID); !errors.Is(err, api.ErrConflict) {
 			t.Errorf("only a key that expires would remain: %v", err)
 		}
 		ends := func(k wire.APIKey) time.Time {

@@ -42,7 +42,7 @@ func TestOnlyLiveKeysCountAgainstTheMaximum(t *testing.T) {
 			t.Errorf("a fourth live key: %v", err)
 		}
 
-		if err := s.Admin.RevokeAPIKey(t.Context(), admin, revoked.ID); err != nil {
+		if _, err := s.Admin.RevokeAPIKey(t.Context(), admin, revoked.ID); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := create(0); err != nil {
@@ -72,7 +72,7 @@ func TestAFailedRotationKeepsTheOldKey(t *testing.T) {
 		if _, verdict := s.Guard.Identify([]byte(key.Key), access.Local, s.Now().Wall); verdict != access.Admitted {
 			t.Errorf("flush %d: the only known admin key has ended", failing)
 		}
-		if err := s.Admin.RevokeAPIKey(t.Context(), admin, key.ID); !errors.Is(err, api.ErrConflict) {
+		if _, err := s.Admin.RevokeAPIKey(t.Context(), admin, key.ID); !errors.Is(err, api.ErrConflict) {
 			t.Errorf("flush %d: the revocation of the only known admin key: %v", failing, err)
 		}
 	}

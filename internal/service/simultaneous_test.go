@@ -144,7 +144,7 @@ func TestTheRotatedKeyOfALeaverIsDenied(t *testing.T) {
 		must(o.a.Admin.RemoveMember(t.Context(), o.admin, "red", "ada"))
 		fresh := must(o.b.Admin.RotateAPIKey(t.Context(), o.admin.By, id, time.Hour))
 		o.wantDenial("has lost its member", "clawd key revoke "+fresh.ID)
-		if err := o.a.Admin.RevokeAPIKey(t.Context(), o.admin.By, fresh.ID); err != nil {
+		if _, err := o.a.Admin.RevokeAPIKey(t.Context(), o.admin.By, fresh.ID); err != nil {
 			t.Fatal(err)
 		}
 		o.wantNoDenial()

@@ -267,20 +267,20 @@ func (s *Admin) endReplaced(ctx context.Context, old *access.Key, ending access.
 }
 
 // RevokeAPIKey implements api.AccessControl.
-func (s *Admin) RevokeAPIKey(ctx context.Context, by *access.Caller, id string) error {
+func (s *Admin) RevokeAPIKey(ctx context.Context, by *access.Caller, id string) (name string, err error) {
 	k, err := s.reachableKey(by, id)
 	if err != nil {
-		return err
+		return "", err
 	}
 	now := s.node.Now().Wall
 	successors := s.ownSuccessors(id)
 	if k.Revoked {
-		return s.revokeAll(ctx, by, successors)
+		return k.Name, s.revokeAll(ctx, by, successors)
 	}
 	if s.node.Guard.IsLastAdmin(id, now) {
-		return fmt.Errorf("%w: it is the last admin key without an expiry; make another first, or rotate it", api.ErrConflict)
+		return k.Name, fmt.Errorf("%w: it is the last admin key without an expiry; make another first, or rotate it", api.ErrConflict)
 	}
-	return s.revokeAll(ctx, by, append(successors, k))
+	return k.Name, s.revokeAll(ctx, by, append(successors, k))
 }
 
 // revokeAll revokes keys that the caller may revoke.

@@ -300,7 +300,7 @@ func (w *world) revokeKey(m *machine) {
 
 func (w *world) revoke(m *machine, k *key) {
 	confirmed := w.request(m, "revoke "+k.id, func(ctx context.Context, by api.ChangeCall) error {
-		return w.services[m].Admin.RevokeAPIKey(ctx, by.By, k.id)
+		return second(w.services[m].Admin.RevokeAPIKey(ctx, by.By, k.id))
 	})
 	k.ended = k.ended || confirmed
 }

@@ -175,7 +175,7 @@ func (w *world) repair(m *machine) {
 		w.setTeam(m, refuge, wire.TeamSettings{Budget: w.someBudget()})
 		switch words := strings.Fields(strings.ReplaceAll(list[0].Repair, "'", "")); words[2] {
 		case "revoke":
-			w.Must(w.services[m].Admin.RevokeAPIKey(context.Background(), w.admin(m), words[3]))
+			w.Must(second(w.services[m].Admin.RevokeAPIKey(context.Background(), w.admin(m), words[3])))
 		case "move":
 			w.setMember(m, refuge, words[3], wire.MemberSettings{})
 		default:
