@@ -297,6 +297,7 @@ async function history(look, label) {
     await accessible(page, 'give more');
     await picture(page, `${label}-give-more`, false);
     await press('Save amounts');
+    await page.getByRole('dialog').waitFor({ state: 'detached' }); // The form shows the next sentence before it is saved.
     await see(page, '2,000,000 tokens per day, in bursts of up to 100,000');
     check((await consume(0, 60000)).ok, 'the larger call is still denied');
   });
